@@ -75,6 +75,14 @@ enum Found {
 impl Directory {
     /// Reads the users. A file with a mistake is an error; a database that is away is none.
     pub fn open(config: &Config) -> Result<Self, String> {
+        Self::with_snapshot_in(config, config.site.data_dir.as_deref())
+    }
+
+    /// The same. A command names no folder, so that the snapshot stays the server's.
+    pub fn with_snapshot_in(
+        config: &Config,
+        folder: Option<&std::path::Path>,
+    ) -> Result<Self, String> {
         let (Some(section), Some(registrar)) = (&config.users, &config.registrar) else {
             return Ok(Self::default());
         };
@@ -94,7 +102,7 @@ impl Directory {
         }
         if let Some(database) = Database::of(section)? {
             let is_remote = section.url.as_ref().is_none_or(|url| !url.starts_with("sqlite:"));
-            let folder = config.site.data_dir.as_ref().filter(|_| is_remote);
+            let folder = folder.filter(|_| is_remote);
             let snapshot =
                 folder.map(|it| snapshot::Snapshot::new(it, &database.name, section, &domains));
             sources.push(watch::database(database, domains.clone(), snapshot)?);

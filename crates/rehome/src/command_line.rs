@@ -12,7 +12,7 @@ use node_config::sections::applications::Compiled;
 use node_config::source::Source;
 use tracing_subscriber::EnvFilter;
 
-use crate::{apply, check, test_application, users};
+use crate::{apply, check, explain, test_application, users};
 
 /// The version, and the commit that `build.rs` has found.
 const VERSION: &str =
@@ -56,6 +56,9 @@ enum Command {
     /// The status 3 then says that a host takes it later.
     #[command(after_help = apply::EXAMPLES)]
     Apply(cli::apply::Arguments),
+    /// Says where a number would go, and why. No call is made, and no server is asked.
+    #[command(after_help = explain::EXAMPLES)]
+    Explain(explain::Arguments),
     /// Plays calls against an application's server, kills what can die, and says what it misses.
     #[command(after_help = test_application::EXAMPLES)]
     TestApplication(Box<test_application::Arguments>),
@@ -172,6 +175,7 @@ pub(crate) fn run(compiled: &Compiled) -> ExitCode {
             std::io::stdout().write_all(&script)
         }),
         Command::Manual { folder } => generate(|command| clap_mangen::generate_to(command, folder)),
+        Command::Explain(arguments) => exit(explain::run(&arguments, compiled)),
         Command::TestApplication(arguments) => test_application::run(&arguments),
         Command::Users { command: Some(command), .. } => users::run(&command, compiled),
         Command::Users { command: None, registered } => cli::run(cli::Command::Users(registered)),

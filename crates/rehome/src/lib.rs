@@ -38,6 +38,7 @@ mod allocator;
 mod apply;
 mod check;
 mod command_line;
+mod explain;
 mod program;
 mod test_application;
 mod users;

@@ -33,15 +33,7 @@ pub(crate) fn run(command: &Command, compiled: &Compiled) -> ExitCode {
         | Command::Remove { common, .. }
         | Command::Check { common, .. } => common,
     };
-    let config = match common.config.as_ref().filter(|file| !deployment::is_deployment(file)) {
-        Some(file) => {
-            node_config::load(file, None, compiled).map(|(config, _)| config).map_err(|mistakes| {
-                mistakes.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n")
-            })
-        }
-        None => deployment::Home::find().config(compiled),
-    };
-    let report = config
+    let report = load(common.config.as_deref(), compiled)
         .and_then(|config| carry_out(command, &config))
         .unwrap_or_else(|text| Report { json: json!({ "error": text }), text, is_good: false });
     let printed = match (common.json, report.is_good) {
@@ -50,6 +42,18 @@ pub(crate) fn run(command: &Command, compiled: &Compiled) -> ExitCode {
         (false, false) => writeln!(io::stderr(), "{}", report.text),
     };
     if report.is_good && printed.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+/// The configuration of an engine: from its file, or that of this host of a deployment.
+pub(crate) fn load(file: Option<&std::path::Path>, compiled: &Compiled) -> Result<Config, String> {
+    match file.filter(|file| !deployment::is_deployment(file)) {
+        Some(file) => {
+            node_config::load(file, None, compiled).map(|(config, _)| config).map_err(|mistakes| {
+                mistakes.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n")
+            })
+        }
+        None => deployment::Home::find().config(compiled),
+    }
 }
 
 fn carry_out(command: &Command, config: &Config) -> Result<Report, String> {

@@ -25,6 +25,7 @@ mod console;
 mod disaster;
 mod disk_faults;
 mod engine_killed;
+mod explain;
 mod flows;
 mod harness;
 mod ldap;

@@ -224,6 +224,11 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     (
         "rehome",
         &[
+            "admission",
+            "engine",
+            "replica",
+            "joined-cores",
+            "telephone",
             "deployment",
             "vocab",
             "sip-message",

@@ -1,0 +1,86 @@
+//! `rehome explain`: plays a call in memory, and tells its way in sentences.
+
+mod dry_run;
+
+use std::io::Write as _;
+use std::path::PathBuf;
+
+use node_config::Config;
+use node_config::sections::applications::Compiled;
+use node_config::sections::next_hops::NextHop;
+use telephone::Number;
+
+use dry_run::{End, Way};
+
+pub(crate) const EXAMPLES: &str = "Examples:\n  \
+    rehome explain --from alice 0170123456 --config office.toml\n  \
+    rehome explain --from carrier +4930123456 --json";
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Arguments {
+    /// What is dialled: a number, a name, or NAME@DOMAIN.
+    number: String,
+    /// Who dials: a user as NAME or NAME@DOMAIN, or a trunk or peer.
+    #[arg(long, value_name = "WHO")]
+    from: String,
+    /// The configuration of an engine. A host of a deployment needs none.
+    #[arg(long, short)]
+    config: Option<PathBuf>,
+    /// Prints one JSON object.
+    #[arg(long)]
+    json: bool,
+}
+
+pub(crate) fn run(arguments: &Arguments, compiled: &Compiled) -> Result<(), String> {
+    let config = crate::users::load(arguments.config.as_deref(), compiled)?;
+    // A lone node makes its secret when it starts, and any will do for a call in memory.
+    let config = config.with_generated_secret(node_config::secrets::Secret("01".repeat(32)));
+    let number = Number::typed(&arguments.number, config.plan);
+    let dialled = number.as_ref().map_or(&arguments.number[..], Number::keys);
+    let way = dry_run::play(&config, &arguments.from, dialled)?;
+    let text = match arguments.json {
+        true => serde_json::json!(way).to_string(),
+        false => sentences(&way, &config).join("\n"),
+    };
+    writeln!(std::io::stdout(), "{text}").map_err(|error| error.to_string())
+}
+
+fn sentences(way: &Way, config: &Config) -> Vec<String> {
+    let mut all = Vec::new();
+    if !way.not_run.is_empty() {
+        all.push(format!(
+            "Your applications were not run, and may decide otherwise: {}.",
+            way.not_run.join(", ")
+        ));
+    }
+    all.extend(way.rings.iter().map(|user| format!("It rings {user}. If no phone takes it:")));
+    all.extend(way.route.map(|index| route(index, config)));
+    all.push(match &way.end {
+        End::Sent { uri, from } => format!("It is sent to {uri}, from {from}."),
+        End::Taken { by } => format!("It is answered by {by}."),
+        End::Refused { status: 480, .. } if !way.rings.is_empty() => "It is refused.".into(),
+        End::Refused { status, reason } => format!("It is refused: {status} {reason}."),
+    });
+    if matches!(way.end, End::Refused { status: 403, .. }) && way.rings.is_empty() {
+        all.push(format!("The caller may dial {:?}.", way.may_dial));
+    }
+    all
+}
+
+fn route(index: usize, config: &Config) -> String {
+    let names = |hop: &NextHop| match hop {
+        NextHop::One(name) => name.clone(),
+        NextHop::InOrder(all) => all.join(", then "),
+    };
+    let b2bua = config.b2bua.as_ref();
+    match (b2bua.and_then(|it| it.routes.get(index)), b2bua.and_then(|it| it.next_hop.as_ref())) {
+        (Some(route), _) => {
+            let when = route.user_prefix.as_deref().or(route.domain.as_deref()).unwrap_or_default();
+            format!("Route {}, for {when:?}, leads to {}.", index + 1, names(&route.next_hop))
+        }
+        (None, Some(hop)) => {
+            format!("No route matches, so `b2bua.next_hop` leads to {}.", names(hop))
+        }
+        (None, None) => "No route matches, and there is no `b2bua.next_hop`.".into(),
+    }
+}

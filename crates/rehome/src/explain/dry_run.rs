@@ -1,0 +1,246 @@
+//! Gives one INVITE to an engine with the operator's configuration and users, and without sockets.
+//! No phone is registered there, so the call passes all forwards at once.
+
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, UNIX_EPOCH};
+
+use admission::{Hashes, Name, User};
+use bytes::Bytes;
+use call::{NoticeKind, Peer, Question, Whom};
+use engine::next_hops::Server;
+use engine::{Engine, Input, Output};
+use joined_cores::Site;
+use node_config::{Config, cores};
+use node_stores::users::Directory;
+use serde::Serialize;
+use serde_json::Value;
+use servlet::{Application, Cx, Decision};
+use sip_message::{HeaderName, Limits, Message, Method, Request, Uri, parse_datagram};
+use vocab::{EngineId, Instant};
+
+const ENGINE: EngineId = EngineId(1);
+/// The caller, and what every host name resolves to. Both are reserved for benchmarks (RFC 2544).
+const CALLER: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(198, 19, 255, 1)), 5060);
+const RESOLVED: Ipv4Addr = Ipv4Addr::new(198, 19, 255, 2);
+/// It stands in for the caller's own, of which only hashes are known.
+const PASSWORD: &str = "dry run";
+const USERS_WITHIN: Duration = Duration::from_secs(10);
+/// In virtual time.
+const DECIDED_WITHIN: Duration = Duration::from_secs(60);
+
+/// What has become of the call.
+#[derive(Serialize)]
+pub(super) struct Way {
+    pub(super) not_run: Vec<String>,
+    pub(super) may_dial: Vec<String>,
+    pub(super) rings: Vec<String>,
+    /// From 0. The default next hop is the one behind the last.
+    pub(super) route: Option<usize>,
+    #[serde(flatten)]
+    pub(super) end: End,
+}
+
+#[derive(Serialize)]
+#[serde(tag = "end", rename_all = "snake_case")]
+pub(super) enum End {
+    Sent { uri: String, from: String },
+    Taken { by: String },
+    Refused { status: u16, reason: String },
+}
+
+/// The B2BUA, and the route that it has chosen.
+struct Watched(Arc<dyn Application>, OnceLock<Option<usize>>);
+
+impl Application for Watched {
+    fn name(&self) -> &str {
+        self.0.name()
+    }
+
+    fn on_initial_request(&self, cx: &mut Cx<'_>, request: &Request) -> Decision {
+        let decision = self.0.on_initial_request(cx, request);
+        self.1.get_or_init(|| *cx.route_mut());
+        decision
+    }
+}
+
+struct Run {
+    site: Site,
+    directory: Directory,
+    caller: Name,
+    uri: Uri,
+    cseq: u32,
+    rings: Vec<String>,
+    /// The last application that has seen the call.
+    application: String,
+}
+
+fn name_of(text: &str, domain: &str) -> Name {
+    let text = text.strip_prefix("sip:").unwrap_or(text);
+    let (name, domain) = text.rsplit_once('@').unwrap_or((text, domain));
+    Name { name: name.into(), domain: domain.to_ascii_lowercase() }
+}
+
+/// Waits for the first reading of a database, which the directory does not announce.
+fn user(directory: &mut Directory, name: &Name) -> Result<Option<Arc<User>>, String> {
+    let began = std::time::Instant::now();
+    while began.elapsed() < USERS_WITHIN {
+        match directory.readings().and_then(|_| directory.who_is(name.clone())) {
+            Some(Input::Is(_, user)) => return Ok(user),
+            _ => std::thread::sleep(Duration::from_millis(20)),
+        }
+    }
+    Err("the users cannot be read: see `rehome users check`".into())
+}
+
+pub(super) fn play(config: &Config, from: &str, dialled: &str) -> Result<Way, String> {
+    if !config.role.has_engine() {
+        return Err("this process routes no calls: name the file of an engine".into());
+    }
+    let mut alone = cores::site(config);
+    (alone.peers, alone.backup_to) = Default::default();
+    let mut core = cores::engine(config, ENGINE, 1, alone.lone_view(1), Default::default());
+    (core.backup, core.views) = (None, vec![alone.lone_view(1)]);
+    let setting = &mut core.setting;
+    setting.protection = Default::default();
+    let own = setting.chain.extract_if(.., |it| !it.name.starts_with("rehome.")).map(|it| it.name);
+    let not_run = own.chain(setting.servlets.drain(..).map(|it| it.name().into())).collect();
+    let b2bua = setting.applications.first_mut().ok_or("this file has no [b2bua]")?;
+    let watched = Arc::new(Watched(b2bua.clone(), OnceLock::new()));
+    *b2bua = watched.clone();
+
+    let mut directory = Directory::with_snapshot_in(config, None)?;
+    let domain = core.admission.as_ref().and_then(|rules| rules.domains.first().cloned());
+    let mut caller = name_of(from, &domain.unwrap_or(setting.edge.host.to_string()));
+    let (known, mut may_dial) = (user(&mut directory, &caller)?, Vec::new());
+    let callee = name_of(dialled, &caller.domain);
+    if let Some(rules) = &mut core.admission {
+        if let Some(peer) = rules.peers.0.iter_mut().find(|peer| peer.name == from) {
+            peer.networks.extend(CALLER.to_string().parse::<admission::Network>());
+            may_dial = peer.dial.clone().unwrap_or_default();
+            caller = name_of("caller", "outside.invalid");
+        } else {
+            let known = known
+                .ok_or(format!("{from:?} is no user, trunk or peer: see `rehome users list`"))?;
+            (caller, may_dial) =
+                (known.own_name(), [&rules.home_prefixes[..], &known.dial].concat());
+        }
+    }
+    let uri = format!("sip:{}@{}", callee.name.replace('#', "%23"), callee.domain).parse();
+    let uri = uri.map_err(|_| format!("{dialled:?} is no number, name or NAME@DOMAIN"))?;
+    let mut site =
+        Site::new(Instant(0), replica::Replica::new(Instant(0), alone.lone_tier(1).replica));
+    site.add_engine(ENGINE, Engine::new(core));
+    let (rings, application) = Default::default();
+    let mut run = Run { site, directory, caller, uri, cseq: 0, rings, application };
+    let end = run.until_decided().ok_or("the call has come to no decision")?;
+    Ok(Way { not_run, may_dial, rings: run.rings, route: watched.1.get().copied().flatten(), end })
+}
+
+impl Run {
+    fn until_decided(&mut self) -> Option<End> {
+        // Menus have opening hours.
+        let now_ms = UNIX_EPOCH.elapsed().ok()?.as_millis() as u64;
+        self.site.to_engine(ENGINE, Input::Clock(vocab::WallTime(now_ms)));
+        loop {
+            match self.site.poll_output() {
+                Some(joined_cores::Output::Engine(_, output))
+                    if !matches!(output, Output::Command { .. }) =>
+                {
+                    if let Some(end) = self.hear(output) {
+                        return Some(end);
+                    }
+                }
+                Some(output) => self.site.carry(output),
+                None if self.cseq == 0 => self.invite(""),
+                None => self.site.wake_before(Instant(0) + DECIDED_WITHIN).then_some(())?,
+            }
+        }
+    }
+
+    /// It has no SDP, so that a relay is asked only by an application that answers.
+    fn invite(&mut self, more: &str) {
+        self.cseq += 1;
+        let (Self { uri, cseq, .. }, from) = (&self, self.caller.uri());
+        let text = format!(
+            "INVITE {uri} SIP/2.0\r\nVia: SIP/2.0/UDP {CALLER};branch=z9hG4bK{cseq}\r\n\
+             From: <{from}>;tag=1\r\nTo: <{uri}>\r\nCall-ID: explain\r\nCSeq: {cseq} INVITE\r\n\
+             Contact: <sip:{CALLER}>\r\n{more}\r\n"
+        );
+        self.site.to_engine(
+            ENGINE,
+            Input::Datagram { source: CALLER.into(), bytes: text.into(), offered_by: None },
+        );
+    }
+
+    fn hear(&mut self, output: Output) -> Option<End> {
+        let input = match output {
+            Output::Transmit { bytes, .. } => return self.read(&bytes),
+            Output::Ask(question) if self.directory.is_asked(&question) => self.reply(&question)?,
+            Output::Ask(_) => return Some(End::Taken { by: self.application.clone() }),
+            Output::WhoIs(name) => {
+                let mut user = user(&mut self.directory, &name).ok()?;
+                if let Some(user) = user.as_mut().and_then(Arc::get_mut) {
+                    user.hashes = Hashes::of(&user.name, &user.domain, PASSWORD);
+                }
+                Input::Is(name, user)
+            }
+            Output::LookUp { query, .. } => {
+                let place = Peer::from(SocketAddr::from((RESOLVED, 5060))).into();
+                let servers = vec![Server { place, rank: (0, 0), weight: None }];
+                Input::Found { query, servers, is_partial: false }
+            }
+            Output::Notice(notice) if notice.kind == NoticeKind::Began => {
+                self.application = notice.application;
+                return None;
+            }
+            _ => return None,
+        };
+        self.site.to_engine(ENGINE, input);
+        None
+    }
+
+    /// Asks the directory, and notes a user who is about to be rung.
+    fn reply(&mut self, question: &Question) -> Option<Input> {
+        let input = self.directory.reply(question)?;
+        if let (Input::Replied { replied, .. }, Whom::Service { name, .. }) =
+            (&input, &question.whom)
+            && question.application == "rehome.ring"
+            && name != "caller"
+        {
+            let [asked, found] = [&question.body, replied.result.as_ref().ok()?]
+                .map(|json| serde_json::from_slice::<Value>(json).unwrap_or_default());
+            let user = found["owner"].as_str().or(asked["user"].as_str())?.to_owned();
+            if found["known"] == true && !self.rings.contains(&user) {
+                self.rings.push(user);
+            }
+        }
+        Some(input)
+    }
+
+    fn read(&mut self, bytes: &Bytes) -> Option<End> {
+        let response = match parse_datagram(bytes, &Limits::default()).ok()? {
+            Message::Response(response) => response,
+            Message::Request(Request { method, uri, headers, .. }) => {
+                let from = headers.parsed_from()?.uri.to_string();
+                return (method == Method::Invite)
+                    .then(|| End::Sent { uri: uri.to_string(), from });
+            }
+        };
+        match (response.status.code(), response.headers.get(&HeaderName::ProxyAuthenticate)) {
+            (..200, _) => None,
+            (200..300, _) => Some(End::Taken { by: self.application.clone() }),
+            (_, Some(challenge)) if self.cseq == 1 => {
+                let (challenge, uri) = (String::from_utf8_lossy(challenge), self.uri.to_string());
+                let proof =
+                    admission::answer(&challenge, &self.caller.name, PASSWORD, "INVITE", &uri, 1)?;
+                self.invite(&format!("Proxy-Authorization: {proof}\r\n"));
+                None
+            }
+            (status, _) => Some(End::Refused {
+                status,
+                reason: String::from_utf8_lossy(&response.reason).into(),
+            }),
+        }
+    }
+}
