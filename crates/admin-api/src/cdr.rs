@@ -44,6 +44,8 @@ pub struct CdrQuery {
     pub from_ms: Option<u64>,
     /// Only calls that ended before then.
     pub to_ms: Option<u64>,
+    /// Only calls of the tenant with this domain.
+    pub tenant: Option<String>,
     /// Calls on the page.
     pub limit: Option<usize>,
     /// The `next` of the page before.
@@ -117,6 +119,10 @@ impl CdrQuery {
         let mut path = format!("/v1/cdrs?limit={}", self.limit());
         path.extend(self.from_ms.map(|ms| format!("&from_ms={ms}")));
         path.extend(self.to_ms.map(|ms| format!("&to_ms={ms}")));
+        if let Some(domain) = &self.tenant {
+            path.push_str("&tenant=");
+            path.extend(domain.bytes().map(|byte| format!("%{byte:02x}")));
+        }
         path.extend(self.cursor.as_ref().map(|cursor| format!("&cursor={cursor}")));
         path
     }

@@ -12,7 +12,8 @@ mod cdr;
 pub mod conference;
 mod config;
 pub mod connections;
-pub mod directory;
+pub mod dial_plan;
+mod directory;
 mod end;
 pub mod health;
 mod history;
@@ -50,6 +51,7 @@ pub use config::{
     ConfigDifference, ConfigNote, ConfigOrder, ConfigReply, ConfigTicket, SettingsReply,
 };
 pub use connections::{ConnectionsStatus, ListenerStatus};
+pub use dial_plan::{DialPlan, DialPlanReply};
 pub use directory::DirectoryStatus;
 pub use end::{EndKind, EndOrder, EndReply};
 pub use health::{HealthState, Observation, ProbedSite, SiteHealth, Step, WitnessStatus};
@@ -107,6 +109,8 @@ pub const ROUTES: &[(&str, &str)] = &[
     ("get", "/v1/trunks"),
     ("put", "/v1/trunks/{name}"),
     ("delete", "/v1/trunks/{name}"),
+    ("get", "/v1/dial-plan"),
+    ("put", "/v1/dial-plan"),
     ("get", "/v1/calls"),
     ("get", "/v1/calls/{key}"),
     ("post", "/v1/calls/{key}/round-trip"),

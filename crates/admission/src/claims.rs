@@ -47,7 +47,10 @@ pub(crate) fn disbelieve(headers: &mut Headers) {
 /// Removes credentials for our realms, from which the next hop could guess the password. Those for
 /// another realm are the next hop's own (RFC 3261 §22.3).
 pub(crate) fn consume_credentials(headers: &mut Headers, config: &Config) {
-    let is_ours = |fields: Fields<'_>| config.domains.iter().any(|it| *it == fields.realm);
+    let is_ours = |fields: Fields<'_>| {
+        config.domains.iter().any(|it| *it == fields.realm)
+            || config.tenants.contains_key(&*fields.realm)
+    };
     headers.retain(|name, value| {
         !matches!(name, HeaderName::Authorization | HeaderName::ProxyAuthorization)
             || !Fields::read(value).map_or(config.has_users(), is_ours)

@@ -1,5 +1,7 @@
 //! What the stage is told at its start. It has to be the same at all engines of all sites.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use sip_message::{Host, Uri};
@@ -7,6 +9,7 @@ use telephone::{Number, Plan};
 
 use crate::destination::Dialled;
 use crate::digest::Algorithm;
+use crate::ownership::Blocks;
 use crate::peers::Peers;
 use crate::user::{Bounds, Name};
 
@@ -60,6 +63,14 @@ pub struct Config {
     pub emergency_strangers_calls_max: u32,
     /// How many calls an address may make that is no peer.
     pub source_bounds: Bounds,
+    /// The domain of the tenant whose rules these are.
+    pub tenant: Option<String>,
+    /// How many calls that tenant may have.
+    pub tenant_bounds: Bounds,
+    /// The rules of each tenant, by its domain. Only the operator's rules have any.
+    pub tenants: BTreeMap<String, Arc<Self>>,
+    /// The public numbers of those tenants.
+    pub blocks: Blocks,
 }
 
 /// What becomes of a request whose From names another than the user who has logged in.
@@ -97,6 +108,10 @@ impl Default for Config {
             emergency_strangers_per_minute: 2,
             emergency_strangers_calls_max: 4,
             source_bounds: Bounds::default(),
+            tenant: None,
+            tenant_bounds: Bounds::default(),
+            tenants: BTreeMap::new(),
+            blocks: Blocks::default(),
         }
     }
 }
@@ -157,9 +172,12 @@ impl Config {
         (self.is_ours(uri) && is_other).then(|| telephone::at_host(uri, domain))?
     }
 
-    /// Whether a user with this `dial` may call a URI outside the office.
+    /// Whether a user with this `dial` may call a URI outside the office. That of a tenant gets
+    /// out only by its routes: a host of its choice could be another tenant's carrier.
     #[must_use]
     pub fn may_dial(&self, dial: &[String], uri: &Uri) -> bool {
-        crate::destination::allows(&[&self.home_prefixes, dial], uri, self.is_ours(uri), self.plan)
+        let is_ours = self.is_ours(uri);
+        (is_ours || self.tenant.is_none())
+            && crate::destination::allows(&[&self.home_prefixes, dial], uri, is_ours, self.plan)
     }
 }

@@ -15,12 +15,11 @@ use crate::digest::{Algorithm, Fields};
 use crate::guesses::Guesses;
 use crate::known::{Known, Nearness};
 use crate::nonce::{Nonce, Used};
+use crate::sender::{credentials_of, sender};
 use crate::stats::Stats;
 use crate::user::{Name, User};
 use crate::verdict::{Arrived, Refusal, Stop, forbidden};
 
-/// Headers with credentials that are read of one request.
-const CREDENTIALS_MAX: usize = 8;
 /// What a password is checked against when there is no user, so that it takes as long.
 const NO_HASH: &str = "----------------------------------------------------------------";
 /// These bits of a nonce's request are set when it comes with the challenge by SHA-256 that follows
@@ -44,25 +43,16 @@ struct Offered<'a> {
     name: Name,
 }
 
-/// Where a phone is. Behind a peer that is what the peer has noted in the phone's Via.
-pub(crate) fn sender(request: &Request, arrived: &Arrived, config: &Config) -> SocketAddr {
-    let behind = config.peers.at(arrived.source).and_then(|_| {
-        let via = request.headers.vias().ok()?.into_iter().nth(1)?;
-        let port = via.rport().flatten().or(via.port).unwrap_or(5060);
-        Some(SocketAddr::new(via.received().or(via.host.ip())?, port))
-    });
-    behind.unwrap_or(arrived.source)
-}
-
 fn is_second(nonce: Nonce) -> bool {
     nonce.request & SECOND_CHALLENGE == SECOND_CHALLENGE
 }
 
-fn credentials_of(request: &Request) -> impl Iterator<Item = Fields<'_>> {
-    let lines = request.headers.iter().filter(|(name, _)| {
-        matches!(name, HeaderName::Authorization | HeaderName::ProxyAuthorization)
-    });
-    lines.take(CREDENTIALS_MAX).filter_map(|(_, value)| Fields::read(value))
+/// The name is part of the stored hash, so no other spelling of it can be checked.
+fn wrong_login(name: &Name) -> Stop {
+    forbidden(match name.name.contains('@') {
+        true => "Log In Without The Domain In The Name",
+        false => "Wrong User Or Password",
+    })
 }
 
 fn outlasts_its_login(request: &Request) -> bool {
@@ -97,9 +87,11 @@ impl Login {
     ) -> Result<(Name, Arc<User>), Stop> {
         let sender = sender(request, arrived, &self.config);
         let source = known.host_key(sender.ip());
+        let config = self.config.clone();
+        let realm = config.realm_for(request, arrived, known);
         let next = Nonce { made_s: arrived.wall_s, source, request: arrived.id };
         let Some(Offered { fields, algorithm, nonce, name }) = self.offered(request) else {
-            return Err(self.without_credentials(request, next, stats).into());
+            return Err(self.without_credentials(request, (realm, next), stats).into());
         };
         // Without `qop` the digest does not cover the count, so a replay could raise that.
         let count: &str = if fields.qop.is_empty() { "" } else { &fields.nc };
@@ -114,7 +106,7 @@ impl Login {
         };
         if is_replayed || !is_in_time || nonce.source != source {
             *(if is_replayed { &mut stats.replayed } else { &mut stats.stale }) += 1;
-            return Err(self.challenge(request, next, true, stats).into());
+            return Err(self.challenge(request, (realm, next), true, stats).into());
         }
         if !self.is_for(&fields.uri, &request.uri) {
             return Err(Refusal::new(StatusCode::BAD_REQUEST, "Digest Is For Another URI").into());
@@ -146,19 +138,14 @@ impl Login {
                     && !is_second(nonce) =>
             {
                 let second = Nonce { request: next.request | SECOND_CHALLENGE, ..next };
-                return Err(self.challenge(request, second, true, stats).into());
+                return Err(self.challenge(request, (realm, second), true, stats).into());
             }
             (Some(_), None) => stats.no_hash += 1,
             (None, _) => stats.unknown_users += 1,
         }
         let guess = self.secret.authenticate(&[b"guess", fields.response.as_bytes()]);
         self.guesses.note_wrong(arrived.now, guesser, guess);
-        // The name is part of the stored hash, so no other spelling of it can be checked.
-        let reason = match name.name.contains('@') {
-            true => "Log In Without The Domain In The Name",
-            false => "Wrong User Or Password",
-        };
-        Err(wait.map_or_else(|| forbidden(reason), Stop::from))
+        Err(wait.map_or_else(|| wrong_login(&name), Stop::from))
     }
 
     /// Adds the fingerprint to the identity of the request that was just proven.
@@ -202,7 +189,12 @@ impl Login {
 
     /// The answer to a request without usable credentials. If it has tried to answer a challenge of
     /// ours, the reason phrase says what was wrong, or its user would doubt the password.
-    fn without_credentials(&self, request: &Request, next: Nonce, stats: &mut Stats) -> Refusal {
+    fn without_credentials(
+        &self,
+        request: &Request,
+        next: (&str, Nonce),
+        stats: &mut Stats,
+    ) -> Refusal {
         let is_for_us = |fields: &Fields<'_>| Nonce::read(&fields.nonce, &self.secret).is_some();
         let Config { algorithms, domains, is_qop_optional, .. } = &*self.config;
         let Some(tried) = credentials_of(request).find(is_for_us) else {
@@ -301,25 +293,16 @@ impl Login {
     fn challenge(
         &self,
         request: &Request,
-        nonce: Nonce,
+        (realm, nonce): (&str, Nonce),
         is_stale: bool,
         stats: &mut Stats,
     ) -> Refusal {
         stats.challenged += 1;
         let algorithms = self.algorithms_for(request, nonce);
-        let headers = &request.headers;
-        let (status, header, is_by_to) = match request.method == Method::Register {
-            true => (StatusCode::UNAUTHORIZED, HeaderName::WwwAuthenticate, true),
-            false => {
-                let status = StatusCode::PROXY_AUTHENTICATION_REQUIRED;
-                (status, HeaderName::ProxyAuthenticate, false)
-            }
+        let (status, header) = match request.method == Method::Register {
+            true => (StatusCode::UNAUTHORIZED, HeaderName::WwwAuthenticate),
+            false => (StatusCode::PROXY_AUTHENTICATION_REQUIRED, HeaderName::ProxyAuthenticate),
         };
-        let who = (self.config.domains.len() > 1)
-            .then(|| if is_by_to { headers.to() } else { headers.from() });
-        let realm = who.and_then(|who| self.config.domain_of(&who.ok()?.uri));
-        let realm = realm.or_else(|| self.config.domain_of(&request.uri));
-        let realm = realm.or(self.config.domains.first().map(String::as_str)).unwrap_or_default();
         let (nonce, stale) =
             (nonce.print(&self.secret), if is_stale { ", stale=true" } else { "" });
         let mut refusal = Refusal::new(status, status.default_reason());

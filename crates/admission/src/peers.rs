@@ -2,12 +2,14 @@
 
 use std::net::{IpAddr, SocketAddr};
 use std::str::FromStr;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use ipnet::IpNet;
 use sip_message::Headers;
 use vocab::Peer;
 
+use crate::ownership::Serves;
 use crate::trunk::TrunkPeer;
 use crate::user::Bounds;
 
@@ -78,6 +80,8 @@ pub struct TrustedPeer {
     pub dial: Option<Vec<String>>,
     /// Of the carrier of a trunk.
     pub trunk: Option<TrunkPeer>,
+    /// Whose calls it carries.
+    pub serves: Serves,
 }
 
 impl TrustedPeer {
@@ -96,20 +100,27 @@ impl TrustedPeer {
 
 /// All of them.
 #[derive(Clone, Debug, Default)]
-pub struct Peers(pub Vec<TrustedPeer>);
+pub struct Peers(pub Arc<[TrustedPeer]>);
 
 impl Peers {
     /// The peer that names this address most narrowly.
     #[must_use]
     pub fn at(&self, address: SocketAddr) -> Option<&TrustedPeer> {
-        self.on_line(address, None)
+        self.on_line(address, None, None)
     }
 
-    /// The same; but of several trunks with one carrier, it is the one of this name.
-    pub(crate) fn on_line(&self, address: SocketAddr, line: Option<&[u8]>) -> Option<&TrustedPeer> {
+    /// The same; but of several trunks with one carrier, it is the one of this name or tenant.
+    pub(crate) fn on_line(
+        &self,
+        address: SocketAddr,
+        line: Option<&[u8]>,
+        tenant: Option<&str>,
+    ) -> Option<&TrustedPeer> {
         let is_named = |it: &TrustedPeer| it.trunk.is_some() && line == Some(it.name.as_bytes());
         let found = self.0.iter().filter_map(|peer| Some((peer, peer.narrowness(address)?)));
-        found.max_by_key(|(peer, narrowness)| (*narrowness, is_named(peer))).map(|(peer, _)| peer)
+        found
+            .max_by_key(|(peer, narrowness)| (*narrowness, is_named(peer), peer.serves.has(tenant)))
+            .map(|(peer, _)| peer)
     }
 
     /// The sender of a message, with the port by which it is known as a peer, or as none.

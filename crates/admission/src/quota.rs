@@ -8,7 +8,7 @@ use sip_message::{Method, Request, StatusCode};
 use vocab::{Label, LabelKind};
 
 use crate::config::Config;
-use crate::login::sender;
+use crate::sender::sender;
 use crate::user::Bounds;
 use crate::verdict::{Admitted, Arrived, Quota, Refusal};
 
@@ -24,6 +24,7 @@ impl Quota {
         let reason = if self.bounds.calls_max.is_some_and(|max| calls >= max) {
             match self.label.is(LabelKind::Subscriber) {
                 true => "Too Many Subscriptions",
+                false if self.label.is(LabelKind::Tenant) => "Tenant Has Too Many Calls At Once",
                 false => "Too Many Calls At Once",
             }
         } else if self.bounds.calls_per_minute.is_some_and(|max| begun >= max) {
@@ -41,8 +42,8 @@ impl Quota {
     }
 }
 
-/// Adds the quotas of the user, the peer and the source of a call that is no emergency, or that of
-/// a subscriber.
+/// Adds the quotas of the tenant, the user, the peer and the source of a call that is no emergency,
+/// or that of a subscriber.
 pub(crate) fn add(admitted: &mut Admitted, request: &Request, arrived: &Arrived, config: &Config) {
     let Admitted { identity, bounds, quotas, .. } = admitted;
     // Even without a bound, the label is how the subscriptions of a user are found.
@@ -53,7 +54,10 @@ pub(crate) fn add(admitted: &mut Admitted, request: &Request, arrived: &Arrived,
     if request.method != Method::Invite || identity.is_emergency {
         return;
     }
-    let peer = config.peers.at(arrived.source);
+    let peer = config.peers.0.iter().find(|peer| identity.peer.as_ref() == Some(&peer.name));
+    quotas.extend(
+        config.tenant.iter().map(|it| Quota::new(LabelKind::Tenant, it, config.tenant_bounds)),
+    );
     quotas.extend(identity.user.as_ref().map(|user| Quota::new(LabelKind::User, user, *bounds)));
     quotas.extend(peer.map(|peer| Quota::new(LabelKind::Peer, &peer.name, peer.bounds)));
     if peer.is_none_or(|peer| peer.is_for_phones) {

@@ -15,10 +15,11 @@ use crate::config::{Config, WrongFrom};
 use crate::destination::{Dialled, allows};
 use crate::emergency::{self, Strangers};
 use crate::known::{Known, Nearness};
-use crate::login::{Login, sender};
+use crate::login::Login;
 use crate::numbers::{self, Owners};
 use crate::peers::TrustedPeer;
 use crate::quota;
+use crate::sender::sender;
 use crate::stats::Stats;
 use crate::trunk;
 use crate::user::{Bounds, Name, User};
@@ -29,6 +30,7 @@ const REGISTERED_S_MAX: u32 = 3_600;
 
 /// The admission stage of one engine.
 pub struct Admission {
+    /// While a request of a tenant is judged, these are the tenant's rules.
     config: Arc<Config>,
     login: Login,
     known: Known,
@@ -51,8 +53,7 @@ impl Admission {
     /// Takes other rules, and remembers nonces, wrong passwords and phones. The life of a nonce and
     /// the wait after wrong passwords must be as before.
     pub fn change(&mut self, config: Config) {
-        self.config = Arc::new(config);
-        self.login.change(self.config.clone());
+        self.go_by(Arc::new(config));
     }
 
     /// Takes a rotated secret, which has the naming key of the one before.
@@ -73,14 +74,14 @@ impl Admission {
     /// The user that an address names, if it is of a domain of ours.
     #[must_use]
     pub fn name_of(&self, address: &Uri) -> Option<Name> {
-        self.config.name_of(address)
+        self.config.tenant_at(address).unwrap_or(&self.config).name_of(address)
     }
 
     /// The user who will answer the challenge of a REGISTER. If the directory is asked at once,
     /// that answer does not have to wait, and is judged only once.
     #[must_use]
     pub fn expected_after(&self, register: &Request) -> Option<Name> {
-        self.config.name_of(&register.headers.to().ok()?.uri)
+        self.name_of(&register.headers.to().ok()?.uri)
     }
 
     /// The answer to [`Question::WhereIs`](crate::Question::WhereIs).
@@ -121,18 +122,59 @@ impl Admission {
         arrived: &Arrived,
         stats: &mut Stats,
     ) -> Result<Admitted, Stop> {
+        self.as_its_tenant(request, arrived, |stage, request| {
+            stage.judge_first(request, arrived, stats)
+        })
+    }
+
+    fn as_its_tenant<T>(
+        &mut self,
+        request: &mut Request,
+        arrived: &Arrived,
+        judge: impl FnOnce(&mut Self, &mut Request) -> Result<T, Stop>,
+    ) -> Result<T, Stop> {
+        let all = self.config.clone();
+        let of = |domain: &str| all.tenants.get(domain);
+        let rules = if Peer::from(arrived.source).is_hairpin() {
+            let tenant = all.tenant_of_hairpin(request);
+            tenant.map(|it| of(&it).ok_or_else(|| forbidden("Tenant Is Gone"))).transpose()?
+        } else if all.tenants.is_empty() {
+            None
+        } else if self.is_open_to(arrived.source) && request.method != Method::Register {
+            all.tenant_of_peer(request, arrived).and_then(of)
+        } else {
+            all.claimed_domain(request, arrived, &self.known).and_then(of)
+        };
+        let Some(rules) = rules else { return judge(self, request) };
+        self.go_by(rules.clone());
+        let verdict = judge(self, request);
+        self.go_by(all);
+        verdict
+    }
+
+    fn go_by(&mut self, config: Arc<Config>) {
+        self.login.change(config.clone());
+        self.config = config;
+    }
+
+    fn judge_first(
+        &mut self,
+        request: &mut Request,
+        arrived: &Arrived,
+        stats: &mut Stats,
+    ) -> Result<Admitted, Stop> {
         if Peer::from(arrived.source).is_hairpin() {
             return self.of_hairpin(request, arrived, stats);
         }
         let config = self.config.clone();
-        let peer = config.peers.on_line(arrived.source, trunk::line(request));
+        let peer =
+            config.peers.on_line(arrived.source, trunk::line(request), config.tenant.as_deref());
         let is_open = self.is_open_to(arrived.source);
-        if peer.and_then(|peer| peer.trunk.as_ref()).is_some_and(|trunk| trunk.is_called_in_to)
-            && let Some(uri) = trunk::called_in_to(request)
-        {
-            request.uri = uri;
-        }
         if let Some(trunk) = peer.and_then(|peer| peer.trunk.as_ref()) {
+            if let Some(uri) = trunk.is_called_in_to.then(|| trunk::called_in_to(request)).flatten()
+            {
+                request.uri = uri;
+            }
             if let Some(format) = trunk.format {
                 trunk::normalise(request, format, config.plan);
             }
@@ -153,6 +195,7 @@ impl Admission {
             self.of_user(request, arrived, stats)?
         };
         let identity = &mut admitted.identity;
+        identity.tenant.clone_from(&config.tenant);
         identity.peer = peer.map(|peer| peer.name.clone());
         identity.source = Some(arrived.source.ip().to_canonical());
         identity.is_emergency = emergency.is_some();
@@ -201,20 +244,32 @@ impl Admission {
             && !self.is_open_to(arrived.source)
             && !request.headers.contains(&identity::HEADER)
         {
-            let target = referred_to(request)?;
-            let mut identity = Identity { is_barred: true, ..Identity::default() };
-            if !self.config.is_ours(&target) || Dialled::by(&target) != Dialled::Name {
-                let (_, admitted) = self.reach(request, &target, arrived, stats)?;
-                if let Some(uri) =
-                    self.config.attended(request, &target).filter(|_| admitted.identity.is_barred)
-                {
-                    request.headers.set(HeaderName::ReferTo, format!("<{uri}>"));
-                }
-                identity = admitted.identity;
-            }
-            identity.write(&mut request.headers);
+            self.as_its_tenant(request, arrived, |stage, refer| {
+                stage.judge_refer(refer, arrived, stats)
+            })?;
         }
         self.clean(&mut request.headers, arrived.source);
+        Ok(())
+    }
+
+    fn judge_refer(
+        &mut self,
+        request: &mut Request,
+        arrived: &Arrived,
+        stats: &mut Stats,
+    ) -> Result<(), Stop> {
+        let target = referred_to(request)?;
+        let mut identity = Identity { is_barred: true, ..Identity::default() };
+        if !self.config.is_ours(&target) || Dialled::by(&target) != Dialled::Name {
+            let (_, admitted) = self.reach(request, &target, arrived, stats)?;
+            if let Some(uri) =
+                self.config.attended(request, &target).filter(|_| admitted.identity.is_barred)
+            {
+                request.headers.set(HeaderName::ReferTo, format!("<{uri}>"));
+            }
+            identity = admitted.identity;
+        }
+        identity.write(&mut request.headers);
         Ok(())
     }
 
@@ -234,10 +289,11 @@ impl Admission {
         let mut identity = identity.ok_or_else(|| forbidden("Not From A Call"))?;
         identity.is_emergency = emergency::number(request, config).is_some();
         identity.is_barred &= !identity.is_emergency && !arrived.is_for_a_dialog;
+        identity.tenant.clone_from(&config.tenant);
         let mut admitted = Admitted::default();
-        if let Some(uri) = identity.user.as_ref().filter(|_| identity.is_proven)
-            && let Some(name) = uri.parse().ok().and_then(|uri| config.name_of(&uri))
-        {
+        if let Some(uri) = identity.user.as_ref().filter(|_| identity.is_proven) {
+            let name = uri.parse().ok().and_then(|uri| config.name_of(&uri));
+            let name = name.ok_or_else(|| forbidden("User Is Of Another Tenant"))?;
             let user = self.known.user(arrived, &name, stats)?;
             let user = user.ok_or_else(|| forbidden("User Is Gone"))?;
             let number = user.number.as_ref().map(|it| format!(", <tel:{it}>")).unwrap_or_default();
@@ -439,6 +495,10 @@ impl Admission {
         if by_address.identity.user.is_some()
             || config.peers.at(arrived.source).is_some()
             || self.known.has_phone_at(arrived.now, sender)
+                && self
+                    .known
+                    .domain_at(arrived.now, sender)
+                    .is_none_or(|its| config.domains.iter().any(|it| it == its))
         {
             return Ok(by_address);
         }

@@ -93,6 +93,8 @@ pub struct Conference {
     pub rooms: Vec<Room>,
     /// How numbers are dialled.
     pub plan: Plan,
+    /// What follows the number in the name of a room, since all tenants share the mixers.
+    pub suffix: String,
 }
 
 impl Conference {
@@ -115,7 +117,7 @@ impl Application for Conference {
     fn new(rooms: Vec<Room>) -> Result<Self, String> {
         match rooms.iter().enumerate().find_map(|(index, room)| room.mistake(&rooms[..index])) {
             Some((_, what, remedy)) => Err(format!("{what}: {remedy}")),
-            None => Ok(Self { rooms, plan: Plan::default() }),
+            None => Ok(Self { rooms, plan: Plan::default(), suffix: String::new() }),
         }
     }
 
@@ -149,7 +151,9 @@ impl Application for Conference {
             }
             // A sound that is missing keeps nobody out.
             Event::Played(_) | Event::SoundFailed(_, Verb::Play, _) => match *call.state() {
-                Visit { is_admitted: true, .. } => call.join(CALLER, &room.number),
+                Visit { is_admitted: true, .. } => {
+                    call.join(CALLER, &format!("{}{}", room.number, self.suffix))
+                }
                 Visit { tries: TRIES_MAX.., .. } => call.end(),
                 Visit { .. } => Ok(()),
             },

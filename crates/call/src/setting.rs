@@ -7,9 +7,10 @@ pub(crate) mod media;
 mod packages;
 pub(crate) mod phones;
 pub(crate) mod rel100;
+pub(crate) mod tenants;
 pub(crate) mod trunk;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -118,6 +119,8 @@ pub struct Setting {
     pub media: Option<media::MediaSetting>,
     /// Bounds on one call.
     pub limits: CallLimits,
+    /// The settings of the tenants, by their domains.
+    pub tenants: BTreeMap<String, Self>,
 }
 
 /// The levels of protection: `acknowledged`, or else `steady`.
@@ -215,6 +218,7 @@ impl Setting {
             attests: None,
             media: None,
             limits: CallLimits::default(),
+            tenants: BTreeMap::new(),
         }
     }
 
@@ -235,7 +239,7 @@ impl Setting {
     /// Whether an application that dials this URI means a user or a route of ours.
     pub(crate) fn is_hairpinned(&self, uri: &sip_message::Uri) -> bool {
         uri.port().is_none_or(|port| port == self.edge.port)
-            && self.rules.as_ref().is_some_and(|rules| rules.domain_of(uri).is_some())
+            && self.serving(uri).rules.as_ref().is_some_and(|rules| rules.domain_of(uri).is_some())
             && self.moves_calls()
     }
 

@@ -9,6 +9,7 @@ mod media;
 mod prack;
 mod resumed;
 mod tear_down;
+mod tenant;
 pub mod termination;
 
 use servlet::EndReason;
@@ -50,6 +51,9 @@ impl Call {
         input: Input<'_>,
         setting: &Setting,
     ) -> Step {
+        if let Some(refusal) = self.take_tenant(&input) {
+            return self.stepped(before, now, setting, |stepper| stepper.effects.push(refusal));
+        }
         let sip = |stepper: &mut Stepper<'_>, input: Input<'_>| match input {
             Input::Request { request, source } => stepper.on_request(request, source),
             Input::Aimed { request, source, to } => {

@@ -83,7 +83,7 @@ impl Stepper<'_> {
 /// A step in which nothing has happened yet.
 pub(crate) fn stepper<'a>(call: &'a mut Call, now: Instant, setting: &'a Setting) -> Stepper<'a> {
     Stepper {
-        env: Env { key: call.key, now, setting },
+        env: Env { key: call.key, now, setting: setting.of_tenant(&call.crossing.tenant) },
         call,
         is_aimed: false,
         aimed_at: None,

@@ -7,6 +7,7 @@ use std::path::Path;
 
 use node_config::Config;
 use node_config::sections::applications::Compiled;
+use node_config::sections::users::domains::Domains;
 use node_stores::directory::{Contents, Settings, Store};
 
 use crate::expand::{DERIVED, SECRET};
@@ -60,9 +61,8 @@ impl Drop for Trial {
 }
 
 /// The domains of the users.
-pub(crate) fn domains<'a>(mut configs: impl Iterator<Item = &'a Config>) -> Vec<String> {
-    let registrar = configs.find_map(|it| it.users.as_ref().and(it.registrar.as_ref()));
-    registrar.map(|it| it.domains.clone()).unwrap_or_default()
+pub(crate) fn domains<'a>(mut configs: impl Iterator<Item = &'a Config>) -> Domains {
+    configs.find(|it| it.users.is_some()).map(|it| Domains::of(it)).unwrap_or_default()
 }
 
 impl Proposal {
@@ -109,7 +109,7 @@ impl Proposal {
         {
             all.insert(format!("each host needs its own {path}: only a relative path travels"));
         }
-        if domains(hosts.iter().flat_map(|it| it.configs.values())).is_empty() {
+        if domains(hosts.iter().flat_map(|it| it.configs.values())).own.is_empty() {
             all.insert("no drill can pass without [users] and [registrar]".into());
         }
         if hosts.iter().all(|it| it.host.site != 0) {

@@ -35,6 +35,12 @@ pub struct Config {
 impl Config {
     /// Lets the policy stage of calls go by the same rules as admission.
     pub(crate) fn share_rules(&mut self) {
+        if let Some(all) = &mut self.admission {
+            all.share_peers();
+            for (domain, setting) in &mut self.setting.tenants {
+                setting.rules = all.tenants.get(domain).cloned();
+            }
+        }
         let rules = self.admission.as_ref().filter(|rules| rules.bars_anybody());
         self.setting.rules = rules.cloned().map(std::sync::Arc::new);
     }

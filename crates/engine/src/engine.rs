@@ -202,7 +202,7 @@ impl Engine {
                 self.sites.note_doubt(now, may);
             }
             Input::StoodStill => self.tellers.outdate(),
-            Input::Clock(wall) => self.config.setting.wall = (now, wall),
+            Input::Clock(wall) => self.config.setting.update(|it| it.wall = (now, wall)),
             Input::Drain(true) => self.takes = Takes::Nothing,
             Input::Drain(false) => self.takes = Takes::All,
             Input::TakeOnlyEmergencies => self.takes = Takes::Emergencies,
@@ -273,8 +273,10 @@ impl Engine {
         self.hops.change(now, next_hops.clone());
         old.next_hops = next_hops;
         // The engine has learnt these while it ran.
-        (setting.wall, setting.schema_max) = (old.setting.wall, old.setting.schema_max);
-        setting.watch = old.setting.watch.take();
+        setting.update(|it| {
+            (it.wall, it.schema_max) = (old.setting.wall, old.setting.schema_max);
+            it.watch.clone_from(&old.setting.watch);
+        });
         match (&mut self.entrance, admission.clone()) {
             (Some(entrance), Some(rules)) => entrance.admission.change(rules),
             (entrance, rules) => *entrance = rules.map(|it| Entrance::new(it, &setting.secret)),
@@ -291,7 +293,9 @@ impl Engine {
     fn on_gate(&mut self, now: Instant, message: GateMessage) {
         match message {
             GateMessage::Sites { schema, .. } => {
-                self.config.setting.schema_max = schema.clamp(SCHEMA_FIRST, call::SCHEMA);
+                self.config
+                    .setting
+                    .update(|it| it.schema_max = schema.clamp(SCHEMA_FIRST, call::SCHEMA));
                 let outranked = self.sites.outranks_any();
                 self.sites.note(message);
                 // A cached header lacks the newest acknowledgements, which say what has crossed.

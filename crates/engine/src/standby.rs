@@ -74,7 +74,7 @@ impl Standby {
         (stats, refusals): (Stats, Refusals),
     ) -> Engine {
         let mut config = self.0.config.clone();
-        config.setting.watch = Some(watch);
+        config.setting.update(|it| it.watch = Some(watch.clone()));
         let (tier, sites, takes) = (self.0.tier.split_off(), self.0.sites.clone(), self.0.takes);
         Engine {
             tier,

@@ -294,7 +294,7 @@ impl Engine {
                 }
                 Effect::Notice(notice) => {
                     if notice.kind == call::NoticeKind::ByeChallenged {
-                        self.config.setting.note_bye_challenger(&notice.text);
+                        self.config.setting.update(|it| it.note_bye_challenger(&notice.text));
                     }
                     self.tier.push(Output::Notice(notice));
                 }

@@ -16,6 +16,8 @@ pub static HEADER: HeaderName = HeaderName::Other(Bytes::from_static(b"Rehome-Id
 const IMS: &str = "ims";
 /// How the words begin that tell what the verification of STIR/SHAKEN has found.
 const STIR: &str = "stir-";
+/// The word with the domain of the tenant.
+pub const TENANT: &str = "tenant";
 /// The word with the `verstat` of a call that was verified.
 pub const VERSTAT: &str = "stir-verstat";
 /// The word with the attestation of a call that has passed the verification.
@@ -51,6 +53,8 @@ pub(crate) fn prepend(headers: &mut Headers, words: &str) {
 pub struct Identity {
     /// The URI of the user.
     pub user: Option<String>,
+    /// The domain of the tenant that it was admitted to.
+    pub tenant: Option<String>,
     /// The name of the trusted peer that the request came from.
     pub peer: Option<String>,
     /// The URI of that peer's P-Asserted-Identity.
@@ -87,6 +91,7 @@ impl Identity {
         for word in str::from_utf8(value).unwrap_or_default().split(' ') {
             match word.split_once('=').unwrap_or((word, "")) {
                 ("user", uri) => identity.user = Some(uri.into()),
+                (TENANT, domain) => identity.tenant = Some(domain.into()),
                 ("peer", name) => identity.peer = Some(name.into()),
                 ("asserted", uri) => identity.asserted = Some(uri.into()),
                 ("replaces-at", uri) => identity.replaces_at = Some(uri.into()),
@@ -108,6 +113,7 @@ impl Identity {
         let source = self.source.map(printed);
         let words = [
             ("user=", self.user.as_deref()),
+            ("tenant=", self.tenant.as_deref()),
             ("peer=", self.peer.as_deref()),
             ("asserted=", self.asserted.as_deref()),
             ("replaces-at=", self.replaces_at.as_deref()),

@@ -46,11 +46,19 @@ pub struct Findings<'a> {
     warnings: Vec<Warning>,
     /// Sections that could not be read as they were meant: nothing more is said of them.
     unsure: BTreeSet<String>,
+    /// The index of the tenant whose office is being checked.
+    pub(crate) tenant: Option<String>,
 }
 
 impl<'a> Findings<'a> {
     pub(super) fn new(lines: &'a Lines<'a>) -> Self {
-        Self { lines, mistakes: Vec::new(), warnings: Vec::new(), unsure: BTreeSet::new() }
+        Self {
+            lines,
+            mistakes: Vec::new(),
+            warnings: Vec::new(),
+            unsure: BTreeSet::new(),
+            tenant: None,
+        }
     }
 
     /// Begins with what the reading of the file has found.
@@ -58,14 +66,27 @@ impl<'a> Findings<'a> {
         Self { mistakes, unsure, ..self }
     }
 
+    /// `None` for what a tenant takes from the operator, where it has been told already.
+    fn line_of(&self, path: &[&str]) -> Option<usize> {
+        let Some(index) = &self.tenant else { return Some(self.lines.of(path)) };
+        let within = |path: &[&str]| self.lines.of(&[&["tenant", index], path].concat());
+        match path {
+            _ if self.unsure.contains("tenant") => None,
+            ["b2bua" | "ring" | "menu" | "conference", ..] | ["sip"] => Some(within(path)),
+            [_, "home_prefixes" | "emergency", ..] => Some(within(&path[1..])),
+            _ => None,
+        }
+    }
+
     pub(super) fn mistake(&mut self, path: &[&str], what: String, remedy: &str) {
         if path.first().is_some_and(|section| self.unsure.contains(*section)) {
             return;
         }
         // What is missing altogether is told where the role that needs it is named, or at the top.
-        let line = match self.lines.of(path) {
-            0 => self.lines.of(&["role"]).max(1),
-            line => line,
+        let line = match self.line_of(path) {
+            None => return,
+            Some(0) => self.lines.of(&["role"]).max(1),
+            Some(line) => line,
         };
         let file = self.lines.file.to_owned();
         self.mistakes.push(Mistake { file, line, what, remedy: remedy.into() });
@@ -81,12 +102,20 @@ impl<'a> Findings<'a> {
     }
 
     pub(super) fn warning(&mut self, path: &[&str], what: &str) {
-        self.warnings.push(Warning { line: self.lines.of(path), what: what.into(), remedy: None });
+        self.warnings.extend(self.line_of(path).map(|line| Warning {
+            line,
+            what: what.into(),
+            remedy: None,
+        }));
     }
 
     /// A mistake for `rehome check`, and a warning for a process, whose other calls must go on.
     pub(super) fn flaw(&mut self, path: &[&str], what: String, remedy: &'static str) {
-        self.warnings.push(Warning { line: self.lines.of(path), what, remedy: Some(remedy) });
+        self.warnings.extend(self.line_of(path).map(|line| Warning {
+            line,
+            what,
+            remedy: Some(remedy),
+        }));
     }
 
     pub(super) fn into_result(mut self) -> Result<Vec<Warning>, Vec<Mistake>> {

@@ -7,7 +7,7 @@ use crate::secrets::{self, Secret};
 use crate::sections::applications::Compiled;
 use crate::sections::{
     admission, applications, capture, country, listeners, menu, notifier, regions, registrar,
-    services, site, sites, snmp, stir_shaken, storage, tap, tls, trunk,
+    services, site, sites, snmp, stir_shaken, storage, tap, tenant, tls, trunk,
 };
 use crate::{Checked, Resolved, Role, check, mistake};
 
@@ -53,6 +53,7 @@ impl Config {
         secrets::files::queue_secrets(&mut config, &mut findings);
         tls::read_tokens(&mut config, &mut findings);
         country::read(&mut config, &mut findings);
+        tenant::check::read(&mut config, &mut findings);
         services::check(&mut config, &mut findings);
         storage::check(&mut config, &mut findings);
         config.application_names = applications::names(&config, compiled);
@@ -71,6 +72,7 @@ impl Config {
         tls::check(&config, &mut findings);
         admission::check(&config, &mut findings);
         trunk::install(&mut config, &mut findings);
+        tenant::check::install(&mut config, &mut findings);
         stir_shaken::check(&config, &mut findings);
         findings.into_result().map(|warnings| (Self(config), warnings))
     }

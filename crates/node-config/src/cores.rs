@@ -205,17 +205,55 @@ pub fn engine(
     view: PartitionView,
     stir: StirShaken,
 ) -> engine::Config {
+    let mut setting = setting_of(config, &stir);
+    let mut admission = crate::sections::admission::resolved(config);
+    if let Some(all) = &mut admission {
+        all.blocks = config.blocks();
+        for (tenant, office) in config.offices() {
+            let mut rules = crate::sections::admission::resolved(&office).unwrap_or_default();
+            rules.tenant_bounds.calls_max = tenant.calls_max;
+            rules.tenant_bounds.calls_per_minute = tenant.calls_per_minute;
+            all.tenants.insert(tenant.domain.clone(), rules.into());
+            setting.tenants.insert(tenant.domain.clone(), setting_of(&office, &stir));
+        }
+    }
+    let mut limits = engine::Limits::default();
+    set(&mut limits.turns_max, config.limits.turns_max);
+    limits.backlog = backlog(config);
+    // With users, only REGISTERs with the right password get as far as this limit.
+    set(&mut limits.registrations_per_s, config.users.as_ref().map(|_| 10_000));
+    set(&mut limits.registrations_per_s, config.limits.registrations_per_s);
+    set(&mut limits.subscriptions_per_s, config.limits.subscriptions_per_s.map(u32::from));
+    set(&mut limits.registrations_max, config.limits.registrations_max);
+    set(&mut limits.message.message_bytes_max, config.limits.message_bytes_max);
+    set(&mut limits.message.headers_max, config.limits.headers_max);
+    engine::Config {
+        here: here(config),
+        engine: id,
+        start,
+        backup: backup_to(config),
+        // An engine of its own process is told the views of its state tier.
+        views: if config.role.has_tier() { vec![view] } else { Vec::new() },
+        setting,
+        admission,
+        next_hops: hops(config),
+        redirects: redirects(config),
+        limits,
+    }
+}
+
+fn setting_of(config: &Config, stir: &StirShaken) -> Setting {
     let edge = own_edge(config);
     let mut setting = Setting::new(here(config), secret(config), edge, applications(config));
     let is_early = config.b2bua.as_ref().is_some_and(|b2bua| b2bua.early);
     setting.early = is_early.then(|| call::number_of("b2bua")).into_iter().collect();
     setting.protection = protection(config);
     install(config, &mut setting);
-    built_in::install(config, stir.verification, &mut setting);
+    built_in::install(config, stir.verification.clone(), &mut setting);
     setting.accounts = config.accounting.is_some();
     setting.trunks = config.trunk.iter().filter_map(|trunk| trunk.resolved(config)).collect();
     setting.media = media(config);
-    setting.attests = stir.attests;
+    setting.attests.clone_from(&stir.attests);
     if let Some(sip) = &config.sip {
         setting.nat = match sip.nat {
             crate::sections::sip::Nat::Auto => Nat::Auto,
@@ -239,29 +277,7 @@ pub fn engine(
     };
     let spread = config.crossing.activation_spread_s.map(Duration::from_secs);
     set(&mut setting.limits.activation_spread, spread);
-    let mut limits = engine::Limits::default();
-    set(&mut limits.turns_max, config.limits.turns_max);
-    limits.backlog = backlog(config);
-    // With users, only REGISTERs with the right password get as far as this limit.
-    set(&mut limits.registrations_per_s, config.users.as_ref().map(|_| 10_000));
-    set(&mut limits.registrations_per_s, config.limits.registrations_per_s);
-    set(&mut limits.subscriptions_per_s, config.limits.subscriptions_per_s.map(u32::from));
-    set(&mut limits.registrations_max, config.limits.registrations_max);
-    set(&mut limits.message.message_bytes_max, config.limits.message_bytes_max);
-    set(&mut limits.message.headers_max, config.limits.headers_max);
-    engine::Config {
-        here: here(config),
-        engine: id,
-        start,
-        backup: backup_to(config),
-        // An engine of its own process is told the views of its state tier.
-        views: if config.role.has_tier() { vec![view] } else { Vec::new() },
-        setting,
-        admission: crate::sections::admission::resolved(config),
-        next_hops: hops(config),
-        redirects: redirects(config),
-        limits,
-    }
+    setting
 }
 
 fn backlog(config: &Config) -> engine::Backlog {
@@ -416,15 +432,17 @@ pub(crate) fn hops(config: &Config) -> Vec<Group> {
         hops: group.to.iter().filter_map(|hop| to_hop(hop.at(), hop.weight())).collect(),
         watch_every: (group.watch_s > 0).then(|| Duration::from_secs(group.watch_s)),
     });
-    let routes = config.b2bua.iter().flat_map(|b2bua| &b2bua.routes).map(|route| &route.next_hop);
-    let default = config.b2bua.iter().filter_map(|b2bua| b2bua.next_hop.as_ref());
+    let routes =
+        config.routing_tables().flat_map(|b2bua| &b2bua.routes).map(|route| &route.next_hop);
+    let default = config.routing_tables().filter_map(|b2bua| b2bua.next_hop.as_ref());
     let texts = default.chain(routes).map(crate::sections::next_hops::NextHop::texts);
     // A next hop with a transport, or without a port, is a list of one.
     let is_list = |texts: &&[String]| match texts {
         [alone] => split_host_port(alone).is_none() && Query::read(alone).is_some(),
         _ => true,
     };
-    let lists = texts.filter(is_list).map(|texts| Group {
+    let mut seen = std::collections::BTreeSet::new();
+    let lists = texts.filter(is_list).filter(|texts| seen.insert(*texts)).map(|texts| Group {
         name: texts.join(",").into(),
         hops: texts.iter().filter_map(|text| to_hop(text, None)).collect(),
         watch_every: Some(Duration::from_secs(crate::sections::next_hops::watch_s())),
@@ -434,10 +452,11 @@ pub(crate) fn hops(config: &Config) -> Vec<Group> {
 
 /// Whether a call may have more than one address to go to, so that it matters that one refuses.
 pub fn may_choose(config: &Config) -> bool {
-    let Some(b2bua) = config.b2bua.as_ref().map(b2bua_config) else { return false };
-    let routed = b2bua.routes.into_iter().map(|route| route.next_hop);
-    let mut all = b2bua.default_next_hop.into_iter().chain(routed);
-    all.any(|hop| matches!(hop, NextHop::Host { .. }))
+    config.routing_tables().map(b2bua_config).any(|b2bua| {
+        let routed = b2bua.routes.into_iter().map(|route| route.next_hop);
+        let mut all = b2bua.default_next_hop.into_iter().chain(routed);
+        all.any(|hop| matches!(hop, NextHop::Host { .. }))
+    })
 }
 
 /// The IP versions that SIP of this process can be sent by.

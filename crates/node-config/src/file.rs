@@ -171,6 +171,9 @@ pub struct File {
     /// Users that stand in this file.
     #[serde(default)]
     pub user: Vec<User>,
+    /// The offices of customers.
+    #[serde(default)]
+    pub tenant: Vec<crate::sections::tenant::Tenant>,
     /// Bounds.
     #[serde(default)]
     pub limits: Limits,

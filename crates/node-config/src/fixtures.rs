@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use crate::sections::users::domains::Domains;
 use crate::{Config, parse};
 
 pub(crate) const SECRET: &str = "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f";
@@ -17,6 +18,11 @@ pub fn node_text(more: &str) -> String {
 /// The configuration of [`node_text`].
 pub fn node_config(more: &str) -> Config {
     parse("site.toml", &node_text(more), None).expect("the test gives a sound file").0
+}
+
+/// The domains of a node that has only this one.
+pub fn domains(only: &str) -> Domains {
+    Domains::of(&node_config(&format!("registrar.domains = ['{only}']")))
 }
 
 /// The configuration of a state process. `more` begins among the keys of `[tier]`.

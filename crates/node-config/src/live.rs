@@ -114,7 +114,7 @@ pub(crate) fn is_live(running: &Config, new: &Config, key: &[&str]) -> bool {
         // Calls in progress need the application, even if it has no routes.
         ["b2bua", ..] => new.b2bua.is_some(),
         ["admission", "nonce_s" | "wrong_passwords_max" | "wait_s"] => false,
-        ["admission" | "next_hops" | "peer" | "ring" | "trunk", ..] | ["limits"] => true,
+        ["admission" | "next_hops" | "peer" | "ring" | "tenant" | "trunk", ..] | ["limits"] => true,
         ["user", ..]
         | ["users"]
         | ["users", "home_prefixes" | "calls_max" | "calls_per_minute"] => {
@@ -154,6 +154,7 @@ pub fn merged(running: &Config, new: &Config) -> Config {
         next.region.clone_from(&new.region);
     }
     next.ring.clone_from(&new.ring);
+    next.tenant.clone_from(&new.tenant);
     next.user.clone_from(&new.user);
     next.trunk.clone_from(&new.trunk);
     for trunk in &mut next.trunk {

@@ -21,6 +21,8 @@ pub struct Resolved {
     pub packages: crate::sections::notifier::Packages,
     /// The application of the voice menus.
     pub menus: Option<applications::menu::Menus>,
+    /// The domain of the tenant whose configuration this is.
+    pub(crate) of_tenant: Option<String>,
     /// The file that all this was read from.
     pub source: crate::source::Source,
     /// Shared by all copies of the configuration of a process.
@@ -31,7 +33,17 @@ impl Resolved {
     pub(crate) fn new(file: File) -> Self {
         let (plan, application_names, installed, packages, menus, source, keyring) =
             Default::default();
-        Self { file, plan, application_names, installed, packages, menus, source, keyring }
+        Self {
+            file,
+            of_tenant: None,
+            plan,
+            application_names,
+            installed,
+            packages,
+            menus,
+            source,
+            keyring,
+        }
     }
 }
 

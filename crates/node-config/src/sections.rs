@@ -34,6 +34,7 @@ pub mod spill;
 pub mod stir_shaken;
 pub mod storage;
 pub mod tap;
+pub mod tenant;
 pub mod test;
 pub mod tier;
 pub mod timers;

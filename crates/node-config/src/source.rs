@@ -150,8 +150,13 @@ impl fmt::Debug for Source {
 impl Config {
     /// What the process that was started with this configuration runs with now.
     pub fn current(&self) -> Self {
+        self.with_current(Self::clone)
+    }
+
+    /// Looks at the same, without a copy.
+    pub fn with_current<T>(&self, look: impl FnOnce(&Self) -> T) -> T {
         let current = self.source.current.lock().unwrap_or_else(PoisonError::into_inner);
-        current.config.as_ref().unwrap_or(self).clone()
+        look(current.config.as_ref().unwrap_or(self))
     }
 }
 

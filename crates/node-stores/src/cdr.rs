@@ -299,6 +299,11 @@ fn line(account: &Cdr, epoch: Epoch) -> String {
         "ended_by": known(&account.ended_by),
         "referred_by": known(&account.referred_by),
     });
+    for (field, name) in [("tenant", &account.tenant), ("trunk", &account.trunk)] {
+        if !name.is_empty() {
+            record[field] = name.as_str().into();
+        }
+    }
     if account.transport.is_stream() {
         record["transport"] = account.transport.name().into();
     }

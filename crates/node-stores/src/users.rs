@@ -37,6 +37,7 @@ use applications::ring::Address;
 use call::{Question, Replied, Whom};
 use node_config::Config;
 use node_config::sections::users::account::{self, Account, Accounts};
+use node_config::sections::users::domains::Domains;
 use node_config::sections::users::{Users, entries};
 use serde_json::{Value, json};
 use sip_message::Uri;
@@ -53,7 +54,9 @@ pub use replicated::account_of;
 #[derive(Default)]
 pub struct Directory {
     section: Users,
-    domains: Vec<String>,
+    domains: Arc<Domains>,
+    /// Tells the threads of other `domains`.
+    served: tokio::sync::watch::Sender<Arc<Domains>>,
     /// The first that has a user counts.
     sources: Vec<Arc<Cache>>,
     assigned: Assigned,
@@ -83,10 +86,11 @@ impl Directory {
         config: &Config,
         folder: Option<&std::path::Path>,
     ) -> Result<Self, String> {
-        let (Some(section), Some(registrar)) = (&config.users, &config.registrar) else {
+        let (Some(section), Some(_)) = (&config.users, &config.registrar) else {
             return Ok(Self::default());
         };
-        let domains = registrar.domains.clone();
+        let domains = Arc::new(Domains::of(config));
+        let served = tokio::sync::watch::Sender::new(domains.clone());
         let mut sources = Vec::new();
         if section.configuration.is_none() {
             // A pipe cannot be read again, and a site file changes only as a whole.
@@ -95,20 +99,20 @@ impl Directory {
             sources.push(cache);
         }
         for file in section.files() {
-            sources.push(watch::file(file, domains.clone())?);
+            sources.push(watch::file(file, served.subscribe())?);
         }
         if let Some(member) = &config.member {
-            sources.push(replicated::follow(&member.home, domains.clone())?);
+            sources.push(replicated::follow(&member.home, served.subscribe())?);
         }
         if let Some(database) = Database::of(section)? {
             let is_remote = section.url.as_ref().is_none_or(|url| !url.starts_with("sqlite:"));
             let folder = folder.filter(|_| is_remote);
             let snapshot =
                 folder.map(|it| snapshot::Snapshot::new(it, &database.name, section, &domains));
-            sources.push(watch::database(database, domains.clone(), snapshot)?);
+            sources.push(watch::database(database, served.subscribe(), snapshot)?);
         }
         let assigned = Assigned::of(config);
-        Ok(Self { section: section.clone(), domains, sources, assigned, ..Self::default() })
+        Ok(Self { section: section.clone(), domains, served, sources, assigned, ..Self::default() })
     }
 
     /// Takes the `[[user]]` entries and the bounds of a changed configuration. It reads no file.
@@ -116,12 +120,17 @@ impl Directory {
         let (Some(section), Some(first)) = (&config.users, self.sources.first_mut()) else {
             return;
         };
+        let domains = Arc::new(Domains::of(config));
+        if domains != self.domains {
+            self.served.send_replace(domains.clone());
+            self.domains = domains;
+        }
         // The entries were checked when the configuration was.
         let Ok(accounts) = entries::accounts(config.user.clone(), &self.domains) else { return };
         if section.configuration != self.section.configuration
             && let Some(file) = section.files().find(|file| file.is_configuration)
         {
-            match watch::moved(file, self.domains.clone(), accounts, first) {
+            match watch::moved(file, self.served.subscribe(), accounts, first) {
                 Ok(cache) => *first = cache,
                 Err(why) => first.fail(why),
             }
@@ -133,7 +142,7 @@ impl Directory {
 
     /// The user who has this name, number or login name.
     fn find(&mut self, name: &str, domain: &str) -> Found {
-        let is_ours = self.domains.iter().any(|ours| ours.eq_ignore_ascii_case(domain));
+        let is_ours = self.domains.has(domain);
         let found = match is_ours.then(|| self.at(account::address(name, domain))) {
             Some(Found::User(address, account)) => Found::User(address, account),
             Some(missing) => self.owner(name, domain).map_or(missing, |owner| self.at(owner)),
@@ -162,9 +171,15 @@ impl Directory {
         let keys = [Some(account::address(name, domain)), self.assigned.key(name, domain)];
         let listed = |key: &String| self.sources.iter().find_map(|source| source.owner(key));
         let with_domain = name.split_once('@').filter(|(_, its)| *its == domain);
+        let tenant = self.domains.tenant(domain);
+        // The number of another tenant is an outside number.
+        let is_near = |owner: &String| {
+            owner.rsplit('@').next().and_then(|it| self.domains.tenant(it)) == tenant
+        };
         self.assigned
             .owner(name, domain)
-            .or_else(|| keys.iter().flatten().find_map(listed))
+            .filter(|_| tenant.is_none())
+            .or_else(|| keys.iter().flatten().find_map(listed).filter(is_near))
             .or_else(|| with_domain.map(|_| name.into()))
     }
 

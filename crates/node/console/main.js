@@ -7,6 +7,7 @@ import { remember } from "./charts.js";
 import { button, card, field, form, h, note, reason, show, span } from "./dom.js";
 import { machines } from "./machines.js";
 import { overview } from "./overview.js";
+import { routes } from "./routes.js";
 import { story } from "./story.js";
 import { trunks } from "./trunks.js";
 import { users } from "./users.js";
@@ -15,7 +16,7 @@ const EVERY_MS = 1000;
 /** Numbers that are older than this are marked, even while a request is still open. */
 const STALE_MS = 5000;
 /** @type {Map<string, Page>} */
-const PAGES = new Map(Object.entries({ overview, calls, users, trunks, machines }));
+const PAGES = new Map(Object.entries({ overview, calls, users, routes, trunks, machines }));
 
 /** @param {string} selector */
 const part = (selector) => /** @type {HTMLElement} */ (document.querySelector(selector));

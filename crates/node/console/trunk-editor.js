@@ -21,7 +21,7 @@ import { preview } from "./orders.js";
 const line = (value) => h("input", { value, autocapitalize: "off", spellcheck: "false" });
 
 /** @param {string} text */
-const items = (text) =>
+export const items = (text) =>
   text
     .split(",")
     .map((it) => it.trim())
@@ -103,6 +103,8 @@ const USUAL = [
 
 /** @type {Key[]} */
 const RARE = [
+  ["tenant", "Belongs to the tenant", text],
+  ["shared", "Shared by all tenants", yesOrNo],
   ["to", "Servers, if not the domain", list],
   ["from", "Further addresses of the carrier", list],
   ["login", "Login, if not the account", text],
@@ -152,14 +154,14 @@ async function everywhere(engines, path, method, body) {
 /**
  * Shows what the order would change, and gives it once that is confirmed.
  * @param {Context} context
- * @param {string} name
- * @param {object | null} body Without one, the trunk is removed.
+ * @param {{ what: string, path: string }} subject
+ * @param {object | null} body Without one, the subject is removed.
  * @param {() => void} [saved]
  */
-async function propose({ overview, engines, done }, name, body, saved) {
+export async function propose({ overview, engines, done }, { what, path }, body, saved) {
   const [method, verb, outcome] = body ? ["PUT", "Save", "saved"] : ["DELETE", "Remove", "removed"];
-  const path = `/v1/trunks/${encodeURIComponent(name)}`;
-  const answers = await everywhere(engines, `${path}?preview=true`, method, body ?? undefined);
+  const trial = `${path}${path.includes("?") ? "&" : "?"}preview=true`;
+  const answers = await everywhere(engines, trial, method, body ?? undefined);
   // Engines whose files agree share a table.
   const gist = (/** @type {TrunkChange} */ it) => JSON.stringify(it.changes);
   const content = [...new Set(answers.map((it) => gist(it.answer)))].flatMap((kind) => {
@@ -173,22 +175,25 @@ async function propose({ overview, engines, done }, name, body, saved) {
   });
   const warnings = new Set(answers.flatMap((it) => it.answer.warnings));
   const doubts = problems([...warnings, ...absent(overview)]);
-  confirm(`${verb} trunk ${name}`, [...content, ...doubts], verb, async () => {
+  confirm(`${verb} ${what}`, [...content, ...doubts], verb, async () => {
     await everywhere(engines, path, method, body ?? undefined).finally(done);
     saved?.();
-    return `Trunk ${name} is ${outcome}.`;
+    return `The ${what} is ${outcome}.`;
   });
 }
 
+/** @param {string} name */
+const named = (name) => ({ what: `trunk ${name}`, path: `/v1/trunks/${encodeURIComponent(name)}` });
+
 /** @type {(context: Context, name: string) => Promise<void>} */
 export const remove = (context, name) =>
-  propose(context, name, null).catch((error) => {
+  propose(context, named(name), null).catch((error) => {
     const refused = confirm(
       `Trunk ${name} stays`,
       problems([reason(error)]),
       "Try again",
       async () => {
-        await propose(context, name, null, () => refused.close());
+        await propose(context, named(name), null, () => refused.close());
         return null;
       },
     );
@@ -230,7 +235,7 @@ export function edit(context, trunk, taken) {
     if (!trunk && taken.includes(called)) throw new Error(`${called} exists already.`);
     const settings = Object.fromEntries(readers.map(([key, read]) => [key, read()]));
     const body = { settings, password: password.value || null };
-    await propose(context, called, body, () => form.close());
+    await propose(context, named(called), body, () => form.close());
     return null;
   });
 }

@@ -19,7 +19,7 @@ const LEVELS = {
 const judged = (state) => badge(LEVELS[state] ?? "", state.replace("_", " "));
 
 /** @param {Overview} overview */
-const engines = (overview) => processes(overview).filter((it) => it.status?.engine);
+export const engines = (overview) => processes(overview).filter((it) => it.status?.engine);
 
 /** @type {(now: () => Overview, done: () => void) => Promise<HTMLElement[]>} */
 async function accounts(now, done) {

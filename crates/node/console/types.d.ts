@@ -220,3 +220,14 @@ export interface Users {
 
 /** A page is made when it is opened, and is then told each new overview. */
 export type Page = (root: HTMLElement, argument: string) => (overview: Overview) => void;
+
+export interface DialPlan {
+  routes: Record<string, unknown>[];
+  next_hop: unknown;
+}
+
+export interface DialPlanReply {
+  plan: DialPlan;
+  tenants: string[];
+  read_only: string | null;
+}

@@ -9,6 +9,7 @@
 //! All that can fail or wait happens here, on threads that hold no call up. The owner gets a whole
 //! configuration between two messages.
 
+mod dial_plan;
 mod trunks;
 
 use std::collections::BTreeSet;
@@ -80,6 +81,7 @@ where
         .route("/v1/config/abort", route(&changer, Changer::abort))
         .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
         .merge(trunks::routes(&changer))
+        .merge(dial_plan::routes(&changer))
 }
 
 fn route<S, T>(

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 
 use node_config::Config;
 use node_config::sections::applications::Compiled;
+use node_config::sections::b2bua::B2bua;
 use node_config::sections::next_hops::NextHop;
 use telephone::Number;
 
@@ -54,7 +55,9 @@ fn sentences(way: &Way, config: &Config) -> Vec<String> {
         ));
     }
     all.extend(way.rings.iter().map(|user| format!("It rings {user}. If no phone takes it:")));
-    all.extend(way.route.map(|index| route(index, config)));
+    let tenant = config.tenant.iter().find(|it| way.tenant.as_ref() == Some(&it.domain));
+    let b2bua = tenant.map_or(&config.b2bua, |it| &it.b2bua).as_ref();
+    all.extend(way.route.map(|index| route(index, b2bua)));
     all.push(match &way.end {
         End::Sent { uri, from } => format!("It is sent to {uri}, from {from}."),
         End::Taken { by } => format!("It is answered by {by}."),
@@ -67,12 +70,11 @@ fn sentences(way: &Way, config: &Config) -> Vec<String> {
     all
 }
 
-fn route(index: usize, config: &Config) -> String {
+fn route(index: usize, b2bua: Option<&B2bua>) -> String {
     let names = |hop: &NextHop| match hop {
         NextHop::One(name) => name.clone(),
         NextHop::InOrder(all) => all.join(", then "),
     };
-    let b2bua = config.b2bua.as_ref();
     match (b2bua.and_then(|it| it.routes.get(index)), b2bua.and_then(|it| it.next_hop.as_ref())) {
         (Some(route), _) => {
             let when = route.user_prefix.as_deref().or(route.domain.as_deref()).unwrap_or_default();

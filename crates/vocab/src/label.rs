@@ -17,6 +17,8 @@ pub enum LabelKind {
     Source = 3,
     /// The emergency calls of strangers.
     Emergency = 4,
+    /// The tenant whose call it is.
+    Tenant = 5,
     /// The user who has subscribed.
     Subscriber = 7,
     /// A relay that carries its sound.

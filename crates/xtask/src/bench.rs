@@ -18,6 +18,7 @@ pub(crate) mod site;
 mod spread;
 mod subscriptions;
 mod table;
+mod tenants;
 mod tier;
 
 use std::path::{Path, PathBuf};
@@ -106,6 +107,9 @@ enum What {
     #[command(after_help = "Examples:\n  cargo xtask bench register --json\n  \
                   cargo xtask bench register --rates 5000 --profile target/register.perf")]
     Register(register::Options),
+    /// CPU time per call with 1,000 tenants and with one; fails above the bound.
+    #[command(after_help = "Examples:\n  cargo xtask bench tenants --json")]
+    Tenants(tenants::Options),
     /// CPU of a turn by held calls and partitions; memory beside Kamailio; rate by engines.
     #[command(after_help = "Examples:\n  cargo xtask bench scale --json\n  \
                   cargo xtask bench scale --part calls --calls 1000,100000\n  \
@@ -153,6 +157,7 @@ pub(crate) fn run(root: &Path, arguments: &[String]) -> Result<(), String> {
             memory::run(root, &site::program(root, program), calls, json)
         }
         Some(What::Overload(options)) => overload::run(root, &options),
+        Some(What::Tenants(options)) => tenants::run(root, &options),
         Some(What::Register(options)) => register::run(root, &options),
         Some(What::Scale(options)) => scale::run(root, &options),
         Some(What::Subscriptions(options)) => subscriptions::run(root, &options),

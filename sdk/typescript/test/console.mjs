@@ -240,6 +240,29 @@ async function trunks() {
   await rows("spare").first().waitFor({ state: "detached" });
 }
 
+async function routes() {
+  await go("routes");
+  const form = page.getByRole("dialog", { name: "a route" });
+  const save = async () => {
+    await press(form, "Preview");
+    await press(page.getByRole("dialog", { name: "Save dial plan" }), "Save");
+    await form.waitFor({ state: "detached" });
+  };
+  await press(page, "Add a route");
+  await form.getByLabel("Number begins").fill("+44");
+  await form.getByLabel("Next hop").fill("carier");
+  await press(form, "Preview");
+  await see(form.getByRole("alert"), /site\d.toml:\d+: `carier`/);
+  await shoot("route-form");
+  await form.getByLabel("Next hop").fill("carrier");
+  await save();
+  await see(region("Routes"), "+44…");
+  await shoot("routes");
+  await press(region("Routes"), "Remove");
+  await save();
+  await region("Routes").getByText("+44…").waitFor({ state: "detached" });
+}
+
 async function aNodeShowsItsOwnSite() {
   await page.goto(siteUrl);
   await page.getByLabel("Token").fill(siteToken);
@@ -267,6 +290,7 @@ try {
   for (const act of [signIn, aCallIsAtRisk, theSiteDies, itComesHome, maintenance, users])
     await act();
   await trunks();
+  await routes();
   await please("hang up, and kill the balancer");
   await see(page, /No answer came from .* old/);
   await aNodeShowsItsOwnSite();

@@ -49,7 +49,8 @@ message! {
         clients: Vec<Client> = 49,
         resource: Option<Box<Resource>> = 50,
         signing_key: u32 = 72 as UnlessDefault,
-        newer: Bytes = 73 as Rest,
+        tenant: String = 73,
+        newer: Bytes = 74 as Rest,
     }
 }
 
@@ -157,6 +158,7 @@ message! {
         referred_by: Bytes = 6,
         identity: Admitted = 7 as Words,
         is_unbilled: bool = 72,
+        trunk: String = 73,
     }
 }
 

@@ -52,6 +52,8 @@ message! {
         identity: Bytes = 18,
         ended_ms: u64 = 19,
         transport: Transport = 24,
+        tenant: String = 72,
+        trunk: String = 73,
     }
 }
 

@@ -83,10 +83,15 @@ fn is_respelled(dialled: &str, chosen: &str) -> bool {
             && longer.strip_suffix(&shorter).is_some_and(|prefix| prefix.len() <= PREFIX_MAX)
 }
 
-/// The refusal of a call that has come to the routes although its caller may not dial it.
-pub(crate) fn barred(servlet: u16, request: &Request) -> Option<Reply> {
+/// The refusal of a call that has come to the routes although its caller may not dial it, or
+/// although its tenant is gone.
+pub(crate) fn barred(servlet: u16, request: &Request, setting: &Setting) -> Option<Reply> {
     let is_routed = servlet == number_of("b2bua") && request.method == Method::Invite;
-    (is_routed && Identity::of(&request.headers)?.is_barred).then(|| {
+    let tenant = setting.rules.as_ref().and_then(|rules| rules.tenant.as_ref());
+    (is_routed
+        && Identity::of(&request.headers)
+            .is_some_and(|it| it.is_barred || it.tenant.as_ref() != tenant))
+    .then(|| {
         let mut reply = Reply::new(StatusCode::NOT_FOUND);
         reply.reason = Some(Bytes::from_static(b"Not Found Here And Not Allowed Outside"));
         reply

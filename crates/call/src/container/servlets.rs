@@ -168,7 +168,7 @@ impl Stepper<'_> {
         if ims::serves(self, application, server_tx, request) {
             return;
         }
-        if let Some(reply) = identity::barred(application, request) {
+        if let Some(reply) = identity::barred(application, request, self.env.setting) {
             return self.decide(server_tx, request, Decision::Respond(reply));
         }
         if let Some(named) =

@@ -20,6 +20,8 @@ pub(crate) struct CdrData {
     pub(crate) identity: Admitted,
     /// Another leg, of this record or beyond a hairpin, has the CDR of this call.
     pub(crate) is_unbilled: bool,
+    /// The last trunk that the call was sent through.
+    pub(crate) trunk: String,
 }
 
 impl CdrData {

@@ -46,6 +46,10 @@ pub struct Cdr {
     pub identity: Bytes,
     /// The transport on which the caller was last heard.
     pub transport: vocab::Transport,
+    /// The domain of its tenant, if it has one.
+    pub tenant: String,
+    /// The last trunk that it was sent through, or else the one that it came from.
+    pub trunk: String,
 }
 
 impl Cdr {

@@ -25,14 +25,16 @@ pub(super) fn prepare(
     let dialog = &mut crossing.leg_mut(leg)?.dialogs[0];
     (dialog.at, dialog.routes) = (Some(HAIRPIN), Vec::new());
     request.headers.remove(&HeaderName::Route);
+    let tenant = Some(crossing.tenant.clone()).filter(|it| !it.is_empty());
     if let Some(identity) = dials_as.take() {
-        identity.write(&mut request.headers);
+        Identity { tenant, ..*identity }.write(&mut request.headers);
     } else if Identity::of(&request.headers).is_none() {
         request.uri = through_hairpin(&request.headers)?;
         request.headers.remove(&HeaderName::Replaces);
         request.headers.remove(&HeaderName::Require);
         let dialled_by = Some(REPLACES.into());
-        Identity { dialled_by, is_barred: true, ..Identity::default() }.write(&mut request.headers);
+        Identity { tenant, dialled_by, is_barred: true, ..Identity::default() }
+            .write(&mut request.headers);
     }
     Some(())
 }

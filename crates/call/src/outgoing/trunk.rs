@@ -65,6 +65,14 @@ pub(crate) fn prepare(
         true => Claim::Checked,
         false => Claim::in_from(crossing, &outgoing.request),
     };
+    if setting.accounts
+        && !is_in_dialog
+        && let Some(trunk) = routed(setting, outgoing)
+    {
+        for cdr in crossing.legs.iter_mut().filter_map(|leg| leg.cdr.as_mut()) {
+            cdr.trunk.clone_from(&trunk.name);
+        }
+    }
     let Some(leg) = crossing.leg_mut(leg) else {
         // It ends a dialog that nobody wanted, which a carrier would go on billing.
         return (outgoing.request.method == Method::Bye).then(Box::default);

@@ -103,6 +103,13 @@ impl Call {
     pub fn aim(&self, request: &Request, secret: &TokenSecret) -> Option<Request> {
         let mut aimed = request.clone();
         let is_within = request.headers.to_tag().is_ok_and(|tag| tag.is_some());
+        let is_foreign = |sender: Identity| match sender.tenant {
+            Some(tenant) => tenant != self.crossing.tenant,
+            None => sender.user.is_some() && !self.crossing.tenant.is_empty(),
+        };
+        if !is_within && Identity::of(&request.headers).is_some_and(is_foreign) {
+            return None;
+        }
         for header in &NAMING {
             let Some(name) = Name::of(&request.headers, header) else { continue };
             let Some((ours, token)) = name.token(secret) else { continue };

@@ -28,11 +28,15 @@ impl Setting {
     /// the request has a record of its own.
     #[must_use]
     pub fn shared_key(&self, request: &Request) -> Option<(&str, Bytes)> {
-        self.key_of_application(request).or_else(|| {
-            let method = Some(&request.method).filter(|method| **method == Method::Subscribe)?;
-            self.takers(method).next()?;
-            Some(("rehome.subscription", subscription_key(request)?))
-        })
+        let tenant = (!self.tenants.is_empty()).then(|| super::tenants::admitted_to(request));
+        self.of_tenant(tenant.flatten().unwrap_or_default()).key_of_application(request).or_else(
+            || {
+                let method =
+                    Some(&request.method).filter(|method| **method == Method::Subscribe)?;
+                self.takers(method).next()?;
+                Some(("rehome.subscription", subscription_key(request)?))
+            },
+        )
     }
 
     pub(crate) fn key_of_application(&self, request: &Request) -> Option<(&str, Bytes)> {
@@ -188,7 +192,7 @@ pub(crate) fn subscription_key(request: &Request) -> Option<Bytes> {
 
 /// The record of a user, if the registrar serves that domain.
 pub(crate) fn record_of(user: Uri, setting: &Setting) -> Option<CallKey> {
-    let registrar = setting.servlet(REGISTRAR).filter(|_| user.user().is_some())?;
+    let registrar = setting.serving(&user).servlet(REGISTRAR).filter(|_| user.user().is_some())?;
     let key = registrar.session_key(&KeyView::new(&Request::new(Method::Invite, user)))?;
     Some(setting.named_record(registrar.name(), &key))
 }

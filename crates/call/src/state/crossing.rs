@@ -51,6 +51,8 @@ pub(crate) struct Crossing {
     pub(crate) resource: Option<Box<Resource>>,
     /// The id of the signing key that mints its tokens.
     pub(crate) signing_key: u32,
+    /// The domain of its tenant; empty if it is the operator's.
+    pub(crate) tenant: String,
     /// Fields of a newer version, here and in the parts of the call: written again as they came.
     pub(crate) newer: Bytes,
 }
@@ -72,6 +74,7 @@ impl Crossing {
             clients: Vec::new(),
             resource: None,
             signing_key: 0,
+            tenant: String::new(),
             newer: Bytes::new(),
         }
     }

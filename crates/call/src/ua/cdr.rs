@@ -64,6 +64,8 @@ impl Cdr {
                 }
             },
             referred_by: cdr.referred_by,
+            tenant: crossing.tenant.clone(),
+            trunk: if cdr.trunk.is_empty() { leg.trunk.clone() } else { cdr.trunk },
             identity: cdr.identity.stored().clone(),
             transport: peer_flow.map(|peer_flow| peer_flow.peer.transport).unwrap_or_default(),
         }

@@ -16,7 +16,7 @@ use crate::sheet;
 
 /// The exit status when some of those that were asked did not answer.
 const INCOMPLETE: u8 = 3;
-const COLUMNS: [&str; 11] = [
+const COLUMNS: [&str; 13] = [
     "ended",
     "seconds",
     "payer",
@@ -28,6 +28,8 @@ const COLUMNS: [&str; 11] = [
     "ended_by",
     "referred_by",
     "id",
+    "tenant",
+    "trunk",
 ];
 
 /// `rehome cdrs`
@@ -40,6 +42,9 @@ pub struct CdrsArguments {
     /// Only calls that ended before then.
     #[arg(long, value_name = "TIME", value_parser = |text: &str| moment(text, Timestamp::now()))]
     pub to: Option<u64>,
+    /// Only calls of this tenant.
+    #[arg(long, value_name = "DOMAIN")]
+    pub tenant: Option<String>,
     /// The admin address of a balancer, or those of engines with commas between them.
     /// REHOME_ADMIN when absent.
     #[arg(long, default_value = crate::address::all_by_default())]
@@ -124,7 +129,7 @@ pub(crate) fn run(arguments: &CdrsArguments) -> ExitCode {
 }
 
 fn list(arguments: &CdrsArguments, sources: &mut Sources, out: &mut impl Write) -> io::Result<()> {
-    let CdrsArguments { from, to, admin, token, json, csv } = arguments.clone();
+    let CdrsArguments { from, to, tenant, admin, token, json, csv } = arguments.clone();
     if to.is_some() && to < from {
         return Err(io::Error::other("--to is before --from: swap them"));
     }
@@ -132,7 +137,7 @@ fn list(arguments: &CdrsArguments, sources: &mut Sources, out: &mut impl Write) 
         let target = Target { admin: admin.clone(), token: token.clone(), json };
         sources.clients.push((admin, target.client().map_err(io::Error::other)?));
     }
-    let mut query = CdrQuery { from_ms: from, to_ms: to, ..CdrQuery::default() };
+    let mut query = CdrQuery { from_ms: from, to_ms: to, tenant, ..CdrQuery::default() };
     let (mut calls, mut talk_ms) = (0_u64, 0);
     loop {
         let page = sources.page(&query).ok_or_else(|| io::Error::other("no node lists CDRs"))?;

@@ -149,12 +149,13 @@ fn refuse_harm_to_hosts(home: &Home, store: &Store, old: &Layout, new: &Layout) 
 
 fn refuse_harm_to_users(store: &Store, new: &[Installed]) -> Outcome {
     let domains = proposal::domains(new.iter().flat_map(|it| it.configs.values()));
-    let is_served =
-        |user: &str| domains.iter().any(|it| user.ends_with(&format!("@{}", it.to_lowercase())));
-    match store.list(USER)?.into_iter().find(|(user, _)| !is_served(user)) {
-        Some((user, _)) => Err(format!(
-            "{user} could no longer log in\n  remedy: keep [users] and that domain in \
-             `registrar.domains`, or remove its users first"
+    let harmed = |(user, row): (String, String)| {
+        Some((user, node_stores::users::account_of(&row, &domains).err()?))
+    };
+    match store.list(USER)?.into_iter().find_map(harmed) {
+        Some((user, why)) => Err(format!(
+            "{user} could no longer log in: {why}\n  remedy: keep [users], that domain and its \
+             numbers, or remove its users first"
         )),
         None => Ok(()),
     }

@@ -140,7 +140,8 @@ fn a_slow_tier_is_kept_busy_and_its_queue_short() {
 fn emergency_calls_and_the_priority_calls_of_peers_are_taken() {
     let mut world = world();
     let networks = vec![BOB.to_string().parse().expect("an address")];
-    let peers = Peers(vec![TrustedPeer { name: "p".into(), networks, ..TrustedPeer::default() }]);
+    let peers =
+        Peers([TrustedPeer { name: "p".into(), networks, ..TrustedPeer::default() }].into());
     world.guard(admission::Config { peers, emergency: vec!["110".into()], ..Default::default() });
     world.add_engine(3);
     stand(&mut world, 3, MAX);

@@ -23,7 +23,8 @@ fn chain(config: &Config) -> Vec<Deployed> {
         config.menus.clone().map(Deployed::of),
         // The number of a conference is no user's.
         (!config.conference.is_empty()).then(|| {
-            Deployed::of(Conference { rooms: config.conference.clone(), plan: config.plan })
+            let suffix = config.of_tenant.iter().flat_map(|domain| ["@", domain]).collect();
+            Deployed::of(Conference { rooms: config.conference.clone(), plan: config.plan, suffix })
         }),
         // The phones of a user ring.
         crate::sections::ring::application(config).map(applications::ring::Ring::deployed),

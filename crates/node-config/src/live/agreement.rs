@@ -25,10 +25,12 @@ pub(super) fn of(key: &[&str], value: &str) -> Agreement {
         }
         ["media", "relays" | "mixers", _, ..] => Agreement::Presence(3),
         ["trunk", _, "to" | "from" | "watch_s", ..] => Agreement::Presence(2),
-        ["b2bua", ..] => match key.iter().position(|word| ["next_hop", "host"].contains(word)) {
-            Some(at) => Agreement::Presence(at + 1),
-            None => Agreement::Value,
-        },
+        ["b2bua" | "tenant", ..] => {
+            match key.iter().position(|word| ["next_hop", "host"].contains(word)) {
+                Some(at) => Agreement::Presence(at + 1),
+                None => Agreement::Value,
+            }
+        }
         // The password itself is compared, as it was read last.
         ["trunk", _, "password_file"] => Agreement::Free,
         ["admission", "emergency" | "md5_agents"]

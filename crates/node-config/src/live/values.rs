@@ -59,7 +59,10 @@ impl Values {
             Value::Array(list) if list.iter().any(Value::is_table) => {
                 let mut taken = BTreeSet::new();
                 for (index, entry) in list.iter().enumerate() {
-                    let name = entry.get("name").or(entry.get("listen")).and_then(Value::as_str);
+                    let name = entry
+                        .get(if key == ["tenant"] { "domain" } else { "name" })
+                        .or(entry.get("listen"))
+                        .and_then(Value::as_str);
                     let name = name.filter(|name| taken.insert(*name));
                     let name = name.map_or_else(|| format!("#{}", index + 1), Into::into);
                     self.add(and(&key, &name), and(&path, &index.to_string()), entry);

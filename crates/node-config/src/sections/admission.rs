@@ -105,6 +105,11 @@ pub struct Trusted {
     pub calls_per_minute: Option<u32>,
     /// The destinations that the routes take from it.
     pub dial: Option<Vec<String>>,
+    /// The domain of the tenant that it belongs to.
+    pub tenant: Option<String>,
+    /// It serves all tenants.
+    #[serde(default)]
+    pub shared: bool,
 }
 
 /// `peer.address`.
@@ -143,6 +148,7 @@ pub fn resolved(config: &Resolved) -> Option<admission::Config> {
         bounds: Bounds { calls_max: peer.calls_max, calls_per_minute: peer.calls_per_minute },
         dial: peer.dial.clone(),
         trunk: None,
+        serves: super::tenant::serves(peer.tenant.as_deref(), peer.shared),
     });
     let peers = config.trunk.iter().rev().map(|trunk| trunk.peer()).chain(peers);
     let of_listeners = config.listener.iter().filter_map(|it| it.host_and_port());
@@ -185,6 +191,8 @@ pub fn resolved(config: &Resolved) -> Option<admission::Config> {
             calls_max: section.source_calls_max,
             calls_per_minute: section.source_calls_per_minute,
         },
+        tenant: config.of_tenant.clone(),
+        ..admission::Config::default()
     })
 }
 

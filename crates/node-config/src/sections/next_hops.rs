@@ -207,7 +207,7 @@ pub(super) fn check_group(
         );
     }
     let is_it = |hop: &NextHop| *hop == NextHop::One(name.clone());
-    if !config.b2bua.iter().flat_map(hops).any(|(_, hop, _)| is_it(hop)) {
+    if !config.routing_tables().flat_map(hops).any(|(_, hop, _)| is_it(hop)) {
         findings.warning(&path("name"), "no `next_hop` names this group: no call goes there");
     }
 }
@@ -244,7 +244,20 @@ fn check_hop(config: &Resolved, path: &[&str], hop: &NextHop, findings: &mut Fin
         }
         NextHop::One(hop) if is_hop(hop) => {}
         NextHop::One(hop) if config.next_hops.iter().any(|group| group.name == *hop) => {}
-        NextHop::One(hop) if config.trunk.iter().any(|trunk| trunk.name == *hop) => {}
+        NextHop::One(hop)
+            if config
+                .trunk
+                .iter()
+                .any(|it| it.name == *hop && it.serves().has(config.of_tenant.as_deref())) => {}
+        NextHop::One(hop)
+            if config.of_tenant.is_some() || config.trunk.iter().any(|it| it.name == *hop) =>
+        {
+            findings.mistake(
+                path,
+                format!("`{hop}` is no trunk that these routes may use"),
+                "name one of the same `tenant`, or one with `shared = true`",
+            )
+        }
         NextHop::One(hop) => findings.mistake(
             path,
             format!("`{hop}` is neither a host and a port nor one of [[next_hops]]"),

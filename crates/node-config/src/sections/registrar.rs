@@ -211,7 +211,7 @@ fn unreached(config: &Resolved, domains: &[String], findings: &mut Findings<'_>)
     }
 }
 
-fn is_host(text: &str) -> bool {
+pub(super) fn is_host(text: &str) -> bool {
     let uri = format!("sip:{text}").parse::<sip_message::Uri>();
     uri.is_ok_and(|uri| uri.host().is_some_and(|host| host.to_string().eq_ignore_ascii_case(text)))
 }

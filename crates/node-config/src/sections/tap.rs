@@ -150,7 +150,7 @@ fn mixers(mixers: &[Mixer], findings: &mut Findings<'_>) {
     }
 }
 
-fn conferences(config: &Resolved, findings: &mut Findings<'_>) {
+pub(super) fn conferences(config: &Resolved, findings: &mut Findings<'_>) {
     let rooms = &config.conference;
     for (index, room) in rooms.iter().enumerate() {
         if let Some((key, what, remedy)) = room.mistake(&rooms[..index]) {

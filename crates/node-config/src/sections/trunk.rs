@@ -75,6 +75,11 @@ pub struct Trunk {
     pub calls_per_minute: Option<u32>,
     /// The destinations that the routes take from it.
     pub dial: Option<Vec<String>>,
+    /// The domain of the tenant that it belongs to.
+    pub tenant: Option<String>,
+    /// It serves all tenants.
+    #[serde(default)]
+    pub shared: bool,
     /// The password and the addresses, which change while the process runs.
     #[serde(skip)]
     pub carrier: Arc<Carrier>,
@@ -132,6 +137,10 @@ pub enum Called {
 }
 
 impl Trunk {
+    pub(super) fn serves(&self) -> admission::Serves {
+        super::tenant::serves(self.tenant.as_deref(), self.shared)
+    }
+
     fn networks(&self) -> Vec<Network> {
         self.from.iter().filter_map(|text| text.parse().ok()).collect()
     }
@@ -164,6 +173,7 @@ impl Trunk {
             networks: self.networks(),
             bounds: Bounds { calls_max: self.calls_max, calls_per_minute: self.calls_per_minute },
             dial: self.dial.clone(),
+            serves: self.serves(),
             trunk: Some(TrunkPeer { found: self.carrier.clone(), is_called_in_to, format }),
             ..TrustedPeer::default()
         }
@@ -220,6 +230,11 @@ pub(crate) fn install(config: &mut Resolved, findings: &mut Findings<'_>) {
     check::check(config, findings);
     let config = &mut config.file;
     config.next_hops.extend(config.trunk.iter().map(Trunk::group));
+    name_hosts(config);
+}
+
+/// Makes the domain of each trunk the `host` of its routes.
+pub(super) fn name_hosts(config: &mut crate::file::File) {
     let Some(b2bua) = &mut config.b2bua else { return };
     let routes = b2bua.routes.iter_mut().map(|route| (&route.next_hop, &mut route.host));
     for (hop, host) in routes.chain(b2bua.next_hop.as_ref().zip(Some(&mut b2bua.host))) {

@@ -4,6 +4,7 @@
 
 pub mod account;
 pub(crate) mod check;
+pub mod domains;
 pub mod entries;
 pub mod ldap;
 

@@ -28,6 +28,8 @@ const TABLES: &str = "
     CREATE TABLE IF NOT EXISTS files (file INTEGER PRIMARY KEY, identity BLOB UNIQUE, indexed);
     CREATE TABLE IF NOT EXISTS lines (ended_ms, id, file, start, length,
         PRIMARY KEY (ended_ms, id, file, start)) WITHOUT ROWID;
+    CREATE TABLE IF NOT EXISTS of_tenants (tenant, ended_ms, id, file, length,
+        PRIMARY KEY (tenant, ended_ms, id, file)) WITHOUT ROWID;
     CREATE INDEX IF NOT EXISTS lines_by_id ON lines (id);";
 
 /// The CDRs that were in the files when it was opened. All its methods wait for the disk.
@@ -83,6 +85,7 @@ impl CdrIndex {
         let change = index.database.transaction()?;
         if change.execute(&format!("DELETE FROM files {gone}"), [])? > 0 {
             change.execute(&format!("DELETE FROM lines {gone}"), [])?;
+            change.execute(&format!("DELETE FROM of_tenants {gone}"), [])?;
         }
         change.commit()?;
         Ok(index)
@@ -104,15 +107,26 @@ impl CdrIndex {
             change.query_row(known, [&identity], |row| row.try_into())?;
         reader.seek(SeekFrom::Start(start.try_into()?))?;
         let mut insert = change.prepare("INSERT INTO lines VALUES (?, ?, ?, ?, ?)")?;
+        let mut assign =
+            change.prepare("INSERT OR IGNORE INTO of_tenants VALUES (?, ?, ?, ?, ?)")?;
         while let Some(line) = next_line(&mut reader)? {
             let length = i64::try_from(line.len())?;
             // A line that a crash has cut off is no JSON.
             if let Ok(cdr) = serde_json::from_slice::<CdrLine>(&line) {
                 insert.execute(params![signed(cdr.ended_ms), cdr.id, number, start, length])?;
+                if let Some(tenant) = cdr.rest.get("tenant").and_then(|it| it.as_str()) {
+                    assign.execute(params![
+                        tenant,
+                        signed(cdr.ended_ms),
+                        cdr.id,
+                        number,
+                        length
+                    ])?;
+                }
             }
             start += length;
         }
-        drop(insert);
+        drop((insert, assign));
         let note = "UPDATE files SET indexed = ?1 WHERE file = ?2 AND indexed < ?1";
         change.execute(note, [start, number])?;
         change.commit()?;
@@ -124,12 +138,16 @@ impl CdrIndex {
     pub fn page(&self, query: &CdrQuery) -> Result<CdrsReply, Error> {
         let from = (query.from_ms.unwrap_or(0), "");
         let (after_ms, after_id) = query.after().map_or(from, |after| after.max(from));
-        let mut select = self.database.prepare(
-            "SELECT ended_ms, id, max(length) FROM lines WHERE (ended_ms, id) > (?, ?)
-             AND ended_ms < ? GROUP BY ended_ms, id ORDER BY ended_ms, id",
-        )?;
+        let lines = match query.tenant {
+            Some(_) => "of_tenants WHERE tenant = ?",
+            None => "lines WHERE ? IS NULL",
+        };
+        let mut select = self.database.prepare(&format!(
+            "SELECT ended_ms, id, max(length) FROM {lines} AND (ended_ms, id) > (?, ?)
+             AND ended_ms < ? GROUP BY ended_ms, id ORDER BY ended_ms, id"
+        ))?;
         let to_ms = query.to_ms.map_or(i64::MAX, signed);
-        let mut rows = select.query(params![signed(after_ms), after_id, to_ms])?;
+        let mut rows = select.query(params![query.tenant, signed(after_ms), after_id, to_ms])?;
         let (mut page, mut bytes) = (CdrsReply::default(), 0);
         while let Some(row) = rows.next()? {
             if page.cdrs.len() >= query.limit() || bytes >= PAGE_BYTES {

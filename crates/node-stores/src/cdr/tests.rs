@@ -17,6 +17,8 @@ const EPOCH: Epoch = Epoch { n: 65_538, site: SiteId(2) };
 
 fn account(leg: u16) -> Cdr {
     Cdr {
+        tenant: String::new(),
+        trunk: String::new(),
         transport: vocab::Transport::Udp,
         key: CallKey([0xab; 16]),
         salt: 0x00_12_34,
@@ -206,7 +208,8 @@ fn the_index_follows_the_files_and_gives_each_call_once() {
     let of = |leg, ended_ms, why| line(&Cdr { ended_ms, why, ..account(leg) }, EPOCH);
     let bye = |leg: u16| of(leg, leg.into(), EndReason::Bye);
     let ends = |from_ms, to_ms| {
-        let mut query = admin_api::CdrQuery { from_ms, to_ms, limit: Some(2), cursor: None };
+        let mut query =
+            admin_api::CdrQuery { tenant: None, from_ms, to_ms, limit: Some(2), cursor: None };
         let mut ends = Vec::new();
         loop {
             let page = CdrIndex::open(&path("calls")).unwrap().page(&query).unwrap();

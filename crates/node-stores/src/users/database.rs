@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use node_config::sections::services::{self, Location};
 use node_config::sections::users::Users;
+use node_config::sections::users::domains::Domains;
 use serde_json::Value;
 
 use super::change::{Change, Verb};
@@ -80,11 +81,7 @@ impl Database {
     }
 
     /// Reads all users, unless their checksum is `last`.
-    pub(super) fn read(
-        &mut self,
-        last: Option<u64>,
-        domains: &[String],
-    ) -> Result<Reading, String> {
+    pub(super) fn read(&mut self, last: Option<u64>, domains: &Domains) -> Result<Reading, String> {
         let built_in = format!("SELECT {COLUMNS} FROM rehome_users {OR_NULL}");
         let query = self.query.as_ref().unwrap_or(&built_in);
         match &mut self.server {

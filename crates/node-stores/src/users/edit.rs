@@ -8,6 +8,7 @@ use std::fs::File;
 use std::io;
 
 use node_config::sections::users::account::address;
+use node_config::sections::users::domains::Domains;
 use node_config::sections::users::entries::UsersFile;
 use serde_json::Value;
 use toml_edit::{Document, DocumentMut, InlineTable, Item, Table, TableLike, TomlError};
@@ -19,7 +20,7 @@ use super::change::{Change, Verb, told};
 pub(super) fn change(
     file: &UsersFile,
     changes: &[Change],
-    domains: &[String],
+    domains: &Domains,
 ) -> Result<bool, String> {
     let failed = |error: io::Error| {
         let remedy = "see that its folder exists and has room, and run this as the file's owner";

@@ -8,6 +8,7 @@ use std::path::Path;
 use directory::{Entry, Log as _, Message};
 use node_config::Config;
 use node_config::sections::users::account::Account;
+use node_config::sections::users::domains::Domains;
 
 use super::change::Change;
 use super::{Listing, Manager, replicated, rows};
@@ -51,8 +52,7 @@ impl Journal {
     }
 
     /// What an entry says of its user; `None` if this site does not serve that user's domain.
-    fn user<'a>(&self, entry: &'a Entry) -> Option<(&'a str, Option<Account>)> {
-        let domains = &self.config.registrar.as_ref()?.domains;
+    fn user<'a>(domains: &Domains, entry: &'a Entry) -> Option<(&'a str, Option<Account>)> {
         let user = entry.value.as_ref().map(|row| replicated::account_of(row, domains));
         Some((entry.key.strip_prefix(USER)?, user.transpose().ok()?.map(|(_, account)| account)))
     }
@@ -62,9 +62,10 @@ impl Journal {
     pub fn offer(&self, heard: Option<&Message>) -> Result<Message, String> {
         let mut message = self.store.offer(heard)?;
         if !message.entries.is_empty() {
-            let own = Manager::of(&self.config.current())?.list()?;
+            let mut users = Manager::of(&self.config.current())?;
+            let own = users.list()?;
             let holds = |(address, user): (&str, Option<Account>)| own.has(address, user.as_ref());
-            message.entries.retain(|entry| self.user(entry).is_some_and(holds));
+            message.entries.retain(|entry| Self::user(&users.domains, entry).is_some_and(holds));
         }
         Ok(message)
     }
@@ -76,7 +77,8 @@ impl Journal {
             let page = self.store.read(|log| log.after(log.cursor(APPLIED)?))?;
             let Some((last, _)) = page.last() else { return Ok(()) };
             let mut users = Manager::of(&self.config.current())?;
-            for (address, account) in page.iter().filter_map(|(_, entry)| self.user(entry)) {
+            for (_, entry) in &page {
+                let Some((address, account)) = Self::user(&users.domains, entry) else { continue };
                 users.adopt(address, account.as_ref())?;
             }
             self.store.change(|log| log.set_cursor(APPLIED, *last))?;

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use node_clients::ldap::{Entry, SIZE_LIMIT_EXCEEDED, Server, Stop};
 use node_config::sections::services::ldap::{LdapUrl, Query};
+use node_config::sections::users::domains::Domains;
 use node_config::sections::users::ldap::LdapUsers;
 use serde_json::{Map, Value};
 use tokio::runtime::Builder;
@@ -53,11 +54,7 @@ impl Ldap {
     }
 
     /// Reads all users, and gives them unless their checksum is `last`.
-    pub(super) fn read(
-        &mut self,
-        last: Option<u64>,
-        domains: &[String],
-    ) -> Result<Reading, String> {
+    pub(super) fn read(&mut self, last: Option<u64>, domains: &Domains) -> Result<Reading, String> {
         let mut troubles = Vec::new();
         for _ in 0..self.servers.len() {
             let runtime = Builder::new_current_thread().enable_all().build();
@@ -75,7 +72,7 @@ impl Ldap {
         Err(troubles.join("; "))
     }
 
-    async fn read_at(&self, server: &Server, domains: &[String]) -> Result<(u64, Rows), String> {
+    async fn read_at(&self, server: &Server, domains: &Domains) -> Result<(u64, Rows), String> {
         let late = |limit: Duration| format!("no answer within {} s", limit.as_secs());
         let opened = timeout(CONNECT_MAX, server.open()).await;
         let mut session = opened.map_err(|_| late(CONNECT_MAX))??;

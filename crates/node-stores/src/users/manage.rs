@@ -11,6 +11,7 @@ use node_config::Config;
 use node_config::sections::ring::slips::Office;
 use node_config::sections::users::Users;
 use node_config::sections::users::account::{self, Account, Accounts};
+use node_config::sections::users::domains::Domains;
 use node_config::sections::users::entries::{self, MISTAKES_MAX};
 use ring::rand::{SystemRandom, generate};
 use serde_json::{Map, Value, json};
@@ -23,7 +24,7 @@ use crate::directory::Store;
 /// The users of a configuration. Its methods block, and must not run within an async runtime.
 pub struct Manager {
     section: Users,
-    pub(super) domains: Vec<String>,
+    pub(super) domains: Domains,
     database: Option<Database>,
     /// The `[[user]]` entries of a configuration that is not changed from here.
     fixed: Accounts,
@@ -119,22 +120,32 @@ impl Listing {
 
     /// The fields of each user but the hashes, with `user`, `source` and `algorithms`.
     pub fn users(&self) -> impl ExactSizeIterator<Item = Value> {
-        self.users.iter().map(|(address, (account, source))| {
-            let algorithms = [account.sha256.map(|_| "SHA-256"), account.md5.map(|_| "MD5")];
-            let mut user = json!(account);
-            user["user"] = json!(address);
-            user["source"] = json!(self.sources[*source]);
-            user["algorithms"] = algorithms.into_iter().flatten().collect();
-            user
-        })
+        self.users.iter().map(|user| self.shown(user))
+    }
+
+    /// The same of one domain, or of all.
+    pub fn users_of(&self, domain: Option<&str>) -> impl Iterator<Item = Value> {
+        let is_in = move |address: &str| domain.is_none() || address.rsplit('@').next() == domain;
+        self.users.iter().filter(move |(address, _)| is_in(address)).map(|user| self.shown(user))
+    }
+
+    fn shown(&self, (address, (account, source)): (&String, &(Account, usize))) -> Value {
+        let algorithms = [account.sha256.map(|_| "SHA-256"), account.md5.map(|_| "MD5")];
+        let mut user = json!(account);
+        user["user"] = json!(address);
+        user["source"] = json!(self.sources[*source]);
+        user["algorithms"] = algorithms.into_iter().flatten().collect();
+        user
     }
 
     /// What can be used, and yet fails at the first call or login that needs it.
     #[must_use]
     pub fn warnings(&self, config: &Config) -> Vec<String> {
-        let both = node_config::sections::ring::application(config)
-            .zip(node_config::sections::admission::resolved(config));
-        let Some((ring, rules)) = &both else { return Vec::new() };
+        let parts = |config: &Config| {
+            node_config::sections::ring::application(config)
+                .zip(node_config::sections::admission::resolved(config))
+        };
+        let Some((ring, rules)) = &parts(config) else { return Vec::new() };
         let aliases: BTreeSet<_> =
             self.users.iter().flat_map(|(at, (it, _))| it.aliases(at)).collect();
         let is_nobody = |it: &Address| {
@@ -143,10 +154,25 @@ impl Listing {
         };
         let office = Office { config, ring, rules, is_nobody: &is_nobody };
         let of_ring = office.of_ring().into_iter().map(|(key, what)| format!("ring.{key}: {what}"));
+        let tenants: BTreeMap<_, _> = config
+            .offices()
+            .filter_map(|(it, own)| Some((it.domain.as_str(), (parts(&own)?, own))))
+            .collect();
         let of_users = self.users.iter().flat_map(|(address, (account, _))| {
             let (name, domain) = address.split_once('@').unwrap_or_default();
             let user = Address { name: name.into(), domain: domain.into() };
-            let slips = office.of_user(&user, &account.forward, &account.dial, &account.numbers);
+            let own = tenants.get(domain).map(|((ring, rules), config)| Office {
+                config,
+                ring,
+                rules,
+                ..office
+            });
+            let slips = own.as_ref().unwrap_or(&office).of_user(
+                &user,
+                &account.forward,
+                &account.dial,
+                &account.numbers,
+            );
             slips.into_iter().map(move |(_, what)| format!("{address}: {what}"))
         });
         let offered = if rules.is_md5_first { &[Algorithm::Md5] } else { &rules.algorithms[..] };
@@ -191,13 +217,13 @@ impl Listing {
 impl Manager {
     /// Fails if the configuration has no users.
     pub fn of(config: &Config) -> Result<Self, String> {
-        let (Some(section), Some(registrar)) = (&config.users, &config.registrar) else {
+        let (Some(section), Some(_)) = (&config.users, &config.registrar) else {
             let file = if config.member.is_some() { "" } else { " with `file = \"users.toml\"`" };
             let remedy = format!("add [users]{file}, and [registrar] with `domains`");
             return Err(format!("the configuration has no users: {remedy}"));
         };
         node_tls::own::adopt(config.tls.as_ref()).map_err(|error| format!("[tls]: {error}"))?;
-        let (domains, database) = (registrar.domains.clone(), Database::of(section)?);
+        let (domains, database) = (Domains::of(config), Database::of(section)?);
         let fixed = section.configuration.is_none().then(|| config.user.clone());
         let fixed = entries::accounts(fixed.unwrap_or_default(), &domains).unwrap_or_default();
         let replicated = config.member.as_ref().map(|it| Store::open(&it.home)).transpose()?;

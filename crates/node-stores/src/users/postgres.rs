@@ -19,6 +19,7 @@ use tokio_postgres::{Client, Column, Config};
 use super::database::Batch;
 use super::rows::{self, Reading, Rows, WAIT_MAX};
 use crate::database::postgres::servers::{Access, Driver, Servers};
+use node_config::sections::users::domains::Domains;
 
 /// For finding the server and logging in.
 const CONNECT_MAX: Duration = Duration::from_secs(3);
@@ -54,7 +55,7 @@ impl Postgres {
         &mut self,
         query: &str,
         last: Option<u64>,
-        domains: &[String],
+        domains: &Domains,
     ) -> Result<Reading, String> {
         let least = if self.has_seen_primary { Access::Read } else { Access::Standby };
         // At a stricter level, a reader that has waited for TRUNCATE or for a rewriting ALTER TABLE

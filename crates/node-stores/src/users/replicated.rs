@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use directory::Log as _;
 use node_config::sections::users::account::Account;
+use node_config::sections::users::domains::Domains;
 use serde_json::{Map, Value};
 
 use super::cache::Cache;
@@ -21,12 +22,12 @@ fn fields(row: &str) -> Map<String, Value> {
 }
 
 /// The user of an entry and its address, or what is wrong with it.
-pub fn account_of(row: &str, domains: &[String]) -> Result<(String, Account), String> {
+pub fn account_of(row: &str, domains: &Domains) -> Result<(String, Account), String> {
     rows::account(fields(row), domains)
 }
 
 /// Reads all users, or only the one with this address.
-pub(super) fn read(store: &Store, only: Option<&str>, domains: &[String]) -> Result<Rows, String> {
+pub(super) fn read(store: &Store, only: Option<&str>, domains: &Domains) -> Result<Rows, String> {
     let mut rows = Rows::default();
     let push = |row: String| rows.push(fields(&row), domains);
     match only {
@@ -58,12 +59,25 @@ pub(super) fn change(store: &Store, changes: &[Change]) -> Result<(), String> {
 }
 
 /// Reads all users, and follows their changes.
-pub(super) fn follow(folder: &Path, domains: Vec<String>) -> Result<Arc<Cache>, String> {
+pub(super) fn follow(
+    folder: &Path,
+    mut served: super::watch::Served,
+) -> Result<Arc<Cache>, String> {
     let (store, cache) = (Store::open(folder)?, Cache::new(NAME.into()));
     let mut position = store.end()?;
+    let mut domains = served.borrow_and_update().clone();
     let all = read(&store, None, &domains)?;
     cache.replace_by_rows(all.accounts, all.left_out, all.unusable);
     super::watch::repeat(&cache, LOOK_EVERY, move |cache| {
+        // The users of a new tenant may have come before the tenant did.
+        let now = served.borrow().clone();
+        if !Arc::ptr_eq(&now, &domains) {
+            match read(&store, None, &now) {
+                Ok(all) => cache.replace_by_rows(all.accounts, all.left_out, all.unusable),
+                Err(why) => return cache.fail(why),
+            }
+            domains = now;
+        }
         loop {
             let page = match store.read(|log| log.after(position)) {
                 Ok(page) if page.is_empty() => return cache.recover(),

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use node_config::sections::users::User;
 use node_config::sections::users::account::{Account, Accounts, digits};
+use node_config::sections::users::domains::Domains;
 use node_config::sections::users::entries::MISTAKES_MAX;
 use serde_json::{Map, Value, json};
 
@@ -36,7 +37,7 @@ pub(super) struct Rows {
 }
 
 impl Rows {
-    pub(super) fn push(&mut self, mut row: Map<String, Value>, domains: &[String]) {
+    pub(super) fn push(&mut self, mut row: Map<String, Value>, domains: &Domains) {
         // Kamailio's table has a hash, a password or both. The hash counts, as it does in LDAP.
         let has =
             |key| row.get(key).and_then(Value::as_str).is_some_and(|it| !it.trim().is_empty());
@@ -91,7 +92,7 @@ pub(super) fn check_count(rows: u64) -> Result<(), String> {
 /// The user of one row, or what is wrong with it and the remedy.
 pub(super) fn account(
     mut row: Map<String, Value>,
-    domains: &[String],
+    domains: &Domains,
 ) -> Result<(String, Account), String> {
     row.retain(|column, value| {
         *value = as_in_a_file(column, value.take());

@@ -10,6 +10,7 @@ use std::time::{Duration, SystemTime};
 
 use node_config::sections::users::Users;
 use node_config::sections::users::account::Accounts;
+use node_config::sections::users::domains::Domains;
 use serde_json::json;
 
 use super::rows::{self, Rows};
@@ -26,13 +27,13 @@ pub(super) struct Snapshot {
 }
 
 impl Snapshot {
-    pub(super) fn new(data_dir: &Path, name: &str, section: &Users, domains: &[String]) -> Self {
-        let source = json!([name, section.query, domains]).to_string();
+    pub(super) fn new(data_dir: &Path, name: &str, section: &Users, domains: &Domains) -> Self {
+        let source = json!([name, section.query, domains.own]).to_string();
         Self { path: data_dir.join("users.snapshot"), source }
     }
 
     /// The users and their age, unless they are too old, damaged or of another source.
-    pub(super) fn load(&self, domains: &[String]) -> Option<(Accounts, Duration)> {
+    pub(super) fn load(&self, domains: &Domains) -> Option<(Accounts, Duration)> {
         let age = self.age().filter(|age| *age < AGE_MAX)?;
         let text = std::fs::read_to_string(&self.path).ok()?;
         let (mut lines, mut rows) = (text.lines(), Rows::default());

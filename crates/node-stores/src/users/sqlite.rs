@@ -12,12 +12,13 @@ use serde_json::{Map, Value};
 
 use super::database::Batch;
 use super::rows::{self, Reading, Rows, WAIT_MAX};
+use node_config::sections::users::domains::Domains;
 
 pub(super) fn read(
     file: &Path,
     query: &str,
     last: Option<u64>,
-    domains: &[String],
+    domains: &Domains,
 ) -> Result<Reading, String> {
     let connection = Connection::open_with_flags(file, OpenFlags::SQLITE_OPEN_READ_ONLY)
         .map_err(|error| error.to_string())?;
@@ -36,7 +37,7 @@ fn select(
     connection: &Connection,
     query: &str,
     last: Option<u64>,
-    domains: &[String],
+    domains: &Domains,
 ) -> Result<Reading, Box<dyn Error>> {
     // The checksum and the rows are of the same moment.
     connection.execute_batch("BEGIN")?;

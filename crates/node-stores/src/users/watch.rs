@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use node_config::Mistake;
 use node_config::sections::users::account::Accounts;
+use node_config::sections::users::domains::Domains;
 use node_config::sections::users::entries::UsersFile;
 
 use super::cache::Cache;
@@ -27,6 +28,9 @@ const PAUSE_FACTOR: u32 = 10;
 const PAUSE_MAX: Duration = Duration::from_secs(5);
 /// A start waits so long for the database, so that the first phones are not sent away.
 const START_WAIT_MAX: Duration = Duration::from_secs(3);
+
+/// The domains that are served now. Tenants come and go while the threads run.
+pub(super) type Served = tokio::sync::watch::Receiver<Arc<Domains>>;
 
 /// Calls `look` again and again, for as long as somebody else holds `kept`.
 pub(super) fn repeat(
@@ -61,7 +65,7 @@ fn stamp(path: &Path) -> Stamp {
 
 struct FileWatch {
     file: UsersFile,
-    domains: Vec<String>,
+    domains: Served,
     /// The file and the files of its passwords, as they were at the last look.
     stamps: Vec<(PathBuf, Stamp)>,
     /// Looks since the first change that has not been read.
@@ -75,7 +79,8 @@ impl FileWatch {
         let text = self.file.text()?;
         let entries = self.file.entries(&text)?;
         self.stamps.extend(entries.iter().flat_map(|entry| &entry.password_file).map(stamped));
-        self.file.accounts(&text, entries, &self.domains)
+        let domains = self.domains.borrow().clone();
+        self.file.accounts(&text, entries, &domains)
     }
 
     fn look(&mut self, cache: &Cache) {
@@ -101,7 +106,7 @@ impl FileWatch {
 }
 
 /// Reads a file, and watches it. One that does not exist yet has no users.
-pub(super) fn file(file: UsersFile, domains: Vec<String>) -> Result<Arc<Cache>, String> {
+pub(super) fn file(file: UsersFile, domains: Served) -> Result<Arc<Cache>, String> {
     let cache = Cache::new(file.path.display().to_string());
     let mut watch = FileWatch { stamps: vec![(file.path.clone(), None)], file, domains, behind: 0 };
     let accounts = if watch.file.is_absent() { Ok(Accounts::new()) } else { watch.read() };
@@ -113,7 +118,7 @@ pub(super) fn file(file: UsersFile, domains: Vec<String>) -> Result<Arc<Cache>, 
 /// Watches a file that is known to hold `accounts`.
 pub(super) fn moved(
     file: UsersFile,
-    domains: Vec<String>,
+    domains: Served,
     accounts: Accounts,
     before: &Cache,
 ) -> Result<Arc<Cache>, String> {
@@ -127,20 +132,23 @@ pub(super) fn moved(
 /// Watches a database.
 pub(super) fn database(
     mut database: Database,
-    domains: Vec<String>,
+    mut domains: Served,
     snapshot: Option<Snapshot>,
 ) -> Result<Arc<Cache>, String> {
     let cache = Cache::new(database.name.clone());
-    let last_run = snapshot.as_ref().and_then(|it| it.load(&domains));
+    let last_run = snapshot.as_ref().and_then(|it| it.load(&domains.borrow()));
     let (tried, first_try) = mpsc::channel::<()>();
     let (mut tried, mut last) = (Some(tried), None);
     let mut emptied = Emptied::after(last_run.as_ref().map_or(0, |(users, _)| users.len()));
     let mut due = Instant::now();
     repeat(&cache, DATABASE_EVERY, move |cache| {
         let began = Instant::now();
-        if began < due {
+        if domains.has_changed().is_ok_and(|has| has) {
+            last = None;
+        } else if began < due {
             return;
         }
+        let domains = domains.borrow_and_update().clone();
         let read = database.read(last.take(), &domains);
         // After a failure it is tried again soon, unless the failure itself took long.
         let took = began.elapsed();

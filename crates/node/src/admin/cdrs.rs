@@ -55,10 +55,12 @@ pub(super) fn routes<S>(config: &Config, remotes: Arc<Remotes>) -> Router<S> {
 }
 
 async fn page(
+    axum::Extension(scope): axum::Extension<super::scope::Scope>,
     State(sources): State<Arc<Sources>>,
     query: Result<Query<CdrQuery>, QueryRejection>,
 ) -> Result<Json<CdrsReply>, Refusal> {
-    let Query(query) = query.map_err(|error| Refusal::bad(error.body_text()))?;
+    let Query(mut query) = query.map_err(|error| Refusal::bad(error.body_text()))?;
+    query.tenant = scope.tenant().or(query.tenant.as_deref()).map(str::to_ascii_lowercase);
     if query.cursor.is_some() && query.after().is_none() {
         return Err(Refusal::bad("`cursor` wants the `next` of the page before".into()));
     }

@@ -8,12 +8,13 @@ use call::termination::{Order, Tally};
 use call::{Heard, Told};
 
 use super::{Answer, Ask, Body, Given, Owner, Refusal, ask, given};
+use node_config::sections::users::domains::Domains;
 
 pub(super) async fn end(State(owner): State<Owner>, body: Given) -> Result<Response, Refusal> {
     Ok(ask(&owner, Ask::End(given(body)?)).await)
 }
 
-pub(crate) fn told(order: EndOrder, domains: &[String], ticket: u64) -> Result<Told, Refusal> {
+pub(crate) fn told(order: EndOrder, domains: &Domains, ticket: u64) -> Result<Told, Refusal> {
     let EndOrder { key, user, only, contact, resource } = order;
     if key.is_some() == user.is_some() {
         return Err(Refusal::bad("give either `key` or `user`".into()));
@@ -41,14 +42,15 @@ pub(crate) fn told(order: EndOrder, domains: &[String], ticket: u64) -> Result<T
 }
 
 /// The directory is not asked, because the user may have been removed from it.
-fn uri_of(user: &str, domains: &[String]) -> Result<String, Refusal> {
+fn uri_of(user: &str, domains: &Domains) -> Result<String, Refusal> {
     let address = user.trim().trim_start_matches("sip:");
     let first = domains.first().map_or("", String::as_str);
     let (name, domain) = address.rsplit_once('@').unwrap_or((address, first));
-    if name.is_empty() || !domains.iter().any(|ours| ours.eq_ignore_ascii_case(domain)) {
+    if name.is_empty() || !domains.has(domain) {
         return Err(Refusal::bad(format!(
             "{user:?} is no user here: write NAME or NAME@DOMAIN, with one of \
-             `registrar.domains` {domains:?}"
+             `registrar.domains` {:?} or a tenant's",
+            domains.own
         )));
     }
     Ok(Name { name: name.into(), domain: domain.to_ascii_lowercase() }.uri().to_string())
@@ -78,7 +80,14 @@ mod tests {
     use super::*;
 
     fn order(body: Value) -> Option<Order> {
-        Order::of(&told(serde_json::from_value(body).unwrap(), &["A.example".into()], 1).ok()?)
+        Order::of(
+            &told(
+                serde_json::from_value(body).unwrap(),
+                &node_config::fixtures::domains("A.example"),
+                1,
+            )
+            .ok()?,
+        )
     }
 
     #[test]

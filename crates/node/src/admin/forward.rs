@@ -71,6 +71,7 @@ impl Forwarder {
             Some("route") => (is_balancer, false),
             Some("resources") if route == "resources" => (Role::has_tier, false),
             Some("calls" | "registrations") => (Role::has_tier, false),
+            Some("dial-plan") => (Role::has_engine, false),
             Some("users" | "trunks" | "end" | "applications" | "resources" | "voicemail") => {
                 (Role::has_engine, false)
             }
@@ -98,7 +99,10 @@ async fn pass(
     if candidates.is_empty() {
         return Ok(next.run(request).await);
     }
-    tokens::check(&forwarder.tokens, &request)?;
+    let (_, scope) = tokens::check(&forwarder.tokens, &request)?;
+    if scope.tenant().is_some() && forwarder.site.is_none() {
+        return Err(super::scope::refusal("is not passed on by this balancer: ask an engine"));
+    }
     let (head, body) = request.into_parts();
     let body = axum::body::to_bytes(body, BODY_BYTES_MAX).await;
     let body = body.map_err(|error| Refusal::bad(format!("the body cannot be read: {error}")))?;

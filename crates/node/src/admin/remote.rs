@@ -40,6 +40,8 @@ const PASSED: &[(&str, &str)] = &[
     ("GET", "users/*"),
     ("PUT", "users/*"),
     ("DELETE", "users/*"),
+    ("GET", "dial-plan"),
+    ("PUT", "dial-plan"),
     ("GET", "trunks"),
     ("PUT", "trunks/*"),
     ("DELETE", "trunks/*"),

@@ -31,6 +31,7 @@ const READ: &[&str] = &[
     "calls",
     "cdrs",
     "conferences",
+    "dial-plan",
     "history",
     "openapi.json",
     "overview",

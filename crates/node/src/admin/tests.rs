@@ -82,7 +82,7 @@ async fn every_route_of_the_document_is_served() {
     // Those of the configuration need a running process, which the test of the site file has.
     // Those of CDRs need accounting files, which the tests of accounting have.
     let needs_more = |path: &str| {
-        ["voicemail", "users", "trunks", "{site}", "/config/", "cdrs"]
+        ["voicemail", "users", "trunks", "dial-plan", "{site}", "/config/", "cdrs"]
             .iter()
             .any(|it| path.contains(it))
     };

@@ -17,6 +17,7 @@ use node_config::sections::member::TOKEN_DIGESTS;
 use node_config::source::applied::digest;
 
 use super::roles::{self, Access};
+use super::scope::Scope;
 use super::{Refusal, bounded, origin, strict};
 
 /// Requests without a valid token.
@@ -33,6 +34,8 @@ pub(crate) struct Tokens {
     pub(super) by_application: BTreeMap<String, String>,
     /// The file that admits the hosts of a deployment. It changes when one is replaced.
     pub(super) of_hosts: Option<PathBuf>,
+    /// It has the tokens of the tenants, which come and go.
+    pub(super) config: Option<Config>,
 }
 
 impl Tokens {
@@ -47,6 +50,7 @@ impl Tokens {
             by_application: entries
                 .filter_map(|entry| Some((entry.name.clone(), entry.common.token.clone()?.0)))
                 .collect(),
+            config: Some(config.clone()),
             of_hosts: config.member.as_ref().map(|member| member.home.join(TOKEN_DIGESTS)),
         }
     }
@@ -91,21 +95,30 @@ impl Tokens {
     }
 }
 
-/// Handlers find the role of the token among the extensions of the request.
+/// Handlers find the role and the scope of the token among the extensions of the request.
 pub(super) async fn want_operator(
     State(tokens): State<Arc<Tokens>>,
     mut request: Request,
     next: Next,
 ) -> Result<Response, Refusal> {
-    let role = check(&tokens, &request)?;
+    let (role, scope) = check(&tokens, &request)?;
+    request.extensions_mut().insert(scope);
     request.extensions_mut().insert(role);
     Ok(next.run(request).await)
 }
 
-/// Admits the request of an operator, and says its role.
-pub(super) fn check(tokens: &Tokens, request: &Request) -> Result<Access, Refusal> {
+/// Admits the request of an operator or a tenant, and says what its token is good for.
+pub(super) fn check(tokens: &Tokens, request: &Request) -> Result<(Access, Scope), Refusal> {
     let needed = roles::needed(request.method(), request.uri().path());
-    let role = tokens.admit(request.headers(), needed, None)?;
+    let role = match tokens.config.as_ref().and_then(|it| Scope::of_tenant(it, request.headers())) {
+        Some(tenant) => {
+            Scope::admit_tenant(request.uri().path()).inspect_err(|_| {
+                REFUSED_ROLE.fetch_add(1, Ordering::Relaxed);
+            })?;
+            (needed, tenant)
+        }
+        None => (tokens.admit(request.headers(), needed, None)?, Scope::All),
+    };
     if tokens.operator.is_none() {
         origin::admit_host(request.headers())?;
     }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use admin_api::{UserLine, UserOrder, UserSettings, UsersReply};
 use axum::Router;
 use axum::extract::rejection::QueryRejection;
-use axum::extract::{Json, Path, Query, State};
+use axum::extract::{Extension, Json, Path, Query, State};
 use axum::http::StatusCode;
 use axum::routing::get;
 use node_config::Config;
@@ -18,6 +18,7 @@ use serde_json::{Map, Value, json};
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 
+use super::scope::{self, Scope};
 use super::{ANSWER_WITHIN, Given, PAGE, PAGE_MAX, Refusal, given};
 
 const PASSWORD_BYTES_MAX: usize = 256;
@@ -80,6 +81,7 @@ struct Search {
 }
 
 async fn list(
+    Extension(scope): Extension<Scope>,
     users: Shared,
     query: Result<Query<Search>, QueryRejection>,
 ) -> Result<Json<UsersReply>, Refusal> {
@@ -88,35 +90,45 @@ async fn list(
     let limit = limit.unwrap_or(PAGE).clamp(1, PAGE_MAX);
     let read_only = (!users.may_change).then(|| READ_ONLY.to_owned());
     let listed = users.with(move |manager| {
-        let listing = manager.list().map_err(Refusal::conflict)?;
+        let listing = manager.list().map_err(|why| scope.unreadable(why))?;
         let mut reply = UsersReply { read_only, ..UsersReply::default() };
-        for user in listing.users().map(line).filter(|it| it.user.to_lowercase().contains(&search))
+        for user in listing
+            .users_of(scope.tenant())
+            .map(|it| line(it, &scope))
+            .filter(|it| it.user.to_lowercase().contains(&search))
         {
             reply.total += 1;
             if reply.users.len() < limit {
                 reply.users.push(user);
             }
         }
-        reply.mistakes = listing.mistakes;
+        if scope.tenant().is_none() {
+            reply.mistakes = listing.mistakes;
+        }
         Ok(reply)
     });
     listed.await.map(Json)
 }
 
-async fn one(users: Shared, Path(user): Path<String>) -> Result<Json<UserLine>, Refusal> {
-    let users = readable(users)?;
+async fn one(
+    Extension(scope): Extension<Scope>,
+    users: Shared,
+    Path(user): Path<String>,
+) -> Result<Json<UserLine>, Refusal> {
+    let (users, user) = (readable(users)?, scope.user(&user)?);
     let found = users.with(move |manager| {
-        let found = manager.find(&user).map_err(Refusal::conflict)?;
+        let found =
+            manager.find(&user).map_err(|why| scope.unreadable(why))?.map(|it| line(it, &scope));
         found.ok_or_else(|| Refusal { status: 404, error: format!("there is no user `{user}`") })
     });
-    found.await.map(line).map(Json)
+    found.await.map(Json)
 }
 
-fn line(user: Value) -> UserLine {
+fn line(user: Value, scope: &Scope) -> UserLine {
     let text = |key: &str| user[key].as_str().unwrap_or_default().to_owned();
     UserLine {
         user: text("user"),
-        source: text("source"),
+        source: scope.tenant().map_or_else(|| text("source"), Into::into),
         has_password: user["algorithms"].as_array().is_some_and(|all| !all.is_empty()),
         settings: UserSettings::deserialize(&user).unwrap_or_default(),
     }
@@ -136,14 +148,37 @@ fn fields(settings: &UserSettings) -> Map<String, Value> {
     fields
 }
 
-async fn set(users: Shared, Path(user): Path<String>, body: Given) -> Result<StatusCode, Refusal> {
+async fn set(
+    Extension(scope): Extension<Scope>,
+    users: Shared,
+    Path(user): Path<String>,
+    body: Given,
+) -> Result<StatusCode, Refusal> {
     let (users, UserOrder { settings, password }) = (writable(users)?, given(body)?);
     if password.as_ref().is_some_and(|it| !(1..=PASSWORD_BYTES_MAX).contains(&it.len())) {
         return Err(Refusal::bad(format!("give a password of 1 to {PASSWORD_BYTES_MAX} bytes")));
     }
+    let user = scope.user(&user)?;
     let written = users.with(move |manager| {
         let mut put = || {
-            let exists = manager.find(&user).map_err(Refusal::conflict)?.is_some();
+            let old = manager.find(&user).map_err(|why| scope.unreadable(why))?;
+            let exists = old.is_some();
+            if let Scope::Tenant { domain, users_max } = &scope {
+                let dial = old.map(|it| line(it, &scope).settings.dial).unwrap_or_default();
+                if settings.dial != dial {
+                    return Err(scope::refusal("cannot change `dial`: ask the operator"));
+                }
+                if !exists
+                    && manager
+                        .list()
+                        .map_err(|why| scope.unreadable(why))?
+                        .users_of(Some(domain))
+                        .count()
+                        >= *users_max
+                {
+                    return Err(scope::refusal(&format!("adds no user beyond {users_max}")));
+                }
+            }
             let password = || Ok(password.clone().map_or(Password::Keep, Password::Set));
             manager.put(&user, exists, fields(&settings), password).map_err(Refusal::bad)
         };
@@ -156,11 +191,15 @@ async fn set(users: Shared, Path(user): Path<String>, body: Given) -> Result<Sta
 }
 
 /// A user who is not there counts as removed: several engines may share one database.
-async fn remove(users: Shared, Path(user): Path<String>) -> Result<StatusCode, Refusal> {
-    let users = writable(users)?;
+async fn remove(
+    Extension(scope): Extension<Scope>,
+    users: Shared,
+    Path(user): Path<String>,
+) -> Result<StatusCode, Refusal> {
+    let (users, user) = (writable(users)?, scope.user(&user)?);
     let removed = users.with(move |manager| {
-        if manager.find(&user).map_err(Refusal::conflict)?.is_some() {
-            let source = manager.remove(&user).map_err(Refusal::conflict)?.source;
+        if manager.find(&user).map_err(|why| scope.unreadable(why))?.is_some() {
+            let source = manager.remove(&user).map_err(|why| scope.unreadable(why))?.source;
             tracing::info!(source, "a user was removed through the admin API");
         }
         Ok(StatusCode::NO_CONTENT)

@@ -18,6 +18,7 @@ use axum::routing::{get, put};
 use bytes::Bytes;
 use node_clients::failure::Failure;
 use node_config::Config;
+use node_config::sections::users::domains::Domains;
 use node_stores::objects::{Object, Storage};
 
 use super::{Owner, Refusal, resources};
@@ -26,6 +27,7 @@ use super::{Owner, Refusal, resources};
 pub(crate) struct Boxes {
     storage: Storage,
     voicemail: Voicemail,
+    config: Config,
 }
 
 impl Boxes {
@@ -34,11 +36,11 @@ impl Boxes {
         let Some(voicemail) = node_config::sections::voicemail::application(config) else {
             return Ok(None);
         };
-        Ok(Storage::of(config)?.map(|storage| Self { storage, voicemail }))
+        Ok(Storage::of(config)?.map(|storage| Self { storage, voicemail, config: config.clone() }))
     }
 }
 
-type Shared = State<Option<Arc<(Boxes, Owner)>>>;
+type Shared = (State<Option<Arc<(Boxes, Owner)>>>, axum::Extension<super::scope::Scope>);
 /// A user, and the id of a message.
 type Named = Path<(String, String)>;
 
@@ -70,14 +72,15 @@ struct Opened {
 
 impl Opened {
     /// `user` is `NAME@DOMAIN`, or a name of the first domain.
-    async fn of(State(boxes): Shared, user: &str) -> Result<Self, Refusal> {
+    async fn of((State(boxes), scope): Shared, user: &str) -> Result<Self, Refusal> {
+        let user = &scope.user(user)?;
         let shared = boxes.ok_or_else(|| Refusal::wrong_role("this process has no [voicemail]"))?;
         let boxes = &shared.0;
         let first = boxes.voicemail.domains.first().map_or("", String::as_str);
         let (name, domain) = user.rsplit_once('@').unwrap_or((user, first));
         let owner = Address { name: name.into(), domain: domain.to_ascii_lowercase() };
-        let Some(prefix) =
-            mailbox::prefix(&owner).filter(|_| boxes.voicemail.domains.contains(&owner.domain))
+        let Some(prefix) = mailbox::prefix(&owner)
+            .filter(|_| boxes.config.with_current(|it| Domains::of(it).has(&owner.domain)))
         else {
             let error = format!("`{user}` has no box: write NAME, or NAME@{first}");
             return Err(Refusal { status: 404, error });

@@ -4,8 +4,8 @@
 //! Changes need `admin.token`. Without one, every account on the machine could admit itself as a
 //! carrier, or have the calls of a trunk sent to itself.
 
-mod file;
-mod text;
+pub(super) mod file;
+pub(super) mod text;
 
 use admin_api::{TrunkChange, TrunkOrder, TrunksReply};
 use axum::Router;
@@ -16,9 +16,10 @@ use serde::Deserialize;
 
 use super::{Changer, RESERVED_FOR, Shared, with};
 use crate::admin::Refusal;
-use file::TrunkFile;
+use file::{Plan, TrunkFile};
 
-const READ_ONLY: &str = "trunks are changed here only when this process has `admin.token`";
+const READ_ONLY: &str =
+    "trunks and routes are changed here only when this process has `admin.token`";
 
 pub(super) fn routes<S>(changer: &Shared) -> Router<S> {
     Router::new()
@@ -68,10 +69,10 @@ fn is_guarded(changer: &Changer) -> bool {
     changer.running.admin.as_ref().is_some_and(|admin| admin.token.is_some())
 }
 
-fn open(changer: &Changer) -> Result<TrunkFile, Refusal> {
+pub(super) fn open(changer: &Changer) -> Result<TrunkFile, Refusal> {
     match changer.running.role.has_engine() {
         true => TrunkFile::open(&changer.running.source),
-        false => Err(Refusal::wrong_role("only an engine has trunks")),
+        false => Err(Refusal::wrong_role("only an engine has trunks and routes")),
     }
 }
 
@@ -83,20 +84,35 @@ fn change(
 ) -> Result<TrunkChange, Refusal> {
     let Query(How { preview }) = how.map_err(|error| Refusal::bad(error.body_text()))?;
     let file = open(changer)?;
+    may_change(changer)?;
+    let (plan, key) = (file.plan(name, order)?, format!("trunk.{name}."));
+    carry_out(changer, (file, plan), &key, preview, |home| TrunkFile::publish(home, name, order))
+}
+
+pub(super) fn may_change(changer: &Changer) -> Result<(), Refusal> {
     if !is_guarded(changer) {
         return Err(Refusal { status: 403, error: READ_ONLY.into() });
     }
     if changer.prepared.as_ref().is_some_and(|other| other.at.elapsed() < RESERVED_FOR) {
         return Err(Refusal::conflict("`rehome apply` is changing this process: try again".into()));
     }
-    let mut plan = file.plan(name, order)?;
+    Ok(())
+}
+
+/// Makes a change of the keys that begin with `prefix`. In a deployment, `publish` does that.
+pub(super) fn carry_out(
+    changer: &mut Changer,
+    (file, mut plan): (TrunkFile, Plan),
+    prefix: &str,
+    preview: bool,
+    publish: impl FnOnce(&std::path::Path) -> Result<(), Refusal>,
+) -> Result<TrunkChange, Refusal> {
     changer.is_the_same_process(&plan.config).map_err(Refusal::conflict)?;
     let (differences, _) = changer.compare(&plan.config);
-    let prefix = format!("trunk.{name}.");
     let (own, others): (Vec<_>, Vec<_>) =
-        differences.iter().partition(|it| it.key == "trunk" || it.key.starts_with(&prefix));
+        differences.iter().partition(|it| it.key == "trunk" || it.key.starts_with(prefix));
     if own.iter().any(|it| it.needs_restart) {
-        let what = "the file has a change that needs a restart, and the trunk waits for that";
+        let what = "the file has a change that needs a restart, and this one waits for that";
         plan.change.warnings.push(what.into());
     }
     if let Some(other) = others.iter().find(|it| !it.needs_restart && !it.key.starts_with("user")) {
@@ -107,7 +123,7 @@ fn change(
     }
     if let Some(member) = &changer.running.member {
         if !preview {
-            TrunkFile::publish(&member.home, name, order)?;
+            publish(&member.home)?;
         }
         return Ok(TrunkChange { file: "the directory".into(), written: !preview, ..plan.change });
     }
@@ -115,7 +131,7 @@ fn change(
         return Ok(plan.change);
     }
     let change = file.write(plan)?;
-    tracing::info!(trunk = name, file = change.file, "a trunk was changed through the admin API");
+    tracing::info!(keys = prefix, file = change.file, "the file was changed through the admin API");
     changer.read_again();
     Ok(change)
 }

@@ -35,6 +35,8 @@ pub(super) struct Way {
     pub(super) not_run: Vec<String>,
     pub(super) may_dial: Vec<String>,
     pub(super) rings: Vec<String>,
+    /// Whose route it is.
+    pub(super) tenant: Option<String>,
     /// From 0. The default next hop is the one behind the last.
     pub(super) route: Option<usize>,
     #[serde(flatten)]
@@ -49,8 +51,8 @@ pub(super) enum End {
     Refused { status: u16, reason: String },
 }
 
-/// The B2BUA, and the route that it has chosen.
-struct Watched(Arc<dyn Application>, OnceLock<Option<usize>>);
+/// The B2BUA, and the tenant and the route of the call that it has seen.
+struct Watched(Arc<dyn Application>, Arc<OnceLock<(Option<String>, Option<usize>)>>);
 
 impl Application for Watched {
     fn name(&self) -> &str {
@@ -59,7 +61,8 @@ impl Application for Watched {
 
     fn on_initial_request(&self, cx: &mut Cx<'_>, request: &Request) -> Decision {
         let decision = self.0.on_initial_request(cx, request);
-        self.1.get_or_init(|| *cx.route_mut());
+        let tenant = interface::identity::Identity::of(&request.headers).and_then(|it| it.tenant);
+        self.1.get_or_init(|| (tenant, *cx.route_mut()));
         decision
     }
 }
@@ -101,29 +104,45 @@ pub(super) fn play(config: &Config, from: &str, dialled: &str) -> Result<Way, St
     (alone.peers, alone.backup_to) = Default::default();
     let mut core = cores::engine(config, ENGINE, 1, alone.lone_view(1), Default::default());
     (core.backup, core.views) = (None, vec![alone.lone_view(1)]);
-    let setting = &mut core.setting;
-    setting.protection = Default::default();
-    let own = setting.chain.extract_if(.., |it| !it.name.starts_with("rehome.")).map(|it| it.name);
-    let not_run = own.chain(setting.servlets.drain(..).map(|it| it.name().into())).collect();
-    let b2bua = setting.applications.first_mut().ok_or("this file has no [b2bua]")?;
-    let watched = Arc::new(Watched(b2bua.clone(), OnceLock::new()));
-    *b2bua = watched.clone();
+    let is_built_in = |name: &str| name.starts_with("rehome.");
+    let (setting, routed) = (&mut core.setting, Arc::new(OnceLock::new()));
+    let all = setting
+        .chain
+        .iter()
+        .map(|it| &it.name[..])
+        .chain(setting.servlets.iter().map(|it| it.name()));
+    let not_run = all.filter(|name| !is_built_in(name)).map(Into::into).collect();
+    setting.applications.first().ok_or("this file has no [b2bua]")?;
+    setting.update(|it| {
+        (it.protection, it.servlets) = Default::default();
+        it.chain.retain(|it| is_built_in(&it.name));
+        it.applications[0] = Arc::new(Watched(it.applications[0].clone(), routed.clone()));
+    });
 
     let mut directory = Directory::with_snapshot_in(config, None)?;
     let domain = core.admission.as_ref().and_then(|rules| rules.domains.first().cloned());
     let mut caller = name_of(from, &domain.unwrap_or(setting.edge.host.to_string()));
     let (known, mut may_dial) = (user(&mut directory, &caller)?, Vec::new());
-    let callee = name_of(dialled, &caller.domain);
+    let mut callee = name_of(dialled, &caller.domain);
     if let Some(rules) = &mut core.admission {
-        if let Some(peer) = rules.peers.0.iter_mut().find(|peer| peer.name == from) {
+        if let Some(peer) =
+            Arc::make_mut(&mut rules.peers.0).iter_mut().find(|peer| peer.name == from)
+        {
             peer.networks.extend(CALLER.to_string().parse::<admission::Network>());
             may_dial = peer.dial.clone().unwrap_or_default();
+            callee = name_of(dialled, &setting.edge.host.to_string());
             caller = name_of("caller", "outside.invalid");
         } else {
             let known = known
                 .ok_or(format!("{from:?} is no user, trunk or peer: see `rehome users list`"))?;
-            (caller, may_dial) =
-                (known.own_name(), [&rules.home_prefixes[..], &known.dial].concat());
+            (caller, may_dial) = (
+                known.own_name(),
+                [
+                    &rules.tenant_at(&known.own_name().uri()).unwrap_or(rules).home_prefixes[..],
+                    &known.dial,
+                ]
+                .concat(),
+            );
         }
     }
     let uri = format!("sip:{}@{}", callee.name.replace('#', "%23"), callee.domain).parse();
@@ -134,7 +153,8 @@ pub(super) fn play(config: &Config, from: &str, dialled: &str) -> Result<Way, St
     let (rings, application) = Default::default();
     let mut run = Run { site, directory, caller, uri, cseq: 0, rings, application };
     let end = run.until_decided().ok_or("the call has come to no decision")?;
-    Ok(Way { not_run, may_dial, rings: run.rings, route: watched.1.get().copied().flatten(), end })
+    let (tenant, route) = routed.get().cloned().unwrap_or_default();
+    Ok(Way { not_run, may_dial, rings: run.rings, tenant, route, end })
 }
 
 impl Run {

@@ -66,6 +66,7 @@ mod spill;
 mod state_tier;
 mod steering;
 mod sweep;
+mod tenants;
 mod test_application;
 mod tier_network;
 mod tier_parts_lost;

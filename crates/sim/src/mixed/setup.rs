@@ -38,6 +38,8 @@ pub(super) const RING_S: u32 = 4;
 
 #[derive(Default)]
 pub(super) struct Setup {
+    /// All of this belongs to a tenant.
+    pub(super) is_tenant: bool,
     /// Who may call without a login.
     pub(super) peers: Vec<IpAddr>,
     /// Where the calls of the first trunk come from.
@@ -95,11 +97,15 @@ impl Setup {
         let id = EngineId(start << 8 | site as u64);
         let mut setting = self.setting(site, net.secret(Place::Site(site)), net.bug);
         setting.protection.is_acknowledged = net.layout.is_acknowledged;
+        let mut rules = self.admission();
+        if self.is_tenant {
+            hand_to_tenant(&mut setting, &mut rules);
+        }
         engine::Config {
             start,
             backup: config.backup_to,
             next_hops: self.groups.clone(),
-            admission: Some(self.admission()),
+            admission: Some(rules),
             ..joined_cores::engine_config(id, config.lone_view(start), setting)
         }
     }
@@ -192,7 +198,7 @@ impl Setup {
         admission::Config {
             domains: vec![DOMAIN.to_owned()],
             edge: Some(Host::Ip(EDGE.ip())),
-            peers: Peers(vec![peer, carrier]),
+            peers: Peers([peer, carrier].into()),
             ..admission::Config::default()
         }
     }
@@ -220,6 +226,20 @@ impl Setup {
             "known": forward.is_some(), "forward": forward.cloned().unwrap_or_default(),
             "ring": "all", "ring_s": null, "relay": null, "dial": ["*"],
         })
+    }
+}
+
+/// Leaves the operator without users and routes, so that a call which forgets its tenant fails.
+fn hand_to_tenant(setting: &mut Setting, rules: &mut admission::Config) {
+    setting.tenants.insert(DOMAIN.into(), setting.clone());
+    setting.chain.retain(|it| it.name == interface::identity::TRANSFER);
+    setting.applications =
+        vec![Arc::new(B2bua::new(b2bua::Config { is_closed: true, ..Default::default() }))];
+    let own = admission::Config { tenant: Some(DOMAIN.into()), ..rules.clone() };
+    rules.tenants.insert(DOMAIN.into(), own.into());
+    rules.domains = vec!["operator.example".into()];
+    for peer in Arc::make_mut(&mut rules.peers.0) {
+        peer.serves = admission::Serves::Tenant(DOMAIN.into());
     }
 }
 

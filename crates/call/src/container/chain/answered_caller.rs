@@ -41,7 +41,7 @@ impl Chain<'_, '_> {
         let To::Member { id } = from else { return };
         let Some(member) = self.all.position(id) else { return };
         let (number, _) = self.step.env.setting.servlet_for(request);
-        if let Some(reply) = identity::barred(number, request) {
+        if let Some(reply) = identity::barred(number, request, self.step.env.setting) {
             return self.failed(member, interface::NEXT, reply.into());
         }
         let (decision, asked) =

@@ -82,7 +82,7 @@ fn rules() -> admission::Config {
     };
     admission::Config {
         domains: vec!["a.test".into(), "b.test".into()],
-        peers: Peers(vec![peer("carrier", CARRIER, None), peer("pbx", PBX, Some(dial.clone()))]),
+        peers: Peers([peer("carrier", CARRIER, None), peer("pbx", PBX, Some(dial.clone()))].into()),
         home_prefixes: dial,
         ..admission::Config::default()
     }

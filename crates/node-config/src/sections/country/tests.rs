@@ -27,7 +27,11 @@ fn every_key_takes_a_number_as_it_is_typed() {
     assert_eq!(rules.emergency, ["112"]);
     assert!(rules.internal.contains(&"77777".into()));
     assert_eq!(config.peer[0].dial, Some(vec!["030".into()]));
-    let (_, account) = config.user[0].clone().account(&["d".into()]).ok().unwrap();
+    let (_, account) = config.user[0]
+        .clone()
+        .account(&crate::sections::users::domains::Domains::of(&config))
+        .ok()
+        .unwrap();
     assert_eq!(account.forward, ["017112", "42-1"]);
     let may_dial = |number| rules.may_dial(&account.dial, &uri(number));
     assert_eq!(["0301", "0044201", "+499001", "+44301"].map(may_dial), [true, true, false, false]);

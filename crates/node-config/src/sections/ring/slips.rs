@@ -58,6 +58,7 @@ pub(super) fn warn(
     });
     let users: Vec<Address> = users.collect();
     let are_all = config.member.is_none()
+        && config.of_tenant.is_none()
         && config.users.as_ref().is_some_and(|it| it.file.is_none() && it.url.is_none());
     let office = Office { config, ring, rules, is_nobody: &|it| are_all && !users.contains(it) };
     for (index, (user, address)) in config.user.iter().zip(&users).enumerate() {
@@ -86,6 +87,9 @@ impl Office<'_> {
         numbers: &[String],
     ) -> Vec<(&'static str, String)> {
         let mut slips = Vec::new();
+        if !self.ring.domains.contains(&user.domain) {
+            return slips;
+        }
         if self.rules.emergency.contains(&user.name) {
             let what = "whoever dials this user makes an emergency call: choose another name";
             slips.push(("name", what.into()));

@@ -156,8 +156,11 @@ fn a_menu_is_no_target() {
 #[test]
 fn a_conference_takes_no_emergency_call() {
     let rooms = serde_json::from_value(json!([{ "number": "112" }])).unwrap();
-    let conference =
-        applications::conference::Conference { rooms, plan: telephone::Plan::default() };
+    let conference = applications::conference::Conference {
+        suffix: String::new(),
+        rooms,
+        plan: telephone::Plan::default(),
+    };
     let (mut request, mut noted) = (call_to("112"), Noted(Vec::new()));
     request.emergency = true;
     let (application, version, call, now_ms, state) = Default::default();

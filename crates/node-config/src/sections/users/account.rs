@@ -10,6 +10,7 @@ use sha2::{Digest, Sha256};
 use sip_message::Uri;
 use telephone::{Number, Plan};
 
+use super::domains::Domains;
 use super::{Ringing, User};
 use crate::secrets::Secret;
 use crate::sections::country::{tidy_target, why_no_number};
@@ -132,11 +133,14 @@ pub fn digits<const N: usize>(hash: [u8; N]) -> String {
 
 impl User {
     /// Checks the entry, and gives its address and what is kept of it.
-    pub fn account(mut self, domains: &[String]) -> Result<(String, Account), Unfit> {
+    pub fn account(mut self, domains: &Domains) -> Result<(String, Account), Unfit> {
         self.tidy_numbers();
         let domain = self.domain.as_ref().or(domains.first()).map_or("", String::as_str);
-        if !domains.iter().any(|ours| ours.eq_ignore_ascii_case(domain)) {
-            let remedy = format!("use one of `registrar.domains`: {}", domains.join(", "));
+        if !domains.has(domain) {
+            let remedy = format!(
+                "use a tenant's, or one of `registrar.domains`: {}",
+                domains.own.join(", ")
+            );
             return unfit("domain", format!("the domain {domain:?} is not served here"), &remedy);
         }
         if !is_name(&self.name) {
@@ -148,6 +152,11 @@ impl User {
         }
         self.check_calls()?;
         self.check_aliases()?;
+        let shown = || self.numbers.iter().map(|it| ("numbers", it)).chain([("name", &self.name)]);
+        if let Some((key, number)) = shown().find(|(_, it)| domains.is_foreign(it, domain)) {
+            let remedy = "`numbers` of each [[tenant]] says which ones its users have";
+            return unfit(key, format!("{number} is no number of {domain}"), remedy);
+        }
         let (password, login) = (self.plain_password()?, self.login.as_ref().unwrap_or(&self.name));
         let (md5, sha256) = match &password {
             Some(password) => Some(hashes(login, domain, password)).unzip(),

@@ -1,5 +1,6 @@
 //! Finds what cannot work in `[users]` and `[[user]]`. It connects to no database.
 
+use super::domains::Domains;
 use super::{Users, entries};
 use crate::Resolved;
 use crate::check::Findings;
@@ -9,14 +10,14 @@ use crate::sections::services::Location;
 
 pub(crate) fn check(config: &Resolved, findings: &mut Findings<'_>) {
     let Some(users) = &config.users else { return };
-    let Some(registrar) = &config.registrar else {
+    if config.registrar.is_none() {
         return findings.mistake(
             &[if config.user.is_empty() { "users" } else { "user" }],
             "the users have no domain".into(),
             "add [registrar] with `domains = [\"example.com\"]`",
         );
-    };
-    let unfit = entries::accounts(config.user.clone(), &registrar.domains).err();
+    }
+    let unfit = entries::accounts(config.user.clone(), &Domains::of(config)).err();
     for (index, unfit) in unfit.into_iter().flatten() {
         findings.mistake(&["user", &index.to_string(), unfit.key], unfit.what, &unfit.remedy);
     }
@@ -95,8 +96,8 @@ fn database(users: &Users, findings: &mut Findings<'_>) -> Option<Location> {
 /// Reads `users.file` as a start would.
 pub(crate) fn examine(config: &Resolved) -> Result<(), Vec<Mistake>> {
     match (config.users.as_ref().and_then(Users::own_file), &config.registrar) {
-        (Some(file), Some(registrar)) if config.role.has_engine() && !file.is_absent() => {
-            file.read(&registrar.domains).map(drop)
+        (Some(file), Some(_)) if config.role.has_engine() && !file.is_absent() => {
+            file.read(&Domains::of(config)).map(drop)
         }
         _ => Ok(()),
     }

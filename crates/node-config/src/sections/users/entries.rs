@@ -7,6 +7,7 @@ use serde::Deserialize;
 
 use super::User;
 use super::account::{Accounts, Unfit, conflicts};
+use super::domains::Domains;
 use crate::mistake::{Lines, Mistake};
 use crate::source;
 
@@ -79,7 +80,7 @@ impl UsersFile {
         &self,
         text: &str,
         entries: Vec<User>,
-        domains: &[String],
+        domains: &Domains,
     ) -> Result<Accounts, Vec<Mistake>> {
         accounts(entries, domains).map_err(|unfit| {
             let file = self.path.display().to_string();
@@ -93,14 +94,14 @@ impl UsersFile {
     }
 
     /// Reads, parses and checks the file.
-    pub fn read(&self, domains: &[String]) -> Result<Accounts, Vec<Mistake>> {
+    pub fn read(&self, domains: &Domains) -> Result<Accounts, Vec<Mistake>> {
         let text = self.text()?;
         self.accounts(&text, self.entries(&text)?, domains)
     }
 }
 
 /// The users of these entries, or the first that are unfit, each with its index.
-pub fn accounts(entries: Vec<User>, domains: &[String]) -> Result<Accounts, Vec<(usize, Unfit)>> {
+pub fn accounts(entries: Vec<User>, domains: &Domains) -> Result<Accounts, Vec<(usize, Unfit)>> {
     let (mut accounts, mut unfit) = (Accounts::with_capacity(entries.len()), Vec::new());
     let mut order = Vec::new();
     for (index, entry) in entries.into_iter().enumerate() {

@@ -25,7 +25,7 @@ fn read(directory: &mut Directory, source: usize, text: &str) -> String {
     let mut rows = Rows::default();
     for (name, password) in text.split(' ').filter_map(|row| row.split_once(':')) {
         let row = [("name".into(), json!(name)), ("password".into(), json!(password))];
-        rows.push(row.into_iter().collect(), &["a.example".into()]);
+        rows.push(row.into_iter().collect(), &node_config::fixtures::domains("a.example"));
     }
     directory.sources[source].replace_by_rows(rows.accounts, rows.left_out, rows.unusable);
     told(directory).join(" ")

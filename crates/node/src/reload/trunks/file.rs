@@ -29,8 +29,8 @@ const PASSWORD_BYTES_MAX: usize = 1_023;
 const PASSWORD_FILE: &str = "password_file";
 
 /// The file in force, as it is now.
-pub(super) struct TrunkFile {
-    source: Source,
+pub(crate) struct TrunkFile {
+    pub(crate) source: Source,
     /// Those of this process.
     trunks: Vec<Keys>,
     /// The folder of the own file, whose lock the writers of users take, too.
@@ -38,8 +38,8 @@ pub(super) struct TrunkFile {
 }
 
 /// A change that has been checked.
-pub(super) struct Plan {
-    pub(super) change: TrunkChange,
+pub(crate) struct Plan {
+    pub(crate) change: TrunkChange,
     /// What the new file comes to.
     pub(super) config: Config,
     text: String,
@@ -111,39 +111,53 @@ impl TrunkFile {
         };
         // The check reads the password from a file, and the one in use must stay as it is.
         let trial = Trial::beside(&path).map_err(|error| unwritable(&path, &error))?;
-        let (config, mut warnings) =
-            self.check(edited(&trial.0)?).map_err(|mistakes| Refusal::bad(told(&mistakes)))?;
-        if !warnings.is_empty()
-            && let Ok((_, known)) = self.check(self.source.whole().into())
-        {
-            warnings.retain(|warning| known.iter().all(|old| old.what != warning.what));
-        }
-        let mut warnings: Vec<String> = warnings.into_iter().map(|it| it.what).collect();
-        warnings.extend(order.and_then(|_| unused(&config, name)));
-        if new_copy.is_some() || self.source.is_applied() {
-            let (own, copy) = (self.source.own.display(), path.display());
-            warnings.push(format!(
-                "the change is kept in {copy}, which counts only until {own} is changed or \
-                 applied: copy the trunk there before that"
-            ));
-        }
+        let mut plan = self.plan_into((path.clone(), new_copy), edited(&trial.0)?)?;
+        plan.change.warnings.splice(..0, order.and_then(|_| unused(&plan.config, name)));
+        plan.change.changes = changes(name, before, order);
         // The check has let no name pass that has a slash, but one may be asked to be removed.
         let password_file = path.with_added_extension(name.replace('/', "_") + ".password");
         let ours = Value::from(password_file.to_string_lossy());
         let names_it = |keys: &&Keys| keys.get(PASSWORD_FILE) == Some(&ours);
         let is_its_own = before.as_ref().is_some_and(names_it)
             && self.trunks.iter().filter(names_it).count() == 1;
-        let (file, changes) = (path.display().to_string(), changes(name, before, order));
         Ok(Plan {
-            change: TrunkChange { file, changes, warnings, written: false },
             text: edited(&password_file)?,
             forgets_password: order.is_none() && is_its_own,
-            config,
-            path,
-            new_copy,
             password,
             password_file,
+            ..plan
         })
+    }
+
+    /// Plans to replace the whole text.
+    pub(crate) fn plan_text(&self, text: String) -> Result<Plan, Refusal> {
+        self.plan_into(self.target().map_err(|it| unwritable(&self.source.path, &it))?, text)
+    }
+
+    fn plan_into(
+        &self,
+        (path, new_copy): (PathBuf, Option<Applied>),
+        text: String,
+    ) -> Result<Plan, Refusal> {
+        let (config, mut warnings) =
+            self.check(text.clone()).map_err(|mistakes| Refusal::bad(told(&mistakes)))?;
+        if !warnings.is_empty()
+            && let Ok((_, known)) = self.check(self.source.whole().into())
+        {
+            warnings.retain(|warning| known.iter().all(|old| old.what != warning.what));
+        }
+        let mut warnings: Vec<String> = warnings.into_iter().map(|it| it.what).collect();
+        if new_copy.is_some() || self.source.is_applied() {
+            let (own, copy) = (self.source.own.display(), path.display());
+            warnings.push(format!(
+                "the change is kept in {copy}, which counts only until {own} is changed or \
+                 applied: copy the change there before that"
+            ));
+        }
+        let change =
+            TrunkChange { file: path.display().to_string(), warnings, ..TrunkChange::default() };
+        let (password, password_file, forgets_password) = Default::default();
+        Ok(Plan { change, config, text, path, new_copy, password, password_file, forgets_password })
     }
 
     pub(super) fn write(self, plan: Plan) -> Result<TrunkChange, Refusal> {
@@ -250,7 +264,7 @@ fn edit(
         (Some((index, _)), None) => text::removed(old, index),
     };
     let new = new.map_err(|error| Refusal::conflict(error.message().into()))?;
-    Ok(if old.contains("\r\n") { new.replace("\r\n", "\n").replace('\n', "\r\n") } else { new })
+    Ok(text::with_line_ends_of(old, new))
 }
 
 /// A password that somebody has written into the trunk by mistake is not shown either.
@@ -300,7 +314,7 @@ fn changes(name: &str, before: Option<&Keys>, order: Option<&TrunkOrder>) -> Vec
 
 /// Who adds a trunk may expect calls to leave through it.
 fn unused(config: &Config, name: &str) -> Option<String> {
-    let mut hops = config.b2bua.iter().flat_map(|b2bua| {
+    let mut hops = config.routing_tables().flat_map(|b2bua| {
         b2bua.next_hop.iter().chain(b2bua.routes.iter().map(|route| &route.next_hop))
     });
     (!hops.any(|hop| hop.texts() == [name])).then(|| {

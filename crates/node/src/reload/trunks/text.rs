@@ -14,7 +14,7 @@ pub(super) fn trunks(mut file: toml::Table) -> Option<Vec<Keys>> {
 }
 
 /// A value as TOML has it; a null has none.
-pub(super) fn written(value: &Value) -> Option<toml_edit::Value> {
+pub(crate) fn written(value: &Value) -> Option<toml_edit::Value> {
     Some(match value {
         Value::Null => return None,
         Value::Bool(truth) => (*truth).into(),
@@ -28,6 +28,10 @@ pub(super) fn written(value: &Value) -> Option<toml_edit::Value> {
             all.iter().filter_map(|(key, value)| Some((key, written(value)?))).collect()
         }
     })
+}
+
+pub(crate) fn with_line_ends_of(old: &str, new: String) -> String {
+    if old.contains("\r\n") { new.replace("\r\n", "\n").replace('\n', "\r\n") } else { new }
 }
 
 pub(super) fn added(text: &str, name: &str, keys: &Keys) -> Result<String, TomlError> {

@@ -43,7 +43,8 @@ impl EngineCore {
             let limit = callback_max.unwrap_or(CALLBACK_MAX);
             return Ok(Self::Apart(Box::new(Apart::start(clock, config, callbacks, limit)?)));
         }
-        config.setting.watch = Some(callbacks.stopwatch());
+        let watch = callbacks.stopwatch();
+        config.setting.update(|it| it.watch = Some(watch.clone()));
         Ok(Self::Inline(Box::new(Clocked::new(Engine::new(config)))))
     }
 

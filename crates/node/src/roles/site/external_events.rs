@@ -161,7 +161,7 @@ impl ExternalEvents {
     ) -> Option<engine::Input> {
         self.forget_those_gone();
         let client = Client { application: termination::APPLICATION.into(), answer };
-        let domains = config.registrar.as_ref().map_or(&[][..], |it| &it.domains);
+        let domains = &node_config::sections::users::domains::Domains::of(config);
         self.last_ticket += 1;
         match end::told(order, domains, self.last_ticket) {
             Ok(told) => {

@@ -147,6 +147,7 @@ impl Office {
             Move::PickUp => lines[ALICE].manner.rings_for = None,
             _ => {}
         }
+        setup.is_tenant = !matches!(what, Move::Blind | Move::Outbound | Move::AttendedOutside);
         setup.ring_s = Some(if what == Move::Recalled { 10 } else { 30 });
         setup.shown =
             Some(Shown { lamp_s: 600, in_dialog: true, in_presence: false, for_pickup: true })

@@ -396,7 +396,8 @@ fn sdp_that_the_relay_cannot_read_is_refused_and_the_session_stays() {
 fn the_relay_is_told_who_is_no_peer_and_which_family_the_callee_has() {
     let mut stage = Stage::with_relay(Relay::Always, &[]);
     let networks = vec![address("bob").to_string().parse().expect("an address")];
-    let peers = admission::Peers(vec![admission::TrustedPeer { networks, ..Default::default() }]);
+    let peers =
+        admission::Peers([admission::TrustedPeer { networks, ..Default::default() }].into());
     let rules = admission::Config { domains: vec!["d.test".into()], peers, ..Default::default() };
     stage.world.setting.rules = Some(std::sync::Arc::new(rules));
     let mut invite = stage.world.invite();

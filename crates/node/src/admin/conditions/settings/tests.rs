@@ -20,7 +20,9 @@ fn engine(more: &str) -> Digests {
     let scratch = Scratch::new(&format!("settings-{}", FILES.fetch_add(1, Ordering::Relaxed)));
     let file = scratch.write("site.toml", node_config::fixtures::node_text(&text));
     let (config, _) = node_config::load(&file, None, &Default::default()).unwrap();
-    let users = entries::accounts(config.user.clone(), &["x.test".into()]).ok().unwrap();
+    let users = entries::accounts(config.user.clone(), &node_config::fixtures::domains("x.test"))
+        .ok()
+        .unwrap();
     Digests::of(&TokenSecret::new([7; 32]), &shared_now(&config), &[Arc::new(users)])
 }
 

@@ -1,0 +1,25 @@
+//! The routes as they are configured: `/v1/dial-plan`.
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+/// Body of `PUT /v1/dial-plan`. Both fields are required, so that none is removed by an oversight.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DialPlan {
+    /// `b2bua.routes`, with the keys of the file.
+    pub routes: Vec<Value>,
+    /// `b2bua.next_hop`. With null, a call that no route takes is refused.
+    pub next_hop: Value,
+}
+
+/// Answer to `GET /v1/dial-plan`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct DialPlanReply {
+    /// The plan that was asked for.
+    pub plan: DialPlan,
+    /// The domains of all tenants.
+    pub tenants: Vec<String>,
+    /// Why the plan cannot be changed here.
+    pub read_only: Option<String>,
+}

@@ -1,0 +1,55 @@
+//! Which tenant has a peer, and which has a public number.
+
+use std::collections::BTreeMap;
+use std::ops::Bound::{Included, Unbounded};
+
+/// Whose calls a peer carries.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum Serves {
+    /// Those of the domains that belong to no tenant.
+    #[default]
+    Operator,
+    /// Those of the tenant with this domain.
+    Tenant(String),
+    /// Everybody's. The number that it calls chooses the tenant.
+    All,
+}
+
+impl Serves {
+    /// Whether it carries the calls of this tenant, or else of the operator.
+    #[must_use]
+    pub fn has(&self, tenant: Option<&str>) -> bool {
+        match self {
+            Self::Operator => tenant.is_none(),
+            Self::Tenant(own) => tenant == Some(own),
+            Self::All => true,
+        }
+    }
+}
+
+/// The number blocks of all tenants: prefixes with `+`, of which none begins with another.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Blocks(BTreeMap<String, String>);
+
+impl Blocks {
+    /// The tenant that has a number.
+    #[must_use]
+    pub fn owner(&self, number: &str) -> Option<&str> {
+        let (prefix, owner) = self.0.range::<str, _>((Unbounded, Included(number))).next_back()?;
+        number.starts_with(prefix).then_some(owner)
+    }
+
+    /// Gives a tenant all numbers with this prefix.
+    ///
+    /// # Errors
+    /// With the tenant that has one of them.
+    pub fn give(&mut self, prefix: &str, tenant: &str) -> Result<(), String> {
+        let next = self.0.range::<str, _>((Included(prefix), Unbounded)).next();
+        let within = next.filter(|(it, _)| it.starts_with(prefix)).map(|(_, it)| it.as_str());
+        if let Some(other) = within.or(self.owner(prefix)) {
+            return Err(other.into());
+        }
+        self.0.insert(prefix.into(), tenant.into());
+        Ok(())
+    }
+}

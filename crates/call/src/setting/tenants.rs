@@ -1,0 +1,30 @@
+//! Each tenant has a setting of its own, and a record is stepped with its tenant's (decision 51).
+
+use interface::identity::{self, TENANT};
+use sip_message::{Request, Uri};
+
+use super::Setting;
+
+/// The tenant that a request was admitted to; empty for the operator's own domains.
+pub(crate) fn admitted_to(request: &Request) -> Option<&str> {
+    Some(identity::word(request.headers.get(&identity::HEADER)?, TENANT).unwrap_or_default())
+}
+
+impl Setting {
+    /// The calls of a tenant that is gone end with this setting, whose routes refuse them.
+    pub(crate) fn of_tenant(&self, domain: &str) -> &Self {
+        self.tenants.get(domain).unwrap_or(self)
+    }
+
+    /// The setting that serves the domain of a URI.
+    pub(crate) fn serving(&self, uri: &Uri) -> &Self {
+        let tenant = self.rules.as_ref().and_then(|it| it.tenant_at(uri)?.tenant.as_deref());
+        self.of_tenant(tenant.unwrap_or_default())
+    }
+
+    /// Changes what an engine learns while it runs, for all tenants.
+    pub fn update(&mut self, change: impl Fn(&mut Self)) {
+        change(self);
+        self.tenants.values_mut().for_each(change);
+    }
+}

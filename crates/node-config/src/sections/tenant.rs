@@ -1,0 +1,127 @@
+//! `[[tenant]]`: the office of one customer. It comes to a configuration of its own, which holds
+//! nothing of the others, and is checked and used like the operator's (decision 51).
+
+pub(crate) mod check;
+
+use admission::{Blocks, Serves};
+use applications::conference::Room;
+use applications::menu::Menus;
+use serde::Deserialize;
+
+use super::b2bua::B2bua;
+use super::ring::Ring;
+use super::{menu, trunk};
+use crate::{Config, Resolved};
+
+/// `[[tenant]]`.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Tenant {
+    /// The domain of its users, by which it is known. The checks put it in lower case.
+    pub domain: String,
+    /// The prefixes of its public numbers.
+    #[serde(default)]
+    pub numbers: Vec<String>,
+    /// What a shared trunk shows for users without a number.
+    pub number: Option<String>,
+    /// Its calls at once.
+    pub calls_max: Option<u32>,
+    /// Its calls that begin within a minute.
+    pub calls_per_minute: Option<u32>,
+    /// Its token adds no user beyond these.
+    #[serde(default = "users_max")]
+    pub users_max: usize,
+    /// The hash of its admin token.
+    pub token_sha256: Option<String>,
+    home_prefixes: Option<Vec<String>>,
+    emergency: Option<Vec<String>>,
+    /// Its routes.
+    pub b2bua: Option<B2bua>,
+    ring: Option<Ring>,
+    #[serde(default)]
+    menu: Vec<menu::Section>,
+    #[serde(default)]
+    conference: Vec<Room>,
+    #[serde(skip)]
+    menus: Option<Menus>,
+}
+
+fn users_max() -> usize {
+    1_000
+}
+
+/// What the keys `tenant` and `shared` of a trunk or a peer say.
+pub(super) fn serves(tenant: Option<&str>, is_shared: bool) -> Serves {
+    match tenant {
+        Some(domain) => Serves::Tenant(domain.to_ascii_lowercase()),
+        None if is_shared => Serves::All,
+        None => Serves::Operator,
+    }
+}
+
+impl Tenant {
+    /// `common` is that of [`Resolved::common_to_tenants`].
+    fn office(&self, all: &Resolved, common: &Resolved) -> Resolved {
+        let mut office = common.clone();
+        (office.of_tenant, office.menus) = (Some(self.domain.clone()), self.menus.clone());
+        (office.menu, office.conference) = (self.menu.clone(), self.conference.clone());
+        office.registrar.iter_mut().for_each(|it| it.domains = vec![self.domain.clone()]);
+        if let Some((users, own)) = office.users.as_mut().zip(self.home_prefixes.clone()) {
+            users.home_prefixes = own;
+        }
+        if let Some(own) = self.emergency.clone() {
+            office.admission.get_or_insert_default().emergency = own;
+        }
+        let ring = office.ring.insert(self.ring.clone().unwrap_or_default());
+        ring.push = ring.push.take().or_else(|| all.ring.as_ref()?.push.clone());
+        let early = all.b2bua.as_ref().is_some_and(|it| it.early);
+        office.b2bua = self.b2bua.clone().map(|it| B2bua { early, ..it });
+        let usable = all.trunk.iter().filter(|it| it.serves().has(Some(&self.domain)));
+        for mut trunk in usable.cloned() {
+            if trunk.shared {
+                (trunk.number, trunk.numbers) = Default::default();
+            }
+            trunk.number = trunk.number.or(self.number.clone());
+            office.trunk.push(trunk);
+        }
+        trunk::name_hosts(&mut office);
+        office
+    }
+}
+
+impl Resolved {
+    /// This configuration without the operator's own office, and without what is large.
+    fn common_to_tenants(&self) -> Self {
+        let mut common = self.clone();
+        (common.tenant, common.user, common.trunk, common.peer) = Default::default();
+        (common.b2bua, common.ring, common.source) = Default::default();
+        common.next_hops.retain(|group| self.trunk.iter().all(|it| it.name != group.name));
+        common
+    }
+
+    /// The routes of the operator and of each tenant.
+    pub fn routing_tables(&self) -> impl Iterator<Item = &B2bua> {
+        self.b2bua.iter().chain(self.tenant.iter().flat_map(|it| &it.b2bua))
+    }
+
+    /// Whose the public numbers are.
+    pub(crate) fn blocks(&self) -> Blocks {
+        let mut blocks = Blocks::default();
+        for Tenant { domain, numbers, .. } in &self.tenant {
+            // The checks tell of a block that is given twice.
+            numbers.iter().for_each(|prefix| drop(blocks.give(prefix, domain)));
+        }
+        blocks
+    }
+}
+
+impl Config {
+    /// Each tenant, with the configuration that it comes to.
+    pub fn offices(&self) -> impl Iterator<Item = (&Tenant, Self)> {
+        let common = std::cell::LazyCell::new(|| self.common_to_tenants());
+        self.tenant.iter().map(move |it| (it, Self(it.office(self, &common))))
+    }
+}
+
+#[cfg(test)]
+mod tests;

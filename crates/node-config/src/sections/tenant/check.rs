@@ -1,0 +1,140 @@
+//! What can be wrong with a `[[tenant]]`, and with what it shares.
+
+use std::collections::BTreeSet;
+
+use admission::Blocks;
+use telephone::{Number, Plan};
+
+use super::Tenant;
+use crate::Resolved;
+use crate::check::Findings;
+use crate::sections::{country, menu, next_hops, registrar, ring, tap};
+
+/// Reads the keys that tell tenants apart. The users are checked against these.
+pub(crate) fn read(config: &mut Resolved, findings: &mut Findings<'_>) {
+    let own = config.registrar.iter().flat_map(|it| &it.domains);
+    let edge = config.sip.iter().filter_map(|it| crate::check::split_host_port(&it.advertise));
+    let taken = own.map(String::as_str).chain(edge.map(|(host, _)| host));
+    let mut domains: BTreeSet<_> = taken.map(str::to_ascii_lowercase).collect();
+    let is_open = config.admin.as_ref().is_some_and(|it| it.token.is_none());
+    let (plan, mut blocks, mut tokens) = (config.plan, Blocks::default(), BTreeSet::new());
+    for (index, tenant) in config.tenant.iter_mut().enumerate() {
+        let mut wrong = |key: &str, what: String, remedy: &str| {
+            findings.mistake(&["tenant", &index.to_string(), key], what, remedy);
+        };
+        tenant.domain.make_ascii_lowercase();
+        let domain = &tenant.domain;
+        if !registrar::is_host(domain) {
+            wrong("domain", format!("{domain:?} is no domain"), "write it like \"acme.example\"");
+        } else if !domains.insert(domain.clone()) {
+            let remedy = "use one that no other tenant, `registrar.domains` or `sip.advertise` has";
+            wrong("domain", format!("the domain {domain} is taken"), remedy);
+        }
+        tenant.read_numbers(plan, &mut blocks, &mut wrong);
+        if tenant.ring.as_ref().is_some_and(|ring| !ring.numbers.is_empty()) {
+            wrong("ring", "a tenant has no `ring.numbers`".into(), "give its users `numbers`");
+        }
+        if tenant.b2bua.as_ref().is_some_and(|b2bua| b2bua.early) {
+            wrong("b2bua", "`early` holds for all tenants".into(), "move it to [b2bua]");
+        }
+        let Some(hash) = &mut tenant.token_sha256 else { continue };
+        hash.make_ascii_lowercase();
+        let (what, remedy) = if hash.len() != 64 || !hash.bytes().all(|it| it.is_ascii_hexdigit()) {
+            ("this is no SHA-256 hash", "write the digits of `printf %s TOKEN | sha256sum`")
+        } else if !tokens.insert(hash.clone()) {
+            ("two tenants have this token", "make each with `openssl rand -hex 32`")
+        } else if is_open {
+            ("the admin API is open to all", "add `token_file` to [admin]")
+        } else {
+            continue;
+        };
+        wrong("token_sha256", what.into(), remedy);
+    }
+}
+
+impl Tenant {
+    fn read_numbers(
+        &mut self,
+        plan: Plan,
+        blocks: &mut Blocks,
+        wrong: &mut impl FnMut(&str, String, &str),
+    ) {
+        let all = self.numbers.iter_mut().map(|it| ("numbers", it));
+        for (key, text) in all.chain(self.number.iter_mut().map(|it| ("number", it))) {
+            let read = Number::typed(text, plan).ok().map(|it| it.canonical().into_owned());
+            let Some(number) = read.filter(|it| it.starts_with('+') && !it.contains(['*', '#']))
+            else {
+                let remedy = "write it like \"+4930123\", which includes all that begin so";
+                wrong(key, format!("{text:?} is no public number"), remedy);
+                continue;
+            };
+            *text = number;
+            if key == "numbers"
+                && let Err(other) = blocks.give(text, &self.domain)
+            {
+                wrong(key, format!("{text} overlaps with numbers of {other}"), "list each once");
+            } else if blocks.owner(text) != Some(&self.domain) {
+                wrong(key, format!("{text} is no number of this tenant"), "add it to `numbers`");
+            }
+        }
+    }
+}
+
+/// Checks the office of each tenant as the operator's was, and keeps what those checks have read.
+pub(crate) fn install(config: &mut Resolved, findings: &mut Findings<'_>) {
+    if !config.role.has_engine() {
+        return;
+    }
+    sharing(config, findings);
+    if config.tenant.is_empty() {
+        return;
+    } else if config.users.is_none() || config.registrar.is_none() {
+        let remedy = "add [users], and [registrar] with a domain of your own";
+        return findings.mistake(&["tenant"], "tenants need a place for users".into(), remedy);
+    }
+    let common = config.common_to_tenants();
+    for index in 0..config.tenant.len() {
+        let mut office = config.tenant[index].office(config, &common);
+        findings.tenant = Some(index.to_string());
+        country::read(&mut office, findings);
+        let tenant = &mut config.tenant[index];
+        tenant.menus = menu::install(&office, findings);
+        office.menus.clone_from(&tenant.menus);
+        next_hops::check(&office, findings);
+        ring::check(&office, findings);
+        tap::conferences(&office, findings);
+        findings.tenant = None;
+        let is_shared = |name: &String| office.trunk.iter().any(|it| it.shared && it.name == *name);
+        let hops = || office.b2bua.iter().flat_map(next_hops::hops);
+        if tenant.number.is_none() && hops().any(|(_, hop, _)| hop.texts().iter().any(is_shared)) {
+            let what = "without `number`, the carrier cannot tell whose an emergency call is";
+            findings.warning(&["tenant", &index.to_string()], what);
+        }
+        let read = office.file;
+        (tenant.b2bua, tenant.ring, tenant.conference) = (read.b2bua, read.ring, read.conference);
+        tenant.home_prefixes = read.users.map(|it| it.home_prefixes);
+        tenant.emergency = read.admission.map(|it| it.emergency);
+    }
+}
+
+fn sharing(config: &Resolved, findings: &mut Findings<'_>) {
+    if config.users.is_some() && config.registrar.as_ref().is_some_and(|it| it.domains.len() > 1) {
+        let what = "these domains share trunks, conferences, menus and admin tokens, and call each \
+                    other's extensions: make each customer a [[tenant]]";
+        findings.warning(&["registrar", "domains"], what);
+    }
+    let trunks = config.trunk.iter().map(|it| ("trunk", &it.tenant, it.shared)).enumerate();
+    let peers =
+        config.peer.iter().map(|it| ("peer", &it.tenant, it.shared || it.login)).enumerate();
+    for (index, (section, tenant, is_shared)) in trunks.chain(peers) {
+        let Some(domain) = tenant else { continue };
+        let path = [section, &index.to_string(), "tenant"];
+        if !config.tenant.iter().any(|it| it.domain.eq_ignore_ascii_case(domain)) {
+            let remedy = "write the `domain` of a [[tenant]]";
+            findings.mistake(&path, format!("there is no tenant {domain:?}"), remedy);
+        } else if is_shared {
+            let what = "with `shared` or `login` it serves all tenants".into();
+            findings.mistake(&path, what, "remove that key, or `tenant`");
+        }
+    }
+}

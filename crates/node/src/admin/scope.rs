@@ -1,0 +1,62 @@
+//! What the token of a tenant opens: its users, their voicemail and its CDRs.
+//!
+//! A route that is not listed here is closed to tenants. Each listed one reads the [`Scope`].
+
+use axum::http::{HeaderMap, header};
+use node_config::Config;
+use node_config::source::applied::digest;
+
+use super::Refusal;
+
+/// Whose things a request may see and change.
+#[derive(Clone, Debug)]
+pub(super) enum Scope {
+    All,
+    Tenant { domain: String, users_max: usize },
+}
+
+pub(super) fn refusal(what: &str) -> Refusal {
+    Refusal { status: 403, error: format!("the token of a tenant {what}") }
+}
+
+impl Scope {
+    /// The tenant whose token a request has.
+    pub(super) fn of_tenant(config: &Config, headers: &HeaderMap) -> Option<Self> {
+        let given = headers.get(header::AUTHORIZATION)?.to_str().ok()?.strip_prefix("Bearer ");
+        let hash = Some(digest(given.filter(|it| !it.is_empty())?));
+        config.with_current(|config| {
+            let tenant = config.tenant.iter().find(|it| it.token_sha256 == hash)?;
+            Some(Self::Tenant { domain: tenant.domain.clone(), users_max: tenant.users_max })
+        })
+    }
+
+    pub(super) fn admit_tenant(path: &str) -> Result<(), Refusal> {
+        match path.split('/').collect::<Vec<_>>()[..] {
+            ["", "v1", "users" | "voicemail", ..] | ["", "v1", "cdrs" | "openapi.json"] => Ok(()),
+            _ => Err(refusal("opens only /v1/users, /v1/voicemail and /v1/cdrs")),
+        }
+    }
+
+    pub(super) fn tenant(&self) -> Option<&str> {
+        match self {
+            Self::All => None,
+            Self::Tenant { domain, .. } => Some(domain),
+        }
+    }
+
+    /// The user that a path names. A tenant may leave out its domain.
+    pub(super) fn user(&self, named: &str) -> Result<String, Refusal> {
+        let Some(own) = self.tenant() else { return Ok(named.into()) };
+        let (name, domain) = named.split_once('@').unwrap_or((named, own));
+        match domain.eq_ignore_ascii_case(own) {
+            true => Ok(format!("{name}@{own}")),
+            false => Err(refusal(&format!("is good for {own} alone"))),
+        }
+    }
+
+    /// The reason why the users cannot be read may quote those of others.
+    pub(super) fn unreadable(&self, why: String) -> Refusal {
+        let plain = "the users cannot be read or written now: tell the operator";
+        Refusal::conflict(self.tenant().map_or(why, |_| plain.into()))
+    }
+}

@@ -1,0 +1,166 @@
+//! `/v1/dial-plan`: shows and replaces the routes of the operator or of one tenant. A change takes
+//! the same way as that of a trunk: it is checked with the whole file, written, and read again.
+
+use admin_api::{DialPlan, DialPlanReply, KeyChange, TrunkChange};
+use axum::Router;
+use axum::extract::rejection::QueryRejection;
+use axum::extract::{Json, Query, State};
+use axum::routing::get;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use toml_edit::{Array, DocumentMut, Item};
+
+use super::trunks::file::TrunkFile;
+use super::trunks::text::written;
+use super::{Shared, trunks, with};
+use crate::admin::{Given, Refusal, given};
+
+const ELSEWHERE: &str = "this process or site has routes of its own: change them in the file";
+
+pub(super) fn routes<S>(changer: &Shared) -> Router<S> {
+    Router::new().route("/v1/dial-plan", get(show).put(replace)).with_state(changer.clone())
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Whose {
+    tenant: Option<String>,
+    #[serde(default)]
+    preview: bool,
+}
+
+type Asked = Result<Query<Whose>, QueryRejection>;
+
+fn tenants(file: &Value) -> Vec<String> {
+    let all = file["tenant"].as_array().into_iter().flatten();
+    all.map(|it| it["domain"].as_str().unwrap_or_default().to_ascii_lowercase()).collect()
+}
+
+impl Whose {
+    /// The index of the tenant in a file, and its plan.
+    fn find(&self, file: &Value) -> Result<(Option<usize>, DialPlan), Refusal> {
+        let index = self.tenant.as_ref().map(|domain| {
+            let found = tenants(file).iter().position(|it| it.eq_ignore_ascii_case(domain));
+            found.ok_or(Refusal { status: 404, error: format!("there is no tenant {domain:?}") })
+        });
+        let index = index.transpose()?;
+        let section = &index.map_or(file, |index| &file["tenant"][index])["b2bua"];
+        let routes = section["routes"].as_array().cloned().unwrap_or_default();
+        Ok((index, DialPlan { routes, next_hop: section["next_hop"].clone() }))
+    }
+
+    /// The plan of a process, and why it cannot be changed at the top of the file.
+    fn in_force(&self, file: &TrunkFile) -> Result<DialPlanReply, Refusal> {
+        let own = json!(file.source.values());
+        let (_, plan) = self.find(&own)?;
+        let top = self.find(&toml::from_str(file.source.whole()).unwrap_or_default());
+        let read_only = (!top.is_ok_and(|(_, top)| top == plan)).then(|| ELSEWHERE.into());
+        Ok(DialPlanReply { plan, tenants: tenants(&own), read_only })
+    }
+
+    /// The text with the new plan. Only a key that changes loses its comments.
+    fn edited(&self, text: &str, new: &DialPlan) -> Result<String, Refusal> {
+        let (index, old) = self.find(&toml::from_str(text).unwrap_or_default())?;
+        let mut document =
+            text.parse::<DocumentMut>().map_err(|it| Refusal::conflict(it.message().into()))?;
+        let office = match index {
+            Some(index) => &mut document["tenant"][index],
+            None => document.as_item_mut(),
+        };
+        let empty = if office.is_table() {
+            toml_edit::table()
+        } else {
+            toml_edit::InlineTable::new().into()
+        };
+        let section = office["b2bua"].or_insert(empty).as_table_like_mut();
+        let section = section.ok_or_else(|| Refusal::conflict("`b2bua` is no section".into()))?;
+        let mut routes = Array::new();
+        new.routes
+            .iter()
+            .filter_map(written)
+            .for_each(|it| routes.push_formatted(it.decorated("\n  ", "")));
+        routes.set_trailing("\n");
+        let keys = [
+            ("next_hop", old.next_hop != new.next_hop, written(&new.next_hop)),
+            ("routes", old.routes != new.routes, (!routes.is_empty()).then(|| routes.into())),
+        ];
+        for (key, _, value) in keys.into_iter().filter(|(_, differs, _)| *differs) {
+            section.remove(key);
+            value.and_then(|value| section.insert(key, Item::Value(value)));
+        }
+        Ok(trunks::text::with_line_ends_of(text, document.to_string()))
+    }
+}
+
+fn changes(old: &DialPlan, new: &DialPlan) -> Vec<KeyChange> {
+    let shown = |value: Option<&Value>| Some(written(value?)?.to_string());
+    let change = |key, before, after| KeyChange { key, before: shown(before), after: shown(after) };
+    (0..old.routes.len().max(new.routes.len()))
+        .map(|at| change(format!("route {}", at + 1), old.routes.get(at), new.routes.get(at)))
+        .chain([change("next_hop".into(), Some(&old.next_hop), Some(&new.next_hop))])
+        .filter(|it| it.before != it.after)
+        .collect()
+}
+
+async fn show(State(changer): State<Shared>, whose: Asked) -> Result<Json<DialPlanReply>, Refusal> {
+    let Query(whose) = whose.map_err(|error| Refusal::bad(error.body_text()))?;
+    let shown = with(changer, move |changer| {
+        let mut reply = whose.in_force(&trunks::open(changer)?)?;
+        reply.read_only = trunks::may_change(changer).err().map(|it| it.error).or(reply.read_only);
+        Ok(Json(reply))
+    });
+    shown.await?
+}
+
+async fn replace(
+    State(changer): State<Shared>,
+    whose: Asked,
+    body: Given,
+) -> Result<Json<TrunkChange>, Refusal> {
+    let Query(whose) = whose.map_err(|error| Refusal::bad(error.body_text()))?;
+    let new: DialPlan = given(body)?;
+    let changed = with(changer, move |changer| {
+        let file = trunks::open(changer)?;
+        trunks::may_change(changer)?;
+        let DialPlanReply { plan: old, read_only, .. } = whose.in_force(&file)?;
+        read_only.map_or(Ok(()), |why| Err(Refusal::conflict(why)))?;
+        let mut plan = file.plan_text(whose.edited(file.source.whole(), &new)?)?;
+        plan.change.changes = changes(&old, &new);
+        let key = whose.tenant.as_ref().map_or("b2bua".into(), |it| format!("tenant.{it}.b2bua"));
+        trunks::carry_out(changer, (file, plan), &key, whose.preview, |home| {
+            let store = node_stores::directory::Store::open(home).map_err(Refusal::conflict)?;
+            let mut settings = store.settings().map_err(Refusal::conflict)?;
+            settings.text = whose.edited(&settings.text, &new)?;
+            store.publish(&settings, &Default::default()).map_err(Refusal::conflict)
+        })
+    });
+    changed.await?.map(Json)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_plan_is_written_into_every_form_of_file() {
+        let routes = vec![json!({ "user_prefix": "\"0", "next_hop": ["x:1", "y:1"] })];
+        let new = DialPlan { routes, next_hop: Value::Null };
+        for text in [
+            "tenant = [{ domain = 'a' }, { domain = 'b' }]",
+            "b2bua = { next_hop = 'z' }\n[[tenant]]\ndomain = 'A'\n[[tenant]]\ndomain = 'b'",
+            "[[b2bua.routes]]\nnext_hop = 'z'\n[[tenant]]\ndomain = 'a'\nb2bua.next_hop = 'z'\n\
+             [users]\n[[tenant]]\ndomain = 'b'\n[[tenant.b2bua.routes]]\nnext_hop = 'z'",
+        ] {
+            let all = [None, Some("a"), Some("b")]
+                .map(|it| Whose { tenant: it.map(Into::into), preview: false });
+            let plans = |text: &str| {
+                all.each_ref().map(|it| it.find(&toml::from_str(text).unwrap()).unwrap().1)
+            };
+            for (at, whose) in all.iter().enumerate() {
+                let mut wanted = plans(text);
+                wanted[at] = new.clone();
+                assert_eq!(plans(&whose.edited(text, &new).unwrap()), wanted, "{text}");
+            }
+        }
+    }
+}
