@@ -89,6 +89,21 @@ impl CdrLine {
         )
     }
 
+    /// Takes out the number of an outside caller who has withheld it.
+    pub fn honour_privacy(&mut self) {
+        let is_withheld =
+            |it: &&mut serde_json::Value| it["withheld"] == true && it["user"].is_null();
+        let Some(identity) = self.rest.get_mut("identity").filter(is_withheld) else { return };
+        let asserted = identity["asserted"].take();
+        let from = self.rest.insert("from".into(), "<sip:anonymous@anonymous.invalid>".into());
+        let caller = format!("{asserted} {}", from.unwrap_or_default());
+        if let Some(payer) = self.rest.get_mut("payer")
+            && payer.as_str().is_some_and(|it| caller.contains(it))
+        {
+            payer.take();
+        }
+    }
+
     /// Its place in the order of pages. Cursors compare as texts.
     #[must_use]
     pub fn cursor(&self) -> String {

@@ -47,7 +47,7 @@ pub(crate) struct Known {
     nobodies: Recent<Instant>,
     /// By user: where a phone is, and until when.
     phones: Recent<Vec<(SocketAddr, Instant)>>,
-    /// By host: the user who has registered from there last.
+    /// By host, and by host and port: the user who has registered from there last.
     hosts: Recent<u64>,
     /// By user: when the record was asked for, and whether it has been read since.
     readings: Recent<(Instant, bool)>,
@@ -62,7 +62,7 @@ impl Known {
             users: Recent::new(USERS_LEAST),
             nobodies: Recent::new(OTHERS_LEAST),
             phones: Recent::new(USERS_LEAST),
-            hosts: Recent::new(USERS_LEAST),
+            hosts: Recent::new(2 * USERS_LEAST),
             readings: Recent::new(OTHERS_LEAST),
             lanes: vec![Instant(0); 2 * LANES],
         }
@@ -144,7 +144,9 @@ impl Known {
         phones.truncate(PHONES_MAX - 1);
         phones.insert(0, (at, until));
         self.phones.put(key, phones);
-        self.hosts.put(self.host_key(at.ip()), key);
+        let host = self.host_key(at.ip());
+        self.hosts.put(host, key);
+        self.hosts.put(host ^ u64::from(at.port()), key);
     }
 
     pub(crate) fn note_reading(&mut self, now: Instant, name: &Name, sources: &[SocketAddr]) {
@@ -174,8 +176,18 @@ impl Known {
         user.is_some_and(|user| self.remembered(now, *user, sender) != Nearness::Elsewhere)
     }
 
-    /// The domain of the user whose phone has last registered from the sender's host.
+    /// The user whose phone has last registered from the sender's host and port.
+    pub(crate) fn user_at(&self, now: Instant, sender: SocketAddr) -> Option<&User> {
+        let key = *self.hosts.get(self.host_key(sender.ip()) ^ u64::from(sender.port()))?;
+        let (_, user) = self.users.get(key)?;
+        (self.remembered(now, key, sender) == Nearness::SamePort).then_some(user)
+    }
+
+    /// The domain of that user, or else of the one who has last registered from the sender's host.
     pub(crate) fn domain_at(&self, now: Instant, sender: SocketAddr) -> Option<&str> {
+        if let Some(user) = self.user_at(now, sender) {
+            return Some(&user.domain);
+        }
         let (_, user) = self.users.get(*self.hosts.get(self.host_key(sender.ip()))?)?;
         self.has_phone_at(now, sender).then_some(user.domain.as_str())
     }

@@ -110,7 +110,8 @@ impl Peers {
     }
 
     /// The same; but of several trunks with one carrier, it is the one of this name or tenant.
-    pub(crate) fn on_line(
+    #[must_use]
+    pub fn on_line(
         &self,
         address: SocketAddr,
         line: Option<&[u8]>,

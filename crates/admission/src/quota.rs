@@ -55,8 +55,21 @@ pub(crate) fn add(admitted: &mut Admitted, request: &Request, arrived: &Arrived,
         return;
     }
     let peer = config.peers.0.iter().find(|peer| identity.peer.as_ref() == Some(&peer.name));
+    // A pick-up and an attended transfer take over a call that the tenant has already.
+    let picks_up = |code: &String| {
+        request
+            .uri
+            .decoded_user()
+            .is_some_and(|it| it.len() > code.len() && it.starts_with(code.as_bytes()))
+    };
+    let is_new =
+        || !(arrived.is_for_a_dialog || identity.is_proven && config.pickup.iter().any(picks_up));
     quotas.extend(
-        config.tenant.iter().map(|it| Quota::new(LabelKind::Tenant, it, config.tenant_bounds)),
+        config
+            .tenant
+            .iter()
+            .filter(|_| is_new())
+            .map(|it| Quota::new(LabelKind::Tenant, it, config.tenant_bounds)),
     );
     quotas.extend(identity.user.as_ref().map(|user| Quota::new(LabelKind::User, user, *bounds)));
     quotas.extend(peer.map(|peer| Quota::new(LabelKind::Peer, &peer.name, peer.bounds)));

@@ -289,6 +289,7 @@ impl Admission {
         let mut identity = identity.ok_or_else(|| forbidden("Not From A Call"))?;
         identity.is_emergency = emergency::number(request, config).is_some();
         identity.is_barred &= !identity.is_emergency && !arrived.is_for_a_dialog;
+        identity.has_entered = identity.tenant != config.tenant;
         identity.tenant.clone_from(&config.tenant);
         let mut admitted = Admitted::default();
         if let Some(uri) = identity.user.as_ref().filter(|_| identity.is_proven) {
@@ -473,7 +474,14 @@ impl Admission {
         let config = self.config.clone();
         let sender = sender(request, arrived, &config);
         let mut by_address = Admitted::default();
-        if let Some(name) = request.headers.from().ok().and_then(|it| config.name_of(&it.uri))
+        // The address of a peer that hides its phones tells nothing of an anonymous caller.
+        let at_port = self
+            .known
+            .user_at(arrived.now, sender)
+            .filter(|it| config.domains.contains(&it.domain) && config.peers.at(sender).is_none());
+        let named = request.headers.from().ok().and_then(|it| config.name_of(&it.uri));
+        if let Some(name) =
+            named.filter(|it| it.name != "anonymous").or(at_port.map(User::own_name))
             && self.known.nearness(arrived, &name, sender, true, stats)? != Nearness::Elsewhere
         {
             by_address.identity.user = Some(name.uri().to_string());

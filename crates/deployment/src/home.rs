@@ -48,13 +48,13 @@ impl Home {
         serde_json::from_str(&self.read(CLI).ok()?).ok()
     }
 
-    /// The configuration by which commands keep the users. It changes the working directory.
+    /// The configuration of this host's engine, if it has one. It changes the working directory.
     pub fn config(&self, compiled: &Compiled) -> Outcome<Config> {
         self.store_of_member()?;
         std::env::set_current_dir(self.path(FILES)).about(self.0.display())?;
         let source = Source::open(&self.path(PROCESSES), None, None, compiled);
         let source = source.map_err(|mistake| mistake.to_string())?;
-        let process = source.names().into_iter().next();
+        let process = source.names().into_iter().max_by_key(|it| (it == "engine", it == "site"));
         Ok(node_config::load_source(Source { process, ..source }).map_err(told)?.0)
     }
 

@@ -75,6 +75,8 @@ pub struct Identity {
     pub is_withheld: bool,
     /// The caller has asked that carriers do not show its number: `Privacy: id`.
     pub is_private: bool,
+    /// The call that has dialled it is of no tenant, so its tenant needs a CDR of this one.
+    pub has_entered: bool,
 }
 
 impl Identity {
@@ -100,6 +102,7 @@ impl Identity {
                 ("proven", _) => identity.is_proven = true,
                 ("emergency", _) => identity.is_emergency = true,
                 ("barred", _) => identity.is_barred = true,
+                ("entered", _) => identity.has_entered = true,
                 ("private", _) => identity.is_private = true,
                 ("withheld", _) => identity.is_withheld = true,
                 _ => {}
@@ -122,6 +125,7 @@ impl Identity {
             ("proven", self.is_proven.then_some("")),
             ("emergency", self.is_emergency.then_some("")),
             ("barred", self.is_barred.then_some("")),
+            ("entered", self.has_entered.then_some("")),
             ("private", self.is_private.then_some("")),
             ("withheld", self.is_withheld.then_some("")),
         ];

@@ -26,6 +26,9 @@ pub struct Request {
     /// Whose phone it goes to, if it replaces or joins a call of Rehome and users log in.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replaces_at: Option<String>,
+    /// The domain of the tenant whose call it is.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tenant: Option<String>,
     /// What the IMS core says of it, if it comes from a peer with `ims = true`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ims: Option<Box<Ims>>,
@@ -103,6 +106,7 @@ impl From<&sip_message::Request> for Request {
             emergency: identity.is_emergency,
             barred: identity.is_barred,
             replaces_at: identity.replaces_at,
+            tenant: identity.tenant,
             ims: Ims::read(words).map(Box::new),
             headers: headers.map(|(name, value)| (text(name.as_bytes()), text(value))).collect(),
             body: text(&request.body),

@@ -317,6 +317,9 @@ fn line(account: &Cdr, epoch: Epoch) -> String {
             "source": identity.source,
             "emergency": identity.is_emergency,
         });
+        if identity.is_private || identity.is_withheld {
+            record["identity"]["withheld"] = true.into();
+        }
         for (field, word) in [("verstat", VERSTAT), ("attestation", ATTESTATION)] {
             if let Some(text) = interface::identity::word(&account.identity, word) {
                 record["identity"][field] = text.into();

@@ -22,6 +22,7 @@ use axum::extract::{DefaultBodyLimit, Json};
 use axum::routing::{MethodRouter, post};
 use node_config::live::values::Values;
 use node_config::secrets::Secret;
+use node_config::sections::users::domains::Domains;
 use node_config::source::Source;
 use node_config::source::applied::{Applied, digest};
 use node_config::{Config, Mistake, Warning};
@@ -124,8 +125,30 @@ fn forget_outdated(source: &Source) {
     }
 }
 
-fn note(Mistake { file: _, line, what, remedy }: Mistake) -> ConfigNote {
-    ConfigNote { line: line as u64, what, remedy }
+/// A note has no file, so one about another than the `applied` file names it in its text.
+fn note(Mistake { file, line, what, remedy }: Mistake, applied: &str) -> ConfigNote {
+    match file == applied {
+        true => ConfigNote { line: line as u64, what, remedy },
+        false => ConfigNote { line: 0, what: format!("{file}:{line}: {what}"), remedy },
+    }
+}
+
+/// A user of a database whom other tenants or numbers would lock out. The checks read only files.
+fn locked_out(running: &Config, new: &Config) -> Option<ConfigNote> {
+    running.users.as_ref().filter(|it| it.url.is_some() || it.ldap.is_some())?;
+    if running.tenant.is_empty() && new.tenant.is_empty()
+        || !running.role.has_engine()
+        || Domains::of(running) == Domains::of(new)
+    {
+        return None;
+    }
+    let (users, domains) =
+        (node_stores::users::Manager::of(running).ok()?.list().ok()?, Domains::of(new));
+    let (user, why) = users.rows().into_iter().find_map(|(user, row)| {
+        Some((user, node_stores::users::account_of(&row, &domains).err()?))
+    })?;
+    let what = format!("{user} could no longer log in: {why}");
+    Some(ConfigNote { line: 0, what, remedy: "change or remove that user first".into() })
 }
 
 /// The warnings of the lines that differ. The others were given when the process started.
@@ -202,14 +225,18 @@ impl Changer {
         }
         let path = if is_staged { copy.path.clone() } else { own.path.clone() };
         let source = Source { path, text: Secret(text), ..own };
+        let name = source.name();
         let (config, warnings) = match node_config::examine_running(source) {
             Ok(checked) => checked,
             Err(mistakes) => {
-                let mistakes = mistakes.into_iter().map(note).collect();
+                let mistakes = mistakes.into_iter().map(|it| note(it, &name)).collect();
                 return Ok(ConfigReply { mistakes, ..ConfigReply::default() });
             }
         };
         self.is_the_same_process(&config).map_err(Refusal::conflict)?;
+        if let Some(user) = locked_out(&self.running, &config) {
+            return Ok(ConfigReply { mistakes: vec![user], ..ConfigReply::default() });
+        }
         let (differences, _) = self.compare(&config);
         let warnings = about(&differences, warnings);
         let kept_in = is_staged.then(|| shown(&copy));

@@ -427,6 +427,8 @@ export interface Request {
   ims?: Ims | null;
   /** Whose phone it goes to, if it replaces or joins a call of Rehome and users log in. */
   replaces_at?: string | null;
+  /** The domain of the tenant whose call it is. */
+  tenant?: string | null;
   /**
    * Whether the caller may not dial this callee outside. The routes then refuse the call, but
    * not one that the application dials, or retargets to another number.

@@ -152,6 +152,17 @@ fn an_emergency_call_is_routed_in_the_domain_of_its_caller() {
 }
 
 #[test]
+fn the_port_tells_who_makes_an_anonymous_emergency_call() {
+    let mut office = Office::new(config());
+    let register = office.request("REGISTER sip:d.test", "alice").replace("d.test", "e.test");
+    assert_eq!(office.send_as(DESK, &register, "alice", RIGHT), PASSES);
+    office.register(NEXT_DESK, "bob", RIGHT);
+    let text = office.request("INVITE tel:112", "x").replacen("x@d.test", "anonymous@x.test", 1);
+    assert_eq!(office.send(DESK, &text), PASSES);
+    assert!(office.shows("INVITE sip:112@e.test") && office.shows("Identity: <sip:alice@e.test>"));
+}
+
+#[test]
 fn a_barred_number_reaches_the_trunk_in_no_other_place() {
     let home_prefixes = vec!["0".into(), "!118".into()];
     let mut office = Office::new(Config { home_prefixes, ..config() });

@@ -209,7 +209,7 @@ impl Call {
     }
 
     /// Who is at a leg: the user who has called, or whoever was called.
-    fn party_at(&self, leg: &Leg) -> Option<String> {
+    pub(crate) fn party_at(&self, leg: &Leg) -> Option<String> {
         if leg.side == servlet::Side::Uas {
             return leg.identity()?.user.clone();
         }

@@ -66,7 +66,7 @@ pub fn reply(question: &Question, call: Option<&Call>, now: Instant, setting: &S
         return Replied { id: question.id, result: Ok(sought.among(phones)), affinity: None };
     }
     let result = request_for(question).map(|request| {
-        let asked = call.zip(setting.servlet(REGISTRAR));
+        let asked = call.zip(setting.serving(&request.uri).servlet(REGISTRAR));
         let found = asked.and_then(|(call, registrar)| contacts(&request, call, now, registrar));
         let mut found = found.unwrap_or_default();
         // RFC 5626 §7: of the flows of one phone, one is tried at a time.

@@ -189,10 +189,14 @@ impl Stepper<'_> {
                 stepper.known().describe(request, &mut made.headers);
             }
             // The call beyond a hairpin may carry out a REFER, with the rights proven here.
-            if let Some(identity) = request.headers.get(&identity::HEADER)
+            if let Some(identity) = identity::Identity::of(&request.headers)
                 && stepper.call.crossing.leg(peer).is_some_and(Leg::is_hairpin)
             {
-                made.headers.set(identity::HEADER.clone(), identity.clone());
+                // Only this record knows whom a failed transfer is to come back to.
+                let call = &*stepper.call;
+                let sender = || call.party_at(call.crossing.leg(call.crossing.leg(peer)?.peer?)?);
+                identity::Identity { user: identity.user.or_else(sender), ..identity }
+                    .write(&mut made.headers);
             }
             stepper.call.crossing.pass_subscription(request, peer, &mut made.headers);
             stepper.known().propose_session(peer, &request.method, &mut made.headers);

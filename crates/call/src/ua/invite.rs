@@ -39,6 +39,7 @@ impl Stepper<'_> {
             cdr.identity = Admitted::from_stored(identity.clone());
             // An attended transfer joins two calls that have their CDRs.
             cdr.is_unbilled = served.peer().is_some_and(vocab::Peer::is_hairpin)
+                && !cdr.identity.get().has_entered
                 && (cdr.identity.get().dialled_by.as_deref()
                     != Some(interface::identity::TRANSFER)
                     || self.is_aimed);

@@ -216,7 +216,7 @@ mod tests {
         let line = r#"{"id": "a", "epoch": {"n": 1, "site": 2}, "why": "bye", "ended_ms": 62050,
             "answered_ms": 1000, "from": "=1+1"}"#;
         let row = csv_of(&serde_json::from_str(line).unwrap());
-        assert_eq!(row.trim_end(), r#"1970-01-01 00:01:02,62,,"'=1+1",,,"bye",,,,"a""#);
+        assert_eq!(row.trim_end(), r#"1970-01-01 00:01:02,62,,"'=1+1",,,"bye",,,,"a",,"#);
     }
 
     #[test]

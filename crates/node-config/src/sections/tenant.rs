@@ -105,7 +105,7 @@ impl Resolved {
     }
 
     /// Whose the public numbers are.
-    pub(crate) fn blocks(&self) -> Blocks {
+    pub fn blocks(&self) -> Blocks {
         let mut blocks = Blocks::default();
         for Tenant { domain, numbers, .. } in &self.tenant {
             // The checks tell of a block that is given twice.

@@ -71,6 +71,9 @@ async fn page(
     if !sources.remotes.is_empty() {
         page.drop_outranked(sources.ask(Question::Ranks(page.ids())).await?);
     }
+    if scope.tenant().is_some() {
+        page.cdrs.iter_mut().for_each(admin_api::CdrLine::honour_privacy);
+    }
     Ok(Json(page))
 }
 

@@ -62,6 +62,9 @@ struct Snapshot {
     plan: telephone::Plan,
     secret: vocab::TokenSecret,
     peers: admission::Peers,
+    blocks: admission::Blocks,
+    /// The names of trunks, by the users of their accounts.
+    accounts: BTreeMap<String, String>,
     next_hops: BTreeMap<SocketAddr, String>,
 }
 
@@ -82,6 +85,12 @@ impl Request {
             plan: config.plan,
             secret: node_config::cores::secret(config),
             peers: node_config::sections::admission::resolved(config).unwrap_or_default().peers,
+            blocks: config.blocks(),
+            accounts: config
+                .trunk
+                .iter()
+                .filter_map(|it| Some((it.user.clone()?, it.name.clone())))
+                .collect(),
             next_hops: hops.filter_map(|it| Some((it.address?, it.group.clone()))).collect(),
         });
         Body::healthy()
@@ -89,9 +98,20 @@ impl Request {
 }
 
 impl Snapshot {
+    /// Of several trunks at one address, it is the one whose account or tenant is at our end.
+    fn peer(&self, address: SocketAddr, line: &SipLine) -> Option<&admission::TrustedPeer> {
+        let ours = if line.is_inbound == (line.status == 0) { &line.to } else { &line.from };
+        let user = ours.split('@').next().unwrap_or_default();
+        let number = telephone::Number::dialled(user, self.plan);
+        let tenant = number.and_then(|it| {
+            self.blocks.owner(&it.canonical()).or_else(|| self.blocks.owner(&format!("+{user}")))
+        });
+        self.peers.on_line(address, self.accounts.get(user).map(String::as_bytes), tenant)
+    }
+
     fn line(&self, logged: &Logged) -> SipLine {
         let line = history::read(logged, &self.secret);
-        let peer = self.peers.at(logged.address).map(|peer| &peer.name);
+        let peer = self.peer(logged.address, &line).map(|peer| &peer.name);
         let peer = peer.or(self.next_hops.get(&logged.address)).unwrap_or(&line.peer).clone();
         SipLine { site: self.site, ours: self.ours.to_string(), peer, ..line }
     }

@@ -148,6 +148,16 @@ fn fields(settings: &UserSettings) -> Map<String, Value> {
     fields
 }
 
+/// A user's destinations and bounds are the operator's. A tenant cannot shed them by a removal.
+fn keep_rights(scope: &Scope, old: Option<Value>, new: &UserSettings) -> Result<(), Refusal> {
+    let rights = |it: &UserSettings| (it.dial.clone(), it.calls_max, it.calls_per_minute);
+    let old = old.map(|it| line(it, scope).settings).unwrap_or_default();
+    if scope.tenant().is_some() && rights(&old) != rights(new) {
+        return Err(scope::refusal("cannot change or remove a user's `dial` and bounds"));
+    }
+    Ok(())
+}
+
 async fn set(
     Extension(scope): Extension<Scope>,
     users: Shared,
@@ -163,19 +173,10 @@ async fn set(
         let mut put = || {
             let old = manager.find(&user).map_err(|why| scope.unreadable(why))?;
             let exists = old.is_some();
-            if let Scope::Tenant { domain, users_max } = &scope {
-                let dial = old.map(|it| line(it, &scope).settings.dial).unwrap_or_default();
-                if settings.dial != dial {
-                    return Err(scope::refusal("cannot change `dial`: ask the operator"));
-                }
-                if !exists
-                    && manager
-                        .list()
-                        .map_err(|why| scope.unreadable(why))?
-                        .users_of(Some(domain))
-                        .count()
-                        >= *users_max
-                {
+            keep_rights(&scope, old, &settings)?;
+            if let (Scope::Tenant { domain, users_max }, false) = (&scope, exists) {
+                let all = manager.list().map_err(|why| scope.unreadable(why))?;
+                if all.users_of(Some(domain)).count() >= *users_max {
                     return Err(scope::refusal(&format!("adds no user beyond {users_max}")));
                 }
             }
@@ -198,7 +199,8 @@ async fn remove(
 ) -> Result<StatusCode, Refusal> {
     let (users, user) = (writable(users)?, scope.user(&user)?);
     let removed = users.with(move |manager| {
-        if manager.find(&user).map_err(|why| scope.unreadable(why))?.is_some() {
+        if let Some(old) = manager.find(&user).map_err(|why| scope.unreadable(why))? {
+            keep_rights(&scope, Some(old), &UserSettings::default())?;
             let source = manager.remove(&user).map_err(|why| scope.unreadable(why))?.source;
             tracing::info!(source, "a user was removed through the admin API");
         }

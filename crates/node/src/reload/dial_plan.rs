@@ -127,7 +127,7 @@ async fn replace(
         let mut plan = file.plan_text(whose.edited(file.source.whole(), &new)?)?;
         plan.change.changes = changes(&old, &new);
         let key = whose.tenant.as_ref().map_or("b2bua".into(), |it| format!("tenant.{it}.b2bua"));
-        trunks::carry_out(changer, (file, plan), &key, whose.preview, |home| {
+        trunks::carry_out(changer, (file, plan), &key.to_lowercase(), whose.preview, |home| {
             let store = node_stores::directory::Store::open(home).map_err(Refusal::conflict)?;
             let mut settings = store.settings().map_err(Refusal::conflict)?;
             settings.text = whose.edited(&settings.text, &new)?;

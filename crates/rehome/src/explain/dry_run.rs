@@ -25,6 +25,8 @@ const CALLER: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(198, 19, 255
 const RESOLVED: Ipv4Addr = Ipv4Addr::new(198, 19, 255, 2);
 /// It stands in for the caller's own, of which only hashes are known.
 const PASSWORD: &str = "dry run";
+/// The number of a caller who comes through a peer. It is reserved for fiction.
+const OUTSIDER: &str = "+12025550100";
 const USERS_WITHIN: Duration = Duration::from_secs(10);
 /// In virtual time.
 const DECIDED_WITHIN: Duration = Duration::from_secs(60);
@@ -98,7 +100,7 @@ fn user(directory: &mut Directory, name: &Name) -> Result<Option<Arc<User>>, Str
 
 pub(super) fn play(config: &Config, from: &str, dialled: &str) -> Result<Way, String> {
     if !config.role.has_engine() {
-        return Err("this process routes no calls: name the file of an engine".into());
+        return Err("this process routes no calls: ask at a site, or name an engine's file".into());
     }
     let mut alone = cores::site(config);
     (alone.peers, alone.backup_to) = Default::default();
@@ -125,13 +127,18 @@ pub(super) fn play(config: &Config, from: &str, dialled: &str) -> Result<Way, St
     let (known, mut may_dial) = (user(&mut directory, &caller)?, Vec::new());
     let mut callee = name_of(dialled, &caller.domain);
     if let Some(rules) = &mut core.admission {
+        // No phone is registered, so an emergency call has to log in to be known as its user's.
+        rules.emergency_strangers_per_minute = 0;
+        for own in rules.tenants.values_mut() {
+            Arc::make_mut(own).emergency_strangers_per_minute = 0;
+        }
         if let Some(peer) =
             Arc::make_mut(&mut rules.peers.0).iter_mut().find(|peer| peer.name == from)
         {
             peer.networks.extend(CALLER.to_string().parse::<admission::Network>());
             may_dial = peer.dial.clone().unwrap_or_default();
             callee = name_of(dialled, &setting.edge.host.to_string());
-            caller = name_of("caller", "outside.invalid");
+            caller = name_of(OUTSIDER, "outside.invalid");
         } else {
             let known = known
                 .ok_or(format!("{from:?} is no user, trunk or peer: see `rehome users list`"))?;
@@ -145,7 +152,10 @@ pub(super) fn play(config: &Config, from: &str, dialled: &str) -> Result<Way, St
             );
         }
     }
-    let uri = format!("sip:{}@{}", callee.name.replace('#', "%23"), callee.domain).parse();
+    let uri = format!("sip:{}@{}", callee.name.replace('#', "%23"), callee.domain);
+    let uri =
+        if dialled.starts_with("urn:") || dialled.starts_with("tel:") { dialled } else { &uri }
+            .parse();
     let uri = uri.map_err(|_| format!("{dialled:?} is no number, name or NAME@DOMAIN"))?;
     let mut site =
         Site::new(Instant(0), replica::Replica::new(Instant(0), alone.lone_tier(1).replica));

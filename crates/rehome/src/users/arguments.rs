@@ -24,6 +24,8 @@ pub(crate) enum Command {
         rehome users import staff.csv --config office.toml")]
     Import {
         /// The file, as a spreadsheet has saved it.
+        // At a host of a deployment, the command changes its working directory.
+        #[arg(value_parser = |path: &str| std::path::absolute(path))]
         file: PathBuf,
         /// Says what would change, and changes nothing.
         #[arg(long)]

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use sip_message::StatusCode;
 
 use crate::harness::program::{assert_has, rehome};
-use crate::harness::{wait_for, wait_until};
+use crate::harness::wait_for;
 use provider::Party::{A100, A101, B100, B101, CarrierOfA, CarrierOfB, Shared};
 use provider::{PATIENCE, Provider, header};
 
@@ -116,9 +116,11 @@ fn no_admin_route_shows_or_changes_what_is_the_others() {
     let mut all = Provider::start("tenants_admin", true);
     let [a, b] = ["a", "b"].map(|token| all.client(token));
     assert_eq!(all.ask(A100, "INVITE sip:101@a.test", ""), 486);
-    wait_until("a CDR", PATIENCE, || {
-        a.text("GET", "/v1/cdrs", "").is_ok_and(|it| it.contains("a.test"))
+    assert_eq!(all.ask(Shared, "INVITE tel:+493011111", "Privacy: id\r\n"), 486);
+    let cdrs = wait_for("the withheld call", PATIENCE, || {
+        a.text("GET", "/v1/cdrs", "").ok().filter(|it| it.contains("withheld"))
     });
+    assert!(!cdrs.contains("69555555"), "{cdrs}");
     let before = a.text("GET", "/v1/users", "").expect("it lists its own");
     assert_has(&before, &["100@a.test", "+493011111"]);
     let status = |user: &str, settings: Value| {
@@ -131,6 +133,9 @@ fn no_admin_route_shows_or_changes_what_is_the_others() {
     assert_eq!(status("102", json!({ "numbers": ["+493011119"] })), 400);
     assert_eq!(status("102", json!({ "dial": ["+882"] })), 403);
     assert_eq!(["03011119", "102", "103"].map(|user| status(user, json!({}))), [400, 204, 403]);
+    let barred = r#"{"settings": {"dial": ["!0170"]}}"#;
+    all.client("operator").text("PUT", "/v1/users/102@b.test", barred).expect("it is sound");
+    assert!(b.text("DELETE", "/v1/users/102", "").is_err());
     for (method, route) in admin_api::ROUTES {
         for user in ["100", "100@a.test", "sip:100%40A.test", "100@a.test@b.test", "100@", ".."] {
             for query in ["", "?tenant=a.test", "?search=a"] {

@@ -40,6 +40,7 @@ fn the_page_gives_an_office_that_outlives_its_first_host() {
 
         let (mut pairs, mut new) = (MOMENTS.map(|it| Pair::new(&world, it, "udp")), String::new());
         let change = |world: &World<'_>| {
+            assert!(world.hosts[1].rehome("explain --from dave 112").succeeded().contains("sent"));
             world.hosts[1].rehome("users remove dave").succeeded();
             new = world.add_user(1, "erin --change");
         };

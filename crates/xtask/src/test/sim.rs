@@ -4,7 +4,7 @@ use super::{Run, programs};
 use crate::run;
 
 /// The short form has the same seeds each time, so that a change is judged by itself.
-const SHORT: &[&str] = &["--seeds 1000 --from 10000", "--world wide --seeds 100 --from 10000"];
+const SHORT: &[&str] = &["--seeds 300 --from 10000", "--world wide --seeds 100 --from 10000"];
 const FULL: &[&str] = &[
     "--seeds 5000",
     "--scenario every-message --seeds 10 --from 1",

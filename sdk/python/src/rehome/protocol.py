@@ -503,6 +503,8 @@ class Request(HasHeaders):
     """What the IMS core says of it, if it comes from a peer with `ims = true`."""
     replaces_at: str | None = None
     """Whose phone it goes to, if it replaces or joins a call of Rehome and users log in."""
+    tenant: str | None = None
+    """The domain of the tenant whose call it is."""
     barred: bool = False
     """Whether the caller may not dial this callee outside. The routes then refuse the call, but not
     one that the application dials, or retargets to another number."""
@@ -519,6 +521,7 @@ class Request(HasHeaders):
             emergency=data.get("emergency", False),
             ims=data.get("ims") and Ims.read(data.get("ims")),
             replaces_at=data.get("replaces_at"),
+            tenant=data.get("tenant"),
             barred=data.get("barred", False),
         )
 

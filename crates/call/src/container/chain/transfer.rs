@@ -107,6 +107,15 @@ impl Applications {
         let (leaving, staying): (Vec<_>, Vec<_>) = path.into_iter().partition(
             |[near, _]| matches!(near, Side::End(at, _) if self.members[*at].is_built_in()),
         );
+        // An earlier transfer that has failed must not call back when its transferor now hangs up.
+        for [near, _] in &leaving {
+            if let Side::End(at, _) = near
+                && self.members[*at].name == TRANSFER
+            {
+                let earlier = self.member(*at);
+                (earlier.state, earlier.kept) = Default::default();
+            }
+        }
         let own = [CALLER, OLD].map(|name| Side::End(at, name.into()));
         let mut sides = vec![Side::Outer(To::Leg { leg: stays })];
         sides.extend(staying.into_iter().chain([own]).chain(leaving).flatten().chain([tail]));

@@ -107,8 +107,8 @@ pub(crate) fn install(config: &mut Resolved, findings: &mut Findings<'_>) {
         let is_shared = |name: &String| office.trunk.iter().any(|it| it.shared && it.name == *name);
         let hops = || office.b2bua.iter().flat_map(next_hops::hops);
         if tenant.number.is_none() && hops().any(|(_, hop, _)| hop.texts().iter().any(is_shared)) {
-            let what = "without `number`, the carrier cannot tell whose an emergency call is";
-            findings.warning(&["tenant", &index.to_string()], what);
+            let what = format!("{} has no `number` to show in an emergency call", tenant.domain);
+            findings.warning(&["tenant", &index.to_string(), "domain"], &what);
         }
         let read = office.file;
         (tenant.b2bua, tenant.ring, tenant.conference) = (read.b2bua, read.ring, read.conference);

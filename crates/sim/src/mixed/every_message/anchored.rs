@@ -50,6 +50,8 @@ pub enum Move {
     AttendedOutside,
     /// Bob is busy, and she takes the call back.
     Refused,
+    /// Bob is busy, and she transfers it to an outside number at once.
+    SecondTry,
     /// She hangs up at once, bob does not answer, and her phone rings again.
     Recalled,
     /// Bob picks it up.
@@ -94,6 +96,17 @@ impl Move {
             ),
             Self::AttendedOutside => (then(&consults(NUMBER, OUTSIDE)), CUSTOMER, OUTSIDE),
             Self::Refused => (then(&[blind, Pass(STEP_MAX)]), ALICE, CUSTOMER),
+            Self::SecondTry => {
+                let again = [
+                    Pass(Duration::from_millis(2_500)),
+                    Talk(ALICE, CUSTOMER),
+                    Refer(ALICE, NUMBER, None),
+                    Bye(ALICE),
+                    Pass(STEP_MAX),
+                    Is(ALICE_2, &State::Idle),
+                ];
+                ([&then(&[blind])[..], &again].concat(), CUSTOMER, OUTSIDE)
+            }
             Self::Recalled => (then(&[blind, Bye(ALICE)]), ALICE_2, CUSTOMER),
             Self::PickUp => {
                 let rings = [
@@ -139,7 +152,9 @@ impl Office {
         }
         let (setup, outside) = (&mut cast.setup, format!("<sip:{NUMBER}@{DOMAIN}>"));
         match what {
-            Move::Refused => lines[BOB].refusal = Some((StatusCode::BUSY_HERE, outside)),
+            Move::Refused | Move::SecondTry => {
+                lines[BOB].refusal = Some((StatusCode::BUSY_HERE, outside))
+            }
             Move::ForwardKey => {
                 lines[ALICE].refusal = Some((StatusCode::MOVED_TEMPORARILY, outside))
             }

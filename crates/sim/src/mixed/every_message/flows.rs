@@ -49,7 +49,7 @@ pub enum Flow {
 
 impl Flow {
     /// Each one.
-    pub const ALL: [Self; 22] = [
+    pub const ALL: [Self; 23] = [
         Self::Plain,
         Self::Tcp,
         Self::Fork,
@@ -70,6 +70,7 @@ impl Flow {
         Self::Trunk(Move::AttendedOutside),
         Self::Trunk(Move::Refused),
         Self::Trunk(Move::Recalled),
+        Self::Trunk(Move::SecondTry),
         Self::Trunk(Move::PickUp),
         Self::Trunk(Move::ForwardKey),
     ];
