@@ -261,7 +261,7 @@ fn check_hop(config: &Resolved, path: &[&str], hop: &NextHop, findings: &mut Fin
         NextHop::One(hop) => findings.mistake(
             path,
             format!("`{hop}` is neither a host and a port nor one of [[next_hops]]"),
-            "write for example \"10.0.0.7:5060\", or the `name` of a group or a trunk",
+            "write for example \"10.0.0.7:5060\", or the `name` of a group",
         ),
     }
 }
