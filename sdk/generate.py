@@ -16,6 +16,8 @@ Schema = dict[str, Any]
 SDK = Path(__file__).resolve().parent
 TYPES: dict[str, Schema] = json.loads((SDK / "schema.json").read_text("utf-8"))["$defs"]
 NEWER = ("barred",)
+# What Python has for a field that is absent and cannot be null.
+EMPTY = {"bool": "False", "int": "0", "str": '""'}
 NOTICE = "Written by sdk/generate.py from sdk/schema.json; do not edit."
 # How each language spells a type.
 SPELLINGS = {
@@ -145,14 +147,14 @@ def python_dataclass(name: str, schema: Schema) -> Iterator[str]:
     for field in own:
         kind = spell(field.schema, "py")
         # With a default, a new field breaks no test that makes such a value itself.
-        default = "" if field.required else " = False" if kind == "bool" else " = None"
+        default = "" if field.required else f" = {EMPTY.get(kind)}"
         yield from [f"    {field.name}: {kind}{default}", *docstring(field.schema)]
     yield from ["", "    @classmethod", f"    def read(cls, data: Any) -> {name}:"]
     yield "        return cls(" if own else "        return cls()"
     for field in own:
         value = f'data["{field.name}"]' if field.required else f'data.get("{field.name}")'
-        if not field.required and field.schema.get("type") == "boolean":
-            value = f'data.get("{field.name}", False)'
+        if not field.required and (empty := EMPTY.get(spell(field.schema, "py"))):
+            value = f'data.get("{field.name}", {empty})'
         yield f"            {field.name}={python_reader(field.schema, value)},"
     if own:
         yield "        )"

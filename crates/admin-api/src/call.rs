@@ -33,12 +33,15 @@ pub struct CallLine {
     /// here.
     #[serde(default)]
     pub phase: Option<String>,
-    /// Of a call that was found by its number: the URI of the caller.
+    /// Of a call in memory: the URI of the caller.
     #[serde(default)]
     pub from: Option<String>,
     /// Of the same: the URI of who was called.
     #[serde(default)]
     pub to: Option<String>,
+    /// Of the same: the id by which its applications know it.
+    #[serde(default)]
+    pub id: Option<String>,
 }
 
 /// Answer to `GET /v1/calls`.

@@ -10,6 +10,7 @@ pub mod menu;
 pub mod mwi;
 pub mod notifier;
 pub mod packages;
+pub mod queue;
 pub mod redirect;
 pub mod registrar;
 pub mod ring;

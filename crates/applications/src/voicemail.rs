@@ -143,6 +143,10 @@ impl Application for Voicemail {
         } else if is_voicemail(&request.uri)
             && let Some(owner) = local(&request.uri)
         {
+            // RFC 3841: the caller, such as a queue, wants a person.
+            if request.header("Reject-Contact").is_some_and(|it| it.contains("msg-taker")) {
+                return Ok(Begin::Answer(Reply::new(480)));
+            }
             call.state().from = Some(leaving::sender(request));
             owner
         } else {

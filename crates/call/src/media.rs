@@ -13,13 +13,14 @@ mod outgoing_sdp;
 pub(crate) mod profiles;
 mod refusals;
 mod sessions;
+mod tapped;
 mod verbs;
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
 use crate::io::input_output::{Effect, Input};
-use crate::io::outside::{CallId, Notice, NoticeKind};
+use crate::io::outside::{CallId, Notice, NoticeKind, QuestionId};
 use crate::setting::Env;
 use crate::state::crossing::Crossing;
 use crate::state::local::Local;
@@ -31,6 +32,8 @@ pub use crate::setting::media::{MediaSetting, RouteMedia};
 
 /// The service that carries out an [`order::Order`]. No application can ask it.
 pub const SERVICE: &str = "rehome.media";
+/// The id of a reply that no order has asked for: a tap has news about a copy of the call.
+pub const TAP_NEWS: QuestionId = QuestionId(vocab::CallKey([0; 16]));
 
 /// The work on the sound of a call, at the end of a step.
 ///
@@ -55,6 +58,8 @@ impl Media<'_> {
     pub(crate) fn take(&mut self, input: Input<'_>) -> Option<refusals::BadOffer> {
         if let Some(leg) = self.heard_on {
             self.note_message(leg, input);
+        } else if matches!(input, Input::Replied(replied) if replied.id == TAP_NEWS) {
+            self.ask_about_copies();
         } else if let Input::Replied(replied) = input {
             return self.on_replied(replied);
         } else if matches!(input, Input::Activate | Input::Resume { .. }) {

@@ -37,12 +37,14 @@ pub(crate) const SCHEMA_SOUND: u32 = 3;
 /// The schema of records with a connection, PRACK, a trunk, a subscription or a resource.
 pub(crate) const SCHEMA_FLOWS: u32 = 4;
 
+/// The schema of records with two-way streams, repeated sounds, or events from other calls.
+pub(crate) const SCHEMA_STREAMS: u32 = 5;
 /// How many [`Setting::bye_challengers`] are remembered.
 const BYE_CHALLENGERS_MAX: usize = 64;
 
 /// The highest schema that this version writes and reads. A record's schema is
 /// the lowest version that can read it: fields that an older version may pass over do not raise it.
-/// No record has schema 5: it announces [`Input::Resume`](crate::Input::Resume).
+/// Schema 5 also announces [`Input::Resume`](crate::Input::Resume).
 pub const SCHEMA: u32 = 5;
 /// The engines that announce this schema know the hairpin.
 const SCHEMA_HAIRPIN: u32 = 5;
@@ -91,6 +93,8 @@ pub struct Setting {
     /// Another site may have woken its copy of the call that is stepped. A timeout then ends no
     /// answered call (`doubt`). The engine sets this for each step.
     pub may_be_replaced: bool,
+    /// The site that stored the record which is stepped. The engine sets this for each step.
+    pub stored_by: SiteId,
     /// The hosts that have challenged a BYE but not its INVITE. The engine learns them.
     pub bye_challengers: Vec<String>,
     /// The applications, by [`number_of`] their names, whose calls cross while they ring.
@@ -205,6 +209,7 @@ impl Setting {
             wall: (Instant(0), WallTime(0)),
             schema_max: SCHEMA,
             may_be_replaced: false,
+            stored_by: here,
             bye_challengers: Vec::new(),
             early: BTreeSet::new(),
             protection: Protection::default(),

@@ -157,7 +157,7 @@ impl Stepper<'_> {
             subscription::fire(self);
             let now = self.env.now;
             proxy::end_all(
-                &mut self.call.crossing.proxied,
+                &mut self.call.crossing,
                 &mut self.accounts,
                 EndReason::Expired,
                 |proxied| proxied.until <= now,

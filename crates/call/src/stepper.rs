@@ -54,6 +54,8 @@ pub(crate) struct Stepper<'a> {
     pub(crate) has_glared: bool,
     /// [`Setting::may_be_replaced`], but for a trial of what the call would do without it.
     pub(crate) may_be_replaced: bool,
+    /// [`Setting::stored_by`], which the setting of a tenant lacks.
+    pub(crate) stored_by: vocab::SiteId,
     /// What the applications of the chain have yet to hear.
     pub(crate) news: VecDeque<News>,
 }
@@ -100,6 +102,7 @@ pub(crate) fn stepper<'a>(call: &'a mut Call, now: Instant, setting: &'a Setting
         refused: Vec::new(),
         has_glared: false,
         may_be_replaced: setting.may_be_replaced,
+        stored_by: setting.stored_by,
         news: VecDeque::new(),
     }
 }

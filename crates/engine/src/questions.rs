@@ -14,6 +14,11 @@ pub(crate) fn is_for_resource(question: &Question) -> bool {
     matches!(&question.whom, Whom::Service { service, .. } if service == RESOURCES)
 }
 
+/// Whether it is for another call or key of its application.
+pub(crate) fn is_for_call(question: &Question) -> bool {
+    matches!(&question.whom, Whom::Service { service, .. } if service == interface::CALLS)
+}
+
 /// The resource that the question reads: it names one, and says nothing else.
 pub(crate) fn resource_read(question: &Question) -> Option<String> {
     let body = is_for_resource(question).then_some(&question.body)?;

@@ -12,7 +12,7 @@ use crate::engine::Engine;
 use crate::held::Stored;
 use crate::input_output::Output;
 use crate::planted::Planted;
-use crate::questions::{is_for_resource, is_lookup};
+use crate::questions::{is_for_call, is_for_resource, is_lookup};
 use crate::turn::{Became, State, Storing, Turn, What};
 
 /// Puts of one turn that may be refused before its messages are dropped. Each refusal means that
@@ -283,7 +283,9 @@ impl Engine {
             match effect {
                 Effect::Transmit { to, bytes } => self.send(to, bytes),
                 Effect::Ask(question) if is_lookup(&question) => self.lookups.ask(*question),
-                Effect::Ask(question) if is_for_resource(&question) => self.tellers.ask(*question),
+                Effect::Ask(question) if is_for_resource(&question) || is_for_call(&question) => {
+                    self.tellers.ask(*question)
+                }
                 Effect::Ask(mut question) => {
                     // An earlier home of the call may have been further than the copy that it left.
                     question.is_repeated |= !epoch.n.is_multiple_of(Epoch::PER_START);

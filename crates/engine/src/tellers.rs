@@ -16,6 +16,7 @@ use tier_protocol::{EngineMessage, ForwardedMessage, Hearing, Telling};
 use vocab::{CallKey, EngineId, SiteId};
 
 use crate::input_output::Output;
+use crate::questions::is_for_call;
 use crate::tier::Tier;
 
 /// Marks the tickets under which calls wait, apart from those of programs.
@@ -24,6 +25,9 @@ const OF_CALL: u64 = 1 << 63;
 const PASSED_ON: u64 = 1 << 61;
 /// Marks the tickets of the orders that this engine takes to the records of a user.
 pub(crate) const OF_TERMINATION: u64 = 1 << 60;
+
+/// Makes the reply of a service from the outcome of its event.
+type ReplyOf = fn(QuestionId, &Heard) -> Option<Replied>;
 
 /// One who waits.
 pub(crate) struct Teller {
@@ -45,7 +49,7 @@ pub(crate) struct Tellers {
     /// Changes of resources that were released while the present input is handled.
     asked: VecDeque<Question>,
     /// The calls that wait for such changes, by ticket.
-    askers: BTreeMap<u64, (CallKey, QuestionId)>,
+    askers: BTreeMap<u64, (CallKey, QuestionId, ReplyOf)>,
     replies: VecDeque<(CallKey, Replied)>,
     terminated: Vec<(u64, Heard)>,
 }
@@ -99,8 +103,8 @@ impl Tellers {
         if ticket & OF_CALL == 0 {
             return Some(Output::Heard { ticket, heard });
         }
-        let (key, id) = self.askers.remove(&ticket)?;
-        self.replies.extend(Replied::of_resource(id, &heard).map(|replied| (key, replied)));
+        let (key, id, reply_of) = self.askers.remove(&ticket)?;
+        self.replies.extend(reply_of(id, &heard).map(|replied| (key, replied)));
         None
     }
 
@@ -109,7 +113,7 @@ impl Tellers {
         std::mem::take(&mut self.terminated)
     }
 
-    /// Notes that a call changes a resource, until the turn of that call is over.
+    /// Notes that a call changes a resource or tells another call, until its turn is over.
     pub(crate) fn ask(&mut self, question: Question) {
         self.asked.push_back(question);
     }
@@ -119,8 +123,18 @@ impl Tellers {
     pub(crate) fn take_asked(&mut self, tier: &mut Tier, inputs_max: usize) -> Option<Told> {
         loop {
             let question = self.asked.pop_front()?;
-            let Some(told) = Told::for_resource(&question) else {
-                let result = Err("it needs `resource`, and a `body` or null".into());
+            let (told, reply_of, fields): (_, ReplyOf, _) = match is_for_call(&question) {
+                true => {
+                    (Told::for_call(&question), Replied::of_call, "`key`, and at most a `body`")
+                }
+                false => (
+                    Told::for_resource(&question),
+                    Replied::of_resource,
+                    "`resource`, and a `body` or null",
+                ),
+            };
+            let Some(told) = told else {
+                let result = Err(format!("it needs {fields}"));
                 self.replies
                     .push_back((question.key, Replied { id: question.id, result, affinity: None }));
                 continue;
@@ -129,7 +143,7 @@ impl Tellers {
                 self.askers.pop_first();
             }
             let ticket = tier.next_number() | OF_CALL;
-            self.askers.insert(ticket, (question.key, question.id));
+            self.askers.insert(ticket, (question.key, question.id, reply_of));
             return Some(Told { ticket, ..told });
         }
     }

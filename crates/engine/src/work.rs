@@ -275,6 +275,8 @@ impl Engine {
         let nudged = active && grant.cause == Cause::Nudged;
         self.config.setting.may_be_replaced =
             start.header().is_some_and(|it| self.sites.may_be_replaced(it));
+        self.config.setting.stored_by =
+            start.header().map_or(self.config.setting.here, |it| it.stamp.epoch.site);
         loop {
             let news = turn.inquiry.as_ref().and_then(|inquiry| inquiry.news());
             if active && turn.arrivals.is_empty() && !due && !nudged && !resume && news.is_none() {

@@ -283,7 +283,7 @@ impl Relays {
             // A relay that only stands still reads the command later.
             Task::Delete if self.all[relay].is_dead() => Patience::Brief,
             // A tap outlives its relay.
-            Task::Keep { .. } => Patience::Whole,
+            Task::Keep { .. } | Task::Uncopy => Patience::Whole,
             _ => Patience::WhileItLives,
         }
     }

@@ -83,13 +83,14 @@ pub enum Begin {
     /// it has a timer, an open question or another leg, or has said `steady(false)`.
     Pass,
     /// It is forwarded to all targets at once, as a proxy does (RFC 3261 §16), and the application
-    /// leaves the call. If it has a timer, an open question or another leg, or an application
-    /// before it stays in the call, an INVITE is connected back to back instead, with the legs
-    /// `proxy-1`, `proxy-2` and so on: a proxy could not end the call for them.
+    /// leaves the call, unless it is to `stay`. If it has a timer, an open question or another
+    /// leg, or an application before it stays in the call, an INVITE is connected back to back
+    /// instead, with the legs `proxy-1`, `proxy-2` and so on.
     Proxy {
         /// Where it goes.
         to: Vec<Target>,
-        /// Later requests of the dialog pass through Rehome, too (Record-Route).
+        /// Later requests of the dialog pass through Rehome, too (Record-Route). The application
+        /// hears the callee as the leg `next`, and can end the call.
         stay: bool,
     },
     /// A SUBSCRIBE is accepted, and its sender is told each state of the resource of this name, in

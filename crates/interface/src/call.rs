@@ -6,7 +6,7 @@ use std::time::{Duration, SystemTime};
 use serde_json::Value;
 
 use crate::host::Container;
-use crate::protocol::{Action, Step};
+use crate::protocol::{Action, Happened, Step};
 use crate::{Begin, Body, LegState, Refused, Reply, Target};
 
 /// The leg of whoever began the call.
@@ -22,6 +22,12 @@ pub const USERS: &str = "rehome.users";
 
 /// The service that keeps recordings, in `[storage]`.
 pub const STORAGE: &str = "rehome.storage";
+/// The service that leads to the other calls and keys of the application. With
+/// `{"key": KEY, "body": BODY}` that key hears `Told`; `{"key": KEY}` alone reads its state.
+pub const CALLS: &str = "rehome.calls";
+/// The service that takes `{"activate": SITE}` and `{"delete": SITE}` for the copies that this site
+/// keeps of another one. The application's section needs `may_order_backup = true`.
+pub const BACKUP: &str = "rehome.backup";
 
 /// One call. What is asked for here is stored first and done then, by whichever engine or site is
 /// left. What cannot be done returns [`Refused`] and changes nothing.
@@ -70,6 +76,20 @@ impl<S> Call<'_, S> {
         self.container.redirection()
     }
 
+    /// At `Ended`: why, as a sentence for a log.
+    #[must_use]
+    pub fn end_reason(&self) -> Option<&str> {
+        let Happened::Ended { reason, .. } = &self.step.event else { return None };
+        Some(reason)
+    }
+
+    /// At `TakenOver`: the site that had the call, and the one that has it now.
+    #[must_use]
+    pub fn sites(&self) -> Option<(u16, u16)> {
+        let Happened::TakenOver { site, former_site } = self.step.event else { return None };
+        Some((former_site, site))
+    }
+
     /// Decides about a caller that still waits, also after a leg has failed.
     pub fn decide(&mut self, begin: Begin) -> Result<(), Refused> {
         self.container.act(match begin {
@@ -110,6 +130,11 @@ impl<S> Call<'_, S> {
     pub fn link_keeping(&mut self, one: &str, other: &str, keep: &[&str]) -> Result<(), Refused> {
         let keep = keep.iter().map(|leg| (*leg).into()).collect();
         self.container.act(Action::Link { one: one.into(), other: other.into(), keep })
+    }
+
+    /// Parts a leg from the one that it is linked with. Both stay, on hold.
+    pub fn unlink(&mut self, leg: &str) -> Result<(), Refused> {
+        self.container.act(Action::Unlink { leg: leg.into() })
     }
 
     /// Answers the request of [`Event::Request`](crate::Event::Request), or a caller that waits.
@@ -174,12 +199,28 @@ impl<S> Call<'_, S> {
         self.container.act(Action::Tell { name: name.into(), service: service.into(), body })
     }
 
+    /// Tells a service from now on when a leg rings, answers, fails or ends. If it is away, the
+    /// oldest reports are dropped, and the call goes on.
+    pub fn status_to(&mut self, service: &str) -> Result<(), Refused> {
+        self.container.act(Action::StatusTo { service: service.into() })
+    }
+
+    /// At `Told`: answers the program that has posted the event with `?wait`.
+    pub fn respond(&mut self, body: Value) -> Result<(), Refused> {
+        self.container.act(Action::Respond { body })
+    }
+
+    /// Keeps the state for this long, also without a leg, a timer or a question.
+    pub fn remember(&mut self, time: Duration) -> Result<(), Refused> {
+        self.container.act(Action::Remember { for_ms: ms(time) })
+    }
+
     /// Names who pays in the accounting record; it is the caller otherwise.
     pub fn charge_to(&mut self, payer: &str) -> Result<(), Refused> {
         self.container.act(Action::ChargeTo { payer: payer.into() })
     }
 
-    /// Ends all legs of the application, and stops its timers.
+    /// Ends all legs of the application, and stops its timers. Sounds of this callback come first.
     pub fn end(&mut self) -> Result<(), Refused> {
         self.container.act(Action::End {})
     }

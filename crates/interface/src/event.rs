@@ -49,6 +49,12 @@ pub enum Event<'a> {
     Joined(&'a str),
     /// A verb could not be done. The reason is logged, and the call goes on.
     SoundFailed(&'a str, Verb, &'a str),
+    /// The recording of a leg has paused.
+    Paused(&'a str),
+    /// The WebSocket of a copy has broken, and this URL serves now.
+    CopyResumed(&'a str, &'a str),
+    /// The server of the copy to this URL has closed its WebSocket in good form.
+    CopyEnded(&'a str, &'a str),
 }
 
 /// The events that an application can ask to hear.
@@ -92,6 +98,12 @@ pub enum EventKind {
     Joined,
     /// A verb could not be done.
     SoundFailed,
+    /// A recording has paused.
+    Paused,
+    /// A copy has a new WebSocket.
+    CopyResumed,
+    /// The server of a copy has closed it.
+    CopyEnded,
 }
 
 impl EventKind {
@@ -115,6 +127,9 @@ impl EventKind {
         Self::Copying,
         Self::Joined,
         Self::SoundFailed,
+        Self::Paused,
+        Self::CopyResumed,
+        Self::CopyEnded,
     ];
 }
 

@@ -47,6 +47,18 @@ pub struct Remote {
     pub patience: Duration,
     /// What happens when the time is over.
     pub when_away: WhenAway,
+    /// Which requests share a state, as [`Application::key`] says in Rust.
+    pub key: Option<KeyHeader>,
+}
+
+/// The header whose address, as `user@host`, names the state that a request meets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum KeyHeader {
+    /// The address of record of a REGISTER.
+    To,
+    /// The sender.
+    From,
 }
 
 /// What becomes of a call whose application does not answer.
@@ -63,7 +75,7 @@ pub enum WhenAway {
 impl Default for Remote {
     fn default() -> Self {
         let (within, patience) = (Duration::from_secs(2), Duration::from_secs(60));
-        Self { within, patience, when_away: WhenAway::default() }
+        Self { within, patience, when_away: WhenAway::default(), key: None }
     }
 }
 
@@ -161,17 +173,20 @@ fn call_back<A: Application>(
         Happened::Failed { leg, status } => Event::Failed(leg, *status),
         Happened::Request { leg, request } => Event::Request(leg, request),
         Happened::Responded { leg, method, status } => Event::Responded(leg, method, *status),
-        Happened::Ended { leg, why } => Event::Ended(leg, *why),
+        Happened::Ended { leg, why, .. } => Event::Ended(leg, *why),
         Happened::Timer { name } => Event::Timer(name),
         Happened::Replied { name, body, error } => {
             Event::Replied(name, error.as_ref().map_or(Ok(body), Err))
         }
         Happened::Told { body } => Event::Told(body),
-        Happened::TakenOver {} => Event::TakenOver,
+        Happened::TakenOver { .. } => Event::TakenOver,
         Happened::Played { leg } => Event::Played(leg),
         Happened::Collected { leg, digits } => Event::Collected(leg, digits),
-        Happened::Recorded { leg, key, length_ms } => Event::Recorded(leg, key, *length_ms),
+        Happened::Recorded { leg, key, length_ms, .. } => Event::Recorded(leg, key, *length_ms),
         Happened::Copying { leg } => Event::Copying(leg),
+        Happened::Paused { leg } => Event::Paused(leg),
+        Happened::CopyResumed { leg, to } => Event::CopyResumed(leg, to),
+        Happened::CopyEnded { leg, to } => Event::CopyEnded(leg, to),
         Happened::Joined { leg } => Event::Joined(leg),
         Happened::SoundFailed { leg, verb, reason } => Event::SoundFailed(leg, *verb, reason),
         Happened::Refused { refused, .. } => return Err(refused.clone()),

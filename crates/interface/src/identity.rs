@@ -33,6 +33,8 @@ pub const TRANSFER: &str = "rehome.transfer";
 
 /// The application that sends MWI to phones which do not subscribe.
 pub const MWI: &str = "rehome.mwi";
+/// The name of the built-in call queue, which dials users as an operator's application does.
+pub const QUEUE: &str = "rehome.queue";
 
 /// The text of one word in the value of the header.
 #[must_use]

@@ -20,12 +20,12 @@ mod sound;
 mod subscription;
 
 pub use application::{Application, Begin, Key, NoSettings};
-pub use call::{CALLER, Call, NEXT, REGISTRATIONS, STORAGE, USERS};
+pub use call::{BACKUP, CALLER, CALLS, Call, NEXT, REGISTRATIONS, STORAGE, USERS};
 pub use event::{Event, EventKind, LegState, Unanswered, Why};
 pub use ims::Ims;
 pub use message::{Body, Caller, Reply, Request, Target};
 pub use package::{Intervals, Package, user_resource};
 pub use refused::{Refused, RefusedKind};
 pub use serde_json::{Value, json};
-pub use sound::{Relay, Verb};
+pub use sound::{CopyOptions, RecordingEnd, Relay, StreamFormat, Verb};
 pub use subscription::RESOURCES;

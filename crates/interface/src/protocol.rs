@@ -9,7 +9,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::{
-    Body, EventKind, LegState, Refused, Relay, Reply, Request, Target, Unanswered, Verb, Why,
+    Body, EventKind, LegState, RecordingEnd, Refused, Relay, Reply, Request, StreamFormat, Target,
+    Unanswered, Verb, Why,
 };
 
 /// Everything that an application needs to take one step.
@@ -95,6 +96,9 @@ pub enum Happened {
         leg: String,
         /// The reason.
         why: Why,
+        /// The same as a sentence, for a log.
+        #[serde(default, skip_serializing_if = "String::is_empty")]
+        reason: String,
     },
     /// A timer fired.
     Timer {
@@ -110,13 +114,20 @@ pub enum Happened {
         /// Why there is no reply.
         error: Option<Unanswered>,
     },
-    /// A program posted to `/v1/applications/NAME/KEY`.
+    /// A program posted to `/v1/applications/NAME/KEY`, or another call has told `rehome.calls`.
     Told {
         /// What it posted.
         body: Value,
     },
     /// Another site has the call now.
-    TakenOver {},
+    TakenOver {
+        /// The id of that site.
+        #[serde(default)]
+        site: u16,
+        /// The id of the site that had it.
+        #[serde(default)]
+        former_site: u16,
+    },
     /// All sounds of a leg were played to their end.
     Played {
         /// The name of the leg.
@@ -137,11 +148,33 @@ pub enum Happened {
         key: String,
         /// Its length.
         length_ms: u64,
+        /// Why it has ended.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        reason: Option<RecordingEnd>,
+    },
+    /// The recording of a leg has paused, and has nothing from the event of that `pause` on.
+    Paused {
+        /// The name of the leg.
+        leg: String,
     },
     /// The copy of a leg has begun.
     Copying {
         /// The name of the leg.
         leg: String,
+    },
+    /// The WebSocket of a copy has broken, and a new one has taken its place.
+    CopyResumed {
+        /// The name of the leg.
+        leg: String,
+        /// The URL that serves now.
+        to: String,
+    },
+    /// The server of a copy has closed its WebSocket in good form.
+    CopyEnded {
+        /// The name of the leg.
+        leg: String,
+        /// The `to` of that copy.
+        to: String,
     },
     /// A leg is in its conference.
     Joined {
@@ -177,12 +210,12 @@ pub enum Action {
     Pass {},
     /// Lets the legs wait, where they would go on or end by themselves after this step.
     Hold {},
-    /// Forwards the request of the waiting caller to all targets, as a proxy does. The application
-    /// leaves the call, unless it has a timer, a question or another leg: then it is back to back.
+    /// Forwards the request of the waiting caller to all targets, as a proxy does. If the
+    /// application has a timer, a question or another leg, the call is back to back instead.
     Proxy {
         /// The targets.
         to: Vec<Target>,
-        /// Later requests of the dialog pass through Rehome, too.
+        /// Later requests of the dialog pass through Rehome, and the application hears the call.
         stay: bool,
     },
     /// Lets the next application see the request with another Request-URI.
@@ -208,6 +241,11 @@ pub enum Action {
         /// Those of the two that outlive the other one.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         keep: Vec<String>,
+    },
+    /// Parts a leg from the one that it is linked with. Both stay, on hold.
+    Unlink {
+        /// The name of either leg.
+        leg: String,
     },
     /// Answers the request of this step, or the waiting caller.
     Answer {
@@ -276,12 +314,27 @@ pub enum Action {
         /// What is told.
         body: Value,
     },
+    /// Tells a service from now on when a leg rings, answers, fails or ends. It never ends a call.
+    StatusTo {
+        /// The name of the service.
+        service: String,
+    },
+    /// Answers the program that has posted the event `told` of this step with `?wait`.
+    Respond {
+        /// The answer.
+        body: Value,
+    },
+    /// Keeps the state also without a leg, a timer or a question.
+    Remember {
+        /// Counted from the moment of the event; 0 takes it back.
+        for_ms: u64,
+    },
     /// Names who pays in the accounting record.
     ChargeTo {
         /// Any name.
         payer: String,
     },
-    /// Ends all legs of the application, and stops its timers.
+    /// Ends all legs of the application, and stops its timers. Sounds of this step come first.
     End {},
     /// Says when the sound goes through a relay.
     Relay {
@@ -292,8 +345,11 @@ pub enum Action {
     Play {
         /// The name of the leg.
         leg: String,
-        /// A file, a URL, `stored:KEY` or `tone:HERTZ/MILLISECONDS`.
+        /// A file, a URL, `say:TEXT`, `keys:123#`, `stored:KEY` or `tone:HERTZ/MILLISECONDS`.
         sound: String,
+        /// It repeats until the leg talks with somebody. Other sounds interrupt it.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        repeat: bool,
     },
     /// Collects keys. A key stops what is played.
     Collect {
@@ -305,6 +361,9 @@ pub enum Action {
         end: String,
         /// How long each key is waited for, once nothing is played.
         within_ms: u64,
+        /// The keys reach no linked leg and no copy.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        hide: bool,
     },
     /// Records what a leg says, once nothing is played to it.
     Record {
@@ -314,6 +373,19 @@ pub enum Action {
         key: String,
         /// How long at most.
         max_ms: u64,
+        /// A second channel has whomever the leg talks with.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        both: bool,
+    },
+    /// Pauses the recording of a leg, from the moment of the event. The file has silence there.
+    Pause {
+        /// The name of the leg.
+        leg: String,
+    },
+    /// Ends that pause.
+    Resume {
+        /// The name of the leg.
+        leg: String,
     },
     /// Copies what a leg says to somebody else.
     Copy {
@@ -321,6 +393,18 @@ pub enum Action {
         leg: String,
         /// An `rtp://`, `ws://` or `wss://` URL.
         to: String,
+        /// The leg hears what the server sends, while it talks with nobody else.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        speak: bool,
+        /// The messages on the WebSocket; `raw` without it.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        format: Option<StreamFormat>,
+        /// The URLs that take over, in turn, when a server fails.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        fallback: Vec<String>,
+        /// The `customParameters` of the message `start`.
+        #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+        parameters: BTreeMap<String, String>,
     },
     /// Takes a leg that is linked with no other into a conference.
     Join {
@@ -335,6 +419,9 @@ pub enum Action {
         leg: String,
         /// The verb.
         verb: Verb,
+        /// Only the copy with this URL.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        to: Option<String>,
     },
     /// Accepts the caller's SUBSCRIBE: it is told each state of a resource.
     Watch {
@@ -375,6 +462,27 @@ pub enum Action {
 }
 
 impl Action {
+    /// Whether it is, or has, something that an engine of record schema 4 does not know.
+    #[must_use]
+    pub fn needs_schema_5(&self) -> bool {
+        match self {
+            Self::Unlink { .. }
+            | Self::StatusTo { .. }
+            | Self::Respond { .. }
+            | Self::Remember { .. }
+            | Self::Pause { .. }
+            | Self::Resume { .. } => true,
+            Self::Ask { service, .. } | Self::Tell { service, .. } => service == crate::CALLS,
+            Self::Play { sound, repeat, .. } => *repeat || sound.starts_with("keys:"),
+            Self::Collect { hide: option, .. } | Self::Record { both: option, .. } => *option,
+            Self::Copy { speak, format, fallback, parameters, .. } => {
+                *speak || format.is_some() || !fallback.is_empty() || !parameters.is_empty()
+            }
+            Self::Stop { to, .. } => to.is_some(),
+            _ => false,
+        }
+    }
+
     /// Whether it is one of the actions for subscriptions and other requests outside a call.
     #[must_use]
     pub fn is_outside_calls(&self) -> bool {
@@ -410,6 +518,9 @@ impl Happened {
             Self::Collected { .. } => EventKind::Collected,
             Self::Recorded { .. } => EventKind::Recorded,
             Self::Copying { .. } => EventKind::Copying,
+            Self::Paused { .. } => EventKind::Paused,
+            Self::CopyResumed { .. } => EventKind::CopyResumed,
+            Self::CopyEnded { .. } => EventKind::CopyEnded,
             Self::Joined { .. } => EventKind::Joined,
             Self::SoundFailed { .. } => EventKind::SoundFailed,
             Self::Refused { .. } => EventKind::Refused,

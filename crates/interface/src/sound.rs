@@ -4,12 +4,13 @@
 //! answers a caller that waits and is linked with nobody; on a leg that rings, it waits for the
 //! answer.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use crate::call::ms;
-use crate::protocol::Action;
+use crate::protocol::{Action, Happened};
 use crate::{Call, Refused};
 
 /// When the sound of a call goes through a relay.
@@ -45,6 +46,48 @@ pub enum Verb {
     Join,
 }
 
+/// The messages on the WebSocket of a copy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum StreamFormat {
+    /// Binary ones with 16-bit little-endian samples at 8 kHz.
+    Raw,
+    /// The JSON of Twilio's Media Streams.
+    Twilio,
+}
+
+/// Why a recording has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum RecordingEnd {
+    /// By `stop`, or by another `record`.
+    Stopped,
+    /// It has reached its longest duration.
+    Time,
+    /// Its leg has ended.
+    LegEnded,
+    /// It lacks its beginning or its end, because a relay or a tap has failed or was full.
+    Cut,
+}
+
+/// How a copy to a WebSocket works.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct CopyOptions {
+    /// The leg hears what the server sends, while it talks with nobody else.
+    pub speak: bool,
+    /// [`StreamFormat::Raw`] without it.
+    pub format: Option<StreamFormat>,
+    /// The URLs that take over, in turn, when a server fails.
+    pub fallback: Vec<String>,
+    /// The `customParameters` of the message `start`.
+    pub parameters: BTreeMap<String, String>,
+}
+
 impl<S> Call<'_, S> {
     /// Says when the sound goes through a relay, in place of `media.relay` and the route.
     pub fn relay(&mut self, when: Relay) -> Result<(), Refused> {
@@ -52,10 +95,15 @@ impl<S> Call<'_, S> {
     }
 
     /// Plays a sound to a leg, after those that were named before: a file below `media.sounds`, an
-    /// `http(s)://` URL, `stored:KEY` for a recording, or `tone:HERTZ/MILLISECONDS`.
+    /// `http(s)://` URL, `say:TEXT`, `keys:123#`, `stored:KEY` or `tone:HERTZ/MILLISECONDS`.
     /// [`Event::Played`](crate::Event::Played) follows the last one.
     pub fn play(&mut self, leg: &str, sound: &str) -> Result<(), Refused> {
-        self.container.act(Action::Play { leg: leg.into(), sound: sound.into() })
+        self.container.act(Action::Play { leg: leg.into(), sound: sound.into(), repeat: false })
+    }
+
+    /// Repeats a sound until the leg talks with somebody. Other sounds interrupt it.
+    pub fn play_repeating(&mut self, leg: &str, sound: &str) -> Result<(), Refused> {
+        self.container.act(Action::Play { leg: leg.into(), sound: sound.into(), repeat: true })
     }
 
     /// Collects up to `digits` keys of a leg (RFC 4733 and INFO), until one of the keys in `end` is
@@ -69,20 +117,69 @@ impl<S> Call<'_, S> {
         within: Duration,
     ) -> Result<(), Refused> {
         let (leg, end) = (leg.into(), end.into());
-        self.container.act(Action::Collect { leg, digits, end, within_ms: ms(within) })
+        self.container.act(Action::Collect { leg, digits, end, within_ms: ms(within), hide: false })
+    }
+
+    /// As [`Self::collect`], but the keys reach no linked leg and no copy.
+    pub fn collect_hidden(
+        &mut self,
+        leg: &str,
+        digits: u8,
+        end: &str,
+        within: Duration,
+    ) -> Result<(), Refused> {
+        let (leg, end) = (leg.into(), end.into());
+        self.container.act(Action::Collect { leg, digits, end, within_ms: ms(within), hide: true })
     }
 
     /// Records what a leg says, once nothing is played to it, until `max` is over, [`Self::stop`]
     /// or the leg's end. [`Event::Recorded`](crate::Event::Recorded) follows when the storage has
     /// it as a WAV file under `key`, also after the leg has ended.
     pub fn record(&mut self, leg: &str, key: &str, max: Duration) -> Result<(), Refused> {
-        self.container.act(Action::Record { leg: leg.into(), key: key.into(), max_ms: ms(max) })
+        let (leg, key) = (leg.into(), key.into());
+        self.container.act(Action::Record { leg, key, max_ms: ms(max), both: false })
+    }
+
+    /// As [`Self::record`], with whomever the leg talks with in a second channel.
+    pub fn record_both(&mut self, leg: &str, key: &str, max: Duration) -> Result<(), Refused> {
+        let (leg, key) = (leg.into(), key.into());
+        self.container.act(Action::Record { leg, key, max_ms: ms(max), both: true })
+    }
+
+    /// Pauses the recording of a leg, from [`Self::now`]. [`Event::Paused`](crate::Event::Paused)
+    /// follows.
+    pub fn pause(&mut self, leg: &str) -> Result<(), Refused> {
+        self.container.act(Action::Pause { leg: leg.into() })
+    }
+
+    /// Ends that pause.
+    pub fn resume(&mut self, leg: &str) -> Result<(), Refused> {
+        self.container.act(Action::Resume { leg: leg.into() })
+    }
+
+    /// At `Recorded`: why the recording has ended.
+    #[must_use]
+    pub fn recording_end(&self) -> Option<RecordingEnd> {
+        let Happened::Recorded { reason, .. } = self.step.event else { return None };
+        reason
     }
 
     /// Copies what a leg says to `rtp://HOST:PORT` (G.711 µ-law) or to a `ws(s)://` URL (16-bit
     /// samples). [`Event::Copying`](crate::Event::Copying) follows.
     pub fn copy(&mut self, leg: &str, to: &str) -> Result<(), Refused> {
-        self.container.act(Action::Copy { leg: leg.into(), to: to.into() })
+        self.copy_with(leg, to, CopyOptions::default())
+    }
+
+    /// As [`Self::copy`], for a voice agent or another server behind a WebSocket.
+    pub fn copy_with(&mut self, leg: &str, to: &str, options: CopyOptions) -> Result<(), Refused> {
+        let CopyOptions { speak, format, fallback, parameters } = options;
+        let (leg, to) = (leg.into(), to.into());
+        self.container.act(Action::Copy { leg, to, speak, format, fallback, parameters })
+    }
+
+    /// Stops the one copy of a leg that has this URL.
+    pub fn stop_copy(&mut self, leg: &str, to: &str) -> Result<(), Refused> {
+        self.container.act(Action::Stop { leg: leg.into(), verb: Verb::Copy, to: Some(to.into()) })
     }
 
     /// Takes a leg that is linked with no other into the conference of this name.
@@ -93,6 +190,6 @@ impl<S> Call<'_, S> {
 
     /// Stops a verb of a leg, if it runs. Only a recording has an event after that.
     pub fn stop(&mut self, leg: &str, verb: Verb) -> Result<(), Refused> {
-        self.container.act(Action::Stop { leg: leg.into(), verb })
+        self.container.act(Action::Stop { leg: leg.into(), verb, to: None })
     }
 }

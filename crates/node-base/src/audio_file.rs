@@ -40,15 +40,26 @@ pub fn file(folder: &Path, name: &Path) -> Result<Bytes, String> {
     Ok(bytes.into())
 }
 
-/// A WAV file of `HERTZ/MILLISECONDS`. At 0 Hz it is a pause.
+/// A WAV file of `HERTZ/MILLISECONDS`, or of several with `+` between them. At 0 Hz it is a pause.
 pub fn tone(which: &str) -> Result<Bytes, String> {
-    let numbers = which.split_once('/').map(|(hertz, ms)| (hertz.parse::<u32>(), ms.parse()));
-    let Some((Ok(hertz @ ..4_000), Ok(ms @ 20..=TONE_MS_MAX))) = numbers else {
-        return Err("write a tone like `tone:440/500`: below 4000 Hz, for 20 to 60000 ms".into());
-    };
-    let step = TAU * f64::from(hertz) / f64::from(RATE);
-    let sample = |index| ((step * f64::from(index)).sin() * 8_000.0) as i16;
-    wav(1, RATE, (0..ms * (RATE / 1_000)).map(sample))
+    let wrong = "write a tone like `tone:440/500`: below 4000 Hz, for 20 to 60000 ms";
+    let samples = tone_parts(which).ok_or(wrong)?.into_iter().flat_map(|(hertz, ms)| {
+        let step = TAU * f64::from(hertz) / f64::from(RATE);
+        (0..ms * (RATE / 1_000)).map(move |at| ((step * f64::from(at)).sin() * 8_000.0) as i16)
+    });
+    wav(1, RATE, samples)
+}
+
+/// The hertz and milliseconds of each part of a tone.
+pub fn tone_parts(which: &str) -> Option<Vec<(u32, u32)>> {
+    let mut left = TONE_MS_MAX;
+    let each = which.split('+').map(|part| {
+        let (hertz, ms) = part.split_once('/')?;
+        let (Ok(hertz @ ..4_000), Ok(ms @ 20..)) = (hertz.parse(), ms.parse()) else { return None };
+        left = left.checked_sub(ms)?;
+        Some((hertz, ms))
+    });
+    each.collect()
 }
 
 /// A sound that every relay can play.

@@ -72,7 +72,9 @@ impl<'a> Findings<'a> {
         let within = |path: &[&str]| self.lines.of(&[&["tenant", index], path].concat());
         match path {
             _ if self.unsure.contains("tenant") => None,
-            ["b2bua" | "ring" | "menu" | "conference", ..] | ["sip"] => Some(within(path)),
+            ["b2bua" | "ring" | "menu" | "conference" | "call_queue", ..] | ["sip"] => {
+                Some(within(path))
+            }
             [_, "home_prefixes" | "emergency", ..] => Some(within(&path[1..])),
             _ => None,
         }

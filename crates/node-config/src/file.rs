@@ -193,6 +193,9 @@ pub struct File {
     /// The rooms of the built-in application.
     #[serde(default)]
     pub conference: Vec<applications::conference::Room>,
+    /// The queues of the built-in application.
+    #[serde(default)]
+    pub call_queue: Vec<applications::queue::Queue>,
     /// The hosts of a deployment, which the crate `deployment` reads.
     pub deployment: Option<IgnoredAny>,
     /// Set for the processes that the service of such a host runs.

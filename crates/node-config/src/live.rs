@@ -16,10 +16,11 @@ use crate::sections::stir_shaken;
 use crate::{Config, Resolved, Role};
 
 /// Sections that only an engine reads.
-const OF_ENGINES: [&str; 16] = [
+const OF_ENGINES: [&str; 17] = [
     "accounting",
     "admission",
     "b2bua",
+    "call_queue",
     "capture",
     "conference",
     "menu",

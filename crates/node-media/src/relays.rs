@@ -15,6 +15,7 @@ mod lone;
 mod pool;
 mod prompts;
 mod session;
+mod speech;
 pub mod trial;
 mod watch;
 
@@ -169,12 +170,14 @@ impl Media {
             | Task::Meet { .. }
             | Task::Greet { .. }
             | Task::Check
+            | Task::Hide { .. }
             | Task::Hush => sessions,
             Task::Play { .. } => sounds,
             Task::Delete => ends,
             Task::Record { .. }
             | Task::Keep { .. }
             | Task::Copy { .. }
+            | Task::Keys { .. }
             | Task::Uncopy
             | Task::Join { .. }
             | Task::Leave => taps,

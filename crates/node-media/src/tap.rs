@@ -8,7 +8,7 @@
 //! engines ── orders ───────────► server ─► orders
 //! relay ──── log of keys ──────► server ─► keys
 //! relay ──── a party's sound ──► ear ─┬──► recording ─► storage
-//!   ▲                                 ├──► copy ─────► RTP or a WebSocket
+//!   ▲                                 ├──► stream ◄──► RTP or a WebSocket
 //!   └─────── the others' sound ────── └──► participant ◄──► a mixer (janus)
 //! ```
 //!
@@ -16,16 +16,21 @@
 
 pub mod counters;
 mod dtmf;
-mod fork;
+mod dtmf_sender;
 mod janus;
 mod mixers;
 mod orders;
 mod participant;
+mod playout;
 mod recording;
 mod relay;
 mod rtp;
 mod rtp_receiver;
 mod server;
+mod stream;
+mod stream_format;
+mod streams;
+mod tape;
 mod task;
 mod websocket;
 

@@ -32,8 +32,9 @@ use client::Client;
 
 /// A request to a service is given up after this, since its connection may be dead unnoticed.
 const SERVICE_WAIT_MAX: Duration = Duration::from_secs(30);
-/// The same for a step, unless the application's `within_ms` is longer.
-const STEP_WAIT_MAX: Duration = Duration::from_secs(5);
+/// The same for a step, unless the application's `within_ms` is longer. A handler may ask a
+/// language model, and `patience_s` still leaves a dead connection two more tries.
+const STEP_WAIT_MAX: Duration = Duration::from_secs(20);
 /// What `within_ms` is for an application: a service is expected to answer within this.
 const SERVICE_WITHIN: Duration = Duration::from_secs(4);
 /// An address that was down comes last for this long.

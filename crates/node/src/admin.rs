@@ -3,6 +3,7 @@
 //! A handler checks the token, reads the request and asks the owner, whose answer is the body. No
 //! state is kept here. `stream` begins TLS, and `roles` says which token a route needs.
 
+pub(crate) mod backup_service;
 mod bounded;
 mod cdrs;
 mod conditions;
@@ -218,7 +219,7 @@ fn router(owner: Owner, more: Router<Owner>, boxes: Option<Boxes>, tokens: Arc<T
     Router::new()
         .route("/v1/sites", get(sites))
         .route("/v1/calls", get(calls))
-        .route("/v1/calls/{key}", get(call))
+        .route("/v1/calls/{key}", get(call).delete(end::hang_up))
         .route("/v1/calls/{key}/round-trip", post(round_trip))
         .route("/v1/registrations", get(registrations))
         .route("/v1/end", post(end::end))
@@ -254,7 +255,7 @@ fn router(owner: Owner, more: Router<Owner>, boxes: Option<Boxes>, tokens: Arc<T
         // The layers above do not hold for this route, which checks tokens and sizes itself.
         .route(
             "/v1/applications/{name}/{key}",
-            post(tell::tell).with_state((owner.clone(), tokens)),
+            post(tell::tell).get(tell::state).with_state((owner.clone(), tokens)),
         )
         .with_state(owner)
 }

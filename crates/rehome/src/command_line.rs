@@ -12,7 +12,7 @@ use node_config::sections::applications::Compiled;
 use node_config::source::Source;
 use tracing_subscriber::EnvFilter;
 
-use crate::{apply, check, explain, test_application, users};
+use crate::{apply, check, dev, explain, test_application, users};
 
 /// The version, and the commit that `build.rs` has found.
 const VERSION: &str =
@@ -59,6 +59,12 @@ enum Command {
     /// Says where a number would go, and why. No call is made, and no server is asked.
     #[command(after_help = explain::EXAMPLES)]
     Explain(explain::Arguments),
+    /// Runs your application with a node, a relay and phones in the browser.
+    ///
+    /// It starts the application again when a source file changes, also in mid-call, and prints
+    /// each event, action and state. Configuration, logs and recordings are in .rehome-dev.
+    #[command(after_help = dev::EXAMPLES)]
+    Dev(dev::Arguments),
     /// Plays calls against an application's server, kills what can die, and says what it misses.
     #[command(after_help = test_application::EXAMPLES)]
     TestApplication(Box<test_application::Arguments>),
@@ -176,6 +182,7 @@ pub(crate) fn run(compiled: &Compiled) -> ExitCode {
         }),
         Command::Manual { folder } => generate(|command| clap_mangen::generate_to(command, folder)),
         Command::Explain(arguments) => exit(explain::run(&arguments, compiled)),
+        Command::Dev(arguments) => exit(dev::run(&arguments)),
         Command::TestApplication(arguments) => test_application::run(&arguments),
         Command::Users { command: Some(command), .. } => users::run(&command, compiled),
         Command::Users { command: None, registered } => cli::run(cli::Command::Users(registered)),

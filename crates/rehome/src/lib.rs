@@ -38,7 +38,9 @@ mod allocator;
 mod apply;
 mod check;
 mod command_line;
+mod dev;
 mod explain;
+mod process_group;
 mod program;
 mod test_application;
 mod users;
@@ -50,6 +52,7 @@ pub use interface::{
     NoSettings, REGISTRATIONS, RESOURCES, Refused, RefusedKind, Relay, Reply, Request, STORAGE,
     Target, USERS, Unanswered, Value, Verb, Why, json,
 };
+pub use interface::{BACKUP, CALLS, CopyOptions, RecordingEnd, StreamFormat};
 pub use interface::{Intervals, Package, user_resource};
 pub use program::{Program, program};
 #[doc(inline)]

@@ -138,7 +138,7 @@ impl Expected {
             }
             Self::Hearing(sound) => seat.and_then(|it| it.playing(world.now)) == Some(sound),
             Self::InRoom(room) => seat.and_then(|it| it.room.as_ref()) == Some(room),
-            Self::CopiedTo(to) => seat.and_then(|it| it.copies_to.as_ref()) == Some(to),
+            Self::CopiedTo(to) => seat.is_some_and(|it| it.copies_to.values().any(|its| its == to)),
         }
     }
 

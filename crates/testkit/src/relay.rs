@@ -30,7 +30,8 @@ pub(crate) struct Seat {
     /// Each sound that was begun.
     pub(crate) played: Vec<String>,
     plays_until: Duration,
-    pub(crate) copies_to: Option<String>,
+    /// By the id of the verb.
+    pub(crate) copies_to: BTreeMap<u32, String>,
     pub(crate) room: Option<String>,
     keys: Vec<(Duration, char)>,
     /// The latest question for keys, while it has no reply.
@@ -108,22 +109,35 @@ impl Relay {
         let at = first.map(|first| first + usize::from(order.party == Party::B));
         let is_keep = matches!(order.task, Task::Keep { .. });
         let reply = match at.filter(|at| is_keep || !self.seats[*at].has_ended()) {
-            Some(at) => self.carry_out(now, at, order.task, question)?,
+            Some(at) => self.carry_out(now, at, order, question)?,
             None => Ok(Done { is_gone: true, ..Done::default() }),
         };
         self.replies.insert(question.id, reply.clone());
         Some(reply)
     }
 
-    fn carry_out(&mut self, now: Duration, at: usize, task: Task, of: &Question) -> Option<Reply> {
+    fn carry_out(
+        &mut self,
+        now: Duration,
+        at: usize,
+        order: Order,
+        of: &Question,
+    ) -> Option<Reply> {
         let mut done = Done { relay: self.name(), ..Done::default() };
         let (seat, other) = (&mut self.seats[at], at ^ 1);
-        match task {
+        let verb = order.verb.map_or(0, |verb| verb.id);
+        done.instance = self.deaths as u64 + 1;
+        match order.task {
             Task::Offer { sdp, .. } | Task::Answer { sdp, .. } => {
                 done.sdp = format!("{sdp}{SEAT}{other}\r\n");
             }
             Task::Meet { .. } | Task::Greet { .. } => done.sdp = format!("{OWN}{SEAT}{at}\r\n"),
-            Task::Check => {}
+            Task::Check | Task::Hide { .. } => {}
+            Task::Keys { keys } => {
+                seat.played.push(format!("keys:{keys}"));
+                done.ms = 220 * keys.len() as u64;
+                seat.plays_until = now + Duration::from_millis(done.ms);
+            }
             Task::Delete => [at, other].iter().for_each(|at| self.seats[*at].ended_at = Some(now)),
             Task::Play { sound, .. } => {
                 let Some(length) = length_of(&sound, &self.sounds, &self.stored) else {
@@ -152,8 +166,11 @@ impl Relay {
                 }
                 done.ms = self.stored.get(&key).map_or(0, Duration::as_millis) as u64;
             }
-            Task::Copy { to } => seat.copies_to = Some(to),
-            Task::Uncopy => seat.copies_to = None,
+            Task::Copy { to } => {
+                seat.copies_to.insert(verb, to.clone());
+                done.url = to;
+            }
+            Task::Uncopy => drop(seat.copies_to.remove(&verb)),
             Task::Join { room, .. } => (seat.room, done.mixer) = (Some(room), "mixer".into()),
             Task::Leave => seat.room = None,
         }
@@ -167,7 +184,9 @@ fn length_of(
     stored: &BTreeMap<String, Duration>,
 ) -> Option<Duration> {
     if let Some(tone) = sound.strip_prefix("tone:") {
-        tone.split_once('/')?.1.parse().ok().map(Duration::from_millis)
+        tone.split('+')
+            .map(|it| it.split_once('/')?.1.parse().ok().map(Duration::from_millis))
+            .sum()
     } else if let Some(key) = sound.strip_prefix("stored:") {
         stored.get(key).copied().or_else(|| *sounds.get(sound)?)
     } else {

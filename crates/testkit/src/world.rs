@@ -298,7 +298,9 @@ impl<'a> World<'a> {
             Output::Heard { ticket, heard } => {
                 self.heard[ticket as usize].get_or_insert(heard);
             }
-            Output::Notice(notice) if notice.kind != NoticeKind::Began => {
+            Output::Notice(notice)
+                if !matches!(notice.kind, NoticeKind::Began | NoticeKind::LeftOver) =>
+            {
                 self.ladder.note(self.now, &notice.application, format!("!! {}", notice.text));
                 self.notices.push(*notice);
             }

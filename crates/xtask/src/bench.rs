@@ -16,6 +16,7 @@ mod register;
 mod scale;
 pub(crate) mod site;
 mod spread;
+mod streams;
 mod subscriptions;
 mod table;
 mod tenants;
@@ -107,6 +108,9 @@ enum What {
     #[command(after_help = "Examples:\n  cargo xtask bench register --json\n  \
                   cargo xtask bench register --rates 5000 --profile target/register.perf")]
     Register(register::Options),
+    /// Delay, CPU and memory of calls to an echo bot, beside relayed calls; fails above the bound.
+    #[command(after_help = "Examples:\n  cargo xtask bench streams --json")]
+    Streams(streams::Options),
     /// CPU time per call with 1,000 tenants and with one; fails above the bound.
     #[command(after_help = "Examples:\n  cargo xtask bench tenants --json")]
     Tenants(tenants::Options),
@@ -157,6 +161,7 @@ pub(crate) fn run(root: &Path, arguments: &[String]) -> Result<(), String> {
             memory::run(root, &site::program(root, program), calls, json)
         }
         Some(What::Overload(options)) => overload::run(root, &options),
+        Some(What::Streams(options)) => streams::run(root, &options),
         Some(What::Tenants(options)) => tenants::run(root, &options),
         Some(What::Register(options)) => register::run(root, &options),
         Some(What::Scale(options)) => scale::run(root, &options),

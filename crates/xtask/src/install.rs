@@ -229,6 +229,19 @@ pub(crate) fn ensure_rclone(root: &Path) -> Result<(), String> {
     })
 }
 
+/// Leaves Pipecat in `target/tools/pipecat`, unless `REHOME_PIPECAT` names a folder that has it.
+pub(crate) fn ensure_pipecat(root: &Path) -> Result<(), String> {
+    let folder = root.join("target/tools/pipecat");
+    if std::env::var_os("REHOME_PIPECAT").is_some() || folder.is_dir() {
+        return Ok(());
+    }
+    println!("installing: Pipecat into {}", folder.display());
+    let mut command = Command::new("python3");
+    command.args(["-m", "pip", "install", "--quiet", "--target"]).arg(folder);
+    command.args(["pipecat-ai[websocket]==1.15.0", "uvicorn==0.58.0"]);
+    run::finish(command)
+}
+
 /// Leaves a clean Debian system in `target/tools/debian`, unless `REHOME_DEBIAN` names one.
 pub(crate) fn ensure_debian(root: &Path) -> Result<(), String> {
     ensure(DEBIAN)?;

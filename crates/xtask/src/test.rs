@@ -246,6 +246,7 @@ fn install_step(root: &Path, full: bool) -> Result<(), String> {
     install::ensure_nats(root)?;
     if full {
         install::ensure_rclone(root)?;
+        install::ensure_pipecat(root)?;
         install::ensure_debian(root)?;
         install::ensure_kernel(root)?;
     }

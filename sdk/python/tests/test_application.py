@@ -85,6 +85,7 @@ class Handlers(unittest.TestCase):
             call.retarget("sip:c@x")
             call.dial("a", "sip:a@x", ring=1.5)
             call.link("caller", "a")
+            call.unlink("a")
             call.answer("caller", 302, headers=[("Contact", "<sip:a@x>"), ("Contact", "<sip:b@x>")])
             call.drop_leg("a")
             call.send("a", "MESSAGE", headers={"Content-Type": "text/plain"}, text="Grüße")
@@ -94,13 +95,25 @@ class Handlers(unittest.TestCase):
             call.steady(False)
             call.ask("q", "billing", {"n": 1})
             call.tell("n", "billing", None)
+            call.status_to("board")
+            call.respond([1])
+            call.remember(60)
             call.charge_to("alice")
             call.end()
             call.relay("always")
-            call.play("caller", "hello.wav")
-            call.collect("caller", 4)
-            call.record("caller", "box/1.wav", at_most=1.5)
-            call.copy("caller", "wss://speech.example/")
+            call.play("caller", "hello.wav", repeat=True)
+            call.collect("caller", 4, hide=True)
+            call.record("caller", "box/1.wav", at_most=1.5, both=True)
+            call.pause("caller")
+            call.resume("caller")
+            call.copy(
+                "caller",
+                "wss://speech.example/",
+                speak=True,
+                format="twilio",
+                fallback="ws://b/",
+                parameters={"a": "1"},
+            )
             call.join("caller", "sales")
             call.stop("caller", "record")
             call.watch("box-7")

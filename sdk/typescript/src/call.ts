@@ -6,6 +6,13 @@ import type { Action, Body, LegState, Relay, Request, Step, Target, Verb } from 
 export const CALLER = "caller";
 /** The leg of whomever the next application, or the configured route, connects. */
 export const NEXT = "next";
+/** The service that takes `{ key, body }` to another call or key of the application. */
+export const CALLS = "rehome.calls";
+/** The service that takes `{ activate: SITE }` and `{ delete: SITE }`. */
+export const BACKUP = "rehome.backup";
+
+/** How a copy to a WebSocket works. */
+export type CopyOptions = Omit<Extract<Action, { type: "copy" }>, "type" | "leg" | "to">;
 
 /** What goes into a SIP message. A text needs a Content-Type among the headers. */
 export interface Content {
@@ -62,8 +69,8 @@ export class Call<State = Record<string, unknown>> {
 
   /**
    * Forwards the caller's request to all targets; with `stay`, Rehome stays in the path.
-   * Either way the application leaves the call and hears nothing more of it, unless it has a
-   * timer, a question or another leg: then the call is connected back to back.
+   * With `stay` the application hears the callee as the leg `NEXT`, and can end the call. If it has
+   * a timer, a question or another leg, the call is connected back to back.
    */
   proxy(to: (string | Target)[], { stay = false } = {}): void {
     this.actions.push({ type: "proxy", to: to.map(target), stay });
@@ -82,6 +89,11 @@ export class Call<State = Record<string, unknown>> {
   /** Lets two legs talk. Of many that ring, the first one to answer wins. */
   link(one: string, other: string, options: { keep?: string[] } = {}): void {
     this.actions.push({ type: "link", one, other, ...options });
+  }
+
+  /** Parts a leg from the one that it is linked with. Both stay, on hold. */
+  unlink(leg: string): void {
+    this.actions.push({ type: "unlink", leg });
   }
 
   /** Answers the request of this event, or the waiting caller. */
@@ -135,6 +147,21 @@ export class Call<State = Record<string, unknown>> {
     this.actions.push({ type: "tell", name, service, body });
   }
 
+  /** Tells a service from now on when a leg rings, answers, fails or ends. */
+  statusTo(service: string): void {
+    this.actions.push({ type: "status_to", service });
+  }
+
+  /** At "told": answers the program that waits in `Client.ask`. */
+  respond(body: unknown = null): void {
+    this.actions.push({ type: "respond", body });
+  }
+
+  /** Keeps the state for this long, also without a leg, a timer or a question. */
+  remember(forMs: number): void {
+    this.actions.push({ type: "remember", for_ms: whole(forMs) });
+  }
+
   /** Names who pays in the accounting record; it is the caller otherwise. */
   chargeTo(payer: string): void {
     this.actions.push({ type: "charge_to", payer });
@@ -148,32 +175,52 @@ export class Call<State = Record<string, unknown>> {
   /**
    * Plays a sound, after those that were named before. "played" follows the last one.
    *
-   * A sound is a file below `media.sounds`, an `http(s)://` URL, `stored:KEY` for a recording, or
-   * `tone:HERTZ/MILLISECONDS`. Like each verb of sound, it answers a caller that still waits.
+   * A sound is a file below `media.sounds`, an `http(s)://` URL, `say:TEXT`, `keys:123#`,
+   * `stored:KEY` or `tone:HERTZ/MILLISECONDS`. Like each verb of sound, it answers a caller that
+   * still waits. With `repeat` it goes on until the leg talks with somebody.
    */
-  play(leg: string, sound: string): void {
-    this.actions.push({ type: "play", leg, sound });
+  play(leg: string, sound: string, options: { repeat?: boolean } = {}): void {
+    this.actions.push({ type: "play", leg, sound, ...options });
   }
 
   /**
    * Collects up to `digits` keys, until a key in `end` is pressed, or none for `withinMs`.
    * The time runs while nothing is played; a key stops what is played. "collected" follows.
+   * With `hide` the keys reach no linked leg and no copy.
    */
-  collect(leg: string, digits = 1, { end = "#", withinMs = 5000 } = {}): void {
-    this.actions.push({ type: "collect", leg, digits, end, within_ms: whole(withinMs) });
+  collect(leg: string, digits = 1, { end = "#", withinMs = 5000, hide = false } = {}): void {
+    this.actions.push({
+      type: "collect",
+      leg,
+      digits,
+      end,
+      within_ms: whole(withinMs),
+      ...(hide && { hide }),
+    });
   }
 
   /**
    * Records a leg once nothing is played to it, until `maxMs` is over, `stop` or the leg's end.
    * "recorded" follows when the storage has the WAV file under `key`, also after the leg's end.
+   * With `both` a second channel has whomever the leg talks with.
    */
-  record(leg: string, key: string, { maxMs = 60_000 } = {}): void {
-    this.actions.push({ type: "record", leg, key, max_ms: whole(maxMs) });
+  record(leg: string, key: string, { maxMs = 60_000, both = false } = {}): void {
+    this.actions.push({ type: "record", leg, key, max_ms: whole(maxMs), ...(both && { both }) });
+  }
+
+  /** Pauses the recording of a leg, from `now`. "paused" follows. */
+  pause(leg: string): void {
+    this.actions.push({ type: "pause", leg });
+  }
+
+  /** Ends that pause. */
+  resume(leg: string): void {
+    this.actions.push({ type: "resume", leg });
   }
 
   /** Copies what a leg says to `rtp://HOST:PORT` or a `ws(s)://` URL. "copying" follows. */
-  copy(leg: string, to: string): void {
-    this.actions.push({ type: "copy", leg, to });
+  copy(leg: string, to: string, options: CopyOptions = {}): void {
+    this.actions.push({ type: "copy", leg, to, ...options });
   }
 
   /** Takes a leg that is linked with no other into a conference. "joined" follows. */
@@ -182,8 +229,8 @@ export class Call<State = Record<string, unknown>> {
   }
 
   /** Stops a verb of a leg, if it runs. Only a recording has an event after that. */
-  stop(leg: string, verb: Verb): void {
-    this.actions.push({ type: "stop", leg, verb });
+  stop(leg: string, verb: Verb, options: { to?: string } = {}): void {
+    this.actions.push({ type: "stop", leg, verb, ...options });
   }
 
   /** Accepts the caller's SUBSCRIBE: it is told each state of the resource of this name. */
@@ -222,7 +269,7 @@ export class Call<State = Record<string, unknown>> {
     this.actions.push({ type: "request", leg, method, to: target(to), body: bodyOf(content) });
   }
 
-  /** Ends all legs of the application, and stops its timers. */
+  /** Ends all legs of the application, and stops its timers. This step's sounds come first. */
   end(): void {
     this.actions.push({ type: "end" });
   }

@@ -13,6 +13,17 @@ export interface Taken {
   unprotected?: boolean;
 }
 
+/** A call or key as it is stored. */
+export interface Snapshot {
+  call: string;
+  state: unknown;
+  legs: Record<string, string>;
+  /** What the handler has given to `Call.respond`. */
+  answer?: unknown;
+}
+
+type Patience = { idempotencyKey?: string; withinMs?: number };
+
 /**
  * Rehome has refused the event with `status`, or has not confirmed it in time (`undefined`).
  *
@@ -48,24 +59,34 @@ export class Client {
    *
    * Tries the addresses in turn under one idempotency key, for up to `withinMs`.
    */
-  async tell(
-    key: string,
-    body: unknown,
-    options: { idempotencyKey?: string; withinMs?: number } = {},
-  ): Promise<Taken> {
+  async tell(key: string, body: unknown, options: Patience = {}): Promise<Taken> {
+    return this.#request(encodeURIComponent(key), JSON.stringify(body ?? null), options);
+  }
+
+  /** Like `tell`, but waits until the application has taken its step. */
+  async ask(key: string, body: unknown, options: Patience = {}): Promise<Snapshot> {
+    return this.#request(`${encodeURIComponent(key)}?wait`, JSON.stringify(body ?? null), options);
+  }
+
+  /** The state of a call or key. Throws `NotTaken` with the status 404 if it has none. */
+  async read(key: string, options: { withinMs?: number } = {}): Promise<Snapshot> {
+    return this.#request(encodeURIComponent(key), null, options);
+  }
+
+  async #request<T>(target: string, body: string | null, options: Patience): Promise<T> {
     const { idempotencyKey = randomUUID(), withinMs = 10_000 } = options;
     const headers = new Headers({ ...this.#headers, "Idempotency-Key": idempotencyKey });
-    const request = { method: "POST", headers, body: JSON.stringify(body ?? null) };
+    const request = { method: body === null ? "GET" : "POST", headers, body };
     const deadline = performance.now() + withinMs;
     const left = () => Math.max(0, deadline - performance.now());
     let reason = "no time to try";
     for (let attempt = 0; left() > 0; attempt++) {
-      const url = this.#urls[attempt % this.#urls.length] + encodeURIComponent(key);
+      const url = this.#urls[attempt % this.#urls.length] + target;
       const signal = AbortSignal.timeout(Math.ceil(Math.min(left(), withinMs / this.#urls.length)));
       let status: number | undefined;
       try {
         const response = await fetch(url, { ...request, signal });
-        if (response.status === 202) return (await response.json()) as Taken;
+        if (response.ok) return (await response.json()) as T;
         status = response.status;
         reason = `${url} answered ${status}: ${await response.text()}`;
       } catch (error) {

@@ -1,7 +1,16 @@
 // SIP applications for Rehome: functions from a stored state and an event to actions.
 
 export { Application, type Handler, type Options, TryAgain } from "./application.js";
-export { CALLER, Call, type Content, header, NEXT } from "./call.js";
-export { Client, NotTaken, type Taken } from "./client.js";
+export {
+  BACKUP,
+  CALLER,
+  CALLS,
+  Call,
+  type Content,
+  type CopyOptions,
+  header,
+  NEXT,
+} from "./call.js";
+export { Client, NotTaken, type Snapshot, type Taken } from "./client.js";
 export { type HttpHeaders, type HttpResponse, isSigned, sign } from "./http.js";
 export type * from "./protocol.js";

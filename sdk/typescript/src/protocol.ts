@@ -47,6 +47,9 @@ export interface Reply {
 /** When the sound of a call goes through a relay. */
 export type Relay = "never" | "nat" | "always";
 
+/** The messages on the WebSocket of a copy. */
+export type StreamFormat = "raw" | "twilio";
+
 /** Something that is done with the sound of a leg. */
 export type Verb = "play" | "collect" | "record" | "copy" | "join";
 
@@ -66,15 +69,14 @@ export interface HoldAction {
 }
 
 /**
- * Forwards the request of the waiting caller to all targets, as a proxy does. The
- * application leaves the call, unless it has a timer, a question or another leg: then it is
- * back to back.
+ * Forwards the request of the waiting caller to all targets, as a proxy does. If the
+ * application has a timer, a question or another leg, the call is back to back instead.
  */
 export interface ProxyAction {
   type: "proxy";
   /** The targets. */
   to: Target[];
-  /** Later requests of the dialog pass through Rehome, too. */
+  /** Later requests of the dialog pass through Rehome, and the application hears the call. */
   stay: boolean;
 }
 
@@ -105,6 +107,13 @@ export interface LinkAction {
   other: string;
   /** Those of the two that outlive the other one. */
   keep?: string[];
+}
+
+/** Parts a leg from the one that it is linked with. Both stay, on hold. */
+export interface UnlinkAction {
+  type: "unlink";
+  /** The name of either leg. */
+  leg: string;
 }
 
 /** Answers the request of this step, or the waiting caller. */
@@ -192,6 +201,30 @@ export interface TellAction {
   body: unknown;
 }
 
+/**
+ * Tells a service from now on when a leg rings, answers, fails or ends. It never ends a
+ * call.
+ */
+export interface StatusToAction {
+  type: "status_to";
+  /** The name of the service. */
+  service: string;
+}
+
+/** Answers the program that has posted the event `told` of this step with `?wait`. */
+export interface RespondAction {
+  type: "respond";
+  /** The answer. */
+  body: unknown;
+}
+
+/** Keeps the state also without a leg, a timer or a question. */
+export interface RememberAction {
+  type: "remember";
+  /** Counted from the moment of the event; 0 takes it back. */
+  for_ms: number;
+}
+
 /** Names who pays in the accounting record. */
 export interface ChargeToAction {
   type: "charge_to";
@@ -199,7 +232,7 @@ export interface ChargeToAction {
   payer: string;
 }
 
-/** Ends all legs of the application, and stops its timers. */
+/** Ends all legs of the application, and stops its timers. Sounds of this step come first. */
 export interface EndAction {
   type: "end";
 }
@@ -216,8 +249,10 @@ export interface PlayAction {
   type: "play";
   /** The name of the leg. */
   leg: string;
-  /** A file, a URL, `stored:KEY` or `tone:HERTZ/MILLISECONDS`. */
+  /** A file, a URL, `say:TEXT`, `keys:123#`, `stored:KEY` or `tone:HERTZ/MILLISECONDS`. */
   sound: string;
+  /** It repeats until the leg talks with somebody. Other sounds interrupt it. */
+  repeat?: boolean;
 }
 
 /** Collects keys. A key stops what is played. */
@@ -231,6 +266,8 @@ export interface CollectAction {
   end: string;
   /** How long each key is waited for, once nothing is played. */
   within_ms: number;
+  /** The keys reach no linked leg and no copy. */
+  hide?: boolean;
 }
 
 /** Records what a leg says, once nothing is played to it. */
@@ -242,6 +279,22 @@ export interface RecordAction {
   key: string;
   /** How long at most. */
   max_ms: number;
+  /** A second channel has whomever the leg talks with. */
+  both?: boolean;
+}
+
+/** Pauses the recording of a leg, from the moment of the event. The file has silence there. */
+export interface PauseAction {
+  type: "pause";
+  /** The name of the leg. */
+  leg: string;
+}
+
+/** Ends that pause. */
+export interface ResumeAction {
+  type: "resume";
+  /** The name of the leg. */
+  leg: string;
 }
 
 /** Copies what a leg says to somebody else. */
@@ -251,6 +304,14 @@ export interface CopyAction {
   leg: string;
   /** An `rtp://`, `ws://` or `wss://` URL. */
   to: string;
+  /** The URLs that take over, in turn, when a server fails. */
+  fallback?: string[];
+  /** The messages on the WebSocket; `raw` without it. */
+  format?: StreamFormat | null;
+  /** The `customParameters` of the message `start`. */
+  parameters?: Record<string, string>;
+  /** The leg hears what the server sends, while it talks with nobody else. */
+  speak?: boolean;
 }
 
 /** Takes a leg that is linked with no other into a conference. */
@@ -269,6 +330,8 @@ export interface StopAction {
   leg: string;
   /** The verb. */
   verb: Verb;
+  /** Only the copy with this URL. */
+  to?: string | null;
 }
 
 /** Accepts the caller's SUBSCRIBE: it is told each state of a resource. */
@@ -328,6 +391,7 @@ export type Action =
   | RetargetAction
   | DialAction
   | LinkAction
+  | UnlinkAction
   | AnswerAction
   | DropLegAction
   | SendAction
@@ -337,12 +401,17 @@ export type Action =
   | SteadyAction
   | AskAction
   | TellAction
+  | StatusToAction
+  | RespondAction
+  | RememberAction
   | ChargeToAction
   | EndAction
   | RelayAction
   | PlayAction
   | CollectAction
   | RecordAction
+  | PauseAction
+  | ResumeAction
   | CopyAction
   | JoinAction
   | StopAction
@@ -461,6 +530,9 @@ export interface Rejected {
 /** Why a question has no reply. */
 export type Unanswered = Silent | Rejected;
 
+/** Why a recording has ended. */
+export type RecordingEnd = "stopped" | "time" | "leg_ended" | "cut";
+
 /** The kinds of refusal. */
 export type RefusedKind = "too_late" | "unknown" | "not_now" | "invalid" | "full";
 
@@ -529,6 +601,8 @@ export interface Ended {
   leg: string;
   /** The reason. */
   why: Why;
+  /** The same as a sentence, for a log. */
+  reason?: string;
 }
 
 /** A timer fired. */
@@ -549,7 +623,7 @@ export interface Replied {
   error?: Unanswered | null;
 }
 
-/** A program posted to `/v1/applications/NAME/KEY`. */
+/** A program posted to `/v1/applications/NAME/KEY`, or another call has told `rehome.calls`. */
 export interface Told {
   type: "told";
   /** What it posted. */
@@ -559,6 +633,10 @@ export interface Told {
 /** Another site has the call now. */
 export interface TakenOver {
   type: "taken_over";
+  /** The id of the site that had it. */
+  former_site?: number;
+  /** The id of that site. */
+  site?: number;
 }
 
 /** All sounds of a leg were played to their end. */
@@ -586,6 +664,15 @@ export interface Recorded {
   key: string;
   /** Its length. */
   length_ms: number;
+  /** Why it has ended. */
+  reason?: RecordingEnd | null;
+}
+
+/** The recording of a leg has paused, and has nothing from the event of that `pause` on. */
+export interface Paused {
+  type: "paused";
+  /** The name of the leg. */
+  leg: string;
 }
 
 /** The copy of a leg has begun. */
@@ -593,6 +680,24 @@ export interface Copying {
   type: "copying";
   /** The name of the leg. */
   leg: string;
+}
+
+/** The WebSocket of a copy has broken, and a new one has taken its place. */
+export interface CopyResumed {
+  type: "copy_resumed";
+  /** The name of the leg. */
+  leg: string;
+  /** The URL that serves now. */
+  to: string;
+}
+
+/** The server of a copy has closed its WebSocket in good form. */
+export interface CopyEnded {
+  type: "copy_ended";
+  /** The name of the leg. */
+  leg: string;
+  /** The `to` of that copy. */
+  to: string;
 }
 
 /** A leg is in its conference. */
@@ -638,7 +743,10 @@ export type Happened =
   | Played
   | Collected
   | Recorded
+  | Paused
   | Copying
+  | CopyResumed
+  | CopyEnded
   | Joined
   | SoundFailed
   | RefusedEvent;
@@ -679,7 +787,10 @@ export const EVENTS: readonly Happened["type"][] = [
   "played",
   "collected",
   "recorded",
+  "paused",
   "copying",
+  "copy_resumed",
+  "copy_ended",
   "joined",
   "sound_failed",
   "refused",

@@ -44,6 +44,7 @@ test("every action is written as Rehome reads it", async () => {
     call.retarget("sip:c@x");
     call.dial("a", "sip:a@x", { ringMs: 1500.2 });
     call.link("caller", "a");
+    call.unlink("a");
     call.answer("caller", 302, {
       headers: [
         ["Contact", "<sip:a@x>"],
@@ -58,13 +59,23 @@ test("every action is written as Rehome reads it", async () => {
     call.steady(false);
     call.ask("q", "billing", { n: 1 });
     call.tell("n", "billing");
+    call.statusTo("board");
+    call.respond([1]);
+    call.remember(60_000);
     call.chargeTo("alice");
     call.end();
     call.relay("always");
-    call.play("caller", "hello.wav");
-    call.collect("caller", 4);
-    call.record("caller", "box/1.wav", { maxMs: 1500 });
-    call.copy("caller", "wss://speech.example/");
+    call.play("caller", "hello.wav", { repeat: true });
+    call.collect("caller", 4, { hide: true });
+    call.record("caller", "box/1.wav", { maxMs: 1500, both: true });
+    call.pause("caller");
+    call.resume("caller");
+    call.copy("caller", "wss://speech.example/", {
+      speak: true,
+      format: "twilio",
+      fallback: ["ws://b/"],
+      parameters: { a: "1" },
+    });
     call.join("caller", "sales");
     call.stop("caller", "record");
     call.watch("box-7");

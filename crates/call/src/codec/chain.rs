@@ -58,7 +58,13 @@ message! {
         key: String = 48,
         affinities: Vec<Affinity> = 49,
         kept: Vec<Bytes> = 72,
-        newer: Bytes = 73 as Rest,
+        needs_schema_5: bool = 73,
+        is_ending: bool = 74,
+        kept_until: Option<Instant> = 75,
+        status_to: String = 76,
+        reports: u32 = 77,
+        proxies: Option<u16> = 78,
+        newer: Bytes = 79 as Rest,
     }
 }
 
@@ -91,6 +97,8 @@ message! {
         wall_ms: u64 = 3,
         server_tx: Option<u16> = 4,
         is_own: bool = 5,
+        ends_bot: bool = 6,
+        told: u64 = 7,
     }
 }
 
@@ -136,6 +144,9 @@ message! {
         origin: u32 = 2,
         application: u16 = 3,
         until: Instant = 4,
+        is_of_call: bool = 5,
+        answer: Bytes = 6,
+        error: String = 7,
     }
 }
 
@@ -152,7 +163,8 @@ message! {
         account: Option<Cdr> = 9,
         until: Instant = 10,
         duration_max_s: u32 = 11,
-        newer: Bytes = 12 as Rest,
+        has_rung: bool = 12,
+        newer: Bytes = 13 as Rest,
     }
 }
 

@@ -225,6 +225,7 @@ pub(super) fn write_leg(leg: &Leg, peer: Option<&Leg>, out: &mut Writer<'_>) {
     let Leg { answered_at, is_challenging, has_news, refers, newer, .. } = leg;
     let Leg { cdr, is_steered, keeps_origin, has_sound, glare_until, edits, streams, .. } = leg;
     let Leg { trunk, is_routed, duration_max_s, lacks_refer, remote_sdp, spares_peer, .. } = leg;
+    let demands_offer = &leg.demands_offer;
     let is_ours = &(*side == Side::Uac);
     write_each!(
         0, out,
@@ -246,7 +247,8 @@ pub(super) fn write_leg(leg: &Leg, peer: Option<&Leg>, out: &mut Writer<'_>) {
         cdr: Option<Box<CdrData>> = 21, is_steered: bool = 22, keeps_origin: bool = 23,
         has_sound: bool = 24, glare_until: Option<Instant> = 25, edits: Vec<Edit> = 26,
         streams: u8 = 27, trunk: String = 40, is_routed: bool = 72, duration_max_s: u32 = 73,
-        lacks_refer: bool = 74, remote_sdp: Bytes = 75, spares_peer: bool = 76
+        lacks_refer: bool = 74, remote_sdp: Bytes = 75, spares_peer: bool = 76,
+        demands_offer: bool = 77
     );
     out.put(newer);
 }
@@ -264,7 +266,7 @@ pub(super) fn read_leg(from: &Reader<'_>, earlier: &[Leg]) -> Result<Leg, Decode
         has_sound: bool = 24, glare_until: Option<Instant> = 25, edits: Vec<Edit> = 26,
         streams: u8 = 27, trunk: String = 40, is_routed: bool = 72, duration_max_s: u32 = 73,
         lacks_refer: bool = 74, remote_sdp: Bytes = 75, spares_peer: bool = 76,
-        newer: Bytes = 77 as Rest
+        demands_offer: bool = 77, newer: Bytes = 78 as Rest
     );
     if dialogs.is_empty() {
         return Err(DecodeError::Missing { what: "dialog of a leg" });
@@ -307,6 +309,7 @@ pub(super) fn read_leg(from: &Reader<'_>, earlier: &[Leg]) -> Result<Leg, Decode
         lacks_refer,
         remote_sdp,
         spares_peer,
+        demands_offer,
         newer,
     })
 }

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use interface::Relay;
+use interface::{CopyOptions, RecordingEnd, Relay};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use vocab::{CallKey, Instant};
@@ -12,7 +12,9 @@ use wire::{DecodeError, Form, Reader, Rest, Value, Writer, choice, message};
 
 use crate::message::destination::Destination;
 use crate::setting::media::Profile;
-use crate::state::media::{Aim, Carries, Doing, Held, Kind, MediaState, Ordered, Phone, Session};
+use crate::state::media::{
+    Aim, Carries, Doing, Flow, Held, Kind, MediaState, Ordered, Phone, Session,
+};
 
 message! {
     impl struct MediaState {
@@ -102,7 +104,16 @@ message! {
         mixer: String = 12,
         has_begun: bool = 13,
         is_stopped: bool = 14,
-        newer: Bytes = 15 as Rest,
+        repeats: bool = 15,
+        hides: bool = 16,
+        is_stereo: bool = 17,
+        options: Option<CopyOptions> = 18 as Word,
+        is_paused: bool = 19,
+        erase_from: Option<Instant> = 20,
+        ordered: Option<Flow> = 21 as Word,
+        instance: u64 = 22,
+        end: Option<RecordingEnd> = 23 as Word,
+        newer: Bytes = 24 as Rest,
     }
 }
 

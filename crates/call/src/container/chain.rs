@@ -13,8 +13,11 @@ mod events;
 mod hairpin;
 mod legs;
 mod media_verbs;
+mod prompts;
 mod publishing;
 mod questions;
+mod scope;
+mod status;
 mod subscriptions;
 #[cfg(test)]
 mod tests;
@@ -26,11 +29,12 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use interface::protocol::Happened;
 use interface::{CALLER, LegState, Why};
-use sip_message::Request;
+use sip_message::{Request, StatusCode};
 
 use crate::io::input_output::Effect;
 use crate::io::outbox::Outbox;
 use crate::io::outside::{CallId, Notice, NoticeKind};
+use crate::message::answer::Answer;
 use crate::roles::third_party;
 use crate::setting::Env;
 use crate::state::chain::{self, Applications, To};
@@ -49,6 +53,8 @@ struct Chain<'s, 'a> {
     heard: BTreeMap<usize, usize>,
     /// What the legs that are cancelled at the moment are told as the reason.
     cause: Option<Request>,
+    /// What the applications are told about the legs that end at the moment.
+    reason: Option<String>,
 }
 
 /// Works off the news of a step, and whatever follows from it.
@@ -58,12 +64,13 @@ pub(crate) fn run(step: &mut Stepper<'_>) {
         return;
     }
     let all = std::mem::take(&mut step.call.crossing.chain);
-    let mut chain = Chain { step, all, heard: BTreeMap::new(), cause: None };
+    let mut chain = Chain { step, all, heard: BTreeMap::new(), cause: None, reason: None };
     loop {
         chain.step.tell_ended();
         if let Some(news) = chain.step.news.pop_front() {
             chain.on_news(news);
-        } else if !chain.hear_one() {
+        } else if !chain.hear_one() && !chain.go_on_after_prompts() {
+            chain.all.aim_verbs(&mut chain.step.call.crossing.sound);
             let wanted = chain.all.wanted_links(&mut chain.step.call.crossing, &chain.step.env);
             third_party::connect(chain.step, &wanted);
             chain.step.tell_ended();
@@ -74,6 +81,11 @@ pub(crate) fn run(step: &mut Stepper<'_>) {
     }
     chain.all.aim_verbs(&mut chain.step.call.crossing.sound);
     let Chain { step, mut all, .. } = chain;
+    for member in &mut all.members {
+        // An older engine ends a proxied call without a word to its application.
+        let proxied = &step.call.crossing.proxied;
+        member.proxies.take_if(|route| proxied.iter().all(|it| it.route != Some(*route)));
+    }
     all.forget_idle(step.call.crossing.sound.as_ref().map_or(&[], |sound| &sound.doings));
     step.call.crossing.chain = all;
 }
@@ -99,8 +111,12 @@ impl Chain<'_, '_> {
                 self.gone(at, &name, legs::why_of(why));
             }
             News::Request { leg, server_tx, request } => {
-                if let Some(sound) = &mut self.step.call.crossing.sound {
-                    sound.note_info(leg, &request, self.step.env.now);
+                if let Some(sound) = &mut self.step.call.crossing.sound
+                    && sound.note_info(leg, &request, self.step.env.now).is_some()
+                    && sound.verbs(leg).any(|doing| doing.hides)
+                {
+                    self.step.respond_to(server_tx, &request, Answer::new(StatusCode::OK));
+                    return None;
                 }
                 let from = self.all.find(To::Leg { leg });
                 self.carry_request(from, server_tx, &request);
@@ -117,12 +133,18 @@ impl Chain<'_, '_> {
             News::Decided { server_tx, decided } => self.on_decided(server_tx, decided),
             News::Replied(replied) => self.on_replied(replied),
             News::Told(told) => {
-                let heard = self.all.on_told(&told, &self.step.env, &mut self.step.effects);
+                let heard = match told.is_read() {
+                    true => self.all.read(&told, &self.step.call.crossing, &self.step.env),
+                    false => self.all.on_told(&told, &self.step.env, &mut self.step.effects),
+                };
                 self.step.effects.push(Effect::Heard { ticket: told.ticket, heard });
             }
-            News::Sound { member, event } => {
-                self.all.on_sound(member, *event, &self.step.env, &mut self.step.effects)
-            }
+            News::Sound { member, event, ends_bot } => self.all.on_sound(
+                member,
+                (*event, ends_bot),
+                &self.step.env,
+                &mut self.step.effects,
+            ),
             News::Subscription { leg, what } => self.on_subscription(leg, what),
             News::Change { application, change } => {
                 self.all.on_change(&application, *change, &self.step.env, &mut self.step.effects)
@@ -138,6 +160,7 @@ impl Chain<'_, '_> {
         self.all.remembered.retain(|remembered| remembered.until > now);
         self.fire_questions();
         for at in 0..self.all.members.len() {
+            self.all.member(at).kept_until.take_if(|until| *until <= now);
             let timers = self.all.member(at).timers.extract_if(.., |_, due| *due <= now);
             let mut due: Vec<_> = timers.map(|(name, due)| (due, name)).collect();
             due.sort();
@@ -172,10 +195,19 @@ impl Chain<'_, '_> {
                 }
             }
             let mut waiting = self.all.member(at).waiting.iter();
-            if !waiting.any(|waiting| waiting.event == Happened::TakenOver {}) {
-                self.all.queue(at, Happened::TakenOver {}, &self.step.env);
+            if !waiting.any(|waiting| matches!(waiting.event, Happened::TakenOver { .. })) {
+                let (site, former_site) = (self.step.env.setting.here.0, self.step.stored_by.0);
+                self.all.queue(at, Happened::TakenOver { site, former_site }, &self.step.env);
             }
         }
+    }
+
+    /// The legs that `end` ends get this reason, unless an earlier cause is known.
+    fn because(&mut self, reason: String, end: impl FnOnce(&mut Self)) {
+        let before = self.reason.clone();
+        self.reason.get_or_insert(reason);
+        end(self);
+        self.reason = before;
     }
 
     /// Accounting names this application for the legs that end from here on.
@@ -194,7 +226,11 @@ impl Applications {
                 let end = &self.members[at].ends[index];
                 let (To::Leg { leg }, LegState::Answered) = (end.to, end.state) else { continue };
                 let (far, uri) = (self.talks_with(at, &end.name), end.uri.clone());
-                wanted.push((leg, far));
+                let is_apart = |far: &u16| {
+                    crossing.sound.as_ref().is_some_and(|sound| sound.keeps_apart(leg, *far))
+                        && [leg, *far].iter().all(|leg| crossing.confirmed_fork(*leg).is_some())
+                };
+                wanted.push((leg, far.filter(|far| !is_apart(far))));
                 if let Some(leg) = crossing.leg_mut(leg) {
                     leg.spares_peer = keeps_any && self.spares(at, &end.name);
                 }

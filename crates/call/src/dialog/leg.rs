@@ -78,6 +78,8 @@ pub(crate) struct Leg {
     pub(crate) is_routed: bool,
     /// The peer has sent an Allow without REFER.
     pub(crate) lacks_refer: bool,
+    /// Its peer has refused an INVITE without an offer.
+    pub(crate) demands_offer: bool,
     /// The peer's own last SDP, while no linked leg has it.
     pub(crate) remote_sdp: Bytes,
     /// An application keeps the linked leg when this one ends.
@@ -144,6 +146,7 @@ impl Leg {
             edits: Vec::new(),
             is_routed: false,
             lacks_refer: false,
+            demands_offer: false,
             remote_sdp: Bytes::new(),
             spares_peer: false,
             newer: Bytes::new(),
@@ -162,7 +165,7 @@ impl Leg {
 
     /// Whether a carrier may be behind it. Many refuse an INVITE without an offer.
     pub(crate) fn needs_offer(&self) -> bool {
-        !self.trunk.is_empty() || self.is_hairpin()
+        !self.trunk.is_empty() || self.is_hairpin() || self.demands_offer
     }
 
     /// Whether Rehome carries out REFER and Replaces in the place of its peer.

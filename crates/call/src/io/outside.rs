@@ -5,7 +5,7 @@ use std::fmt;
 use std::time::Duration;
 
 use bytes::Bytes;
-use interface::Body;
+use interface::{Body, json};
 use vocab::CallKey;
 
 /// Bytes of a reply, and of an event that a program tells. A larger one is rejected.
@@ -172,6 +172,8 @@ pub enum NoticeKind {
     /// A BYE was challenged when the party with the password was gone. The text names the host,
     /// for [`crate::Setting::bye_challengers`].
     ByeChallenged,
+    /// An answered leg was ended, because its application gave it nothing to wait for.
+    LeftOver,
 }
 
 /// One version of the state of a resource. The default says that the resource has no record.
@@ -215,7 +217,55 @@ pub fn record_of_call(id: &str) -> Option<vocab::CallKey> {
     vocab::CallKey::from_hex(key).filter(|_| is_origin)
 }
 
+/// What the idempotency key of an event from another call begins with. No HTTP header holds it.
+const OF_CALL: char = '\n';
+
+impl Replied {
+    /// The reply of the service [`interface::CALLS`]; `None` if the question is to be asked again.
+    #[must_use]
+    pub fn of_call(id: QuestionId, heard: &Heard) -> Option<Self> {
+        let result = match heard {
+            Heard::Taken { call, .. } if call.starts_with('{') => Ok(call.clone().into()),
+            Heard::Taken { call, .. } => Ok(json!({ "call": call }).to_string().into()),
+            Heard::Nobody => {
+                Err("the application has no such call, or does not hear `told`".into())
+            }
+            Heard::Invalid => Err("the body is too large".into()),
+            Heard::Full | Heard::NotNow => return None,
+        };
+        Some(Self { id, result, affinity: None })
+    }
+}
+
 impl Told {
+    /// The event that carries out a question to the service [`interface::CALLS`].
+    #[must_use]
+    pub fn for_call(question: &Question) -> Option<Self> {
+        let mut fields: serde_json::Map<_, _> = serde_json::from_slice(&question.body).ok()?;
+        let (key, body) = (fields.remove("key")?, fields.remove("body"));
+        Some(Self {
+            ticket: 0,
+            application: question.application.clone(),
+            key: key
+                .as_str()
+                .filter(|it| (1..256).contains(&it.len()) && fields.is_empty())?
+                .into(),
+            idempotency_key: format!("{OF_CALL}{}", question.id),
+            body: body.map(|body| body.to_string().into()).unwrap_or_default(),
+        })
+    }
+
+    /// Without a body it reads the application's state, and what came of the event that had this
+    /// idempotency key.
+    #[must_use]
+    pub fn is_read(&self) -> bool {
+        self.body.is_empty()
+    }
+
+    pub(crate) fn is_of_call(&self) -> bool {
+        self.idempotency_key.starts_with(OF_CALL)
+    }
+
     /// The record that the event is for.
     #[must_use]
     pub fn record(&self, secret: &vocab::TokenSecret) -> vocab::CallKey {

@@ -195,6 +195,13 @@ pub(crate) fn printed(value: &Value, what: &str) -> Result<Bytes, Refused> {
     Ok(text.into())
 }
 
+/// The state under a name, which many calls share. With its actions it still fits a reply.
+pub(crate) fn shared_state(value: &Value) -> Result<Bytes, Refused> {
+    at_most(depth(value), DEPTH_MAX, "levels of JSON")?;
+    let text = value.to_string();
+    at_most(text.len(), 3 * BYTES_MAX, "bytes of state").map(|()| text.into())
+}
+
 /// JSON from outside; no bytes at all stand for null.
 pub(crate) fn json(bytes: &[u8]) -> Result<Value, Refused> {
     at_most(bytes.len(), REPLY_BYTES_MAX, "bytes of JSON")?;

@@ -8,7 +8,7 @@ use vocab::Instant;
 
 use super::order::{Done, Task};
 use super::{Media, ms};
-use crate::state::media::{Aim, Kind, MediaState, Phone, Session};
+use crate::state::media::{Aim, MediaState, Phone, Session};
 
 /// In the order of their event codes (RFC 4733 §3.2).
 pub(crate) const DTMF_DIGITS: &str = "0123456789*#ABCD";
@@ -82,7 +82,7 @@ impl Media<'_> {
         while !is_complete && !self.sound.phone(leg).keys.is_empty() {
             let key = self.sound.phone(leg).keys.remove(0);
             for doing in &mut self.sound.doings {
-                doing.is_stopped |= doing.kind == Kind::Play && doing.leg == Some(leg);
+                doing.is_stopped |= doing.is_prompt() && doing.leg == Some(leg);
             }
             let doing = &mut self.sound.doings[at];
             let is_end = doing.what.contains(key);

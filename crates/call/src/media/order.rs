@@ -6,9 +6,11 @@
 
 use std::net::IpAddr;
 
+use interface::CopyOptions;
 use serde::{Deserialize, Serialize};
 
 pub use crate::setting::media::Profile;
+pub use crate::state::media::Flow;
 
 /// What the reason begins with when an order is rejected for its SDP. No other relay would take
 /// that SDP, and the session is as it was.
@@ -33,6 +35,33 @@ pub struct Order {
     /// What is known of the phones, for a task with SDP. An older engine ignores it.
     #[serde(flatten)]
     pub ends: Ends,
+    /// What a tap needs beside the task. An older engine or tap ignores it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub verb: Option<Box<Verb>>,
+}
+
+/// How a recording or a copy is to be now.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Verb {
+    /// Names it within its call, from session to session.
+    pub id: u32,
+    /// The id of the call, as applications know it.
+    pub call: String,
+    /// The application's name for the leg.
+    pub leg: String,
+    /// A tap has confirmed it before.
+    pub has_begun: bool,
+    /// The session has two phones.
+    pub is_linked: bool,
+    /// Whether audio passes.
+    pub flow: Flow,
+    /// A recording has a second channel.
+    pub is_stereo: bool,
+    /// A recording forgets what it has taken in this time before now.
+    pub erase_ms: Option<u64>,
+    /// Those of a copy.
+    pub options: CopyOptions,
 }
 
 /// The phone whose SDP goes to the relay, and the *hearer*, which gets the SDP that comes out.
@@ -89,13 +118,17 @@ pub enum Task {
     Greet { to: Profile },
     /// Asks whether the relay still has the session.
     Check,
-    /// Ends the session, with its copies and its place in a conference.
+    /// Ends the session, and its place in a conference. Its copies wait for the next session.
     Delete,
     /// Begins to play a sound. [`Done::ms`] is its length. A party that `is_linked` with a phone
     /// does not hear that one until `Hush`, since a relay does not mix.
     Play { sound: String, is_linked: bool },
     /// Stops what is played.
     Hush,
+    /// Sends DTMF to a party that is alone, once for each [`Verb::id`]. [`Done::ms`] is its length.
+    Keys { keys: String },
+    /// Keeps the party's DTMF from all but `Digits`, or lets it pass again.
+    Hide { is_hidden: bool },
     /// Asks for the keys that were pressed `after` this [`Done::cursor`], but at most `back_ms`
     /// ago. There is no reply until there is a key.
     Digits { after: u64, back_ms: u64 },
@@ -133,4 +166,10 @@ pub struct Done {
     pub cursor: u64,
     /// The mixer that has the room.
     pub mixer: String,
+    /// Names the recording, or the connection of a copy; 0 from an older tap.
+    pub instance: u64,
+    /// The URL of that connection.
+    pub url: String,
+    /// The server has closed the copy, or the tap had no room for the end of the recording.
+    pub has_ended: bool,
 }

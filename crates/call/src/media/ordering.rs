@@ -33,10 +33,14 @@ fn printed(order: &Order) -> Bytes {
     serde_json::to_vec(order).expect("an order has only text as keys").into()
 }
 
-/// An order for keys looks back to the same moment, however late it is repeated.
+/// An order for keys or for a pause looks back to the same moment, however late it is repeated.
 fn aged(body: &Bytes, age: Duration) -> Option<Bytes> {
     let mut order: Order = serde_json::from_slice(body).ok()?;
-    let Task::Digits { back_ms, .. } = &mut order.task else { return None };
+    let back_ms = if let Task::Digits { back_ms, .. } = &mut order.task {
+        back_ms
+    } else {
+        order.verb.as_mut()?.erase_ms.as_mut()?
+    };
     *back_ms += super::ms(age);
     Some(printed(&order))
 }
@@ -61,7 +65,8 @@ impl Media<'_> {
         let id = self.env.setting.secret.call_key(&[b"order", name.as_bytes(), &number]);
         let (relay, party) = (session.relay.clone(), session.party(leg));
         let renews_dtls = aim == Aim::Held && self.renews_dtls(session, leg);
-        let body = printed(&Order { relay, session: name, party, task, renews_dtls, ends });
+        let verb = self.verb_for_tap(doing, session);
+        let body = printed(&Order { relay, session: name, party, task, renews_dtls, ends, verb });
         let (session, since, again_at) = (session.id, None, None);
         self.sound.orders.push(Ordered { id, aim, session, doing, body, since, again_at });
     }
@@ -72,6 +77,7 @@ impl Media<'_> {
         let leg = session.hearer(speaker);
         let held = self.sound.held.first().filter(|held| held.leg == leg);
         let to = held.and_then(|held| match held.to.as_ref()? {
+            Destination::Peer(peer) if peer.is_hairpin() => None,
             Destination::Peer(peer) => Some(peer.addr.ip().to_canonical()),
             Destination::Host { at, .. } => at.as_ref().map(|at| at.addr.ip()),
         });
@@ -94,9 +100,8 @@ impl Media<'_> {
         let hearer = session.hearer(speaker);
         self.sound.phones.iter().any(|phone| {
             phone.leg == hearer
-                && !phone.is_routed
                 && ![phone.offered, phone.agreed].contains(&session.id)
-                && Sdp(&phone.sent).attributes("fingerprint").any(|it| it.starts_with("sha-256"))
+                && phone.knows_usual_fingerprint()
         })
     }
 
@@ -128,10 +133,16 @@ impl Media<'_> {
             let (age, (within, pause)) =
                 (now.since(*order.since.get_or_insert(now)), order.aim.times());
             order.again_at = Some(now + pause);
-            let (body, within) = match order.aim == Aim::Digits {
-                true => (aged(&order.body, age).unwrap_or_default(), pause * 3),
-                false => (order.body.clone(), within.saturating_sub(age)),
+            // An order may have waited for an earlier one, so a pause counts from its own moment.
+            let doing = self.sound.doings.iter().find(|doing| doing.id == order.doing);
+            let (back, within) = match order.aim == Aim::Digits {
+                true => (Some(age), pause * 3),
+                false => (
+                    doing.and_then(|it| Some(now.since(it.erase_from?))),
+                    within.saturating_sub(age),
+                ),
             };
+            let body = back.and_then(|it| aged(&order.body, it)).unwrap_or(order.body.clone());
             let whom =
                 Whom::Service { service: SERVICE.into(), name: SERVICE.into(), is_tell: false };
             let (id, call, application) = (QuestionId(order.id), call.clone(), SERVICE.into());

@@ -4,15 +4,17 @@
 //! SRTP if its caller uses SRTP, and otherwise plain RTP. If the phone refuses that offer, it gets
 //! the other of the two profiles. A phone on a WebSocket is offered WebRTC first.
 
-use sip_message::{StatusCode, Uri};
+use sip_message::{HeaderName, StatusCode, Uri};
 use vocab::Transport;
 
 use super::Media;
 use super::outgoing_sdp::with_description;
 use crate::io::outside::NoticeKind;
+use crate::message::fields::kept_request;
+use crate::message::sdp;
 use crate::message::sdp::reader::{Line, Sdp};
 use crate::setting::media::Profile;
-use crate::state::client_transaction::{ClientMachine, ClientTransaction};
+use crate::state::client_transaction::{ClientMachine, ClientTransaction, Purpose};
 use crate::state::crossing::Crossing;
 use crate::state::media::{Held, Phone};
 
@@ -66,6 +68,26 @@ impl Media<'_> {
         let text = "a next hop is not called: the `profile` of its route needs a relay";
         self.notice(NoticeKind::Refused, text.into());
     }
+}
+
+/// RFC 3261 allows an INVITE without an offer, but many platforms refuse it. It is then made again
+/// with a stand-in, which the relay's offer replaces. That is not the first try, because the relay
+/// offers only a few codecs.
+pub(crate) fn offer_after_all(
+    client_tx: &mut ClientTransaction,
+    crossing: &mut Crossing,
+    status: StatusCode,
+) -> Option<()> {
+    let is_about_offer = matches!(status.code(), 400 | 406 | 415 | 488 | 606);
+    crossing.sound.as_ref().filter(|_| is_about_offer && client_tx.purpose == Purpose::Own)?;
+    let ClientMachine::Invite(machine) = &mut client_tx.machine else { return None };
+    let mut invite = kept_request(&machine.request.bytes).filter(|it| it.body.is_empty())?;
+    invite.body = sdp::offer_without_sound();
+    invite.headers.set(HeaderName::ContentType, "application/sdp");
+    let leg = crossing.leg_mut(client_tx.leg)?;
+    (leg.sdp, leg.demands_offer) = (invite.body.clone(), true);
+    machine.request.bytes = invite.print();
+    Some(())
 }
 
 /// If a first INVITE may have been refused for a profile that was guessed, it gets the caller's own

@@ -111,7 +111,7 @@ impl Media<'_> {
     pub(super) fn silence_lone_session(&mut self, leg: u16) -> bool {
         let Some(id) = self.sound.between(leg, None).map(|it| it.id) else { return false };
         let mut doings = self.sound.doings.iter().filter(|it| it.leg == Some(leg));
-        let may_sound = doings.any(|it| matches!(it.kind, Kind::Play | Kind::Join))
+        let may_sound = doings.any(|it| matches!(it.kind, Kind::Play | Kind::Join | Kind::Copy))
             || self.sound.orders.iter().any(|it| (it.aim, it.session) == (Aim::Verb, id));
         may_sound && self.end_session_for(Aim::Silence, id).is_some()
     }

@@ -1,6 +1,9 @@
 //! Carries out the verbs of applications. A verb waits until its phone has a session at a relay,
 //! and begins again whenever the phone moves to another session.
 
+use std::time::Duration;
+
+use interface::RecordingEnd;
 use interface::protocol::Happened;
 
 use super::order::{Done, Task};
@@ -10,9 +13,11 @@ use crate::io::outside::NoticeKind;
 use crate::state::media::{Aim, Doing, Kind, Ordered, Session};
 use crate::state::news::News;
 
-/// How often in a row a call finds no relay and still keeps its seat in a conference. The pauses
-/// between these tries add up to 15 s, in which the only relay can start again.
-const SEAT_MISSES_MAX: u8 = 4;
+/// How often in a row a call finds no relay and still keeps its conference, recording and copies.
+/// The pauses between these tries add up to 15 s, in which the only relay can start again.
+const MISSES_MAX: u8 = 4;
+/// A sound repeats no faster than this, because each round is a step of the call.
+const ROUND_MIN: Duration = Duration::from_secs(1);
 
 impl Media<'_> {
     pub(crate) fn work_verbs(&mut self) {
@@ -37,8 +42,10 @@ impl Media<'_> {
             return self.stop(at);
         }
         let leg = doing.leg?;
-        let is_placed = doing.place.as_ref().is_some_and(|it| self.sound.session(it.id).is_some());
-        if !is_placed {
+        let place = doing.place.as_ref().filter(|it| self.sound.session(it.id).is_some());
+        if let Some(place) = place.filter(|place| self.is_outdated(&doing, place)) {
+            self.begin(at, place);
+        } else if place.is_none() {
             self.sound.doings[at].until = None;
             let peer = self.crossing.leg(leg)?.peer;
             let lack = self.lack().filter(|_| self.sound.between(leg, peer).is_none());
@@ -48,19 +55,27 @@ impl Media<'_> {
                     self.fail(at, "the leg is linked with another one");
                 }
                 Some(session) if self.is_next(at) => self.begin(at, &session),
+                None if doing.has_begun && doing.repeats => {}
+                None if matches!(doing.kind, Kind::Join | Kind::Record | Kind::Copy)
+                    && doing.has_begun
+                    && (1..=MISSES_MAX).contains(&self.sound.misses) => {}
                 None if doing.kind == Kind::Record && doing.has_begun && lack.is_some() => {
+                    self.sound.doings[at].end = Some(RecordingEnd::Cut);
                     self.sound.doings[at].is_stopped = true;
                 }
-                None if doing.kind == Kind::Join
-                    && doing.has_begun
-                    && (1..=SEAT_MISSES_MAX).contains(&self.sound.misses) => {}
                 Some(_) | None => self.fail(at, lack?),
             }
         } else if doing.kind == Kind::Collect {
             self.collect(at, leg);
+        } else if doing.repeats && !self.is_next(at) {
+            self.sound.doings[at].place = None;
+            self.order(Aim::Verb, 0, (place?, leg), Task::Hush);
         } else if doing.until? > now {
             return None;
+        } else if doing.repeats {
+            self.sound.doings[at].place = None;
         } else if doing.kind == Kind::Record {
+            self.sound.doings[at].end.get_or_insert(RecordingEnd::Time);
             self.sound.doings[at].is_stopped = true;
         } else {
             self.sound.doings.remove(at);
@@ -82,26 +97,48 @@ impl Media<'_> {
 
     /// The sounds that a phone has yet to hear to their end.
     pub(super) fn plays(&self, leg: u16) -> impl Iterator<Item = &Doing> {
-        self.sound.doings.iter().filter(move |it| it.kind == Kind::Play && it.leg == Some(leg))
+        self.sound.doings.iter().filter(move |it| it.is_prompt() && it.leg == Some(leg))
     }
 
     /// Sounds are played one after the other, and a recording begins after them.
     fn is_next(&self, at: usize) -> bool {
         let doing = &self.sound.doings[at];
         let first = doing.leg.and_then(|leg| self.plays(leg).next());
+        let is_music = |it: &Doing| {
+            it.repeats
+                && it.leg == doing.leg
+                && it
+                    .place
+                    .as_ref()
+                    .is_some_and(|place| self.sound.sessions.iter().any(|it| it.id == place.id))
+        };
         match doing.kind {
+            Kind::Play if doing.repeats => first.is_none(),
+            Kind::Play if self.sound.doings.iter().any(is_music) => false,
             Kind::Play | Kind::Record => first.is_none_or(|first| first.id >= doing.id),
             Kind::Collect | Kind::Copy | Kind::Join => true,
         }
     }
 
     fn begin(&mut self, at: usize, session: &Session) {
+        if self.sound.doings[at].place.as_ref().is_some_and(|it| it.relay != session.relay) {
+            self.end_copy(at);
+        }
+        let flow = self.flow(&self.sound.doings[at], session);
         let doing = &mut self.sound.doings[at];
-        doing.place = Some(session.clone());
+        (doing.place, doing.ordered) = (Some(session.clone()), flow);
         let (id, leg, what) = (doing.id, doing.leg.unwrap_or_default(), doing.what.clone());
         let task = match doing.kind {
-            Kind::Collect => return self.ask_for_dtmf(id, session, leg),
-            Kind::Play => Task::Play { sound: what, is_linked: session.b.is_some() },
+            Kind::Collect => {
+                if doing.hides {
+                    self.order(Aim::Verb, 0, (session, leg), Task::Hide { is_hidden: true });
+                }
+                return self.ask_for_dtmf(id, session, leg);
+            }
+            Kind::Play => match doing.keys() {
+                Some(keys) => Task::Keys { keys: keys.into() },
+                None => Task::Play { sound: what, is_linked: session.b.is_some() },
+            },
             Kind::Record => Task::Record { key: what, max_ms: ms(doing.time) },
             Kind::Copy => Task::Copy { to: what },
             Kind::Join => {
@@ -140,9 +177,8 @@ impl Media<'_> {
         let session = self.sound.session(place?.id).filter(|_| has_begun || !was_unsent)?.clone();
         let task = match kind {
             Kind::Play => Task::Hush,
-            Kind::Copy => Task::Uncopy,
             Kind::Join => Task::Leave,
-            Kind::Collect | Kind::Record => return None,
+            Kind::Collect | Kind::Record | Kind::Copy => return None,
         };
         self.order(Aim::Verb, 0, (&session, leg?), task);
         Some(())
@@ -150,10 +186,26 @@ impl Media<'_> {
 
     /// Forgets a verb. An order that may be beginning it stays, so that its stop comes after it.
     pub(super) fn forget(&mut self, at: usize) -> Doing {
+        let (id, orders) = (self.sound.doings[at].id, &mut self.sound.orders);
+        orders.retain(|it| it.doing != id || it.aim == Aim::Verb && it.since.is_some());
+        self.end_copy(at);
         let doing = self.sound.doings.remove(at);
-        let orders = &mut self.sound.orders;
-        orders.retain(|it| it.doing != doing.id || it.aim == Aim::Verb && it.since.is_some());
+        if let Some((place, leg)) = doing.place.as_ref().zip(doing.leg).filter(|_| doing.hides)
+            && self.sound.session(place.id).is_some()
+            && !self.sound.verbs(leg).any(|it| it.hides)
+        {
+            self.order(Aim::Verb, 0, (place, leg), Task::Hide { is_hidden: false });
+        }
         doing
+    }
+
+    /// A copy outlives its session, so the tap is told also when that is gone.
+    fn end_copy(&mut self, at: usize) -> Option<()> {
+        let doing = Some(&self.sound.doings[at]).filter(|doing| doing.kind == Kind::Copy)?;
+        let (id, place, leg) = (doing.id, doing.place.clone()?, doing.leg?);
+        let aim = if self.sound.session(place.id).is_some() { Aim::Verb } else { Aim::Delete };
+        self.order(aim, id, (&place, leg), Task::Uncopy);
+        Some(())
     }
 
     pub(super) fn on_verb_done(&mut self, order: &Ordered, result: Result<Done, String>) {
@@ -170,24 +222,32 @@ impl Media<'_> {
         let (member, leg) = (doing.member, doing.name.clone());
         doing.mixer.clone_from(&done.mixer);
         match doing.kind {
-            Kind::Play => doing.until = Some(now + std::time::Duration::from_millis(done.ms)),
-            Kind::Collect => _ = self.on_dtmf(at, &done),
-            Kind::Record if order.aim == Aim::Keep => {
-                let key = self.forget(at).what;
-                self.tell(member, Happened::Recorded { leg, key, length_ms: done.ms });
+            Kind::Play => {
+                let least = if doing.repeats { ROUND_MIN } else { Duration::ZERO };
+                doing.until = Some(now + Duration::from_millis(done.ms).max(least));
             }
-            Kind::Record => doing.until = doing.until.or(Some(now + doing.time)),
-            Kind::Copy if is_new => self.tell(member, Happened::Copying { leg }),
+            Kind::Collect => _ = self.on_dtmf(at, &done),
+            Kind::Record => self.on_recording(at, order, &done),
+            Kind::Copy => self.on_copy(at, is_new, done),
             Kind::Join if is_new => self.tell(member, Happened::Joined { leg }),
-            Kind::Copy | Kind::Join => {}
+            Kind::Join => {}
         }
     }
 
-    fn fail(&mut self, at: usize, why: &str) {
+    pub(super) fn fail(&mut self, at: usize, why: &str) {
+        let Doing { name, kind, .. } = &self.sound.doings[at];
+        self.give_up(
+            at,
+            Happened::SoundFailed { leg: name.clone(), verb: kind.verb(), reason: why.into() },
+        );
+    }
+
+    /// Ends a verb that the application has not stopped.
+    pub(super) fn give_up(&mut self, at: usize, event: Happened) {
         let doing = self.forget(at);
         self.end_interruption(&doing);
-        let Doing { member, name: leg, kind, .. } = doing;
-        self.tell(member, Happened::SoundFailed { leg, verb: kind.verb(), reason: why.into() });
+        let (member, ends_bot) = (doing.member, doing.speaks());
+        self.news.push_back(News::Sound { member, event: Box::new(event), ends_bot });
     }
 
     /// Gives up the verbs of a leg that wait for a session.
@@ -201,6 +261,6 @@ impl Media<'_> {
     }
 
     pub(super) fn tell(&mut self, member: u64, event: Happened) {
-        self.news.push_back(News::Sound { member, event: Box::new(event) });
+        self.news.push_back(News::Sound { member, event: Box::new(event), ends_bot: false });
     }
 }

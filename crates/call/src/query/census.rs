@@ -49,6 +49,8 @@ pub struct Parties {
     pub from: String,
     /// Who was called.
     pub to: String,
+    /// The id by which applications know the call, if one has heard of it.
+    pub id: Option<String>,
 }
 
 impl Call {
@@ -141,7 +143,9 @@ impl Call {
             .first()
             .filter(|_| is_found)?
             .map(|address| uri_of(address).map_or_else(String::new, |uri| uri.to_string()));
-        Some(Parties { from, to })
+        let origin = crossing.chain.members.first().map(|member| member.origin);
+        let id = origin.map(|origin| crate::io::outside::CallId(self.key, origin).to_string());
+        Some(Parties { from, to, id })
     }
 }
 

@@ -6,13 +6,16 @@ use vocab::Peer;
 
 use super::Known;
 use crate::message::flow::{connected, edge_of, number};
-use crate::setting::{SCHEMA_CHAIN, SCHEMA_FLOWS, SCHEMA_SOUND};
+use crate::setting::{SCHEMA_CHAIN, SCHEMA_FLOWS, SCHEMA_SOUND, SCHEMA_STREAMS};
 use crate::state::call::Call;
 use crate::state::client_transaction::Purpose;
 
 impl Call {
     /// Schema 1 knows the two built-in applications, and calls that they alone steer.
     pub(crate) fn schema(&self) -> u32 {
+        if self.crossing.chain.needs_schema_5() {
+            return SCHEMA_STREAMS;
+        }
         if has_flows(self) {
             return SCHEMA_FLOWS;
         }

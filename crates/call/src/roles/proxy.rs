@@ -8,6 +8,7 @@
 //!
 //! Deliberately absent: recursion on 3xx, and dialogs that are no calls.
 
+mod events;
 pub(crate) mod hang_up;
 pub(crate) mod responses;
 
@@ -50,19 +51,28 @@ pub(crate) struct Forwarding {
     pub(crate) stay: bool,
 }
 
-/// Forwards a first request to all targets (§16.6).
-pub(crate) fn begin(step: &mut Stepper<'_>, server_tx: u16, request: &Request, order: Forwarding) {
+/// Forwards a first request to all targets (§16.6). Returns its [`Proxied::route`].
+pub(crate) fn begin(
+    step: &mut Stepper<'_>,
+    server_tx: u16,
+    request: &Request,
+    order: Forwarding,
+) -> Option<u16> {
     let Forwarding { application, targets, edits, stay } = order;
     let mut copy = match forwarded(request, targets.len()) {
         Ok(copy) => copy,
-        Err(refusal) => return step.respond(server_tx, *refusal),
+        Err(refusal) => {
+            step.respond(server_tx, *refusal);
+            return None;
+        }
     };
     let next_route = step.known().next_route(server_tx, request);
     copy.headers.remove(&HeaderName::Route);
     for route in step.known().remaining_routes(server_tx, request) {
         copy.headers.push(HeaderName::Route, route);
     }
-    let Some(served) = step.call.local.server_tx_mut(server_tx) else { return };
+    let served = step.call.local.server_tx_mut(server_tx)?;
+    let stay = stay || must_stay([request, &copy], served.peer(), &targets);
     served.application = PROXY;
     // The dialog is between the phones, so the caller has no leg with us.
     let leg = served.leg.take().and_then(|leg| step.call.crossing.leg(leg)).cloned();
@@ -89,6 +99,7 @@ pub(crate) fn begin(step: &mut Stepper<'_>, server_tx: u16, request: &Request, o
             .map_or(0, |it| duration_max_s(step.env.setting, &it.identity)),
         account,
         until: step.env.now + SILENCE_MAX,
+        has_rung: false,
         newer: Bytes::new(),
     });
     for (fork, (uri, way)) in (0..).zip(targets) {
@@ -105,6 +116,21 @@ pub(crate) fn begin(step: &mut Stepper<'_>, server_tx: u16, request: &Request, o
                 .map(|peer_flow| FlowRecovery::on(*peer_flow, step.env.now, step.env.setting));
         }
     }
+    route
+}
+
+/// A user's phone, and one on a connection, behind NAT or with us as its outbound proxy, sends all
+/// its requests here, or can be reached in no other way.
+fn must_stay(
+    [request, copy]: [&Request; 2],
+    from: Option<Peer>,
+    to: &[(Uri, TargetRoute)],
+) -> bool {
+    let has_route = |it: &Request| it.headers.contains(&HeaderName::Route);
+    from.is_some_and(|peer| peer.transport.is_stream())
+        || interface::identity::Identity::of(&request.headers).is_some_and(|it| it.user.is_some())
+        || has_route(request) && !has_route(copy)
+        || to.iter().any(|(_, way)| way.is_behind_nat || way.peer_flow.is_some())
 }
 
 /// Our Record-Route as it is for UDP. An edge writes it anew for a connection.
@@ -255,14 +281,16 @@ pub(crate) fn cancel(step: &mut Stepper<'_>, server_tx: u16, cause: Option<&Requ
 
 /// Forgets a call and writes it down. A proxy sends no BYE (RFC 4028 §8.3).
 fn end(
-    all: &mut Vec<Proxied>,
+    crossing: &mut Crossing,
     accounts: &mut Vec<Cdr>,
     at: usize,
     why: EndReason,
     by: &'static str,
     env: &Env<'_>,
 ) {
-    let account = all.remove(at).account.filter(|_| env.setting.accounts);
+    let proxied = crossing.proxied.remove(at);
+    events::ended(&mut crossing.chain, &proxied, (why, by), env);
+    let account = proxied.account.filter(|_| env.setting.accounts);
     accounts.extend(account.map(|account| {
         let (ended_at, ended_ms) = (env.now, env.setting.wall_ms(env.now));
         Cdr { ended_at, ended_ms, why, ended_by: by.into(), ..account }
@@ -271,13 +299,13 @@ fn end(
 
 /// Forgets the calls that `is_over` names.
 pub(crate) fn end_all(
-    all: &mut Vec<Proxied>,
+    crossing: &mut Crossing,
     accounts: &mut Vec<Cdr>,
     why: EndReason,
     is_over: impl Fn(&Proxied) -> bool,
     env: &Env<'_>,
 ) {
-    while let Some(at) = all.iter().position(&is_over) {
-        end(all, accounts, at, why, "rehome", env);
+    while let Some(at) = crossing.proxied.iter().position(&is_over) {
+        end(crossing, accounts, at, why, "rehome", env);
     }
 }

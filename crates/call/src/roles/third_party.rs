@@ -206,7 +206,14 @@ fn invite_for(step: &mut Stepper<'_>, id: u16, far: u16) -> Option<()> {
 /// A phone that can make an offer is asked for one. Between two others, a known SDP serves as that.
 fn join_answered(step: &mut Stepper<'_>, one: u16, other: u16) -> Option<()> {
     let crossing = &mut step.call.crossing;
-    let is_phone = |id: &u16| crossing.leg(*id).is_some_and(|leg| !leg.needs_offer());
+    let is_phone = |id: &u16| {
+        crossing.leg(*id).is_some_and(|leg| !leg.needs_offer())
+            && !crossing
+                .sound
+                .iter()
+                .flat_map(|it| &it.phones)
+                .any(|it| it.leg == *id && it.knows_usual_fingerprint())
+    };
     let asked = [one, other].into_iter().find(is_phone);
     // The newer leg has the newer SDP.
     let pairs = [(one.min(other), one.max(other)), (one.max(other), one.min(other))];

@@ -8,7 +8,7 @@ use std::fmt::Display;
 
 use bytes::Bytes;
 use interface::EventKind;
-use interface::host::{Deployed, Runs};
+use interface::host::{Deployed, KeyHeader, Runs};
 use servlet::{Application, KeyView};
 use sip_message::{HeaderName, Headers, Method, Request, Uri};
 use vocab::CallKey;
@@ -42,7 +42,12 @@ impl Setting {
     pub(crate) fn key_of_application(&self, request: &Request) -> Option<(&str, Bytes)> {
         let of_chain =
             self.takers(&request.method).filter(|_| !is_of_invite(request)).find_map(|it| {
-                let Runs::Here(hosted) = &it.runs else { return None };
+                let hosted = match &it.runs {
+                    Runs::Here(hosted) => hosted,
+                    Runs::Remote(remote) => {
+                        return Some((it.name.as_str(), address_in(request, remote.key?)?));
+                    }
+                };
                 let key =
                     self.watched(&it.name, &NO_CALL, || hosted.shared_key(&request.into()))?;
                 Some((it.name.as_str(), key.into()))
@@ -176,6 +181,15 @@ impl Setting {
         let notice = || Notice::effect(application, key, NoticeKind::OlderEngines, text.into());
         (self.schema_max < SCHEMA_CHAIN).then(notice)
     }
+}
+
+fn address_in(request: &Request, header: KeyHeader) -> Option<Bytes> {
+    let uri = match header {
+        KeyHeader::To => request.headers.to().ok()?.uri,
+        KeyHeader::From => request.headers.from().ok()?.uri,
+    };
+    let host = uri.host()?.to_string().to_ascii_lowercase();
+    Some([uri.user()?, &b"@"[..], host.as_bytes()].concat().into())
 }
 
 fn is_of_invite(request: &Request) -> bool {

@@ -5,13 +5,14 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use interface::protocol::Happened;
-use interface::{CALLER, LegState};
+use interface::{CALLER, LegState, Why};
 use vocab::{CallKey, Instant};
 
 use super::media::Doing;
 use crate::io::outside::Affinity;
 use crate::message::destination::Destination;
 use crate::message::header_rules::Edit;
+use crate::setting::Env;
 
 /// The applications of one record.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -75,6 +76,17 @@ pub(crate) struct Member {
     pub(crate) has_used_sound: bool,
     /// The servers that have its sessions, the newest first.
     pub(crate) affinities: Vec<Affinity>,
+    /// It has used something that an engine of schema 4 would not carry on.
+    pub(crate) needs_schema_5: bool,
+    /// Its legs end when their sounds are played.
+    pub(crate) is_ending: bool,
+    /// Its state lives until then at least.
+    pub(crate) kept_until: Option<Instant>,
+    /// The service that is told what its legs do, and the number of the last report.
+    pub(crate) status_to: String,
+    pub(crate) reports: u32,
+    /// It hears the proxied call that has this [`route`](super::proxy::Proxied::route).
+    pub(crate) proxies: Option<u16>,
     pub(crate) newer: Bytes,
 }
 
@@ -135,6 +147,10 @@ pub(crate) struct Waiting {
     pub(crate) server_tx: Option<u16>,
     /// The leg was ended from this side, so that no other leg ends because of it.
     pub(crate) is_own: bool,
+    /// A leg has lost the bot that it talked with, which counts like the end of a partner.
+    pub(crate) ends_bot: bool,
+    /// The [`Remembered::hash`] of an event that was told.
+    pub(crate) told: u64,
 }
 
 /// A final response of a callee, for the caller.
@@ -184,12 +200,17 @@ pub(crate) enum OpenKind {
 }
 
 /// The idempotency key of an event that a program told.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Remembered {
     pub(crate) hash: u64,
     pub(crate) origin: u32,
     pub(crate) application: u16,
     pub(crate) until: Instant,
+    /// Another call has told it.
+    pub(crate) is_of_call: bool,
+    /// The JSON of the action `respond`, or why the step has failed.
+    pub(crate) answer: Bytes,
+    pub(crate) error: String,
 }
 
 impl Applications {
@@ -197,10 +218,26 @@ impl Applications {
         self.members.is_empty() && self.questions.is_empty() && self.remembered.is_empty()
     }
 
+    pub(crate) fn needs_schema_5(&self) -> bool {
+        let is_new = |it: &Waiting| {
+            matches!(it.event, Happened::CopyResumed { .. } | Happened::CopyEnded { .. })
+                || matches!(&it.event, Happened::Refused { action, .. } if action.needs_schema_5())
+        };
+        self.members.iter().any(|it| it.needs_schema_5 || it.waiting.iter().any(is_new))
+            || self.questions.iter().any(|open| open.service == interface::CALLS)
+    }
+
+    /// The member that hears a proxied call.
+    pub(crate) fn proxying(&mut self, route: Option<u16>) -> Option<&mut Member> {
+        self.members.iter_mut().find(|it| route.is_some() && it.proxies == route)
+    }
+
     pub(crate) fn next_deadline(&self) -> Option<Instant> {
         let members = self.members.iter().flat_map(|member| {
             let ends = member.ends.iter().filter_map(|end| end.until);
-            ends.chain(member.timers.values().copied()).chain(member.stalled_until)
+            ends.chain(member.timers.values().copied())
+                .chain(member.stalled_until)
+                .chain(member.kept_until)
         });
         let questions = self.questions.iter().map(|open| open.again_at.min(open.until));
         // Keys that expire earlier are forgotten with the next event, and need no turn of their
@@ -266,8 +303,12 @@ impl Applications {
 
     pub(crate) fn forget_idle(&mut self, doings: &[Doing]) {
         for at in (0..self.members.len()).rev() {
-            let Member { ends, timers, waiting, .. } = &self.members[at];
-            let is_idle = ends.is_empty() && timers.is_empty() && waiting.is_empty();
+            let Member { ends, timers, waiting, kept_until, proxies, .. } = &self.members[at];
+            let is_idle = ends.is_empty()
+                && timers.is_empty()
+                && waiting.is_empty()
+                && kept_until.is_none()
+                && proxies.is_none();
             let has_verb = doings.iter().any(|doing| doing.member == self.members[at].id);
             if is_idle && !has_verb && !self.has_open(at, OpenKind::Ask) {
                 self.members.remove(at);
@@ -288,6 +329,12 @@ impl Member {
         self.waiting.retain(|it| !matches!(it.event, Happened::Timer { .. }));
     }
 
+    /// Whether a timer runs, or has fired and was not heard yet.
+    pub(crate) fn has_timer(&self) -> bool {
+        !self.timers.is_empty()
+            || self.waiting.iter().any(|it| matches!(it.event, Happened::Timer { .. }))
+    }
+
     pub(crate) fn end(&self, name: &str) -> Option<&End> {
         self.ends.iter().find(|end| end.name == name)
     }
@@ -304,6 +351,28 @@ impl Member {
     pub(crate) fn partners(&self, name: &str) -> Vec<String> {
         let both = self.links.iter().flat_map(|(one, other)| [(one, other), (other, one)]);
         both.filter(|(one, _)| *one == name).map(|(_, other)| other.clone()).collect()
+    }
+
+    /// Whether the leg is linked with one that has answered.
+    pub(crate) fn is_talking(&self, name: &str) -> bool {
+        self.partners(name).iter().any(|partner| !self.is_open(partner))
+    }
+
+    /// The event for the end of a leg. `cause` says more than `why`, where that is known. Built-in
+    /// applications read no sentences.
+    pub(crate) fn ended(&self, leg: &str, why: Why, cause: Option<&str>) -> Happened {
+        let reason = cause.unwrap_or(match why {
+            Why::HungUp => "its phone has hung up",
+            Why::OtherHungUp => "the other phone has hung up",
+            Why::Cancelled => "the caller has given up, or another leg has answered",
+            Why::Failed => "it was refused, or has waited too long",
+            Why::Expired => "its session was not refreshed, or has reached `call_max_s`",
+            Why::Lost => "a phone does not answer a request, refuses it, or has forgotten the call",
+            Why::Application => "an application or an operator has ended it",
+            _ => "",
+        });
+        let reason = if self.is_built_in() { String::new() } else { reason.into() };
+        Happened::Ended { leg: leg.into(), why, reason }
     }
 
     pub(crate) fn is_built_in(&self) -> bool {
@@ -347,6 +416,13 @@ impl Member {
         let before = self.first.iter().filter(|_| name != CALLER).flat_map(|first| &first.edits);
         let own = self.edits.iter().filter(|(leg, _)| leg == name).map(|(_, edit)| edit);
         before.chain(own).cloned().collect()
+    }
+}
+
+impl Waiting {
+    pub(crate) fn new(event: Happened, env: &Env<'_>) -> Self {
+        let (at, wall_ms) = (env.now, env.setting.wall_ms(env.now));
+        Self { event, at, wall_ms, server_tx: None, is_own: false, ends_bot: false, told: 0 }
     }
 }
 

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use interface::Relay;
+use interface::{CopyOptions, RecordingEnd, Relay};
+use serde::{Deserialize, Serialize};
 use vocab::{CallKey, Instant};
 
 use crate::message::destination::Destination;
@@ -160,7 +161,49 @@ pub(crate) struct Doing {
     /// A relay has confirmed it once.
     pub(crate) has_begun: bool,
     pub(crate) is_stopped: bool,
+    /// The options of `play`, `collect`, `record` and `copy`.
+    pub(crate) repeats: bool,
+    pub(crate) hides: bool,
+    pub(crate) is_stereo: bool,
+    pub(crate) options: Option<CopyOptions>,
+    pub(crate) is_paused: bool,
+    /// The beginning of a pause, until the tap has confirmed that it has nothing from then on.
+    pub(crate) erase_from: Option<Instant>,
+    /// What the last order to the tap has said.
+    pub(crate) ordered: Option<Flow>,
+    /// Names the tap's recording or connection, so that a new one is noticed.
+    pub(crate) instance: u64,
+    pub(crate) end: Option<RecordingEnd>,
     pub(crate) newer: Bytes,
+}
+
+/// Whether a recording takes audio, or a stream gives audio to its phone.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Flow {
+    /// The audio is dropped.
+    #[default]
+    Off,
+    /// It waits for a sound to end.
+    Held,
+    /// It passes.
+    On,
+}
+
+impl Doing {
+    /// Whether it is a sound that has an end.
+    pub(crate) fn is_prompt(&self) -> bool {
+        self.kind == Kind::Play && !self.repeats
+    }
+
+    pub(crate) fn speaks(&self) -> bool {
+        self.options.as_ref().is_some_and(|options| options.speak)
+    }
+
+    /// The DTMF that it sends.
+    pub(crate) fn keys(&self) -> Option<&str> {
+        self.what.strip_prefix("keys:").filter(|_| self.kind == Kind::Play)
+    }
 }
 
 /// [`interface::Verb`] as a closed list.
@@ -183,6 +226,15 @@ impl Kind {
             Self::Copy => interface::Verb::Copy,
             Self::Join => interface::Verb::Join,
         }
+    }
+}
+
+impl Phone {
+    /// Whether it would take the answer of a new session for the old DTLS association. A relay has
+    /// one certificate, and can show it by another hash only in an offer.
+    pub(crate) fn knows_usual_fingerprint(&self) -> bool {
+        let mut known = sdp::reader::Sdp(&self.sent).attributes("fingerprint");
+        !self.is_routed && known.any(|it| it.starts_with("sha-256"))
     }
 }
 
@@ -224,8 +276,29 @@ impl MediaState {
         })
     }
 
+    /// The verbs of a phone that run or wait.
+    pub(crate) fn verbs(&self, leg: u16) -> impl Iterator<Item = &Doing> {
+        self.doings.iter().filter(move |doing| doing.leg == Some(leg) && !doing.is_stopped)
+    }
+
+    /// Whether two linked phones need a session each for now. A relay keeps one phone from hearing
+    /// the other during a sound by dropping what that one says, also for its recordings and copies.
+    /// And a tap can send DTMF only to a phone that is alone.
+    pub(crate) fn keeps_apart(&self, one: u16, other: u16) -> bool {
+        let is_tapped =
+            |leg| self.verbs(leg).any(|it| matches!(it.kind, Kind::Record | Kind::Copy));
+        [(one, other), (other, one)].into_iter().any(|(hearer, speaker)| {
+            self.verbs(hearer).any(|it| it.keys().is_some() || it.is_prompt() && is_tapped(speaker))
+        })
+    }
+
+    /// How many prompts have yet to end.
+    pub(crate) fn prompts(&self) -> usize {
+        self.doings.iter().filter(|doing| doing.is_prompt()).count()
+    }
+
     pub(crate) fn has_verb(&self, leg: u16) -> bool {
-        self.doings.iter().any(|doing| doing.leg == Some(leg) && !doing.is_stopped)
+        self.verbs(leg).next().is_some()
     }
 
     /// Whether a relay has or had a part in the call. Until then, an engine that knows nothing of

@@ -54,6 +54,7 @@ pub(crate) enum News {
     Sound {
         member: u64,
         event: Box<Happened>,
+        ends_bot: bool,
     },
     /// Something about a leg that is no call.
     Subscription {

@@ -29,6 +29,8 @@ pub(crate) struct Proxied {
     pub(crate) until: Instant,
     /// How long the call may last after its answer; 0 for no limit.
     pub(crate) duration_max_s: u32,
+    /// Its application has heard that it rings.
+    pub(crate) has_rung: bool,
     pub(crate) newer: Bytes,
 }
 

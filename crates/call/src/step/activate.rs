@@ -102,7 +102,7 @@ impl Stepper<'_> {
             self.call.local.restart_timers(&self.env);
         } else {
             proxy::end_all(
-                &mut self.call.crossing.proxied,
+                &mut self.call.crossing,
                 &mut self.accounts,
                 EndReason::Lost,
                 |proxied| proxied.server_tx.is_some(),

@@ -106,7 +106,7 @@ impl Call {
             trial.note_end(leg, EndReason::Expired);
         }
         proxy::end_all(
-            &mut trial.call.crossing.proxied,
+            &mut trial.call.crossing,
             &mut trial.accounts,
             EndReason::Expired,
             |_| true,

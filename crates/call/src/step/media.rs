@@ -78,6 +78,7 @@ impl Stage<'_, '_> {
     /// Goes on until the applications have heard all, and each message has left or is held.
     fn settle(&mut self) {
         for round in 0.. {
+            let prompts = self.sound.prompts();
             let effects = std::mem::take(&mut self.step.effects);
             self.media().hold_messages(effects);
             while let Some(invite) = self.media().release_messages() {
@@ -87,7 +88,10 @@ impl Stage<'_, '_> {
                 self.media().forget_unused();
             }
             self.media().work_verbs();
+            // Links, `next` and `end` may have waited for a prompt, also for one without an event.
+            let has_played = self.sound.prompts() < prompts;
             if self.sound.held.is_empty()
+                && !has_played
                 && self.step.news.is_empty()
                 && let Some(leg) = self.media().phone_to_move()
             {
@@ -95,7 +99,7 @@ impl Stage<'_, '_> {
                 moved.has_news = true;
                 self.step.refresh(leg);
             }
-            if self.step.news.is_empty() && self.step.effects.is_empty() {
+            if self.step.news.is_empty() && self.step.effects.is_empty() && !has_played {
                 break;
             }
             if round >= ROUNDS_MAX {

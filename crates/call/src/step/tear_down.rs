@@ -62,7 +62,7 @@ impl Stepper<'_> {
         // What an application has told is still delivered: that runs none of its code.
         self.call.crossing.chain.questions.retain(|open| open.kind == OpenKind::Tell);
         proxy::end_all(
-            &mut self.call.crossing.proxied,
+            &mut self.call.crossing,
             &mut self.accounts,
             EndReason::Lost,
             |_| true,

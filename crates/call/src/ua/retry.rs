@@ -25,7 +25,9 @@ impl Stepper<'_> {
                 false if demanded.is_some() => true,
                 false => {
                     let client_tx = &mut self.call.local.client_txs[index];
-                    profiles::guess_again(client_tx, &mut self.call.crossing, response.status)
+                    let crossing = &mut self.call.crossing;
+                    profiles::offer_after_all(client_tx, crossing, response.status)
+                        .or_else(|| profiles::guess_again(client_tx, crossing, response.status))
                         .is_some()
                 }
             };

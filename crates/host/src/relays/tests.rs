@@ -20,6 +20,7 @@ fn order(relay: &str) -> Order {
         session,
         party: Party::A,
         task: Task::Check,
+        verb: None,
         renews_dtls: false,
         ends: Default::default(),
     }

@@ -14,6 +14,10 @@ const DIGITS_MIN: usize = 4;
 /// Our own words before a result code of Diameter, which has four digits.
 const BEFORE_A_CODE: [&str; 2] = ["it answers ", "it answers the experimental "];
 
+/// What follows the numbers in our own advice, and the examples in it.
+const UNITS: [&str; 3] = ["ms", "bytes", "Hz"];
+const EXAMPLES: [&str; 2] = ["sip:bob@example.com", "tel:+15550100"];
+
 static CONFIGURED: OnceLock<Hosts> = OnceLock::new();
 
 /// The words of a configuration, among which are its hosts.
@@ -62,10 +66,18 @@ impl Hosts {
     fn mask(&self, text: &str) -> String {
         let is_gap = |c: char| c.is_whitespace() || "\"'`<>(){},=\\".contains(c);
         let mut masked = String::with_capacity(text.len());
-        for piece in text.split_inclusive(is_gap) {
+        let mut pieces = text.split_inclusive(is_gap).peekable();
+        while let Some(piece) = pieces.next() {
+            let is_measure = pieces.peek().is_some_and(|next| {
+                UNITS.contains(&next.trim_end_matches(|c: char| !c.is_alphabetic()))
+            });
             let word = piece.trim_end_matches(is_gap).trim_end_matches([':', ';', '.']);
             let is_code = word.len() == 4 && BEFORE_A_CODE.iter().any(|it| masked.ends_with(it));
-            masked.push_str(if self.is_private(word) && !is_code { HIDDEN } else { word });
+            let is_count = word.len() < 7
+                && word.bytes().all(|it| it.is_ascii_digit())
+                && (is_measure || masked.ends_with("the limit is "));
+            let is_ours = is_code || is_count || EXAMPLES.contains(&word);
+            masked.push_str(if self.is_private(word) && !is_ours { HIDDEN } else { word });
             masked.push_str(&piece[word.len()..]);
         }
         masked

@@ -40,7 +40,8 @@ fn unplayed(sound: &str) -> String {
 
 /// The content of a sound that is a file.
 fn file(config: &Resolved, sound: &str) -> Option<Result<Bytes, String>> {
-    let is_file = !matches!(sound.split_once(':'), Some(("tone" | "http" | "https" | "stored", _)));
+    let is_file =
+        !matches!(sound.split_once(':'), Some(("say" | "tone" | "http" | "https" | "stored", _)));
     let folder = config.media.as_ref()?.sounds.as_ref().filter(|_| is_file)?;
     Some(node_base::audio_file::file(folder, sound.as_ref()))
 }
@@ -48,10 +49,7 @@ fn file(config: &Resolved, sound: &str) -> Option<Result<Bytes, String>> {
 /// The remedy for a name that leads to no sound.
 fn lack(config: &Resolved, sound: &str) -> Option<&'static str> {
     let media = config.media.as_ref()?;
-    let is_tone = |which: &str| {
-        let numbers = which.split_once('/').map(|(hertz, ms)| (hertz.parse(), ms.parse()));
-        matches!(numbers, Some((Ok(0..4_000), Ok(20..=60_000))))
-    };
+    let is_tone = |which| node_base::audio_file::tone_parts(which).is_some();
     let is_below = !sound.starts_with('/') && sound.split('/').all(|part| part != "..");
     let (fits, remedy) = match sound.split_once(':') {
         _ if sound.len() > NAME_BYTES_MAX => (false, "use a name of at most 1024 bytes"),
@@ -59,6 +57,7 @@ fn lack(config: &Resolved, sound: &str) -> Option<&'static str> {
             (is_tone(which), "write a tone like \"tone:440/500\": below 4000 Hz, 20 to 60000 ms")
         }
         Some(("http" | "https", _)) => (HttpUrl::parse(sound).is_ok(), "mend the URL"),
+        Some(("say", _)) => (media.speech.is_some(), "add [media.speech]"),
         Some(("stored", _)) => (config.storage.is_some(), "add [storage]"),
         Some(_) | None => (
             is_below && media.sounds.as_ref().is_some_and(|folder| folder.join(sound).is_file()),

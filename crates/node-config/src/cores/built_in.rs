@@ -21,6 +21,7 @@ fn chain(config: &Config) -> Vec<Deployed> {
         crate::sections::notifier::lines(config).map(Deployed::of),
         // A menu sends its callers on to any of the others.
         config.menus.clone().map(Deployed::of),
+        crate::sections::call_queue::application(config).map(Deployed::of),
         // The number of a conference is no user's.
         (!config.conference.is_empty()).then(|| {
             let suffix = config.of_tenant.iter().flat_map(|domain| ["@", domain]).collect();

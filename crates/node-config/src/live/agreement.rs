@@ -38,7 +38,7 @@ pub(super) fn of(key: &[&str], value: &str) -> Agreement {
         | ["users", "home_prefixes"] => Agreement::Members,
         ["voicemail" | "notifier", ..] => Agreement::Presence(1),
         ["country" | "admission" | "applications" | "conference" | "menu", ..]
-        | ["peer" | "ring" | "trunk", ..]
+        | ["call_queue" | "peer" | "ring" | "trunk", ..]
         | ["registrar", "domains"]
         | ["media", "relay"]
         | ["sip", "advertise"]

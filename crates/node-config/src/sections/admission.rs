@@ -199,6 +199,7 @@ pub fn resolved(config: &Resolved) -> Option<admission::Config> {
 /// The numbers that built-in applications take.
 fn built_in_numbers(config: &Resolved) -> impl Iterator<Item = &String> {
     let rooms = config.conference.iter().map(|room| &room.number);
+    let rooms = rooms.chain(config.call_queue.iter().map(|queue| &queue.number));
     let menus = config.menus.iter().flat_map(|all| all.menus.values()).flat_map(|it| &it.numbers);
     let numbers = rooms.chain(menus).chain(config.voicemail.iter().map(|it| &it.number));
     numbers.chain(config.ring.iter().flat_map(|ring| ring.numbers.keys()))

@@ -168,6 +168,8 @@ pub(crate) fn install(
         let is_retired = retired.contains(name);
         let Some(mut section) = Section::find(name, config, findings) else { continue };
         let common = section.take_common(findings);
+        let mut services = services.clone();
+        services.extend(common.may_order_backup.then(|| interface::BACKUP.to_owned()));
         let kind = match compiled.has(name) {
             true => compiled.make(&section, is_retired, findings),
             false => remote::read(&section, compiled, &services, findings),
@@ -263,11 +265,16 @@ fn check_entry(
         findings.warning(&["applications", "order"], &what);
     }
     let asked = entry.kind.deployed().into_iter().flat_map(|deployed| &deployed.services);
-    let asked = asked.filter(|service| *service != interface::RESOURCES);
+    let asked = asked.filter(|service| match service.as_str() {
+        interface::RESOURCES | interface::CALLS => false,
+        interface::BACKUP => !entry.common.may_order_backup,
+        _ => true,
+    });
     for service in asked.filter(|service| !services.contains(*service)) {
         let what = format!("`{name}` asks the service `{service}`, which is not configured");
         let remedy = match service.as_str() {
             REGISTRATIONS => "add [registrar] with its `domains`".into(),
+            interface::BACKUP => "add `may_order_backup = true` to its section".into(),
             interface::USERS => "add [users], or a [[user]]".into(),
             interface::STORAGE => "add [storage] with a `folder`".into(),
             _ => format!("add [service.{service}] with its `url`"),

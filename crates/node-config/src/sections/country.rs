@@ -135,6 +135,14 @@ impl Reader<'_, '_> {
         for (index, room) in config.conference.iter_mut().enumerate() {
             self.called(&["conference", &index.to_string(), "number"], &mut room.number, &mut seen);
         }
+        for (index, queue) in config.call_queue.iter_mut().enumerate() {
+            self.called(
+                &["call_queue", &index.to_string(), "number"],
+                &mut queue.number,
+                &mut seen,
+            );
+            queue.agents.iter_mut().chain(&mut queue.otherwise).for_each(tidy_target);
+        }
         let Some(ring) = &mut config.ring else { return };
         ring.last.iter_mut().chain(ring.numbers.values_mut()).for_each(tidy_target);
         for written in ring.numbers.keys().cloned().collect::<Vec<_>>() {

@@ -28,6 +28,8 @@ pub struct Media {
     pub sounds: Option<PathBuf>,
     /// The certificates that are trusted for sounds at `https` URLs, in place of the system's.
     pub ca_file: Option<PathBuf>,
+    /// The server that speaks the text of `say:`.
+    pub speech: Option<super::speech::Speech>,
     /// A relay that is silent for this long is dead.
     #[serde(default = "dead_after_ms")]
     pub dead_after_ms: u32,
@@ -87,6 +89,7 @@ fn network(text: &str) -> Option<IpNet> {
 pub(crate) fn check(config: &Resolved, findings: &mut Findings<'_>) {
     routes(config, findings);
     let Some(media) = &config.media else { return };
+    media.speech.iter().for_each(|speech| speech.check(findings));
     // A tap needs only the mixers.
     if config.role.has_engine() && !(1..=RELAYS_MAX).contains(&media.relays.len()) {
         findings.mistake(

@@ -110,6 +110,7 @@ pub(crate) fn check(config: &Resolved, findings: &mut Findings<'_>) {
     mixers(config.mixers(), findings);
     if config.role.has_engine() {
         conferences(config, findings);
+        super::call_queue::check(config, findings);
     }
 }
 

@@ -42,6 +42,8 @@ pub struct Tenant {
     menu: Vec<menu::Section>,
     #[serde(default)]
     conference: Vec<Room>,
+    #[serde(default)]
+    pub(super) call_queue: Vec<applications::queue::Queue>,
     #[serde(skip)]
     menus: Option<Menus>,
 }
@@ -65,6 +67,7 @@ impl Tenant {
         let mut office = common.clone();
         (office.of_tenant, office.menus) = (Some(self.domain.clone()), self.menus.clone());
         (office.menu, office.conference) = (self.menu.clone(), self.conference.clone());
+        office.call_queue.clone_from(&self.call_queue);
         office.registrar.iter_mut().for_each(|it| it.domains = vec![self.domain.clone()]);
         if let Some((users, own)) = office.users.as_mut().zip(self.home_prefixes.clone()) {
             users.home_prefixes = own;

@@ -124,11 +124,13 @@ impl Relays {
                     session.interrupt(order.party).await?;
                 }
             }
+            Task::Hide { is_hidden } => session.hide_dtmf(order.party, *is_hidden).await?,
             Task::Hush => session.hush(order.party).await?,
             Task::Digits { .. }
             | Task::Record { .. }
             | Task::Keep { .. }
             | Task::Copy { .. }
+            | Task::Keys { .. }
             | Task::Uncopy
             | Task::Join { .. }
             | Task::Leave => done = self.at_tap(relay, order).await?,

@@ -154,6 +154,11 @@ impl Session<'_> {
         }
     }
 
+    /// The relay still logs the keys that it blocks.
+    pub(super) async fn hide_dtmf(&self, party: Party, is_hidden: bool) -> Result<(), Error> {
+        self.tell(if is_hidden { "block DTMF" } else { "unblock DTMF" }, party).await
+    }
+
     async fn tell(&self, command: &str, party: Party) -> Result<(), Error> {
         let command =
             json!({ "command": command, "call-id": self.order.session, "from-tag": tag(party) });

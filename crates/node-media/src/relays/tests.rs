@@ -50,6 +50,7 @@ impl Desk {
             session: session.into(),
             party,
             task,
+            verb: None,
             renews_dtls: false,
             ends: self.ends.clone(),
         };

@@ -24,6 +24,7 @@ pub async fn session(config: &media::Relay) -> Result<&'static str, String> {
         session: format!("rehome-check-{}", crate::ng::cookie()),
         party: Party::A,
         task: Task::Check,
+        verb: None,
         renews_dtls: false,
         ends: Ends::default(),
     };

@@ -16,7 +16,7 @@ use super::counters;
 use super::task::lock;
 
 /// By the numbers of their events (RFC 4733 §3.2).
-const NAMES: &[u8] = b"0123456789*#ABCD";
+pub(super) const NAMES: &[u8] = b"0123456789*#ABCD";
 const KEPT_FOR: Duration = Duration::from_secs(120);
 /// Of one party; the oldest is dropped.
 const KEYS_MAX: usize = 64;

@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use call::media::order::{Done, Order, Party, Task};
+use futures_util::FutureExt;
 use node_clients::failure::Failure;
 use node_config::Config;
 use node_config::sections::tap::Tap;
@@ -18,13 +19,15 @@ use super::mixers::Mixers;
 use super::recording::Recordings;
 use super::relay::AtRelay;
 use super::rtp_receiver::RtpReceiver;
-use super::task::{Outcome, Running, lock};
-use super::{counters, fork, participant};
+use super::streams::Streams;
+use super::task::{Outcome, Report, Running, lock};
+use super::{counters, dtmf_sender, participant};
 use crate::ng::Ng;
 
 pub(super) struct Orders {
     pub(super) keys: Keys,
     pub(super) mixers: Arc<Mixers>,
+    pub(super) streams: Streams,
     section: Tap,
     ng: Ng,
     recordings: Recordings,
@@ -35,11 +38,27 @@ pub(super) struct Orders {
 /// A party whose sound comes to the tap.
 struct Heard {
     ear: RtpReceiver,
-    copy: Slot,
+    dtmf: Slot,
     conference: Slot,
 }
 
-/// Work of which a party has at most one, and its destination or room.
+impl Heard {
+    fn send_keys(&mut self, order: &Order, keys: &str) -> impl Future<Output = Outcome> + use<> {
+        let (id, keys) = (order.verb.as_ref().map_or(0, |verb| verb.id), keys.to_owned());
+        let (ready, mouth, ear) =
+            (self.ear.running.outcome(), self.ear.mouth.clone(), self.ear.listen());
+        let send = |report: Report| async move {
+            let ms = dtmf_sender::length_ms(&keys);
+            report.send_replace(Some(ready.await.map(|done| Done { ms, ..done })));
+            dtmf_sender::send(&keys, &mouth).await;
+            // The way to the party is kept while somebody listens.
+            drop(ear);
+        };
+        self.dtmf.fill(&id.to_string(), || Running::start(send)).outcome()
+    }
+}
+
+/// Work of which a party has at most one, and its id or room.
 #[derive(Default)]
 struct Slot(Option<(String, Running)>);
 
@@ -61,6 +80,7 @@ impl Orders {
         Ok(Self {
             keys: Keys::default(),
             mixers,
+            streams: Streams::new(section.ca_file.clone()),
             section: section.clone(),
             ng: Ng::new(section.relay),
             recordings: Recordings::new(storage),
@@ -75,24 +95,21 @@ impl Orders {
                 let back = Duration::from_millis(*back_ms);
                 Ok(self.keys.wait(&session, crate::ng::tag(order.party), *after, back).await)
             }
-            Task::Record { key, max_ms } => {
+            Task::Record { key, max_ms } => self.record(&order, key, *max_ms).await,
+            Task::Keep { key } => {
+                self.recordings
+                    .keep((order.call().into(), key.clone()), order.verb.as_deref())
+                    .await
+            }
+            Task::Copy { to } => {
                 let begin = |heard: &mut Heard| {
-                    let name = (order.call().into(), key.clone());
-                    self.recordings.begin(name, *max_ms, heard.ear.listen())?;
-                    Ok(heard.ear.running.outcome())
+                    let begun = self.streams.order(&order, to, &heard.ear);
+                    Ok(begun.map(|outcome| self.streams.tell(&order).unwrap_or(outcome)))
                 };
                 self.hear(&order, begin).await
             }
-            Task::Keep { key } => self.recordings.keep((order.call().into(), key.clone())).await,
-            Task::Copy { to } => {
-                let begin = |Heard { ear, copy, .. }: &mut Heard| {
-                    let ca_file = self.section.ca_file.clone();
-                    Ok(copy.fill(to, || fork::start(to.clone(), ca_file, ear.listen())).outcome())
-                };
-                let outcome = self.hear(&order, begin).await;
-                // A failure is kept until it is told, and the next order tries anew.
-                self.change(&order, |heard| drop(heard.copy.0.take_if(|(_, it)| it.has_failed())));
-                outcome
+            Task::Keys { keys } => {
+                self.hear(&order, |heard| Ok(heard.send_keys(&order, keys))).await
             }
             Task::Join { .. } if self.mixers.is_empty() => Err(Failure::Rejected(
                 "add [[media.mixers]] to the configuration of the tap".into(),
@@ -105,9 +122,13 @@ impl Orders {
                 };
                 self.hear(&order, begin).await
             }
-            Task::Uncopy => Ok(self.change(&order, |heard| heard.copy = Slot::default())),
+            Task::Uncopy => {
+                self.streams.end(&order);
+                Ok(Done::default())
+            }
             Task::Leave => Ok(self.change(&order, |heard| heard.conference = Slot::default())),
             Task::Delete => {
+                self.streams.end_session(&session);
                 for party in [Party::A, Party::B] {
                     lock(&self.parties).remove(&(session.clone(), crate::ng::tag(party)));
                 }
@@ -117,31 +138,52 @@ impl Orders {
         }
     }
 
+    async fn record(&self, order: &Order, key: &str, max_ms: u64) -> Outcome {
+        let verb = order.verb.as_deref();
+        let mut ears = vec![self.with(order, order.party, |heard| heard.ear.listen())?];
+        let other = if order.party == Party::A { Party::B } else { Party::A };
+        match verb.filter(|verb| verb.is_stereo).map(|verb| verb.is_linked) {
+            Some(true) => ears.push(self.with(order, other, |heard| heard.ear.listen())?),
+            Some(false) => ears.push(self.with(order, order.party, |it| it.ear.mouth.listen())?),
+            None => {}
+        }
+        let done = self.recordings.begin((order.call().into(), key.into()), max_ms, verb, ears)?;
+        self.hear(order, |_| Ok(std::future::ready(Ok(done)))).await
+    }
+
     /// Begins work that needs the party's sound, and waits for both.
     async fn hear<F: Future<Output = Outcome>>(
         &self,
-        Order { session, party, .. }: &Order,
+        order: &Order,
         begin: impl FnOnce(&mut Heard) -> Result<F, Failure>,
     ) -> Outcome {
-        let (ear, work) = {
-            let (mut parties, name) =
-                (lock(&self.parties), (session.clone(), crate::ng::tag(*party)));
-            if parties.get(&name).is_some_and(|heard| heard.ear.running.is_over()) {
-                parties.remove(&name);
-            }
-            if parties.len() >= self.section.parties_max.get() && !parties.contains_key(&name) {
-                counters::PARTIES_REFUSED.count();
-                return Err(Failure::Rejected("the tap is full: raise `tap.parties_max`".into()));
-            }
-            let heard = parties.entry(name).or_insert_with(|| {
-                let at = AtRelay { ng: self.ng.clone(), session: session.clone(), party: *party };
-                let ear = RtpReceiver::open(at, Duration::from_secs(self.section.silent_s.get()));
-                Heard { ear, copy: Slot::default(), conference: Slot::default() }
-            });
-            (heard.ear.running.outcome(), begin(heard)?)
-        };
-        let heard = ear.await?;
+        let (ear, work) =
+            self.with(order, order.party, |heard| (heard.ear.running.outcome(), begin(heard)))?;
+        let (work, heard) = (work?, ear.await?);
         if heard.is_gone { Ok(heard) } else { work.await }
+    }
+
+    /// Works on a party of the order's session, whose sound is received from now on.
+    fn with<T>(
+        &self,
+        order: &Order,
+        party: Party,
+        work: impl FnOnce(&mut Heard) -> T,
+    ) -> Result<T, Failure> {
+        let (mut parties, name) =
+            (lock(&self.parties), (order.session.clone(), crate::ng::tag(party)));
+        if parties.get(&name).is_some_and(|heard| heard.ear.running.is_over()) {
+            parties.remove(&name);
+        }
+        if parties.len() >= self.section.parties_max.get() && !parties.contains_key(&name) {
+            counters::PARTIES_REFUSED.count();
+            return Err(Failure::Rejected("the tap is full: raise `tap.parties_max`".into()));
+        }
+        Ok(work(parties.entry(name).or_insert_with(|| {
+            let at = AtRelay { ng: self.ng.clone(), session: order.session.clone(), party };
+            let ear = RtpReceiver::open(at, Duration::from_secs(self.section.silent_s.get()));
+            Heard { ear, dtmf: Slot::default(), conference: Slot::default() }
+        })))
     }
 
     fn change(&self, order: &Order, change: impl FnOnce(&mut Heard)) -> Done {
@@ -154,6 +196,7 @@ impl Orders {
     pub(super) fn prune(&self) {
         lock(&self.parties).retain(|_, heard| !heard.ear.running.is_over());
         self.keys.prune();
+        self.streams.prune();
         self.recordings.prune();
     }
 }

@@ -107,9 +107,8 @@ impl Participant {
                 read = socket.recv(&mut area) => {
                     let frame = read.ok().and_then(|read| Frame::parse(&area[..read]));
                     is_heard |= frame.is_some();
-                    let way = self.mouth.borrow().clone();
-                    if let (Some(frame), Some((socket, to))) = (frame, way) {
-                        self.to_party.send(&frame, &socket, to).await;
+                    if let Some(frame) = frame {
+                        self.mouth.say(frame, &mut self.to_party).await;
                     }
                 }
                 _ = knock.tick(), if !is_heard => {

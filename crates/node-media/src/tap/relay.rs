@@ -69,8 +69,9 @@ impl AtRelay {
         })
     }
 
-    /// Has the party's sound sent to `to` as G.711, in place of any earlier subscription.
-    pub(super) async fn subscribe(&self, to: SocketAddr) -> Result<(), Error> {
+    /// Has the party's sound sent to `to` as G.711, in place of any earlier subscription. Gives
+    /// the payload type of its DTMF.
+    pub(super) async fn subscribe(&self, to: SocketAddr) -> Result<Option<u8>, Error> {
         let request = json!({
             "command": "subscribe request", "flags": ["codec-transcode-PCMU"],
             "transport-protocol": "RTP/AVP", "ICE": "remove", "DTLS": "off", "SDES": ["off"],
@@ -78,7 +79,8 @@ impl AtRelay {
         });
         let sdp = answer(self.ask(request).await?["sdp"].as_str().unwrap_or_default(), to);
         let flags = ["allow transcoding"];
-        self.ask(json!({"command": "subscribe answer", "sdp": sdp, "flags": flags})).await.map(drop)
+        self.ask(json!({"command": "subscribe answer", "sdp": sdp, "flags": flags})).await?;
+        Ok(Sdp::of(&sdp).streams().find_map(|stream| stream.dtmf()?.parse().ok()))
     }
 
     pub(super) async fn unsubscribe(&self) -> Result<(), Error> {

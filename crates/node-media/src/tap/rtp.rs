@@ -28,26 +28,51 @@ pub(super) struct Frame {
 impl Frame {
     /// `None` for whatever is not G.711.
     pub(super) fn parse(packet: &[u8]) -> Option<Self> {
-        let (head, rest) = packet.split_first_chunk::<12>()?;
-        let decode = match (head[0] >> 6, head[1] & 0x7f) {
-            (2, 0) => decode_ulaw,
-            (2, 8) => decode_alaw,
+        let (head, payload) = split(packet)?;
+        let decode = match head[1] & 0x7f {
+            0 => decode_ulaw,
+            8 => decode_alaw,
             _ => return None,
         };
-        let mut payload = rest.get(4 * usize::from(head[0] & 0x0f)..)?;
-        if head[0] & 0x10 != 0 {
-            let ([_, _, high, low], rest) = payload.split_first_chunk()?;
-            payload = rest.get(4 * usize::from(u16::from_be_bytes([*high, *low]))..)?;
-        }
-        if head[0] & 0x20 != 0 {
-            payload = &payload[..payload.len().checked_sub(usize::from(*payload.last()?))?];
-        }
         Some(Self {
             timestamp: u32::from_be_bytes(*head[4..].first_chunk()?),
             source: u32::from_be_bytes(*head.last_chunk()?),
             samples: payload.iter().copied().map(decode).collect(),
         })
     }
+}
+
+/// The timestamp and the key of a packet of this payload type (RFC 4733 §2.3).
+pub(super) fn key_in(packet: &[u8], payload_type: u8) -> Option<(u32, char)> {
+    let (head, payload) = split(packet).filter(|(head, _)| head[1] & 0x7f == payload_type)?;
+    let name = super::dtmf::NAMES.get(usize::from(*payload.first()?))?;
+    Some((u32::from_be_bytes(*head[4..].first_chunk()?), char::from(*name)))
+}
+
+/// The fixed header and the payload.
+fn split(packet: &[u8]) -> Option<(&[u8; 12], &[u8])> {
+    let (head, rest) = packet.split_first_chunk::<12>().filter(|(head, _)| head[0] >> 6 == 2)?;
+    let mut payload = rest.get(4 * usize::from(head[0] & 0x0f)..)?;
+    if head[0] & 0x10 != 0 {
+        let ([_, _, high, low], rest) = payload.split_first_chunk()?;
+        payload = rest.get(4 * usize::from(u16::from_be_bytes([*high, *low]))..)?;
+    }
+    if head[0] & 0x20 != 0 {
+        payload = &payload[..payload.len().checked_sub(usize::from(*payload.last()?))?];
+    }
+    Some((head, payload))
+}
+
+/// `kind` is the payload type with the marker bit.
+pub(super) fn packet(
+    kind: u8,
+    sequence: u16,
+    timestamp: u32,
+    source: u32,
+    payload: &[u8],
+) -> Vec<u8> {
+    let (timestamp, source) = (timestamp.to_be_bytes(), source.to_be_bytes());
+    [&[0x80, kind][..], &sequence.to_be_bytes(), &timestamp, &source, payload].concat()
 }
 
 /// Places frames in time, so that pauses stay pauses and a new source goes on behind the old one.
@@ -59,9 +84,20 @@ pub(super) struct Timeline {
 }
 
 impl Timeline {
+    /// One whose first frame is placed behind this many samples.
+    pub(super) fn after(samples: usize) -> Self {
+        Self { newest: None, end: samples }
+    }
+
+    /// Where a frame would be placed by its arrival alone.
+    pub(super) fn by_clock(&self, now: Instant) -> Option<usize> {
+        let (_, _, place, at) = self.newest?;
+        Some(place + (now - at).as_millis() as usize * SAMPLES_PER_MS)
+    }
+
     /// How many samples after the first frame this one begins.
     pub(super) fn place(&mut self, frame: &Frame, now: Instant) -> usize {
-        let place = self.newest.map_or(0, |(source, timestamp, place, at)| {
+        let place = self.newest.map_or(self.end, |(source, timestamp, place, at)| {
             let by_clock = place + (now - at).as_millis() as usize * SAMPLES_PER_MS;
             let step = frame.timestamp.wrapping_sub(timestamp).cast_signed();
             let believed = place.saturating_sub(SLACK)..=by_clock + SLACK;
@@ -104,14 +140,16 @@ impl Stream {
         let mut packets = Vec::new();
         while self.waiting.len() >= PACKET_SAMPLES {
             self.sequence = self.sequence.wrapping_add(1);
-            let mut packet = Vec::with_capacity(12 + PACKET_SAMPLES);
-            packet.extend([0x80, if pause > 0 && packets.is_empty() { 0x80 } else { 0 }]);
-            packet.extend(self.sequence.to_be_bytes());
-            packet.extend((self.place as u32).to_be_bytes());
-            packet.extend(self.source.to_be_bytes());
-            packet.extend(self.waiting.drain(..PACKET_SAMPLES));
+            let kind = if pause > 0 && packets.is_empty() { 0x80 } else { 0 };
+            let payload = self.waiting.drain(..PACKET_SAMPLES);
+            packets.push(packet(
+                kind,
+                self.sequence,
+                self.place as u32,
+                self.source,
+                payload.as_slice(),
+            ));
             self.place += PACKET_SAMPLES;
-            packets.push(packet);
         }
         packets
     }

@@ -26,13 +26,44 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 const RELAY_SILENT_MAX: Duration = Duration::from_secs(10);
 /// Packets that wait for a slow listener; the oldest are dropped.
 const FRAMES_MAX: usize = 128;
+const KEYS_MAX: usize = 32;
 
 /// The way by which sound reaches the party, while it is there.
-pub(super) type Mouth = watch::Receiver<Option<(Arc<UdpSocket>, SocketAddr)>>;
+#[derive(Clone)]
+pub(super) struct Mouth {
+    way: watch::Receiver<Option<(Arc<UdpSocket>, SocketAddr)>>,
+    sent: broadcast::Sender<Frame>,
+    /// The payload type of RFC 4733, if the party has one.
+    pub(super) dtmf: watch::Receiver<Option<u8>>,
+}
+
+impl Mouth {
+    pub(super) async fn say(&self, frame: Frame, stream: &mut rtp::Stream) {
+        for packet in stream.push(&frame) {
+            self.send(&packet).await;
+        }
+        // It fails while no recording listens.
+        drop(self.sent.send(frame));
+    }
+
+    /// Sound that cannot be sent is lost, as on any other part of its way.
+    pub(super) async fn send(&self, packet: &[u8]) {
+        let way = self.way.borrow().clone();
+        if let Some((socket, to)) = way {
+            drop(socket.send_to(packet, to).await);
+        }
+    }
+
+    /// What a bot or a conference says to the party from now on.
+    pub(super) fn listen(&self) -> Listener {
+        Listener(self.sent.subscribe())
+    }
+}
 
 pub(super) struct RtpReceiver {
     pub(super) running: Running,
     pub(super) mouth: Mouth,
+    pub(super) keys: broadcast::Sender<char>,
     frames: broadcast::Sender<Frame>,
 }
 
@@ -40,6 +71,11 @@ pub(super) struct RtpReceiver {
 pub(super) struct Listener(broadcast::Receiver<Frame>);
 
 impl Listener {
+    pub(super) fn channel() -> (broadcast::Sender<Frame>, Self) {
+        let (sender, receiver) = broadcast::channel(FRAMES_MAX);
+        (sender, Self(receiver))
+    }
+
     /// `None` when the ear is gone.
     pub(super) async fn next(&mut self) -> Option<Frame> {
         loop {
@@ -61,10 +97,21 @@ impl RtpReceiver {
     pub(super) fn open(relay: AtRelay, silent_max: Duration) -> Self {
         counters::PARTIES_BEGUN.count();
         let (frames, (way, mouth)) = (broadcast::Sender::new(FRAMES_MAX), watch::channel(None));
+        let (keys, (dtmf, known)) = (broadcast::Sender::new(KEYS_MAX), watch::channel(None));
+        let mouth = Mouth { way: mouth, sent: broadcast::Sender::new(FRAMES_MAX), dtmf: known };
         let running = Running::start(|report| {
-            Hearing { relay, silent_max, frames: frames.clone(), way, report }.run()
+            Hearing {
+                relay,
+                silent_max,
+                frames: frames.clone(),
+                keys: keys.clone(),
+                dtmf,
+                way,
+                report,
+            }
+            .run()
         });
-        Self { running, mouth, frames }
+        Self { running, mouth, keys, frames }
     }
 
     pub(super) fn listen(&self) -> Listener {
@@ -83,6 +130,8 @@ struct Hearing {
     silent_max: Duration,
     frames: broadcast::Sender<Frame>,
     way: watch::Sender<Option<(Arc<UdpSocket>, SocketAddr)>>,
+    keys: broadcast::Sender<char>,
+    dtmf: watch::Sender<Option<u8>>,
     report: Report,
 }
 
@@ -99,13 +148,17 @@ impl Hearing {
     async fn hear(&self) -> Result<(), Error> {
         let socket = Arc::new(rtp::socket_to(self.relay.look().await?.near).await.map_err(no_way)?);
         let receive = async {
-            let mut area = vec![0; PACKET_BYTES_MAX];
+            let (mut area, mut last_key) = (vec![0; PACKET_BYTES_MAX], None);
             loop {
-                if let Ok(read) = socket.recv(&mut area).await
-                    && let Some(frame) = Frame::parse(&area[..read])
-                {
-                    // That nobody listens is noticed below.
+                let Ok(read) = socket.recv(&mut area).await else { continue };
+                // That nobody listens is noticed below.
+                if let Some(frame) = Frame::parse(&area[..read]) {
                     drop(self.frames.send(frame));
+                } else if let Some(key) =
+                    self.dtmf.borrow().and_then(|it| rtp::key_in(&area[..read], it))
+                    && last_key.replace(key) != Some(key)
+                {
+                    self.keys.send(key.1).ok();
                 }
             }
         };
@@ -145,7 +198,8 @@ impl Hearing {
         // A subscription that is there at first is of the tap's last life.
         let is_first = self.report.borrow().is_none();
         if is_first || seen.copy.is_none() || seen.form != known.form {
-            self.relay.subscribe(socket.local_addr().map_err(no_way)?).await?;
+            self.dtmf
+                .send_replace(self.relay.subscribe(socket.local_addr().map_err(no_way)?).await?);
             known.form = seen.form;
             seen = self.relay.look().await?;
         }

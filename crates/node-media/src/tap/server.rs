@@ -72,8 +72,8 @@ impl Server {
             Some((id, Request::Order(order))) => self.begin(id, order, from),
             Some((id, Request::Ping)) => {
                 let (life, uptime_s) = (self.life, self.began.elapsed().as_secs());
-                let mixers = self.orders.mixers.living();
-                self.reply(id, Reply::Pulse(Pulse { life, uptime_s, mixers }), from).await;
+                let (mixers, news) = (self.orders.mixers.living(), self.orders.streams.news());
+                self.reply(id, Reply::Pulse(Pulse { life, uptime_s, mixers, news }), from).await;
             }
             None if is_relay && self.orders.keys.note(bytes).is_some() => {}
             None => {

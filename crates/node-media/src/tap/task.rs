@@ -35,6 +35,14 @@ impl Running {
         matches!(*self.report.borrow(), Some(Err(_)))
     }
 
+    pub(super) fn has_news(&self) -> bool {
+        self.report.borrow().has_changed()
+    }
+
+    pub(super) fn take_news(&mut self) -> Option<Outcome> {
+        self.report.borrow_and_update().clone()
+    }
+
     pub(super) fn outcome(&self) -> impl Future<Output = Outcome> + use<> {
         let mut report = self.report.clone();
         async move {

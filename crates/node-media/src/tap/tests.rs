@@ -2,6 +2,7 @@
 
 mod conferences;
 mod parts;
+mod streams;
 mod verbs;
 
 use std::net::{Ipv4Addr, SocketAddr};
@@ -85,6 +86,7 @@ impl Tapped {
             session: session.into(),
             party,
             task,
+            verb: None,
             renews_dtls: false,
             ends: Default::default(),
         };

@@ -45,7 +45,7 @@ impl Client {
         }
     }
 
-    pub(super) async fn pulse(&self) -> Result<Pulse, Failure> {
+    pub(crate) async fn pulse(&self) -> Result<Pulse, Failure> {
         match self.ask(&Request::Ping, TRAVEL_MAX).await? {
             Reply::Pulse(pulse) => Ok(pulse),
             other => Err(Failure::Silent(format!("the tap answers a ping with {other:?}"))),

@@ -43,6 +43,9 @@ pub(crate) struct Pulse {
     pub(crate) uptime_s: u64,
     /// The mixers that it reaches.
     pub(crate) mixers: Vec<String>,
+    /// The keys of calls whose copy has a new connection, or has ended.
+    #[serde(default)]
+    pub(crate) news: Vec<String>,
 }
 
 /// A reply has the `id` of its request.

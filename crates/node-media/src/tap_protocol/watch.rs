@@ -3,9 +3,11 @@
 
 use std::time::Duration;
 
+use call::Replied;
+use call::media::TAP_NEWS;
 use futures_util::FutureExt;
 use node_clients::reports::{Report, Reports};
-use vocab::{Label, LabelKind};
+use vocab::{CallKey, Label, LabelKind};
 
 use super::client::Client;
 use super::datagram::Pulse;
@@ -38,6 +40,11 @@ pub(crate) async fn watch(client: Client, relay: String, events: Reports) {
                             nudge(LabelKind::Mixer, name).await;
                         }
                     }
+                }
+                for key in pulse.news.iter().filter_map(|key| CallKey::from_hex(key)) {
+                    let replied =
+                        Replied { id: TAP_NEWS, result: Ok(bytes::Bytes::new()), affinity: None };
+                    events.send(Report::Replied { key, replied }).await.ok();
                 }
                 last = Some(pulse);
             }

@@ -3,8 +3,8 @@
 use node_clients::failure::{Failure, shortened};
 use serde::{Deserialize, Serialize};
 
-/// Bytes of an object. They hold more than an hour of a recording.
-pub const OBJECT_BYTES_MAX: usize = 64 << 20;
+/// Bytes of an object. They hold an hour of a stereo recording.
+pub const OBJECT_BYTES_MAX: usize = 128 << 20;
 /// Bytes of a key, which must fit into the name of one file.
 const KEY_BYTES_MAX: usize = 255;
 /// Objects on a page.

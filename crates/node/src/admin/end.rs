@@ -2,7 +2,7 @@
 
 use admin_api::{EndKind, EndOrder, EndReply};
 use admission::Name;
-use axum::extract::State;
+use axum::extract::{Path, State};
 use axum::response::Response;
 use call::termination::{Order, Tally};
 use call::{Heard, Told};
@@ -12,6 +12,12 @@ use node_config::sections::users::domains::Domains;
 
 pub(super) async fn end(State(owner): State<Owner>, body: Given) -> Result<Response, Refusal> {
     Ok(ask(&owner, Ask::End(given(body)?)).await)
+}
+
+/// `DELETE /v1/calls/ID`.
+pub(super) async fn hang_up(State(owner): State<Owner>, Path(key): Path<String>) -> Response {
+    let order = EndOrder { key: Some(key), only: Some(EndKind::Calls), ..EndOrder::default() };
+    ask(&owner, Ask::End(order.into())).await
 }
 
 pub(crate) fn told(order: EndOrder, domains: &Domains, ticket: u64) -> Result<Told, Refusal> {

@@ -70,6 +70,7 @@ impl Forwarder {
             }
             Some("route") => (is_balancer, false),
             Some("resources") if route == "resources" => (Role::has_tier, false),
+            Some("calls") if method == Method::DELETE => (Role::has_engine, false),
             Some("calls" | "registrations") => (Role::has_tier, false),
             Some("dial-plan") => (Role::has_engine, false),
             Some("users" | "trunks" | "end" | "applications" | "resources" | "voicemail") => {
@@ -112,7 +113,9 @@ async fn pass(
             silent.push(remote.address);
             continue;
         };
-        match timeout(ANSWER_WITHIN, ask(stream, remote, &head, body.clone())).await {
+        let waits = head.uri.query().is_some_and(|it| it.starts_with("wait"));
+        let within = ANSWER_WITHIN + if waits { super::tell::WAIT_MAX } else { Duration::ZERO };
+        match timeout(within, ask(stream, remote, &head, body.clone())).await {
             // In a site of several processes, another one may hold the call or keep the gate.
             Ok(Some(it))
                 if [StatusCode::NOT_FOUND, StatusCode::CONFLICT].contains(&it.status()) =>

@@ -52,6 +52,7 @@ const READ: &[&str] = &[
 /// Orders, without `/v1/`. A `*` stands for one segment.
 const ORDERS: &[(&str, &str)] = &[
     ("POST", "end"),
+    ("DELETE", "calls/*"),
     ("POST", "calls/*/round-trip"),
     ("POST", "route"),
     ("POST", "backup/activate"),
@@ -86,7 +87,7 @@ pub(super) fn needed(method: &Method, path: &str) -> Access {
         pattern.split('/').count() == route.len()
             && pattern.split('/').zip(route).all(|(one, other)| one == "*" || one == *other)
     };
-    if is_read && (fits("quarantine/*") || fits("resources/*/state")) {
+    if is_read && (fits("quarantine/*") || fits("resources/*/state") || fits("applications/*/*")) {
         // A whole record and a raw message may hold the keys of SRTP, and credentials.
         // The state of a resource may be a phone's profile, with its password.
         Access::Operate

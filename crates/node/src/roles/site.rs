@@ -36,7 +36,7 @@ use node_stores::registration_file::RegistrationFile;
 use tier_protocol::frame::SiteFrame;
 use vocab::{EngineId, Instant};
 
-use crate::admin::Ask;
+use crate::admin::{Ask, backup_service};
 use crate::event::Event;
 use crate::net::capture::Capture;
 use crate::net::link::LinkMessage;
@@ -359,6 +359,12 @@ impl Site {
             engine::Output::Notice(notice) => self.notices.note(now, *notice),
             engine::Output::Ask(question) if shell.responders.directory.is_asked(&question) => {
                 give(host, now, shell.responders.directory.reply(&question));
+            }
+            engine::Output::Ask(question) if backup_service::is_asked(&question) => {
+                let (reports, order) =
+                    (shell.responders.reports.clone(), backup_service::Order::of(&question));
+                let tried = order.map(|order| (order, self.answer(now, order.ask())));
+                backup_service::reply(&self.config, reports, &question, tried);
             }
             engine::Output::Ask(question) => shell.responders.ask(question),
             engine::Output::Taken { source, mark } => {

@@ -539,6 +539,7 @@ pub(crate) fn call_line(story: &replica::CallStory) -> CallLine {
         phase: summary.phase.map(numbers::phase_word),
         from: None,
         to: None,
+        id: None,
     }
 }
 

@@ -1,17 +1,12 @@
 //! The author's server as a child process, which is killed and started again.
 
 use std::net::{SocketAddr, TcpStream};
-use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 const START: Duration = Duration::from_secs(60);
 const END: Duration = Duration::from_secs(10);
 const LOOK_EVERY: Duration = Duration::from_millis(10);
-
-/// Runs its argument, and kills its own process group when its standard input is closed. So the
-/// server and its workers end with this program, however that ends.
-const WATCHED: &str = r#"exec 3<&0 </dev/null; (read -r _ <&3; kill -KILL 0) & eval "$1""#;
 
 pub(super) struct Process {
     command: Command,
@@ -30,10 +25,9 @@ impl Process {
             return Err("another server listens at the URL: end it, or leave out --run".into());
         }
         let output = || if is_loud { std::io::stderr().into() } else { Stdio::null() };
-        let mut command = Command::new("sh");
-        command.args(["-c", WATCHED, "sh", line]).process_group(0);
+        let mut command = crate::process_group::command(line);
         command.envs(addresses.first().map(|address| ("PORT", address.port().to_string())));
-        command.stdin(Stdio::piped()).stdout(output()).stderr(output());
+        command.stdout(output()).stderr(output());
         let mut process = Self { command, addresses, child: None };
         process.restart()?;
         Ok(process)

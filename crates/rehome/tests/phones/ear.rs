@@ -47,6 +47,8 @@ struct Memory {
     sound: Vec<(SystemTime, SocketAddr, Vec<i16>)>,
     /// The sequence numbers of these packets.
     numbers: Vec<u16>,
+    /// The RTP timestamp and the code of each DTMF event.
+    keys: Vec<([u8; 4], u8)>,
     open_ports: BTreeSet<u16>,
     /// For each tone that was asked for: how many packets were examined, and the result.
     tones: BTreeMap<u32, (usize, Heard)>,
@@ -111,6 +113,12 @@ impl Ear {
         ends.map_or(0, |(first, last)| usize::from(last.abs_diff(*first)) + 1 - places.len())
     }
 
+    /// The DTMF that has come by RFC 4733.
+    pub(crate) fn keys(&self) -> String {
+        let name = |(_, code): &(_, u8)| "0123456789*#".chars().nth((*code).into());
+        self.memory().keys.iter().filter_map(name).collect()
+    }
+
     /// The SIP messages that have all of these texts.
     pub(crate) fn sip(&self, texts: &[&str]) -> Vec<String> {
         let has_all = |message: &&String| texts.iter().all(|text| message.contains(text));
@@ -148,6 +156,9 @@ impl Memory {
         let [source, port] = [0, 2].map(|at| u16::from_be_bytes([udp[at], udp[at + 1]]));
         if self.since.is_some_and(|since| at < since) {
             return None;
+        } else if let [0x80, _, _, _, a, b, c, d, _, _, _, _, code, _, _, _] = *data {
+            self.keys.push(([a, b, c, d], code));
+            self.keys.dedup();
         } else if port == 5060 {
             self.sip.push(String::from_utf8_lossy(data).into_owned());
             return None;
@@ -183,7 +194,7 @@ fn samples_of(rtp: &[u8]) -> Option<Vec<i16>> {
 }
 
 /// Whether the tone is audible and has a fifth of the power, by Goertzel's algorithm.
-fn has_tone(samples: &[i16], hertz: u32) -> bool {
+pub(crate) fn has_tone(samples: &[i16], hertz: u32) -> bool {
     let factor = 2.0 * (TAU * f64::from(hertz) / 8_000.0).cos();
     let (mut last, mut before, mut energy) = (0.0, 0.0, 0.0);
     for sample in samples.iter().copied().map(f64::from) {

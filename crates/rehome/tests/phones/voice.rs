@@ -1,5 +1,8 @@
 //! Real phones use voicemail and menus, at two sites that each have a relay, a tap and a folder.
 
+mod agent;
+mod authors;
+mod dev;
 mod example;
 mod listener;
 mod menu;
@@ -72,6 +75,22 @@ fn dial(phone: &mut Phone, number: &str) -> Outcome<Call> {
 fn press(phone: &mut Phone, call: Call, keys: &str) -> Outcome {
     phone.ear.forget();
     phone.digits(call, keys)
+}
+
+/// Answers the next call.
+fn pick_up(phone: &mut Phone) -> Outcome<Call> {
+    let call = phone.new_call(Event::Incoming)?;
+    phone.ear.forget();
+    phone.tell("answer", call)?;
+    phone.wait(Event::Talking, call).map(|()| call)
+}
+
+/// Runs a Python file of this folder.
+fn script(name: &str) -> std::process::Command {
+    let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/phones/voice");
+    let mut command = crate::script::python(&folder.join(name));
+    command.env("PYTHONDONTWRITEBYTECODE", "1");
+    command
 }
 
 fn hang_up(phone: &mut Phone, call: Call) -> Outcome {

@@ -7,6 +7,7 @@ mod anchored;
 mod flows;
 mod play;
 mod posts;
+mod queue;
 
 use std::fmt;
 use std::ops::Range;

@@ -82,8 +82,14 @@ impl Farm {
                 done.sdp = format!("{sdp}{SEAT}{seat}\r\n");
                 self.sessions.insert(seat);
             }
+            Task::Meet { .. } | Task::Greet { .. } => {
+                let head = "v=0\r\no=- 1 1 IN IP4 192.0.2.8\r\ns=-\r\nc=IN IP4 192.0.2.8\r\nt=0 0";
+                done.sdp = format!("{head}\r\nm=audio 4 RTP/AVP 8\r\n{SEAT}{seat}\r\n");
+                self.sessions.insert(seat);
+            }
             _ if !self.sessions.contains(&seat) => return None,
             Task::Answer { sdp, .. } => done.sdp = format!("{sdp}{SEAT}{seat}\r\n"),
+            Task::Play { .. } => done.ms = 30_000,
             Task::Delete => drop(self.sessions.remove(&seat)),
             _ => {}
         }

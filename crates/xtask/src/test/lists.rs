@@ -42,6 +42,10 @@ pub(super) const LATE: &[(&str, usize)] = &[
     // A backup site that waits 300 ms for a processor protects no call.
     ("acknowledged::no_call", 3),
     ("deployment::", 2),
+    // Bots, phones and a browser make sound in real time.
+    ("voice::agent", 2),
+    ("voice::authors", 2),
+    ("voice::dev", 3),
 ];
 
 /// End-to-end tests that judge real time, and their places. They begin when the simulator has
@@ -111,6 +115,7 @@ const D30_OF_BOTH: &str = "wan_sites::d30_a_site_is_killed_over_the_wan_with_old
 /// the short form runs it if the variable names such a thing.
 pub(super) const PREREQUISITES: &[(&str, &str)] = &[
     ("objects::tests::a_bucket_conforms", "REHOME_RCLONE"),
+    ("voice::agent::pipecat", "REHOME_PIPECAT"),
     ("package::installed::", "REHOME_DEBIAN"),
     ("sctp::in_a_guest", "REHOME_KERNEL"),
     ("bounds::older_replicas", "REHOME_OLDEST"),
@@ -157,5 +162,6 @@ pub(super) const NOT_QUICK: &[(&str, &str)] = &[
     ("tests::media::check_warns", "rtpengine"),
     ("relays::tests::", "rtpengine"),
     ("tap::tests::conferences::", "rtpengine"),
+    ("tap::tests::streams::", "rtpengine"),
     ("tap::tests::verbs::", "rtpengine"),
 ];

@@ -161,6 +161,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     (
         "node-media",
         &[
+            "interface",
             "vocab",
             "call",
             "host",
@@ -230,6 +231,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
             "joined-cores",
             "telephone",
             "deployment",
+            "node-base",
             "vocab",
             "sip-message",
             "servlet",

@@ -1,19 +1,22 @@
 """SIP applications for Rehome: functions from a stored state and an event to actions."""
 
 from ._application import Application, TryAgain
-from ._call import CALLER, NEXT, Call
-from ._client import Client, NotTaken, Taken
+from ._call import BACKUP, CALLER, CALLS, NEXT, Call
+from ._client import Client, NotTaken, Snapshot, Taken
 from ._http import Response, Server, is_signed, sign
 from .protocol import (
     Answered,
     Begin,
     Caller,
     Collected,
+    CopyEnded,
     Copying,
+    CopyResumed,
     Ended,
     Failed,
     Ims,
     Joined,
+    Paused,
     Played,
     Recorded,
     RefusedEvent,
@@ -30,7 +33,9 @@ from .protocol import (
 )
 
 __all__ = [
+    "BACKUP",
     "CALLER",
+    "CALLS",
     "NEXT",
     "Answered",
     "Application",
@@ -39,12 +44,15 @@ __all__ = [
     "Caller",
     "Client",
     "Collected",
+    "CopyEnded",
+    "CopyResumed",
     "Copying",
     "Ended",
     "Failed",
     "Ims",
     "Joined",
     "NotTaken",
+    "Paused",
     "Played",
     "Recorded",
     "RefusedEvent",
@@ -55,6 +63,7 @@ __all__ = [
     "Response",
     "Ringing",
     "Server",
+    "Snapshot",
     "SoundFailed",
     "Taken",
     "TakenOver",

@@ -1,9 +1,9 @@
 """A call as a handler sees it."""
 
 from collections.abc import Iterable, Mapping
-from typing import TYPE_CHECKING, Any, Final, Generic
+from typing import TYPE_CHECKING, Any, Final, Generic, cast
 
-from .protocol import Action, Body, Relay, Reply, Step, Target, Verb
+from .protocol import Action, Body, Relay, Reply, Step, StreamFormat, Target, Verb
 
 if TYPE_CHECKING:
     from typing_extensions import TypeVar
@@ -18,6 +18,10 @@ CALLER: Final = "caller"
 """The leg of whoever began the call."""
 NEXT: Final = "next"
 """The leg of whomever the next application, or the configured route, connects."""
+CALLS: Final = "rehome.calls"
+"""The service that takes `{"key": KEY, "body": BODY}` to another call or key of the application."""
+BACKUP: Final = "rehome.backup"
+"""The service that takes `{"activate": SITE}` and `{"delete": SITE}`."""
 
 Headers = Mapping[str, str] | Iterable[tuple[str, str]]
 
@@ -57,8 +61,8 @@ class Call(Generic[State]):
     def proxy(self, *to: str | Target, stay: bool = False) -> None:
         """Forwards the caller's request to all targets; with `stay`, Rehome stays in the path.
 
-        Either way the application leaves the call and hears nothing more of it, unless it has a
-        timer, a question or another leg: then the call is connected back to back.
+        With `stay` the application hears the callee as the leg `NEXT`, and can end the call. If it
+        has a timer, a question or another leg, the call is connected back to back.
         """
         self.actions.append({"type": "proxy", "to": [_target(one) for one in to], "stay": stay})
 
@@ -75,10 +79,11 @@ class Call(Generic[State]):
 
         The legs in `keep` outlive the other one.
         """
-        if kept := [keep] if isinstance(keep, str) else list(keep):
-            self.actions.append({"type": "link", "one": one, "other": other, "keep": kept})
-        else:
-            self.actions.append({"type": "link", "one": one, "other": other})
+        self._act({"type": "link", "one": one, "other": other}, keep=_list(keep))
+
+    def unlink(self, leg: str) -> None:
+        """Parts a leg from the one that it is linked with. Both stay, on hold."""
+        self.actions.append({"type": "unlink", "leg": leg})
 
     def answer(
         self, leg: str, status: int, *, reason: str = "", headers: Headers = (), text: str = ""
@@ -134,6 +139,18 @@ class Call(Generic[State]):
         """Tells a service until it has heard, also after the call. Each name can be told once."""
         self.actions.append({"type": "tell", "name": name, "service": service, "body": body})
 
+    def status_to(self, service: str) -> None:
+        """Tells a service from now on when a leg rings, answers, fails or ends."""
+        self.actions.append({"type": "status_to", "service": service})
+
+    def respond(self, body: object) -> None:
+        """At `Told`: answers the program that waits in `Client.ask`."""
+        self.actions.append({"type": "respond", "body": body})
+
+    def remember(self, seconds: float) -> None:
+        """Keeps the state for this long, also without a leg, a timer or a question."""
+        self.actions.append({"type": "remember", "for_ms": _ms(seconds)})
+
     def charge_to(self, payer: str) -> None:
         """Names who pays in the accounting record; it is the caller otherwise."""
         self.actions.append({"type": "charge_to", "payer": payer})
@@ -142,41 +159,74 @@ class Call(Generic[State]):
         """Says when the sound goes through a relay, in place of `media.relay` and the route."""
         self.actions.append({"type": "relay", "when": when})
 
-    def play(self, leg: str, sound: str) -> None:
+    def play(self, leg: str, sound: str, *, repeat: bool = False) -> None:
         """Plays a sound, after those that were named before. `Played` follows the last one.
 
-        A sound is a file below `media.sounds`, an `http(s)://` URL, `stored:KEY` for a recording,
-        or `tone:HERTZ/MILLISECONDS`. Like each verb of sound, it answers a caller that still waits.
+        A sound is a file below `media.sounds`, an `http(s)://` URL, `say:TEXT`, `keys:123#`,
+        `stored:KEY` or `tone:HERTZ/MILLISECONDS`. Like each verb of sound, it answers a caller that
+        still waits. With `repeat` it goes on until the leg talks with somebody.
         """
-        self.actions.append({"type": "play", "leg": leg, "sound": sound})
+        self._act({"type": "play", "leg": leg, "sound": sound}, repeat=repeat)
 
-    def collect(self, leg: str, digits: int = 1, *, end: str = "#", within: float = 5) -> None:
+    def collect(
+        self, leg: str, digits: int = 1, *, end: str = "#", within: float = 5, hide: bool = False
+    ) -> None:
         """Collects up to `digits` keys, until a key in `end` is pressed, or none for `within`.
 
         The time runs while nothing is played; a key stops what is played. `Collected` follows.
+        With `hide` the keys reach no linked leg and no copy.
         """
-        self.actions.append(
-            {"type": "collect", "leg": leg, "digits": digits, "end": end, "within_ms": _ms(within)}
+        self._act(
+            {"type": "collect", "leg": leg, "digits": digits, "end": end, "within_ms": _ms(within)},
+            hide=hide,
         )
 
-    def record(self, leg: str, key: str, *, at_most: float = 60) -> None:
+    def record(self, leg: str, key: str, *, at_most: float = 60, both: bool = False) -> None:
         """Records a leg once nothing is played to it, until the time, `stop` or the leg's end.
 
         `Recorded` follows when the storage has the WAV file under `key`, also after the leg's end.
+        With `both` a second channel has whomever the leg talks with.
         """
-        self.actions.append({"type": "record", "leg": leg, "key": key, "max_ms": _ms(at_most)})
+        self._act({"type": "record", "leg": leg, "key": key, "max_ms": _ms(at_most)}, both=both)
 
-    def copy(self, leg: str, to: str) -> None:
-        """Copies what a leg says to `rtp://HOST:PORT` or a `ws(s)://` URL. `Copying` follows."""
-        self.actions.append({"type": "copy", "leg": leg, "to": to})
+    def pause(self, leg: str) -> None:
+        """Pauses the recording of a leg, from `now`. `Paused` follows."""
+        self.actions.append({"type": "pause", "leg": leg})
+
+    def resume(self, leg: str) -> None:
+        """Ends that pause."""
+        self.actions.append({"type": "resume", "leg": leg})
+
+    def copy(
+        self,
+        leg: str,
+        to: str,
+        *,
+        speak: bool = False,
+        format: StreamFormat | None = None,
+        fallback: Iterable[str] = (),
+        parameters: Mapping[str, str] | None = None,
+    ) -> None:
+        """Copies what a leg says to `rtp://HOST:PORT` or a `ws(s)://` URL. `Copying` follows.
+
+        With `speak` the leg hears what the server sends. The URLs of `fallback` take over when a
+        server fails. In the format `twilio`, the message `start` has the `parameters`.
+        """
+        self._act(
+            {"type": "copy", "leg": leg, "to": to},
+            speak=speak,
+            format=format,
+            fallback=_list(fallback),
+            parameters=dict(parameters or {}),
+        )
 
     def join(self, leg: str, room: str) -> None:
         """Takes a leg that is linked with no other into a conference. `Joined` follows."""
         self.actions.append({"type": "join", "leg": leg, "room": room})
 
-    def stop(self, leg: str, verb: Verb) -> None:
-        """Stops a verb of a leg, if it runs. Only a recording has an event after that."""
-        self.actions.append({"type": "stop", "leg": leg, "verb": verb})
+    def stop(self, leg: str, verb: Verb, *, to: str | None = None) -> None:
+        """Stops a verb of a leg, or only the copy `to` one URL. Only a recording has an event."""
+        self._act({"type": "stop", "leg": leg, "verb": verb}, to=to)
 
     def watch(self, name: str) -> None:
         """Accepts the caller's SUBSCRIBE: it is told each state of the resource of this name."""
@@ -213,8 +263,17 @@ class Call(Generic[State]):
         )
 
     def end(self) -> None:
-        """Ends all legs of the application, and stops its timers."""
+        """Ends all legs of the application, and stops its timers. This step's sounds come first."""
         self.actions.append({"type": "end"})
+
+    def _act(self, action: Action, **options: object) -> None:
+        # An older Rehome refuses an option that it does not know, so unused ones are left out.
+        used = {name: value for name, value in options.items() if value}
+        self.actions.append(cast(Action, {**action, **used}))
+
+
+def _list(names: Iterable[str]) -> list[str]:
+    return [names] if isinstance(names, str) else list(names)
 
 
 def _ms(seconds: float) -> int:

@@ -7,6 +7,7 @@ import uuid
 from collections.abc import Sequence
 from dataclasses import dataclass
 from http.client import HTTPConnection, HTTPException, HTTPSConnection
+from typing import Any
 from urllib.parse import SplitResult, quote, urlsplit
 
 
@@ -20,6 +21,17 @@ class Taken:
     """The idempotency key was known, so that nothing was done again."""
     unprotected: bool = False
     """The backup site was to have the event before this answer, but is away or slow."""
+
+
+@dataclass(frozen=True)
+class Snapshot:
+    """A call or key as it is stored."""
+
+    call: str
+    state: Any
+    legs: dict[str, str]
+    answer: Any = None
+    """What the handler has given to `Call.respond`."""
 
 
 class NotTaken(Exception):
@@ -56,21 +68,35 @@ class Client:
 
         Blocks for up to `within` seconds, trying the addresses in turn under one idempotency key.
         """
-        once = idempotency_key or uuid.uuid4().hex
-        data = json.dumps(body, allow_nan=False, ensure_ascii=False).encode()
+        taken = self._request(quote(key, safe=""), _json(body), idempotency_key, within)
+        return Taken(taken["call"], taken["repeated"], taken.get("unprotected", False))
+
+    def ask(
+        self, key: str, body: object, *, idempotency_key: str | None = None, within: float = 10
+    ) -> Snapshot:
+        """Like `tell`, but waits until the application has taken its step."""
+        done = self._request(quote(key, safe="") + "?wait", _json(body), idempotency_key, within)
+        return Snapshot(done["call"], done["state"], done["legs"], done["answer"])
+
+    def read(self, key: str, *, within: float = 10) -> Snapshot:
+        """The state of a call or key. Raises `NotTaken` with the status 404 if it has none."""
+        read = self._request(quote(key, safe=""), None, None, within)
+        return Snapshot(read["call"], read["state"], read["legs"])
+
+    def _request(self, target: str, data: bytes | None, once: str | None, within: float) -> Any:
+        once = once or uuid.uuid4().hex
         deadline, reason, attempt = time.monotonic() + within, "no time to try", 0
         while (left := deadline - time.monotonic()) > 0:
             url = self._urls[attempt % len(self._urls)]
             try:
-                status, answer = self._post(
-                    url, key, once, data, min(left, within / len(self._urls))
+                status, answer = self._send(
+                    url, target, once, data, min(left, within / len(self._urls))
                 )
             except (OSError, HTTPException) as error:
                 reason = f"{url.netloc}: {error}"
             else:
-                if status == 202:
-                    taken = json.loads(answer)
-                    return Taken(taken["call"], taken["repeated"], taken.get("unprotected", False))
+                if status in (200, 202):
+                    return json.loads(answer)
                 reason = f"{url.netloc} answered {status}: {answer}"
                 if status < 500 and status not in (408, 429):
                     raise NotTaken(reason, status, once)
@@ -79,12 +105,17 @@ class Client:
                 time.sleep(max(0, min(0.25, deadline - time.monotonic())))
         raise NotTaken(reason, None, once)
 
-    def _post(
-        self, url: SplitResult, key: str, once: str, data: bytes, timeout: float
+    def _send(
+        self, url: SplitResult, target: str, once: str, data: bytes | None, timeout: float
     ) -> tuple[int, str]:
         connect = HTTPSConnection if url.scheme == "https" else HTTPConnection
         with contextlib.closing(connect(url.netloc, timeout=timeout)) as connection:
-            path = url.path.rstrip("/") + self._path + quote(key, safe="")
-            connection.request("POST", path, data, self._headers | {"Idempotency-Key": once})
+            path = url.path.rstrip("/") + self._path + target
+            method = "GET" if data is None else "POST"
+            connection.request(method, path, data, self._headers | {"Idempotency-Key": once})
             response = connection.getresponse()
             return response.status, response.read().decode(errors="replace")
+
+
+def _json(body: object) -> bytes:
+    return json.dumps(body, allow_nan=False, ensure_ascii=False).encode()

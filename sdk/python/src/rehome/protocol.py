@@ -65,6 +65,13 @@ Relay = Literal[
 """When the sound of a call goes through a relay."""
 
 
+StreamFormat = Literal[
+    "raw",
+    "twilio",
+]
+"""The messages on the WebSocket of a copy."""
+
+
 Verb = Literal[
     "play",
     "collect",
@@ -94,14 +101,14 @@ class HoldAction(TypedDict):
 
 
 class ProxyAction(TypedDict):
-    """Forwards the request of the waiting caller to all targets, as a proxy does. The application
-    leaves the call, unless it has a timer, a question or another leg: then it is back to back."""
+    """Forwards the request of the waiting caller to all targets, as a proxy does. If the
+    application has a timer, a question or another leg, the call is back to back instead."""
 
     type: Literal["proxy"]
     to: list[Target]
     """The targets."""
     stay: bool
-    """Later requests of the dialog pass through Rehome, too."""
+    """Later requests of the dialog pass through Rehome, and the application hears the call."""
 
 
 class RetargetAction(TypedDict):
@@ -134,6 +141,14 @@ class LinkAction(TypedDict):
     """The name of another leg."""
     keep: NotRequired[list[str]]
     """Those of the two that outlive the other one."""
+
+
+class UnlinkAction(TypedDict):
+    """Parts a leg from the one that it is linked with. Both stay, on hold."""
+
+    type: Literal["unlink"]
+    leg: str
+    """The name of either leg."""
 
 
 class AnswerAction(TypedDict):
@@ -230,6 +245,31 @@ class TellAction(TypedDict):
     """What is told."""
 
 
+class StatusToAction(TypedDict):
+    """Tells a service from now on when a leg rings, answers, fails or ends. It never ends a
+    call."""
+
+    type: Literal["status_to"]
+    service: str
+    """The name of the service."""
+
+
+class RespondAction(TypedDict):
+    """Answers the program that has posted the event `told` of this step with `?wait`."""
+
+    type: Literal["respond"]
+    body: Any
+    """The answer."""
+
+
+class RememberAction(TypedDict):
+    """Keeps the state also without a leg, a timer or a question."""
+
+    type: Literal["remember"]
+    for_ms: int
+    """Counted from the moment of the event; 0 takes it back."""
+
+
 class ChargeToAction(TypedDict):
     """Names who pays in the accounting record."""
 
@@ -239,7 +279,7 @@ class ChargeToAction(TypedDict):
 
 
 class EndAction(TypedDict):
-    """Ends all legs of the application, and stops its timers."""
+    """Ends all legs of the application, and stops its timers. Sounds of this step come first."""
 
     type: Literal["end"]
 
@@ -259,7 +299,9 @@ class PlayAction(TypedDict):
     leg: str
     """The name of the leg."""
     sound: str
-    """A file, a URL, `stored:KEY` or `tone:HERTZ/MILLISECONDS`."""
+    """A file, a URL, `say:TEXT`, `keys:123#`, `stored:KEY` or `tone:HERTZ/MILLISECONDS`."""
+    repeat: NotRequired[bool]
+    """It repeats until the leg talks with somebody. Other sounds interrupt it."""
 
 
 class CollectAction(TypedDict):
@@ -274,6 +316,8 @@ class CollectAction(TypedDict):
     """Each of these keys ends it."""
     within_ms: int
     """How long each key is waited for, once nothing is played."""
+    hide: NotRequired[bool]
+    """The keys reach no linked leg and no copy."""
 
 
 class RecordAction(TypedDict):
@@ -286,6 +330,24 @@ class RecordAction(TypedDict):
     """The key of the WAV file in the storage."""
     max_ms: int
     """How long at most."""
+    both: NotRequired[bool]
+    """A second channel has whomever the leg talks with."""
+
+
+class PauseAction(TypedDict):
+    """Pauses the recording of a leg, from the moment of the event. The file has silence there."""
+
+    type: Literal["pause"]
+    leg: str
+    """The name of the leg."""
+
+
+class ResumeAction(TypedDict):
+    """Ends that pause."""
+
+    type: Literal["resume"]
+    leg: str
+    """The name of the leg."""
 
 
 class CopyAction(TypedDict):
@@ -296,6 +358,14 @@ class CopyAction(TypedDict):
     """The name of the leg."""
     to: str
     """An `rtp://`, `ws://` or `wss://` URL."""
+    fallback: NotRequired[list[str]]
+    """The URLs that take over, in turn, when a server fails."""
+    format: NotRequired[StreamFormat | None]
+    """The messages on the WebSocket; `raw` without it."""
+    parameters: NotRequired[dict[str, str]]
+    """The `customParameters` of the message `start`."""
+    speak: NotRequired[bool]
+    """The leg hears what the server sends, while it talks with nobody else."""
 
 
 class JoinAction(TypedDict):
@@ -316,6 +386,8 @@ class StopAction(TypedDict):
     """The name of the leg."""
     verb: Verb
     """The verb."""
+    to: NotRequired[str | None]
+    """Only the copy with this URL."""
 
 
 class WatchAction(TypedDict):
@@ -380,6 +452,7 @@ Action = (
     | RetargetAction
     | DialAction
     | LinkAction
+    | UnlinkAction
     | AnswerAction
     | DropLegAction
     | SendAction
@@ -389,12 +462,17 @@ Action = (
     | SteadyAction
     | AskAction
     | TellAction
+    | StatusToAction
+    | RespondAction
+    | RememberAction
     | ChargeToAction
     | EndAction
     | RelayAction
     | PlayAction
     | CollectAction
     | RecordAction
+    | PauseAction
+    | ResumeAction
     | CopyAction
     | JoinAction
     | StopAction
@@ -577,6 +655,15 @@ def read_unanswered(data: Any) -> Unanswered:
     return Newer(data["type"])
 
 
+RecordingEnd = Literal[
+    "stopped",
+    "time",
+    "leg_ended",
+    "cut",
+]
+"""Why a recording has ended."""
+
+
 RefusedKind = Literal[
     "too_late",
     "unknown",
@@ -715,12 +802,15 @@ class Ended:
     """The name of the leg."""
     why: Why
     """The reason."""
+    reason: str = ""
+    """The same as a sentence, for a log."""
 
     @classmethod
     def read(cls, data: Any) -> Ended:
         return cls(
             leg=data["leg"],
             why=data["why"],
+            reason=data.get("reason", ""),
         )
 
 
@@ -762,7 +852,7 @@ class Replied:
 
 @dataclass(frozen=True)
 class Told:
-    """A program posted to `/v1/applications/NAME/KEY`."""
+    """A program posted to `/v1/applications/NAME/KEY`, or another call has told `rehome.calls`."""
 
     type: ClassVar[str] = "told"
     body: Any
@@ -780,10 +870,17 @@ class TakenOver:
     """Another site has the call now."""
 
     type: ClassVar[str] = "taken_over"
+    former_site: int = 0
+    """The id of the site that had it."""
+    site: int = 0
+    """The id of that site."""
 
     @classmethod
     def read(cls, data: Any) -> TakenOver:
-        return cls()
+        return cls(
+            former_site=data.get("former_site", 0),
+            site=data.get("site", 0),
+        )
 
 
 @dataclass(frozen=True)
@@ -830,6 +927,8 @@ class Recorded:
     """Its key in the storage."""
     length_ms: int
     """Its length."""
+    reason: RecordingEnd | None = None
+    """Why it has ended."""
 
     @classmethod
     def read(cls, data: Any) -> Recorded:
@@ -837,6 +936,22 @@ class Recorded:
             leg=data["leg"],
             key=data["key"],
             length_ms=data["length_ms"],
+            reason=data.get("reason") and data.get("reason"),
+        )
+
+
+@dataclass(frozen=True)
+class Paused:
+    """The recording of a leg has paused, and has nothing from the event of that `pause` on."""
+
+    type: ClassVar[str] = "paused"
+    leg: str
+    """The name of the leg."""
+
+    @classmethod
+    def read(cls, data: Any) -> Paused:
+        return cls(
+            leg=data["leg"],
         )
 
 
@@ -852,6 +967,42 @@ class Copying:
     def read(cls, data: Any) -> Copying:
         return cls(
             leg=data["leg"],
+        )
+
+
+@dataclass(frozen=True)
+class CopyResumed:
+    """The WebSocket of a copy has broken, and a new one has taken its place."""
+
+    type: ClassVar[str] = "copy_resumed"
+    leg: str
+    """The name of the leg."""
+    to: str
+    """The URL that serves now."""
+
+    @classmethod
+    def read(cls, data: Any) -> CopyResumed:
+        return cls(
+            leg=data["leg"],
+            to=data["to"],
+        )
+
+
+@dataclass(frozen=True)
+class CopyEnded:
+    """The server of a copy has closed its WebSocket in good form."""
+
+    type: ClassVar[str] = "copy_ended"
+    leg: str
+    """The name of the leg."""
+    to: str
+    """The `to` of that copy."""
+
+    @classmethod
+    def read(cls, data: Any) -> CopyEnded:
+        return cls(
+            leg=data["leg"],
+            to=data["to"],
         )
 
 
@@ -924,7 +1075,10 @@ Happened = (
     | Played
     | Collected
     | Recorded
+    | Paused
     | Copying
+    | CopyResumed
+    | CopyEnded
     | Joined
     | SoundFailed
     | RefusedEvent
@@ -963,8 +1117,14 @@ def read_happened(data: Any) -> Happened:
             return Collected.read(data)
         case "recorded":
             return Recorded.read(data)
+        case "paused":
+            return Paused.read(data)
         case "copying":
             return Copying.read(data)
+        case "copy_resumed":
+            return CopyResumed.read(data)
+        case "copy_ended":
+            return CopyEnded.read(data)
         case "joined":
             return Joined.read(data)
         case "sound_failed":

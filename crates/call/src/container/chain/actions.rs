@@ -1,34 +1,28 @@
 //! The rules for what an application can do when. An action is carried out or refused here, and
 //! nowhere else: the same for Rust, for HTTP and in the testkit.
 
-use std::time::Duration;
-
 use bytes::Bytes;
 use interface::host::Container;
 use interface::protocol::{Action, Happened};
 use interface::{
-    Body, CALLER, EventKind, NEXT, RESOURCES, Refused, RefusedKind, Reply, Target, Why,
+    Body, CALLER, CopyOptions, EventKind, NEXT, RESOURCES, Refused, RefusedKind, Reply, Target, Why,
 };
 use sip_message::{HeaderName, Method, Request};
 
 use super::dial::Plan;
+use super::scope::{Did, Scope, TIMER_MIN};
 use super::{Chain, questions};
 use crate::io::valid::{self, at_most};
 use crate::message::fields::kept_request;
-use crate::message::header_rules::{Edit, own_contact};
 use crate::roles::third_party;
 use crate::state::call::Call;
 use crate::state::chain::{Applications, End, Member, OpenKind, Sent, To, Waiting};
 use crate::state::client_transaction::Purpose;
 use crate::state::crossing::Crossing;
-use crate::state::media::Kind;
+use crate::state::media::{Doing, Kind};
 
 /// Phones of one record whose legs applications steer: a caller, and all contacts of a user.
 const LEGS_MAX: usize = 20;
-/// Headers that one application has set, all of its legs together.
-const EDITS_MAX: usize = 32;
-/// A timer never fires in the step that set it, so that no step is endless.
-const TIMER_MIN: Duration = Duration::from_millis(1);
 
 /// One application hearing one event.
 pub(super) struct Hearing<'c, 's, 'a> {
@@ -36,18 +30,11 @@ pub(super) struct Hearing<'c, 's, 'a> {
     pub(crate) at: usize,
     pub(crate) event: Waiting,
     pub(super) plans: Vec<(String, Plan)>,
-    /// It has held, dialled or asked: its legs wait.
-    pub(super) holds: bool,
     /// An action is being carried out.
     pub(super) is_acting: bool,
     /// It had a leg when it began to hear the event.
     pub(super) had_leg: bool,
-    /// It has asked for a verb of sound on the leg `caller`.
-    pub(super) has_verb_for_caller: bool,
-    /// The timers that it has set.
-    pub(crate) timers: Vec<String>,
-    /// The legs for which it has set a header.
-    pub(super) edited: Vec<String>,
+    pub(super) did: Did,
 }
 
 pub(super) fn not_now<T>(reason: impl Into<String>) -> Result<T, Refused> {
@@ -106,10 +93,22 @@ impl Container for Hearing<'_, '_, '_> {
 impl Hearing<'_, '_, '_> {
     fn carry_out(&mut self, action: Action) -> Result<(), Refused> {
         let at = self.at;
+        self.scope().check_schema(&action)?;
         match action {
-            Action::Next {} => self.give_away(Plan::Next { leaves: false })?,
-            Action::Pass {} => self.give_away(Plan::Next { leaves: true })?,
-            Action::Hold {} => self.holds = true,
+            Action::Next {} => self.next(false)?,
+            Action::Pass {} => self.next(true)?,
+            Action::Hold {} => self.scope().hold(),
+            Action::Unlink { leg } => self.scope().unlink(&leg)?,
+            Action::Respond { body } => self.scope().respond(&body)?,
+            Action::Remember { for_ms } => {
+                let until = self.event.at + valid::time(for_ms)?;
+                self.chain.all.member(at).kept_until =
+                    Some(until).filter(|it| *it > self.chain.step.env.now);
+            }
+            Action::StatusTo { service } => {
+                self.chain.all.members[at].check_service(&service, self.chain.step.env.setting)?;
+                self.chain.all.member(at).status_to = service;
+            }
             Action::Proxy { to, stay } => self.proxy(&to, stay)?,
             Action::Retarget { uri } => {
                 self.free_caller()?;
@@ -132,92 +131,89 @@ impl Hearing<'_, '_, '_> {
                 {
                     return Err(refused);
                 }
-                self.chain.blame(at);
-                self.chain.hang_up(at, &leg, Why::Application, None);
+                self.chain.end_by_order(at, &leg, "drop_leg");
             }
             Action::Send { leg, method, body } => self.send(leg, &method, &body)?,
-            Action::Header { leg, name, value } => self.header(leg, &name, value.as_deref())?,
-            Action::Timer { name, after_ms } => self.timer(name, after_ms)?,
+            Action::Header { leg, name, value } => {
+                self.scope().header(leg, &name, value.as_deref())?
+            }
+            Action::Timer { name, after_ms } => self.scope().timer(name, after_ms)?,
             Action::CancelTimer { name } => self.chain.all.member(self.at).cancel_timer(&name),
             Action::Steady { steady } => self.chain.all.member(at).is_busy = !steady,
             Action::Ask { name, service, body, within_ms } => {
-                self.hears(EventKind::Replied, "replied")?;
+                self.scope().hears(EventKind::Replied, "replied")?;
                 let within = valid::time(within_ms)?.max(TIMER_MIN);
-                self.chain.all.ask_service(
-                    at,
-                    (OpenKind::Ask, name, service),
-                    &body,
-                    within,
-                    &self.chain.step.env,
-                    &mut self.chain.step.effects,
-                )?;
-                self.holds |= !matches!(self.event.event, Happened::Ended { .. });
+                self.scope().ask((OpenKind::Ask, name, service), &body, within)?;
+                self.did.holds |= !matches!(self.event.event, Happened::Ended { .. });
             }
             Action::Tell { service, body, .. } if service == RESOURCES => {
                 self.tell_resources(body)?
             }
             Action::Tell { name, service, body } => {
-                let within = questions::TELL_FOR;
-                self.chain.all.ask_service(
-                    at,
-                    (OpenKind::Tell, name, service),
-                    &body,
-                    within,
-                    &self.chain.step.env,
-                    &mut self.chain.step.effects,
-                )?;
+                self.scope().ask((OpenKind::Tell, name, service), &body, questions::TELL_FOR)?
             }
             Action::ChargeTo { payer } => {
                 self.chain.all.charge_to(at, &payer, &mut self.chain.step.call.crossing)?;
             }
-            Action::Relay { when } => self.relay(when),
-            Action::Play { leg, sound } => self.verb(Kind::Play, leg, sound, (0, 0))?,
-            Action::Collect { leg, digits, end, within_ms } => {
-                self.hears(EventKind::Collected, "collected")?;
-                self.verb(Kind::Collect, leg, end, (digits, within_ms))?;
+            Action::Relay { when } => self.scope().relay(when),
+            Action::Play { leg, sound, repeat } => {
+                self.scope().verb(Doing { repeats: repeat, ..Doing::of(Kind::Play, leg, sound) })?
             }
-            Action::Record { leg, key, max_ms } => {
-                self.verb(Kind::Record, leg, key, (0, max_ms))?
+            Action::Collect { leg, digits, end, within_ms, hide } => {
+                self.scope().hears(EventKind::Collected, "collected")?;
+                let time = valid::time(within_ms)?;
+                self.scope().verb(Doing {
+                    digits,
+                    time,
+                    hides: hide,
+                    ..Doing::of(Kind::Collect, leg, end)
+                })?;
             }
-            Action::Copy { leg, to } => self.verb(Kind::Copy, leg, to, (0, 0))?,
-            Action::Join { leg, room } => self.verb(Kind::Join, leg, room, (0, 0))?,
-            Action::Stop { leg, verb } => self.stop(&leg, verb)?,
+            Action::Record { leg, key, max_ms, both } => {
+                let time = valid::time(max_ms)?;
+                self.scope().verb(Doing {
+                    time,
+                    is_stereo: both,
+                    ..Doing::of(Kind::Record, leg, key)
+                })?;
+            }
+            Action::Pause { leg } => self.scope().pause(&leg, true)?,
+            Action::Resume { leg } => self.scope().pause(&leg, false)?,
+            Action::Copy { leg, to, speak, format, fallback, parameters } => {
+                self.scope().copy(leg, to, CopyOptions { speak, format, fallback, parameters })?;
+            }
+            Action::Join { leg, room } => self.scope().verb(Doing::of(Kind::Join, leg, room))?,
+            Action::Stop { leg, verb, to } => self.scope().stop(&leg, verb, to.as_deref())?,
             Action::Watch { name } => self.watch(&name)?,
             Action::TakePublication { name } => self.take_publication(&name)?,
             Action::Publish { body } => self.publish(body)?,
             Action::Terminate { reason } => self.terminate(&reason)?,
             Action::Report { status } => self.report(status)?,
             Action::Request { leg, method, to, body } => self.request(&leg, method, &to, &body)?,
-            Action::End {} => {
-                self.chain.blame(at);
-                self.chain.all.member(at).stop_timers(&[]);
-                self.chain.hang_up_all(at, Why::Application, None);
-            }
+            Action::End {} => self.end_all(),
         }
         Ok(())
     }
 
-    pub(crate) fn end(&self, name: &str) -> Result<&End, Refused> {
-        let member = &self.chain.all.members[self.at];
-        member.end(name).ok_or_else(|| {
-            let is_to_hear = member.waiting.iter().any(|waiting| {
-                matches!(&waiting.event,
-                    Happened::Ended { leg, .. } | Happened::Failed { leg, .. } if leg == name)
-            });
-            if is_to_hear || name == CALLER && member.first.is_some() {
-                return too_late(&format!("the leg {name:?} has ended"));
-            }
-            let reason = format!("there is no leg {name:?}; the legs are {:?}", member.leg_names());
-            Refused::new(RefusedKind::Unknown, reason)
-        })
+    pub(super) fn scope(&mut self) -> Scope<'_> {
+        let Chain { all, step, .. } = &mut *self.chain;
+        let (crossing, env, effects) = (&mut step.call.crossing, &step.env, &mut step.effects);
+        Scope { all, crossing, env, effects, at: self.at, event: &self.event, did: &mut self.did }
     }
 
-    /// A header may be set before its leg is dialled, so a wrong name shows only after the
-    /// callback.
-    pub(super) fn check_edited(&self) -> Result<(), Refused> {
-        let named = self.edited.iter().filter(|leg| *leg != NEXT);
-        let mut refused = named.filter_map(|leg| self.end(leg).err());
-        refused.find(|it| it.kind == RefusedKind::Unknown).map_or(Ok(()), Err)
+    pub(crate) fn end(&self, name: &str) -> Result<&End, Refused> {
+        self.chain.all.members[self.at].existing(name)
+    }
+
+    /// Answers a caller who has been given a verb, unless somebody is being called for it.
+    pub(super) fn answer_for_verbs(&mut self) -> Result<(), Refused> {
+        let member = &self.chain.all.members[self.at];
+        let is_alone = member.is_open(CALLER) && member.partners(CALLER).is_empty();
+
+        match is_alone && self.did.has_verb_for_caller {
+            true => self.answer(CALLER, &Reply::new(200)),
+            false => Ok(()),
+        }
     }
 
     /// The transaction of the caller, who must not have an answer yet.
@@ -255,13 +251,6 @@ impl Hearing<'_, '_, '_> {
         )
     }
 
-    pub(super) fn hears(&self, kind: EventKind, word: &str) -> Result<(), Refused> {
-        match self.chain.all.wants(self.at, kind, self.chain.step.env.setting) {
-            true => Ok(()),
-            false => not_now(format!("the application does not hear `{word}`: add it to `events`")),
-        }
-    }
-
     pub(super) fn has_room_for(&mut self, legs: usize) -> Result<(), Refused> {
         let step = &mut *self.chain.step;
         let legs = legs + self.plans.len();
@@ -282,7 +271,7 @@ impl Hearing<'_, '_, '_> {
         Ok(())
     }
 
-    fn give_away(&mut self, plan: Plan) -> Result<(), Refused> {
+    pub(super) fn give_away(&mut self, plan: Plan) -> Result<(), Refused> {
         self.free_caller()?;
         self.has_room_for(1)?;
         self.plan(End::calling(NEXT, To::Planned, None), plan)?;
@@ -316,7 +305,7 @@ impl Hearing<'_, '_, '_> {
         self.has_room_for(1)?;
         self.plan(End::calling(&leg, To::Planned, Some(until)), plan)?;
         self.chain.all.member(self.at).had_legs = true;
-        self.holds = true;
+        self.did.holds = true;
         Ok(())
     }
 
@@ -426,53 +415,26 @@ impl Hearing<'_, '_, '_> {
         self.chain.all.member(self.at).sent.push(Sent { leg, to, method: method.into() });
         Ok(())
     }
-
-    fn header(&mut self, leg: String, name: &str, value: Option<&str>) -> Result<(), Refused> {
-        valid::name(&leg)?;
-        let name = match value {
-            Some(value) if own_contact::is_edit(name, value) => own_contact::EDIT.into(),
-            _ => Bytes::copy_from_slice(valid::header(name, None)?.as_bytes()),
-        };
-        let edit = Edit { name, value: value.map(valid::line).transpose()? };
-        let is_other = |other: &Edit| !other.name.eq_ignore_ascii_case(&edit.name);
-        let edits = &mut self.chain.all.member(self.at).edits;
-        edits.retain(|(of, other)| *of != leg || is_other(other));
-        at_most(edits.len() + 1, EDITS_MAX, "headers set in one call")?;
-        edits.push((leg.clone(), edit.clone()));
-        self.edited.push(leg.clone());
-        let to = self.end(&leg).ok().map(|end| end.to);
-        let mut others = self.chain.step.call.crossing.subscription_legs_mut();
-        if let Some(other) = others.find(|it| to == Some(To::Subscription { leg: it.id })) {
-            other.edits.retain(is_other);
-            other.edits.push(edit.clone());
-        }
-        drop(others);
-        for phone in self.chain.all.phones(self.at, &leg) {
-            if let Some(phone) = self.chain.step.call.crossing.leg_mut(phone) {
-                phone.edits.retain(is_other);
-                phone.edits.push(edit.clone());
-            }
-        }
-        Ok(())
-    }
-
-    fn timer(&mut self, name: String, after_ms: u64) -> Result<(), Refused> {
-        valid::name(&name)?;
-        self.hears(EventKind::Timer, "timer")?;
-        let due = (self.event.at + valid::time(after_ms)?).max(self.chain.step.env.now + TIMER_MIN);
-        let max = self.chain.step.env.setting.limits.application.timers_max;
-        let others = self.chain.all.member(self.at).timers.keys().filter(|other| **other != name);
-        at_most(others.count() + 1, max, "timers in one call")?;
-        self.chain.all.member(self.at).cancel_timer(&name);
-        self.chain.all.member(self.at).timers.insert(name.clone(), due);
-        self.timers.push(name);
-        Ok(())
-    }
 }
 
 impl Member {
+    /// The leg that an action names.
+    pub(super) fn existing(&self, name: &str) -> Result<&End, Refused> {
+        self.end(name).ok_or_else(|| {
+            let is_to_hear = self.waiting.iter().any(|waiting| {
+                matches!(&waiting.event,
+                    Happened::Ended { leg, .. } | Happened::Failed { leg, .. } if leg == name)
+            });
+            if is_to_hear || name == CALLER && self.first.is_some() {
+                return too_late(&format!("the leg {name:?} has ended"));
+            }
+            let reason = format!("there is no leg {name:?}; the legs are {:?}", self.leg_names());
+            Refused::new(RefusedKind::Unknown, reason)
+        })
+    }
+
     /// A timer that has fired and was not heard yet is stopped, too.
-    fn cancel_timer(&mut self, timer: &str) {
+    pub(super) fn cancel_timer(&mut self, timer: &str) {
         self.timers.remove(timer);
         self.waiting.retain(|it| !matches!(&it.event, Happened::Timer { name } if name == timer));
     }

@@ -28,6 +28,7 @@ pub(super) const ANONYMOUS: &[u8] = b"<sip:anonymous@anonymous.invalid>";
 pub(super) enum Plan {
     Dial(Box<Callee>),
     Next { leaves: bool },
+    AfterPrompts,
     Proxy { to: Vec<Callee>, stay: bool },
 }
 
@@ -82,6 +83,7 @@ impl Chain<'_, '_> {
                 begun
             }
             Plan::Next { leaves } => self.pass_on(at, leaves),
+            Plan::AfterPrompts => Some(()),
             Plan::Proxy { to, stay } => self.proxy(at, to, stay),
         };
         if begun.is_none() {
@@ -176,7 +178,9 @@ impl Chain<'_, '_> {
             member.remove(NEXT);
             let order =
                 Forwarding { application: member.name.clone(), targets, edits: first.edits, stay };
-            proxy::begin(self.step, first.server_tx, &request, order);
+            let hears = stay && !self.all.hears_nothing(at, self.step.env.setting);
+            let route = proxy::begin(self.step, first.server_tx, &request, order);
+            self.all.member(at).proxies = route.filter(|_| hears);
             return Some(());
         }
         self.all.member(at).remove(NEXT);

@@ -13,13 +13,14 @@ use sip_message::{Request, StatusCode};
 use super::Chain;
 use super::actions::Hearing;
 use super::legs::mirrored;
+use super::scope::Did;
 use crate::io::outbox::Outbox;
 use crate::io::outside::NoticeKind;
 use crate::io::valid;
 use crate::message::answer::Answer;
 use crate::message::fields::kept_request;
 use crate::roles::third_party;
-use crate::setting::{Env, SCHEMA_FLOWS, Setting};
+use crate::setting::{Env, SCHEMA_FLOWS, SCHEMA_STREAMS, Setting};
 use crate::state::chain::{Applications, OpenKind, Waiting};
 
 /// Events and their bytes that may wait for one application before requests and told events are
@@ -50,6 +51,7 @@ impl Applications {
     pub(super) fn queue(&mut self, at: usize, event: Happened, env: &Env<'_>) {
         let kind = event.kind();
         if self.wants(at, kind, env.setting)
+            || self.members[at].reports(kind)
             || matches!(kind, EventKind::Begin | EventKind::Failed | EventKind::Ended)
         {
             let waiting = Waiting::new(event, env);
@@ -101,6 +103,7 @@ impl Applications {
         let member = self.member(at);
         match state {
             Some(Value::Null) => member.state = Bytes::new(),
+            Some(state) if member.is_named => member.state = valid::shared_state(state)?,
             Some(state) => member.state = valid::printed(state, "bytes of state")?,
             None => {}
         }
@@ -132,13 +135,6 @@ impl Applications {
         self.member(at)
             .waiting
             .retain(|it| !matches!(it.event.kind(), EventKind::Begin | EventKind::Ended));
-    }
-}
-
-impl Waiting {
-    pub(crate) fn new(event: Happened, env: &Env<'_>) -> Self {
-        let at = env.now;
-        Self { event, at, wall_ms: env.setting.wall_ms(at), server_tx: None, is_own: false }
     }
 }
 
@@ -187,8 +183,8 @@ impl<'s, 'a> Chain<'s, 'a> {
         if *heard > HEARD_MAX {
             let text =
                 format!("the call is ended: its events brought over {HEARD_MAX} more at once");
-            self.all.notice(at, NoticeKind::Refused, text, &self.step.env, &mut self.step.effects);
-            self.abort(at, StatusCode::SERVER_INTERNAL_ERROR);
+            self.notice(at, NoticeKind::Refused, &text);
+            self.abort(at, StatusCode::SERVER_INTERNAL_ERROR, text);
             self.all.member(at).waiting.clear();
             return true;
         }
@@ -215,18 +211,8 @@ impl<'s, 'a> Chain<'s, 'a> {
     fn hearing(&mut self, at: usize) -> Hearing<'_, 's, 'a> {
         let event = self.all.member(at).waiting.remove(0);
         let had_leg = !self.all.member(at).ends.is_empty();
-        Hearing {
-            chain: self,
-            at,
-            event,
-            had_leg,
-            plans: Vec::new(),
-            holds: false,
-            is_acting: false,
-            has_verb_for_caller: false,
-            timers: Vec::new(),
-            edited: Vec::new(),
-        }
+        let (plans, did) = Default::default();
+        Hearing { chain: self, at, event, had_leg, plans, did, is_acting: false }
     }
 
     fn run_here(&mut self, at: usize, hosted: &dyn Hosted, version: &str) {
@@ -247,7 +233,7 @@ impl<'s, 'a> Chain<'s, 'a> {
             Ran::Through(state, result) => {
                 let kept = hearing.chain.all.keep(at, version, Some(&state));
                 // `on_begin` decides by itself, and a provisional answer lets the caller wait.
-                hearing.holds |= step.event.kind() == EventKind::Begin;
+                hearing.did.holds |= step.event.kind() == EventKind::Begin;
                 hearing.finish(kept.and(result));
             }
             Ran::Unreadable(why) => {
@@ -273,6 +259,7 @@ impl<'s, 'a> Chain<'s, 'a> {
     pub(super) fn on_away(&mut self, at: usize, when_away: WhenAway, waited: Duration) {
         let mut hearing = self.hearing(at);
         let (kind, status) = (hearing.event.event.kind(), StatusCode::SERVICE_UNAVAILABLE);
+        hearing.scope().note_error("the application's server did not answer");
         let mut result = Ok(());
         let then = match when_away {
             WhenAway::GoOn if kind == EventKind::Begin => {
@@ -287,7 +274,7 @@ impl<'s, 'a> Chain<'s, 'a> {
                 "the request is refused"
             }
             WhenAway::Refuse => {
-                hearing.chain.abort(at, status);
+                hearing.chain.abort(at, status, "the application's server did not answer".into());
                 "the event is dropped, and the call is ended"
             }
         };
@@ -327,10 +314,17 @@ impl<'s, 'a> Chain<'s, 'a> {
         self.all.notice(at, kind, format!("{why}; {then}"), &self.step.env, &mut self.step.effects);
     }
 
-    pub(super) fn abort(&mut self, at: usize, status: StatusCode) {
+    pub(super) fn notice(&mut self, at: usize, kind: NoticeKind, text: &str) {
+        self.all.notice(at, kind, text.into(), &self.step.env, &mut self.step.effects);
+    }
+
+    pub(super) fn abort(&mut self, at: usize, status: StatusCode, reason: String) {
         self.blame(at);
         self.all.member(at).timers.clear();
-        self.hang_up_all(at, Why::Application, Some(Answer::new(status)));
+        let answer = Some(Answer::new(status));
+        self.because(format!("{reason:.300}"), |chain| {
+            chain.hang_up_all(at, Why::Application, answer)
+        });
     }
 }
 
@@ -345,8 +339,9 @@ impl Hearing<'_, '_, '_> {
             let Err(refused) = self.act(action.clone()) else { continue };
             let (kind, reason) = (refused.kind, format!("action {}: {refused}", index + 1));
             // An older engine could not read a record in which such an action waits.
-            let is_readable = !action.is_outside_calls()
-                || self.chain.step.env.setting.schema_max >= SCHEMA_FLOWS;
+            let schema = self.chain.step.env.setting.schema_max;
+            let is_readable = (!action.is_outside_calls() || schema >= SCHEMA_FLOWS)
+                && (!action.needs_schema_5() || schema >= SCHEMA_STREAMS);
             let event = Happened::Refused { action, refused };
             let is_told = hears
                 && is_readable
@@ -364,14 +359,9 @@ impl Hearing<'_, '_, '_> {
             } else if !is_told {
                 return Err(Refused::new(kind, reason));
             }
-            self.chain.all.notice(
-                at,
-                NoticeKind::Refused,
-                reason,
-                &self.chain.step.env,
-                &mut self.chain.step.effects,
-            );
-            self.holds = true;
+            self.chain.notice(at, NoticeKind::Refused, &reason);
+            self.scope().note_error(&reason);
+            self.did.holds = true;
             break;
         }
         Ok(())
@@ -379,15 +369,20 @@ impl Hearing<'_, '_, '_> {
 
     /// Does what the application has left undone, and begins the legs that it has planned.
     fn finish(mut self, result: Result<(), Refused>) {
-        let mut result =
-            result.and_then(|()| self.check_edited()).and_then(|()| self.answer_for_verbs());
+        let mut result = result
+            .and_then(|()| self.scope().check_edited())
+            .and_then(|()| self.answer_for_verbs());
         let (at, kind) = (self.at, self.event.event.kind());
         let member = self.chain.all.member(at);
-        let is_undecided = member.is_open(CALLER) && self.plans.is_empty() && !self.holds;
+        let is_undecided = member.is_open(CALLER) && self.plans.is_empty() && !self.did.holds;
         if kind == EventKind::Begin && is_undecided && result.is_ok() {
             result = self.act(Action::Next {});
         }
-        let Self { chain, event, plans, holds, had_leg, timers, .. } = self;
+        if let Err(refused) = &result {
+            self.scope().note_error(&refused.reason);
+        }
+        let Self { chain, event, plans, had_leg, did: Did { holds, timers, .. }, .. } = self;
+        chain.all.report(at, &event, &chain.step.env, &mut chain.step.effects);
         match result {
             Ok(()) => {}
             // A caller that gives up while it waits is nothing to tell an operator. But an
@@ -395,25 +390,13 @@ impl Hearing<'_, '_, '_> {
             // its charge.
             Err(refused) if refused.kind == RefusedKind::TooLate => {
                 if kind == EventKind::Ended {
-                    chain.all.notice(
-                        at,
-                        NoticeKind::Refused,
-                        format!("after Ended: {refused}"),
-                        &chain.step.env,
-                        &mut chain.step.effects,
-                    );
+                    chain.notice(at, NoticeKind::Refused, &format!("after Ended: {refused}"));
                 }
             }
             Err(refused) => {
                 let text = format!("after {kind:?}: {refused}; the call is ended");
-                chain.all.notice(
-                    at,
-                    NoticeKind::Refused,
-                    text,
-                    &chain.step.env,
-                    &mut chain.step.effects,
-                );
-                chain.abort(at, StatusCode::SERVER_INTERNAL_ERROR);
+                chain.notice(at, NoticeKind::Refused, &text);
+                chain.abort(at, StatusCode::SERVER_INTERNAL_ERROR, text);
             }
         }
         for (name, plan) in plans {
@@ -429,12 +412,15 @@ impl Hearing<'_, '_, '_> {
         let has_failed = kind == EventKind::Failed
             || kind == EventKind::Replied && chain.all.member(at).failure.is_some();
         if has_failed && !holds {
-            chain.end_leftovers(at, Why::Failed, true);
-        } else if let Happened::Ended { leg, why } = &event.event
+            chain.end_leftovers(at, Why::Failed, true, "a dialled leg has failed");
+        } else if event.ends_bot && !holds {
+            let why = if kind == EventKind::CopyEnded { Why::OtherHungUp } else { Why::Failed };
+            chain.end_leftovers(at, why, true, "the bot has gone");
+        } else if let Happened::Ended { leg, why, .. } = &event.event
             && !holds
             && !event.is_own
         {
-            chain.end_leftovers(at, mirrored(*why), leg != CALLER);
+            chain.end_leftovers(at, mirrored(*why), leg != CALLER, "another leg has ended");
         }
         if !holds && matches!(kind, EventKind::Replied | EventKind::Timer | EventKind::Answered) {
             chain.all.note_stranded(at, kind, &chain.step.env, &mut chain.step.effects);

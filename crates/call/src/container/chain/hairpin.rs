@@ -2,7 +2,7 @@
 //! rings, forwards and routes as for any caller (decision 50).
 
 use bytes::Bytes;
-use interface::identity::{Identity, MWI, TRANSFER};
+use interface::identity::{Identity, MWI, QUEUE, TRANSFER};
 use interface::{Refused, Target};
 use vocab::HAIRPIN;
 
@@ -23,7 +23,9 @@ impl Member {
         let Target { via, path, edge, replaces, .. } = target;
         let is_plain = via.is_none() && path.is_empty() && edge.is_none() && replaces.is_none();
         let is_own = || valid::uri(&target.uri).is_ok_and(|uri| setting.is_hairpinned(&uri));
-        if self.name == TRANSFER || is_plain && !self.is_built_in() && is_own() {
+        if self.name == TRANSFER
+            || is_plain && (!self.is_built_in() || self.name == QUEUE) && is_own()
+        {
             // With a next hop, the URI need not name a host or a transport that can be dialled.
             let callee = valid::callee(&target.clone().via("hairpin"))?;
             return Ok(Callee { way: TargetRoute::hairpin(), ..callee });

@@ -10,6 +10,7 @@ use servlet::EndReason;
 use sip_message::{HeaderName, StatusCode};
 
 use super::Chain;
+use crate::io::outside::NoticeKind;
 use crate::message::answer::{Answer, rank};
 use crate::message::header_rules;
 use crate::roles::third_party;
@@ -129,11 +130,13 @@ impl Chain<'_, '_> {
     pub(super) fn gone(&mut self, at: usize, name: &str, why: Why) {
         let partners = self.all.member(at).partners(name);
         self.all.member(at).remove(name);
-        self.all.queue(at, Happened::Ended { leg: name.into(), why }, &self.step.env);
+        let ended = self.all.members[at].ended(name, why, self.reason.as_deref());
+        self.all.queue(at, ended, &self.step.env);
         for partner in partners {
             let member = self.all.member(at);
             if member.partners(&partner).is_empty() && !member.keeps(&partner) {
-                self.hang_up(at, &partner, mirrored(why), None);
+                let reason = "its linked leg has ended, and `link` did not `keep` it".into();
+                self.because(reason, |chain| chain.hang_up(at, &partner, mirrored(why), None));
             }
         }
     }
@@ -145,7 +148,8 @@ impl Chain<'_, '_> {
             self.cancel_partners(at, CALLER);
         }
         let Some(end) = self.all.member(at).remove(name) else { return };
-        let ended = Waiting::new(Happened::Ended { leg: name.into(), why }, &self.step.env);
+        let ended = self.all.members[at].ended(name, why, self.reason.as_deref());
+        let ended = Waiting::new(ended, &self.step.env);
         // A caller that has waited too long takes the other legs with it.
         let is_own = !is_refusal || end.to == To::Request || why == Why::Application;
         self.all.member(at).waiting.push(Waiting { is_own, ..ended });
@@ -171,7 +175,10 @@ impl Chain<'_, '_> {
             }
             To::Member { .. } => {
                 if let Some((other, name)) = self.all.across(at, to) {
+                    // The links of one application mean nothing to the author of another one.
+                    let own = self.reason.take_if(|_| why != Why::Application);
                     self.gone(other, &name, mirrored(why));
+                    self.reason = self.reason.take().or(own);
                 }
             }
             To::Servlet { server_tx } => {
@@ -193,7 +200,7 @@ impl Chain<'_, '_> {
     }
 
     /// After a leg has failed or ended, the others end unless they have something to wait for.
-    pub(super) fn end_leftovers(&mut self, at: usize, why: Why, may_ring: bool) {
+    pub(super) fn end_leftovers(&mut self, at: usize, why: Why, may_ring: bool, after: &str) {
         let member = &self.all.members[at];
         let rings = member.ends.iter().any(|end| member.is_calling(&end.name));
         let hears_more = member.waiting.iter().any(|waiting| {
@@ -207,14 +214,19 @@ impl Chain<'_, '_> {
                 || hears_more
                 || self.all.awaits_verb(at, &self.step.call.crossing)
                 || self.all.has_open(at, OpenKind::Ask));
-        if waits || !member.links.is_empty() {
+        if waits || member.is_ending || !member.links.is_empty() {
             return;
+        }
+        let reason = format!("{after}, and the step after that did not hold, dial, link or play");
+        if !member.is_built_in() && member.ends.iter().any(|it| it.state == LegState::Answered) {
+            self.notice(at, NoticeKind::LeftOver, &format!("an answered leg is ended: {reason}"));
         }
         let failure = self.all.member(at).failure.take();
         if let Some(failure) = failure.as_ref().filter(|_| why == Why::Failed) {
             self.step.ended_by = failure.by.clone();
         }
-        self.hang_up_all(at, why, failure.and_then(Failure::into_answer));
+        let answer = failure.and_then(Failure::into_answer);
+        self.because(reason, |chain| chain.hang_up_all(at, why, answer));
     }
 
     /// Parts two applications that are left with each other, without a phone and with nothing to

@@ -87,7 +87,7 @@ impl Hearing<'_, '_, '_> {
             ),
             Err(refusal) => self.chain.hang_up(at, CALLER, Why::Failed, Some(*refusal)),
         }
-        self.holds = true;
+        self.did.holds = true;
         Ok(())
     }
 }

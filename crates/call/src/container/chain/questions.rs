@@ -20,8 +20,8 @@ use crate::io::outside::{
     Affinity, CallId, Notice, NoticeKind, Question, QuestionId, Replied, Whom,
 };
 use crate::io::valid::{self, at_most};
-use crate::setting::{Env, SCHEMA_FLOWS};
-use crate::state::chain::{Applications, Open, OpenKind};
+use crate::setting::{Env, SCHEMA_FLOWS, Setting};
+use crate::state::chain::{Applications, Member, Open, OpenKind};
 
 /// How long a service is told something before it is given up.
 pub(super) const TELL_FOR: Duration = Duration::from_secs(86_400);
@@ -35,6 +35,25 @@ const NAMES_KEPT: usize = 32;
 fn pause(age: Duration) -> Duration {
     let soon = (age / 2).clamp(Duration::from_millis(250), Duration::from_secs(1));
     soon.max(age / 20).min(Duration::from_secs(30))
+}
+
+impl Member {
+    pub(super) fn check_service(&self, service: &str, setting: &Setting) -> Result<(), Refused> {
+        if [interface::RESOURCES, interface::CALLS].contains(&service)
+            || setting.deployed(&self.name).is_some_and(|it| it.services.contains(service))
+        {
+            return Ok(());
+        }
+        let needed = match service {
+            interface::BACKUP => "`may_order_backup = true`",
+            _ => "[service.NAME]",
+        };
+        let reason = format!(
+            "the application has no service {service:?}: it needs {needed} in the configuration, \
+             and in Rust its name in SERVICES"
+        );
+        Err(Refused::new(RefusedKind::Unknown, reason))
+    }
 }
 
 impl Applications {
@@ -54,19 +73,11 @@ impl Applications {
             return Ok(());
         }
         let member = &mut self.members[at];
-        let deployed = env.setting.deployed(&member.name);
-        if service != interface::RESOURCES
-            && !deployed.is_some_and(|deployed| deployed.services.contains(&service))
-        {
-            let reason = format!(
-                "the application has no service {service:?}: it needs [service.NAME] in the \
-                 configuration, and in Rust its name in SERVICES"
-            );
-            return Err(Refused::new(RefusedKind::Unknown, reason));
-        }
+        member.check_service(&service, env.setting)?;
         let body = valid::printed(body, "bytes in a question")?;
         let questions = self.questions.iter();
-        let mut open = questions.filter(|it| it.kind == kind && it.application == member.name);
+        let mut open = questions
+            .filter(|it| it.kind == kind && it.application == member.name && !it.is_status());
         at_most(open.clone().count() + 1, OPEN_MAX, "open questions in one call")?;
         let is_taken = match kind {
             OpenKind::Tell => member.told.iter().any(|told| *told == name),
@@ -267,8 +278,8 @@ impl Chain<'_, '_> {
         {
             let text =
                 format!("its server did not answer within {:?}: the call is ended", open.within);
-            self.all.notice(at, NoticeKind::Away, text, &self.step.env, &mut self.step.effects);
-            self.abort(at, StatusCode::SERVICE_UNAVAILABLE);
+            self.notice(at, NoticeKind::Away, &text);
+            self.abort(at, StatusCode::SERVICE_UNAVAILABLE, text);
         }
         if self.all.member(at).ends.is_empty() && !begins && open.within < KEPT_FOR {
             open.until = self.step.env.now + (KEPT_FOR - open.within);

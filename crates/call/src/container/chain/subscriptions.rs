@@ -183,7 +183,7 @@ impl Hearing<'_, '_, '_> {
         } else if self.end(name).is_ok() {
             return not_now(format!("there is a leg {name:?} already"));
         } else if method == "SUBSCRIBE" {
-            self.hears(EventKind::Request, "request")?;
+            self.scope().hears(EventKind::Request, "request")?;
         }
         let clients = self.chain.step.call.crossing.clients.len();
         at_most(clients + 1, CLIENTS_MAX, "subscriptions and requests outside a dialog")?;
@@ -199,7 +199,7 @@ impl Hearing<'_, '_, '_> {
         let order = NewRequest { application, method, callee, from, content, edits, forwards };
         let leg = subscriber::begin(self.chain.step, order);
         member.ends.push(End::calling(name, To::Subscription { leg }, None));
-        (member.had_legs, self.holds) = (true, true);
+        (member.had_legs, self.did.holds) = (true, true);
         Ok(())
     }
 
@@ -247,7 +247,7 @@ impl Chain<'_, '_> {
                 self.all.member(at).remove(&leg);
                 let ended = Waiting {
                     is_own: true,
-                    ..Waiting::new(Happened::Ended { leg, why }, &self.step.env)
+                    ..Waiting::new(self.all.members[at].ended(&leg, why, None), &self.step.env)
                 };
                 self.all.member(at).waiting.push(ended);
             }

@@ -1,6 +1,7 @@
 //! Calls with applications, stepped by hand. The test plays the server of each application, so it
 //! can answer any event with any actions, at any later moment.
 
+mod agents;
 mod asking;
 mod connected;
 mod corners;
@@ -15,6 +16,7 @@ mod random;
 mod referring;
 mod refusing;
 mod reliable;
+mod sessions;
 mod sound;
 mod sound_corners;
 mod subscribing;

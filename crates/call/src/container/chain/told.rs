@@ -1,29 +1,105 @@
 //! Events that outside programs send to an application. An event may begin a call. A repeated event
 //! is recognised by its idempotency key, and is delivered only once.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use interface::EventKind;
 use interface::protocol::Happened;
+use interface::{EventKind, Refused, Value, json};
 
+use super::actions::not_now;
 use super::begin::origin_of;
+use super::scope::Scope;
 use crate::io::outbox::Outbox;
 use crate::io::outside::{CallId, Heard, Notice, NoticeKind, Told};
 use crate::io::valid;
 use crate::setting::{Env, number_of};
-use crate::state::chain::{Applications, Member, Remembered};
+use crate::state::chain::{Applications, Member, Remembered, Waiting};
+use crate::state::crossing::Crossing;
 
 /// How long an idempotency key is remembered, also after its call has ended.
 const REMEMBERED_FOR: Duration = Duration::from_secs(3_600);
 /// Idempotency keys in one record.
 const REMEMBERED_MAX: usize = 1_024;
+/// The same for events from other calls. These repeat an event within seconds, and a queue gets
+/// many, so the oldest key makes room.
+const OF_CALL_FOR: Duration = Duration::from_secs(120);
+const OF_CALLS_MAX: usize = 256;
+/// Bytes of the answers that one record keeps for programs. The oldest make room.
+const ANSWERS_BYTES_MAX: usize = 32 * 1024;
+
+fn hash_of(told: &Told, env: &Env<'_>) -> u64 {
+    let parts = [&b"told"[..], told.application.as_bytes(), told.idempotency_key.as_bytes()];
+    env.setting.secret.authenticate(&parts)
+}
+
+impl Scope<'_> {
+    pub(super) fn respond(&mut self, body: &Value) -> Result<(), Refused> {
+        if self.event.event.kind() != EventKind::Told {
+            return not_now("`respond` answers the event `told`, in the step of that event");
+        }
+        let answer = valid::printed(body, "bytes in an answer")?;
+        let mut bytes = answer.len();
+        for known in self.all.remembered.iter_mut().rev() {
+            bytes += known.answer.len();
+            if known.hash == self.event.told {
+                known.answer = answer.clone();
+            } else if bytes > ANSWERS_BYTES_MAX && !std::mem::take(&mut known.answer).is_empty() {
+                known.error = "its answer is forgotten".into();
+            }
+        }
+        Ok(())
+    }
+
+    /// A program that waits for this step is to learn that it has failed.
+    pub(super) fn note_error(&mut self, error: &str) {
+        let all = self.all.remembered.iter_mut();
+        all.filter(|it| it.hash == self.event.told)
+            .for_each(|it| it.error = format!("{error:.200}"));
+    }
+}
 
 impl Applications {
+    /// An id that ends in 0 stands for any call of its record.
+    fn meant_by(&self, told: &Told, env: &Env<'_>) -> Option<usize> {
+        let is_id = |origin| CallId(env.key, origin).to_string().eq_ignore_ascii_case(&told.key);
+        self.members.iter().position(|member| {
+            let is_meant =
+                if told.may_begin() { member.is_named } else { is_id(member.origin) || is_id(0) };
+            member.name == told.application && is_meant
+        })
+    }
+
+    /// Answers [`Told::is_read`] with JSON. A step is done when a pause that it ordered holds.
+    pub(super) fn read(&self, told: &Told, crossing: &Crossing, env: &Env<'_>) -> Heard {
+        let (at, hash) = (self.meant_by(told, env), hash_of(told, env));
+        let (member, known) =
+            (at.map(|at| &self.members[at]), self.remembered.iter().find(|it| it.hash == hash));
+        let Some(origin) = member.map(|it| it.origin).or(known.map(|it| it.origin)) else {
+            return Heard::Nobody;
+        };
+        let value = |json: &[u8]| valid::json(json).unwrap_or_default();
+        let legs: BTreeMap<_, _> =
+            member.iter().flat_map(|it| &it.ends).map(|it| (&it.name, it.state)).collect();
+        let (call, state) =
+            (CallId(env.key, origin).to_string(), member.map(|it| value(&it.state)));
+        let mut read = json!({ "call": call, "state": state, "legs": legs });
+        let is_pending = at.is_some_and(|at| {
+            self.members[at].waiting.iter().any(|it| it.told == hash)
+                || self.doings(at, crossing).any(|it| it.erase_from.is_some() && it.place.is_some())
+        });
+        match known.filter(|_| !is_pending) {
+            Some(known) if known.error.is_empty() => read["answer"] = value(&known.answer),
+            Some(known) => read["error"] = known.error.as_str().into(),
+            None => {}
+        }
+        Heard::Taken { call: read.to_string(), is_repeated: true, is_unprotected: false }
+    }
+
     pub(super) fn on_told(&mut self, told: &Told, env: &Env<'_>, effects: &mut Outbox) -> Heard {
         let (now, key, setting) = (env.now, env.key, env.setting);
         let name = &told.application;
-        let parts = [&b"told"[..], name.as_bytes(), told.idempotency_key.as_bytes()];
-        let hash = setting.secret.authenticate(&parts);
+        let hash = hash_of(told, env);
         self.remembered.retain(|remembered| remembered.until > now);
         if let Some(known) = self.remembered.iter().find(|it| it.hash == hash) {
             return Heard::Taken {
@@ -33,19 +109,17 @@ impl Applications {
             };
         }
         let Ok(body) = valid::json(&told.body) else { return Heard::Invalid };
-        let found = self.members.iter().position(|member| {
-            let is_meant = match told.may_begin() {
-                true => member.is_named,
-                false => CallId(key, member.origin).to_string().eq_ignore_ascii_case(&told.key),
-            };
-            member.name == *name && is_meant
-        });
+        let found = self.meant_by(told, env);
         let hears = setting.deployed(name).is_some_and(|it| it.events.contains(&EventKind::Told));
         let may_begin = told.may_begin() && setting.chain.iter().any(|it| it.name == *name);
         if !hears || found.is_none() && !may_begin {
             return Heard::Nobody;
         }
-        if self.remembered.len() >= REMEMBERED_MAX {
+        let is_of_call = told.is_of_call();
+        let like = self.remembered.iter().filter(|it| it.is_of_call == is_of_call).count();
+        if is_of_call && like >= OF_CALLS_MAX {
+            self.remembered.extract_if(.., |it| it.is_of_call).next();
+        } else if like >= REMEMBERED_MAX {
             let text = format!("an event was refused: its key has had {REMEMBERED_MAX} in an hour");
             effects.push(Notice::effect(name, key, NoticeKind::Full, text));
             return Heard::Full;
@@ -73,9 +147,15 @@ impl Applications {
         if !self.has_room(at, &event, env, effects) {
             return Heard::Full;
         }
-        self.queue(at, event, env);
-        let (origin, until) = (self.member(at).origin, now + REMEMBERED_FOR);
-        self.remembered.push(Remembered { hash, origin, application: number_of(name), until });
+        self.member(at).waiting.push(Waiting { told: hash, ..Waiting::new(event, env) });
+        self.remembered.push(Remembered {
+            hash,
+            origin: self.members[at].origin,
+            application: number_of(name),
+            until: now + if is_of_call { OF_CALL_FOR } else { REMEMBERED_FOR },
+            is_of_call,
+            ..Remembered::default()
+        });
         Heard::Taken {
             call: self.call_id(at, env).to_string(),
             is_repeated: false,

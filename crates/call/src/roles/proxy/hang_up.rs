@@ -43,7 +43,7 @@ pub(crate) fn all(
                 bye(step, &account.call_id, callee, caller);
             }
         }
-        end(&mut step.call.crossing.proxied, &mut step.accounts, at, why, "rehome", &step.env);
+        end(&mut step.call.crossing, &mut step.accounts, at, why, "rehome", &step.env);
         ended += 1;
     }
     ended

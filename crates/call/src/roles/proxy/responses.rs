@@ -17,7 +17,6 @@ use crate::setting::Env;
 use crate::state::client_transaction::{Cancel, Purpose};
 use crate::state::crossing::Crossing;
 use crate::state::local::Local;
-use crate::state::proxy::Proxied;
 use crate::stepper::Stepper;
 use crate::transaction::Packet;
 use crate::ua::invite::answered_elsewhere;
@@ -106,7 +105,7 @@ pub(crate) fn on_timeout(step: &mut Stepper<'_>, index: usize, server_tx: u16) {
         return take(step, index, server_tx, timeout);
     }
     super::end_all(
-        &mut step.call.crossing.proxied,
+        &mut step.call.crossing,
         &mut step.accounts,
         EndReason::Lost,
         |proxied| proxied.server_tx == Some(server_tx),
@@ -131,7 +130,7 @@ fn take(step: &mut Stepper<'_>, index: usize, server_tx: u16, mut response: Resp
     client_tx.is_acknowledged |= is_new_answer;
     if client_tx.is_in_dialog {
         note_within(
-            &mut step.call.crossing.proxied,
+            &mut step.call.crossing,
             &mut step.accounts,
             &mut response,
             step.heard,
@@ -146,6 +145,7 @@ fn take(step: &mut Stepper<'_>, index: usize, server_tx: u16, mut response: Resp
             .for_each(|at| on_failure(step, at, server_tx, response.clone()));
     }
     if let Some(at) = waiting {
+        super::events::responded(&mut step.call.crossing, at, response.status, &step.env);
         let proxied = &mut step.call.crossing.proxied[at];
         header_rules::apply(&proxied.to_caller, &mut response.headers);
         if response.status.is_success() {
@@ -174,7 +174,7 @@ fn take(step: &mut Stepper<'_>, index: usize, server_tx: u16, mut response: Resp
         cancel(step, server_tx, Some(&answered_elsewhere()));
         if let Some(at) = waiting.filter(|_| !stays) {
             end(
-                &mut step.call.crossing.proxied,
+                &mut step.call.crossing,
                 &mut step.accounts,
                 at,
                 EndReason::Ended,
@@ -224,7 +224,7 @@ fn on_failure(step: &mut Stepper<'_>, at: usize, server_tx: u16, mut response: R
     forward(step, server_tx, &response);
     match response.status {
         StatusCode::REQUEST_TERMINATED => end(
-            &mut step.call.crossing.proxied,
+            &mut step.call.crossing,
             &mut step.accounts,
             at,
             EndReason::Cancelled,
@@ -232,7 +232,7 @@ fn on_failure(step: &mut Stepper<'_>, at: usize, server_tx: u16, mut response: R
             &step.env,
         ),
         StatusCode::REQUEST_TIMEOUT => end(
-            &mut step.call.crossing.proxied,
+            &mut step.call.crossing,
             &mut step.accounts,
             at,
             EndReason::Failed(response.status),
@@ -240,7 +240,7 @@ fn on_failure(step: &mut Stepper<'_>, at: usize, server_tx: u16, mut response: R
             &step.env,
         ),
         status => end(
-            &mut step.call.crossing.proxied,
+            &mut step.call.crossing,
             &mut step.accounts,
             at,
             EndReason::Failed(status),
@@ -284,13 +284,14 @@ fn note_callee(
 
 /// A response within a dialog refreshes it, or ends it.
 fn note_within(
-    all: &mut Vec<Proxied>,
+    crossing: &mut Crossing,
     accounts: &mut Vec<Cdr>,
     response: &mut Response,
     heard: Option<Peer>,
     env: &Env<'_>,
 ) -> Option<()> {
     let (status, method) = (response.status, response.headers.cseq().ok()?.method);
+    let all = &mut crossing.proxied;
     let at = all.iter_mut().position(|proxied| proxied.sides(&response.headers).is_some())?;
     let proxied = &mut all[at];
     let (sender, receiver, by_caller) = proxied.sides(&response.headers)?;
@@ -311,14 +312,14 @@ fn note_within(
         if proxied.callees.is_empty() && proxied.server_tx.is_none() {
             match is_bye {
                 true => end(
-                    all,
+                    crossing,
                     accounts,
                     at,
                     EndReason::Bye,
                     if by_caller { "caller" } else { "callee" },
                     env,
                 ),
-                false => end(all, accounts, at, EndReason::Lost, "rehome", env),
+                false => end(crossing, accounts, at, EndReason::Lost, "rehome", env),
             }
         }
     }

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use interface::EventKind;
-use interface::host::{Deployed, Remote, Runs, WhenAway};
+use interface::host::{Deployed, KeyHeader, Remote, Runs, WhenAway};
 use serde::Deserialize;
 
 use super::section::Section;
@@ -53,6 +53,7 @@ struct Keys {
     patience_s: Option<u64>,
     #[serde(default)]
     when_away: WhenAway,
+    key: Option<KeyHeader>,
 }
 
 /// Reads a section whose name the program does not know.
@@ -139,6 +140,7 @@ fn patience(section: &Section<'_>, keys: &Keys, findings: &mut Findings<'_>) -> 
         within: keys.within_ms.map_or(default.within, Duration::from_millis),
         patience: keys.patience_s.map_or(default.patience, Duration::from_secs),
         when_away: keys.when_away,
+        key: keys.key,
     }
 }
 

@@ -14,7 +14,8 @@ use crate::secrets::Secret;
 use crate::sections::sites::Protection;
 
 /// The keys of [`Common`], which no application gets as its settings.
-pub(super) const COMMON_KEYS: [&str; 4] = ["early", "token", "token_file", "told_per_s"];
+pub(super) const COMMON_KEYS: [&str; 5] =
+    ["early", "may_order_backup", "token", "token_file", "told_per_s"];
 
 /// What every section may say.
 #[derive(Clone, Debug, Deserialize)]
@@ -22,6 +23,8 @@ pub(super) const COMMON_KEYS: [&str; 4] = ["early", "token", "token_file", "told
 pub struct Common {
     /// The application's calls cross to the other site while they ring.
     pub early: bool,
+    /// It has the service [`interface::BACKUP`].
+    pub may_order_backup: bool,
     /// The level of its calls, in place of `sites.protection`.
     #[serde(skip)]
     pub protection: Option<Protection>,
@@ -34,7 +37,14 @@ pub struct Common {
 
 impl Default for Common {
     fn default() -> Self {
-        Self { early: false, protection: None, token: None, token_file: None, told_per_s: 100 }
+        Self {
+            early: false,
+            may_order_backup: false,
+            protection: None,
+            token: None,
+            token_file: None,
+            told_per_s: 100,
+        }
     }
 }
 

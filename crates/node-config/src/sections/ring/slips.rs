@@ -140,7 +140,8 @@ impl Office<'_> {
         let mut menus = self.config.menus.iter().flat_map(|all| all.menus.values());
         let is_it = |number: &String| Number::is_same(&to.name, number, self.config.plan);
         let is_taken = menus.any(|menu| menu.domain == to.domain && menu.numbers.iter().any(is_it))
-            || self.config.conference.iter().any(|room| is_it(&room.number));
+            || self.config.conference.iter().any(|room| is_it(&room.number))
+            || self.config.call_queue.iter().any(|queue| is_it(&queue.number));
         (is_taken && self.ring.domains.contains(&to.domain)).then(|| {
             format!("a menu or a conference cannot be a target: name a user in place of `{target}`")
         })

@@ -103,6 +103,7 @@ pub(crate) fn install(config: &mut Resolved, findings: &mut Findings<'_>) {
         next_hops::check(&office, findings);
         ring::check(&office, findings);
         tap::conferences(&office, findings);
+        crate::sections::call_queue::check(&office, findings);
         findings.tenant = None;
         let is_shared = |name: &String| office.trunk.iter().any(|it| it.shared && it.name == *name);
         let hops = || office.b2bua.iter().flat_map(next_hops::hops);
@@ -112,6 +113,7 @@ pub(crate) fn install(config: &mut Resolved, findings: &mut Findings<'_>) {
         }
         let read = office.file;
         (tenant.b2bua, tenant.ring, tenant.conference) = (read.b2bua, read.ring, read.conference);
+        tenant.call_queue = read.call_queue;
         tenant.home_prefixes = read.users.map(|it| it.home_prefixes);
         tenant.emergency = read.admission.map(|it| it.emergency);
     }

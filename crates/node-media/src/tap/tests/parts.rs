@@ -8,8 +8,8 @@ use tokio::sync::Semaphore;
 
 use super::*;
 use crate::tap::dtmf::Keys;
-use crate::tap::recording::Tape;
 use crate::tap::rtp::{Frame, Stream};
+use crate::tap::tape::Tape;
 
 fn frame(timestamp: u32, sample: i16, count: usize) -> Frame {
     Frame { source: 1, timestamp, samples: vec![sample; count].into() }
@@ -19,18 +19,18 @@ fn frame(timestamp: u32, sample: i16, count: usize) -> Frame {
 fn a_tape_sorts_packets_keeps_pauses_and_believes_no_leap() {
     let (mut tape, room) = (Tape::default(), Arc::new(Semaphore::new(1 << 20)));
     for (timestamp, sample) in [(u32::MAX - 1, 1), (2, 3), (0, 2), (6, 4), (1 << 30, 5)] {
-        assert!(tape.add(&frame(timestamp, sample, 2), usize::MAX, &room));
+        assert!(tape.add(0, &frame(timestamp, sample, 2), usize::MAX, &room));
     }
-    assert!(tape.samples.starts_with(&[1, 1, 2, 2, 3, 3, 0, 0, 4, 4]));
-    assert!(tape.samples.ends_with(&[5, 5]));
+    assert!(tape.tracks[0].samples.starts_with(&[1, 1, 2, 2, 3, 3, 0, 0, 4, 4]));
+    assert!(tape.tracks[0].samples.ends_with(&[5, 5]));
 }
 
 #[test]
 fn a_tape_ends_at_its_length_or_with_the_memory_and_gives_that_back() {
     let (mut tape, room) = (Tape::default(), Arc::new(Semaphore::new(200)));
-    assert!(!tape.add(&frame(0, 1, 160), 100, &room));
-    assert!(!Tape::default().add(&frame(0, 1, 160), 1_000, &room));
-    assert_eq!(tape.samples.len(), 100);
+    assert!(!tape.add(0, &frame(0, 1, 160), 100, &room));
+    assert!(!Tape::default().add(0, &frame(0, 1, 160), 1_000, &room));
+    assert_eq!(tape.tracks[0].samples.len(), 100);
     drop(tape);
     assert_eq!(room.available_permits(), 200);
 }

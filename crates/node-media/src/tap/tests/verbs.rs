@@ -154,7 +154,10 @@ async fn another_codec(tap: &Tapped) {
     tap.done("g722", Task::Delete).await;
 }
 
-async fn accept(listener: &TcpListener, tls: Option<&CertificateFiles>) -> Option<WebSocket> {
+pub(super) async fn accept(
+    listener: &TcpListener,
+    tls: Option<&CertificateFiles>,
+) -> Option<WebSocket> {
     let (stream, _) = timeout(PATIENCE, listener.accept()).await.unwrap().unwrap();
     let mut stream: Box<dyn Transport> = Box::new(stream);
     if let Some(files) = tls {
@@ -167,7 +170,7 @@ async fn accept(listener: &TcpListener, tls: Option<&CertificateFiles>) -> Optio
     tokio_tungstenite::accept_async(stream).await.ok()
 }
 
-async fn next(socket: &mut WebSocket) -> Message {
+pub(super) async fn next(socket: &mut WebSocket) -> Message {
     timeout(PATIENCE, socket.next()).await.unwrap().unwrap().unwrap()
 }
 
@@ -216,6 +219,7 @@ async fn refusals(tap: &Tapped, untrusted: &CertificateFiles) {
         session: "no".into(),
         party: Party::A,
         task: Task::Delete,
+        verb: None,
         renews_dtls: false,
         ends: Default::default(),
     };

@@ -127,7 +127,15 @@ impl Site {
         };
         let next = (page.len() == limit).then(|| page.last().map(CallKey::to_string));
         let lines = page.iter().filter_map(|key| replica.get(now, *key));
-        let calls = lines.map(|story| crate::roles::status::call_line(&story)).collect();
+        let mut calls: Vec<_> =
+            lines.map(|story| crate::roles::status::call_line(&story)).collect();
+        for record in replica.copy(now, cursor, if marked { 0 } else { limit }) {
+            let at = calls.binary_search_by_key(&&record.header.key.to_string(), |line| &line.key);
+            if let Some((at, parties)) = at.ok().zip(super::search::parties(&record, now, "")) {
+                let line = &mut calls[at];
+                (line.from, line.to, line.id) = (Some(parties.from), Some(parties.to), parties.id);
+            }
+        }
         let partitions = replica.map().partitions.len().max(1) as u64;
         Body::json(&CallsReply { calls, next: next.flatten(), not_searched: 0, partitions })
     }

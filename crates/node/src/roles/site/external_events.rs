@@ -15,6 +15,8 @@ use super::resources;
 use crate::admin::resources::Access;
 use crate::admin::{Answer, Body, Posted, Refusal, Tell, end};
 
+/// In place of the application of a client that only reads, and so counts as no event.
+const READ: &str = "rehome.read";
 const SECOND: Duration = Duration::from_secs(1);
 
 pub(crate) struct ExternalEvents {
@@ -88,14 +90,18 @@ impl ExternalEvents {
         answer: oneshot::Sender<Answer>,
     ) -> Option<engine::Input> {
         self.forget_those_gone();
+        let is_read = posted.as_ref().is_ok_and(|posted| posted.body.is_empty());
         let admitted = match self.entrances.get_mut(&application) {
+            Some(_) if is_read => posted,
+            None if is_read && application == interface::identity::QUEUE => posted,
             Some(entrance) => posted.and_then(|posted| entrance.rate.take(now).map(|()| posted)),
             None => Err(Refusal {
                 status: 404,
                 error: format!("no application `{application}` is here; see `rehome applications`"),
             }),
         };
-        let client = Client { application: application.clone(), answer };
+        let client =
+            Client { application: if is_read { READ.into() } else { application.clone() }, answer };
         let Posted { key, idempotency_key, body } = match admitted {
             Ok(posted) => posted,
             Err(refusal) => {
@@ -178,6 +184,7 @@ impl ExternalEvents {
             let answer = match client.application.as_str() {
                 interface::RESOURCES => answer_of_resource(heard),
                 termination::APPLICATION => end::answer_of(&heard),
+                READ => answer_of_read(heard),
                 _ => answer_of(heard),
             };
             self.answer(client, answer);
@@ -222,6 +229,20 @@ fn answer_of(heard: Heard) -> Answer {
         }
     };
     Err(Refusal { status, error: error.into() })
+}
+
+fn answer_of_read(heard: Heard) -> Answer {
+    match heard {
+        Heard::Taken { call, .. } => Body::json(&call.parse::<serde_json::Value>().ok()),
+        Heard::Nobody => Err(Refusal {
+            status: 404,
+            error: "the application has no state under this key".into(),
+        }),
+        Heard::Invalid | Heard::Full | Heard::NotNow => Err(Refusal {
+            status: 503,
+            error: "a site is starting, silent or not upgraded: try again".into(),
+        }),
+    }
 }
 
 fn answer_of_resource(heard: Heard) -> Answer {

@@ -14,7 +14,8 @@ use vocab::Instant;
 const LINES_PER_S: u32 = 5;
 /// Characters of a text, which may quote what a peer or a server sent.
 const TEXT_MAX: usize = 512;
-const OF_PHONES: [NoticeKind; 8] = [
+const OF_PHONES: [NoticeKind; 9] = [
+    NoticeKind::LeftOver,
     NoticeKind::ByeChallenged,
     NoticeKind::NotAllowed,
     NoticeKind::PhoneEvicted,
@@ -60,8 +61,8 @@ impl Notices {
             // The text names the phone.
             tracing::debug!(%call, kind = %word(kind), "{}", printable(&text));
             if let Some(left_out) = seen.log.admit(now) {
-                let said = if kind == NoticeKind::NotAllowed {
-                    // The policy stage names no party.
+                let said = if matches!(kind, NoticeKind::NotAllowed | NoticeKind::LeftOver) {
+                    // These name no party.
                     &text
                 } else if kind == NoticeKind::ByeChallenged {
                     "a BYE was challenged too late: the other side may keep the call"
@@ -130,6 +131,7 @@ fn word(kind: NoticeKind) -> &'static str {
         NoticeKind::OlderEngines => "older_engines",
         NoticeKind::NotAllowed => "not_allowed",
         NoticeKind::ByeChallenged => "bye_challenged",
+        NoticeKind::LeftOver => "leg_left_over",
     }
 }
 

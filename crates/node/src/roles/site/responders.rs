@@ -13,13 +13,14 @@ pub(crate) struct Responders {
     pub(crate) directory: Directory,
     pub(crate) media: Option<Arc<Media>>,
     pub(crate) services: Connectors,
+    pub(super) reports: Reports,
 }
 
 impl Responders {
     pub(crate) fn open(config: &Config, reports: &Reports) -> Result<Self, String> {
         let services = Connectors::open(config, reports.clone())?;
         let media = Media::open(config, reports)?;
-        Ok(Self { directory: Directory::open(config)?, media, services })
+        Ok(Self { directory: Directory::open(config)?, media, services, reports: reports.clone() })
     }
 
     /// Sends a question that the directory does not answer on its way. It never waits.

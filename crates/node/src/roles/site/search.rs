@@ -30,9 +30,9 @@ impl Site {
         let in_memory = page.iter().filter(|call| !call.is_spilled && call.stamp.is_some()).count();
         let records = replica.copy(now, cursor, in_memory);
         let found = records.iter().filter_map(|record| {
-            let Parties { from, to } = parties(record, now, number)?;
+            let Parties { from, to, id } = parties(record, now, number)?;
             let line = crate::roles::status::call_line(&replica.get(now, record.header.key)?);
-            Some((record.header.key, CallLine { from: Some(from), to: Some(to), ..line }))
+            Some((record.header.key, CallLine { from: Some(from), to: Some(to), id, ..line }))
         });
         let (keys, calls): (Vec<CallKey>, Vec<CallLine>) = found.take(limit).unzip();
         let last = match calls.len() == limit {
@@ -49,7 +49,7 @@ impl Site {
     }
 }
 
-fn parties(record: &Record, now: Instant, number: &str) -> Option<Parties> {
+pub(super) fn parties(record: &Record, now: Instant, number: &str) -> Option<Parties> {
     let Record { header, crossing, local } = record;
     if !Call::may_have_party(crossing, number) {
         return None;

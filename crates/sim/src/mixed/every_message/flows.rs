@@ -8,6 +8,7 @@ use interface::{Application, Begin, Call, NoSettings, Refused, Request};
 use super::anchored::{Move, Office};
 use super::play::{Play, Step};
 use super::posts;
+use super::queue::CallCentre;
 use crate::mixed::actor::{Cast, Seat};
 use crate::mixed::faults::OPENING;
 use crate::mixed::layout::{DOMAIN, EDGE, phone_address};
@@ -45,11 +46,13 @@ pub enum Flow {
     Post,
     /// Rehome moves the call of a trunk.
     Trunk(Move),
+    /// So many callers wait in a queue, and are served by so many agents.
+    Queue(u8, u8),
 }
 
 impl Flow {
     /// Each one.
-    pub const ALL: [Self; 23] = [
+    pub const ALL: [Self; 24] = [
         Self::Plain,
         Self::Tcp,
         Self::Fork,
@@ -63,6 +66,7 @@ impl Flow {
         Self::Register,
         Self::Subscribe,
         Self::Post,
+        Self::Queue(2, 1),
         Self::Trunk(Move::Blind),
         Self::Trunk(Move::Twice),
         Self::Trunk(Move::Outbound),
@@ -81,6 +85,9 @@ impl Flow {
                 watchers::cast_at(cast, [15, 1].map(|it| OPENING + Duration::from_secs(it)).into());
             }
             Self::Post => posts::cast(cast),
+            Self::Queue(callers, agents) => {
+                cast.add(|cast, seat| CallCentre::new(cast, seat, callers.into(), agents.into()))
+            }
             Self::Trunk(it) => cast.add(|cast, seat| Office::new(it, cast, seat)),
             _ => cast.add(|cast, seat| self.play(cast, seat)),
         }

@@ -334,6 +334,7 @@ fn a_repeated_2xx_is_proxied_after_a_take_over() {
 #[test]
 fn the_proxied_calls_of_one_record_are_limited() {
     let mut stage = Stage::new(&["a"]);
+    stage.world.setting.chain[0].events = [EventKind::Begin].into();
     for cseq in 1..=40 {
         let mut invite = stage.world.invite();
         invite.headers.set(HeaderName::CSeq, format!("{cseq} INVITE"));

@@ -23,11 +23,14 @@ fn chained() -> Stage {
     stage.hears("b", "begin", &[dial("desk"), link("caller", "desk"), dial("mobile")]);
     stage.responds("desk", Method::Invite, 486);
     stage.tell("b", step["call"].as_str().expect("an id"), "1");
+    // That release did not note which event a program waits for.
+    stage.world.call.crossing.chain.members[1].waiting.iter_mut().for_each(|it| it.told = 0);
     stage
 }
 
 fn proxied() -> Stage {
     let mut stage = Stage::called(&["a"]);
+    stage.world.setting.chain[0].events = [EventKind::Begin].into();
     stage.hears("a", "begin", &[proxying::proxy(true)]);
     stage.responds("desk", Method::Invite, 200);
     stage

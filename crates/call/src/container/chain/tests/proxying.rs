@@ -46,6 +46,15 @@ fn a_proxy_stays_in_the_path_also_after_a_take_over() {
         stage.account(),
         "sip:alice@example.com sip:bob@example.com sip:desk@192.0.2.3 callee"
     );
+    for event in [
+        "ringing next",
+        "answered next",
+        "taken_over",
+        "ended next hung_up",
+        "ended caller other_hung_up",
+    ] {
+        stage.hears("a", event, &[]);
+    }
     assert!(stage.world.call.has_ended());
 }
 

@@ -36,6 +36,13 @@ impl Dice {
             vec![proxying::proxy(true)],
             vec![sound::play(), sound::collect()],
             vec![sound::record()],
+            vec![sound::play(), just("next")],
+            vec![sound::play(), just("end")],
+            vec![agents::music()],
+            vec![agents::bot()],
+            vec![json!({ "type": "play", "leg": leg, "sound": "keys:1" })],
+            vec![json!({ "type": "unlink", "leg": leg })],
+            vec![json!({ "type": "pause", "leg": leg })],
             vec![json!({ "type": "join", "leg": leg, "room": "r" })],
             vec![json!({ "type": "copy", "leg": leg, "to": "rtp://192.0.2.9:4000" })],
         ])
@@ -50,6 +57,8 @@ fn play(stage: &mut Stage, dice: &mut Dice, answered: &mut BTreeSet<Bytes>) -> O
         let mut done = sound::port(dice.pick(&[30_000, 30_002]));
         (done["ms"], done["digits"], done["cursor"]) =
             (900.into(), "1".into(), dice.pick(&[1, 2]).into());
+        (done["instance"], done["has_ended"]) =
+            (dice.pick(&[1, 1, 2]).into(), dice.pick(&[false, false, true]).into());
         let done = match dice.pick(&[0, 1, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2]) {
             0 => sound::gone(),
             1 => json!("no reply of a relay"),
@@ -101,7 +110,8 @@ fn assert_sound(stage: &Stage) {
             match end.to {
                 To::Leg { leg } => assert!(crossing.leg(leg).is_some()),
                 To::Member { .. } => assert!(crossing.chain.across(at, end.to).is_some()),
-                To::Planned | To::Request | To::Servlet { .. } | To::Subscription { .. } => {
+                To::Planned => assert!(crossing.sound.as_ref().is_some_and(|it| it.prompts() > 0)),
+                To::Request | To::Servlet { .. } | To::Subscription { .. } => {
                     panic!("{end:?}")
                 }
             }

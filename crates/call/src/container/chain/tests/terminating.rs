@@ -74,6 +74,9 @@ fn each_phone_of_a_proxied_call_gets_a_bye_from_the_other() {
         assert!(stage.text(to).contains("Call-ID: call-1"));
         assert_eq!(stage.responds(to, Bye, 200), "");
     }
+    while let Some((id, _)) = stage.step("a") {
+        stage.replies(id, &Value::Null);
+    }
     assert!(stage.world.call.has_ended() && stage.account().ends_with(" operator"));
 }
 

@@ -1,0 +1,126 @@
+//! Call queues: callers hear music, and the free agents ring for the one who has waited longest.
+//!
+//! Each caller is a call of its own, and knows since when it waits. The *line* is the state under
+//! the queue's name, and has only what the callers report to it. They repeat their reports, so a
+//! line that was lost or was there twice comes right by itself.
+
+mod caller;
+mod line;
+
+use std::time::{Duration, SystemTime};
+
+use interface::{Application, Begin, CALLS, Event, Refused, Request};
+use serde::{Deserialize, Serialize};
+use telephone::{Number, Plan};
+
+/// With these, the names of the busy agents fit the line's state and its offer.
+pub const AGENTS_MAX: usize = 50;
+const ASK_WITHIN: Duration = Duration::from_secs(5);
+
+type Call<'a> = interface::Call<'a, State>;
+
+/// One `[[call_queue]]`.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Queue {
+    /// What callers dial.
+    pub number: String,
+    /// Users or numbers.
+    pub agents: Vec<String>,
+    /// The sound that a caller hears first.
+    pub welcome: Option<String>,
+    /// The sound that repeats.
+    pub music: Option<String>,
+    /// How long an agent's phone rings.
+    #[serde(default = "seconds::<20>")]
+    pub ring_s: u16,
+    /// How long an agent is left alone after a call.
+    #[serde(default = "seconds::<2>")]
+    pub wrap_up_s: u16,
+    /// How long a caller waits.
+    #[serde(default = "seconds::<3_600>")]
+    pub wait_s: u16,
+    /// Where a caller goes after that, or when the queue is full.
+    pub otherwise: Option<String>,
+}
+
+fn seconds<const COUNT: u16>() -> u16 {
+    COUNT
+}
+
+/// The application.
+#[derive(Clone, Debug)]
+pub struct Queues {
+    /// Its queues.
+    pub queues: Vec<Queue>,
+    /// How numbers are dialled.
+    pub plan: Plan,
+    /// The domain of the agents.
+    pub domain: String,
+}
+
+/// A caller, or else a line.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct State {
+    caller: Option<caller::Caller>,
+    line: Option<line::Line>,
+}
+
+/// What a caller tells its line.
+#[derive(Debug, Serialize, Deserialize)]
+struct Report {
+    call: String,
+    since_ms: u64,
+    /// Reports may overtake each other.
+    sequence: u32,
+    agent: Option<String>,
+    has_left: bool,
+    wrap_up_s: u16,
+}
+
+/// What a line tells a caller.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Offer {
+    /// It is the first, and may ring all agents but these.
+    Turn {
+        busy: Vec<String>,
+    },
+    Full,
+}
+
+fn now_ms(call: &Call) -> u64 {
+    call.now().duration_since(SystemTime::UNIX_EPOCH).map_or(0, |it| it.as_millis() as u64)
+}
+
+impl Application for Queues {
+    const NAME: &'static str = interface::identity::QUEUE;
+    const SERVICES: &'static [&'static str] = &[CALLS];
+    /// The domain of the agents, and the queues.
+    type Settings = (String, Vec<Queue>);
+    type State = State;
+
+    fn new((domain, queues): Self::Settings) -> Result<Self, String> {
+        Ok(Self { queues, plan: Plan::default(), domain })
+    }
+
+    fn on_begin(&self, call: &mut Call, request: &Request) -> Result<Begin, Refused> {
+        let is_dialled = |it: &&Queue| Number::is_same(&request.callee, &it.number, self.plan);
+        match self.queues.iter().find(is_dialled).filter(|_| !request.emergency) {
+            Some(queue) => caller::begin(call, queue, &self.domain).map(|()| Begin::Hold),
+            None => Ok(Begin::Pass),
+        }
+    }
+
+    fn on_event(&self, call: &mut Call, event: Event) -> Result<(), Refused> {
+        if let Some(mut caller) = call.state().caller.take() {
+            let result = caller.on_event(call, self, event);
+            call.state().caller = Some(caller);
+            return result;
+        }
+        let mut line = call.state().line.take().unwrap_or_default();
+        let result = line.on_event(call, event);
+        call.state().line = Some(line);
+        result
+    }
+}

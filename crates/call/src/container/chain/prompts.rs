@@ -1,0 +1,99 @@
+//! `end` and `next` wait for the prompts that the same step has named before them, as in "goodbye"
+//! and "this call is recorded".
+
+use interface::{CALLER, NEXT, Refused, Reply, Why};
+
+use super::Chain;
+use super::actions::Hearing;
+use super::dial::Plan;
+use super::scope::Scope;
+use crate::roles::proxy::hang_up;
+use crate::setting::SCHEMA_STREAMS;
+use crate::state::chain::To;
+use crate::state::media::{Doing, Kind};
+
+/// The ringing tone that ITU-T E.180 recommends. With its pause it fits a datagram.
+const RINGBACK: &str = "tone:425/1000+0/2500";
+
+impl Scope<'_> {
+    pub(super) fn has_prompted(&self, leg: &str) -> bool {
+        let member = &self.all.members[self.at];
+        self.did.prompted.iter().any(|it| it == leg)
+            && !member.is_built_in()
+            && !member.is_calling(leg)
+            && self.env.setting.schema_max >= SCHEMA_STREAMS
+    }
+}
+
+impl Hearing<'_, '_, '_> {
+    pub(super) fn next(&mut self, leaves: bool) -> Result<(), Refused> {
+        let member = &self.chain.all.members[self.at];
+        let waits = member.is_open(CALLER) && member.partners(CALLER).is_empty();
+        if !(waits && self.scope().has_prompted(CALLER)) || self.chain.step.call.is_emergency() {
+            return self.give_away(Plan::Next { leaves });
+        }
+        self.answer(CALLER, &Reply::new(200))?;
+        self.give_away(Plan::AfterPrompts)?;
+        self.chain.all.member(self.at).needs_schema_5 = true;
+        let mut doings = self.chain.all.doings(self.at, &self.chain.step.call.crossing);
+        let has_music = doings.any(|it| it.repeats && it.name == CALLER);
+        drop(doings);
+        match has_music {
+            true => Ok(()),
+            false => self.scope().verb(Doing {
+                repeats: true,
+                ..Doing::of(Kind::Play, CALLER.into(), RINGBACK.into())
+            }),
+        }
+    }
+
+    pub(super) fn end_all(&mut self) {
+        let at = self.at;
+        self.chain.blame(at);
+        self.chain.all.member(at).stop_timers(&[]);
+        for leg in self.chain.all.member(at).leg_names() {
+            if self.scope().has_prompted(&leg) {
+                let member = self.chain.all.member(at);
+                (member.is_ending, member.needs_schema_5) = (true, true);
+            } else {
+                self.chain.end_by_order(at, &leg, "end");
+            }
+        }
+        if let Some(route) = self.chain.all.member(at).proxies {
+            // The proxy reports to the applications in the record.
+            let Chain { step, all, .. } = &mut *self.chain;
+            std::mem::swap(all, &mut step.call.crossing.chain);
+            hang_up::all(step, servlet::EndReason::Ended, |it| it.route == Some(route));
+            std::mem::swap(all, &mut step.call.crossing.chain);
+        }
+    }
+}
+
+impl Chain<'_, '_> {
+    pub(super) fn end_by_order(&mut self, at: usize, leg: &str, action: &str) {
+        self.blame(at);
+        let reason = format!("the application {} has said `{action}`", self.all.members[at].name);
+        self.because(reason, |chain| chain.hang_up(at, leg, Why::Application, None));
+    }
+
+    /// Does one thing that has waited for prompts; `false` if there is none.
+    pub(super) fn go_on_after_prompts(&mut self) -> bool {
+        for at in 0..self.all.members.len() {
+            let member = &self.all.members[at];
+            let is_quiet = |leg: &str| {
+                let mut doings = self.all.doings(at, &self.step.call.crossing);
+                !doings.any(|it| it.is_prompt() && !it.is_stopped && it.name == leg)
+            };
+            if let Some(end) = member.ends.iter().find(|it| member.is_ending && is_quiet(&it.name))
+            {
+                self.end_by_order(at, &end.name.clone(), "end");
+                return true;
+            } else if member.end(NEXT).is_some_and(|it| it.to == To::Planned) && is_quiet(CALLER) {
+                self.carry_out(at, NEXT, Plan::Next { leaves: false });
+                return true;
+            }
+            self.all.member(at).is_ending &= !member.ends.is_empty();
+        }
+        false
+    }
+}

@@ -1,0 +1,63 @@
+//! `[[call_queue]]`: the built-in call queues.
+
+use applications::queue::{AGENTS_MAX, Queue, Queues};
+
+use crate::Resolved;
+use crate::check::{Findings, prompts};
+
+/// The line of a tenant's queue is a record without a tenant, so the operator's chain runs it.
+pub(crate) fn application(config: &Resolved) -> Option<Queues> {
+    let is_used =
+        !config.call_queue.is_empty() || config.tenant.iter().any(|it| !it.call_queue.is_empty());
+    let domains = config.registrar.iter().flat_map(|registrar| &registrar.domains);
+    is_used.then(|| Queues {
+        queues: config.call_queue.clone(),
+        plan: config.plan,
+        domain: domains.map(|domain| domain.to_ascii_lowercase()).next().unwrap_or_default(),
+    })
+}
+
+pub(super) fn check(config: &Resolved, findings: &mut Findings<'_>) {
+    let all = &config.call_queue;
+    if !all.is_empty() && (config.media.is_none() || config.users.is_none()) {
+        let what = "a call queue needs a relay for its music, and users as its agents".into();
+        findings.mistake(&["call_queue", "0"], what, "add [[media.relays]], and [users]");
+    }
+    for (index, queue) in all.iter().enumerate() {
+        let place = index.to_string();
+        let path = |key| ["call_queue", place.as_str(), key];
+        if let Some((key, what, remedy)) = mistake(queue, &all[..index]) {
+            findings.mistake(&path(key), what, remedy);
+        }
+        for (key, sound) in [("welcome", &queue.welcome), ("music", &queue.music)] {
+            sound.iter().for_each(|sound| prompts::check(config, &path(key), sound, findings));
+        }
+    }
+}
+
+fn mistake(queue: &Queue, before: &[Queue]) -> Option<(&'static str, String, &'static str)> {
+    let Queue { number, agents, otherwise, .. } = queue;
+    let is_name = |name: &String| {
+        (1..=64).contains(&name.len())
+            && !name
+                .contains(|it: char| it.is_whitespace() || it.is_control() || "@:,;".contains(it))
+    };
+    let names = agents.iter().map(|it| ("agents", it)).chain([("number", number)]);
+    let mut names = names.chain(otherwise.iter().map(|it| ("otherwise", it)));
+    if let Some((key, name)) = names.find(|(_, name)| !is_name(name)) {
+        Some((
+            key,
+            format!("{name:?} is neither a name nor a number"),
+            "write one, without its domain",
+        ))
+    } else if before.iter().any(|other| other.number == *number) {
+        Some(("number", format!("two call queues have the number {number}"), "change one"))
+    } else if !(1..=AGENTS_MAX).contains(&agents.len()) {
+        Some(("agents", format!("the queue has {} agents", agents.len()), "name 1 to 50"))
+    } else if queue.ring_s == 0 || queue.wait_s == 0 {
+        let key = if queue.ring_s == 0 { "ring_s" } else { "wait_s" };
+        Some((key, "no agent could answer in 0 seconds".into(), "write 1 or more"))
+    } else {
+        None
+    }
+}
