@@ -10,6 +10,7 @@ SUFFIXES = {"python": "py", "typescript": "ts", "toml": "toml"}
 PAGES = {
     "README.md": "python|typescript",
     "docs/applications.md": "python|typescript|toml",
+    "docs/applications-agents.md": "python",
     "docs/applications-subscriptions.md": "python",
     "sdk/python/README.md": "python",
     "sdk/typescript/README.md": "typescript",

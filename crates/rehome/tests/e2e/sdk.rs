@@ -5,5 +5,6 @@ mod click_to_call;
 mod diameter;
 mod examples;
 mod mid_call;
+mod roles;
 pub(crate) mod script;
 mod site;
