@@ -100,6 +100,11 @@ fn has_every_home(running: &Config, new: &Config) -> bool {
     new.region.iter().all(|region| sites().any(|site| site.id == region.home))
 }
 
+/// Callers who wait need the application, which goes with the last queue.
+fn takes_queues(running: &Config, new: &Config) -> bool {
+    running.media.is_some() && !new.call_queue.is_empty()
+}
+
 /// Whether the secret of `new` finds the records that the running one has named.
 pub fn keeps_names(running: &Config, new: &Config) -> bool {
     running.site_secret().zip(new.site_secret()).is_some_and(|(old, new)| old.names_like(&new))
@@ -114,6 +119,7 @@ pub(crate) fn is_live(running: &Config, new: &Config, key: &[&str]) -> bool {
     let is_live = match key {
         // Calls in progress need the application, even if it has no routes.
         ["b2bua", ..] => new.b2bua.is_some(),
+        ["call_queue", ..] => takes_queues(running, new),
         ["admission", "nonce_s" | "wrong_passwords_max" | "wait_s"] => false,
         ["admission" | "next_hops" | "peer" | "ring" | "tenant" | "trunk", ..] | ["limits"] => true,
         ["user", ..]
@@ -153,6 +159,9 @@ pub fn merged(running: &Config, new: &Config) -> Config {
     next.peer.clone_from(&new.peer);
     if has_every_home(running, new) {
         next.region.clone_from(&new.region);
+    }
+    if takes_queues(running, new) {
+        next.call_queue.clone_from(&new.call_queue);
     }
     next.ring.clone_from(&new.ring);
     next.tenant.clone_from(&new.tenant);

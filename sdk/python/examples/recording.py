@@ -2,7 +2,7 @@
 
 import os
 
-from rehome import CALLER, Application, Begin, Call, Collected, Recorded, Told
+from rehome import CALLER, Application, Begin, Call, Collected, Recorded, SoundFailed, Told
 
 DOMAIN = os.environ["SIP_DOMAIN"]
 app = Application()
@@ -30,6 +30,12 @@ def take_card(call: Call, event: Told) -> None:
 def collected(call: Call, event: Collected) -> None:
     call.state = {"card_ends_with": event.digits[-4:]}
     call.resume(CALLER)
+
+
+@app.on(SoundFailed)
+def failed(call: Call, event: SoundFailed) -> None:
+    if event.verb == "collect":  # The rest of the card would not be hidden.
+        call.end()
 
 
 @app.on(Recorded)

@@ -25,6 +25,8 @@ pub(super) struct Caller {
     has_left: bool,
     /// The place among the agents at which ringing goes on.
     next_agent: usize,
+    /// How often a sound has failed, as while the relay restarts. Each try waits twice as long.
+    silences: u8,
 }
 
 pub(super) fn begin(call: &mut Call, queue: &Queue, domain: &str) -> Result<(), Refused> {
@@ -42,8 +44,12 @@ pub(super) fn begin(call: &mut Call, queue: &Queue, domain: &str) -> Result<(), 
     };
     call.state().caller = Some(caller);
     begun?;
-    call.play_repeating(CALLER, queue.music.as_deref().unwrap_or(MUSIC))?;
+    play_music(call, Some(queue))?;
     call.timer("wait", Duration::from_secs(queue.wait_s.into()))
+}
+
+fn play_music(call: &mut Call, queue: Option<&Queue>) -> Result<(), Refused> {
+    call.play_repeating(CALLER, queue.and_then(|it| it.music.as_deref()).unwrap_or(MUSIC))
 }
 
 impl Caller {
@@ -59,7 +65,13 @@ impl Caller {
         match event {
             _ if self.has_left => Ok(()),
             Event::Ended(CALLER, _) => self.leave(call),
-            Event::Played(_) | Event::SoundFailed(..) if self.sequence == 0 => self.report(call),
+            Event::Played(_) if self.sequence == 0 => self.report(call),
+            Event::SoundFailed(..) => {
+                self.silences = self.silences.saturating_add(1);
+                call.timer("music", Duration::from_secs(1 << self.silences.min(6)))?;
+                if self.sequence == 0 { self.report(call) } else { Ok(()) }
+            }
+            Event::Timer("music") if waits => play_music(call, queue),
             Event::Timer("report") | Event::TakenOver => self.report(call),
             Event::Answered(leg) => {
                 self.agent = leg.strip_prefix(AGENT).map(str::to_owned);
@@ -129,9 +141,9 @@ impl Caller {
             }
         }
         // With a timer, the music would keep the caller when that target fails.
-        call.cancel_timer("report")?;
-        call.cancel_timer("wait")?;
-        call.retarget(&self.uri(otherwise))?;
-        call.decide(Begin::Next)
+        ["report", "wait", "music"].into_iter().try_for_each(|name| call.cancel_timer(name))?;
+        // A leg of its own also reaches menus and queues, which the caller has passed already.
+        call.dial("otherwise", self.uri(otherwise), Duration::from_secs(180))?;
+        call.link(CALLER, "otherwise")
     }
 }

@@ -8,7 +8,7 @@ use vocab::Instant;
 
 use super::order::{Done, Task};
 use super::{Media, ms};
-use crate::state::media::{Aim, MediaState, Phone, Session};
+use crate::state::media::{Aim, Doing, MediaState, Phone, Session};
 
 /// In the order of their event codes (RFC 4733 §3.2).
 pub(crate) const DTMF_DIGITS: &str = "0123456789*#ABCD";
@@ -58,9 +58,21 @@ impl MediaState {
 }
 
 impl Media<'_> {
-    pub(super) fn ask_for_dtmf(&mut self, doing: u32, session: &Session, leg: u16) {
-        let task = Task::Digits { after: self.sound.phone(leg).cursor, back_ms: ms(TYPE_AHEAD) };
-        self.order(Aim::Digits, doing, (session, leg), task);
+    /// A hidden `collect` has no type-ahead: an earlier key could end it before the secret.
+    pub(super) fn begin_collect(&mut self, at: usize, about: (&Session, u16), is_first: bool) {
+        let Doing { id, hides, .. } = self.sound.doings[at];
+        if hides {
+            self.order(Aim::Verb, 0, about, Task::Hide { is_hidden: true });
+        }
+        if hides && is_first {
+            self.sound.phone(about.1).keys.clear();
+        }
+        self.ask_for_dtmf(id, about, if hides && is_first { Duration::ZERO } else { TYPE_AHEAD });
+    }
+
+    fn ask_for_dtmf(&mut self, doing: u32, about: (&Session, u16), back: Duration) {
+        let task = Task::Digits { after: self.sound.phone(about.1).cursor, back_ms: ms(back) };
+        self.order(Aim::Digits, doing, about, task);
     }
 
     pub(super) fn on_dtmf(&mut self, at: usize, done: &Done) -> Option<()> {
@@ -70,7 +82,7 @@ impl Media<'_> {
             phone.cursor = done.cursor;
             phone.press(&done.digits, self.env.now);
         }
-        self.ask_for_dtmf(doing.id, &doing.place?, doing.leg?);
+        self.ask_for_dtmf(doing.id, (&doing.place?, doing.leg?), TYPE_AHEAD);
         Some(())
     }
 

@@ -49,6 +49,11 @@ impl Media<'_> {
             self.sound.doings[at].until = None;
             let peer = self.crossing.leg(leg)?.peer;
             let lack = self.lack().filter(|_| self.sound.between(leg, peer).is_none());
+            let waits = match doing.kind {
+                Kind::Join | Kind::Record | Kind::Copy => doing.has_begun,
+                Kind::Collect => doing.hides && doing.place.is_some(),
+                Kind::Play => false,
+            };
             match self.settled_session(leg) {
                 // A leg that is linked with another one has left its conference.
                 Some(session) if doing.kind == Kind::Join && session.b.is_some() => {
@@ -56,9 +61,7 @@ impl Media<'_> {
                 }
                 Some(session) if self.is_next(at) => self.begin(at, &session),
                 None if doing.has_begun && doing.repeats => {}
-                None if matches!(doing.kind, Kind::Join | Kind::Record | Kind::Copy)
-                    && doing.has_begun
-                    && (1..=MISSES_MAX).contains(&self.sound.misses) => {}
+                None if waits && (1..=MISSES_MAX).contains(&self.sound.misses) => {}
                 None if doing.kind == Kind::Record && doing.has_begun && lack.is_some() => {
                     self.sound.doings[at].end = Some(RecordingEnd::Cut);
                     self.sound.doings[at].is_stopped = true;
@@ -126,15 +129,11 @@ impl Media<'_> {
         }
         let flow = self.flow(&self.sound.doings[at], session);
         let doing = &mut self.sound.doings[at];
-        (doing.place, doing.ordered) = (Some(session.clone()), flow);
+        let is_first = doing.place.replace(session.clone()).is_none();
+        doing.ordered = flow;
         let (id, leg, what) = (doing.id, doing.leg.unwrap_or_default(), doing.what.clone());
         let task = match doing.kind {
-            Kind::Collect => {
-                if doing.hides {
-                    self.order(Aim::Verb, 0, (session, leg), Task::Hide { is_hidden: true });
-                }
-                return self.ask_for_dtmf(id, session, leg);
-            }
+            Kind::Collect => return self.begin_collect(at, (session, leg), is_first),
             Kind::Play => match doing.keys() {
                 Some(keys) => Task::Keys { keys: keys.into() },
                 None => Task::Play { sound: what, is_linked: session.b.is_some() },

@@ -101,3 +101,17 @@ fn the_pin_of_a_conference_is_not_shown() {
     assert_eq!(differences.len(), 1);
     assert!(!format!("{differences:?}").contains("4711"));
 }
+
+#[test]
+fn a_queue_changes_at_once_but_the_last_one_stays() {
+    let office = "user = [{ name = 'ann' }, { name = 'bob' }]\n\
+                  media.relays = [{ name = 'one', control = '127.0.0.1:2223', http = '127.0.0.1:2225' }]\n";
+    let queue =
+        |agent| config(&format!("{office}[[call_queue]]\nnumber = '7'\nagents = ['{agent}']"));
+    let running = queue("ann");
+    for (new, agent) in [(queue("bob"), "bob"), (config(office), "ann")] {
+        let (differences, _) = Values::of(&running).compare(&running, &new);
+        assert_eq!(differences[0].needs_restart, agent == "ann");
+        assert_eq!(merged(&running, &new).call_queue[0].agents, [agent]);
+    }
+}

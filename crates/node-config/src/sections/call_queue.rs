@@ -26,7 +26,7 @@ pub(super) fn check(config: &Resolved, findings: &mut Findings<'_>) {
     for (index, queue) in all.iter().enumerate() {
         let place = index.to_string();
         let path = |key| ["call_queue", place.as_str(), key];
-        if let Some((key, what, remedy)) = mistake(queue, &all[..index]) {
+        if let Some((key, what, remedy)) = mistake(queue, &all[..index], all) {
             findings.mistake(&path(key), what, remedy);
         }
         for (key, sound) in [("welcome", &queue.welcome), ("music", &queue.music)] {
@@ -35,15 +35,26 @@ pub(super) fn check(config: &Resolved, findings: &mut Findings<'_>) {
     }
 }
 
-fn mistake(queue: &Queue, before: &[Queue]) -> Option<(&'static str, String, &'static str)> {
-    let Queue { number, agents, otherwise, .. } = queue;
+/// Whom a queue dials, each with its key.
+pub(super) fn targets(queue: &Queue) -> impl Iterator<Item = (&'static str, &String)> {
+    let agents = queue.agents.iter().map(|it| ("agents", it));
+    agents.chain(queue.otherwise.iter().map(|it| ("otherwise", it)))
+}
+
+fn mistake(
+    queue: &Queue,
+    before: &[Queue],
+    all: &[Queue],
+) -> Option<(&'static str, String, &'static str)> {
+    let Queue { number, agents, .. } = queue;
     let is_name = |name: &String| {
         (1..=64).contains(&name.len())
             && !name
                 .contains(|it: char| it.is_whitespace() || it.is_control() || "@:,;".contains(it))
     };
-    let names = agents.iter().map(|it| ("agents", it)).chain([("number", number)]);
-    let mut names = names.chain(otherwise.iter().map(|it| ("otherwise", it)));
+    let mut names = targets(queue).chain([("number", number)]);
+    let next = |queue: &&Queue| all.iter().find(|it| Some(&it.number) == queue.otherwise.as_ref());
+    let mut overflows = std::iter::successors(next(&queue), next).take(all.len());
     if let Some((key, name)) = names.find(|(_, name)| !is_name(name)) {
         Some((
             key,
@@ -54,6 +65,12 @@ fn mistake(queue: &Queue, before: &[Queue]) -> Option<(&'static str, String, &'s
         Some(("number", format!("two call queues have the number {number}"), "change one"))
     } else if !(1..=AGENTS_MAX).contains(&agents.len()) {
         Some(("agents", format!("the queue has {} agents", agents.len()), "name 1 to 50"))
+    } else if overflows.any(|it| it.number == *number) {
+        Some(("otherwise", format!("the queue {number} leads back to itself"), "name a user"))
+    } else if let Some(other) = all.iter().find(|it| agents.contains(&it.number)) {
+        Some(("agents", format!("{} is a queue", other.number), "name users"))
+    } else if let Some(at) = (0..agents.len()).find(|at| agents[..*at].contains(&agents[*at])) {
+        Some(("agents", format!("{} is named twice", agents[at]), "remove one"))
     } else if queue.ring_s == 0 || queue.wait_s == 0 {
         let key = if queue.ring_s == 0 { "ring_s" } else { "wait_s" };
         Some((key, "no agent could answer in 0 seconds".into(), "write 1 or more"))

@@ -37,6 +37,19 @@ holidays = [2027-03-26, "25.12."]
     check_golden("storage_s3", &(whole() + bucket), None);
 }
 
+#[test]
+fn mistakes_in_call_queues() {
+    let queue =
+        |number, agents| format!("[[call_queue]]\nnumber = '{number}'\nagents = [{agents}]\n");
+    let wrong = [
+        queue("700", "'700'"),
+        queue("701", "'bob', 'bob'"),
+        queue("702", "'bob'") + "otherwise = '702'",
+    ];
+    check_golden("call_queue_slips", &office(&queue("bob", "'alcie'")), None);
+    check_golden("call_queue_wrong", &office(&wrong.concat()), None);
+}
+
 /// One call of one application, as the steps that it is given and the actions that it takes.
 struct Steps {
     application: Box<dyn Hosted>,

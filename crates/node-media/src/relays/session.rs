@@ -156,6 +156,11 @@ impl Session<'_> {
 
     /// The relay still logs the keys that it blocks.
     pub(super) async fn hide_dtmf(&self, party: Party, is_hidden: bool) -> Result<(), Error> {
+        if !is_hidden {
+            // The relay reports a key at its first end packet, which the phone sends twice more
+            // (RFC 4733 §2.5.1.4).
+            tokio::time::sleep(std::time::Duration::from_millis(200)).await;
+        }
         self.tell(if is_hidden { "block DTMF" } else { "unblock DTMF" }, party).await
     }
 

@@ -163,15 +163,18 @@ impl Stream {
                     let (instance, opened) = (rtp::random().max(1), Instant::now());
                     let done = Done { instance, url: url.clone(), ..Done::default() };
                     self.report.send_replace(Some(Ok(done.clone())));
-                    let open =
+                    let mut open =
                         Open { socket: Some(socket), format: Format::new(&self.verb, instance) };
-                    if self.talk(open, away_since.is_some(), &mut heard).await.is_some() {
+                    if self.talk(&mut open, away_since.is_some(), &mut heard).await.is_some() {
+                        drop(open);
                         // The last words of a bot are heard before its call learns of the end.
                         while !lock(&self.playout).is_empty() {
                             self.played.notified().await;
                         }
                         return Ok(Done { has_ended: true, ..done });
                     }
+                    // A bot that only froze must not read `stop` of a call that goes on.
+                    open.socket = None;
                     counters::COPIES_BROKEN.count();
                     *lock(&self.playout) = Playout::default();
                     let shown = url.split('?').next().unwrap_or_default();
@@ -197,7 +200,7 @@ impl Stream {
     }
 
     /// `None` when the connection breaks, and `Some` when the server closes it in good form.
-    async fn talk(&self, mut open: Open, is_resumed: bool, heard: &mut Heard) -> Option<()> {
+    async fn talk(&self, open: &mut Open, is_resumed: bool, heard: &mut Heard) -> Option<()> {
         for message in open.format.start(&self.verb, is_resumed) {
             open.send(Some(message)).await?;
         }

@@ -15,6 +15,7 @@ use crate::state::chain::Member;
 
 /// The application that lights the lamp of a user who calls.
 const LINES: &str = "rehome.lines";
+const MENU: &str = "rehome.menu";
 
 impl Member {
     /// Reads a target of this member. One in a domain of the users leads through the hairpin,
@@ -73,5 +74,7 @@ pub(super) fn skip_applications(rest: &mut Vec<Bytes>, caller: &Identity, settin
         return *rest = vec![MWI.into()];
     }
     let seen = setting.chain.iter().position(|it| it.name == by).map_or(0, |at| at + 1);
-    rest.retain(|name| setting.chain[..seen].iter().all(|it| *name != it.name));
+    // A queue hands its callers on to menus and to other queues.
+    let is_open = |name: &Bytes| by == QUEUE && (name == MENU || name == QUEUE);
+    rest.retain(|name| is_open(name) || setting.chain[..seen].iter().all(|it| *name != it.name));
 }

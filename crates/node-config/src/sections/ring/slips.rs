@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use applications::queue::Queue;
 use applications::ring::{Address, Ring, VOICEMAIL};
 use sip_message::Uri;
 use telephone::Number;
@@ -75,6 +76,11 @@ pub(super) fn warn(
     for (key, what) in office.of_ring() {
         findings.warning(&["ring", key], &what);
     }
+    for (index, queue) in config.call_queue.iter().enumerate() {
+        for (key, what) in office.of_queue(queue, first) {
+            findings.warning(&["call_queue", &index.to_string(), key], &what);
+        }
+    }
 }
 
 impl Office<'_> {
@@ -133,6 +139,29 @@ impl Office<'_> {
                 Some((key, self.out_of_reach(target, &to).or_else(nobody)?))
             });
         slips.collect()
+    }
+
+    /// The same of a call queue.
+    fn of_queue(&self, queue: &Queue, domain: &str) -> Vec<(&'static str, String)> {
+        let Self { config, .. } = self;
+        let is_nobody = |name: &String| {
+            let to = Address { name: name.clone(), domain: domain.into() };
+            name.starts_with(char::is_alphabetic)
+                && (self.is_nobody)(&to)
+                && self.out_of_reach(name, &to).is_none()
+        };
+        let nobodies = crate::sections::call_queue::targets(queue).filter(|it| is_nobody(it.1));
+        let mut slips: Vec<_> =
+            nobodies.map(|(key, it)| (key, format!("`{it}` is no user: its calls fail"))).collect();
+        let menus = config.menus.iter().flat_map(|all| all.menus.values());
+        let mut numbers = (config.user.iter().flat_map(|it| it.numbers.iter().chain([&it.name])))
+            .chain(menus.flat_map(|menu| &menu.numbers))
+            .chain(config.conference.iter().map(|room| &room.number));
+        if numbers.any(|number| Number::is_same(number, &queue.number, config.plan)) {
+            let what = "a user, a menu or a conference has this number too: choose another";
+            slips.push(("number", what.into()));
+        }
+        slips
     }
 
     /// Menus and conferences stand before the ringing of users, and a call never goes back to them.

@@ -126,6 +126,8 @@ fn recording(
     assert!(alice.ear.heard(VOICE).packets > 25, "the announcement comes before the ringing");
     bob.tell("answer", taken)?;
     hear_each_other(alice, bob)?;
+    // A key from before the hidden `collect` is no part of the card's number.
+    press(alice, call, "9")?;
     hear_each_other(alice, bob)?;
     let calls = home.get::<admin_api::CallsReply>("/v1/calls")?.calls;
     let listed =
@@ -133,10 +135,10 @@ fn recording(
     let target = format!("recording/{}", listed.key);
     assert_eq!(ask(other, &target, &json!({}))?["answer"], json!({ "paused": true }));
     hear_each_other(alice, bob)?;
-    press(alice, call, "4711#")?;
-    wait_state(other, &target, "card_ends_with", &json!("4711"));
-    assert!(!bob.ear.keys().contains(['4', '7', '1']), "the agent got the card's number");
+    press(alice, call, "471#")?;
+    wait_state(other, &target, "card_ends_with", &json!("471"));
     hear_each_other(alice, bob)?;
+    assert!(!bob.ear.keys().contains(['4', '7', '1', '#']), "the agent got a hidden key");
     hear_each_other(alice, bob)?;
     hang_up(alice, call)?;
     stage.wait_logged("recording.log", "ms: leg_ended", SOON);
