@@ -1,5 +1,5 @@
-//! CPU time per call under the same SIPp load, for two pairs of servers: Rehome in one process
-//! beside Kamailio, and Rehome with a backup site beside Kamailio with DMQ on two nodes.
+//! CPU time and set-up time of a call under the same SIPp load: Rehome in one process beside
+//! Kamailio, and three forms of Rehome with a backup site beside Kamailio with DMQ on two nodes.
 //!
 //! A call is INVITE, 180, 200, ACK, one second, BYE, 200, through a B2BUA (Rehome) or a
 //! transaction-stateful proxy with dialog state (Kamailio). The two servers of a pair take turns,
@@ -32,7 +32,7 @@ pub(crate) struct Sizes {
     /// Calls a second for kamailio and rehome; without it, the highest that both sustain.
     #[arg(long, value_parser = value_parser!(u32).range(10..=50_000))]
     rate: Option<u32>,
-    /// The same for kamailio-dmq and rehome-protected.
+    /// The same for kamailio-dmq and the servers of two sites.
     #[arg(long, value_name = "RATE", value_parser = value_parser!(u32).range(10..=50_000))]
     protected_rate: Option<u32>,
     /// How often each server is started and measured.
@@ -104,13 +104,19 @@ impl Bench<'_> {
         }
         let mut profile = profile.map(Path::to_owned);
         let mut pairs = Vec::new();
-        for (both, rate) in [
-            ([Peer::Kamailio, Peer::Rehome], self.sizes.rate),
-            ([Peer::KamailioDmq, Peer::RehomeProtected], self.sizes.protected_rate),
+        let of_two = [
+            Peer::KamailioDmq,
+            Peer::RehomeProtected,
+            Peer::RehomeSteady,
+            Peer::RehomeAcknowledged,
+        ];
+        for (group, rate) in [
+            (&[Peer::Kamailio, Peer::Rehome][..], self.sizes.rate),
+            (&of_two, self.sizes.protected_rate),
         ] {
-            let peers: Vec<Peer> = both.into_iter().filter(is_chosen).collect();
+            let peers: Vec<Peer> = group.iter().copied().filter(is_chosen).collect();
             if !peers.is_empty() {
-                pairs.push(self.pair(&peers, rate, profile.as_deref())?);
+                pairs.extend(self.pair(&peers, rate, profile.as_deref())?.split());
             }
             if let Some(file) = profile.as_mut().filter(|_| peers.contains(&Peer::Rehome)) {
                 file.as_mut_os_string().push(".protected");

@@ -1,5 +1,6 @@
-//! The four servers of the bench, and how each is started.
+//! The servers of the bench, and how each is started.
 
+use std::net::SocketAddr;
 use std::path::Path;
 use std::process::Command;
 
@@ -10,6 +11,7 @@ use super::rig::{Backup, Ports, Rig, is_bound, kamcmd, serves, wait_until};
 use crate::bench::ports;
 use crate::bench::process::Server;
 use crate::bench::site::{Folder, SECRET, write};
+use crate::load::ask;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum Peer {
@@ -19,6 +21,10 @@ pub(super) enum Peer {
     Rehome,
     /// The same proxy on two nodes, which copy their dialogs with DMQ.
     KamailioDmq,
+    /// Two sites of one process each, at the level `steady`.
+    RehomeSteady,
+    /// The same at the level `acknowledged`.
+    RehomeAcknowledged,
     /// Two sites, each with an engine, two replicas, etcd and NATS.
     RehomeProtected,
 }
@@ -29,12 +35,24 @@ impl Peer {
             Self::Kamailio => "kamailio",
             Self::Rehome => "rehome",
             Self::KamailioDmq => "kamailio-dmq",
+            Self::RehomeSteady => "rehome-steady",
+            Self::RehomeAcknowledged => "rehome-acknowledged",
             Self::RehomeProtected => "rehome-protected",
         }
     }
 
     pub(super) fn is_rehome(self) -> bool {
-        matches!(self, Self::Rehome | Self::RehomeProtected)
+        !matches!(self, Self::Kamailio | Self::KamailioDmq)
+    }
+
+    /// A call may take the CPU time of this many of Kamailio's.
+    pub(super) fn goal(self) -> f64 {
+        match self {
+            Self::Kamailio | Self::KamailioDmq | Self::Rehome => 1.0,
+            Self::RehomeSteady => 0.8,
+            Self::RehomeAcknowledged => 1.3,
+            Self::RehomeProtected => 1.5,
+        }
     }
 
     /// Starts its processes, and waits until they serve. They log into `files`.
@@ -49,23 +67,56 @@ impl Peer {
                 let config = template(root, "kamailio.cfg", ports)?;
                 Ok(Rig { parts: vec![kamailio("node", files, ports, &config)?], backup: None })
             }
-            Self::Rehome => combined(program, files, ports),
+            Self::Rehome => {
+                Ok(Rig { parts: vec![combined(program, files, 1, ports, "")?.0], backup: None })
+            }
+            Self::RehomeSteady => two_sites(program, files, ports, "steady"),
+            Self::RehomeAcknowledged => two_sites(program, files, ports, "acknowledged"),
             Self::KamailioDmq => two_nodes(root, files, ports),
             Self::RehomeProtected => protected::start(root, program, (folder, files), ports),
         }
     }
 }
 
-fn combined(program: &Path, files: &Path, Ports { server, callee }: Ports) -> Result<Rig, String> {
-    let (data, admin) = (files.join("data"), ports::address()?);
+/// Starts site 1 or 2 as one process, and gives its admin address.
+fn combined(
+    program: &Path,
+    files: &Path,
+    id: usize,
+    Ports { server, callee }: Ports,
+    more: &str,
+) -> Result<(Server, SocketAddr), String> {
+    let (data, admin) = (files.join(format!("data{id}")), ports::address()?);
     let config = format!(
-        "role = \"all\"\n[site]\nid = 1\ndata_dir = {data:?}\nsecret = \"{SECRET}\"\n\
+        "role = \"all\"\n[site]\nid = {id}\ndata_dir = {data:?}\nsecret = \"{SECRET}\"\n\
          [sip]\nlisten = \"127.0.0.1:{server}\"\nadvertise = \"127.0.0.1:{server}\"\n\
-         [b2bua]\nnext_hop = \"127.0.0.1:{callee}\"\n[admin]\nlisten = \"{admin}\"\n"
+         [b2bua]\nnext_hop = \"127.0.0.1:{callee}\"\n[admin]\nlisten = \"{admin}\"\n{more}"
     );
-    let mut parts = vec![protected::serve(program, "all", files, &config)?];
-    wait_until(&mut parts, "Rehome serves", || is_bound(server) && serves(admin))?;
-    Ok(Rig { parts, backup: None })
+    let mut site = protected::serve(program, ["site 1", "site 2"][id - 1], files, &config)?;
+    // One of two sites waits for the other before it serves.
+    let is_up = || is_bound(server) && (!more.is_empty() || serves(admin));
+    wait_until(std::slice::from_mut(&mut site), "Rehome serves", is_up)?;
+    Ok((site, admin))
+}
+
+fn two_sites(program: &Path, files: &Path, first: Ports, level: &str) -> Result<Rig, String> {
+    let gates = [ports::address()?, ports::address()?];
+    let site = |id: usize, ports| {
+        let (other, listen, address) = (3 - id, gates[id - 1], gates[2 - id]);
+        let sites = format!(
+            "[sites]\nlisten = '{listen}'\nbackup_to = {other}\nprotection = '{level}'\n\
+             [[sites.peer]]\nid = {other}\naddress = '{address}'\n"
+        );
+        combined(program, files, id, ports, &sites)
+    };
+    let (one, home) = site(1, first)?;
+    let (two, backup) = site(2, Ports { server: ports::port()?, ..first })?;
+    let mut parts = vec![one, two];
+    wait_until(&mut parts, "both sites are linked", || {
+        serves(home)
+            && ask(home, "/v1/status").is_ok_and(|it| it["peers"]["2"]["state"] == "serving")
+    })?;
+    Ok(Rig { parts, backup: Some(Backup::Site(vec![backup])) })
 }
 
 fn two_nodes(root: &Path, files: &Path, first: Ports) -> Result<Rig, String> {

@@ -1,13 +1,14 @@
 //! The rounds of each pair as a table, as JSON, and as the ratios that end the output.
 
+use clap::ValueEnum;
 use serde_json::{Map, Value, json};
 
 use super::peers::Peer;
 use super::round::Round;
 use crate::bench::spread::{Spread, short};
 
-/// A call may cost this many of Kamailio's.
-const GOAL: f64 = 1.0;
+/// A set-up may take so many times Kamailio's, in the median and for 99 of 100.
+const SET_UP_GOAL: f64 = 2.0;
 
 /// The rounds of Kamailio and Rehome at one rate, or of one of them.
 pub(super) struct Pair {
@@ -24,6 +25,16 @@ struct Figure<'a> {
 }
 
 impl Pair {
+    /// One pair for each form of Rehome among the rounds. They share those of Kamailio.
+    pub(super) fn split(self) -> Vec<Self> {
+        let is_measured = |own: &&Peer| self.all(true).any(|round| round.peer == **own);
+        let pairs = Peer::value_variants().iter().filter(is_measured).map(|own| {
+            let rounds = self.rounds.iter().filter(|it| it.peer == *own || !it.peer.is_rehome());
+            Self { rate: self.rate, rounds: rounds.cloned().collect() }
+        });
+        Some(Vec::from_iter(pairs)).filter(|pairs| !pairs.is_empty()).unwrap_or_else(|| vec![self])
+    }
+
     fn all(&self, is_rehome: bool) -> impl Iterator<Item = &Round> {
         self.rounds.iter().filter(move |round| round.peer.is_rehome() == is_rehome)
     }
@@ -60,6 +71,7 @@ impl Pair {
             "calls_per_s": self.rate,
             "ratio": self.ratio().map(|ratio| short(ratio.median)),
             "ratio_spread": self.ratio().map(|ratio| ratio.json()),
+            "goal": self.figure(true).map(|own| own.peer.goal()),
             "noise": self.noise().map(|(_, noise)| short(noise)),
         });
         for figure in self.figures() {
@@ -68,10 +80,6 @@ impl Pair {
             row[name] = figure.json();
         }
         row
-    }
-
-    fn is_protected(&self) -> bool {
-        self.rounds.iter().any(|round| round.copies.is_some())
     }
 }
 
@@ -108,15 +116,22 @@ impl Figure<'_> {
 pub(super) fn table(pairs: &[Pair]) -> String {
     let mut text = "\nCPU time per call of all processes: the median of the rounds \
                     (least to most)\n\
-                    server            calls/s  rounds  microseconds          \
+                    server               calls/s  rounds  microseconds          \
                     set-up ms: median     p99\n"
         .to_owned();
-    let mut notes = String::new();
+    let (mut notes, mut shown) = (String::new(), Vec::new());
     for pair in pairs {
+        if let Some((peer, noise)) = pair.noise().filter(|(peer, _)| !shown.contains(peer)) {
+            notes += &format!("noise: {} against itself is {noise:.2}\n", peer.name());
+        }
         for figure in pair.figures() {
+            if shown.contains(&figure.peer) {
+                continue;
+            }
+            shown.push(figure.peer);
             let (name, [median, p99]) = (figure.peer.name(), figure.set_up_ms());
             text += &format!(
-                "{name:<16} {:>8} {:>7}  {:<21} {median:>17.1} {p99:>7.1}{}\n",
+                "{name:<19} {:>8} {:>7}  {:<21} {median:>17.1} {p99:>7.1}{}\n",
                 pair.rate,
                 figure.rounds.len(),
                 figure.us.text(0),
@@ -128,9 +143,6 @@ pub(super) fn table(pairs: &[Pair]) -> String {
                 notes += &format!("parts of {name}: {}\n", parts.join(", "));
             }
         }
-        if let Some((peer, noise)) = pair.noise() {
-            notes += &format!("noise: {} against itself is {noise:.2}\n", peer.name());
-        }
     }
     text + &notes
 }
@@ -138,28 +150,37 @@ pub(super) fn table(pairs: &[Pair]) -> String {
 pub(super) fn verdicts(pairs: &[Pair]) -> String {
     let verdict = |pair: &Pair| {
         let (own, peer, ratio) = (pair.figure(true)?, pair.figure(false)?, pair.ratio()?);
-        let word = match (own.is_sustained && peer.is_sustained, ratio.median <= GOAL) {
+        let word = |is_met| match (own.is_sustained && peer.is_sustained, is_met) {
             (false, _) => "not sustained, so not compared with",
             (true, true) => "at most",
             (true, false) => "above",
         };
+        let [median, p99] = [0, 1].map(|nth| own.set_up_ms()[nth] / peer.set_up_ms()[nth]);
+        let (goal, rate) = (own.peer.goal(), pair.rate);
+        let (cpu, set_up) = (word(ratio.median <= goal), word(median.max(p99) <= SET_UP_GOAL));
         let (own, peer, ratio) = (own.peer.name(), peer.peer.name(), ratio.text(2));
-        Some(format!("{own} / {peer} at {} calls/s: {ratio}, {word} {GOAL:.1}\n", pair.rate))
+        Some(format!(
+            "{own} / {peer} at {rate} calls/s: {ratio}, {cpu} {goal:.1}; \
+             set-up {median:.2} and p99 {p99:.2}, {set_up} {SET_UP_GOAL:.1}\n"
+        ))
     };
     pairs.iter().filter_map(verdict).collect()
 }
 
-/// `rows` is the plain pair, `protected_rows` the other.
+/// `rows` is the plain pair.
 pub(super) fn json(plateau: u32, seconds: u32, pairs: &[Pair]) -> Value {
-    let rows = |is_protected: bool| -> Vec<Value> {
-        pairs.iter().filter(|pair| pair.is_protected() == is_protected).map(Pair::json).collect()
+    let rows = |these: &[Peer]| -> Vec<Value> {
+        let is_it = |pair: &&Pair| pair.figures().last().is_some_and(|it| these.contains(&it.peer));
+        pairs.iter().filter(is_it).map(Pair::json).collect()
     };
     json!({
         "bench": "call",
         "plateau_s": plateau,
         "seconds": seconds,
-        "rows": rows(false),
-        "protected_rows": rows(true),
+        "rows": rows(&[Peer::Rehome, Peer::Kamailio]),
+        "steady_rows": rows(&[Peer::RehomeSteady]),
+        "acknowledged_rows": rows(&[Peer::RehomeAcknowledged]),
+        "protected_rows": rows(&[Peer::RehomeProtected, Peer::KamailioDmq]),
     })
 }
 
@@ -193,11 +214,25 @@ mod tests {
             round(Peer::Kamailio, 200.0, true),
         ];
         let pairs = [Pair { rate: 400, rounds }];
-        let verdict = "rehome / kamailio at 400 calls/s: 1.00 (1.00 to 1.50), at most 1.0\n";
+        let verdict = "rehome / kamailio at 400 calls/s: 1.00 (1.00 to 1.50), at most 1.0; \
+                       set-up 1.00 and p99 1.00, at most 2.0\n";
         assert_eq!(verdicts(&pairs), verdict);
         let row = &json(32, 8, &pairs)["rows"][0];
         assert_eq!((&row["rehome_us_per_call"], &row["noise"]), (&json!(150.0), &json!(2.0)));
         assert_eq!(sustained(&pairs), Ok(()));
+    }
+
+    #[test]
+    fn each_form_has_its_own_goal_and_a_slow_tail_is_a_miss() {
+        let slow = Round { set_up_ms: [1.0, 5.0], ..round(Peer::RehomeProtected, 90.0, true) };
+        let rounds = vec![
+            round(Peer::KamailioDmq, 100.0, true),
+            slow,
+            round(Peer::RehomeSteady, 90.0, true),
+        ];
+        let said = verdicts(&Pair { rate: 400, rounds }.split());
+        assert!(said.contains("above 0.8; set-up 1.00 and p99 1.00, at most"), "{said}");
+        assert!(said.contains("at most 1.5; set-up 1.00 and p99 2.50, above"), "{said}");
     }
 
     #[test]

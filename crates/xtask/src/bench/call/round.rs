@@ -40,6 +40,7 @@ pub(super) struct Plan<'a> {
 }
 
 /// What a round came to.
+#[derive(Clone)]
 pub(super) struct Round {
     pub(super) peer: Peer,
     /// Microseconds of CPU per call, of each process or node.
@@ -103,7 +104,7 @@ fn measure(
             fault = fault.or(queue_of(set_up_ms(&caller.times(since, looked))));
         }
         if let Some(fault) = fault.as_ref().filter(|_| plan.gives_up) {
-            println!("{name:<16} {rate:>5} calls/s: not sustained after {second} s: {fault}");
+            println!("{name:<19} {rate:>5} calls/s: not sustained after {second} s: {fault}");
             return Ok(Round { fault: Some(fault.clone()), ..round });
         }
         rig::all_alive(&mut rig.parts)?;
@@ -136,7 +137,7 @@ fn measure(
         line.extend(stored.map(|it| format!(", and stored {it} states and ends of {ended}")));
     }
     line.extend(round.fault.iter().map(|fault| format!("; not sustained: {fault}")));
-    println!("{name:<16} {rate:>5} calls/s for {:>2} s: {line}", from + plan.seconds);
+    println!("{name:<19} {rate:>5} calls/s for {:>2} s: {line}", from + plan.seconds);
     Ok(round)
 }
 

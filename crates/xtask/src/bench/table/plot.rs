@@ -1,4 +1,4 @@
-//! The table as SVG: two bars for each row, on one scale on which every peer is 1.
+//! The calls of the table as SVG: CPU time on a scale on which every peer is 1, and set-up time.
 //!
 //! It has a background of its own, because a page that shows it may be dark while the reader's
 //! system is light. All its text is ours, so nothing is escaped.
@@ -6,10 +6,13 @@
 use super::row::Row;
 use crate::bench::spread::Spread;
 
-const WIDTH: f64 = 800.0;
+const WIDTH: f64 = 860.0;
 /// Where the bars begin, and how long the longest is.
 const LEFT: f64 = 190.0;
-const LONGEST: f64 = 510.0;
+const LONGEST: f64 = 300.0;
+/// The same for set-up times.
+const SET_UP_LEFT: f64 = 580.0;
+const SET_UP_LONGEST: f64 = 130.0;
 const TOP: f64 = 68.0;
 const ROW: f64 = 86.0;
 
@@ -22,10 +25,13 @@ const STYLE: &str = "text{font:13px sans-serif;fill:#1f2328}.head{font-weight:bo
     path{stroke:#f0f6fc}.goal{stroke:#ff7b72}}";
 
 pub(super) fn svg(rows: &[Row]) -> String {
+    let (rows, set_ups): (Vec<_>, Vec<_>) =
+        rows.iter().filter_map(|row| Some((row, row.set_up_ms?))).unzip();
+    let per_ms = SET_UP_LONGEST / set_ups.iter().flatten().map(|it| it[0]).fold(1.0, f64::max);
     let height = TOP + ROW * rows.len() as f64;
-    let reach = |row: &Row| (row.own.most.max(row.peer.most) / row.peer.median).max(row.goal);
+    let reach = |row: &&Row| (row.own.most.max(row.peer.most) / row.peer.median).max(row.goal);
     let unit = LONGEST / rows.iter().map(reach).fold(1.0, f64::max);
-    let title = "CPU time of Rehome beside its peers: shorter is better";
+    let title = "CPU time (left) and set-up time (right) of a call: shorter is better";
     let mut svg = format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{WIDTH}\" height=\"{height}\" \
          viewBox=\"0 0 {WIDTH} {height}\" role=\"img\">\n<title>{title}</title>\n\
@@ -41,8 +47,15 @@ pub(super) fn svg(rows: &[Row]) -> String {
     for (nth, row) in rows.iter().enumerate() {
         let top = TOP + ROW * nth as f64;
         svg += &text("head", 16.0, top + 12.0, &row.what);
-        let verdict = format!("{:.2} times the peer; goal {}", row.ratio.median, row.verdict());
-        svg += &text("end", WIDTH - 16.0, top + 12.0, &verdict);
+        let verdict = format!("{:.2} times the CPU time", row.ratio.median);
+        svg += &text("end", SET_UP_LEFT - 24.0, top + 12.0, &verdict);
+        for ([median, p99], (class, top)) in
+            set_ups[nth].into_iter().zip([("own", top + 23.0), ("peer", top + 45.0)])
+        {
+            let (length, words) = (median * per_ms, format!("{median:.1} ms, p99 {p99:.1}"));
+            svg += &rect(class, SET_UP_LEFT, top, length);
+            svg += &text("note", SET_UP_LEFT + length + 8.0, top + 14.0, &words);
+        }
         let goal = LEFT + row.goal * unit;
         let scale = Scale { per_us: unit / row.peer.median, goal, digits: row.digits() };
         svg += &scale.bar("own", "Rehome", row.own, top + 23.0);
@@ -64,10 +77,7 @@ impl Scale {
     fn bar(&self, class: &str, name: &str, us: Spread, top: f64) -> String {
         let [length, least, most] = [us.median, us.least, us.most].map(|us| us * self.per_us);
         let mut svg = text("end", LEFT - 8.0, top + 14.0, name);
-        svg += &format!(
-            "<rect class=\"{class}\" x=\"{LEFT}\" y=\"{top}\" width=\"{length:.1}\" \
-             height=\"18\"/>\n"
-        );
+        svg += &rect(class, LEFT, top, length);
         let (from, to) = (LEFT + least, LEFT + most);
         if from < to {
             let top = top + 5.0;
@@ -81,4 +91,8 @@ impl Scale {
 
 fn text(class: &str, x: f64, y: f64, words: &str) -> String {
     format!("<text class=\"{class}\" x=\"{x:.1}\" y=\"{y}\">{words}</text>\n")
+}
+
+fn rect(class: &str, x: f64, y: f64, length: f64) -> String {
+    format!("<rect class=\"{class}\" x=\"{x}\" y=\"{y}\" width=\"{length:.1}\" height=\"18\"/>\n")
 }

@@ -18,6 +18,8 @@ pub(super) struct Row {
     pub(super) noise: Option<f64>,
     /// The highest ratio that is good enough.
     pub(super) goal: f64,
+    /// Of a call, at Rehome and at its peer: the median, and 99 of 100.
+    pub(super) set_up_ms: Option<[[f64; 2]; 2]>,
 }
 
 impl Row {
@@ -56,7 +58,9 @@ pub(super) fn all(call: &Value, tier: &Value) -> Result<Vec<Row>, String> {
     let mut rows = Vec::new();
     for (key, what, peer) in [
         ("rows", "A call in one process", "Kamailio, tm and dialog"),
-        ("protected_rows", "A call protected at two sites", "Kamailio, DMQ, 2 nodes"),
+        ("steady_rows", "Two sites, steady", "Kamailio, DMQ, 2 nodes"),
+        ("acknowledged_rows", "Two sites, acknowledged", "Kamailio, DMQ, 2 nodes"),
+        ("protected_rows", "Two sites of 2 replicas, steady", "Kamailio, DMQ, 2 nodes"),
     ] {
         rows.push(of_call(&call[key][0], what, peer).ok_or_else(|| lacks("call"))?);
     }
@@ -67,6 +71,7 @@ pub(super) fn all(call: &Value, tier: &Value) -> Result<Vec<Row>, String> {
 }
 
 fn of_call(row: &Value, what: &str, peer_name: &'static str) -> Option<Row> {
+    let set_up = |of: &Value| Some([of["set_up_ms_p50"].as_f64()?, of["set_up_ms_p99"].as_f64()?]);
     Some(Row {
         what: format!("{what}, {} calls/s", row["calls_per_s"].as_u64()?),
         own: Spread::from_json(&row["rehome"]["us_per_call"])?,
@@ -74,7 +79,8 @@ fn of_call(row: &Value, what: &str, peer_name: &'static str) -> Option<Row> {
         peer: Spread::from_json(&row["kamailio"]["us_per_call"])?,
         ratio: Spread::from_json(&row["ratio_spread"])?,
         noise: row["noise"].as_f64(),
-        goal: 1.0,
+        goal: row["goal"].as_f64()?,
+        set_up_ms: Some([set_up(&row["rehome"])?, set_up(&row["kamailio"])?]),
     })
 }
 
@@ -99,5 +105,6 @@ fn of_turn(tier: &Value, depth: u64) -> Option<Row> {
         ratio: Spread { median, ..Spread::of(single.chain([median]))? },
         noise: (peer_rounds.len() > 1).then(|| peer.most / peer.least),
         goal: 2.0,
+        set_up_ms: None,
     })
 }

@@ -4,12 +4,13 @@ use super::*;
 
 fn results() -> (Value, Value) {
     let us = |median: f64| json!({"median": median, "least": median - 5.0, "most": median + 5.0});
-    let pair = |own: f64, peer: f64| {
+    let pair = |own: f64, peer: f64, goal: f64| {
         let ratio = own / peer;
         json!([{
             "calls_per_s": 800,
-            "rehome": {"us_per_call": us(own)},
-            "kamailio": {"us_per_call": us(peer)},
+            "rehome": {"us_per_call": us(own), "set_up_ms_p50": 2.0, "set_up_ms_p99": 9.0},
+            "goal": goal,
+            "kamailio": {"us_per_call": us(peer), "set_up_ms_p50": 1.0, "set_up_ms_p99": 9.0},
             "ratio_spread": {"median": ratio, "least": ratio, "most": ratio},
         }])
     };
@@ -20,7 +21,13 @@ fn results() -> (Value, Value) {
         {"store": "2 replicas", "in_flight": 64, "servers_cpu_us_per_turn": 15.0},
         {"store": "redis", "in_flight": 64, "servers_cpu_us_per_turn": 3.0},
     ]});
-    (json!({"rows": pair(90.0, 100.0), "protected_rows": pair(750.0, 500.0)}), tier)
+    let call = json!({
+        "rows": pair(90.0, 100.0, 1.0),
+        "steady_rows": pair(450.0, 500.0, 0.8),
+        "acknowledged_rows": pair(500.0, 500.0, 1.3),
+        "protected_rows": pair(600.0, 500.0, 1.5),
+    });
+    (call, tier)
 }
 
 #[test]
@@ -28,21 +35,27 @@ fn each_row_is_judged_by_its_own_goal() {
     let (call, tier) = results();
     let rows = row::all(&call, &tier).unwrap();
     let judged: Vec<_> = rows.iter().map(|row| (row.ratio.median, row.is_met())).collect();
-    assert_eq!(judged, [(0.9, true), (1.5, false), (2.0, true), (5.0, false)]);
-    assert_eq!(rows[2].noise, Some(1.5));
+    assert_eq!(
+        judged,
+        [(0.9, true), (0.9, false), (1.0, true), (1.2, true), (2.0, true), (5.0, false)]
+    );
+    assert_eq!(rows[4].noise, Some(1.5));
     assert!(table(&rows).contains("2.00 (1.50 to 3.00)"));
 }
 
 #[test]
-fn all_bars_share_a_scale_on_which_the_peer_is_one() {
+fn each_call_has_a_bar_of_set_up_time_and_one_of_cpu_time_on_which_the_peer_is_one() {
     let (call, tier) = results();
     let svg = plot::svg(&row::all(&call, &tier).unwrap());
     let widths = |class: &str| -> Vec<&str> {
         let bars = svg.lines().filter(|line| line.contains(&format!("<rect class=\"{class}\"")));
         bars.filter_map(|line| line.split_once("width=\"")?.1.split('"').next()).collect()
     };
-    assert_eq!(widths("peer"), ["102.0"; 4]);
-    assert_eq!(widths("own"), ["91.8", "153.0", "204.0", "510.0"]);
+    assert_eq!(widths("peer"), ["65.0", "200.0"].repeat(4));
+    assert_eq!(
+        widths("own"),
+        ["180.0", "180.0", "200.0", "240.0"].map(|cpu| ["130.0", cpu]).concat()
+    );
 }
 
 #[test]
