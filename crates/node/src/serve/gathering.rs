@@ -1,4 +1,4 @@
-//! Lets datagrams gather between two turns of a busy process
+//! Lets datagrams gather between two turns of a busy process, if `limits.gather_ms` is set
 //! (`docs/decisions/0036-a-busy-process-gathers.md`).
 //!
 //! A turn costs several system calls, and wakes whoever it sends to, whether it has one message or
@@ -10,10 +10,6 @@ use std::time::Duration;
 use node_config::Config;
 use vocab::Instant;
 
-/// The longest interval of an engine, unless configured.
-const ENGINE_MS: u8 = 16;
-/// That of a balancer, which a message passes twice, and which has less to gain.
-const BALANCER_MS: u8 = 2;
 /// A process is busy when datagrams come closer than this, as they do from 170 calls a second on.
 const SPACING: Duration = Duration::from_millis(1);
 /// Datagrams that may come closer before the first pause. They are enough for a few calls at the
@@ -43,8 +39,7 @@ pub(super) struct Gathering {
 
 impl Gathering {
     pub(super) fn of(config: &Config) -> Self {
-        let usual = if config.role.has_engine() { ENGINE_MS } else { BALANCER_MS };
-        let every = Duration::from_millis(config.limits.gather_ms.unwrap_or(usual).into());
+        let every = Duration::from_millis(config.limits.gather_ms.unwrap_or(0).into());
         Self { every, ..Self::default() }
     }
 
@@ -122,7 +117,7 @@ mod tests {
     #[test]
     fn the_pause_is_shorter_where_more_would_gather_than_a_small_buffer_holds() {
         const GAP: Duration = Duration::from_micros(25);
-        let (_, longest) = turns(Duration::from_millis(ENGINE_MS.into()), GAP);
+        let (_, longest) = turns(Duration::from_millis(16), GAP);
         let gathered = longest.as_micros() / GAP.as_micros();
         assert!((150..=165).contains(&gathered), "{gathered}");
     }

@@ -22,9 +22,7 @@ fn h43_h47_h48_a_flood_of_wrong_passwords_costs_one_answer_each_and_harms_no_cal
     let (seconds, per_s, hosts) = sized((3, 1_000, 10), (60, 2_000, 100));
     let [edge, admin, trunk_at, alice_at, guessing] = stage.addresses();
     let sip = config::sip(edge, &Intake::Listen(edge), trunk_at, 500);
-    // A busy engine lets datagrams gather. That pause would hold back guessers that wait for their
-    // answers, and would hide what the flood itself adds to the time of a call.
-    let sections = users("") + "[limits]\ngather_ms = 0\n";
+    let sections = users("");
     let mut site = whole_site(&stage, 1, admin, &sip, &sections).serving();
     // The first of them shares its address with Alice, and all of them guess her password, too.
     let at = |thread, host| SocketAddr::from(([127, 0, thread, host], guessing.port()));
