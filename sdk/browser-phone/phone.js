@@ -1,5 +1,5 @@
 // A phone for one call at a time, on JsSIP. When its edge is lost, it logs in at the next one, and
-// the call goes on. It stores nothing. docs/operating/phones.md says what the server needs.
+// the call goes on. It stores nothing. docs/guide/phones.md says what the server needs.
 
 const { UA, WebSocketInterface } = JsSIP;
 // No STUN server is needed: the relay answers to the address that the sound comes from.

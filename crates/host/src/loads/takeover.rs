@@ -1,5 +1,5 @@
 //! The arithmetic of a takeover: the sum of a site's processes, and whether one site could carry
-//! the load of another. `docs/operating/monitoring.md` tells it to operators.
+//! the load of another. `docs/guide/large-sites.md` tells it to operators.
 //!
 //! The numbers come from other processes, so no sum may overflow.
 

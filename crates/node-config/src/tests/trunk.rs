@@ -18,7 +18,7 @@ fn trunks_that_cannot_work_are_told() {
 fn the_example_of_the_page_is_a_route_a_peer_and_an_account() {
     let scratch = Scratch::new("trunk");
     let file = scratch.write("carrier.password", "\u{feff}sesame\r\n");
-    let page = include_str!("../../../../docs/operating/trunks.md");
+    let page = include_str!("../../../../docs/guide/trunks.md");
     let text = page.split("```").nth(1).and_then(|it| it.strip_prefix("toml")).expect("an example");
     let text = text.replace("\"carrier.password\"", &format!("{file:?}"));
     let (config, _) = parse("trunk.toml", &text, None).expect("it can start");

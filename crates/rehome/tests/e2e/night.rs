@@ -18,7 +18,7 @@ use crate::harness::stage::{Stage, tail};
 use crate::harness::{config, sized, wait_for};
 use shipped::Shipped;
 
-const PAGE: &str = include_str!("../../../../docs/operating/when-a-site-dies.md");
+const PAGE: &str = include_str!("../../../../docs/guide/when-a-site-dies.md");
 const CALLS: usize = 20;
 
 /// The commands of the page that have not been run yet, each with the output that is shown.

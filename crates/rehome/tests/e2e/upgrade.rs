@@ -21,7 +21,7 @@ use crate::registrar::{self, INSTANCE, phone::Phone};
 const HOLD: Duration = Duration::from_secs(5);
 
 /// The balancer, engines one by one, then state processes one by one, as
-/// `docs/operating/upgrade.md` says.
+/// `docs/guide/upgrade.md` says.
 fn roll(many: &mut Many, to: &Path) -> Duration {
     let began = Instant::now();
     // The balancer is always of this version.

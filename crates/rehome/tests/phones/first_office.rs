@@ -1,4 +1,4 @@
-//! The README's office, with its default settings, and the SIP stacks that people build their own
+//! The guide's office, with its default settings, and the SIP stacks that people build their own
 //! clients on. Deliberately absent: sound, and a second site.
 
 use std::process::Command;

@@ -1,5 +1,5 @@
 //! Phones that log in: they ring and hear each other, before and after the death of their site,
-//! and with the configuration that the README shows.
+//! and with the configuration that the guide shows.
 
 use std::fs::File;
 use std::net::SocketAddr;
@@ -181,7 +181,7 @@ fn read(file: &str) -> String {
 
 fn example(stage: &Stage) -> Outcome {
     let text = read("docs/operating/examples/office.toml");
-    assert!(text.lines().count() <= 25 && read("README.md").contains(&text));
+    assert!(text.lines().count() <= 25 && read("docs/guide/office.md").contains(&text));
     let text = text.replace("\"data/office\"", &format!("{:?}", stage.path("office")));
     let admin = SocketAddr::from(([127, 0, 0, 1], 8080));
     Node::start(stage, "as-it-is", &text, admin).wait_serving();

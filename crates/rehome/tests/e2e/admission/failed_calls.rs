@@ -1,4 +1,4 @@
-//! The reason for a failed call is found from its caller alone: `docs/operating/failed-calls.md`.
+//! The reason for a failed call is found from its caller alone: `docs/guide/failed-calls.md`.
 
 use std::process::Command;
 

@@ -1,4 +1,4 @@
-//! The package in a clean Debian system, by the commands of `docs/operating/install.md`.
+//! The package in a clean Debian system, by the commands of `docs/guide/install.md`.
 //!
 //! The full form makes that system with `debootstrap`; `REHOME_DEBIAN` names another one, which is
 //! copied. The upgrade is from the program in `REHOME_PACKED_BEFORE`, or else from this program

@@ -1,5 +1,5 @@
 //! One edge or two in front of two sites, with the names, the certificate and the settings of
-//! phones that `docs/operating/phones.md` recommends.
+//! phones that `docs/guide/phones.md` recommends.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;

@@ -1,4 +1,4 @@
-//! What an operator does with a deployment later: `docs/operating/hosts.md`.
+//! What an operator does with a deployment later: `docs/guide/hosts.md`.
 
 use std::fs;
 use std::time::{Duration, Instant};

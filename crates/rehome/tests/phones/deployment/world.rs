@@ -1,4 +1,4 @@
-//! The world of `docs/operating/deployment.md`: its hosts, a router with BIRD, the DNS and the
+//! The world of `docs/guide/deployment.md`: its hosts, a router with BIRD, the DNS and the
 //! carrier. The file and the commands are those of the page.
 
 use std::net::SocketAddr;
@@ -19,7 +19,7 @@ use crate::office;
 use crate::phone::{Kind, Phone};
 use crate::script::Script;
 
-const PAGE: &str = include_str!("../../../../../docs/operating/deployment.md");
+const PAGE: &str = include_str!("../../../../../docs/guide/deployment.md");
 pub(super) const OLD_MESSAGE: &str =
     "recordings/voicemail/bob@example.net/1798174800000-5f3a09c1-alice.wav";
 const NAMES: [(&str, &str); 3] = [
