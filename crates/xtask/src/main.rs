@@ -1,10 +1,11 @@
 //! Every chore of the project is `cargo xtask ...`: test, tidy, sim, bench, load, dictionary, wan,
-//! soak, package, install.
+//! soak, manual, package, install.
 
 mod bench;
 mod dictionary;
 mod install;
 mod load;
+mod manual;
 mod package;
 mod run;
 mod sdk;
@@ -75,6 +76,8 @@ enum Chore {
     Wan(wan::Options),
     /// Kills, pauses and cuts parts of two sites under calls, and looks for losses and leaks; root.
     Soak(test::soak::Options),
+    /// Builds the manual as a site with search, in target/manual/site.
+    Manual,
     /// Makes a Debian package and its checksum.
     Package(package::Options),
     /// Installs the programs that the tests need.
@@ -103,6 +106,7 @@ fn main() -> ExitCode {
         Chore::Dictionary(options) => dictionary(&root, &options),
         Chore::Wan(options) => wan::run(&options),
         Chore::Soak(options) => test::soak::run(&root, &options),
+        Chore::Manual => manual::build(&root),
         Chore::Package(options) => package::run(&root, &options),
         Chore::Install => {
             install::ensure(install::TEST).and_then(|()| install::ensure(install::BENCH))

@@ -60,10 +60,10 @@ fn check_python(root: &Path, installed: &Path) -> Result<(), String> {
     };
     for ruff in [&["check"][..], &["format", "--check"]] {
         let mut command = Command::new(tools.join("bin/ruff"));
-        command.args(ruff).current_dir(&sdk);
+        command.args(ruff).args([".", "../manual"]).current_dir(&sdk);
         run::finish(command)?;
     }
-    let mypy = "mypy --strict generate.py python/src python/examples python/tests";
+    let mypy = "mypy --strict generate.py python/src python/examples python/tests ../manual";
     run::finish(python(mypy, &tools))?;
     let mut pip = python("pip install --quiet --no-index --no-build-isolation ./python", &tools);
     pip.arg("--target").arg(installed).env("PIP_ROOT_USER_ACTION", "ignore");

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use nix::unistd::Uid;
 
-use crate::{bench, install, run, sdk, tidy};
+use crate::{bench, install, manual, run, sdk, tidy};
 
 mod author;
 mod background;
@@ -130,6 +130,21 @@ const STEPS: &[Step] = &[
         what: "everything that the next steps run, once",
         from: Form::Quick,
         run: |run| build(run.root, run.is_full()),
+    },
+    Step {
+        name: "pages",
+        what: "links, and the commands and files of the guide",
+        from: Form::Short,
+        run: |run| {
+            run.tests()?;
+            manual::check(run.root, programs::program(run.root, false, "rehome").get_program())
+        },
+    },
+    Step {
+        name: "manual",
+        what: "the manual as a site",
+        from: Form::Short,
+        run: |run| manual::build(run.root),
     },
     Step {
         name: "count",
