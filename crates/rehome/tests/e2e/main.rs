@@ -41,6 +41,7 @@ mod package;
 mod prack;
 mod quarantine;
 mod queue;
+mod reference;
 mod regions;
 mod registrar;
 mod registrations;
