@@ -26,15 +26,15 @@ const WELCOME: &str = "tone:880/200";
 #[derive(Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Room {
-    /// What callers dial, and the name of the room.
+    /// What callers dial, in any domain; also the room that an application names in `join`.
     pub number: String,
-    /// What they must enter.
+    /// What callers must enter: 1 to 16 digits.
     pub pin: Option<String>,
-    /// The sound that asks for the pin.
+    /// The sound that asks for the pin. Default: a tone.
     pub ask_pin: Option<String>,
-    /// The sound after a wrong one.
+    /// The sound after a wrong pin. Default: a tone.
     pub wrong_pin: Option<String>,
-    /// The sound before a caller enters.
+    /// The sound before a caller enters. Default: a tone.
     pub welcome: Option<String>,
 }
 

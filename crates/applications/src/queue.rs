@@ -23,24 +23,25 @@ type Call<'a> = interface::Call<'a, State>;
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Queue {
-    /// What callers dial.
+    /// What callers dial; a menu can lead there.
     pub number: String,
-    /// Users or numbers.
+    /// Up to 50 users of the first domain, of whom 12 ring at a time.
     pub agents: Vec<String>,
-    /// The sound that a caller hears first.
+    /// A sound that is played first.
     pub welcome: Option<String>,
-    /// The sound that repeats.
+    /// The music on hold, which repeats. Default: three tones.
     pub music: Option<String>,
-    /// How long an agent's phone rings.
+    /// How long an agent rings. One who has refused or missed the call rings again within 10 s.
+    /// Default: `20`.
     #[serde(default = "seconds::<20>")]
     pub ring_s: u16,
-    /// How long an agent is left alone after a call.
+    /// How long an agent is left alone after a call. Default: `2`.
     #[serde(default = "seconds::<2>")]
     pub wrap_up_s: u16,
-    /// How long a caller waits.
+    /// How long a caller waits. Default: `3600`.
     #[serde(default = "seconds::<3_600>")]
     pub wait_s: u16,
-    /// Where a caller goes after that, or when the queue is full.
+    /// The user who gets a caller after `wait_s`, or when 150 wait already. Default: the call ends.
     pub otherwise: Option<String>,
 }
 

@@ -33,15 +33,17 @@ type Call<'a> = interface::Call<'a, Visit>;
 #[derive(Clone, Debug, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Voicemail {
-    /// What users dial to listen.
+    /// What users dial to listen. Default: `"*97"`.
     pub number: String,
-    /// Messages in one box.
+    /// With this many messages a box is full; callers who are already speaking may finish. 1
+    /// to 100. Default: `50`.
     pub messages_max: usize,
-    /// The longest message or greeting.
+    /// A recording ends after this. 2 to 600. Default: `120`.
     pub message_max_s: u32,
-    /// A shorter one is deleted: somebody has hung up at the beep.
+    /// A shorter recording is deleted: somebody has hung up at the beep. From 100 to half of the
+    /// longest. Default: `1000`.
     pub message_min_ms: u32,
-    /// How long a key is waited for after a message.
+    /// How long a key is waited for after a message. 1 to 120. Default: `4`.
     pub wait_s: u32,
     /// What is played.
     pub sounds: Sounds,

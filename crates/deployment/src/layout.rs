@@ -40,10 +40,13 @@ const HOSTS_MAX: usize = 32;
 pub(crate) struct Layout {
     /// The address that moves between the edges. Without one, each edge has its own.
     pub(crate) address: Option<String>,
+    /// The machines, up to 32.
     pub(crate) hosts: Vec<Spanned<Host>>,
     /// By the number of a site: sections that only its engines and state processes get.
     #[serde(default)]
     pub(crate) site: BTreeMap<String, toml::Table>,
+    /// The pause between two drills, which prove with test calls that the backup would work.
+    /// Default: no drills.
     pub(crate) drill_every_s: Option<std::num::NonZeroU64>,
     #[serde(skip)]
     addresses: BTreeMap<String, IpAddr>,
@@ -55,14 +58,16 @@ pub(crate) struct Layout {
 #[derive(Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Host {
+    /// What commands call it.
     pub(crate) name: String,
-    /// 0 for a witness.
+    /// 1 or 2; none or 0 for a witness.
     #[serde(default)]
     pub(crate) site: u16,
     /// Where the other hosts reach it.
     pub(crate) address: String,
-    /// Where phones do, if that is elsewhere.
+    /// Where phones reach it. Default: `address`.
     public: Option<String>,
+    /// The BGP session by which its edge announces the address that moves.
     pub(crate) bgp: Option<Bgp>,
 }
 
@@ -70,9 +75,12 @@ pub(crate) struct Host {
 #[derive(Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Bgp {
+    /// The AS number of the host.
     #[serde(rename = "as")]
     pub(crate) own_as: u32,
+    /// The address of the router.
     pub(crate) router: IpAddr,
+    /// The AS number of the router.
     pub(crate) router_as: u32,
 }
 

@@ -31,6 +31,7 @@ use crate::sections::witness::Witness;
 
 /// What a process does.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Role {
     /// Engine, replica and gate in one thread.
@@ -83,122 +84,145 @@ impl Role {
 
 /// A whole file, as it is written.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct File {
-    /// What the process does; `--role` overrides it.
+    /// What the process does; `--role` overrides it. Default: `all`.
     #[serde(default)]
     pub role: Role,
-    /// Whose dialling plan numbers are read by, which is put into `plan`.
+    /// The country whose dial plan says how telephone numbers are dialled, such as `"DE"`. Without
+    /// it, only `00` and `+` count as the same.
     pub country: Option<String>,
-    /// The site.
+    /// The site (data centre) of this process, its folder and the secret of the deployment.
     pub site: Site,
-    /// SIP towards the outside.
+    /// SIP over UDP, NAT traversal and DNS.
     pub sip: Option<Sip>,
-    /// Where connections are accepted.
+    /// SIP over TCP, TLS, WebSocket and SCTP, at a balancer or a node with `sip.listen`.
     #[serde(default)]
     pub listener: Vec<crate::sections::listeners::Listener>,
-    /// The bounds of connections, and the TLS of those that Rehome opens.
+    /// The limits of SIP connections, and the TLS of those that Rehome opens.
     #[serde(default)]
     pub connections: crate::sections::listeners::Connections,
-    /// RFC 3261 timers.
+    /// The timers of SIP transactions, and the longest times of a call.
     #[serde(default)]
     pub timers: Timers,
     /// RFC 4028 session timers.
     #[serde(default)]
     pub session_timer: SessionTimer,
-    /// The back-to-back user agent application.
+    /// The routing table (dial plan) of the built-in back-to-back user agent. It gets the calls
+    /// that no user or application takes, and refuses those for which it has no next hop.
     pub b2bua: Option<B2bua>,
-    /// How the phones of users ring.
+    /// How calls reach the users. The section is optional, and needs `[users]`.
     pub ring: Option<crate::sections::ring::Ring>,
     /// Which applications run, and in what order.
     #[serde(default)]
     pub applications: Applications,
-    /// The sections of applications, which are read into `installed`.
+    /// The applications that a new request passes before it reaches `[registrar]` or `[b2bua]`.
+    /// Only processes with an engine read them. A name has 1 to 64 ASCII letters, digits, `-` and
+    /// `_`, and is not `b2bua`, `registrar` or `redirect`. If the program has a Rust application of
+    /// that name, its section takes the keys that are not marked HTTP, and its own settings; one
+    /// that it does not read is a mistake. Otherwise the section names an HTTP server.
     #[serde(default)]
+    #[cfg_attr(test, schemars(schema_with = "crate::sections::applications::schema"))]
     pub application: BTreeMap<String, IgnoredAny>,
     /// The link between engines and the state tier.
     pub tier: Option<Tier>,
-    /// Where the state processes of the site agree; without it, one is alone.
+    /// The etcd in which the state processes of one site agree on who keeps which calls. Only role
+    /// `state` reads it, and role `all` refuses it; without it, a state process is alone. With
+    /// `[sites]` it needs `[queue]`, because a file belongs to one process.
     pub coordination: Option<Coordination>,
-    /// Other sites.
+    /// Replication to other sites. Roles `all` and `state` need it if there is another site.
     pub sites: Option<Sites>,
-    /// How calls cross to other sites.
+    /// The pace of replication (crossing) to other sites.
     #[serde(default)]
     pub crossing: Crossing,
-    /// The server that keeps other sites' batches; without it, a file does.
+    /// The NATS JetStream at this site in which roles `all` and `state` keep the replication
+    /// batches of other sites until they are applied. Without it, they use `queue.sqlite` in
+    /// `data_dir`.
     pub queue: Option<Queue>,
-    /// Where calls are kept that are steady for long.
+    /// Where roles `all` and `state` keep calls that are idle for long; `[spill]` says when.
+    /// Without it, all calls stay in memory. State processes with `[coordination]` share the
+    /// database, so it must be PostgreSQL.
     pub database: Option<Database>,
-    /// When they go there.
+    /// When idle calls leave memory for `[database]`.
     pub spill: Option<Spill>,
-    /// Where calls that ended are written down.
+    /// Where roles `all` and `engine` write a call detail record (CDR) of each call that has ended.
+    /// Without it no CDRs are written, nor copies of those of other sites.
     pub accounting: Option<Accounting>,
-    /// Where an engine sends a copy of each SIP message.
+    /// Roles `all` and `engine` send a copy of each SIP message to Homer, as HEP 3 over UDP.
     pub capture: Option<crate::sections::capture::Capture>,
-    /// The SNMP daemon through which the process is watched.
+    /// The machine's SNMP daemon, through which a process of any role is watched.
     pub snmp: Option<crate::sections::snmp::Snmp>,
-    /// Where recordings are kept.
+    /// Where voicemail and recordings are kept: one of `folder`, `servers` and `s3`.
     pub storage: Option<crate::sections::storage::Section>,
-    /// Phones and boxes can subscribe.
+    /// Subscriptions: busy lamps (BLF), message waiting (MWI), presence and updates.
     pub notifier: Option<crate::sections::notifier::Section>,
-    /// Each user has a box for messages.
+    /// A mailbox for each user.
+    #[cfg_attr(test, schemars(with = "Option<crate::foreign::Voicemail>"))]
     pub voicemail: Option<applications::voicemail::Voicemail>,
-    /// The sections of voice menus, which are read into `menus`.
+    /// Voice menus (IVR).
     #[serde(default)]
     pub menu: Vec<crate::sections::menu::Section>,
-    /// Whom applications may ask and tell, by name.
+    /// An HTTP server, a database, an LDAP directory or Diameter peers that applications may ask,
+    /// in roles `all` and `engine`.
     #[serde(default)]
     pub service: BTreeMap<String, Service>,
-    /// The relays of sound.
+    /// Media (RTP) relays, prompts and conference mixers. Engines read this section.
     pub media: Option<crate::sections::media::Media>,
-    /// Next hops under one name.
+    /// Several next hops under one name, for failover and load sharing.
     #[serde(default)]
     pub next_hops: Vec<Group>,
-    /// Accounts with carriers.
+    /// SIP trunks: accounts with carriers, which `next_hop` can name.
     #[serde(default)]
     pub trunk: Vec<crate::sections::trunk::Trunk>,
-    /// Calls are signed, and those of others verified.
+    /// STIR/SHAKEN: signing and verifying the numbers of callers.
     pub stir_shaken: Option<crate::sections::stir_shaken::Section>,
-    /// Users that are registered here.
+    /// The domains whose users register here (RFC 3261 §10.3).
     pub registrar: Option<Registrar>,
-    /// Who may begin what.
+    /// Authentication, emergency numbers, and limits for strangers.
     pub admission: Option<Admission>,
-    /// Trunks and session border controllers.
+    /// Trusted addresses, such as a PBX, a session border controller (SBC) or an IMS core.
     #[serde(default)]
     pub peer: Vec<Trusted>,
-    /// Where the users are kept, who log in and are rung.
+    /// Where the users are kept. With it, phones log in and are rung. A `[[user]]` implies it.
     pub users: Option<Users>,
     /// Users that stand in this file.
     #[serde(default)]
     pub user: Vec<User>,
-    /// The offices of customers.
+    /// The offices of customers, each with its own domain, numbers and routes.
     #[serde(default)]
     pub tenant: Vec<crate::sections::tenant::Tenant>,
-    /// Bounds.
+    /// Capacity and overload control.
     #[serde(default)]
     pub limits: Limits,
-    /// The admin API.
+    /// The admin API, the metrics and the console. Without this section there are none.
     pub admin: Option<Admin>,
-    /// The certificate of this process; its links and its admin API are plain when absent.
+    /// TLS for the links within the site and to other sites, the admin API, and a balancer's
+    /// requests. etcd and PostgreSQL are shown the same certificate. All files are PEM.
+    #[cfg_attr(test, schemars(with = "Option<crate::foreign::Tls>"))]
     pub tls: Option<node_tls::own::Section>,
-    /// The balancer role.
+    /// The SIP load balancer in front of the sites, which also judges whether they are dead.
     pub balancer: Option<Balancer>,
-    /// Who is at home at which site of a balancer.
+    /// The home site of each group of subscribers, in the file of a balancer.
     #[serde(default)]
     pub region: Vec<crate::sections::regions::Region>,
-    /// The witness role.
+    /// The role that probes the sites from outside, and reports to the balancers.
     pub witness: Option<Witness>,
-    /// This process is the tap of a relay, beside its role.
+    /// This process is the media agent (tap) of a relay, beside its role: it hears DTMF, records,
+    /// and streams media to bots and conferences.
     pub tap: Option<crate::sections::tap::Tap>,
-    /// The rooms of the built-in application.
+    /// Conference rooms.
     #[serde(default)]
+    #[cfg_attr(test, schemars(with = "Vec<crate::foreign::Room>"))]
     pub conference: Vec<applications::conference::Room>,
-    /// The queues of the built-in application.
+    /// Call queues (ACD).
     #[serde(default)]
+    #[cfg_attr(test, schemars(with = "Vec<crate::foreign::CallQueue>"))]
     pub call_queue: Vec<applications::queue::Queue>,
-    /// The hosts of a deployment, which the crate `deployment` reads.
+    /// The hosts of two data centres, from which Rehome derives all their processes.
+    #[cfg_attr(test, schemars(with = "Option<crate::foreign::Deployment>"))]
     pub deployment: Option<IgnoredAny>,
-    /// Set for the processes that the service of such a host runs.
+    /// Rehome derives this from `[deployment]`, for the processes of a host. Do not write it.
     pub member: Option<crate::sections::member::Member>,
     /// Faults that tests may ask for.
     #[serde(default)]

@@ -14,6 +14,8 @@ mod checked;
 pub mod cores;
 pub mod file;
 pub mod fixtures;
+#[cfg(test)]
+mod foreign;
 pub mod live;
 pub mod mistake;
 mod reading;

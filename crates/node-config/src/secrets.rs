@@ -8,6 +8,7 @@ use serde::Deserialize;
 
 /// 64 hexadecimal digits that are never printed.
 #[derive(Clone, Default, PartialEq, Eq)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Secret(pub String);
 
 /// The usual error would quote a secret that stands without quotes.

@@ -8,6 +8,7 @@ mod media;
 mod next_hops;
 mod protection;
 mod reading;
+mod reference;
 mod regions;
 mod trunk;
 mod voice;

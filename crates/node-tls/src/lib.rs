@@ -73,7 +73,9 @@ impl From<Unusable> for io::Error {
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct TlsFiles {
-    /// This end's certificate, and those between it and the CA.
+    /// This end's certificate, and those between it and the CA. Between sites it must be usable by
+    /// clients and servers, and have as a subject alternative name what the others expect:
+    /// `site<ID>.rehome`, or their `peer.tls_name`.
     pub cert_file: PathBuf,
     /// Its private key.
     pub key_file: PathBuf,

@@ -25,20 +25,22 @@ use crate::sip::{Files, Identity, Renewed};
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Section {
-    /// The certificate of this process, and those between it and the CA.
+    /// The certificate of the process, with those up to its CA. It names the site and the address
+    /// of `admin.listen`.
     pub cert_file: PathBuf,
-    /// Its private key.
+    /// The private key of `cert_file`.
     pub key_file: PathBuf,
     /// The CAs of the other processes.
     pub ca_file: PathBuf,
-    /// The CAs of etcd and PostgreSQL, where they are not those of `ca_file`.
+    /// The CAs of etcd and PostgreSQL. Default: `ca_file`.
     pub servers_ca_file: Option<PathBuf>,
-    /// What the certificates of this site's processes name; `site<ID>.rehome` when absent.
+    /// What the certificates of this site's engines and state processes name.
+    /// Default: `site<ID>.rehome`.
     pub name: Option<String>,
-    /// Processes without TLS are still spoken with, while a running site changes over.
+    /// Processes and clients without TLS are still spoken with, while a deployment changes over.
     #[serde(default)]
     pub allow_plain: bool,
-    /// A client of the admin API must show a certificate of `ca_file`, besides its token.
+    /// A client of the admin API must show a certificate of `ca_file`.
     #[serde(default)]
     pub admin_mutual: bool,
 }

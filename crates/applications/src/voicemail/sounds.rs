@@ -6,25 +6,26 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Sounds {
-    /// Greets the callers of a user who has recorded no greeting.
+    /// Greets the callers of a user who has recorded no greeting. Default: `tone:600/1000`.
     pub greeting: String,
-    /// The recording begins after it.
+    /// The recording begins after it. Default: `tone:1000/400`.
     pub beep: String,
-    /// The box takes no more messages.
+    /// The box takes no more messages. Default: `tone:300/2000`.
     pub full: String,
-    /// A message or a greeting is stored.
+    /// A message or a greeting is stored. Default: `tone:1400/300`.
     pub saved: String,
     /// A recording or a deletion has failed, or the recording was too short.
+    /// Default: `tone:300/600`.
     pub failed: String,
-    /// Before a new message.
+    /// Before a new message. Default: `tone:1200/300`.
     pub new: String,
-    /// Before a message that was heard before.
+    /// Before a message that was heard before. Default: `tone:800/300`.
     pub heard: String,
     /// Explains the keys, after each message.
     pub keys: String,
-    /// A message or the greeting is deleted.
+    /// A message or the greeting is deleted. Default: `tone:500/300`.
     pub deleted: String,
-    /// There are no more messages.
+    /// There are no more messages. Default: `tone:400/1000`.
     pub no_more: String,
 }
 

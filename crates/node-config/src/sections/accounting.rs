@@ -6,11 +6,13 @@ use serde::Deserialize;
 
 /// `[accounting]`.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Accounting {
-    /// Of this process alone.
+    /// A file for this process alone; created if it does not exist.
     pub file: PathBuf,
-    /// A file that has grown to this is set aside under a name with the moment.
+    /// A file of this size is renamed, with the time in its name; none is ever removed. At
+    /// least 4096. Default: 67108864 (64 MiB).
     #[serde(default = "rotate_bytes")]
     pub rotate_bytes: u64,
 }

@@ -8,14 +8,20 @@ use serde::Deserialize;
 use crate::secrets::Secret;
 
 /// `[admin]`.
+///
+/// It is HTTPS with `[tls]`, and else plain HTTP. `GET /v1/openapi.json` describes the answers.
+/// `GET /v1/ready` needs no token, and gives 200 while SIP that comes to this process is served.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Admin {
-    /// Where the admin API is served.
+    /// The HTTP address of the admin API, the metrics and the console.
     pub listen: SocketAddr,
-    /// Wanted as `Authorization: Bearer`; without it only loopback may be bound.
+    /// Must be sent as `Authorization: Bearer TOKEN`; for the commands, `rehome ... --token` or
+    /// `REHOME_TOKEN`. It may do everything. Default: none: then `listen` must be a loopback
+    /// address.
     pub token: Option<Secret>,
-    /// A file that holds it.
+    /// A file that holds `token`, in its place.
     pub token_file: Option<PathBuf>,
     /// A file that holds a token which may read and give orders.
     pub operate_token_file: Option<PathBuf>,

@@ -12,41 +12,44 @@ use crate::check::{Findings, split_host_port};
 
 /// `[admission]`.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, deny_unknown_fields)]
 pub struct Admission {
     /// The emergency numbers.
     pub emergency: Vec<String>,
-    /// Calls to them that an engine takes from strangers.
+    /// Emergency calls that an engine takes from all strangers in a minute; 0 to 1000.
     pub emergency_strangers_per_minute: usize,
-    /// Calls to them that all strangers have at once.
+    /// Emergency calls that all strangers have at once.
     pub emergency_strangers_calls_max: u32,
-    /// Namespaces and values of Resource-Priority with which peers' calls pass an overload.
+    /// Namespaces and values of `Resource-Priority` with which a peer's calls are taken in an
+    /// overload.
     pub priority: Vec<String>,
     /// Calls at once from an address that is no peer.
     pub source_calls_max: Option<u32>,
-    /// Calls from such an address that begin within a minute.
+    /// Calls that an address which is no peer begins within a minute.
     pub source_calls_per_minute: Option<u32>,
-    /// What a challenge offers, in this order. Without it, MD5 is offered wherever it can be used.
+    /// What a challenge offers and accepts. `"SHA-256"`, `"MD5"` or both. Default: MD5 is offered,
+    /// both are accepted.
     pub algorithms: Option<Vec<String>>,
-    /// Credentials without `qop` are taken.
+    /// Credentials without `qop` are taken, for one request with each nonce.
     pub allow_without_qop: bool,
-    /// Beginnings of the User-Agent of phones that are offered MD5 alone.
+    /// Beginnings of the `User-Agent` of phones that are offered MD5 alone.
     pub md5_agents: Vec<String>,
-    /// For how long a nonce is good.
+    /// For how long a nonce is good. 1 to 3600.
     pub nonce_s: u64,
-    /// After so many wrong passwords a source waits.
+    /// After so many wrong passwords a source has to wait; 1 to 100.
     pub wrong_passwords_max: usize,
-    /// For how long it waits.
+    /// How long a source waits after `wrong_passwords_max`; 1 to 86400.
     pub wait_s: u64,
-    /// What becomes of a From that is not the user's.
+    /// `refuse` or `correct` a From that is not the user's. Default: `refuse`.
     pub wrong_from: WrongFrom,
-    /// Numbers of at most so many digits are offered to the applications.
+    /// Numbers of up to so many digits are internal. 0 to 15.
     pub extension_digits: usize,
-    /// Longer numbers that are, too.
+    /// Numbers longer than `extension_digits` that your own applications take.
     pub internal: Vec<String>,
-    /// Without users, only peers may begin something.
+    /// Without `[users]`, strangers get 403.
     pub peers_only: bool,
-    /// Hosts that the listeners of balancers advertise, besides that of `sip.advertise`.
+    /// Further hosts that mean Rehome in a called URI.
     pub own_hosts: Vec<String>,
 }
 
@@ -77,6 +80,7 @@ impl Default for Admission {
 
 /// `admission.wrong_from`.
 #[derive(Clone, Copy, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum WrongFrom {
     /// The request gets 403.
@@ -87,13 +91,16 @@ pub enum WrongFrom {
 
 /// `[[peer]]`.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Trusted {
     /// What applications and accounting know it by.
     pub name: String,
-    /// Where it is.
+    /// An address, an address with its port, a network, or a list of those; the narrowest match
+    /// counts.
     pub address: Addresses,
-    /// It stands in front of phones, which log in for their calls, too.
+    /// It is a session border controller in front of phones: they log in for calls too, and it
+    /// asserts nothing.
     #[serde(default)]
     pub login: bool,
     /// It is an IMS core, and Rehome is its application server.
@@ -103,7 +110,7 @@ pub struct Trusted {
     pub calls_max: Option<u32>,
     /// Calls from it that begin within a minute.
     pub calls_per_minute: Option<u32>,
-    /// The destinations that the routes take from it.
+    /// The destinations that the routes take from it. Default: none with `[users]`, else all.
     pub dial: Option<Vec<String>>,
     /// The domain of the tenant that it belongs to.
     pub tenant: Option<String>,
@@ -114,6 +121,7 @@ pub struct Trusted {
 
 /// `peer.address`.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(untagged, expecting = "invalid type: expected an address in quotes, or a list of them")]
 pub enum Addresses {
     /// An address, perhaps with its port, or a network.

@@ -31,13 +31,28 @@ const RESERVED: [&str; 3] = ["b2bua", "registrar", "redirect"];
 const NAME_BYTES_MAX: usize = 64;
 
 /// `[applications]`.
+///
+/// ```toml
+/// [applications]
+/// order = ["screening", "prepaid"]
+///
+/// [application.screening]          # on a server of its own
+/// url = "http://127.0.0.1:8000/"
+/// events = ["begin"]
+///
+/// [application.prepaid]            # in Rust, built into this program
+/// within_ms = 500                  # one of its own settings
+/// ```
 #[derive(Clone, Debug, Default, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Applications {
-    /// The applications that a new request passes. Without it, those of the program come first,
-    /// and then those with a server, as they stand in the file.
+    /// The applications that a new request passes; others only finish the calls that they have.
+    /// Default: those of the program in the order of `.with`, then the sections with `url` in the
+    /// order of the file.
     pub order: Option<Vec<String>>,
-    /// The servlets that run. Without it, all of the program do.
+    /// The applications on `servlet` that run; the first one takes the place of `[b2bua]`.
+    /// Default: all of the program.
     pub servlets: Option<Vec<String>>,
 }
 
@@ -305,4 +320,20 @@ fn warn_of_timers(config: &Resolved, entries: &[Entry], findings: &mut Findings<
     let names = names.join("`, `");
     let what = format!("when a site dies, the timers of `{names}` wait until {until}");
     findings.warning(&["sites"], &what);
+}
+
+/// `[application.NAME]` is read in two parts, and is open to the settings of a Rust application.
+#[cfg(test)]
+pub(crate) fn schema(generator: &mut schemars::SchemaGenerator) -> schemars::Schema {
+    use schemars::JsonSchema;
+    let parts = [section::Common::json_schema(generator), remote::Keys::json_schema(generator)];
+    let keys: serde_json::Map<_, _> = parts
+        .iter()
+        .filter_map(|it| it.get("properties")?.as_object().cloned())
+        .flatten()
+        .collect();
+    schemars::json_schema!({
+        "type": "object",
+        "additionalProperties": { "type": "object", "properties": keys },
+    })
 }

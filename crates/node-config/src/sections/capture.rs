@@ -11,15 +11,16 @@ const PASSWORD_BYTES_MAX: usize = 255;
 
 /// `[capture]`.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Capture {
-    /// `host:port` of a collector of HEP version 3 over UDP, such as Homer.
+    /// Host and port of the collector; a name is looked up again every 30 s.
     pub to: String,
-    /// The number by which the collector knows the sender; `site.id` when absent.
+    /// The number by which the collector knows this sender. Default: `site.id`.
     pub id: Option<u32>,
-    /// The key that the collector wants, if any.
+    /// The key that the collector wants, at most 255 bytes.
     pub password: Option<Secret>,
-    /// Requests of these methods are left out, and so are their responses.
+    /// Requests of these methods, and their responses, are left out.
     #[serde(default)]
     pub skip_methods: Vec<String>,
 }

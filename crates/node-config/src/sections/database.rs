@@ -15,19 +15,45 @@ const TIMEOUT_MS_MIN: u64 = 100;
 const TIMEOUT_MS_MAX: u64 = 60_000;
 
 /// `[database]`.
+///
+/// Each site has its own database; nothing is replicated to another site through it. On a server,
+/// the tables are in a schema that is named after the site, such as `rehome_site1`. They are
+/// created at the start, so the user needs the right to create the schema
+/// (`CREATE DATABASE rehome OWNER rehome`), or to create tables in an existing one. Tables of a
+/// newer version of Rehome are refused.
+///
+/// With `?sslmode=require` after the URL, the connection has TLS. Connect directly, or through a
+/// pooler that gives each connection a whole session. When a server that hung is back, the user
+/// first ends its own earlier connections (`pg_terminate_backend`), so that none of their
+/// statements is carried out late. Rehome switches `synchronous_commit` on for its connections, and
+/// the server's limits for idle connections off.
+///
+/// Of several servers, or several addresses of one name, **the one that accepts writes** is the
+/// database. All are asked at once, so a dead one delays nothing. A standby is never read: if a row
+/// had not reached it yet, the call would be taken for lost. Only PostgreSQL 15 was tested, with a
+/// standby and its promotion.
+///
+/// If the server cannot be reached, or accepts no writes, the process starts and serves the calls
+/// in memory all the same. A wrong password, a missing database or missing rights keep it from
+/// starting. A row with a wrong checksum is moved to the table `set_aside` and logged.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, default)]
 pub struct Database {
-    /// `sqlite`, or `postgres://user@host:port/database`.
+    /// `sqlite`: the file `calls.sqlite` in `data_dir`. `postgres://user@host:port/database`: a
+    /// PostgreSQL server, 14 or newer, the same for all replicas of the site. With standbys:
+    /// `postgres://user@host1:port,host2:port/database`. User, host and database are needed; no
+    /// password.
     pub url: String,
-    /// A file that holds the password of the URL's user and nothing else.
+    /// A file that contains the password of that user and nothing else. Not with `sqlite`.
     pub password_file: Option<PathBuf>,
     /// What is in it.
     #[serde(skip)]
     pub password: Option<Secret>,
-    /// Connections of this process to a server: one writes, the others read.
+    /// Connections of this process to the server: one writes, the others read. 2 to 64.
     pub pool: usize,
-    /// A statement without an answer is given up after this.
+    /// A statement without an answer is given up after this, and the connections with it. 100 to
+    /// 60000.
     pub timeout_ms: u64,
 }
 

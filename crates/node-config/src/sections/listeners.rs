@@ -21,23 +21,30 @@ use crate::check::split_host_port;
 
 /// `[[listener]]`.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Listener {
-    /// `tcp`, `tls`, `ws`, `wss` or `sctp`.
+    /// What it accepts.
     #[serde(deserialize_with = "transport")]
+    #[cfg_attr(test, schemars(with = "String", extend("enum" = ["tcp", "tls", "ws", "wss", "sctp"])))]
     pub transport: Transport,
-    /// Where connections are accepted.
+    /// Its address. `[::]` takes IPv4 too, unless another listener has the same port for IPv4.
     pub listen: SocketAddr,
-    /// `host:port` that Via, Contact and Record-Route name on its connections, or a name alone.
+    /// The host and port that Via, Contact and Record-Route name on its connections; or a name
+    /// alone, for SRV. Default: the host of `sip.advertise`, and the port of `listen`.
     pub advertise: Option<String>,
-    /// The certificate that it shows, unless a client asks for the name of another one.
+    /// For `tls` and `wss`: the certificate, followed by those between it and its CA.
     pub certificate: Option<PathBuf>,
-    /// The key of that certificate.
+    /// Its key (RSA from 2048 bits, ECDSA P-256 or P-384, or Ed25519), without a passphrase; it may
+    /// be in the same file.
     pub key: Option<PathBuf>,
-    /// Certificates for other names.
+    /// `[{ certificate = "b.pem", key = "b.key" }]`. A client gets the first certificate with the
+    /// name that it asks for (SNI), and otherwise `certificate`.
     #[serde(default)]
+    #[cfg_attr(test, schemars(with = "Vec<crate::foreign::Identity>"))]
     pub more_certificates: Vec<Identity>,
-    /// Each client must show a certificate that one of these has signed.
+    /// Each client must show a certificate that is signed by one in this file. Default: none is
+    /// asked for.
     pub client_ca: Option<PathBuf>,
     /// Shared by all copies of the configuration, so that a changed one reaches the open socket.
     #[serde(skip)]
@@ -96,37 +103,43 @@ impl Listener {
 
 /// `[connections]`. [`edge::Bounds`] has the defaults, and says what happens at each bound.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Connections {
-    /// Who signs the servers that Rehome connects to; without it, whom the system trusts.
+    /// Who must have signed a server that Rehome connects to. Default: whom the system trusts.
     pub ca: Option<PathBuf>,
     /// What Rehome shows to a server that asks for a certificate.
     pub certificate: Option<PathBuf>,
-    /// The key of that certificate.
+    /// The key of `certificate`.
     pub key: Option<PathBuf>,
-    /// Accepted connections.
+    /// Accepted connections. At the limit, the oldest that has not logged in is closed.
+    /// Default: `50000`.
     pub connections_max: Option<NonZeroU32>,
-    /// Accepted connections of one source.
+    /// Accepted connections of one source. Raise it where many phones share one address.
+    /// Default: `2000`.
     pub per_source_max: Option<NonZeroU32>,
-    /// Connections before login.
+    /// Connections before login. At the limit, the oldest is closed. Default: `4000`.
     pub strangers_max: Option<NonZeroU32>,
-    /// Connections of one source before login.
+    /// Connections of one source before login. At the limit, its oldest is closed. Default: `250`.
     pub strangers_per_source_max: Option<NonZeroU32>,
-    /// Silence of a connection before login.
+    /// Silence after which a connection that has not logged in is closed. Default: `90`.
     pub stranger_idle_s: Option<NonZeroU32>,
-    /// Connections that Rehome opens.
+    /// Connections that Rehome opens. At the limit, a request gets 503. Default: `1000`.
     pub outward_max: Option<NonZeroU32>,
-    /// The time to open one.
+    /// The time to open a connection; then the request gets 503. Default: `5000`.
     pub connect_within_ms: Option<NonZeroU32>,
-    /// The time for the handshakes of a client, and for one message.
+    /// The time for the handshakes of a client, and for one message. Default: `30000`.
     pub read_within_ms: Option<NonZeroU32>,
-    /// Bytes of a message.
+    /// Bytes of a message; it can only be lowered. A longer one gets 513, and its connection is
+    /// closed. Default: `64000`.
     pub message_bytes_max: Option<NonZeroU32>,
-    /// Bytes that wait for one slow reader.
+    /// Bytes that wait for one slow reader. At the limit, its connection is closed. Default: 2 MiB.
     pub unwritten_bytes_max: Option<NonZeroU32>,
-    /// Bytes of all messages that wait for an engine.
+    /// Bytes of all messages that wait for an engine. At the limit, a message is passed on once and
+    /// not repeated. Default: 64 MiB.
     pub repeating_bytes_max: Option<NonZeroU32>,
-    /// Silence after which TCP asks whether the peer is still there.
+    /// Silence after which TCP probes the peer. A peer that answers or takes nothing for 30 s
+    /// longer is gone. Default: `60`.
     pub keep_alive_s: Option<NonZeroU32>,
 }
 

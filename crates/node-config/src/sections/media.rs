@@ -19,24 +19,28 @@ const EXAMINE_FOR: Duration = Duration::from_secs(1);
 
 /// `[media]`.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Media {
-    /// When sound is relayed, unless a route, a user or an application says otherwise.
+    /// When media is relayed, unless a route, a user or an application says otherwise. `nat`: when
+    /// a phone is behind NAT, or offers WebRTC; `never`: only for a verb such as `play`.
     #[serde(default = "relay")]
+    #[cfg_attr(test, schemars(with = "crate::foreign::Relay"))]
     pub relay: interface::Relay,
     /// The folder of the files that applications play.
     pub sounds: Option<PathBuf>,
-    /// The certificates that are trusted for sounds at `https` URLs, in place of the system's.
+    /// The certificates that are trusted for sounds at `https` URLs. Default: those of the system.
     pub ca_file: Option<PathBuf>,
-    /// The server that speaks the text of `say:`.
+    /// The text-to-speech (TTS) server for `say:`.
     pub speech: Option<super::speech::Speech>,
-    /// A relay that is silent for this long is dead.
+    /// A relay that is silent for this long is dead; from 200 to 60000, and over 100 more than the
+    /// round trip to the farthest relay.
     #[serde(default = "dead_after_ms")]
     pub dead_after_ms: u32,
-    /// The relays of all sites and edges.
+    /// The media relays of all sites and edges. Each is one rtpengine.
     #[serde(default)]
     pub relays: Vec<Relay>,
-    /// The mixers of all sites and edges.
+    /// The conference mixers of all sites and edges. Each is one Janus.
     #[serde(default)]
     pub mixers: Vec<super::tap::Mixer>,
 }
@@ -51,19 +55,20 @@ fn dead_after_ms() -> u32 {
 
 /// One of `[[media.relays]]`: an rtpengine.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Relay {
-    /// What calls know it by, at every site.
+    /// What calls know it by; the same at every engine and site.
     pub name: String,
-    /// Its `listen-ng`.
+    /// Address and port of its `listen-ng`.
     pub control: SocketAddr,
-    /// Its `listen-http`, which takes sounds that are too long for a datagram.
+    /// Address and port of its `listen-http`, for sounds above 60 kB.
     pub http: Option<SocketAddr>,
-    /// The site that it stands at; without one, it stands at an edge.
+    /// The site that it stands at. Default: it stands at an edge.
     pub site: Option<u16>,
-    /// The `tap.listen` of the process that hears its digits and records its sound.
+    /// The `tap.listen` of the process that hears its DTMF and records its media.
     pub tap: Option<SocketAddr>,
-    /// Its named interfaces, each with the networks of the SIP addresses that it serves.
+    /// Its named interfaces, each with a list of the networks that it serves.
     #[serde(default)]
     pub interfaces: BTreeMap<String, Vec<String>>,
 }

@@ -15,6 +15,7 @@ pub const CONDITIONS: &str = "conditions.json";
 
 /// `[member]`.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Member {
     /// The folder of the host, with its copy of the directory.
@@ -33,6 +34,7 @@ pub struct Member {
 
 /// One of `member.processes`.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Process {
     /// Its `admin.listen`.

@@ -21,29 +21,53 @@ use crate::mistake::nearest;
 const SOUNDS_MAX: usize = 8;
 const HANG_UP: &str = "hang_up";
 
-/// One `[[menu]]`. [`Menu`] explains the keys.
+/// One `[[menu]]`.
+///
+/// Sounds are one or a list of up to 8: files below `media.sounds`, URLs, or
+/// `tone:HERTZ/MILLISECONDS`.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Section {
+    /// What other menus call it.
     name: String,
+    /// One or several, spelled as phones and trunks send them. They come before users of the same
+    /// name.
     #[serde(default)]
     pub(super) number: Texts,
+    /// That of its numbers and targets. Default: the first of `registrar.domains`.
     domain: Option<String>,
+    /// Sounds that explain the keys; a key cuts them short. Default: a tone, if there are keys.
     prompt: Option<Texts>,
+    /// The target of each DTMF key, or row of keys like `21`. Where one row begins another, `#` or
+    /// a pause ends it.
     #[serde(default)]
     keys: BTreeMap<String, String>,
+    /// Sounds after a wrong key. Default: a low tone.
     invalid: Option<Texts>,
+    /// Sounds that are repeated while the target rings. Default: a ringing tone.
     ringing: Option<Texts>,
+    /// Sounds before the call ends, when the target has not taken it. Default: a busy tone.
     busy: Option<Texts>,
+    /// How long a key is waited for, 1 to 120. Default: `5`.
     wait_s: Option<u32>,
+    /// How often the caller is asked, 1 to 10. Default: `3`.
     tries: Option<u32>,
+    /// The target after the last try, and when no relay lives. Default: `hang_up`.
     otherwise: Option<String>,
+    /// A name from the system's `tzdata`, which is read at the start. `hours` and `holidays` need
+    /// it.
     time_zone: Option<String>,
+    /// Opening hours, each with days and one span, such as `"mon-wed,fri 09:00-17:00"`.
+    /// Default: always open.
     hours: Option<Texts>,
-    /// Texts, or dates of TOML.
+    /// Days on which it is closed, such as `"2027-03-26"` or `"12-24..01-01"`.
     #[serde(default)]
+    #[cfg_attr(test, schemars(with = "Vec<serde_json::Value>"))]
     holidays: Vec<toml::Value>,
+    /// The sounds while it is closed.
     closed_prompt: Option<Texts>,
+    /// The target while it is closed. Default: `hang_up`.
     closed: Option<String>,
 }
 

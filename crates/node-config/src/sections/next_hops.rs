@@ -25,6 +25,7 @@ const WEIGHT_MAX: u32 = 65_535;
 
 /// What `next_hop` may be.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(
     untagged,
     expecting = "expected \"host:port\", a list of those, or the name of one of [[next_hops]]"
@@ -48,14 +49,38 @@ impl NextHop {
 }
 
 /// One of `[[next_hops]]`.
+///
+/// ```toml
+/// [b2bua]
+/// next_hop = "carrier"
+/// host = "carrier.example"
+///
+/// [[next_hops]]
+/// name = "carrier"
+/// to = [
+///   { at = "sbc1.carrier.example:5060", weight = 2 },
+///   { at = "sbc2.carrier.example:5060", weight = 1 },
+///   { at = "192.0.2.77:5060", weight = 0 },
+/// ]
+/// ```
+///
+/// Each engine sends its own OPTIONS. A next hop lives if it gives any answer but 503. After two
+/// OPTIONS without an answer, or when nobody listens there, it is tried last until it answers
+/// again. A list in `next_hop` is watched in the same way; a single `"host:port"` is not.
+/// `rehome status` shows each next hop, and `rehome_next_hop_up` is for the alarm. Give all engines
+/// of all sites the same groups: any of them may have to choose a call's next address.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Group {
-    /// What `next_hop` calls it.
+    /// What `next_hop` calls the group: up to 64 letters, digits, `-` and `_`. Each group has its
+    /// own.
     pub name: String,
-    /// Its next hops: in order, or with weights.
+    /// Its 1 to 16 next hops. Either each is `"host:port"`, and they are tried in this order. Or
+    /// each is `{ at = "host:port", weight = 2 }`, and calls are shared in proportion to the
+    /// weights (at most 65535); one with weight 0 gets calls only while no other lives.
     pub to: Vec<Hop>,
-    /// Pause between two OPTIONS to each of them; 0: they are not watched.
+    /// Seconds between two OPTIONS to each next hop, at most 3600; 0: none are sent.
     #[serde(default = "watch_s")]
     pub watch_s: u64,
 }
@@ -68,6 +93,7 @@ pub fn watch_s() -> u64 {
 
 /// One of `next_hops.to`.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(untagged, expecting = "expected \"host:port\" or { at = \"host:port\", weight = 2 }")]
 pub enum Hop {
     /// `host:port`.
@@ -78,6 +104,7 @@ pub enum Hop {
 
 /// A next hop with its share of the calls.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Weighted {
     /// `host:port`.

@@ -22,25 +22,30 @@ const YEAR_S: u32 = 365 * 86_400;
 
 /// `[notifier]`.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, default)]
 pub struct Section {
-    /// The packages that are served; all without it.
+    /// The packages that are served, which the answer to OPTIONS names; any other
+    /// gets 489. Default: all.
     pub packages: Option<Vec<String>>,
-    /// Those that can be watched without logging in.
+    /// Packages of which whoever may call can watch every resource. Default: none; `["update"]`
+    /// without `[users]`.
     pub open: Option<Vec<String>>,
-    /// The peers that may watch and publish for everybody.
+    /// Names of `[[peer]]` entries that may watch and publish for everybody.
     pub trusted: Vec<String>,
-    /// The shortest subscription or publication, in place of what each package says.
+    /// A shorter subscription or publication gets 423; at most 3600. Default: `60`.
     pub expires_min_s: Option<u32>,
-    /// The longest one.
+    /// A longer subscription or publication is shortened. Default: an hour; a week for `update` and
+    /// `ua-profile`.
     pub expires_max_s: Option<u32>,
-    /// What is dialled in front of a name to pick up a call; empty if no call can be picked up.
+    /// What is dialled in front of a name to pick up a call; `""` turns all pick-up off.
     pub pickup: String,
-    /// For how long a lamp stays on after its call was last heard of.
+    /// How long a busy lamp (BLF) stays on after its call was lost; 3 to 86400.
     pub lamp_s: u32,
-    /// Subscriptions that one user has at once; 0 for no bound.
+    /// Subscriptions of one user at once; 0 for no bound, as for boxes that share a login.
     pub subscriptions_max: u32,
-    /// Phones are told of their voicemail without a subscription.
+    /// Phones are told of voicemail (MWI) without a subscription, when they register and when it
+    /// changes.
     pub unsolicited_mwi: bool,
 }
 

@@ -17,29 +17,47 @@ const TIMEOUT_MS_MAX: u64 = 60_000;
 const URLS_MAX: usize = 16;
 
 /// `[queue]`.
+///
+/// ```toml
+/// [queue]
+/// url = ["tls://n1.example.com:4222", "tls://n2.example.com:4222", "tls://n3.example.com:4222"]
+/// user = "rehome"
+/// password_file = "/etc/rehome/queue.password"
+/// ca_file = "/etc/rehome/queue-ca.pem"
+/// replicas = 3
+/// ```
+///
+/// If the server cannot be reached, refuses the password, or has streams with other settings, the
+/// process starts and serves calls all the same. `rehome status` and the log say why the queue is
+/// away. Batches do not move from a file to a server, or back. So change from one to the other when
+/// `rehome status` says `inbox 0 batches` and the other sites are stopped or have nothing at risk.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Queue {
-    /// `nats://host:port` or `tls://host:port` of one server, or of each of a cluster.
+    /// `nats://host:port` or `tls://host:port` of a server, or a list of those of a cluster. 1 to
+    /// 16, all with TLS or none.
     pub url: Urls,
-    /// User of the servers.
+    /// A user of the servers. It needs `password_file`.
     pub user: Option<String>,
     /// A file that holds the user's password and nothing else.
     pub password_file: Option<PathBuf>,
     /// What is in it.
     #[serde(skip)]
     pub password: Option<Secret>,
-    /// A credentials file: a JWT and the key that signs for it.
+    /// In place of `user`, a credentials file of NATS: a JWT and its key.
     pub credentials_file: Option<PathBuf>,
     /// What is in it.
     #[serde(skip)]
     pub credentials: Option<Secret>,
-    /// Certificates, PEM, that the servers' ones are signed by; the system's when absent.
+    /// Certificates, PEM, of the CAs that signed the servers' certificates. With `tls://`.
+    /// Default: the system's.
     pub ca_file: Option<PathBuf>,
-    /// Servers that keep each batch.
+    /// Number of servers that keep each batch. 1 to 5.
     #[serde(default = "replicas")]
     pub replicas: usize,
-    /// A batch without an answer is refused after this.
+    /// A batch without an answer is refused after this, and the connection is made anew. 100 to
+    /// 60000.
     #[serde(default = "timeout_ms")]
     pub timeout_ms: u64,
 }
@@ -54,10 +72,12 @@ fn timeout_ms() -> u64 {
 
 /// One URL or a list of them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(from = "OneOrMany")]
 pub struct Urls(pub Vec<String>);
 
 #[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(untagged, expecting = "expected a URL, or a list of URLs")]
 enum OneOrMany {
     One(String),

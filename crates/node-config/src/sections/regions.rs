@@ -17,19 +17,22 @@ const NAME_BYTES_MAX: usize = 64;
 
 /// `[[region]]`.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Region {
-    /// What commands and metrics call it.
+    /// What commands and metrics call it: up to 64 bytes of letters, digits, `-`, `_` and `.`.
     pub name: String,
-    /// The site at which its calls and registrations begin.
+    /// The `id` of a `[[balancer.site]]`. Several regions may have one home. The backup is that
+    /// site's `backup`.
     pub home: u16,
-    /// Prefixes and ranges of its subscribers' numbers.
+    /// Prefixes such as `"+4930"`, and ranges of numbers of one length such as `"1000-1999"`.
     #[serde(default)]
     pub numbers: Vec<String>,
-    /// The domains of its subscribers.
+    /// Hosts of SIP addresses, in any case. A domain does not include those below it.
     #[serde(default)]
     pub domains: Vec<String>,
-    /// Where its requests come from.
+    /// Addresses and networks that requests come from, IPv4 or IPv6. Behind an SBC, that is the
+    /// SBC.
     #[serde(default)]
     pub networks: Vec<String>,
 }

@@ -17,38 +17,57 @@ const KEEP_ALIVE_S: u64 = 20;
 const KEEP_ALIVE_S_MAX: u64 = 3_600;
 
 /// `[registrar]`. What is absent is the application's default.
+///
+/// With `[users]`, phones log in with a password, and calls to a user ring them. **Without
+/// `[users]`, no password is asked for**, so keep the registrar behind an edge that asks. Requests
+/// to these domains are then answered 302 with the contacts, the preferred one first, or 404, and
+/// do not reach `[b2bua]`.
+///
+/// What a user has registered is a call without legs: it is counted, replicated, woken and given
+/// back as one, and `rehome calls --records` shows it. `[limits]` says how many REGISTERs are
+/// accepted. Outbound (RFC 5626) over UDP, GRUUs, and Date in answers are not supported. All
+/// engines of all sites need the same `domains`, because these decide which call a request belongs
+/// to.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Registrar {
-    /// Hosts of the addresses of record.
+    /// Hosts of the users' addresses, upper or lower case; the host alone, `"example.com"`. At
+    /// least one.
     pub domains: Vec<String>,
-    /// Granted to who names no expiry.
+    /// The interval for phones that ask for none, between `expires_min_s` and `expires_max_s`.
+    /// Default: `3600`.
     pub expires_default_s: Option<u32>,
-    /// What is shorter is refused.
+    /// Shorter intervals are refused with 423 and Min-Expires. 1 to 3600. Default: `60`.
     pub expires_min_s: Option<u32>,
-    /// What is longer is shortened.
+    /// Longer intervals are shortened to this. Default: `7200`.
     pub expires_max_s: Option<u32>,
-    /// Phones are told to refresh within this, while their bindings last as long as without it.
+    /// A 200 names at most this interval, so that a phone soon notices a dead edge. Its binding
+    /// lasts as long as without the key. At least 1.
     pub refresh_s: Option<std::num::NonZeroU32>,
-    /// Bindings of one user.
+    /// Contacts of one user. 1 to 16. Default: `8`.
     pub contacts_max: Option<usize>,
-    /// At `contacts_max` the oldest binding goes.
+    /// At `contacts_max` the oldest contact goes; otherwise the new one gets 403. Default: `true`
+    /// with `[users]`.
     pub evict: Option<bool>,
-    /// Path is followed.
+    /// Path (RFC 3327) is followed; otherwise it is ignored. Default: `true` with `[users]`.
     pub path: Option<bool>,
-    /// What phones behind NAT are pinged with.
+    /// What phones behind NAT are pinged with. Default: `options` with `[users]`, `keep_alive_s` or
+    /// `keep_alive_all`; else `never`.
     pub keep_alive: Option<Ping>,
-    /// Time between two pings.
+    /// Time between two pings. 1 to 3600. Default: `20`.
     pub keep_alive_s: Option<u64>,
-    /// Phones without a sign of NAT are pinged, too.
+    /// Phones that show no sign of a NAT are pinged, too.
     #[serde(default)]
     pub keep_alive_all: bool,
-    /// Where a server that stands alone keeps its registrations; empty for nowhere.
+    /// The file that keeps registrations over a restart, relative to `site.data_dir`; `""` for
+    /// none. Only for role `all` without other sites. Default: `"registrations.db"` with `[users]`.
     pub keep_file: Option<PathBuf>,
 }
 
 /// `registrar.keep_alive`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Ping {
     /// An OPTIONS request.

@@ -17,15 +17,18 @@ const RING_S_MAX: u32 = 3_600;
 
 /// `[ring]`.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, default)]
 pub struct Ring {
-    /// How long a target rings, unless the user's entry says.
+    /// How long a target rings, unless the user has a `ring_s`. 1 to 3600.
     pub ring_s: u32,
-    /// Who gets the calls that no target of a user has taken.
+    /// Who gets a call that no target of the user has taken: a user, a number, a `sip:` URI,
+    /// `"voicemail"` or `"refuse"`. Default: `"voicemail"` if there is `[voicemail]`, else
+    /// `"refuse"`.
     pub last: Option<String>,
-    /// The user who is rung for each of these numbers.
+    /// Inbound numbers (DIDs), each with the user who is rung for it.
     pub numbers: BTreeMap<String, String>,
-    /// The service that is asked to wake a sleeping app (RFC 8599).
+    /// The service that wakes mobile apps with a push notification (RFC 8599).
     pub push: Option<String>,
 }
 

@@ -29,19 +29,21 @@ const URLS_MAX: usize = 16;
 
 /// `[service.NAME]`.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Service {
-    /// HTTP or LDAP addresses in the order in which they are tried, or one database.
+    /// Up to 16 addresses (`http`, `https`, `ldap`, `ldaps`, `aaa` or `aaas`), which are tried in
+    /// order; or `sqlite:FILE`; or `postgres://user@host:port/database`.
     pub url: Texts,
     /// HTTP: requests are signed with this.
     pub secret: Option<Secret>,
-    /// HTTP: a file that holds the secret.
+    /// HTTP: a file that holds the secret. It is read again when an address answers 401 or 403.
     pub secret_file: Option<PathBuf>,
     /// TLS: the certificates that are trusted instead of those of the system.
     pub ca_file: Option<PathBuf>,
     /// A file that holds the password of the URL's user, of `bind_dn` or of `user`.
     pub password_file: Option<PathBuf>,
-    /// PostgreSQL and LDAP: connections of one engine.
+    /// PostgreSQL and LDAP: connections of one engine, 1 to 64. Default: `4` for PostgreSQL.
     pub pool: Option<usize>,
     /// LDAP: who Rehome logs in as.
     pub bind_dn: Option<String>,
@@ -55,12 +57,14 @@ pub struct Service {
     /// XML over HTTP: the request for each name of a question.
     #[serde(default)]
     pub requests: BTreeMap<String, xml::XmlRequest>,
-    /// SQL: for how long a reply is kept for a question that is asked again.
+    /// SQL: for how long a reply is kept for a question that is asked again. At
+    /// least 25. Default: `72`.
     pub keep_hours: Option<usize>,
     /// SQL: the statements for each name of a question.
     #[serde(default)]
     pub statements: BTreeMap<String, Texts>,
-    /// Questions of one engine that may wait for their replies.
+    /// Questions of one engine that wait for their replies, 2 to 16384. Tells get half of the
+    /// places at most. Over HTTP each needs a connection, so mind `ulimit -n`. Default: `256`.
     pub in_flight_max: Option<usize>,
     /// Diameter: names, timers, AVPs and requests.
     pub diameter: Option<Box<diameter::Diameter>>,
@@ -68,10 +72,12 @@ pub struct Service {
 
 /// One text, or a list of texts.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(from = "OneOrMany")]
 pub struct Texts(pub Vec<String>);
 
 #[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(untagged, expecting = "invalid type: expected a text, or a list of texts")]
 enum OneOrMany {
     One(String),

@@ -10,21 +10,35 @@ use serde::Deserialize;
 use crate::secrets::Secret;
 
 /// `[site]`.
+///
+/// The secret authenticates links, edge frames, and the tokens in tags and branches. It can be
+/// rotated while calls go on, and has 96 digits afterwards.
+///
+/// One process at a time uses a `data_dir`; a second one does not start. Do not copy or restore it:
+/// the start count must never go back.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Site {
-    /// From 1 up, the same everywhere. A balancer and a witness have none.
+    /// The number of the site, the same everywhere: 1 to 65535. Default: required, but not in a
+    /// balancer, witness or tap.
     #[serde(default)]
     pub id: u16,
-    /// Start count and inbound queue. Roles `all` and `state`.
+    /// Directory for the start count, the lock file, the queue of other sites' batches, the lasting
+    /// records and the SQLite database, or for a balancer's policy; created if it does not exist.
+    /// Default: none; needed by `all` and `state`.
     pub data_dir: Option<PathBuf>,
-    /// 64 hexadecimal digits, the same at every site; 96 after a rotation.
+    /// 64 hexadecimal digits, the same at every site, engine and balancer. It or `secret_file` is
+    /// needed, except in an office of one process.
     pub secret: Option<Secret>,
-    /// A file that holds them.
+    /// A file that holds the secret and nothing else; read again at SIGHUP.
     pub secret_file: Option<PathBuf>,
-    /// A dead site is given up within this time: it derives the timers that the file does not set.
+    /// A dead site is given up within this time. It derives the eight timers of balancers, sites
+    /// and witnesses that their files do not set; write the same value into each file.
+    /// Default: none: each timer has its own default; 750 to 600000.
     pub failover_after_ms: Option<u64>,
     /// Refuses plain frames between balancers and engines, and storage connections without TLS.
+    /// Default: `false`: older releases are still spoken with.
     #[serde(default)]
     pub require_encryption: bool,
 }

@@ -12,25 +12,49 @@ use crate::Resolved;
 use crate::file::File;
 
 /// `[sites]`.
+///
+/// An engine opens no connection to other sites. It reads only `backup_to`, `protection` and
+/// `peer.redirect`: give them the same values as in its state process. **An engine without
+/// `protection` runs its calls at `steady`**, whatever its state process says. A site file refuses
+/// such a difference; the console and the alert `ProtectionDiffers` find it among separate files.
+///
+/// `site.failover_after_ms` derives `heartbeat_ms` and `silent_after_ms`. A shorter
+/// `silent_after_ms` notices a death sooner, and makes mistakes more likely. While a link is cut
+/// and both sites live, a message that reaches the wrong site wakes its call there. The call then
+/// lives twice until the link is back, and the copy with the higher epoch stays.
+///
+/// With `[sites.tls]` a site refuses other sites without TLS, and without it those with TLS, so
+/// turn it on at all sites together. `rehome check` checks its files as another site would. They
+/// are read again when one has changed, before the next link is made, so a renewal needs no
+/// restart.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Sites {
-    /// Other sites connect here.
+    /// Other sites connect here (TCP).
     pub listen: SocketAddr,
-    /// The site that keeps this site's dormant copies.
+    /// This site's backup site, which keeps dormant copies of its calls. Without it, nothing is
+    /// replicated. The `id` of a peer.
     pub backup_to: Option<u16>,
-    /// What the death of this site may lose; see [`File::protection`].
+    /// What the death of this site loses. `acknowledged`: nothing while the link is protected,
+    /// because a message that promises something waits until the backup site has its state.
+    /// `steady`: calls in set-up, and the last quarter of a second; no message waits, which suits a
+    /// thin or long link. `rehome check` prints the level. A change needs a restart.
+    /// Default: `steady`; the examples have `acknowledged`.
     pub protection: Option<Protection>,
-    /// A returning site that hears nobody for this long serves.
+    /// A site that starts again and cannot reach the other sites serves after this time, without
+    /// the calls that they hold. At the first start of a `data_dir` it serves at once.
     #[serde(default = "return_wait_s")]
     pub return_wait_s: u64,
-    /// Time between two heartbeats.
+    /// Pause between two heartbeats to each site. At least 1.
     #[serde(default = "heartbeat_ms")]
     pub heartbeat_ms: u64,
-    /// A site that was silent for this long is taken to be dead.
+    /// A site that was silent for so long counts as dead; a link that breaks counts at once. At
+    /// least twice `heartbeat_ms`.
     #[serde(default = "silent_after_ms")]
     pub silent_after_ms: u64,
-    /// Certificates of these links alone; those of `[tls]` when absent.
+    /// TLS for the links between sites alone, or with other certificates. Default: that of `[tls]`.
+    #[cfg_attr(test, schemars(with = "Option<crate::foreign::TlsFiles>"))]
     pub tls: Option<TlsFiles>,
     /// The other sites.
     #[serde(default)]
@@ -39,6 +63,7 @@ pub struct Sites {
 
 /// When calls cross to the backup site.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Protection {
     /// Between their transactions; no message waits.
@@ -90,24 +115,33 @@ fn silent_after_ms() -> u64 {
 
 /// One of `[[sites.peer]]`.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Peer {
-    /// Its number.
+    /// The other site's `site.id`. Not this site, not twice.
     pub id: u16,
-    /// Its `sites.listen`; of each of its state processes, where it has several.
+    /// Its `sites.listen`; if it has several state processes, a list of theirs.
     pub address: Addresses,
-    /// What its certificate must name, where there is `[sites.tls]`; see [`Self::tls_name`].
+    /// The name that its certificate must have, with `[sites.tls]`: a DNS name or an IP address.
+    /// Refused without `[sites.tls]`. Default: `site<ID>.rehome`.
     pub tls_name: Option<String>,
-    /// What wakes its dormant calls here while it is dead.
+    /// What wakes its calls here while it is dead. `on_message`: the first message of a call, or
+    /// the operator's order; `operator`: only the order; `refuse`: nothing, the order is refused
+    /// too, and the calls sleep until their site is back or `rehome backup delete` removes them. A
+    /// request of a call that must not wake yet is answered 503. Default: `on_message`.
     #[serde(default)]
     pub activation: Activation,
-    /// `host:port` of its edge, to which phones are redirected whose calls live there. Absent:
-    /// their messages are forwarded.
+    /// Host and port of that site's edge. Requests within calls that live there are then answered
+    /// 302 (RFC 3261 §8.3) with a Contact at that edge, and the phone goes there itself. ACK and
+    /// CANCEL cannot be redirected and are forwarded. For sites without a common balancer whose
+    /// phones follow a 302 within a dialog; engines read it too. Default: none: all requests are
+    /// forwarded.
     pub redirect: Option<String>,
 }
 
 /// What wakes a dead site's calls.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Activation {
     /// The first message for the call, or the operator.

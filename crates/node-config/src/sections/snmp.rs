@@ -15,15 +15,19 @@ const PATH_BYTES_MAX: usize = 107;
 
 /// `[snmp]`.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Snmp {
-    /// Where the daemon listens for subagents: the path of a socket, or an address of loopback.
+    /// The daemon's `agentXSocket`: the path of a socket, or an address of loopback like
+    /// `"127.0.0.1:705"` for its `tcp:127.0.0.1:705`. AgentX has no authentication, so with TCP any
+    /// user of the machine can act as a subagent.
     #[serde(default = "agentx")]
     pub agentx: String,
-    /// What the process is called in the tables. When absent, it is its name in a site file, or
-    /// else the name of its configuration file.
+    /// What the process is called in the tables: up to 32 letters, digits, `-`, `_` or `.`. Each
+    /// process at one daemon needs its own. Default: its name in a site file, or else the name of
+    /// the configuration file, without `.toml`.
     pub name: Option<String>,
-    /// The root of the MIB.
+    /// The root of the MIB, in at most 20 numbers.
     #[serde(default = "oid")]
     pub oid: String,
 }

@@ -13,11 +13,15 @@ pub const TEXT: &str = "{text}";
 
 /// `[media.speech]`.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Speech {
-    /// It answers with WAV or MP3.
+    /// A server that answers with WAV or MP3. `{text}` stands for the text.
     pub url: String,
+    /// What is posted as JSON, with `{text}` for the text. Default: `{"text":
+    /// "..."}`, or a GET if `url` has `{text}`.
     body: Option<Map<String, Value>>,
+    /// A file that holds a bearer token for the server.
     token_file: Option<PathBuf>,
 }
 

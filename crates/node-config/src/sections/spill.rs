@@ -16,25 +16,38 @@ const WAIT_MS_MAX: u64 = 30_000;
 const BUILT_IN: [&str; 2] = ["b2bua", "registrar"];
 
 /// `[spill]`.
+///
+/// At most 200 bytes of each such call stay in memory, and its next message or timer brings it
+/// back. A call in set-up never leaves, nor does one whose next timer is less than 10 s away. If
+/// all replicas of a partition have died, these calls return from a replica's disk.
+///
+/// `rehome status` shows how many calls are in the database and whether it is away; `rehome calls`
+/// marks them.
 #[derive(Clone, Debug, Default, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, default)]
 pub struct Spill {
-    /// For a call that lives here.
+    /// Seconds without any use after which a call of this site leaves memory; or `"never"`. 1 s to
+    /// 30 days. Default: `60`.
     pub after_s: Option<Rest>,
-    /// For one that is kept for another site.
+    /// As `after_s`, for a call that is kept for another site. Default: `60`.
     pub dormant_after_s: Option<Rest>,
-    /// Calls that leave each second.
+    /// Calls that leave each second. The rest waits. Default: `2000`.
     pub per_s: Option<u32>,
-    /// Calls in the database at most.
+    /// Calls in the database. Further ones stay in memory. Default: `10000000`.
     pub calls_max: Option<usize>,
-    /// A turn waits so long for a call to come back.
+    /// Time that a turn waits for its call to come back, also when the database is slow or away.
+    /// Then the message is dropped, and the phone repeats it. 100 to 30000. Default: `2000`.
     pub wait_ms: Option<u64>,
-    /// For calls of one application, by its name.
+    /// `after_s` for the calls of an application, by its name: `b2bua`, `registrar` or one of your
+    /// own, as in `application.b2bua = "never"`. If a call has several, the longest time counts.
+    /// Default: `after_s`.
     pub application: BTreeMap<String, Rest>,
 }
 
 /// How long a call is left alone before it leaves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(untagged, expecting = "a number of seconds, or \"never\"")]
 pub enum Rest {
     /// In seconds.
@@ -45,6 +58,7 @@ pub enum Rest {
 
 /// `"never"`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Never {
     /// The word.

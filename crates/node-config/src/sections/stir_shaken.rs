@@ -16,6 +16,7 @@ pub use key::Key;
 
 /// `[stir_shaken]`.
 #[derive(Clone, Debug, Default, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, deny_unknown_fields)]
 pub struct Section {
     /// What takes the place of the first digits of a number without `+`.
@@ -28,55 +29,61 @@ pub struct Section {
 
 /// `[stir_shaken.sign]`.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Sign {
-    /// The peers and trunks that get signed calls.
+    /// The trunks and peers that get signatures. A signature shows the number even of a caller who
+    /// withholds it.
     pub to: Vec<String>,
     /// The operator's certificate.
     pub cert_file: PathBuf,
-    /// Its key.
+    /// The P-256 key of `cert_file`, in PEM form.
     pub key_file: PathBuf,
-    /// Where others fetch the certificate.
+    /// The `https` address at which you publish the certificate with its chain. It or `url_file` is
+    /// needed.
     pub url: Option<String>,
-    /// A file that holds this URL.
+    /// A file that holds `url`.
     pub url_file: Option<PathBuf>,
-    /// The peers that are customers, each with the beginnings of its numbers.
+    /// Peers, each with the prefixes of its numbers.
     #[serde(default)]
     pub customers: BTreeMap<String, Vec<String>>,
 }
 
 /// `[stir_shaken.verify]`.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Verify {
-    /// The peers and trunks whose calls are verified.
+    /// The trunks and peers whose calls are verified.
     pub from: Vec<String>,
-    /// The authorities that give carriers their certificates.
+    /// The root certificates of your country's STIR authorities, in PEM form; it is read again when
+    /// it has changed.
     pub authorities_file: PathBuf,
-    /// What becomes of a call whose signature does not hold.
+    /// What becomes of a call whose signature does not hold. Default: `pass`.
     #[serde(default)]
     pub on_failure: Policy,
-    /// What becomes of a call without a signature.
+    /// What becomes of a call without a signature. Default: `pass`.
     #[serde(default)]
     pub on_missing: Policy,
-    /// How far the time of a signature may be from this machine's.
+    /// How far the time of a signature may be off. 1 to 3600.
     #[serde(default = "number::<60>")]
     pub fresh_s: u64,
-    /// How long a certificate is waited for.
+    /// How long a call waits for a certificate. 100 to 20000.
     #[serde(default = "number::<2_000>")]
     pub fetch_ms: u64,
-    /// After this time a certificate is fetched again.
+    /// After this time a certificate is fetched again. 1 to 604800.
     #[serde(default = "number::<3_600>")]
     pub cache_s: u64,
-    /// Networks that are not public, and from which certificates may be fetched all the same.
+    /// Addresses and networks that are not public, and from which certificates may be fetched.
     #[serde(default)]
     pub networks: Vec<String>,
-    /// The authorities of the servers that certificates are fetched from, in place of the system's.
+    /// The authorities of the HTTPS servers. Default: those of the system.
     pub https_ca_file: Option<PathBuf>,
 }
 
 /// What becomes of a call that is not verified.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Policy {
     /// It goes on, and its `verstat` tells.

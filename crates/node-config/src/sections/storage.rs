@@ -14,47 +14,51 @@ use crate::secrets::Secret;
 
 /// `[storage]`. It has one of `folder`, `servers` and `s3`.
 #[derive(Clone, Debug, Default, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Section {
-    /// The folder that this process keeps.
+    /// A folder that is used for nothing else; it is created. Roles `all`, `state` and `engine`.
     pub folder: Option<PathBuf>,
-    /// Where its mirror and processes without a folder reach it.
+    /// TCP address for the mirror, and for processes with `servers`.
     pub listen: Option<SocketAddr>,
-    /// The `listen` of the folder at the other site.
+    /// The `listen` of the other site.
     pub mirror: Option<SocketAddr>,
-    /// Bytes of all objects in the folder.
+    /// Bytes of all objects; a minute of audio has about 1 MB. Default: 10737418240 (10 GiB).
     pub bytes_max: Option<NonZeroU64>,
-    /// Objects in the folder.
+    /// Objects; a message that was heard is two. Default: `100000`.
     pub objects_max: Option<NonZeroU64>,
-    /// The `listen` of the processes that keep the folders, the nearest one first.
+    /// In place of `folder`: the processes that keep one, tried in this order. One is used until it
+    /// fails.
     #[serde(default)]
     pub servers: Vec<SocketAddr>,
-    /// A bucket.
+    /// In place of `folder`: an S3 bucket.
     pub s3: Option<S3>,
 }
 
 /// `[storage.s3]`.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct S3 {
-    /// The server, without the bucket.
+    /// The server, without the bucket; `https` needs TLS 1.2 or 1.3.
     pub url: String,
-    /// The name of the bucket.
+    /// An existing bucket, in which the key may put, get, list and delete.
     pub bucket: String,
-    /// The region that requests are signed for.
+    /// What requests are signed for. Default: `us-east-1`.
     pub region: Option<String>,
-    /// The bucket is named in front of the host, and not in the path.
+    /// `true` puts the bucket in front of the host, and not into the path.
     #[serde(default)]
     pub virtual_host: bool,
-    /// The id of the access key, unless the file has it.
+    /// The id of the access key, unless `secret_key_file` has it.
     #[serde(default)]
     pub access_key: String,
-    /// A file that holds its secret, or all credentials in the form of `~/.aws/credentials`.
+    /// A file that holds the secret of the access key, or all credentials in the form of
+    /// `~/.aws/credentials`. It is read again for each request.
     pub secret_key_file: PathBuf,
     /// What that file held at the start.
     #[serde(skip)]
     pub secret_key: Secret,
-    /// The certificates that are trusted instead of those of the system.
+    /// Certificates that are trusted in place of the system's.
     pub ca_file: Option<PathBuf>,
 }
 

@@ -22,19 +22,22 @@ const EXAMINE_FOR: Duration = Duration::from_secs(1);
 
 /// `[tap]`: this process is the tap of a relay.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Tap {
-    /// Where engines ask and the relay logs keys, over UDP.
+    /// The UDP address at which engines ask and the relay logs keys; not `0.0.0.0`.
     pub listen: SocketAddr,
-    /// The control address of the relay.
+    /// The relay's `--listen-ng`.
     pub relay: SocketAddr,
-    /// Phones that are recorded, copied or in a conference at one time.
+    /// Phones that are recorded, copied or in a conference at one time; each takes up to four file
+    /// descriptors.
     #[serde(default = "parties_max")]
     pub parties_max: NonZeroUsize,
-    /// A phone that has sent nothing for this long gets no more sound of its conference.
+    /// A phone that has sent neither RTP nor RTCP for this long gets no media of its conference
+    /// until it sends again.
     #[serde(default = "silent_s")]
     pub silent_s: NonZeroU64,
-    /// The certificates that are trusted for copies to `wss`, in place of the system's.
+    /// The certificates that are trusted for copies to `wss`. Default: the system's.
     pub ca_file: Option<PathBuf>,
 }
 
@@ -49,19 +52,21 @@ fn silent_s() -> NonZeroU64 {
 
 /// One of `[[media.mixers]]`.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Mixer {
     /// The same in all files.
     pub name: String,
-    /// The WebSocket of Janus.
+    /// `ws://` or `wss://` of Janus itself: RTP goes to the same host, at the AudioBridge's
+    /// `rtp_port_range`.
     pub url: String,
-    /// The site at which it stands, for the operator's eyes.
+    /// The site at which it stands. It is only shown, and does not decide where a room is.
     pub site: Option<u16>,
     /// The `api_secret` of Janus.
     pub secret: Option<Secret>,
-    /// A file with that secret. It is read for each connection, so it can change at any time.
+    /// A file that holds `secret`; read for each connection.
     pub secret_file: Option<PathBuf>,
-    /// The certificates that are trusted for `wss`, in place of the system's.
+    /// The certificates that are trusted for `wss`. Default: the system's.
     pub ca_file: Option<PathBuf>,
 }
 

@@ -15,34 +15,44 @@ use crate::{Config, Resolved};
 
 /// `[[tenant]]`.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Tenant {
-    /// The domain of its users, by which it is known. The checks put it in lower case.
+    /// The domain of its users, and its name everywhere.
     pub domain: String,
-    /// The prefixes of its public numbers.
+    /// Its public numbers, or their prefixes. Its users can have only these, and nobody else can.
     #[serde(default)]
     pub numbers: Vec<String>,
-    /// What a shared trunk shows for users without a number.
+    /// What a trunk shows for users without a number, unless a trunk of its own has a `number`.
     pub number: Option<String>,
-    /// Its calls at once.
+    /// Its calls at once: in, out and inside together. More get 403; emergency calls pass.
     pub calls_max: Option<u32>,
     /// Its calls that begin within a minute.
     pub calls_per_minute: Option<u32>,
-    /// Its token adds no user beyond these.
+    /// Its token adds no user beyond so many.
     #[serde(default = "users_max")]
     pub users_max: usize,
     /// The hash of its admin token.
     pub token_sha256: Option<String>,
+    /// The prefixes that each of its users may dial. Default: `users.home_prefixes`.
     home_prefixes: Option<Vec<String>>,
+    /// Its emergency numbers. Default: `admission.emergency`.
     emergency: Option<Vec<String>>,
-    /// Its routes.
+    /// Its routes, with the keys of `[b2bua]`. Emergency calls take them too. Default: no call
+    /// leaves.
     pub b2bua: Option<B2bua>,
+    /// `ring_s`, `last` and `push`, as in `[ring]`. Default: their defaults, and your `push`.
     ring: Option<Ring>,
+    /// Its voice menus (IVR), with the keys of `[[menu]]`.
     #[serde(default)]
     menu: Vec<menu::Section>,
+    /// Its rooms, with the keys of `[[conference]]`. The admin API names one `NUMBER@DOMAIN`.
     #[serde(default)]
+    #[cfg_attr(test, schemars(with = "Vec<crate::foreign::Room>"))]
     conference: Vec<Room>,
+    /// Its queues, with the keys of `[[call_queue]]`.
     #[serde(default)]
+    #[cfg_attr(test, schemars(with = "Vec<crate::foreign::CallQueue>"))]
     pub(super) call_queue: Vec<applications::queue::Queue>,
     #[serde(skip)]
     menus: Option<Menus>,

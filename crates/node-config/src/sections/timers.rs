@@ -4,15 +4,16 @@ use serde::Deserialize;
 
 /// `[timers]`.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, default)]
 pub struct Timers {
-    /// RFC 3261 T1.
+    /// RFC 3261 T1, ms. A balancer remembers its previous policy for 64 × T1. 1 to `t2_ms`.
     pub t1_ms: u64,
-    /// RFC 3261 T2.
+    /// RFC 3261 T2, ms. At most 60000.
     pub t2_ms: u64,
-    /// RFC 3261 T4.
+    /// RFC 3261 T4, ms.
     pub t4_ms: u64,
-    /// An unanswered INVITE is cancelled after this.
+    /// An INVITE without a final response is cancelled after this.
     pub ring_max_s: u64,
     /// A call is ended so long after its answer; 0: never.
     pub call_max_s: u32,
@@ -26,11 +27,12 @@ impl Default for Timers {
 
 /// `[session_timer]`.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, default)]
 pub struct SessionTimer {
-    /// Session-Expires that is asked for.
+    /// Session-Expires that Rehome asks for (RFC 4028). At least `min_se_s`.
     pub expires_s: u32,
-    /// Least Session-Expires that is accepted.
+    /// Smaller intervals are refused with 422. At least 1; below 90 there is a warning.
     pub min_se_s: u32,
 }
 

@@ -24,56 +24,66 @@ const EXPIRES_S: u32 = 600;
 
 /// `[[trunk]]`.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Trunk {
-    /// What routes, applications and accounting know it by.
+    /// What `next_hop` of a route and `via` of an application call it; also its name as a peer.
     pub name: String,
-    /// The carrier's host in URIs, perhaps with a port.
+    /// The carrier's host in URIs, perhaps with a port; the `host` of the routes that name the
+    /// trunk.
     pub domain: String,
-    /// The carrier's servers, in order or with weights; `domain` when absent.
+    /// Its servers or outbound proxies, in order or with weights, as in `[[next_hops]]`.
+    /// Default: `domain`.
     pub to: Option<Vec<Hop>>,
-    /// The transport to all of them; the DNS decides when absent.
+    /// `udp`, `tcp`, `tls` or `sctp`. The certificate has to be valid for the host in `to`; `ca` in
+    /// `[connections]` names a private authority. Default: what the DNS says, else `udp`.
     pub transport: Option<Transport>,
-    /// Pause between two OPTIONS; 0: none are sent.
+    /// Pause between OPTIONS to each server, and on the registered way; 0 sends none.
     #[serde(default = "watch_s")]
     pub watch_s: u64,
-    /// Further addresses and networks of the carrier.
+    /// Further addresses or networks of the carrier, such as `["192.0.2.0/28"]`.
     #[serde(default)]
     pub from: Vec<String>,
-    /// The user part of the account's address.
+    /// What stands before the `@` of the account's address.
     pub user: Option<String>,
-    /// The name to log in with; `user` when absent.
+    /// The name to log in with. Default: `user`.
     pub login: Option<String>,
-    /// A file that holds the password and nothing else.
+    /// Holds the password alone, in one line; spaces count. It is read again each second.
+    /// Default: challenges pass to the caller.
     pub password_file: Option<PathBuf>,
-    /// The only realm whose challenges are answered.
+    /// The only realm whose challenges are answered. Default: any.
     pub realm: Option<String>,
-    /// The account is kept registered.
+    /// Keep the account registered.
     #[serde(default)]
     pub register: bool,
-    /// One registration stands for all its numbers (RFC 6140).
+    /// One registration for all numbers of the account (RFC 6140).
     #[serde(default)]
     pub bulk: bool,
-    /// The time that a REGISTER asks for.
+    /// The time that a REGISTER asks for, 1 to 86400. Default: `600`.
     pub expires_s: Option<u32>,
-    /// Which headers carry the caller's number.
+    /// Which headers carry the caller ID. `from`: From alone; `asserted`: From, with a number of
+    /// the account in P-Asserted-Identity; `preferred`: P-Preferred-Identity, with the account in
+    /// From; `account`: P-Asserted-Identity, with the account in From. Default: `asserted`.
     #[serde(default)]
+    #[cfg_attr(test, schemars(with = "crate::foreign::CallerProfile"))]
     pub caller: CallerProfile,
-    /// How the carrier writes numbers; they pass as they are when absent.
+    /// How the carrier writes numbers: `+e164` (`+4930...`), `e164` (`4930...`), `international`
+    /// (`004930...`) or `national` (`030...`). Callee and caller are sent so, and arrive with `+`.
+    /// It needs a `country`. Default: as dialled.
     pub format: Option<Format>,
     /// The number of callers who have none of their own.
     pub number: Option<String>,
-    /// The numbers of users.
+    /// The numbers of users, by `name` or `name@domain`.
     #[serde(default)]
     pub numbers: BTreeMap<String, String>,
-    /// Where its calls have the number that was called.
+    /// Where the carrier writes the number that was called: `uri` or `to`. Default: `uri`.
     #[serde(default)]
     pub called: Called,
     /// Calls from it at once.
     pub calls_max: Option<u32>,
     /// Calls from it that begin within a minute.
     pub calls_per_minute: Option<u32>,
-    /// The destinations that the routes take from it.
+    /// The destinations that the routes take from it. Default: none with `[users]`, else all.
     pub dial: Option<Vec<String>>,
     /// The domain of the tenant that it belongs to.
     pub tenant: Option<String>,
@@ -87,6 +97,7 @@ pub struct Trunk {
 
 /// `trunk.transport`.
 #[derive(Clone, Copy, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Transport {
     /// Datagrams.
@@ -101,6 +112,7 @@ pub enum Transport {
 
 /// `trunk.format`.
 #[derive(Clone, Copy, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Format {
     /// `+4930123456`.
@@ -127,6 +139,7 @@ impl From<Format> for telephone::Format {
 
 /// `trunk.called`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Called {
     /// In the Request-URI.

@@ -19,19 +19,21 @@ use entries::UsersFile;
 
 /// `[users]`. With it, phones log in and are rung. A `[[user]]` implies it.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, default)]
 pub struct Users {
-    /// A file of `[[user]]` entries.
+    /// The file of users.
     pub file: Option<PathBuf>,
-    /// `sqlite:FILE`, or `postgres://user@host:port/database`.
+    /// The database, instead of `file`. A PostgreSQL URL may name several hosts; the one that takes
+    /// writes is used. `?sslmode=require` adds TLS.
     pub url: Option<String>,
-    /// PostgreSQL: a file that holds the password of the URL's user.
+    /// A file with the password for PostgreSQL.
     pub password_file: Option<PathBuf>,
-    /// Gives one row for each user; without it, the table `rehome_users` is read.
+    /// One SELECT that gives all users. Default: the table `rehome_users`.
     pub query: Option<String>,
     /// The directory that holds the users, instead of a file or a database.
     pub ldap: Option<ldap::LdapUsers>,
-    /// The beginnings of the numbers that every user may dial.
+    /// Beginnings of the numbers that every user may dial.
     pub home_prefixes: Vec<String>,
     /// Calls at once of a user whose entry does not say.
     pub calls_max: u32,
@@ -99,45 +101,51 @@ impl Users {
 
 /// `[[user]]`.
 #[derive(Clone, Debug, Default, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct User {
-    /// What stands before the `@` of the address.
+    /// What stands before the `@`: up to 64 bytes of letters, digits and `+-_.!~*'()`. Case
+    /// matters.
     pub name: String,
-    /// One of `registrar.domains`; the first when absent.
+    /// One of `registrar.domains`; in lower case it is the realm. Default: the first of them.
     pub domain: Option<String>,
-    /// What phones log in with; `name` when absent.
+    /// What the phone logs in with. Without it, a user with a plain password may also log in as
+    /// `name@domain`. Default: `name`.
     pub login: Option<String>,
-    /// The user's extensions, and public numbers with `+`. Calls show the first public one.
+    /// Up to 1,000 numbers of this user: public ones with `+`, and extensions of up to 6 digits.
     #[serde(default)]
     pub numbers: Vec<String>,
-    /// The password in plain text.
+    /// Instead of the hashes: the password in plain text.
     pub password: Option<Secret>,
-    /// A file that holds the password and nothing else.
+    /// Instead of the hashes: a file with the password; not in a database.
     pub password_file: Option<PathBuf>,
-    /// MD5 of `name:domain:password`, in hexadecimal digits.
+    /// MD5 of `login:domain:password`, in hexadecimal digits.
     pub md5: Option<Secret>,
-    /// SHA-256 of the same.
+    /// SHA-256 of `login:domain:password`. One hash is enough if the phone uses that algorithm.
     pub sha256: Option<Secret>,
-    /// The beginnings of the numbers that this user may dial beside `home_prefixes`.
+    /// Destinations beside `home_prefixes`: a prefix such as `"+44"`, a host such as
+    /// `"@example.org"`, or `"*"` for all. `"!0900"` bars a prefix.
     #[serde(default)]
     pub dial: Vec<String>,
-    /// Calls at once.
+    /// Calls at once. Default: that of `[users]`.
     pub calls_max: Option<u32>,
-    /// Calls a minute.
+    /// Calls a minute. Default: that of `[users]`.
     pub calls_per_minute: Option<u32>,
     /// Users, numbers or URIs that are tried in turn when no phone takes a call.
     #[serde(default)]
     pub forward: Vec<String>,
-    /// How several phones ring.
+    /// `"all"` phones at once, or `"in_order"` of their `q`. Default: `"all"`.
     pub ring: Option<Ringing>,
-    /// For how long the phones ring.
+    /// Seconds for which the phones ring. Default: that of `[ring]`.
     pub ring_s: Option<u32>,
-    /// When the sound of this user's calls goes through a relay.
+    /// When the media of this user's calls is relayed. Default: `media.relay`.
+    #[cfg_attr(test, schemars(with = "Option<crate::foreign::Relay>"))]
     pub relay: Option<Relay>,
 }
 
 /// How the phones of one user ring.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Ringing {
     /// At the same time.

@@ -17,20 +17,30 @@ const SPAN_MAX_MS: u64 = 10_000;
 const TARGETS_MAX: usize = 64;
 
 /// `[witness]`.
+///
+/// A witness stands outside the sites, where the phones are. It sends each site an OPTIONS. An
+/// engine of that site stores it at every replica of a partition before it answers, so an answer
+/// proves that balancer, engine and state tier work.
+///
+/// A witness has the secret of the deployment, which authenticates its probes and reports. So
+/// protect its machine like that of an engine.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Witness {
-    /// Its name on the balancers' consoles: each witness of a deployment has its own.
+    /// Its name on the balancers' consoles, different for each witness. 32 letters, digits, `-`,
+    /// `.`.
     pub name: String,
-    /// Probes leave from here, and answers come here (UDP).
+    /// UDP address that it sends probes and reports from, and that answers come to. No wildcard.
     pub listen: SocketAddr,
-    /// Time between two probes of a site.
+    /// Pause between two probes of a site. 100 to 10000.
     #[serde(default = "interval_ms")]
     pub interval_ms: u64,
-    /// A probe that is not answered for so long is missed.
+    /// A probe without an answer for so long counts as missed; it is first repeated after 0.5 s or
+    /// half this time, at the next address. 100 to 10000.
     #[serde(default = "timeout_ms")]
     pub timeout_ms: u64,
-    /// The `balancer.inner` addresses of the balancers that are told.
+    /// The `balancer.inner` of each balancer, one or a list. At least one.
     pub report_to: Addresses,
     /// The sites.
     #[serde(default)]
@@ -47,12 +57,13 @@ fn timeout_ms() -> u64 {
 
 /// One of `[[witness.target]]`.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Target {
-    /// Its number.
+    /// Number of a site. Each once, 64 at most.
     pub site: u16,
-    /// Where it is reached with SIP: balancers in front of it, or its engines' `sip.listen`. The
-    /// repetitions of a probe go to each in turn.
+    /// The `balancer.listen` of the balancers in front of it, or its engines' `sip.listen`; one or
+    /// a list, whose next entry is used for each repetition. At least one.
     pub address: Addresses,
 }
 

@@ -41,18 +41,35 @@ pub struct Server {
 }
 
 #[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
-struct Keys {
+pub(super) struct Keys {
+    /// HTTP: one `http` or `https` address, or a list; after silence the next one is tried.
+    /// Default: required for a server.
     url: Texts,
+    /// HTTP: the CAs that an `https` server is checked against. Default: those of the system.
     ca_file: Option<PathBuf>,
+    /// HTTP: signs requests and answers. Any text that is not empty, without the white space around
+    /// it. Without one there is a warning, unless all addresses are loopback or `https`.
     secret: Option<Secret>,
+    /// HTTP: a file that holds `secret`; read again when an address answers 401 or 403.
     secret_file: Option<PathBuf>,
+    /// HTTP: the events that are sent to it. Default: all but `request` and `refused`.
+    #[cfg_attr(test, schemars(with = "Option<BTreeSet<crate::foreign::EventKind>>"))]
     events: Option<BTreeSet<EventKind>>,
+    /// HTTP: the requests that begin something with it. Default: `["INVITE"]`.
     methods: Option<Vec<String>>,
+    /// HTTP: how long it is waited for while a phone waits; 1 to 30000. Default: `2000`.
     within_ms: Option<u64>,
+    /// HTTP: how long it is waited for after other events; 1 to 86400. Default: `60`.
     patience_s: Option<u64>,
+    /// HTTP: when it has not answered in time, `refuse` answers 503 or ends the call, and `go_on`
+    /// goes on without it.
     #[serde(default)]
+    #[cfg_attr(test, schemars(with = "crate::foreign::WhenAway"))]
     when_away: WhenAway,
+    /// HTTP: requests other than INVITE share a state by the address in this header.
+    #[cfg_attr(test, schemars(with = "Option<crate::foreign::KeyHeader>"))]
     key: Option<KeyHeader>,
 }
 

@@ -19,19 +19,25 @@ pub(super) const COMMON_KEYS: [&str; 5] =
 
 /// What every section may say.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct Common {
-    /// The application's calls cross to the other site while they ring.
+    /// Its calls are replicated while they ring, as with `b2bua.early`.
     pub early: bool,
-    /// It has the service [`interface::BACKUP`].
+    /// It may activate and delete the copies of another site.
     pub may_order_backup: bool,
-    /// The level of its calls, in place of `sites.protection`.
+    /// `steady` or `acknowledged` for each call that it takes part in, in place of
+    /// `sites.protection`. Any other value is a setting of an application in Rust. State processes
+    /// read no application's section: at a `steady` site they report on the link from the first
+    /// call that waits. Default: that of the site.
     #[serde(skip)]
+    #[cfg_attr(test, schemars(!skip, with = "serde_json::Value"))]
     pub protection: Option<Protection>,
-    /// Lets a program tell events to this application, and do nothing else.
+    /// Lets a program tell it events, and do nothing else. One line of ASCII.
     pub token: Option<Secret>,
+    /// A file that holds `token`; read once, at the start.
     token_file: Option<PathBuf>,
-    /// Events that this process takes for the application in one second.
+    /// Events that programs may tell it through this process in a second; at least 1.
     pub told_per_s: u32,
 }
 

@@ -20,34 +20,42 @@ use crate::file::Role;
 
 /// `[service.NAME.diameter]`.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Diameter {
-    /// The Origin-Host of requests, the same at all engines of all sites.
+    /// The Origin-Host of requests, and the beginning of each Session-Id. Change it only while no
+    /// call has a session.
     pub origin_host: String,
     /// Its realm.
     pub origin_realm: String,
-    /// The realm of the servers; `origin_realm` when absent.
+    /// The realm of the servers. Default: `origin_realm`.
     pub destination_realm: Option<String>,
-    /// The name under which this process connects. The check puts the default here.
+    /// The name under which this process connects. Default: `siteID.` before `origin_host`; in role
+    /// `engine`, `tier.name` before that.
     pub identity: Option<String>,
-    /// The applications of Diameter that are offered to peers.
+    /// What is offered in the exchange of capabilities. Default: `["Ro", "Rf", "Sh"]`.
     #[serde(default = "interfaces")]
+    #[cfg_attr(test, schemars(with = "Vec<crate::foreign::Interface>"))]
     pub interfaces: Vec<Interface>,
-    /// The longest wait for an answer.
+    /// The longest wait for an answer (Tx), before the call asks again. Default: `10000`.
     pub answer_ms: Option<usize>,
-    /// The silence after which a peer is asked whether it lives.
+    /// The silence after which a peer is asked whether it lives (Tw); at
+    /// least 6000. Default: `30000`.
     pub watchdog_ms: Option<usize>,
-    /// The pause before a connection is made again.
+    /// The pause before a connection is made again (Tc). Default: `5000`.
     pub reconnect_ms: Option<usize>,
-    /// TLS: the certificate of `identity`, with its chain.
+    /// TLS: the certificate of `identity`, with its chain. `aaas://` needs it, `key_file` and the
+    /// service's `ca_file`.
     pub cert_file: Option<PathBuf>,
-    /// TLS: its key.
+    /// TLS: the key of `cert_file`.
     pub key_file: Option<PathBuf>,
     /// AVPs beside the built-in ones.
     #[serde(default)]
+    #[cfg_attr(test, schemars(with = "BTreeMap<String, crate::foreign::Definition>"))]
     pub dictionary: BTreeMap<String, Definition>,
     /// The request for each name of a question.
     #[serde(default)]
+    #[cfg_attr(test, schemars(with = "BTreeMap<String, crate::foreign::Template>"))]
     pub questions: BTreeMap<String, Template>,
 }
 

@@ -105,6 +105,7 @@ impl Login {
 
 /// Where a search looks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Scope {
     /// At the base alone.
@@ -118,11 +119,13 @@ pub enum Scope {
 
 /// `[service.NAME.searches.QUESTION]`.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Search {
     /// The entry at which the search begins.
     pub base: String,
-    /// Where it looks.
+    /// Where it looks: at the base alone, `one` level below it, or in the whole subtree.
+    /// Default: `sub`.
     #[serde(default)]
     pub scope: Scope,
     /// Which entries it finds; all when absent.

@@ -13,23 +13,26 @@ pub const PASSWORD: &str = "rehome.password";
 
 /// The request for one name of a question.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct XmlRequest {
-    /// The document, or with `soap` what stands in the Body.
+    /// The document; with `soap`, what stands in the Body.
     pub body: String,
-    /// The version of the envelope.
+    /// `"1.1"` or `"1.2"`: Rehome adds the envelope, and takes it off the answer. Default: plain
+    /// `application/xml`.
     pub soap: Option<Soap>,
-    /// SOAP: the action.
+    /// The SOAP action.
     pub action: Option<String>,
-    /// SOAP: what stands in the Header.
+    /// What stands in the SOAP Header. Default: no Header.
     pub header: Option<String>,
-    /// Elements of the answer that are given as a list also when there is only one.
+    /// Elements of the answer that are a list also when there is only one.
     #[serde(default)]
     pub lists: Vec<String>,
 }
 
 /// A version of SOAP.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum Soap {
     /// SOAP 1.1.
     #[serde(rename = "1.1")]

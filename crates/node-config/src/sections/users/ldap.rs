@@ -15,29 +15,34 @@ const KEYS: &str = "name, domain, password, md5, sha256, dial, calls_max, calls_
 
 /// `[users.ldap]`.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct LdapUsers {
-    /// The servers, in the order in which they are tried.
+    /// `ldap://host:port` or `ldaps://host:port`, or a list of up to 16 servers with the same data,
+    /// which are tried in order. The ports are 389 and 636 unless named.
     pub url: Texts,
-    /// Who Rehome logs in as.
+    /// Who Rehome logs in as. Default: anonymous.
     pub bind_dn: Option<String>,
     /// A file that holds the password of `bind_dn`.
     pub password_file: Option<PathBuf>,
-    /// A connection to an `ldap://` address must go on in TLS.
+    /// An `ldap://` connection must go on in TLS, or it is not used.
     #[serde(default)]
     pub starttls: bool,
-    /// The certificates that are trusted instead of those of the system.
+    /// PEM certificates that are trusted instead of those of the system. The server's certificate
+    /// needs the host of `url` as a subject alternative name. Default: those of the system.
     pub ca_file: Option<PathBuf>,
     /// The entry below which the users are.
     pub base: String,
-    /// Where the search looks.
+    /// `"sub"`: the base and all below it; `"one"`: the entries right below it; `"base"`: the base
+    /// alone. Default: `"sub"`.
     #[serde(default)]
     pub scope: Scope,
-    /// Which entries are users; those that have a name when absent.
+    /// Which entries are users. Default: those that have the attribute of `name`.
     pub filter: Option<String>,
-    /// The attribute for each key of a user.
+    /// The attribute for each key of a user, except `password_file`. `name` is required. Only
+    /// `dial` and `forward` may have several values. A hash counts before a `password`.
     pub attributes: BTreeMap<String, String>,
-    /// Seconds between two readings.
+    /// Seconds between two readings, 1 to 3600.
     #[serde(default = "every_s")]
     pub every_s: u32,
 }

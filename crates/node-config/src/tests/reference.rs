@@ -1,0 +1,63 @@
+//! The reference of keys and the JSON Schema are made from the types and their doc comments.
+//!
+//! A field's comment describes its key. It ends in `Default: ...` where serde does not know the
+//! default. What a struct's comment has after its first paragraph stands below the table.
+
+mod pages;
+mod schema;
+
+use std::path::{Path, PathBuf};
+
+const BLESS: &str = "REHOME_BLESS=1 cargo test -p rehome-node-config --lib reference";
+const MARK: &str = "<!-- The rest of this page is generated from the doc comments of the keys. -->";
+
+fn in_docs(file: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs").join(file)
+}
+
+fn assert_current(file: &str, text: &str) {
+    if std::env::var_os("REHOME_BLESS").is_some() {
+        std::fs::write(in_docs(file), text).expect("the checkout is writable");
+    }
+    assert!(
+        std::fs::read_to_string(in_docs(file)).is_ok_and(|written| written == text),
+        "docs/{file} differs from the doc comments of the keys; write it with\n  {BLESS}"
+    );
+}
+
+#[test]
+fn the_schema_is_that_of_the_types() {
+    assert_current("reference/rehome.schema.json", &format!("{:#}\n", schema::for_editors()));
+}
+
+#[test]
+fn the_pages_are_those_of_the_types() {
+    let keys = schema::of_file();
+    let tables = pages::tables(&keys);
+    for (file, rest) in [
+        ("operating/configuration.md", pages::configuration(&tables)),
+        ("reference/tuning.md", pages::tuning(&tables)),
+    ] {
+        let page = std::fs::read_to_string(in_docs(file)).expect("the page exists");
+        let (head, _) = page.split_once(MARK).expect("the page has its mark");
+        assert_current(file, &format!("{head}{MARK}\n\n{rest}\n"));
+    }
+}
+
+#[test]
+fn every_key_has_a_description() {
+    let keys = schema::of_file();
+    let tables = pages::tables(&keys);
+    let keys = tables.iter().flat_map(|table| &table.keys);
+    let bare: Vec<_> = keys.filter(|key| key.meaning.is_empty()).map(|key| &key.path).collect();
+    assert!(bare.is_empty(), "give {bare:?} a doc comment, and then run\n  {BLESS}");
+}
+
+#[test]
+fn every_tuning_key_exists() {
+    let keys = schema::of_file();
+    let tables = pages::tables(&keys);
+    for path in pages::TUNING {
+        assert!(tables.iter().flat_map(|it| &it.keys).any(|key| key.path == *path), "{path}");
+    }
+}
