@@ -25,7 +25,7 @@ type Call<'a> = interface::Call<'a, State>;
 pub struct Queue {
     /// What callers dial; a menu can lead there.
     pub number: String,
-    /// Up to 50 users of the first domain, of whom 12 ring at a time.
+    /// Up to 50 users of the first domain, or numbers. 12 ring at a time.
     pub agents: Vec<String>,
     /// A sound that is played first.
     pub welcome: Option<String>,

@@ -11,8 +11,8 @@ use serde::Deserialize;
 pub struct Accounting {
     /// A file for this process alone; created if it does not exist.
     pub file: PathBuf,
-    /// A file of this size is renamed, with the time in its name; none is ever removed. At
-    /// least 4096. Default: 67108864 (64 MiB).
+    /// A file of this size is renamed, with the time in its name; none is ever removed. At least
+    /// 4096.
     #[serde(default = "rotate_bytes")]
     pub rotate_bytes: u64,
 }

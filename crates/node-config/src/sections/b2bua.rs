@@ -48,15 +48,15 @@ use super::next_hops::NextHop;
 #[serde(deny_unknown_fields)]
 pub struct B2bua {
     /// Where calls go when no route matches: `"host:port"`, a list of those in the order in which
-    /// they are tried, or the name of one of `[[next_hops]]`.
+    /// they are tried, or the name of a `[[trunk]]` or of one of `[[next_hops]]`.
     pub next_hop: Option<NextHop>,
-    /// The host that this next hop expects in the Request-URI, such as `"carrier.example"`; a port
-    /// may follow. Default: the Request-URI stays as it came.
+    /// The host that `next_hop` expects in the Request-URI, such as `"carrier.example"`; a port may
+    /// follow. Default: the `domain` of a trunk; else the Request-URI stays as it came.
     pub host: Option<String>,
-    /// When the media of calls to this next hop is relayed. Default: `media.relay`.
+    /// When the media of calls to `next_hop` is relayed. Default: `media.relay`.
     #[cfg_attr(test, schemars(with = "Option<crate::foreign::Relay>"))]
     pub relay: Option<interface::Relay>,
-    /// The media profile that this next hop wants in SDP. With it, every call there is relayed.
+    /// The media profile that `next_hop` wants in SDP. With it, every call there is relayed.
     /// Default: plain RTP, if the call is relayed.
     #[cfg_attr(test, schemars(with = "Option<crate::foreign::Profile>"))]
     pub profile: Option<call::media::order::Profile>,

@@ -88,8 +88,8 @@ pub struct Balancer {
     /// The sites.
     #[serde(default)]
     pub site: Vec<BalancerSite>,
-    /// `{ "1" = 2 }`: calls of site 1 are served by site 2. Sites that are listed. Default: each
-    /// site serves its own.
+    /// `{ "1" = 2 }`: calls of site 1 are served by site 2. Both must be listed in `site`.
+    /// Default: each site serves its own.
     #[serde(default)]
     pub serves: BTreeMap<String, u16>,
     /// The `admin.listen` of the other balancers that share this one's policy, one or a list.

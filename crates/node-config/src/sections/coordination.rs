@@ -35,8 +35,8 @@ pub struct Coordination {
     /// `"https://host:port"` (TLS) or `"http://host:port"` of each member of etcd. They are tried
     /// in turn, beginning with the one that answered last. At least one.
     pub endpoints: Vec<String>,
-    /// Beginning of each key of the site. Begins with `/`, 256 visible ASCII characters.
-    /// Default: `/rehome/site<ID>`.
+    /// The beginning of each key of the site: up to 256 visible ASCII characters, the first of them
+    /// `/`. Default: `/rehome/site<ID>`.
     pub prefix: Option<String>,
     /// Has no effect; `rehome check` asks to remove it.
     pub ttl_ms: Option<u64>,

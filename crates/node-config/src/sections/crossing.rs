@@ -23,8 +23,8 @@ pub struct Crossing {
     pub queue_bytes_max: Option<u64>,
     /// The same limit as `queue_bytes_max`, as a number of batches. Default: `100000`.
     pub queue_batches_max: Option<u64>,
-    /// A call that was steady once and is never left alone is replicated after this. At the limit:
-    /// it is replicated (`rehome_hints_total{reason="forced"}`). Default: `30000`.
+    /// A call that was steady once and is never left alone is replicated after this;
+    /// `rehome_hints_total{reason="forced"}` counts it. Default: `30000`.
     pub disregarded_max_ms: Option<u64>,
     /// Deadlines that passed while a call slept fire within this time after it wakes, once each and
     /// in order; 1 to 600. The engine reads this key, because it wakes the call; it is the only one

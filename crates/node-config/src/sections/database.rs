@@ -45,7 +45,7 @@ pub struct Database {
     /// `postgres://user@host1:port,host2:port/database`. User, host and database are needed; no
     /// password.
     pub url: String,
-    /// A file that contains the password of that user and nothing else. Not with `sqlite`.
+    /// A file that holds the password of the user in `url` and nothing else. Not with `sqlite`.
     pub password_file: Option<PathBuf>,
     /// What is in it.
     #[serde(skip)]

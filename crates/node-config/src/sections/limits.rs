@@ -40,9 +40,9 @@ pub struct Limits {
     /// Watchers that are told each second in one partition. At the limit: the rest waits.
     /// Default: `4000`.
     pub notify_per_s: Option<std::num::NonZeroU32>,
-    /// Bytes of one SIP message. At the limit: 513. Default: `65535`.
+    /// Bytes of one SIP message; a longer one gets 513. Default: `65535`.
     pub message_bytes_max: Option<usize>,
-    /// Header lines of one SIP message. At the limit: 513. Default: `256`.
+    /// Header lines of one SIP message; one with more gets 513. Default: `256`.
     pub headers_max: Option<usize>,
     /// How long a lone node waits for its calls after SIGTERM; 0: not at all. At the limit: it
     /// ends, and forgets the calls that are left. Default: `60`.

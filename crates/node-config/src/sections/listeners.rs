@@ -26,7 +26,8 @@ use crate::check::split_host_port;
 pub struct Listener {
     /// What it accepts.
     #[serde(deserialize_with = "transport")]
-    #[cfg_attr(test, schemars(with = "String", extend("enum" = ["tcp", "tls", "ws", "wss", "sctp"])))]
+    #[cfg_attr(test, schemars(with = "String"))]
+    #[cfg_attr(test, schemars(extend("enum" = ["tcp", "tls", "ws", "wss", "sctp"])))]
     pub transport: Transport,
     /// Its address. `[::]` takes IPv4 too, unless another listener has the same port for IPv4.
     pub listen: SocketAddr,
@@ -35,8 +36,8 @@ pub struct Listener {
     pub advertise: Option<String>,
     /// For `tls` and `wss`: the certificate, followed by those between it and its CA.
     pub certificate: Option<PathBuf>,
-    /// Its key (RSA from 2048 bits, ECDSA P-256 or P-384, or Ed25519), without a passphrase; it may
-    /// be in the same file.
+    /// The key of `certificate` (RSA from 2048 bits, ECDSA P-256 or P-384, or Ed25519), without a
+    /// passphrase; it may be in the same file.
     pub key: Option<PathBuf>,
     /// `[{ certificate = "b.pem", key = "b.key" }]`. A client gets the first certificate with the
     /// name that it asks for (SNI), and otherwise `certificate`.

@@ -31,11 +31,10 @@ const HANG_UP: &str = "hang_up";
 pub struct Section {
     /// What other menus call it.
     name: String,
-    /// One or several, spelled as phones and trunks send them. They come before users of the same
-    /// name.
+    /// What callers dial: one number or several. They come before users of the same name.
     #[serde(default)]
     pub(super) number: Texts,
-    /// That of its numbers and targets. Default: the first of `registrar.domains`.
+    /// The domain of its numbers and targets. Default: the first of `registrar.domains`.
     domain: Option<String>,
     /// Sounds that explain the keys; a key cuts them short. Default: a tone, if there are keys.
     prompt: Option<Texts>,

@@ -26,7 +26,7 @@ pub struct Ring {
     /// `"voicemail"` or `"refuse"`. Default: `"voicemail"` if there is `[voicemail]`, else
     /// `"refuse"`.
     pub last: Option<String>,
-    /// Inbound numbers (DIDs), each with the user who is rung for it.
+    /// Inbound numbers (DIDs) in any spelling, each with the user who is rung for it.
     pub numbers: BTreeMap<String, String>,
     /// The service that wakes mobile apps with a push notification (RFC 8599).
     pub push: Option<String>,

@@ -43,7 +43,7 @@ pub struct Service {
     pub ca_file: Option<PathBuf>,
     /// A file that holds the password of the URL's user, of `bind_dn` or of `user`.
     pub password_file: Option<PathBuf>,
-    /// PostgreSQL and LDAP: connections of one engine, 1 to 64. Default: `4` for PostgreSQL.
+    /// PostgreSQL and LDAP: connections of one engine, 1 to 64. Default: `4`.
     pub pool: Option<usize>,
     /// LDAP: who Rehome logs in as.
     pub bind_dn: Option<String>,

@@ -33,9 +33,9 @@ pub struct Site {
     pub secret: Option<Secret>,
     /// A file that holds the secret and nothing else; read again at SIGHUP.
     pub secret_file: Option<PathBuf>,
-    /// A dead site is given up within this time. It derives the eight timers of balancers, sites
-    /// and witnesses that their files do not set; write the same value into each file.
-    /// Default: none: each timer has its own default; 750 to 600000.
+    /// A dead site is given up within this time, 750 to 600000. It derives the eight timers of
+    /// balancers, sites and witnesses that their files do not set; write the same value into each
+    /// file. Default: each timer has its own.
     pub failover_after_ms: Option<u64>,
     /// Refuses plain frames between balancers and engines, and storage connections without TLS.
     /// Default: `false`: older releases are still spoken with.

@@ -122,8 +122,8 @@ pub struct Peer {
     pub id: u16,
     /// Its `sites.listen`; if it has several state processes, a list of theirs.
     pub address: Addresses,
-    /// The name that its certificate must have, with `[sites.tls]`: a DNS name or an IP address.
-    /// Refused without `[sites.tls]`. Default: `site<ID>.rehome`.
+    /// The name that its certificate must have: a DNS name or an IP address. It needs `[tls]` or
+    /// `[sites.tls]`. Default: `site<ID>.rehome`.
     pub tls_name: Option<String>,
     /// What wakes its calls here while it is dead. `on_message`: the first message of a call, or
     /// the operator's order; `operator`: only the order; `refuse`: nothing, the order is refused

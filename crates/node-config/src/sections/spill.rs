@@ -41,7 +41,7 @@ pub struct Spill {
     pub wait_ms: Option<u64>,
     /// `after_s` for the calls of an application, by its name: `b2bua`, `registrar` or one of your
     /// own, as in `application.b2bua = "never"`. If a call has several, the longest time counts.
-    /// Default: `after_s`.
+    /// Default: `after_s`; with `[users]`, `never` for `registrar`.
     pub application: BTreeMap<String, Rest>,
 }
 

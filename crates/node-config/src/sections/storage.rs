@@ -25,7 +25,7 @@ pub struct Section {
     pub mirror: Option<SocketAddr>,
     /// Bytes of all objects; a minute of audio has about 1 MB. Default: 10737418240 (10 GiB).
     pub bytes_max: Option<NonZeroU64>,
-    /// Objects; a message that was heard is two. Default: `100000`.
+    /// Objects in the folder; a message that was heard is two. Default: `100000`.
     pub objects_max: Option<NonZeroU64>,
     /// In place of `folder`: the processes that keep one, tried in this order. One is used until it
     /// fails.

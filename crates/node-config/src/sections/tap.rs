@@ -55,7 +55,7 @@ fn silent_s() -> NonZeroU64 {
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Mixer {
-    /// The same in all files.
+    /// Its name, the same in all files.
     pub name: String,
     /// `ws://` or `wss://` of Janus itself: RTP goes to the same host, at the AudioBridge's
     /// `rtp_port_range`.

@@ -7,7 +7,7 @@ use serde::Deserialize;
 /// `[tier]`.
 ///
 /// `advertise`, `partition`, `partitions` and `replicas` are for a state process among several.
-/// Without `[coordination]` they are refused.
+/// Without `[coordination]`, the last three must keep their defaults.
 ///
 /// A process that starts replaces an earlier process with the same `name` on the site map. If the
 /// earlier one had another address, the new one first checks whether it still answers there. If it

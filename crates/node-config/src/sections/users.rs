@@ -22,10 +22,11 @@ use entries::UsersFile;
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, default)]
 pub struct Users {
-    /// The file of users.
+    /// A file of `[[user]]` entries.
     pub file: Option<PathBuf>,
-    /// The database, instead of `file`. A PostgreSQL URL may name several hosts; the one that takes
-    /// writes is used. `?sslmode=require` adds TLS.
+    /// The database, instead of `file`: `sqlite:FILE` or `postgres://user@host:port/database`. A
+    /// PostgreSQL URL may name several hosts; the one that takes writes is used. `?sslmode=require`
+    /// adds TLS.
     pub url: Option<String>,
     /// A file with the password for PostgreSQL.
     pub password_file: Option<PathBuf>,
@@ -113,6 +114,7 @@ pub struct User {
     /// `name@domain`. Default: `name`.
     pub login: Option<String>,
     /// Up to 1,000 numbers of this user: public ones with `+`, and extensions of up to 6 digits.
+    /// Calls show the first public one.
     #[serde(default)]
     pub numbers: Vec<String>,
     /// Instead of the hashes: the password in plain text.

@@ -28,8 +28,8 @@ const TARGETS_MAX: usize = 64;
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Witness {
-    /// Its name on the balancers' consoles, different for each witness. 32 letters, digits, `-`,
-    /// `.`.
+    /// Its name on the balancers' consoles, different for each witness: up to 32 letters, digits,
+    /// `-` and `.`.
     pub name: String,
     /// UDP address that it sends probes and reports from, and that answers come to. No wildcard.
     pub listen: SocketAddr,

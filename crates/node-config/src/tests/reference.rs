@@ -8,6 +8,9 @@ mod schema;
 
 use std::path::{Path, PathBuf};
 
+use crate::cores;
+use crate::fixtures::node_config;
+
 const BLESS: &str = "REHOME_BLESS=1 cargo test -p rehome-node-config --lib reference";
 const MARK: &str = "<!-- The rest of this page is generated from the doc comments of the keys. -->";
 
@@ -60,4 +63,38 @@ fn every_tuning_key_exists() {
     for path in pages::TUNING {
         assert!(tables.iter().flat_map(|it| &it.keys).any(|key| key.path == *path), "{path}");
     }
+}
+
+/// The cores keep the defaults of these sections, so the comments repeat them.
+#[test]
+fn writing_a_documented_default_changes_nothing_for_the_cores() {
+    let settings = |line: &str| {
+        let config =
+            node_config(&format!("database = {{}}\nregistrar.domains = ['a.example']\n{line}"));
+        let view = cores::view(&config, 1);
+        let engine =
+            cores::engine(&config, vocab::EngineId(1), 1, view, cores::StirShaken::default());
+        let tier = (cores::replica(&config, 1, None), cores::gate(&config, 1));
+        let registrar = config.registrar.as_ref().unwrap().resolved();
+        let edge = (config.connections.bounds(), config.connections.keep_alive_s());
+        format!("{:?}", (engine.limits, engine.setting.limits, tier, registrar, edge))
+    };
+    let (keys, usual) = (schema::of_file(), settings(""));
+    let sections = ["connections.", "crossing.", "limits.", "registrar.", "spill."];
+    let mut checked = 0;
+    for key in pages::tables(&keys).iter().flat_map(|table| &table.keys) {
+        let (number, unit) = key.default.split_once(' ').unwrap_or((&key.default, ""));
+        let Ok(number) = number.trim_matches(['`', ';']).parse::<u64>() else { continue };
+        let number = match unit {
+            "MiB" => number << 20,
+            "GiB" => number << 30,
+            _ => number,
+        };
+        if sections.iter().any(|section| key.path.starts_with(section)) {
+            let line = format!("{} = {number}", key.path);
+            assert_eq!(settings(&line), usual, "the default is not {line}");
+            checked += 1;
+        }
+    }
+    assert!(checked > 40, "{checked}");
 }

@@ -67,7 +67,7 @@ pub(super) struct Key<'a> {
     pub(super) path: String,
     pub(super) meaning: &'a str,
     name: &'a str,
-    default: String,
+    pub(super) default: String,
     schema: &'a Value,
 }
 
