@@ -69,6 +69,7 @@ mod work;
 pub use config::{Backlog, Config, Limits};
 pub use engine::{Engine, OnStep};
 pub use input_output::{Input, Login, Output, Reason};
+pub use overload::Flood;
 #[doc(hidden)]
 pub use planted::Planted;
 pub use standby::Standby;

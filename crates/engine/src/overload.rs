@@ -8,6 +8,7 @@
 //! Deliberately absent: the client's side of RFC 7339, and any defence against a sender who makes
 //! its requests look like those of a call.
 
+mod flood;
 #[cfg(test)]
 mod fuzzed;
 mod glance;
@@ -27,6 +28,7 @@ use vocab::{Instant, TokenSecret};
 use crate::config::Config;
 use crate::registrations::Registrations;
 use crate::stats::Stats;
+pub use flood::Flood;
 use glance::Glance;
 use memory::Memory;
 use pressure::{Pressure, TierLag};

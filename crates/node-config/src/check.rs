@@ -293,7 +293,7 @@ fn gathering(config: &Resolved, findings: &mut Findings<'_>) {
         findings.mistake(
             &["limits", "gather_ms"],
             "a longer pause than 20 ms saves little, and every message waits for it".into(),
-            "the default is 16 in an engine and 2 in a balancer; 0 answers each datagram at once",
+            "16 suits an engine and 2 a balancer; 0, the default, answers each datagram at once",
         );
     }
 }

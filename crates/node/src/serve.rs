@@ -57,6 +57,8 @@ pub use signals::survive_signals;
 const EVENTS_PER_TURN: usize = 256;
 /// Batches of datagrams taken in one turn.
 const RECEIVES_PER_TURN: usize = 4;
+/// Turns with SIP after which the loop yields, although it has waited after each.
+const UNYIELDED_MAX: usize = 16;
 /// After SIGTERM, what is on its way may leave for this long.
 const DRAIN_FOR: Duration = Duration::from_millis(300);
 /// Links of other sites that may be open: each site needs one, and one while it comes back.
@@ -277,7 +279,7 @@ async fn run(
 ) {
     let sleep = tokio::time::sleep(Duration::ZERO);
     tokio::pin!(sleep);
-    let mut gathers_until = Instant(0);
+    let (mut gathers_until, mut unyielded) = (Instant(0), 0);
     loop {
         let now = clock.now();
         let mut taken = 0;
@@ -306,12 +308,18 @@ async fn run(
             tokio::task::yield_now().await;
             continue;
         }
-        if !gathers && datagrams == 0 {
+        // A pause that may follow would have to take the socket from the runtime again.
+        let is_drained = datagrams == 0 || gathering.is_off() && datagrams < crate::net::udp::BATCH;
+        if !gathers && is_drained {
             owner.listen();
         }
         let wake_at = owner.wake_at().min(life.wake_at());
         let has_more = taken == EVENTS_PER_TURN || taken > 0 && wake_at <= now;
-        if has_more || datagrams > 0 && !gathers || owner.has_messages() {
+        // A connection that always has more to read ends each wait at once.
+        unyielded += usize::from(datagrams > 0);
+        if has_more || !is_drained && !gathers || owner.has_messages() || unyielded > UNYIELDED_MAX
+        {
+            unyielded = 0;
             // Links and sockets get their turn even while there is always more to do.
             tokio::task::yield_now().await;
             continue;
@@ -513,6 +521,8 @@ fn engine_shell(
         ),
         Callbacks::default(),
     );
+    let mut flood = engine::Flood::default();
+    flood.configure(&engine);
     let callback_max = config.limits.callback_ms.map(|ms| Duration::from_millis(ms.get()));
     let core = EngineCore::start(clock, engine, &callbacks, callback_max)
         .named(|| "the thread of the engine cannot be started".into())?;
@@ -529,6 +539,7 @@ fn engine_shell(
         EngineShell::new(callbacks, id, transport, (names, responders), cdrs.transpose()?);
     shell.capture = crate::net::capture::Capture::start(config)
         .named(|| "[capture] cannot be started".into())?;
+    shell.flood = flood;
     shell.history = admin::history::log(config);
     shell.trunks = crate::roles::site::trunks::Trunks::start(config);
     shell.has_admission = node_config::sections::admission::resolved(config).is_some();

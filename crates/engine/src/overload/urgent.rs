@@ -13,7 +13,7 @@ use super::glance::Glance;
 use crate::config::Config;
 
 /// The emergency numbers where no admission is configured.
-const EMERGENCY: [&str; 2] = ["112", "911"];
+pub(super) const EMERGENCY: [&str; 2] = ["112", "911"];
 
 pub(super) fn is_urgent(request: &Glance<'_>, source: Peer, config: &Config) -> bool {
     let is_emergency = |uri: &[u8]| {

@@ -105,7 +105,8 @@ fn the_pin_of_a_conference_is_not_shown() {
 #[test]
 fn a_queue_changes_at_once_but_the_last_one_stays() {
     let office = "user = [{ name = 'ann' }, { name = 'bob' }]\n\
-                  media.relays = [{ name = 'one', control = '127.0.0.1:2223', http = '127.0.0.1:2225' }]\n";
+                  media.relays = [{ name = 'one', control = '127.0.0.1:2223', \
+                  http = '127.0.0.1:2225' }]\n";
     let queue =
         |agent| config(&format!("{office}[[call_queue]]\nnumber = '7'\nagents = ['{agent}']"));
     let running = queue("ann");

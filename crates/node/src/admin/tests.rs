@@ -87,7 +87,8 @@ async fn every_route_of_the_document_is_served() {
             .any(|it| path.contains(it))
     };
     for (method, path) in admin_api::ROUTES.iter().filter(|it| !needs_more(it.1)) {
-        let success = if path.contains("applications/{name}") { 202 } else { 200 };
+        let success =
+            if *method == "post" && path.contains("applications/{name}") { 202 } else { 200 };
         let path =
             path.replace("{name}", "click").replace("{key}", "000102030405060708090a0b0c0d0e0f");
         let body = if path.ends_with("/retarget") {

@@ -43,6 +43,11 @@ impl SipTransport {
         self.udp.watch(is_watched);
     }
 
+    /// As [`Udp::drop_invites`].
+    pub(crate) fn drop_invites(&self, share: f64, emergency: &[String]) -> std::io::Result<()> {
+        self.udp.drop_invites(share, emergency)
+    }
+
     /// The edge in this process, if no balancers are in front.
     pub(crate) fn own_edge(&self) -> Option<&LocalEdge> {
         self.edge.as_deref()

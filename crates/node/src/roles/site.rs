@@ -104,6 +104,7 @@ pub(crate) struct EngineShell {
     pub(crate) history: history::Log,
     pub(crate) transmitted: u64,
     pub(crate) refusals: RefusalLog,
+    pub(crate) flood: engine::Flood,
 }
 
 impl EngineShell {
@@ -128,6 +129,7 @@ impl EngineShell {
             trunks: Trunks::default(),
             transmitted: 0,
             refusals: RefusalLog::default(),
+            flood: engine::Flood::default(),
         }
     }
 }
@@ -257,6 +259,7 @@ impl Site {
         edge.min(self.host.wake_at())
             .min(trunks)
             .min(users)
+            .min(engine.map_or(Instant::NEVER, |shell| shell.flood.wake_at()))
             .min(self.meter.wake_at())
             .min(self.rotation.wake_at)
     }
@@ -279,8 +282,26 @@ impl Site {
         // After the gate has spoken: a site closes a link that begins without its greeting.
         self.measure(now);
         self.count_second_secret(now);
+        self.filter_flood(now);
         self.flush(now);
         self.backlog.note_turn(now, self.clock.now());
+    }
+
+    /// Behind a balancer the socket carries encrypted frames, which no filter can read.
+    fn filter_flood(&mut self, now: Instant) -> Option<()> {
+        let shell = self.engine.as_mut().filter(|shell| shell.transport.own_edge().is_some())?;
+        let (core, floods) = (&self.host.engine()?.core, shell.flood.count);
+        let (share, emergency) = shell.flood.look(now, || core.stats())?;
+        match shell.transport.drop_invites(share, emergency) {
+            _ if shell.flood.count == floods => {}
+            Ok(()) => {
+                tracing::warn!("more INVITEs come than can be refused: the kernel drops some")
+            }
+            Err(error) => {
+                tracing::warn!(%error, "a flood cannot be filtered: raise `net.core.optmem_max`")
+            }
+        }
+        Some(())
     }
 
     fn tell_trunks(&mut self, now: Instant) {

@@ -335,6 +335,7 @@ fn engine_counters(shell: &EngineShell, core: &EngineCore, map: &mut BTreeMap<St
     counters!(map, "engine", stats, revoked, revocations_lost);
     counters!(map, "engine", stats, told, told_refused, dropped_replies, lookups, lookups_unread);
     map.insert("udp_send_dropped".into(), shell.transport.dropped());
+    map.insert("udp_floods".into(), shell.flood.count);
     map.insert("refusal_lines_left_out".into(), shell.refusals.all_left_out());
     shell.cdrs.iter().for_each(|cdrs| cdrs.count(map));
 }

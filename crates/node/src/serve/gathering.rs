@@ -43,6 +43,10 @@ impl Gathering {
         Self { every, ..Self::default() }
     }
 
+    pub(super) fn is_off(&self) -> bool {
+        self.every.is_zero()
+    }
+
     /// Until when to pause after the turn that began at `began` and took so many `inputs`, of which
     /// `datagrams` were SIP.
     pub(super) fn after(

@@ -10,7 +10,7 @@ use clap::{Args, value_parser};
 use serde_json::{Value, json};
 
 use super::process::Server;
-use super::site::{Folder, wait_until_taken, write};
+use super::site::{Folder, SECRET, wait_until_taken, write};
 use super::{load, ports};
 
 const MORE_MS_MAX: f64 = 60.0;
@@ -63,7 +63,7 @@ fn measure(
     let addresses: Vec<_> = (0..6).map(|_| ports::address()).collect::<Result<_, _>>()?;
     let [sip, admin, ng, tap, bot, phone] = std::array::from_fn(|at| addresses[at]);
     let text = format!(
-        "site = {{ id = 1, data_dir = 'data' }}\nadmin.listen = '{admin}'\n\
+        "site = {{ id = 1, data_dir = 'data', secret = '{SECRET}' }}\nadmin.listen = '{admin}'\n\
          sip = {{ listen = '{sip}', advertise = '{sip}' }}\nb2bua.next_hop = '{phone}'\n\
          admission.peers_only = true\npeer = [{{ name = 'bench', address = '127.0.0.1' }}]\n\
          tap = {{ listen = '{tap}', relay = '{ng}' }}\napplication.bot.url = 'http://{bot}/'\n\

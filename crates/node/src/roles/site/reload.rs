@@ -35,6 +35,7 @@ impl Site {
                 view,
                 node_services::stir_shaken::of_engine(&config),
             );
+            shell.flood.configure(&engine);
             shell.has_admission = engine.admission.is_some();
             give(&mut self.host, now, [engine::Input::Changed(Box::new(engine))]);
         }

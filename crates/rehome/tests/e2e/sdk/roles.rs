@@ -23,7 +23,8 @@ fn a_registrar_keeps_its_bindings_and_a_proxy_hears_the_end() {
     let [at, callee] = stage.addresses();
     let mut script = Script::serve(&stage, "registrar", &mut example("registrar.py"), at);
     let section = format!(
-        "[application.own]\nurl = 'http://{at}/'\nmethods = ['REGISTER', 'INVITE']\nkey = 'to'\n{PATIENT}"
+        "[application.own]\nurl = 'http://{at}/'\nmethods = ['REGISTER', 'INVITE']\n\
+         key = 'to'\n{PATIENT}"
     );
     let (_node, mut pair) = site::start(&stage, 1, callee, &section);
     dial(&mut pair, "alice", "bob");

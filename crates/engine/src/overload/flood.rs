@@ -1,0 +1,107 @@
+//! Chooses the share of initial INVITEs that the kernel drops, so that refusing the others leaves
+//! time for calls (decision 40).
+
+use std::time::Duration;
+
+use vocab::Instant;
+
+use super::urgent::EMERGENCY;
+use crate::config::Config;
+use crate::stats::Stats;
+
+const EVERY: Duration = Duration::from_millis(200);
+/// Refusals for each other datagram. With so many, refusing takes about a third of the time.
+const REFUSALS_MAX: u64 = 1;
+/// Fewer refusals in one interval keep no processor busy: such an engine waits for something else.
+const REFUSALS_MIN: u64 = 200;
+const PASSED_MIN: f64 = 0.02;
+
+/// Follows the counters of one engine.
+#[derive(Debug, Default)]
+pub struct Flood {
+    /// `None` where an urgent call cannot be told by its Request-URI, so that none is dropped.
+    emergency: Option<Vec<String>>,
+    dropped: f64,
+    next_at: Instant,
+    /// The refusals and all datagrams until the last look.
+    counted: (u64, u64),
+    /// How often dropping has begun.
+    pub count: u64,
+}
+
+impl Flood {
+    /// Takes the configuration of the engine, at first and after each change.
+    pub fn configure(&mut self, config: &Config) {
+        let peers = config.admission.iter().flat_map(|rules| rules.peers.0.iter());
+        let is_blind = !config.limits.backlog.priority.is_empty()
+            || peers.flat_map(|peer| &peer.trunk).any(|trunk| trunk.is_called_in_to);
+        self.emergency = (!is_blind).then(|| match &config.admission {
+            Some(rules) => rules.emergency.clone(),
+            None => EMERGENCY.map(String::from).into(),
+        });
+    }
+
+    /// A filter must go also when nothing passes it.
+    #[must_use]
+    pub fn wake_at(&self) -> Instant {
+        if self.dropped > 0.0 { self.next_at } else { Instant::NEVER }
+    }
+
+    /// The share to drop from now on, and the numbers to spare; `None` leaves the filter as it is.
+    pub fn look(
+        &mut self,
+        now: Instant,
+        stats: impl FnOnce() -> Stats,
+    ) -> Option<(f64, &[String])> {
+        if now < self.next_at {
+            return None;
+        }
+        self.next_at = now + EVERY;
+        let Stats { refused_backlog, datagrams, .. } = stats();
+        let before = std::mem::replace(&mut self.counted, (refused_backlog, datagrams));
+        let refused = refused_backlog.saturating_sub(before.0);
+        // A refused INVITE is followed by its ACK.
+        let others = datagrams.saturating_sub(before.1).saturating_sub(2 * refused);
+        let factor = match refused {
+            _ if self.emergency.is_none() => f64::INFINITY,
+            0 => 1.5,
+            _ if refused > REFUSALS_MIN.max(others * REFUSALS_MAX) => 0.85,
+            _ => 1.05,
+        };
+        let passed = ((1.0 - self.dropped) * factor).clamp(PASSED_MIN, 1.0);
+        let was_dropping = std::mem::replace(&mut self.dropped, 1.0 - passed) > 0.0;
+        self.count += u64::from(!was_dropping && passed < 1.0);
+        (was_dropping || passed < 1.0)
+            .then(|| (self.dropped, self.emergency.as_deref().unwrap_or_default()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Offers each load for 4 s to an engine that has time for 200 calls or 2,400 refusals in an
+    /// interval. Gives the calls of the last interval, and the share that is dropped then.
+    fn offer(flood: &mut Flood, loads: &[f64]) -> (u64, f64) {
+        let (mut stats, mut calls) = (Stats::default(), 0);
+        for times in loads.iter().flat_map(|times| [times; 20]) {
+            let come = (200.0 * times * (1.0 - flood.dropped)) as u64;
+            calls = come.min(2_400_u64.saturating_sub(come) / 11);
+            stats.refused_backlog += come - calls;
+            stats.datagrams += 6 * calls + 2 * (come - calls);
+            flood.look(flood.next_at, || stats);
+        }
+        (calls, flood.dropped)
+    }
+
+    #[test]
+    fn only_what_cannot_be_refused_is_dropped_and_only_while_it_comes() {
+        let fresh = || Flood { emergency: Some(Vec::new()), ..Flood::default() };
+        assert_eq!(offer(&mut fresh(), &[3.0]), (163, 0.0));
+        for times in [10.0, 50.0] {
+            assert!(offer(&mut fresh(), &[times]).0 > 110, "{times}");
+            assert_eq!(offer(&mut fresh(), &[times, 0.5]), (100, 0.0));
+        }
+        assert_eq!(offer(&mut Flood::default(), &[50.0]), (0, 0.0));
+    }
+}
