@@ -22,8 +22,9 @@ async fn passes(udp: &mut Udp, message: &str) -> bool {
     let (itself, mut got) = (udp.local_address().unwrap(), Vec::new());
     udp.send(itself, Bytes::copy_from_slice(message.as_bytes()));
     udp.send(itself, Bytes::from_static(b"end"));
-    udp.flush();
     while got.last().is_none_or(|last| last != "end") {
+        // A new socket takes nothing until the runtime has seen it writable.
+        udp.flush();
         udp.ready().await;
         udp.receive(|_, bytes| got.push(bytes));
     }
