@@ -71,6 +71,8 @@ pub(crate) struct Overload {
     phones: Registrations,
     /// Until when there may be responses for clients of RFC 7339.
     clients_until: Instant,
+    /// The emergency numbers are gathered once for an overload, as there may be many tenants.
+    emergency: Vec<String>,
 }
 
 impl Overload {
@@ -84,6 +86,7 @@ impl Overload {
             refused: Memory::new(REFUSED_FOR),
             phones: Registrations::new(config.limits.registrations_per_s),
             clients_until: Instant::default(),
+            emergency: Vec::new(),
         }
     }
 
@@ -106,7 +109,10 @@ impl Overload {
             return Verdict::Passes;
         }
         let wait = self.waited.max(self.lag.wait(now, asked, max));
-        stats.backlogs += u64::from(self.pressure.observe(now, wait, max));
+        if self.pressure.observe(now, wait, max) {
+            stats.backlogs += 1;
+            self.emergency = urgent::emergency_numbers(config);
+        }
         self.pressure.renew_advice(now, &config.setting);
         if self.pressure.share() == 0.0 && self.refused.is_empty(now) {
             return Verdict::Passes;
@@ -150,7 +156,7 @@ impl Overload {
             if f64::from(lot) >= self.pressure.share() * 65_536.0 || self.taken.has(call) {
                 return Verdict::Passes;
             }
-            if urgent::is_urgent(request, source, config) {
+            if urgent::is_urgent(request, source, config, &self.emergency) {
                 stats.urgent_in_backlog += 1;
                 return Verdict::Passes;
             }

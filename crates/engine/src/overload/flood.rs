@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use vocab::Instant;
 
-use super::urgent::EMERGENCY;
+use super::urgent::emergency_numbers;
 use crate::config::Config;
 use crate::stats::Stats;
 
@@ -35,10 +35,7 @@ impl Flood {
         let peers = config.admission.iter().flat_map(|rules| rules.peers.0.iter());
         let is_blind = !config.limits.backlog.priority.is_empty()
             || peers.flat_map(|peer| &peer.trunk).any(|trunk| trunk.is_called_in_to);
-        self.emergency = (!is_blind).then(|| match &config.admission {
-            Some(rules) => rules.emergency.clone(),
-            None => EMERGENCY.map(String::from).into(),
-        });
+        self.emergency = (!is_blind).then(|| emergency_numbers(config));
     }
 
     /// A filter must go also when nothing passes it.

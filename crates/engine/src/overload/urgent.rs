@@ -4,6 +4,8 @@
 //! Whatever may be an emergency call passes here. The admission stage then decides whether it is
 //! one, and bounds those of strangers.
 
+use std::collections::BTreeSet;
+
 use admission::TrustedPeer;
 use bytes::Bytes;
 use call::Peer;
@@ -13,13 +15,28 @@ use super::glance::Glance;
 use crate::config::Config;
 
 /// The emergency numbers where no admission is configured.
-pub(super) const EMERGENCY: [&str; 2] = ["112", "911"];
+const EMERGENCY: [&str; 2] = ["112", "911"];
 
-pub(super) fn is_urgent(request: &Glance<'_>, source: Peer, config: &Config) -> bool {
+/// The emergency numbers of the operator and of all tenants, each once.
+pub(super) fn emergency_numbers(config: &Config) -> Vec<String> {
+    let Some(rules) = &config.admission else { return EMERGENCY.map(String::from).into() };
+    let of_tenants = rules.tenants.values().flat_map(|tenant| &tenant.emergency);
+    BTreeSet::from_iter(of_tenants.chain(&rules.emergency)).into_iter().cloned().collect()
+}
+
+/// `numbers` are the [`emergency_numbers`] at the beginning of the overload.
+pub(super) fn is_urgent(
+    request: &Glance<'_>,
+    source: Peer,
+    config: &Config,
+    numbers: &[String],
+) -> bool {
     let is_emergency = |uri: &[u8]| {
         request.message.starts_with(b"INVITE")
             && match &config.admission {
-                Some(rules) => dials(uri, rules.emergency.iter().map(String::as_str)),
+                Some(rules) => {
+                    dials(uri, rules.emergency.iter().chain(numbers).map(String::as_str))
+                }
                 None => dials(uri, EMERGENCY.into_iter()),
             }
     };
