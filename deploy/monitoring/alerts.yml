@@ -309,12 +309,14 @@ groups:
   - name: rehome-processes
     rules:
       - alert: RehomeProcessBusy
-        expr: rate(process_cpu_seconds_total{job="rehome"}[5m]) > 0.8
+        expr: >-
+          (rate(rehome_events_total{name="busiest_thread_ms"}[5m]) / 1000
+          or on (instance) rate(process_cpu_seconds_total{job="rehome"}[5m])) > 0.8
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} uses most of a core'
-          description: A process does the work of calls on one thread. Add engines or partitions.
+          description: Raise `limits.threads`, or add engines or partitions.
       - alert: RehomeFilesShort
         expr: process_open_fds{job="rehome"} > 0.8 * process_max_fds{job="rehome"}
         for: 5m

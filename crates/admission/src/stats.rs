@@ -1,7 +1,7 @@
 //! The counters of the stage: plain numbers, to which `node` gives the names of metrics.
 
 /// Requests since the start. One that is repeated counts again.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, derive_more::AddAssign)]
 #[non_exhaustive]
 pub struct Stats {
     /// Answered with 401 or 407.

@@ -463,7 +463,7 @@ impl Balancer {
             && let Some(engine) = probe::asker(&scan, &token)
         {
             self.repeat_no_more(now, source, &bytes);
-            let engine = self.engines.pick_by_id(token.site, engine);
+            let engine = self.engines.pick_by_id(token.site, engine.in_pool().0);
             return self.send_to(engine, source, None, bytes, false);
         }
         // One that is aimed at nothing is a request like any other.

@@ -36,6 +36,7 @@ pub use health::SiteHealth;
 #[doc(hidden)]
 pub use planted::Planted;
 pub use policy::{Failover, Fence, Policy, RouteOrder, Routes};
+pub use probe::asker;
 pub use regions::{Pattern, Region};
 pub use stats::{Detour, Drops, EngineStats, Health, RegionStats, SiteStats, Stats};
 pub use stream_frame::StreamFrame;

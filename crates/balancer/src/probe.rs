@@ -109,7 +109,8 @@ pub(crate) fn aim(scan: &Scan<'_>, token: &Token, secret: &TokenSecret) -> Optio
 
 /// The engine whose own OPTIONS this answers: it watches next hops, and nobody else waits for the
 /// answer. The key of such a token begins with the engine's id.
-pub(crate) fn asker(scan: &Scan<'_>, token: &Token) -> Option<EngineId> {
+#[must_use]
+pub fn asker(scan: &Scan<'_>, token: &Token) -> Option<EngineId> {
     let id = token.key.0.first_chunk().copied().map(u64::from_be_bytes);
     id.filter(|_| scan.kind == Kind::Response).map(EngineId)
 }

@@ -75,6 +75,10 @@ impl Cache {
         self.remove(key).filter(|cached| cached.header.stamp == stamp)
     }
 
+    pub(crate) fn get(&self, key: CallKey) -> Option<&Cached> {
+        self.calls.get(&key).map(|(_, cached)| cached)
+    }
+
     /// The stamp of what is kept of a call.
     pub(crate) fn stamp(&self, key: CallKey) -> Option<Stamp> {
         self.calls.get(&key).map(|(_, cached)| cached.header.stamp)

@@ -78,6 +78,8 @@ pub struct Limits {
     pub lock_wait: Duration,
     /// Lease of a lock at the replica; a turn that waits for its put renews at a third of it.
     pub lock_lease: Duration,
+    /// How long an unlock may wait for another command, or for its call's next message.
+    pub unlock_wait: Duration,
     /// How long a turn waits for its put to be stored. After it the lock is left to its lease.
     pub store_wait: Duration,
     /// One of several replicas of a partition may be out of reach for this long, as a view without
@@ -138,6 +140,7 @@ impl Default for Limits {
             inputs_per_call_max: 32,
             lock_wait: Duration::from_secs(8),
             lock_lease: Duration::from_secs(3),
+            unlock_wait: Duration::from_millis(5),
             store_wait: Duration::from_secs(30),
             tier_patience: Duration::from_secs(1),
             seek_every: Duration::from_millis(20),

@@ -237,6 +237,7 @@ impl Engine {
             let entrance = self.entrance.as_ref().map_or(Instant::NEVER, Entrance::wake_at);
             let (at, reason) = (at, reason).min((entrance, Reason::Admission));
             let (at, reason) = (at, reason).min((self.hops.wake_at(), Reason::NextHop));
+            let (at, reason) = (at, reason).min((self.tier.unlocks.wake_at(), Reason::Store));
             if !self.terminations.is_idle() && self.terminations.wake_at() < at {
                 return Output::WakeAt(self.terminations.wake_at(), Reason::Termination);
             }
@@ -406,7 +407,7 @@ impl Engine {
         }
         let Some(mut turn) = self.turns.take(key) else {
             self.bounds.ask(now, key, &mut arrival, &mut self.tier);
-            return self.ask(now, key, Turn::new(vec![arrival]));
+            return self.begin_turn(now, key, Turn::new(vec![arrival]));
         };
         if turn.has(&arrival) {
             self.stats.repeated += 1;
@@ -541,10 +542,7 @@ impl Engine {
                 self.on_granted(now, key, grant, record);
             }
             Reply::Unchanged { key, token, turn, stamp } => {
-                let (cause, base) = (Cause::Asked { turn }, Some(stamp));
-                let (dormant, resume, floor, doubt) = (false, false, None, None);
-                let grant = Grant { token, cause, dormant, resume, base, floor, doubt };
-                self.on_unchanged(now, key, grant);
+                self.on_unchanged(now, key, Grant::unchanged(token, turn, stamp));
             }
             Reply::Got { key, turn, record, dormant: _ } => {
                 self.on_read(now, key, turn, Answer::Got(record));
@@ -595,6 +593,7 @@ impl Engine {
     /// The link is gone, and the locks with it. Where there is no other replica, nothing that was
     /// held may leave any more.
     fn on_tier_down(&mut self, now: Instant, replica: ReplicaId) {
+        self.tier.send_unlocks(Instant::NEVER);
         for partition in self.tier.map.set_up(now, replica, false) {
             if !self.tier.map.is_only(partition, replica) {
                 continue;
@@ -610,6 +609,7 @@ impl Engine {
     }
 
     pub(crate) fn on_wake(&mut self, now: Instant) {
+        self.tier.send_unlocks(now);
         while let Some((key, turn)) = self.turns.take_due(now) {
             self.on_turn_wake(now, key, turn);
         }

@@ -44,6 +44,14 @@ pub(crate) struct Held {
     arrivals: Vec<Arrival>,
 }
 
+impl Grant {
+    /// The lock of an active call whose newest record, with this stamp, the engine has cached.
+    pub(crate) fn unchanged(token: LockToken, turn: u64, stamp: Stamp) -> Self {
+        let (cause, base) = (Cause::Asked { turn }, Some(stamp));
+        Self { token, cause, dormant: false, resume: false, base, floor: None, doubt: None }
+    }
+}
+
 impl Stored {
     /// Everybody of one view said that they hold the put.
     pub(crate) fn by_all(

@@ -63,9 +63,11 @@ mod terminations;
 mod tier;
 mod turn;
 mod turns;
+mod unlocks;
 mod unreachable;
 mod work;
 
+pub use admission::Name as UserName;
 pub use config::{Backlog, Config, Limits};
 pub use engine::{Engine, OnStep};
 pub use input_output::{Input, Login, Output, Reason};

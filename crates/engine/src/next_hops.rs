@@ -84,7 +84,7 @@ pub(crate) struct Asker {
 }
 
 /// What happened, counted since the start.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, derive_more::AddAssign)]
 pub struct Counts {
     /// Requests that went to another address, as the one before did not answer or refused.
     pub went_on: u64,

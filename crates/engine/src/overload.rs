@@ -168,6 +168,7 @@ impl Overload {
         }
         stats.refused_overload += 1;
         stats.refused_backlog += 1;
+        stats.refused_backlog_invites += u64::from(method == "INVITE");
         if via.has_oc {
             self.clients_until = now + CLIENTS_FOR;
         }

@@ -7,7 +7,7 @@ pub use answers::Answers;
 pub use refusals::{Refusal, Refusals};
 
 /// Counters since the start, and a few gauges.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, derive_more::AddAssign)]
 #[non_exhaustive]
 pub struct Stats {
     /// Those of the admission stage.
@@ -40,6 +40,8 @@ pub struct Stats {
     pub refused_overload: u64,
     /// Of them, those refused because messages waited too long.
     pub refused_backlog: u64,
+    /// Of those, the INVITEs.
+    pub refused_backlog_invites: u64,
     /// How often messages began to wait too long.
     pub backlogs: u64,
     /// Emergency and priority calls that passed when they would have been refused for that.

@@ -90,13 +90,17 @@ impl Engine {
             turn.state = State::Store(storing);
             return self.turns.keep(key, turn);
         };
-        let Storing { held, token, what, call, became, answered, .. } = *storing;
+        let Storing { held, token, what, call, became, answered, number, cdrs, .. } = *storing;
+        let wait = (now, self.config.limits.unlock_wait);
         self.stats.answers.note(answered);
         self.tier.out.extend(crate::receipt::all(held.arrivals()));
         self.transmit(held.release(&proof), what.epoch());
         match what {
-            What::Put { record, .. } => {
-                self.tier.tell_everybody(key, |view| Command::Unlock { view, key, token });
+            What::Put { record, flags, .. } => {
+                let goes_on = matches!(became, Became::Begun | Became::Stepped) && !flags.boundary;
+                // Only an unlock commits CDRs, and gives a lock back that the primary has handed.
+                let is_kept = goes_on && !flags.ended && cdrs.is_none() && number != 0;
+                self.tier.unlock_everywhere(wait, (key, token), is_kept.then_some((stamp, number)));
                 // A registration, or a call that has ended, is seldom needed again soon, and many
                 // would push all calls out.
                 if let Some(call) = call.filter(|it| !it.is_only_timers() && !it.has_ended()) {
@@ -105,9 +109,7 @@ impl Engine {
             }
             // Where one replica serves alone, a removal ends its lock.
             What::Delete { .. } if self.tier.map.is_alone(key) => {}
-            What::Delete { .. } => {
-                self.tier.tell_everybody(key, |view| Command::Unlock { view, key, token });
-            }
+            What::Delete { .. } => self.tier.unlock_everywhere(wait, (key, token), None),
         }
         self.stats.stored += 1;
         match became {
@@ -176,7 +178,7 @@ impl Engine {
     /// Asks again for what came in the meantime.
     pub(crate) fn go_on(&mut self, now: Instant, key: CallKey, arrivals: Vec<Arrival>) {
         if !arrivals.is_empty() {
-            self.ask(now, key, Turn::new(arrivals));
+            self.begin_turn(now, key, Turn::new(arrivals));
         }
     }
 
@@ -259,6 +261,7 @@ impl Engine {
 
     /// Says again what waits: the view is another, or one of its members can be reached again.
     pub(crate) fn repeat_in_view(&mut self, now: Instant, partition: PartitionId) {
+        self.tier.send_unlocks(Instant::NEVER);
         for key in self.turns.keys_of(&self.tier.map, partition) {
             let Some(mut turn) = self.turns.take(key) else { continue };
             match &mut turn.state {

@@ -4,10 +4,11 @@ use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
 use tier_protocol::{Command, PartitionView};
-use vocab::{CallKey, Label, ReplicaId, ViewNumber};
+use vocab::{CallKey, Instant, Label, LockToken, ReplicaId, ViewNumber};
 
 use crate::input_output::Output;
 use crate::partition_map::PartitionMap;
+use crate::unlocks::{Kept, Unlocks};
 
 /// More questions than one engine asks in years.
 const NUMBERS_PER_ENGINE: u64 = 1 << 44;
@@ -16,23 +17,58 @@ const NUMBERS_PER_ENGINE: u64 = 1 << 44;
 pub(crate) struct Tier {
     pub(crate) map: PartitionMap,
     pub(crate) out: VecDeque<Output>,
+    pub(crate) unlocks: Unlocks,
     last_number: u64,
 }
 
 impl Tier {
     pub(crate) fn new(views: &[PartitionView], patience: Duration) -> Self {
-        Self { map: PartitionMap::new(views, patience), out: VecDeque::new(), last_number: 0 }
+        Self {
+            map: PartitionMap::new(views, patience),
+            out: VecDeque::new(),
+            unlocks: Unlocks::default(),
+            last_number: 0,
+        }
     }
 
     /// The same views and links for another engine, with numbers that no earlier one has used.
     pub(crate) fn split_off(&mut self) -> Self {
         let last_number = self.last_number;
         self.last_number = last_number.wrapping_add(NUMBERS_PER_ENGINE);
-        Self { map: self.map.clone(), out: VecDeque::new(), last_number }
+        Self {
+            map: self.map.clone(),
+            out: VecDeque::new(),
+            unlocks: Unlocks::default(),
+            last_number,
+        }
     }
 
     pub(crate) fn push(&mut self, output: Output) {
+        if !self.unlocks.is_empty()
+            && let Output::Command { to, command, .. } = &output
+        {
+            self.unlocks.precede(*to, command.key(), &mut self.out);
+        }
         self.out.push_back(output);
+    }
+
+    /// Ends a lock under which something was put, at the latest after `wait`.
+    pub(crate) fn unlock_everywhere(
+        &mut self,
+        (now, wait): (Instant, Duration),
+        (key, token): (CallKey, LockToken),
+        kept: Option<Kept>,
+    ) {
+        let waits = !wait.is_zero() && !self.map.is_alone(key) && self.unlocks.may_wait(now);
+        match waits.then(|| self.map.view(key)).flatten() {
+            Some(view) => self.unlocks.owe(view, (key, token), kept, now + wait),
+            None => self.tell_everybody(key, |view| Command::Unlock { view, key, token }),
+        }
+    }
+
+    /// Sends the unlocks that are due until then.
+    pub(crate) fn send_unlocks(&mut self, until: Instant) {
+        self.unlocks.send_due(until, &mut self.out);
     }
 
     /// The number of the last question.
@@ -76,6 +112,9 @@ impl Tier {
         let Some(view) = self.map.view(key) else { return };
         let (partition, number) = (view.partition, view.number);
         for to in view.everybody().filter(|to| !have.contains(to)) {
+            if !self.unlocks.is_empty() {
+                self.unlocks.precede(to, key, &mut self.out);
+            }
             self.out.push_back(Output::Command { to, partition, command: command(number) });
         }
     }

@@ -11,7 +11,7 @@ use tier_protocol::resource;
 use tier_protocol::{Cause, Doubt, Phase, PutFlags, Record, RecordHeader, StrikeKind, Tombstone};
 use vocab::{CallKey, Epoch, Instant, LockToken, SiteId, Stamp, TokenSecret, Version};
 
-use crate::arrival::Arrival;
+use crate::arrival::{Arrival, Kind};
 use crate::bounds::{self, Hindrance};
 use crate::cache::{Cached, Lent};
 use crate::counting;
@@ -28,6 +28,21 @@ use crate::step::{self, Failure, Form, Job, Next, Outcome, Start};
 use crate::turn::{Became, Believed, State, Storing, Turn, What};
 
 impl Engine {
+    /// Works new messages under the lock of their call's last turn if that is kept, and else asks
+    /// for the lock. Only a turn that puts may do so, because a put finds out if the lock has ended.
+    pub(crate) fn begin_turn(&mut self, now: Instant, key: CallKey, mut turn: Turn) {
+        let fits = |stamp| {
+            self.cache
+                .get(key)
+                .is_some_and(|it| it.header.stamp == stamp && is_moved_on(&it.call, &turn))
+        };
+        let Some((stamp, number)) = self.tier.unlocks.reclaim(now, key, fits) else {
+            return self.ask(now, key, turn);
+        };
+        turn.number = number;
+        self.work_unchanged(now, key, turn, Grant::unchanged(stamp.token, number, stamp));
+    }
+
     /// Works the call whose lock has come. A grant that no turn asked for is a turn of its own.
     pub(crate) fn on_granted(
         &mut self,
@@ -40,6 +55,9 @@ impl Engine {
         let Some(record) = record else {
             return self.work_nothing(now, key, turn, grant);
         };
+        if turn.arrivals.first().is_some_and(|it| it.kind == Kind::Answer) {
+            self.tier.unlocks.note_shared(now);
+        }
         if let Cause::News { version } = grant.cause
             && let Some(topic) = record.header.topic()
         {

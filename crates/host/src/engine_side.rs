@@ -37,6 +37,18 @@ pub trait EngineCore {
     fn has_outputs(&self) -> bool {
         false
     }
+    /// How many engines it stands for. Only a process with its own tier may have several.
+    fn count(&self) -> usize {
+        1
+    }
+    /// Takes a message of the replica or the gate for one of those engines.
+    fn handle_at(&mut self, _nth: usize, now: Instant, input: engine::Input) {
+        self.handle_input(now, input);
+    }
+    /// Which of them gave the last output.
+    fn speaker(&self) -> usize {
+        0
+    }
 }
 
 impl EngineCore for Engine {
@@ -178,7 +190,12 @@ impl<E: EngineCore> EngineSide<E> {
         self.trunks.wake(now, self.may_inquire(), pending);
     }
 
-    pub(crate) fn run(&mut self, now: Instant, mut input: engine::Input, pending: &mut Pending) {
+    pub(crate) fn run(
+        &mut self,
+        now: Instant,
+        (nth, mut input): (usize, engine::Input),
+        pending: &mut Pending,
+    ) {
         // No ping will ever route a dead home to an engine without balancers. So an event that a
         // program posts here must wake its call, as a SIP message does.
         if let engine::Input::Reply { reply: Reply::Granted { doubt: Some(doubt), .. }, .. } =
@@ -222,7 +239,10 @@ impl<E: EngineCore> EngineSide<E> {
             }
             _ => {}
         }
-        self.core.handle_input(now, input);
+        match nth {
+            0 => self.core.handle_input(now, input),
+            _ => self.core.handle_at(nth, now, input),
+        }
         self.is_busy = true;
     }
 
@@ -251,8 +271,9 @@ impl<E: EngineCore> EngineSide<E> {
     /// Takes one output of the engine; gives what the driver is to do about it.
     pub(crate) fn poll(&mut self, now: Instant, pending: &mut Pending) -> Option<Output> {
         let edge = |(to, bytes): (SocketAddr, Bytes)| Output::Edge { to, bytes };
-        let engine = self.id;
-        match self.core.poll_output() {
+        let output = self.core.poll_output();
+        let engine = self.id.nth(self.core.speaker());
+        match output {
             engine::Output::Command { to, partition, command } => match &self.uplinks {
                 Some(uplinks) => return uplinks.to(to, TierFrame::Command { partition, command }),
                 None => pending.for_replica(replica::Input::Command { engine, command }),

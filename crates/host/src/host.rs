@@ -44,7 +44,9 @@ impl<E: EngineCore> Host<E> {
         if tier.is_some() {
             // Its first messages say when it wants to be woken; the queue's may come late.
             pending.for_gate(GateInput::Wake);
-            if let Some(engine) = own_engine {
+            for engine in
+                engine.iter().flat_map(|it| (0..it.core.count()).map(|nth| it.id.nth(nth)))
+            {
                 let (dictionary, schema) = (dictionary::NEWEST, call::SCHEMA);
                 pending.for_replica(replica::Input::EngineUp { engine });
                 pending.for_gate(GateInput::EngineUp { engine, dictionary, schema });
@@ -200,7 +202,12 @@ impl<E: EngineCore> Host<E> {
             let message = pending.messages.pop_front();
             message.iter().for_each(&mut see);
             match (message, &mut self.engine, &mut self.tier) {
-                (Some(CoreInput::Engine(input)), Some(side), _) => side.run(now, input, pending),
+                (Some(CoreInput::Engine(input)), Some(side), _) => {
+                    side.run(now, (0, input), pending)
+                }
+                (Some(CoreInput::Pooled(nth, input)), Some(side), _) => {
+                    side.run(now, (nth, input), pending)
+                }
                 (Some(CoreInput::Replica(input)), _, Some(tier)) => {
                     tier.run_replica(now, input, pending);
                 }

@@ -39,7 +39,7 @@ impl Loads {
     /// Follows the engines and sites that come and go, as the gate hears of them.
     pub(crate) fn note(&mut self, input: &GateInput, own_engine: Option<EngineId>) {
         match input {
-            GateInput::EngineUp { engine, .. } if Some(*engine) != own_engine => {
+            GateInput::EngineUp { engine, .. } if Some(engine.in_pool().0) != own_engine => {
                 self.engines.insert(*engine, None);
             }
             GateInput::EngineDown { engine } => drop(self.engines.remove(engine)),
@@ -114,9 +114,11 @@ impl Tier {
 impl<E> Host<E> {
     /// Tells a measurement of this process to whom it concerns.
     pub(crate) fn take_load(&mut self, now: Instant, mut load: Load) {
-        // The cores of a process take turns on one thread.
-        let thread = Share { used: load.cpu.used, room: CORE };
-        if self.engine.is_some() {
+        // The cores of a process take turns on one thread, unless its driver has measured several.
+        let is_pooled = load.engines.room > 0;
+        let thread =
+            if is_pooled { load.primaries } else { Share { used: load.cpu.used, room: CORE } };
+        if self.engine.is_some() && !is_pooled {
             load.engines = thread;
         }
         let Some(tier) = &mut self.tier else {

@@ -11,6 +11,8 @@ use crate::input_output::Output;
 pub enum CoreInput {
     /// For the engine.
     Engine(engine::Input),
+    /// From the replica or the gate, for the engine of this number in a pool; never the first.
+    Pooled(usize, engine::Input),
     /// For the replica.
     Replica(replica::Input),
     /// For the gate.
@@ -26,6 +28,15 @@ pub(crate) struct Pending {
 impl Pending {
     pub(crate) fn for_engine(&mut self, input: engine::Input) {
         self.messages.push_back(CoreInput::Engine(input));
+    }
+
+    /// `engine` is one of this process.
+    #[inline]
+    pub(crate) fn for_own(&mut self, engine: vocab::EngineId, input: engine::Input) {
+        self.messages.push_back(match engine.in_pool().1 {
+            0 => CoreInput::Engine(input),
+            nth => CoreInput::Pooled(nth, input),
+        });
     }
 
     pub(crate) fn for_replica(&mut self, input: replica::Input) {

@@ -49,7 +49,7 @@ pub struct Tier {
     missed_after: Option<std::time::Duration>,
     /// The replica takes no input until it has a successor.
     is_expelled: bool,
-    /// The engine of this very process, to which messages go by function call.
+    /// The first engine of this very process, to which messages go by function call.
     own_engine: Option<EngineId>,
     /// The links that others dialled, and who that was, once they said Hello.
     accepted: BTreeMap<u64, Option<Dialler>>,
@@ -244,10 +244,10 @@ impl Tier {
                     self.got = record;
                 }
                 replica::Output::Reply { engine, view, reply }
-                    if Some(engine) == self.own_engine =>
+                    if Some(engine.in_pool().0) == self.own_engine =>
                 {
                     let input = engine::Input::Reply { from: self.replica.id(), view, reply };
-                    pending.for_engine(input);
+                    pending.for_own(engine, input);
                 }
                 replica::Output::Reply { engine, view, reply } => {
                     let frame = TierFrame::Reply { partition: PARTITION, view, reply };
@@ -290,8 +290,10 @@ impl Tier {
         loop {
             match self.gate.poll_output() {
                 GateOutput::ToSite { site, message } => self.sites.send(site, message, pending),
-                GateOutput::ToEngine { engine, message } if Some(engine) == self.own_engine => {
-                    pending.for_engine(engine::Input::Gate(message));
+                GateOutput::ToEngine { engine, message }
+                    if Some(engine.in_pool().0) == self.own_engine =>
+                {
+                    pending.for_own(engine, engine::Input::Gate(message));
                 }
                 GateOutput::ToEngine { engine, message } => {
                     self.tell_engine(engine, TierFrame::Gate(message), pending);

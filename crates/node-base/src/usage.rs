@@ -25,6 +25,14 @@ pub fn cpu_time() -> Option<Duration> {
     u64::try_from(us).ok().map(Duration::from_micros)
 }
 
+/// The CPU time of the thread that has used most.
+pub fn busiest_thread_time() -> Option<Duration> {
+    let of = |task: fs::DirEntry| {
+        fs::read_to_string(task.path().join("schedstat")).ok()?.split(' ').next()?.parse().ok()
+    };
+    fs::read_dir("/proc/self/task").ok()?.flatten().filter_map(of).max().map(Duration::from_nanos)
+}
+
 /// The resident set of this process.
 pub fn resident_bytes() -> u64 {
     bytes_of(&text("/proc/self/status"), "VmRSS:").unwrap_or(0)

@@ -140,7 +140,7 @@ pub fn check(config: &Resolved, findings: &mut Findings<'_>) {
         registrations(config, findings);
         crate::sections::voicemail::check(config, findings);
     }
-    gathering(config, findings);
+    main_loop(config, findings);
     accounting(config, findings);
     tier(config, findings);
     replicas::check(config, findings);
@@ -288,7 +288,19 @@ fn registrations(config: &Resolved, findings: &mut Findings<'_>) {
     }
 }
 
-fn gathering(config: &Resolved, findings: &mut Findings<'_>) {
+fn main_loop(config: &Resolved, findings: &mut Findings<'_>) {
+    let threads = config.limits.threads.unwrap_or(1);
+    if !(1..=vocab::EngineId::POOL_MAX).contains(&threads) {
+        let what = format!("a process cannot work on calls with {threads} threads");
+        findings.mistake(
+            &["limits", "threads"],
+            what,
+            "write 1 to 64, and no more than there are cores",
+        );
+    } else if threads > 1 && config.role == Role::Engine {
+        let what = "a process of the role `engine` has one engine".into();
+        findings.mistake(&["limits", "threads"], what, "leave `threads` out, and run more engines");
+    }
     if config.limits.gather_ms.is_some_and(|ms| ms > 20) {
         findings.mistake(
             &["limits", "gather_ms"],

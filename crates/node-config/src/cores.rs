@@ -288,6 +288,17 @@ fn backlog(config: &Config) -> engine::Backlog {
     }
 }
 
+/// The threads of `limits.threads` that run an engine each; 0 where the main thread runs it.
+pub fn engine_threads(config: &Config) -> usize {
+    let all = config.limits.threads.filter(|_| config.role == crate::Role::All).unwrap_or(1);
+    all.saturating_sub(1 + usize::from(has_sender_thread(config)))
+}
+
+/// Whether one of `limits.threads` sends the datagrams. Two engines keep the main thread busy.
+pub fn has_sender_thread(config: &Config) -> bool {
+    config.limits.threads >= Some(4)
+}
+
 /// How long messages may wait before all first requests are refused; zero if they never are.
 pub fn backlog_max(config: &Config) -> Duration {
     // The demo and the tests set this: their processes share a machine, and must refuse no call.

@@ -73,6 +73,7 @@ pub(crate) fn concerns(running: &Config, new: &Config, key: &[&str]) -> bool {
         }
         ["deployment", ..] => false,
         ["limits", "history_mib"] => role.has_engine(),
+        ["limits", "threads"] => role == Role::All,
         ["limits", "engines_max"] => role == Role::State,
         ["timers", ..] | ["limits", "gather_ms"] => role.has_engine() || role == Role::Balancer,
         ["limits", name] if REPLICA_LIMITS.contains(name) => role.has_tier(),

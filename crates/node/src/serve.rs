@@ -507,6 +507,9 @@ fn engine_shell(
             SipTransport::direct(udp, edge)
         }
     };
+    if node_config::cores::has_sender_thread(config) {
+        transport.send_apart().named(|| "`limits.threads`: a thread cannot be started".into())?;
+    }
     if node_config::cores::may_choose(config) {
         transport.hear_refusals().named(|| "`sip.listen`: refusals cannot be heard".into())?;
     }
@@ -524,8 +527,14 @@ fn engine_shell(
     let mut flood = engine::Flood::default();
     flood.configure(&engine);
     let callback_max = config.limits.callback_ms.map(|ms| Duration::from_millis(ms.get()));
-    let core = EngineCore::start(clock, engine, &callbacks, callback_max)
-        .named(|| "the thread of the engine cannot be started".into())?;
+    let core = EngineCore::start(
+        clock,
+        engine,
+        &callbacks,
+        callback_max,
+        node_config::cores::engine_threads(config),
+    )
+    .named(|| "the thread of the engine cannot be started".into())?;
     let cdrs = config.accounting.as_ref().map(|accounting| {
         let opened = CdrFiles::open(accounting, sender.clone());
         opened.named(|| format!("accounting.file {}", accounting.file.display()))

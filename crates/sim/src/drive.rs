@@ -211,7 +211,10 @@ impl Witness<'_> {
             CoreInput::Gate(input @ (GateInput::LinkUp { .. } | GateInput::LinkDown { .. })) => {
                 self.trace.note(now, format_args!("  gate r{me}: {input:?}"));
             }
-            CoreInput::Engine(_) | CoreInput::Replica(_) | CoreInput::Gate(_) => {}
+            CoreInput::Engine(_)
+            | CoreInput::Pooled(..)
+            | CoreInput::Replica(_)
+            | CoreInput::Gate(_) => {}
         }
     }
 

@@ -154,6 +154,8 @@ fn run_workloads(
             workload(&mut cast);
         }
     }
+    // No draw decides this, so that a seed has the same faults with any number of engines.
+    cast.setup.engines = if seed % 8 == 5 { 3 } else { 1 };
     finish(&mut cast);
     let Cast { setup, actors, .. } = cast;
     let net = net::Net::new(rng, layout, bug, shown);

@@ -91,6 +91,29 @@ number_id!(
     /// lifetime: a restarted engine has another id.
     EngineId, u64, "engine"
 );
+
+impl EngineId {
+    /// The engines that one process may run.
+    pub const POOL_MAX: usize = 64;
+
+    /// The id of engine number `nth` in the pool whose first engine this is.
+    #[must_use]
+    pub fn nth(self, nth: usize) -> Self {
+        Self(self.0 | (nth as u64) << 56)
+    }
+
+    /// The first engine of this one's pool, and this one's number there. An id with the highest bit
+    /// belongs to a process without a state tier, which has no pool.
+    #[must_use]
+    #[inline]
+    pub fn in_pool(self) -> (Self, usize) {
+        match (self.0 >> 56) as usize {
+            nth @ ..Self::POOL_MAX => (Self(self.0 << 8 >> 8), nth),
+            _ => (self, 0),
+        }
+    }
+}
+
 number_id!(
     /// One partition of a site's state tier.
     PartitionId, u16, "partition"

@@ -104,6 +104,9 @@ enum What {
     #[command(after_help = "Examples:\n  sudo -E cargo xtask bench overload --json\n  \
                   sudo -E cargo xtask bench overload --only rehome --seconds 40")]
     Overload(overload::Options),
+    /// The highest rate of one process with 1, 2 and 4 threads of a fifth of a core each; root.
+    #[command(after_help = "Examples:\n  sudo -E cargo xtask bench threads --json")]
+    Threads(overload::threads::Options),
     /// CPU time per registration with a password, beside Kamailio; fails above the bound.
     #[command(after_help = "Examples:\n  cargo xtask bench register --json\n  \
                   cargo xtask bench register --rates 5000 --profile target/register.perf")]
@@ -161,6 +164,7 @@ pub(crate) fn run(root: &Path, arguments: &[String]) -> Result<(), String> {
             memory::run(root, &site::program(root, program), calls, json)
         }
         Some(What::Overload(options)) => overload::run(root, &options),
+        Some(What::Threads(options)) => overload::threads::run(root, &options),
         Some(What::Streams(options)) => streams::run(root, &options),
         Some(What::Tenants(options)) => tenants::run(root, &options),
         Some(What::Register(options)) => register::run(root, &options),

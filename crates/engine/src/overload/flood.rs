@@ -10,8 +10,8 @@ use crate::config::Config;
 use crate::stats::Stats;
 
 const EVERY: Duration = Duration::from_millis(200);
-/// Refusals for each other datagram. With so many, refusing takes about a third of the time.
-const REFUSALS_MAX: u64 = 1;
+/// Other datagrams for each refusal. With so few, refusing takes about a fifth of the time.
+const OTHERS_MIN: u64 = 2;
 /// Fewer refusals in one interval keep no processor busy: such an engine waits for something else.
 const REFUSALS_MIN: u64 = 200;
 const PASSED_MIN: f64 = 0.02;
@@ -54,16 +54,20 @@ impl Flood {
             return None;
         }
         self.next_at = now + EVERY;
-        let Stats { refused_backlog, datagrams, .. } = stats();
-        let before = std::mem::replace(&mut self.counted, (refused_backlog, datagrams));
-        let refused = refused_backlog.saturating_sub(before.0);
+        // Refused REGISTERs do not count, because no share of INVITEs would make them fewer.
+        let Stats { refused_backlog_invites, datagrams, .. } = stats();
+        let before = std::mem::replace(&mut self.counted, (refused_backlog_invites, datagrams));
+        let refused = refused_backlog_invites.saturating_sub(before.0);
         // A refused INVITE is followed by its ACK.
         let others = datagrams.saturating_sub(before.1).saturating_sub(2 * refused);
+        let excess = refused as f64 / REFUSALS_MIN.max(others / OTHERS_MIN) as f64;
         let factor = match refused {
             _ if self.emergency.is_none() => f64::INFINITY,
             0 => 1.5,
-            _ if refused > REFUSALS_MIN.max(others * REFUSALS_MAX) => 0.85,
-            _ => 1.05,
+            _ if excess > 1.0 => (0.9 / excess).max(0.6),
+            _ if excess < 0.4 => 1.1,
+            // The kernel compiles each new filter, and a lower share lets late retransmissions in.
+            _ => return None,
         };
         let passed = ((1.0 - self.dropped) * factor).clamp(PASSED_MIN, 1.0);
         let was_dropping = std::mem::replace(&mut self.dropped, 1.0 - passed) > 0.0;
@@ -84,7 +88,7 @@ mod tests {
         for times in loads.iter().flat_map(|times| [times; 20]) {
             let come = (200.0 * times * (1.0 - flood.dropped)) as u64;
             calls = come.min(2_400_u64.saturating_sub(come) / 11);
-            stats.refused_backlog += come - calls;
+            stats.refused_backlog_invites += come - calls;
             stats.datagrams += 6 * calls + 2 * (come - calls);
             flood.look(flood.next_at, || stats);
         }
@@ -92,11 +96,18 @@ mod tests {
     }
 
     #[test]
+    fn a_storm_of_registrations_drops_no_invite() {
+        let mut flood = Flood { emergency: Some(Vec::new()), ..Flood::default() };
+        let stats = Stats { refused_backlog: 5_000, datagrams: 5_100, ..Stats::default() };
+        assert_eq!(flood.look(Instant(0), || stats), None);
+    }
+
+    #[test]
     fn only_what_cannot_be_refused_is_dropped_and_only_while_it_comes() {
         let fresh = || Flood { emergency: Some(Vec::new()), ..Flood::default() };
         assert_eq!(offer(&mut fresh(), &[3.0]), (163, 0.0));
         for times in [10.0, 50.0] {
-            assert!(offer(&mut fresh(), &[times]).0 > 110, "{times}");
+            assert!(offer(&mut fresh(), &[times]).0 > 150, "{times}");
             assert_eq!(offer(&mut fresh(), &[times, 0.5]), (100, 0.0));
         }
         assert_eq!(offer(&mut Flood::default(), &[50.0]), (0, 0.0));

@@ -30,6 +30,14 @@ impl Default for Answers {
     }
 }
 
+impl std::ops::AddAssign for Answers {
+    fn add_assign(&mut self, Self { by_status, by_time, set_up_sum }: Self) {
+        let sums = self.by_status.iter_mut().chain(&mut self.by_time);
+        sums.zip(by_status.into_iter().chain(by_time)).for_each(|(sum, count)| *sum += count);
+        self.set_up_sum += set_up_sum;
+    }
+}
+
 impl Answers {
     pub(crate) fn note(&mut self, answered: call::Answered) {
         if let Some(time) = answered.set_up_in {

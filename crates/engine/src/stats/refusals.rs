@@ -31,6 +31,12 @@ const PAIRS_MAX: usize = 256;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Refusals(BTreeMap<(&'static str, u16), u64>);
 
+impl std::ops::AddAssign for Refusals {
+    fn add_assign(&mut self, other: Self) {
+        other.0.into_iter().for_each(|(pair, count)| *self.0.entry(pair).or_default() += count);
+    }
+}
+
 impl Refusals {
     /// Counts `datagram`, which leaves, if it is a refusal.
     pub fn note(&mut self, datagram: &[u8]) {

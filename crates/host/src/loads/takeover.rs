@@ -42,7 +42,8 @@ pub(super) fn sum(loads: &[Load]) -> Load {
             *kept = kept.saturating_add(*calls);
         }
         let (processes, cores, free) = machines.entry(load.machine).or_default();
-        *processes += 1;
+        // A process with a pool counts once for each thread.
+        *processes += (load.engines.room / CORE).clamp(1, 1 << 16);
         *cores = load.cpu.room.max(*cores);
         *free = load.memory.room.saturating_sub(load.memory.used).max(*free);
     }

@@ -51,6 +51,10 @@ pub struct Limits {
     /// and 0 reads each at once. Raise it if you prefer less CPU time to a quick call set-up.
     /// Default: `0`.
     pub gather_ms: Option<u8>,
+    /// Threads that work on calls in a process of the role `all`, 1 to 64. Raise it when the
+    /// process uses most of a core. The limits of an engine then hold for each of its engine
+    /// threads. Default: `1`.
+    pub threads: Option<usize>,
     /// Memory of an engine for recent SIP messages, 0 to 255. At the limit: the oldest are
     /// forgotten. Default: `8`.
     pub history_mib: Option<u8>,

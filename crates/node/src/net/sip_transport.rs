@@ -43,6 +43,11 @@ impl SipTransport {
         self.udp.watch(is_watched);
     }
 
+    /// As [`Udp::send_apart`].
+    pub(crate) fn send_apart(&mut self) -> std::io::Result<()> {
+        self.udp.send_apart()
+    }
+
     /// As [`Udp::drop_invites`].
     pub(crate) fn drop_invites(&self, share: f64, emergency: &[String]) -> std::io::Result<()> {
         self.udp.drop_invites(share, emergency)

@@ -3,20 +3,25 @@
 //! `recvmmsg` fills up to [`BATCH`] datagrams, and `sendmmsg` sends as many. When the send queue is
 //! full, a datagram is dropped and counted: UDP may lose datagrams anyway, and SIP repeats them.
 
-use std::collections::VecDeque;
-use std::io::{self, IoSlice, IoSliceMut};
+mod sender;
+
+use std::io::{self, IoSliceMut};
 use std::net::{SocketAddr, SocketAddrV4, SocketAddrV6, UdpSocket};
 use std::os::fd::AsRawFd;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
 use nix::errno::Errno;
 use nix::libc::sock_extended_err;
 use nix::sys::socket::{
-    ControlMessageOwned, MsgFlags, MultiHeaders, SockaddrStorage, recvmmsg, recvmsg, sendmmsg,
-    setsockopt, sockopt,
+    ControlMessageOwned, MsgFlags, MultiHeaders, SockaddrStorage, recvmmsg, recvmsg, setsockopt,
+    sockopt,
 };
 use tokio::io::Interest;
+
+use sender::{Queue, Sender};
 
 /// Datagrams in one system call.
 pub(crate) const BATCH: usize = 32;
@@ -25,24 +30,24 @@ pub(crate) const BATCH: usize = 32;
 const SLOT_BYTES: usize = 65_536 + 1_088;
 /// Datagrams that wait to be sent.
 const QUEUE_MAX: usize = 16_384;
-/// A socket that cannot be watched, for lack of descriptors, is looked at so often.
+/// A socket that is full, or cannot be watched for lack of descriptors, is looked at so often.
 const LOOK_EVERY: Duration = Duration::from_millis(1);
 
 /// A second descriptor of the socket, which the runtime watches.
-type Watched = tokio::net::UdpSocket;
+type Watched = tokio::io::unix::AsyncFd<UdpSocket>;
 
 pub(crate) struct Udp {
     socket: UdpSocket,
     watched: Option<Watched>,
     area: Box<[u8]>,
     headers_in: MultiHeaders<SockaddrStorage>,
-    headers_out: MultiHeaders<SockaddrStorage>,
-    queue: VecDeque<(SocketAddr, Bytes)>,
+    sender: Sender,
+    queue: Queue,
     /// What the network says of datagrams that it did not deliver is taken from the kernel.
     hears_refusals: bool,
-    /// The kernel takes no more until the socket is writable.
+    /// The last flush has left datagrams in the queue.
     is_stuck: bool,
-    dropped: u64,
+    dropped: Arc<AtomicU64>,
 }
 
 impl Udp {
@@ -62,15 +67,15 @@ impl Udp {
         socket.bind(&address.into())?;
         let socket = UdpSocket::from(socket);
         Ok(Self {
-            watched: Some(Watched::from_std(socket.try_clone()?)?),
+            watched: Some(watch(&socket)?),
             socket,
             area: vec![0; BATCH * SLOT_BYTES].into_boxed_slice(),
             headers_in: MultiHeaders::preallocate(BATCH, None),
-            headers_out: MultiHeaders::preallocate(BATCH, None),
-            queue: VecDeque::new(),
+            sender: Sender::here(),
+            queue: Queue::new(),
             hears_refusals: false,
             is_stuck: false,
-            dropped: 0,
+            dropped: Arc::default(),
         })
     }
 
@@ -140,17 +145,16 @@ impl Udp {
         if !is_watched {
             self.watched = None;
         } else if self.watched.is_none() {
-            self.watched = self.socket.try_clone().and_then(Watched::from_std).ok();
+            self.watched = watch(&self.socket).ok();
         }
     }
 
-    /// Completes when datagrams wait, or when a full kernel buffer has room again.
+    /// Completes when datagrams wait, or when a full kernel buffer may have room again.
     pub(crate) async fn ready(&self) {
-        let Some(watched) = &self.watched else { return tokio::time::sleep(LOOK_EVERY).await };
+        let Some(watched) = self.watched.as_ref().filter(|_| !self.is_stuck) else {
+            return tokio::time::sleep(LOOK_EVERY).await;
+        };
         let mut interest = Interest::READABLE;
-        if self.is_stuck {
-            interest |= Interest::WRITABLE;
-        }
         if self.hears_refusals {
             interest |= Interest::ERROR;
         }
@@ -197,7 +201,7 @@ impl Udp {
     /// Queues a datagram for the next [`Self::flush`].
     pub(crate) fn send(&mut self, to: SocketAddr, bytes: Bytes) {
         if self.queue.len() >= QUEUE_MAX {
-            self.dropped += 1;
+            self.dropped.fetch_add(1, Ordering::Relaxed);
             return;
         }
         self.queue.push_back((to, bytes));
@@ -205,59 +209,26 @@ impl Udp {
 
     /// Datagrams that found the queue full, or that the kernel refused.
     pub(crate) fn dropped(&self) -> u64 {
-        self.dropped
+        self.dropped.load(Ordering::Relaxed)
     }
 
     /// Gives the queue to the kernel, as far as it takes it.
     pub(crate) fn flush(&mut self) {
-        self.is_stuck = false;
-        let mut errors = 0;
-        while !self.queue.is_empty() {
-            match self.flush_once() {
-                Ok(sent) => {
-                    self.queue.drain(..sent);
-                    errors = 0;
-                }
-                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
-                    self.is_stuck = true;
-                    return;
-                }
-                Err(error) => {
-                    // The first error may be about an earlier datagram (ICMP); a second in a row
-                    // is about the first of this queue.
-                    errors += 1;
-                    if errors > 1 {
-                        errors = 0;
-                        self.dropped += 1;
-                        let gone = self.queue.pop_front();
-                        let to = gone.map(|(to, _)| to);
-                        tracing::debug!(%error, ?to, "a datagram cannot be sent");
-                    }
-                }
-            }
-        }
+        self.sender.flush(&self.socket, &mut self.queue, &self.dropped);
+        self.is_stuck = !self.queue.is_empty();
     }
 
-    fn flush_once(&mut self) -> io::Result<usize> {
-        let (socket, headers) = (&self.socket, &mut self.headers_out);
-        let batch = || self.queue.iter().take(BATCH);
-        let slices: Vec<[IoSlice<'_>; 1]> =
-            batch().map(|(_, bytes)| [IoSlice::new(bytes)]).collect();
-        let addresses: Vec<Option<SockaddrStorage>> =
-            batch().map(|(to, _)| Some(SockaddrStorage::from(*to))).collect();
-        try_io(self.watched.as_ref(), Interest::WRITABLE, || {
-            let sent = sendmmsg(
-                socket.as_raw_fd(),
-                headers,
-                slices.iter(),
-                addresses,
-                [],
-                MsgFlags::MSG_DONTWAIT,
-            )
-            .map_err(|errno| if errno == Errno::ENOBUFS { Errno::EAGAIN } else { errno })?;
-            Ok(sent.count())
-        })
+    /// From here on a thread of its own sends the datagrams.
+    pub(crate) fn send_apart(&mut self) -> io::Result<()> {
+        self.sender = Sender::apart(self.socket.try_clone()?, Arc::clone(&self.dropped))?;
+        Ok(())
     }
+}
+
+/// A socket that is watched for writing too would wake the process after each send.
+#[expect(deprecated, reason = "its successor is `unsafe`, for descriptors that are not owned")]
+fn watch(socket: &UdpSocket) -> io::Result<Watched> {
+    Watched::with_interest(socket.try_clone()?, Interest::READABLE)
 }
 
 /// Makes a system call, unless the runtime knows that it would block.
@@ -267,7 +238,7 @@ fn try_io<T>(
     call: impl FnOnce() -> io::Result<T>,
 ) -> io::Result<T> {
     match watched {
-        Some(watched) => watched.try_io(interest, call),
+        Some(watched) => watched.try_io(interest, |_| call()),
         None => call(),
     }
 }
@@ -323,7 +294,15 @@ mod tests {
 
     #[tokio::test(flavor = "current_thread")]
     async fn many_datagrams_go_and_come() {
+        exchange(false).await;
+        exchange(true).await;
+    }
+
+    async fn exchange(has_thread: bool) {
         let mut one = Udp::bind("127.0.0.1:0".parse().unwrap(), 1 << 20).unwrap();
+        if has_thread {
+            one.send_apart().unwrap();
+        }
         let mut other = Udp::bind("127.0.0.1:0".parse().unwrap(), 1 << 20).unwrap();
         let to = other.local_address().unwrap();
         let texts: Vec<Bytes> = (0..100).map(|n| Bytes::from(format!("datagram {n}"))).collect();

@@ -83,6 +83,20 @@ impl host::EngineCore for KeptEngine {
     fn has_outputs(&self) -> bool {
         self.core.has_outputs()
     }
+
+    fn count(&self) -> usize {
+        if let EngineCore::Apart(pool, _) = &self.core { pool.count() } else { 1 }
+    }
+
+    fn handle_at(&mut self, nth: usize, now: Instant, input: engine::Input) {
+        if let EngineCore::Apart(pool, _) = &mut self.core {
+            pool.handle_at(nth, now, input);
+        }
+    }
+
+    fn speaker(&self) -> usize {
+        if let EngineCore::Apart(pool, _) = &self.core { pool.speaker() } else { 0 }
+    }
 }
 
 /// What the engine of this process is connected to.

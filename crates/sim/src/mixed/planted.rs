@@ -101,10 +101,10 @@ impl Bug {
         }
     }
 
-    pub(super) fn in_host(self, host: &mut Host) {
+    pub(super) fn in_host(self, host: &mut Host<host::Pool<engine::Engine>>) {
         match (self, host.engine_mut()) {
-            (Self::AddressForgotten, Some(engine)) => {
-                engine.plant(engine::Planted::AddressForgotten)
+            (Self::AddressForgotten, Some(pool)) => {
+                pool.iter_mut().for_each(|engine| engine.plant(engine::Planted::AddressForgotten))
             }
             (Self::RegistrarIgnored, _) => host.plant(host::Planted::RegistrarIgnored),
             _ => {}

@@ -36,8 +36,12 @@ use super::sound;
 /// How long a user's phones ring before the call is forwarded.
 pub(super) const RING_S: u32 = 4;
 
+pub(super) type Process = host::Host<host::Pool<Engine>>;
+
 #[derive(Default)]
 pub(super) struct Setup {
+    /// The engines of each site, as with `limits.threads`; 0 stands for one.
+    pub(super) engines: usize,
     /// All of this belongs to a tenant.
     pub(super) is_tenant: bool,
     /// Who may call without a login.
@@ -73,12 +77,13 @@ pub(super) struct Setup {
 
 impl Setup {
     /// The process of a site, in its present life.
-    pub(super) fn host(&self, net: &Net, site: usize) -> host::Config {
+    pub(super) fn host(&self, net: &Net, site: usize) -> host::Config<host::Pool<Engine>> {
         let Net { layout, .. } = net;
         let start = net.lives[Place::Site(site).index()];
         let (config, engine) = (site_config(layout, site), self.engine(net, site));
         let (name, edge) = (format!("site {}", site + 1), edge(layout, &engine.setting.secret));
-        let (id, core) = (engine.engine, Engine::new(engine));
+        let make = |config| Ok::<_, std::convert::Infallible>(Engine::new(config));
+        let (id, Ok(core)) = (engine.engine, host::Pool::new(&engine, self.engines, make));
         let engine = host::EngineConfig { core, id, name, connect: Vec::new(), edge };
         let mut tier = config.lone_tier(start);
         tier.replica.pace.awaits_backup = layout.is_acknowledged;

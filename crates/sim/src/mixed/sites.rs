@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use call::{Peer, Question, Replied, Whom};
-use host::{CoreInput, Host, Input, Output, QueueNews, QueueOrder};
+use host::{CoreInput, Input, Output, QueueNews, QueueOrder};
 use sip_message::Bytes;
 use site_gate::QueuedBatch;
 use tier_protocol::{GateMessage, Telling};
@@ -14,6 +14,7 @@ use super::layout::{Front, Place, engine_address, place_at, site_of};
 use super::links::Links;
 use super::net::{Datagram, Mail, Net};
 use super::relays::Desk;
+use super::setup::Process as Host;
 use super::setup::Setup;
 
 /// How long a disk takes to sync.
@@ -254,8 +255,8 @@ fn is_for(question: &Question, name: &str) -> bool {
 
 /// The site for which this input has a message sent.
 fn sent_for(input: &CoreInput) -> Option<usize> {
-    let CoreInput::Engine(engine::Input::Gate(GateMessage::Forwarded { from, message })) = input
-    else {
+    let (CoreInput::Engine(input) | CoreInput::Pooled(_, input)) = input else { return None };
+    let engine::Input::Gate(GateMessage::Forwarded { from, message }) = input else {
         return None;
     };
     matches!(message.telling.as_deref(), Some(Telling::Send { .. })).then(|| site_of(*from))

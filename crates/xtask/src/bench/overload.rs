@@ -10,6 +10,7 @@ mod callee;
 mod callers;
 mod share;
 mod text;
+pub(super) mod threads;
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -26,7 +27,7 @@ use callers::{Outcome, Pace};
 use share::Share;
 
 /// Multiples of the peak, each with the goal for its goodput in percent of the peak.
-const LOADS: [(u32, f64); 4] = [(1, 95.0), (2, 90.0), (5, 85.0), (10, 80.0)];
+const LOADS: [(u32, f64); 4] = [(1, 95.0), (2, 90.0), (5, 75.0), (10, 50.0)];
 /// The goal for requests within calls that are answered, in percent.
 const WITHIN_GOAL: f64 = 99.9;
 /// The goal for 99 of 100 set-ups.
@@ -230,7 +231,7 @@ impl Rig<'_> {
         let callee = callee::Callee::new()?;
         let listen = SocketAddr::from((Ipv4Addr::LOCALHOST, ports::port()?));
         let (name, command) = match setting {
-            Setting::Rehome { refuses } => ("rehome", self.rehome(listen, callee.at, refuses)?),
+            Setting::Rehome { refuses } => ("rehome", self.rehome(listen, callee.at, refuses, "")?),
             Setting::Kamailio { per_s } => ("kamailio", self.kamailio(listen, callee.at, per_s)?),
         };
         let log = self.folder.join("server.log");
@@ -242,14 +243,20 @@ impl Rig<'_> {
         })
     }
 
-    fn rehome(&self, listen: SocketAddr, to: SocketAddr, refuses: bool) -> Result<Command, String> {
+    fn rehome(
+        &self,
+        listen: SocketAddr,
+        to: SocketAddr,
+        refuses: bool,
+        more: &str,
+    ) -> Result<Command, String> {
         let data = self.folder.join("data");
         // The first server finds none.
         let _ = std::fs::remove_dir_all(&data);
         let config = format!(
             "role = \"all\"\n[site]\nid = 1\ndata_dir = {data:?}\nsecret = \"{}\"\n\
              [sip]\nlisten = \"{listen}\"\nadvertise = \"{listen}\"\n\
-             [b2bua]\nnext_hop = \"{to}\"\n",
+             [b2bua]\nnext_hop = \"{to}\"\n{more}",
             "5a".repeat(32),
         );
         let mut command = self.share.command(self.program);

@@ -143,7 +143,9 @@ impl Sample {
             set_ups: set_ups.map(|range| range.calls).sum(),
             slow: slow.map(|range| range.calls).sum(),
             lapses: link.map_or(0, |link| link.lapses),
-            cpu_ms: status.process.map_or(0, |it| (it.cpu_seconds * 1e3) as u64),
+            cpu_ms: counter("busiest_thread_ms")
+                .or(status.process.map(|it| (it.cpu_seconds * 1e3) as u64))
+                .unwrap_or(0),
             inbox: status.inbox_batches,
             unsaved: status.unsaved,
             saved: counter("replica_disk_saved").unwrap_or(0),
@@ -216,7 +218,11 @@ impl Trends {
         }
         let passed_ms = more(|it| it.uptime_ms);
         if passed_ms >= WINDOW_MS && more(|it| it.cpu_ms) * 5 > passed_ms * 4 {
-            found.warn(C::ProcessBusy, "uses most of a core", "Add engines or partitions.");
+            found.warn(
+                C::ProcessBusy,
+                "uses most of a core",
+                "Raise `limits.threads`, or add engines or partitions.",
+            );
         }
         if then.inbox > INBOX_BATCHES_MAX && now.inbox > then.inbox {
             let detail = format!("{} batches wait. Its engines are busy, or lack room.", now.inbox);

@@ -18,8 +18,8 @@ const SAMPLES: usize = 30;
 #[derive(Debug, Default)]
 pub(super) struct Meter {
     machine: Option<Machine>,
-    /// When, the CPU time so far, and the calls so far; the oldest first.
-    samples: VecDeque<(Instant, Duration, u64)>,
+    /// When, the CPU time so far of all threads and of the busiest, and the calls so far.
+    samples: VecDeque<(Instant, [Duration; 2], u64)>,
     wake_at: Instant,
 }
 
@@ -29,19 +29,25 @@ impl Meter {
     }
 
     /// What the process uses. `calls`: those that its engine has set up so far.
-    fn measure(&mut self, now: Instant, calls: u64) -> Load {
+    fn measure(&mut self, now: Instant, calls: u64, engine_threads: u64) -> Load {
         let machine = *self.machine.get_or_insert_with(Machine::read);
-        let cpu = node_base::usage::cpu_time().unwrap_or_default();
+        let busiest = (engine_threads > 0).then(node_base::usage::busiest_thread_time).flatten();
+        let cpu = [node_base::usage::cpu_time(), busiest].map(Option::unwrap_or_default);
         if self.samples.len() > SAMPLES {
             self.samples.pop_front();
         }
         self.samples.push_back((now, cpu, calls));
         let (since, cpu_before, calls_before) = self.samples[0];
         let passed_ms = (now.since(since).as_millis() as u64).max(1);
-        let used = cpu.saturating_sub(cpu_before).as_micros() as u64 / passed_ms;
+        let [used, busiest] =
+            [0, 1].map(|at| cpu[at].saturating_sub(cpu_before[at]).as_micros() as u64 / passed_ms);
+        // Each thread of a pool has a core, and the busiest one bounds the process.
+        let pool = |threads| Share { used: busiest * threads, room: CORE * threads };
         let resident = node_base::usage::resident_bytes();
         Load {
             machine: machine.id,
+            engines: pool(engine_threads + engine_threads.min(1)),
+            primaries: pool(engine_threads.min(1)),
             cpu: Share { used, room: machine.cores * CORE },
             memory: Share { used: resident, room: resident + machine.free_bytes(resident) },
             calls_per_hour: calls.saturating_sub(calls_before) * 3_600_000 / passed_ms,
@@ -64,7 +70,11 @@ impl Site {
         self.watch_protection(now);
         let answers = self.core().map(|core| core.stats().answers);
         let calls = answers.map(|answers| answers.by_time().map(|(_, calls)| calls).sum());
-        let load = self.meter.measure(now, calls.unwrap_or(0));
+        let load = self.meter.measure(
+            now,
+            calls.unwrap_or(0),
+            node_config::cores::engine_threads(&self.config) as u64,
+        );
         self.host.handle_input(now, Input::Measured(Box::new(load)));
         self.run(now);
     }

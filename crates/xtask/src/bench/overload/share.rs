@@ -12,16 +12,38 @@ pub(super) struct Share(PathBuf);
 
 impl Share {
     pub(super) fn new(percent: u32) -> Result<Self, String> {
+        Self::make(percent, None)
+    }
+
+    /// One of several groups among which the threads of a process are divided.
+    pub(super) fn for_thread(percent: u32, nth: usize) -> Result<Self, String> {
+        Self::make(percent, Some(nth))
+    }
+
+    /// Moves one thread here.
+    pub(super) fn take(&self, thread: &str) -> Result<(), String> {
+        let file = Some(self.0.join("tasks")).filter(|it| it.exists());
+        let file = file.unwrap_or_else(|| self.0.join("cgroup.threads"));
+        std::fs::write(&file, thread).map_err(|error| format!("{}: {error}", file.display()))
+    }
+
+    fn make(percent: u32, thread: Option<usize>) -> Result<Self, String> {
         let (quota, all) = (PERIOD_US * percent / 100, Path::new("/sys/fs/cgroup"));
         let (parent, settings) = match all.join("cgroup.controllers").exists() {
-            true => (all.to_owned(), vec![("cpu.max", format!("{quota} {PERIOD_US}"))]),
+            true => {
+                let kind = thread.map(|_| ("cgroup.type", "threaded".to_owned()));
+                (
+                    all.to_owned(),
+                    kind.into_iter().chain([("cpu.max", format!("{quota} {PERIOD_US}"))]).collect(),
+                )
+            }
             false => {
                 let files = [("cpu.cfs_period_us", PERIOD_US), ("cpu.cfs_quota_us", quota)];
                 (all.join("cpu"), files.map(|(file, us)| (file, us.to_string())).to_vec())
             }
         };
         remove_left_over(&parent);
-        let group = parent.join(format!("{PREFIX}{}", std::process::id()));
+        let group = parent.join(format!("{PREFIX}{}-{}", std::process::id(), thread.unwrap_or(0)));
         let failed = |path: &Path, error: std::io::Error| {
             format!(
                 "{}: {error}\nThis bench limits its servers by a control group. It needs root \
@@ -64,7 +86,9 @@ impl Drop for Share {
 fn remove_left_over(parent: &Path) {
     for group in std::fs::read_dir(parent).into_iter().flatten().flatten() {
         let name = group.file_name();
-        let owner = name.to_str().and_then(|name| name.strip_prefix(PREFIX)?.parse::<u32>().ok());
+        let owner = name
+            .to_str()
+            .and_then(|name| name.strip_prefix(PREFIX)?.split('-').next()?.parse::<u32>().ok());
         if owner.is_some_and(|id| !Path::new(&format!("/proc/{id}")).exists()) {
             // The kernel keeps one that still has a process.
             let _ = std::fs::remove_dir(group.path());

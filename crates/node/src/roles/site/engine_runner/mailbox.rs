@@ -4,7 +4,7 @@
 //! engine that hangs holds nothing back, and its successor finds every input that still waits.
 
 use std::collections::VecDeque;
-use std::sync::{Condvar, Mutex, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -32,13 +32,14 @@ const SLEEP_MAX: Duration = Duration::from_secs(3_600);
 pub(super) struct Mailbox {
     content: Mutex<Content>,
     for_engine: Condvar,
-    for_owner: Notify,
+    for_owner: Arc<Notify>,
 }
 
 #[derive(Default)]
 struct Content {
     /// The number of the engine that serves. A thread with another number ends.
     serving: u64,
+    sleeps: bool,
     /// What replicas and gate said, and when. It goes first and is never dropped: they answer what
     /// the engine has asked, and hand it a bounded number of calls and batches for each lease.
     inside: VecDeque<(Input, Instant)>,
@@ -82,6 +83,10 @@ impl Content {
 }
 
 impl Mailbox {
+    pub(super) fn new(for_owner: Arc<Notify>) -> Self {
+        Self { for_owner, ..Self::default() }
+    }
+
     /// Lets an input wait; gives it back if there is no room.
     pub(super) fn post(&self, now: Instant, input: Input) -> Option<Input> {
         let mut content = lock(&self.content);
@@ -106,13 +111,12 @@ impl Mailbox {
     }
 
     pub(super) fn wake_engine(&self) {
-        if lock(&self.content).has_inputs() {
+        let mut content = lock(&self.content);
+        // Each notification is a system call, also if nobody waits for it.
+        if content.has_inputs() && std::mem::take(&mut content.sleeps) {
+            drop(content);
             self.for_engine.notify_all();
         }
-    }
-
-    pub(super) async fn ready(&self) {
-        self.for_owner.notified().await;
     }
 
     pub(super) fn has_outputs(&self) -> bool {
@@ -202,6 +206,7 @@ impl Mailbox {
                 };
                 return Some((input, now.since(came_at)));
             }
+            content.sleeps = true;
             let slept = self.for_engine.wait_timeout(content, wake_at.since(now).min(SLEEP_MAX));
             content = slept.unwrap_or_else(PoisonError::into_inner).0;
         }

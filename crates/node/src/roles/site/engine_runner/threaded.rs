@@ -51,14 +51,14 @@ impl Apart {
     pub(super) fn start(
         clock: Clock,
         config: engine::Config,
-        callbacks: &Callbacks,
-        callback_max: Duration,
+        (callbacks, callback_max): (&Callbacks, Duration),
+        owner: &Arc<tokio::sync::Notify>,
     ) -> io::Result<Self> {
         let mut apart = Self {
             clock,
             lease: config.limits.lock_lease,
             standby: Standby::new(config),
-            mailbox: Arc::default(),
+            mailbox: Arc::new(Mailbox::new(Arc::clone(owner))),
             callbacks: callbacks.clone(),
             callback_max,
             worker: None,
@@ -79,33 +79,6 @@ impl Apart {
         let (mut stats, _) = self.mailbox.counters();
         stats.dropped_overload += self.dropped;
         stats
-    }
-
-    pub(super) fn handle_input(&mut self, now: Instant, input: Input) {
-        // The thread wakes its engine by itself.
-        if let Input::Wake = input {
-            self.mailbox.fetch_outputs(&mut self.outputs);
-            if now >= self.look_at {
-                self.look(now);
-            }
-            return;
-        }
-        // The thread tells its engine the whole wait, with that in the mailbox.
-        if let Input::Waited(time) = input {
-            self.waited = time;
-            return;
-        }
-        self.standby.note(now, &input);
-        let came_at = if let Input::Datagram { .. } = input { now - self.waited } else { now };
-        let refused = self.mailbox.post(came_at, input);
-        self.dropped += u64::from(refused.is_some());
-        if let Some(Input::Told(told)) = refused {
-            self.outputs.push_back(Output::Heard { ticket: told.ticket, heard: Heard::NotNow });
-        }
-    }
-
-    pub(super) fn poll_output(&mut self) -> Output {
-        self.outputs.pop_front().unwrap_or(Output::WakeAt(self.look_at, Reason::Store))
     }
 
     fn look(&mut self, now: Instant) {
@@ -146,6 +119,39 @@ impl Apart {
             .spawn(move || mailbox.serve(number, engine, clock, lease))?;
         self.worker = Some(Worker { thread, stopwatch, stepping });
         Ok(())
+    }
+}
+
+impl host::EngineCore for Apart {
+    fn handle_input(&mut self, now: Instant, input: Input) {
+        // The thread wakes its engine by itself.
+        if let Input::Wake = input {
+            self.mailbox.fetch_outputs(&mut self.outputs);
+            if now >= self.look_at {
+                self.look(now);
+            }
+            return;
+        }
+        // The thread tells its engine the whole wait, with that in the mailbox.
+        if let Input::Waited(time) = input {
+            self.waited = time;
+            return;
+        }
+        self.standby.note(now, &input);
+        let came_at = if let Input::Datagram { .. } = input { now - self.waited } else { now };
+        let refused = self.mailbox.post(came_at, input);
+        self.dropped += u64::from(refused.is_some());
+        if let Some(Input::Told(told)) = refused {
+            self.outputs.push_back(Output::Heard { ticket: told.ticket, heard: Heard::NotNow });
+        }
+    }
+
+    fn poll_output(&mut self) -> Output {
+        self.outputs.pop_front().unwrap_or(Output::WakeAt(self.look_at, Reason::Store))
+    }
+
+    fn has_outputs(&self) -> bool {
+        self.mailbox.has_outputs()
     }
 }
 
