@@ -1,5 +1,6 @@
 //! Prints a status as metrics, in OpenMetrics text, anew for each request. Every name begins with
-//! `rehome_`, except for the usual ones of a process.
+//! `rehome_`, except for the usual ones of a process. The help texts are also the reference,
+//! `docs/reference/metrics.md`.
 
 mod applications;
 pub(super) mod conditions;
@@ -52,14 +53,16 @@ impl Page {
 /// `crossing`: of a process that keeps calls.
 pub(crate) fn print(status: &StatusReply, crossing: Option<&StatisticsReply>) -> String {
     let mut page = Page(String::new());
-    page.family("build_info", "gauge", "What runs here.");
+    page.family("build_info", "gauge", "What runs here; always 1.");
     let labels = format!(r#"{{version="{}",role="{}"}}"#, status.version, status.role);
     page.sample("build_info", &labels, 1);
     page.gauge("uptime_milliseconds", "Time since the process started.", status.uptime_ms);
     if status.site > 0 {
         let is_member = |view: &ViewStatus| matches!(view.role.as_str(), "primary" | "member");
         let is_serving = status.state == "serving" && status.view.as_ref().is_none_or(is_member);
-        page.gauge("serving", "Whether the site takes traffic.", u64::from(is_serving));
+        let help = "Whether the site takes traffic: 0 while it returns, or while this state \
+            process is a member of no view.";
+        page.gauge("serving", help, u64::from(is_serving));
     }
     // An engine's zeros would be mistaken for those of the site's state process.
     if matches!(status.role.as_str(), "all" | "state") {
@@ -69,7 +72,8 @@ pub(crate) fn print(status: &StatusReply, crossing: Option<&StatisticsReply>) ->
         crate::admin::metrics::crossing(&mut page, statistics);
     }
     if let Some(left) = status.certificate_ends_in_s {
-        let what = "Time until the certificate of this process ends.";
+        let what = "Time until the certificate of `[tls]` or `[sites.tls]` ends; of two, the \
+            earlier.";
         page.gauge("certificate_ends_in_seconds", what, left);
     }
     numbers::print(&mut page, status);
@@ -95,7 +99,7 @@ pub(crate) fn print(status: &StatusReply, crossing: Option<&StatisticsReply>) ->
     if let Some(witness) = &status.witness {
         crate::admin::metrics::witness(&mut page, witness);
     }
-    let what = "Requests answered with 300 or above, by method and status.";
+    let what = "Responses of 300 and above, own or passed on. One that is sent again counts again.";
     page.family("refusals", "counter", what);
     for (method, by_status) in &status.refusals {
         for (status, count) in by_status {
@@ -131,7 +135,9 @@ fn next_hops(page: &mut Page, status: &StatusReply) {
 
 /// One sample for each state that a site may be in; that which it is in is 1.
 fn health(page: &mut Page, balancer: &BalancerStatus) {
-    page.family("site_health", "gauge", "How a site is judged, by site and state.");
+    let help = "1 for the state that a site is seen in: `healthy`, `suspected`, `dead` or \
+        `recovering`.";
+    page.family("site_health", "gauge", help);
     for (site, health) in &balancer.health {
         for (state, name) in [
             (HealthState::Healthy, "healthy"),
@@ -143,15 +149,14 @@ fn health(page: &mut Page, balancer: &BalancerStatus) {
             page.sample("site_health", &labels, u64::from(health.state == state));
         }
     }
-    page.family(
-        "site_fenced",
-        "gauge",
-        "Whether a site's call traffic is dropped until it merges.",
-    );
+    let help = "Whether a site was given up, and its call traffic is dropped until it merges.";
+    page.family("site_fenced", "gauge", help);
     for (site, health) in &balancer.health {
         page.sample("site_fenced", &format!(r#"{{site="{site}"}}"#), u64::from(health.fenced));
     }
-    page.family("site_answers", "gauge", "Whether a site answers an observer that speaks.");
+    let help = "Whether a site answers another site (`peer`), the `balancer` or a `witness`. A \
+        silent observer has no sample.";
+    page.family("site_answers", "gauge", help);
     for (site, health) in &balancer.health {
         for one in health.observers.iter().filter(|one| !one.silent) {
             let (kind, name) = (&one.kind, &one.name);
@@ -176,7 +181,7 @@ fn witness(page: &mut Page, witness: &WitnessStatus) {
             page.sample("probe_milliseconds", &labels, took);
         }
     }
-    page.family("probes", "counter", "Probes that are over, by site and outcome.");
+    page.family("probes", "counter", "Probes that were `answered` or `missed`.");
     for site in &witness.sites {
         let with = |outcome: &str| format!(r#"{{site="{}",outcome="{outcome}"}}"#, site.site);
         page.sample("probes_total", &with("answered"), site.probes - site.missed);
@@ -191,14 +196,10 @@ fn view(page: &mut Page, view: &ViewStatus) {
     page.gauge("view_members", "Complete members of the view.", view.members);
     page.gauge("view_joining", "Members that are being copied to.", view.joining);
     let away = u64::from(view.store_away);
-    page.gauge(
-        "coordination_away",
-        "Whether the coordination store stays silent, or takes no write.",
-        away,
-    );
+    page.gauge("coordination_away", "Whether etcd is silent, or takes no write.", away);
     let conflicts = u64::try_from(view.conflicts.len()).unwrap_or(u64::MAX);
-    page.gauge("tier_conflicts", "Configurations that do not fit together.", conflicts);
-    let what = "For how long there have been fewer replicas than there should be.";
+    page.gauge("tier_conflicts", "Configurations of state processes that clash.", conflicts);
+    let what = "For how long the view has had fewer members than `tier.replicas`.";
     page.gauge("redundancy_short_milliseconds", what, view.short_for_ms);
     let what = "How long it took the last time to have all replicas again.";
     page.gauge("redundancy_healed_milliseconds", what, view.healed_after_ms);
@@ -206,7 +207,8 @@ fn view(page: &mut Page, view: &ViewStatus) {
 
 /// Counts of a histogram include those of the ranges below.
 fn crossing_lag(page: &mut Page, lags: &BTreeMap<u16, CrossingLag>) {
-    let help = "From the put at a steady moment to the acknowledgement of the site.";
+    let help = "Replication lag: from the put at a steady moment until the site has acknowledged \
+        it.";
     page.family("crossing_lag_milliseconds", "histogram", help);
     for (site, lag) in lags {
         let mut calls = 0;
@@ -224,14 +226,15 @@ fn crossing_lag(page: &mut Page, lags: &BTreeMap<u16, CrossingLag>) {
 
 fn database(page: &mut Page, database: &admin_api::DatabaseStatus) {
     page.gauge("database_away", "Whether the database cannot be used.", database.away.into());
-    page.gauge("database_calls", "Calls whose records are in the database.", database.calls);
-    let what = "What these calls take in RAM all the same, at most.";
+    let help = "Calls whose records are in the database. They count as active or dormant too.";
+    page.gauge("database_calls", help, database.calls);
+    let what = "The memory that calls in the database still need, at most.";
     page.gauge("database_calls_ram_bytes", what, database.ram_bytes);
     let what = "Calls that have rested for long enough and are still in RAM.";
     page.gauge("database_ripe_calls", what, database.ripe);
-    page.gauge("database_storing", "Rows that are not known to be durable yet.", database.storing);
-    page.gauge("database_fetching", "Rows that were asked for.", database.fetching);
-    let what = "Calls that wait to be asked for.";
+    page.gauge("database_storing", "Rows that are being written.", database.storing);
+    page.gauge("database_fetching", "Rows that are being read.", database.fetching);
+    let what = "Calls that wait to be read.";
     page.gauge("database_fetches_waiting", what, database.fetches_waiting);
     let what = "Rows of calls that are gone, yet to be removed.";
     page.gauge("database_removes_waiting", what, database.removes_waiting);
@@ -243,7 +246,7 @@ fn crossing(page: &mut Page, statistics: &StatisticsReply) {
     let of = |site: &u16| format!(r#"{{site="{site}"}}"#);
     let with = |site: &u16, outcome: &str| format!(r#"{{site="{site}",outcome="{outcome}"}}"#);
     sent(page, statistics);
-    page.family("outbound_queued_calls", "gauge", "Calls that wait for a batch, by site.");
+    page.family("outbound_queued_calls", "gauge", "Calls and removals that wait for a batch.");
     for (site, out) in &statistics.outbound {
         page.sample("outbound_queued_calls", &of(site), out.queued);
     }
@@ -252,21 +255,24 @@ fn crossing(page: &mut Page, statistics: &StatisticsReply) {
     for (site, out) in &statistics.outbound {
         page.sample("outbound_batches_in_flight", &of(site), out.in_flight);
     }
-    let what = "Batches sent that were acknowledged, or refused and lost, by site.";
+    let what = "Batches that were `acknowledged`, or `refused`, which includes lost and late ones.";
     page.family("outbound_batches", "counter", what);
     for (site, out) in &statistics.outbound {
         page.sample("outbound_batches_total", &with(site, "acknowledged"), out.acknowledged);
         page.sample("outbound_batches_total", &with(site, "refused"), out.refused);
     }
     sweeps(page, statistics);
-    page.family("inbound_calls", "counter", "Call states and removals received, by home.");
+    let help = "Call states and removals received, by home: `stored`, `stale`, `superseded` or \
+        `no_room`.";
+    page.family("inbound_calls", "counter", help);
     for (site, came) in &statistics.inbound {
         page.sample("inbound_calls_total", &with(site, "stored"), came.stored);
         page.sample("inbound_calls_total", &with(site, "stale"), came.stale);
         page.sample("inbound_calls_total", &with(site, "superseded"), came.superseded);
         page.sample("inbound_calls_total", &with(site, "no_room"), came.no_room);
     }
-    page.family("inbound_batches", "counter", "Batches received, by the site that sent them.");
+    let help = "Batches received, by sender: `stored`, `refused` or `set_aside`.";
+    page.family("inbound_batches", "counter", help);
     for (site, came) in &statistics.inbound {
         page.sample("inbound_batches_total", &with(site, "stored"), came.batches);
         page.sample("inbound_batches_total", &with(site, "refused"), came.batches_refused);
@@ -284,7 +290,7 @@ fn sent(page: &mut Page, statistics: &StatisticsReply) {
         ("batches_out", "Batches sent, by receiving site.", |out| out.batches),
         ("calls_out", "Call states sent, by receiving site.", |out| out.calls),
         ("bytes_out", "Bytes sent, compressed, by receiving site.", |out| out.bytes),
-        ("raw_bytes_out", "The same before compression.", |out| out.raw_bytes),
+        ("raw_bytes_out", "Bytes sent, before compression.", |out| out.raw_bytes),
     ];
     for (name, what, count) in families {
         page.family(name, "counter", what);
@@ -295,12 +301,12 @@ fn sent(page: &mut Page, statistics: &StatisticsReply) {
 }
 
 fn sweeps(page: &mut Page, statistics: &StatisticsReply) {
-    page.family("sweeps", "counter", "Sweeps of the copies at another site that ended, by site.");
+    let help = "Finished sweeps of the copies at a site, one for each partition.";
+    page.family("sweeps", "counter", help);
     for (site, out) in &statistics.outbound {
         page.sample("sweeps_total", &format!(r#"{{site="{site}"}}"#), out.sweeps);
     }
-    let what =
-        "Calls that a sweep found older there, or absent, and those repaired since, by site.";
+    let what = "Calls that a sweep `found` older or missing at a site, and those `repaired` since.";
     page.family("sweep_calls", "counter", what);
     for (site, out) in &statistics.outbound {
         for (outcome, calls) in [("found", out.sweep_found), ("repaired", out.sweep_repaired)] {
@@ -311,32 +317,36 @@ fn sweeps(page: &mut Page, statistics: &StatisticsReply) {
 }
 
 fn steered(page: &mut Page, status: &StatusReply) {
-    page.family("calls_moved_here", "gauge", "Calls that live here and go to another site, by it.");
+    page.family("calls_moved_here", "gauge", "Calls that live here and will go home to a site.");
     for (site, calls) in &status.calls_moved_here {
         page.sample("calls_moved_here", &format!(r#"{{site="{site}"}}"#), *calls);
     }
     let evacuates = u64::from(status.evacuating_to.is_some());
-    page.gauge("evacuating", "Whether calls go to another site by order.", evacuates);
+    page.gauge("evacuating", "Whether an evacuation goes on; from the gatekeeper.", evacuates);
     let is_stopped = matches!(status.return_state.as_str(), "paused" | "aborted");
-    let what = "Whether an operator stopped the ways home of calls.";
+    let what = "Whether the return of calls is paused or aborted; from the gatekeeper.";
     page.gauge("return_stopped", what, u64::from(is_stopped));
 }
 
 fn at_risk(page: &mut Page, status: &StatusReply) {
-    let what = "Answered calls whose newest state has not crossed, by site.";
+    let what = "Answered calls whose newest state a site has not acknowledged.";
     page.family("calls_at_risk", "gauge", what);
     for (site, risk) in &status.at_risk {
         page.sample("calls_at_risk", &format!(r#"{{site="{site}"}}"#), risk.calls);
     }
-    page.family("calls_in_set_up", "gauge", "Calls that no other site could resume, by site.");
+    let help = "Calls that no other site could resume, because nobody talks yet.";
+    page.family("calls_in_set_up", "gauge", help);
     for (site, risk) in &status.at_risk {
         page.sample("calls_in_set_up", &format!(r#"{{site="{site}"}}"#), risk.in_set_up);
     }
-    page.family("calls_to_refill", "gauge", "Of those at risk, calls that the site has lost.");
+    let help = "Calls at risk that wait to be replicated or fetched, because a site began anew or \
+        is a new backup site.";
+    page.family("calls_to_refill", "gauge", help);
     for (site, risk) in &status.at_risk {
         page.sample("calls_to_refill", &format!(r#"{{site="{site}"}}"#), risk.to_refill);
     }
-    page.family("at_risk_oldest_milliseconds", "gauge", "Age of the oldest call at risk.");
+    let help = "For how long the oldest call has been at risk, without the time that it rang.";
+    page.family("at_risk_oldest_milliseconds", "gauge", help);
     for (site, risk) in &status.at_risk {
         let labels = format!(r#"{{site="{site}"}}"#);
         page.sample("at_risk_oldest_milliseconds", &labels, risk.oldest_ms);
@@ -344,14 +354,13 @@ fn at_risk(page: &mut Page, status: &StatusReply) {
 }
 
 fn tier(page: &mut Page, status: &StatusReply) {
-    page.gauge("start_count", "Starts of this site.", status.start);
+    page.gauge("start_count", "Starts of this site, counted on its disk.", status.start);
     subscriptions::print(page, &status.subscriptions);
-    page.gauge(
-        "calls_active",
-        "Records of calls and users whose home is here.",
-        status.calls_active,
-    );
-    page.family("calls_dormant", "gauge", "Calls kept here for another site, by home.");
+    let help = "Records whose home is here: calls, registrations, and those that ended up to 32 s \
+        ago. Probes, subscriptions and resources do not count.";
+    page.gauge("calls_active", help, status.calls_active);
+    let help = "Calls kept here for another site, without subscriptions and resources.";
+    page.family("calls_dormant", "gauge", help);
     for (site, calls) in &status.calls_dormant {
         page.sample("calls_dormant", &format!(r#"{{home="{site}"}}"#), *calls);
     }
@@ -377,37 +386,47 @@ fn tier(page: &mut Page, status: &StatusReply) {
     if let Some(queue) = &status.queue {
         let help = "Whether the server or the file of other sites' batches cannot be used.";
         page.gauge("queue_away", help, u64::from(queue.away));
-        let help = "How often the file of other sites' batches was damaged, and begun anew.";
+        let help = "How often the queue's file was damaged, or replaced because its disk failed.";
         page.counter("queue_damaged", help, queue.damaged);
-        let help = "Batches of other sites that are known to be lost with it.";
+        let help = "Batches that are known to be lost with a damaged file.";
         page.counter("queue_lost_batches", help, queue.lost_batches);
     }
     if let Some(database) = &status.database {
         crate::admin::metrics::database(page, database);
     }
+    records(page, status);
+}
+
+fn records(page: &mut Page, status: &StatusReply) {
     page.gauge("held_bytes", "Bytes of all records.", status.held_bytes);
-    page.gauge("inbox_batches", "Batches of other sites that wait here.", status.inbox_batches);
-    page.gauge("inbox_bytes", "Bytes of those batches.", status.inbox_bytes);
+    let help = "Batches of other sites that wait here or are being applied.";
+    page.gauge("inbox_batches", help, status.inbox_batches);
+    page.gauge("inbox_bytes", "Bytes of the batches in the inbox.", status.inbox_bytes);
     page.gauge("engines_alive", "Engines linked to the state tier.", status.engines_alive);
-    page.gauge("cdrs_to_copy", "CDRs that the backup site lacks.", status.cdrs_to_copy);
-    page.gauge("quarantined_calls", "Calls set aside, to be looked at.", status.quarantined);
-    page.family("quarantine", "counter", "Calls set aside, by cause.");
+    let help = "Ended calls whose CDRs the backup site has yet to acknowledge.";
+    page.gauge("cdrs_to_copy", help, status.cdrs_to_copy);
+    page.gauge("quarantined_calls", "Calls kept in quarantine.", status.quarantined);
+    let help = "Calls put into quarantine: `panicked`, `undecodable`, `broken` or `unreadable`. \
+        Each member of a view counts them.";
+    page.family("quarantine", "counter", help);
     for (cause, calls) in &status.quarantined_by_cause {
         page.sample("quarantine_total", &format!(r#"{{cause="{cause}"}}"#), *calls);
     }
-    page.family("hints", "counter", "Decisions about hints, by reason.");
+    page.family("hints", "counter", "Decisions about whether a call is replicated.");
     for (reason, count) in &status.hints {
         page.sample("hints_total", &format!(r#"{{reason="{reason}"}}"#), *count);
     }
-    page.gauge("refill_pending", "Own calls still to be fetched.", status.refill_pending);
+    page.gauge("refill_pending", "Own calls to fetch from another site.", status.refill_pending);
     page.gauge("unsaved", "Changes of lasting records that wait for the disk.", status.unsaved);
     let crossing = &status.crossing;
     page.counter("batches_in", "Batches received from other sites.", crossing.batches_in);
     page.counter("calls_in", "Call states of other sites stored.", crossing.calls_in);
-    page.counter("activated", "Calls of other homes that woke here.", status.activated);
+    let help = "Calls of other sites that woke here, and own calls that came back.";
+    page.counter("activated", help, status.activated);
     page.counter("handed_back", "Calls given back to their homes.", status.handed_back);
-    page.counter("evacuated", "Calls given to another site by order.", status.evacuated);
-    page.counter("resumes", "Calls handed on with unreleased effects.", status.resumes);
+    page.counter("evacuated", "Calls given away by `rehome evacuate`.", status.evacuated);
+    let help = "Calls handed to another engine because their effects may not have been sent.";
+    page.counter("resumes", help, status.resumes);
     page.counter("timers_handed", "Due timers handed to engines.", status.timers_handed);
 }
 

@@ -8,7 +8,8 @@ pub(super) fn print(page: &mut Page, all: &[Application]) {
     if all.is_empty() {
         return;
     }
-    page.family("application_info", "gauge", "The applications that run here, or are missing.");
+    let help = "1 for each application, which is `active`, `retired` or `missing`.";
+    page.family("application_info", "gauge", help);
     for one in all {
         let version = one.versions.join(",");
         let more = [("kind", &*one.kind), ("state", one.state.as_str()), ("version", &version)];
@@ -21,7 +22,8 @@ pub(super) fn print(page: &mut Page, all: &[Application]) {
             page.sample("application_errors_total", &labels(one, &[("kind", kind)]), *count);
         }
     }
-    page.family("application_told", "counter", "Events that programs told, by HTTP status.");
+    let help = "Events that programs told it, by the HTTP status of the answer, except 401.";
+    page.family("application_told", "counter", help);
     for one in all {
         for (status, count) in &one.told {
             let labels = labels(one, &[("status", &status.to_string())]);
@@ -40,16 +42,17 @@ fn figures(page: &mut Page, all: &[Application]) {
         }
     };
     family("calls", "counter", "Calls in which it took part.", |one| one.calls as f64);
-    family("callbacks", "counter", "Callbacks that returned.", |one| one.callbacks.count as f64);
+    let help = "Rust callbacks that returned.";
+    family("callbacks", "counter", help, |one| one.callbacks.count as f64);
     let help = "The time that its callbacks took.";
     family("callback_seconds", "counter", help, |one| one.callbacks.total_us as f64 / 1e6);
-    let help = "Its slowest callback, or the slowest answer of its servers.";
+    let help = "Its slowest callback, or the slowest answer of its servers, since the start.";
     family("slowest_callback_seconds", "gauge", help, |one| one.slowest_us as f64 / 1e6);
     let help = "Callbacks that ran for more than half a second.";
     family("slow_callbacks", "counter", help, |one| one.callbacks.slow as f64);
     let help = "Callbacks over which an engine was given up.";
     family("stuck_callbacks", "counter", help, |one| one.callbacks.stuck as f64);
-    let help = "Threads that still hang in such callbacks.";
+    let help = "Threads that still hang in stuck callbacks.";
     family("abandoned_threads", "gauge", help, |one| one.callbacks.abandoned as f64);
 }
 

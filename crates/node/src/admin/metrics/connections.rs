@@ -12,9 +12,14 @@ pub(super) fn print(page: &mut Page, status: Option<&ConnectionsStatus>) {
     }
     page.gauge("connections_strangers", "Connections before login.", status.strangers);
     page.gauge("connections_outward", "Connections that this edge opened.", status.outward);
-    page.gauge("connections_max", "The bound on accepted connections.", status.connections_max);
+    let help = "The bound on accepted connections, within the limit of open files.";
+    page.gauge("connections_max", help, status.connections_max);
     page.gauge("edge_repeating", "Messages that wait for an engine.", status.repeating);
-    page.family("connections_closed", "counter", "Connections that ended, by reason.");
+    let help = "Connections that ended. `peer`: the other end closed it, or it broke. `handshake`: \
+        TLS or WebSocket failed. `unreachable`: Rehome could not open it. `framing`: no \
+        usable Content-Length, or a wrong frame. `leaving`: the edge ends. The other \
+        reasons are limits.";
+    page.family("connections_closed", "counter", help);
     for (reason, count) in &status.closed {
         page.sample("connections_closed_total", &format!(r#"{{reason="{reason}"}}"#), count);
     }
@@ -25,7 +30,7 @@ pub(super) fn print(page: &mut Page, status: Option<&ConnectionsStatus>) {
     for one in &status.listeners {
         page.sample("listener_accepted_total", &labels(one), one.accepted);
     }
-    page.family("listener_errors", "counter", "Connections that the kernel did not hand over.");
+    page.family("listener_errors", "counter", "Failures to accept, as for lack of open files.");
     for one in &status.listeners {
         page.sample("listener_errors_total", &labels(one), one.accept_errors);
     }

@@ -12,7 +12,7 @@ const TYPE: &str = "# TYPE ";
 const END: &str = "# EOF\n";
 
 /// The name, the kind, and the lines behind `# TYPE`, of each family.
-fn families(page: &str) -> impl Iterator<Item = (&str, &str, &str)> {
+pub(super) fn families(page: &str) -> impl Iterator<Item = (&str, &str, &str)> {
     let mut rest = page.strip_suffix(END).unwrap_or(page);
     std::iter::from_fn(move || {
         let (head, behind) = rest.strip_prefix(TYPE)?.split_once('\n')?;
@@ -24,7 +24,7 @@ fn families(page: &str) -> impl Iterator<Item = (&str, &str, &str)> {
 }
 
 /// The name that has replaced an older one, and what its values are divided by.
-fn successor(name: &str) -> Option<(String, f64)> {
+pub(super) fn successor(name: &str) -> Option<(String, f64)> {
     match name {
         // Only histograms and summaries may end in `_count`.
         "rehome_start_count" => Some(("rehome_starts".into(), 1.0)),

@@ -24,7 +24,9 @@ fn census(page: &mut Page, census: &Census) {
 }
 
 fn answers(page: &mut Page, answers: &Answers) {
-    page.family("call_answers", "counter", "Final responses to INVITEs that began calls.");
+    let help = "Final responses to INVITEs that began calls, once for each. Every 2xx counts as \
+        200, and an unusual status as the first of its class.";
+    page.family("call_answers", "counter", help);
     // A series that begins at 1 has no rate yet, so the usual ones are there from the start.
     let mut by_status = answers.by_status.clone();
     for status in [200, 404, 408, 480, 486, 487, 500, 503] {
@@ -52,11 +54,14 @@ fn takeovers(page: &mut Page, here: u16, takeovers: &[Takeover]) {
         return;
     }
     let labels = |it: &Takeover, more: &str| format!(r#"{{home="{}",by="{here}"{more}}}"#, it.home);
-    page.family("takeover_fits", "gauge", "Whether this site could carry the load of the home.");
+    let help = "Whether this site could carry the load of `home` beside its own.";
+    page.family("takeover_fits", "gauge", help);
     for takeover in &own {
         page.sample("takeover_fits", &labels(takeover, ""), u64::from(takeover.fits));
     }
-    page.family("takeover_need_ratio", "gauge", "What it would need then, over what it has.");
+    let help = "What a takeover would need over what this site has, of `calls`, `record_bytes`, \
+        `memory` and `cpu`.";
+    page.family("takeover_need_ratio", "gauge", help);
     for takeover in &own {
         for need in &takeover.needs {
             let labels = labels(takeover, &format!(r#",of="{}""#, need.of));
@@ -83,5 +88,5 @@ fn process(page: &mut Page, process: &Process) {
     family("cpu_seconds", "counter", "CPU time in user and kernel mode.", &process.cpu_seconds);
     family("resident_memory_bytes", "gauge", "The memory that it holds.", &process.resident_bytes);
     family("open_fds", "gauge", "Open files and sockets.", &process.open_files);
-    family("max_fds", "gauge", "How many of them it may have.", &process.files_max);
+    family("max_fds", "gauge", "How many files and sockets it may have open.", &process.files_max);
 }

@@ -11,7 +11,9 @@ pub(super) fn print(page: &mut Page, ports: &[PortStatus]) {
     let labels = |port: &PortStatus, more: &str| {
         format!(r#"{{kind="{}",name="{}"{more}}}"#, port.kind, port.name)
     };
-    page.family("port_questions", "counter", "Questions, by what became of them.");
+    let help = "Questions: `replied`, `rejected`, `silent`, or dropped as `repeated` or because \
+        the port is `full`.";
+    page.family("port_questions", "counter", help);
     for port in ports {
         for (outcome, count) in &port.questions {
             let labels = labels(port, &format!(r#",outcome="{outcome}""#));
@@ -26,7 +28,7 @@ pub(super) fn print(page: &mut Page, ports: &[PortStatus]) {
     for port in ports {
         page.sample("port_waited_milliseconds_total", &labels(port, ""), port.waited_ms);
     }
-    page.family("port_slowest_milliseconds", "gauge", "The slowest reply or rejection.");
+    page.family("port_slowest_milliseconds", "gauge", "The slowest reply or rejection so far.");
     for port in ports {
         page.sample("port_slowest_milliseconds", &labels(port, ""), port.slowest_ms);
     }

@@ -8,7 +8,8 @@ pub(super) fn print(page: &mut Page, regions: &[RegionStatus]) {
     if regions.is_empty() {
         return;
     }
-    page.family("region_at_home", "gauge", "Whether new calls of a region go to its home site.");
+    let help = "Whether new calls and registrations of a region go to its home site.";
+    page.family("region_at_home", "gauge", help);
     for RegionStatus { name, detour, .. } in regions {
         page.sample(
             "region_at_home",
@@ -16,7 +17,9 @@ pub(super) fn print(page: &mut Page, regions: &[RegionStatus]) {
             u8::from(detour.is_none()),
         );
     }
-    page.family("region_requests", "counter", "Requests outside a call, by region and where to.");
+    let help = "Requests outside a call that went `home` or `elsewhere`. One that is sent again \
+        with a password counts twice.";
+    page.family("region_requests", "counter", help);
     for RegionStatus { name, at_home, elsewhere, .. } in regions {
         for (to, count) in [("home", at_home), ("elsewhere", elsewhere)] {
             page.sample(

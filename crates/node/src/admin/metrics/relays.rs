@@ -25,11 +25,11 @@ pub(super) fn print(page: &mut Page, relays: &[RelayStatus]) {
     for relay in relays {
         page.sample("relay_losses_total", &labels(relay), relay.losses);
     }
-    page.family("relay_failures", "counter", "New sessions that a relay failed to make.");
+    page.family("relay_failures", "counter", "New sessions that it refused or did not answer.");
     for relay in relays {
         page.sample("relay_failures_total", &labels(relay), relay.failures);
     }
-    page.family("relay_timeouts", "counter", "Sessions that a relay ended by itself.");
+    page.family("relay_timeouts", "counter", "Sessions that it ended by itself, by its own count.");
     for relay in relays {
         page.sample("relay_timeouts_total", &labels(relay), relay.timeouts);
     }

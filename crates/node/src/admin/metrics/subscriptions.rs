@@ -11,6 +11,6 @@ pub(super) fn print(page: &mut Page, status: &SubscriptionStatus) {
     for (site, count) in &status.dormant {
         page.sample("subscriptions_dormant", &format!(r#"{{home="{site}"}}"#), count);
     }
-    page.gauge("resources", "Resources that have a record here.", status.resources);
+    page.gauge("resources", "Resources with a record here, active or dormant.", status.resources);
     page.gauge("pushes", "Pushes to watchers that are under way.", status.pushes);
 }

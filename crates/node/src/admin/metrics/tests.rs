@@ -1,6 +1,8 @@
 //! The page of a process that has everything, against `promtool`, the manual, the alert rules and
 //! the dashboard.
 
+mod reference;
+
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -19,8 +21,21 @@ fn text_of(path: &str) -> String {
     fs::read_to_string(in_repository(path)).unwrap()
 }
 
-/// Each family has a sample on it.
-fn whole_page() -> String {
+/// What a page is printed from.
+struct Figures {
+    status: StatusReply,
+    statistics: Option<StatisticsReply>,
+}
+
+impl Figures {
+    fn page(&self) -> String {
+        let finding = admin_api::Finding { title: "a \"b\" \\\n".into(), ..Default::default() };
+        conditions::print(&[finding]) + &print(&self.status, self.statistics.as_ref())
+    }
+}
+
+/// These give each family a sample.
+fn all_figures() -> Figures {
     fn one<T: Default>() -> Vec<T> {
         vec![T::default()]
     }
@@ -39,6 +54,10 @@ fn whole_page() -> String {
         answers: Some(admin_api::Answers { set_up: ranges.clone(), ..Default::default() }),
         takeovers: vec![admin_api::Takeover { by: 1, needs: one(), ..Default::default() }],
         calls_dormant: by(),
+        calls_moved_here: by(),
+        quarantined_by_cause: by(),
+        hints: by(),
+        subscriptions: admin_api::SubscriptionStatus { dormant: by(), ..Default::default() },
         at_risk: by(),
         protection: Some(admin_api::ProtectionStatus { link: one().pop(), ..Default::default() }),
         peers: by(),
@@ -49,18 +68,28 @@ fn whole_page() -> String {
         storage: one().pop(),
         certificate_ends_in_s: Some(1),
         connections: Some(admin_api::ConnectionsStatus {
+            open: by(),
+            closed: by(),
             listeners: vec![admin_api::ListenerStatus {
                 certificate_ends_in_s: Some(1),
                 ..Default::default()
             }],
             ..Default::default()
         }),
-        ports: vec![admin_api::PortStatus { addresses: one(), ..Default::default() }],
+        ports: vec![admin_api::PortStatus {
+            addresses: one(),
+            questions: by(),
+            ..Default::default()
+        }],
         next_hops: vec![NextHop { state: HopState::Alive, ..Default::default() }],
         trunks: one(),
         directory: one(),
         relays: vec![admin_api::RelayStatus { state: HopState::Alive, ..Default::default() }],
-        applications: vec![admin_api::Application { errors: by(), ..Default::default() }],
+        applications: vec![admin_api::Application {
+            errors: by(),
+            told: by(),
+            ..Default::default()
+        }],
         balancer: Some(BalancerStatus {
             engines: one(),
             health: [(1, health)].into(),
@@ -72,12 +101,8 @@ fn whole_page() -> String {
         counters: by(),
         ..StatusReply::default()
     };
-    let finding = admin_api::Finding { title: "a \"b\" \\\n".into(), ..Default::default() };
-    conditions::print(&[finding])
-        + &print(
-            &status,
-            Some(&StatisticsReply { outbound: by(), inbound: by(), ..Default::default() }),
-        )
+    let statistics = StatisticsReply { outbound: by(), inbound: by(), ..Default::default() };
+    Figures { status, statistics: Some(statistics) }
 }
 
 /// The names of metrics in a text.
@@ -99,7 +124,7 @@ fn promtool(arguments: &[&str], input: impl Into<Stdio>) -> (bool, String) {
 fn promtool_objects_to_nothing_but_the_older_names() {
     let scratch = Scratch::new("metrics-promtool");
     let check = |has_old_names| {
-        let file = scratch.write("page", forms::reform(&whole_page(), true, has_old_names));
+        let file = scratch.write("page", forms::reform(&all_figures().page(), true, has_old_names));
         promtool(&["check", "metrics"], File::open(file).unwrap())
     };
     assert_eq!(check(false), (true, String::new()));
@@ -109,18 +134,8 @@ fn promtool_objects_to_nothing_but_the_older_names() {
 }
 
 #[test]
-fn the_manual_has_every_family() {
-    let (page, manual) = (whole_page(), text_of("docs/operating/metrics.md"));
-    let classic = forms::reform(&page, true, true);
-    let types = classic.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split(' ').next());
-    let told = names(&manual);
-    let untold: Vec<_> = types.filter(|family| !told.contains(family)).collect();
-    assert!(untold.is_empty(), "metrics.md lacks {untold:?}");
-}
-
-#[test]
 fn rules_and_dashboard_are_sound_and_name_only_what_is_exported() {
-    let page = forms::reform(&whole_page(), true, false);
+    let page = forms::reform(&all_figures().page(), true, false);
     let samples: Vec<&str> = page.lines().filter(|line| !line.starts_with('#')).collect();
     let samples = samples.join("\n");
     let (rules, dashboard) = ("deploy/monitoring/alerts.yml", "deploy/monitoring/dashboard.json");
