@@ -154,7 +154,10 @@ def api_blocks() -> Iterator[str]:
     yield prose(API["info"]["description"])
     yield (
         "`GET /v1/openapi.json` gives the OpenAPI document, with the fields of each type that is "
-        "named here. A request that fails gets an `ErrorReply`, which says why."
+        "named here. A request that fails gets an `ErrorReply`, which says why. Each route names "
+        "the lowest [role](../security.md#who-may-do-what) that opens it, which is `x-role` in "
+        "that document. The tokens of [tenants](../operating/tenants.md) and of "
+        "[applications](../operating/applications.md) open only their own routes."
     )
     for path, methods in sorted(API["paths"].items()):
         for method, operation in methods.items():
@@ -162,6 +165,10 @@ def api_blocks() -> Iterator[str]:
             about = [operation["summary"], operation.get("description")]
             if operation.get("security") in ([], [{}]):
                 about.append("It needs no token")
+            elif "{route}" in path:
+                about.append("Role: that of the route which is passed on")
+            else:
+                about.append(f"Role: `{operation['x-role']}`")
             yield " ".join(map(sentence, filter(None, about)))
             yield "\n".join(route_items(operation))
 

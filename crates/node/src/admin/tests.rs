@@ -152,3 +152,16 @@ fn who_only_looks_sees_the_list_of_the_quarantine_and_no_record() {
     assert_eq!(needed("/v1/quarantine"), roles::Access::Look);
     assert_eq!(needed("/v1/quarantine/0f"), roles::Access::Operate);
 }
+
+#[test]
+fn the_reference_names_the_role_that_each_route_needs() {
+    let document: Value = admin_api::OPENAPI.parse().unwrap();
+    for (method, path) in admin_api::ROUTES {
+        let operation = &document["paths"][path][method];
+        // A route that is passed on has no role of its own, and an open one has none at all.
+        let has_role = !path.ends_with("{route}") && operation["security"] != json!([{}]);
+        let needed = roles::needed(&method.to_uppercase().parse().unwrap(), path).as_str();
+        let told = operation["x-role"].as_str();
+        assert_eq!(told, has_role.then_some(needed), "`x-role` of {method} {path}");
+    }
+}
