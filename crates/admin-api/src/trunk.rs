@@ -30,6 +30,18 @@ pub struct TrunkStatus {
     pub logins_refused: u64,
 }
 
+impl TrunkStatus {
+    /// The reason for people. A trunk that is new or was just changed has had no problem yet.
+    #[must_use]
+    pub fn why_unregistered(&self) -> &str {
+        match &self.problem {
+            Some(problem) => problem,
+            None if self.state == TrunkState::Unknown => "no site says how it stands",
+            None => "the carrier has not answered a REGISTER yet",
+        }
+    }
+}
+
 /// How the registration of a trunk stands.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

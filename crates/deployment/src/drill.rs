@@ -144,7 +144,7 @@ fn site(home: &Home, layout: &Layout, site: u16) -> Outcome<String> {
             .iter()
             .filter(|it| !matches!(it.state, TrunkState::Registered | TrunkState::Static));
         faults.extend(trunks.map(|it| {
-            let why = it.problem.as_deref().unwrap_or("no site says how it stands");
+            let why = it.why_unregistered();
             format!("the trunk `{}` is not registered: {why}", it.name)
         }));
         let silent = it.peers.iter().filter(|(_, peer)| !peer.alive && !it.return_state.is_empty());

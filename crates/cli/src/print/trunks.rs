@@ -9,6 +9,9 @@ pub(super) fn add(lines: &mut Lines, trunks: &[TrunkStatus]) {
         let mut parts = vec![match trunk.state {
             TrunkState::Unknown => "its registration is NOT KNOWN".to_owned(),
             TrunkState::Static => "needs no registration".to_owned(),
+            TrunkState::Unregistered if trunk.problem.is_none() => {
+                format!("NOT REGISTERED, {}", trunk.why_unregistered())
+            }
             TrunkState::Unregistered => "NOT REGISTERED".to_owned(),
             TrunkState::Registered => {
                 format!("registered at {}", trunk.registrar.as_deref().unwrap_or_default())

@@ -79,7 +79,7 @@ fn stores(found: &mut Found, status: &StatusReply) {
 fn carriers(found: &mut Found, status: &StatusReply) {
     for trunk in status.trunks.iter().filter(|it| it.state == TrunkState::Unregistered) {
         let what = format!("is not registered at trunk {}", trunk.name);
-        let why = trunk.problem.clone().unwrap_or_default();
+        let why = trunk.why_unregistered();
         found.say(C::TrunkNotRegistered, alarm_if(trunk.failures > 0), &what, why);
     }
     let mut groups: BTreeMap<&str, Vec<&NextHop>> = BTreeMap::new();

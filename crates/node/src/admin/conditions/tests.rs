@@ -150,3 +150,15 @@ fn a_site_that_would_not_listen_to_its_balancer_or_hides_an_engine_is_not_well()
         assert_eq!(raised(|it| it.all = found), expected);
     }
 }
+
+#[test]
+fn a_trunk_that_is_not_registered_has_a_reason_before_its_first_failure() {
+    for (problem, reason) in
+        [(None, "the carrier has not answered a REGISTER yet"), (Some("403 No"), "403 No")]
+    {
+        let trunk = json!({ "state": "unregistered", "problem": problem });
+        let mut found = Found::of_site(1);
+        process::look(&mut found, &status(json!({ "trunks": [trunk] })));
+        assert_eq!(found.all[0].detail, reason);
+    }
+}
