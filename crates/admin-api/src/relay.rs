@@ -12,7 +12,7 @@ pub struct RelayStatus {
     pub name: String,
     /// The address of its control port.
     pub control: String,
-    /// The site that it stands at; absent at an edge.
+    /// The site that prefers it, which need not be where it stands; absent at an edge.
     pub site: Option<u16>,
     /// `unknown`, `alive` or `silent`.
     pub state: HopState,

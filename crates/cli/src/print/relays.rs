@@ -1,4 +1,4 @@
-//! Prints the relays of sound, one on each line.
+//! Prints the media relays, one on each line.
 
 use admin_api::{HopState, RelayStatus};
 
@@ -6,7 +6,8 @@ use super::{Lines, span};
 
 pub(super) fn add(lines: &mut Lines, relays: &[RelayStatus]) {
     for RelayStatus { name, control, site, state, for_ms, sessions, .. } in relays {
-        let place = site.map_or("an edge".into(), |site| format!("site {site}"));
+        // In a deployment, each site may prefer the relay that stands at the other one.
+        let place = site.map_or("at an edge".into(), |site| format!("preferred by site {site}"));
         let state = match state {
             HopState::Alive => format!("answers, for {}", span(*for_ms)),
             HopState::Silent => format!("SILENT for {}", span(*for_ms)),
@@ -14,7 +15,23 @@ pub(super) fn add(lines: &mut Lines, relays: &[RelayStatus]) {
         };
         lines.add(
             "relay",
-            format!("{name} ({control}) at {place}: {state}; {sessions} sessions begun"),
+            format!("{name} ({control}) {place}: {state}; {sessions} sessions begun"),
+        );
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_site_of_a_relay_is_not_told_as_its_place() {
+        let mut lines = Lines(String::new());
+        add(&mut lines, &[Some(2), None].map(|site| RelayStatus { site, ..Default::default() }));
+        let text = lines.0;
+        assert!(
+            text.contains(" preferred by site 2: ") && text.contains(" at an edge: "),
+            "{text}"
         );
     }
 }
