@@ -4,9 +4,9 @@
 pub(crate) mod call;
 mod phone;
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use admin_api::{HopState, Overview, StatusReply, TrunkState};
+use admin_api::{Finding, HopState, Overview, StatusReply, TrunkState};
 use node_config::sections::users::account;
 use node_stores::directory::{Store, USER};
 use serde::Serialize;
@@ -22,6 +22,18 @@ use crate::{About as _, Outcome, identity, now_s, within};
 pub(crate) const NAME: &str = "rehome-drill";
 /// What has just started gets so long to be found in order.
 const PATIENCE_S: u64 = 8;
+/// A balancer finds a site healthy when all have heard it for 30 s.
+const RECOVERY_S: u64 = 30 + PATIENCE_S;
+const ASK_EVERY: Duration = Duration::from_millis(500);
+/// With one of these conditions, an edge could not be relied on when a site dies.
+const EDGE_FAULTS: [&str; 6] = [
+    "WitnessAway",
+    "BalancerAway",
+    "EngineDown",
+    "SiteDead",
+    "SiteSuspected",
+    "TakeoverWouldNotFit",
+];
 /// Each further host of the file waits so much longer for a scheduled drill of those before it.
 const STAND_IN_AFTER_S: u64 = 180;
 
@@ -169,19 +181,29 @@ fn site(home: &Home, layout: &Layout, site: u16) -> Outcome<String> {
 fn edge(home: &Home, layout: &Layout, host: &Host) -> Outcome<String> {
     let admin = layout.processes_of(host)[0].admin;
     let client = home.client(admin)?.waiting(Duration::from_secs(5));
-    let overview: Overview =
-        client.get("/v1/overview").map_err(|_| format!("no answer from {admin}"))?;
-    let conditions = [
-        "WitnessAway",
-        "BalancerAway",
-        "EngineDown",
-        "SiteDead",
-        "SiteSuspected",
-        "TakeoverWouldNotFit",
-    ];
-    let found =
-        overview.findings.into_iter().filter(|it| conditions.contains(&it.condition.as_str()));
-    verdict(found.map(|it| it.title).collect(), "hears both sites and a witness".into())
+    hearing(RECOVERY_S, || {
+        let overview = client.get::<Overview>("/v1/overview");
+        Ok(overview.map_err(|_| format!("no answer from {admin}"))?.findings)
+    })
+}
+
+/// Judges the findings of an edge. A site that has just joined or returned is recovering, which
+/// ends by itself, so that is waited for while nothing else is wrong.
+fn hearing(wait_s: u64, mut findings: impl FnMut() -> Outcome<Vec<Finding>>) -> Outcome<String> {
+    let until = Instant::now() + Duration::from_secs(wait_s);
+    loop {
+        let (recovering, others): (Vec<_>, Vec<_>) =
+            findings()?.into_iter().partition(|it| it.condition == "SiteRecovering");
+        let faults = others.into_iter().filter(|it| EDGE_FAULTS.contains(&it.condition.as_str()));
+        let mut faults: Vec<_> = faults.map(|it| it.title).collect();
+        if recovering.is_empty() || !faults.is_empty() || Instant::now() >= until {
+            faults.extend(
+                recovering.iter().map(|it| format!("Site {} is still recovering", it.site)),
+            );
+            return verdict(faults, "hears both sites and a witness".into());
+        }
+        std::thread::sleep(ASK_EVERY);
+    }
 }
 
 /// Makes two users, and has a host call from one to the other. A moving address leads to a chosen
@@ -225,3 +247,6 @@ fn add_users(
     store.write(entries.to_vec())?;
     Ok(entries.into_iter().map(|(key, _)| (key, None)).collect())
 }
+
+#[cfg(test)]
+mod tests;
