@@ -109,6 +109,11 @@ pub(crate) fn is_pinned(store: &Store, name: &str, pinned: &str) -> bool {
     matches!(Member::get(store, name), Ok(Some(member)) if pin(&member.ca) == pinned)
 }
 
+/// Why there is no link to a host that is only in the file.
+pub(crate) fn not_joined(name: &str) -> String {
+    format!("it has not joined: `rehome invite {name}` gives the command")
+}
+
 /// The client's end.
 pub(crate) struct Link {
     pub(crate) stream: StreamOwned<ClientConnection, TcpStream>,
@@ -142,8 +147,7 @@ impl Link {
     /// Connects to a host of the deployment.
     pub(crate) fn to(home: &Home, store: &Store, name: &str) -> Outcome<Self> {
         let layout = Layout::of(&store.settings()?)?;
-        let absent = || format!("it has not joined: `rehome invite {name}` gives the command");
-        let member = Member::get(store, name)?.ok_or_else(absent)?;
+        let member = Member::get(store, name)?.ok_or_else(|| not_joined(name))?;
         Self::open(
             layout.at(layout.host(name)?, port::SERVICE),
             &pin(&member.ca),

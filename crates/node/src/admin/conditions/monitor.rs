@@ -17,6 +17,8 @@ use super::{Found, probes, process};
 use crate::admin::{Ask, Owner, Refusal, answer_to};
 
 const LOOK_EVERY: Duration = Duration::from_secs(5);
+/// An operator looks right after `join`, `apply` or `drill`, and must not be told what was before.
+const SERVICE_EVERY: Duration = Duration::from_millis(200);
 
 pub(crate) struct Monitor {
     owner: Owner,
@@ -43,23 +45,23 @@ impl Monitor {
     }
 
     pub(crate) fn start(self: &Arc<Self>, config: &Config, mixers: Arc<Mixers>) {
-        self.repeat((), |monitor, ()| async move {
+        self.repeat(LOOK_EVERY, (), |monitor, ()| async move {
             if let Ok(status) = monitor.status().await {
                 monitor.seen().trends.note(&status);
             }
         });
-        self.repeat(probes::folders(config), |monitor, folders| async move {
+        self.repeat(LOOK_EVERY, probes::folders(config), |monitor, folders| async move {
             let disks = spawn_blocking(|| probes::measure(folders)).await;
             monitor.seen().disks = disks.unwrap_or_default();
         });
         if config.role.has_engine() {
-            self.repeat(mixers, |monitor, mixers| async move {
+            self.repeat(LOOK_EVERY, mixers, |monitor, mixers| async move {
                 let mixers = mixers.probe().await;
                 monitor.seen().mixers = mixers;
             });
         }
         if let Some(member) = config.member.as_ref().filter(|_| !config.role.is_of_site()) {
-            self.repeat(member.home.join(CONDITIONS), |monitor, file| async move {
+            self.repeat(SERVICE_EVERY, member.home.join(CONDITIONS), |monitor, file| async move {
                 let read =
                     spawn_blocking(|| serde_json::from_slice(&std::fs::read(file).ok()?).ok());
                 let findings = read.await.ok().flatten();
@@ -68,14 +70,14 @@ impl Monitor {
         }
         // Only a balancer compares the settings of engines.
         if config.role.has_engine() && config.sip.as_ref().is_some_and(|sip| sip.edge.is_some()) {
-            self.repeat((), |monitor, ()| async move {
+            self.repeat(LOOK_EVERY, (), |monitor, ()| async move {
                 let digest = monitor.settings.digests().await.ok().map(|it| it.whole());
                 monitor.seen().settings = digest;
             });
         }
     }
 
-    fn repeat<T, F>(self: &Arc<Self>, with: T, look: fn(Arc<Self>, T) -> F)
+    fn repeat<T, F>(self: &Arc<Self>, every: Duration, with: T, look: fn(Arc<Self>, T) -> F)
     where
         T: Clone + Send + 'static,
         F: Future<Output = ()> + Send + 'static,
@@ -85,7 +87,7 @@ impl Monitor {
             loop {
                 let looking = look(monitor.clone(), with.clone());
                 looking.await;
-                tokio::time::sleep(LOOK_EVERY).await;
+                tokio::time::sleep(every).await;
             }
         });
     }
