@@ -9,9 +9,6 @@ pub(super) fn add(lines: &mut Lines, trunks: &[TrunkStatus]) {
         let mut parts = vec![match trunk.state {
             TrunkState::Unknown => "its registration is NOT KNOWN".to_owned(),
             TrunkState::Static => "needs no registration".to_owned(),
-            TrunkState::Unregistered if trunk.problem.is_none() => {
-                format!("NOT REGISTERED, {}", trunk.why_unregistered())
-            }
             TrunkState::Unregistered => "NOT REGISTERED".to_owned(),
             TrunkState::Registered => {
                 format!("registered at {}", trunk.registrar.as_deref().unwrap_or_default())
@@ -19,6 +16,9 @@ pub(super) fn add(lines: &mut Lines, trunks: &[TrunkStatus]) {
         }];
         parts.extend(trunk.site.map(|site| format!("kept by site {site}")));
         parts.extend(trunk.problem.as_ref().map(|problem| format!("last failure: {problem}")));
+        if trunk.state == TrunkState::Unregistered && trunk.problem.is_none() {
+            parts.push(trunk.why_unregistered().into());
+        }
         parts.extend(trunk.next_in_s.map(|time| format!("next REGISTER in {time} s")));
         let refused = Some(trunk.logins_refused).filter(|count| *count > 0);
         parts.extend(refused.map(|count| format!("failed logins: {count}")));
