@@ -32,7 +32,7 @@ pub struct Attempt {
     pub to: String,
     /// The peer or address that it came from; empty if Rehome began it.
     pub source: String,
-    /// `ringing`, `talking`, `ended`, `cancelled`, `failed` or `login refused`.
+    /// `challenged`, `ringing`, `talking`, `ended`, `cancelled`, `failed` or `login refused`.
     pub state: String,
     /// That of the last response; 0 without one.
     pub status: u16,

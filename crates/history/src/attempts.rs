@@ -88,6 +88,13 @@ impl Exchange<'_> {
         self.response.map_or(0, |it| it.status)
     }
 
+    /// When a request without credentials was asked for them.
+    fn challenged_at_us(&self) -> Option<u64> {
+        self.response
+            .filter(|it| is_challenge(it) && !self.request.has_credentials)
+            .map(|it| it.at_us)
+    }
+
     fn reason(&self) -> String {
         let Some(response) = self.response else { return "no response".into() };
         let cause = match (&response.cause, is_challenge(response), self.request.has_credentials) {
@@ -145,13 +152,16 @@ impl<'a> Proofs<'a> {
         Self { all: all.map(|it| (&it.from[..], &it.address[..], it.at_us)).collect(), now_us }
     }
 
-    /// Whether this is a first challenge that has been answered, or still may be.
-    fn excuse(&self, Exchange { request, response }: &Exchange<'a>) -> bool {
-        response.filter(|it| is_challenge(it) && !request.has_credentials).is_some_and(|it| {
-            let (at, until) =
-                (|us| (&request.from[..], &request.address[..], us), it.at_us + ANSWERED_WITHIN_US);
-            self.now_us < until || self.all.range(at(it.at_us)..at(until)).next().is_some()
-        })
+    /// Whether this is a first challenge that has been answered.
+    fn answer(&self, exchange: &Exchange<'a>) -> bool {
+        let at = |us| (&exchange.request.from[..], &exchange.request.address[..], us);
+        let is_followed = |us| self.all.range(at(us)..at(us + ANSWERED_WITHIN_US)).next().is_some();
+        exchange.challenged_at_us().is_some_and(is_followed)
+    }
+
+    /// Whether this is a first challenge that still may be answered.
+    fn may_follow(&self, exchange: &Exchange<'_>) -> bool {
+        exchange.challenged_at_us().is_some_and(|us| self.now_us < us + ANSWERED_WITHIN_US)
     }
 }
 
@@ -172,7 +182,7 @@ fn call(lines: &[&SipLine], proofs: &Proofs<'_>) -> Option<Attempt> {
         .partition(|it| it.request.is_inbound);
     let answered = legs.iter().find(|it| it.status() / 100 == 2);
     let main = callers.first().or(answered).or(legs.last())?;
-    if proofs.excuse(main) {
+    if proofs.answer(main) {
         return None;
     }
     let mut byes = lines.iter().filter(|it| it.method == "BYE" && it.status == 0);
@@ -191,6 +201,8 @@ fn call(lines: &[&SipLine], proofs: &Proofs<'_>) -> Option<Attempt> {
             Attempt { duration_ms, ..main.attempt("ended", format!("{by} hung up{cause}")) }
         }
         (487, _) => main.attempt("cancelled", "the caller gave up".into()),
+        // A carrier gives up at once, and whoever looks for its call then must find it.
+        _ if proofs.may_follow(main) => main.attempt("challenged", main.refusal(&legs)),
         _ => main.attempt("failed", main.refusal(&legs)),
     };
     let answers = lines.iter().filter(|it| (180..300).contains(&it.status));
@@ -208,7 +220,7 @@ fn call(lines: &[&SipLine], proofs: &Proofs<'_>) -> Option<Attempt> {
 pub fn refused_logins(lines: &[SipLine], now_us: u64) -> Vec<Attempt> {
     let (mut last, proofs) = (BTreeMap::new(), Proofs::among(lines, now_us));
     for it in exchanges(lines.iter(), "REGISTER") {
-        if it.status() >= 300 && !proofs.excuse(&it) {
+        if it.status() >= 300 && !proofs.answer(&it) && !proofs.may_follow(&it) {
             let legs = (!it.request.is_inbound).then_some(it);
             let attempt = it.attempt("login refused", it.refusal(legs.as_slice()));
             last.insert((&it.request.from, &it.request.peer, it.reason()), attempt);

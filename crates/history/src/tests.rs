@@ -63,8 +63,12 @@ fn a_call_is_told_once_with_who_refused_or_ended_it() {
 #[test]
 fn a_challenge_is_a_failure_only_if_nothing_follows() {
     let challenged = lines(&SENT_ON[..2]);
-    assert_eq!(calls(&challenged, 3 * SECOND), []);
-    assert_eq!(calls(&challenged, LATER)[0].reason, "Rehome: 407 Who (no password followed)");
+    for (now_us, state) in [(2 * SECOND, "challenged"), (LATER, "failed")] {
+        let [call] = &calls(&challenged, now_us)[..] else { panic!("no call is {state}") };
+        assert_eq!([&call.state, &call.reason], [state, "Rehome: 407 Who (no password followed)"]);
+    }
+    let anew = lines(&[SENT_ON[0], SENT_ON[1], &SENT_ON[2].replace(">a", ">c")]);
+    assert!(matches!(&calls(&anew, 3 * SECOND)[..], [call] if call.state == "ringing"));
     let login = lines(&[
         ">a REGISTER sip:d|1 REGISTER",
         "<a SIP/2.0 401 Who|1 REGISTER",
