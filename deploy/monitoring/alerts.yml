@@ -205,7 +205,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} has given up copies of CDRs'
-          description: Save the accounting files of the site that made them.
+          description: Save the CDR files of the site that made them.
       - alert: RehomeRegistrationsNotKept
         expr: increase(rehome_events_total{name="keep_file_failed"}[10m]) > 0
         labels: {severity: warning}

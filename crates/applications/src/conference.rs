@@ -30,11 +30,11 @@ pub struct Room {
     pub number: String,
     /// What callers must enter: 1 to 16 digits.
     pub pin: Option<String>,
-    /// The sound that asks for the pin. Default: a tone.
+    /// The prompt that asks for the pin. Default: a tone.
     pub ask_pin: Option<String>,
-    /// The sound after a wrong pin. Default: a tone.
+    /// The prompt after a wrong pin. Default: a tone.
     pub wrong_pin: Option<String>,
-    /// The sound before a caller enters. Default: a tone.
+    /// The prompt before a caller enters. Default: a tone.
     pub welcome: Option<String>,
 }
 

@@ -63,7 +63,7 @@ pub struct Menu {
     pub otherwise: Goal,
     /// When it is open.
     pub hours: Hours,
-    /// The sounds while it is closed.
+    /// The prompts while it is closed.
     pub closed_prompt: Vec<String>,
     /// Where a caller goes after them.
     pub closed: Goal,

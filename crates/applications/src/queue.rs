@@ -27,7 +27,7 @@ pub struct Queue {
     pub number: String,
     /// Up to 50 users of the first domain, or numbers. 12 ring at a time.
     pub agents: Vec<String>,
-    /// A sound that is played first.
+    /// A prompt that is played first.
     pub welcome: Option<String>,
     /// The music on hold, which repeats. Default: three tones.
     pub music: Option<String>,

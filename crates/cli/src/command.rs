@@ -73,7 +73,7 @@ pub enum Command {
     #[command(after_help = "Examples:\n  rehome sites\n  \
         rehome sites --admin http://127.0.9.1:8080 --json")]
     Sites(Target),
-    /// What crosses between this site and others, summed over the site's processes.
+    /// What is replicated between this site and others, summed over the site's processes.
     #[command(after_help = "Examples:\n  rehome statistics\n  \
         rehome statistics --admin http://10.0.0.5:8080,http://10.0.0.6:8080 --json")]
     Statistics(StatisticsArguments),
@@ -98,7 +98,7 @@ pub enum Command {
         /// Where the page before said that the next one starts.
         #[arg(long)]
         cursor: Option<String>,
-        /// Only calls whose newest state has yet to cross: those at risk, and those in set-up.
+        /// Only calls whose newest state is not replicated yet: those at risk, and those in set-up.
         #[arg(long)]
         marked: bool,
         /// Lists every record that the node holds, also registrations and subscriptions.

@@ -160,7 +160,7 @@ fn tier(lines: &mut Lines, status: &StatusReply) {
     lines.add("calls moved away", status.calls_moved_away);
     resources::add(lines, &status.subscriptions);
     lines.add("at risk", at_risk(&status.at_risk));
-    lines.add("peers", joined(status.peers.iter().map(peer)));
+    lines.add("other sites", joined(status.peers.iter().map(peer)));
     // The view of a process that is alone by its nature says nothing.
     if let Some(view) = status.view.as_ref().filter(|_| status.role == "state") {
         partitions::view(lines, view);
@@ -177,12 +177,12 @@ fn tier(lines: &mut Lines, status: &StatusReply) {
     let (calls, batches) = (crossing.calls_out, crossing.batches_out);
     let (bytes, raw) = (crossing.bytes_out, crossing.raw_bytes_out);
     let text = format!("{calls} in {batches} batches, {bytes} bytes of {raw} before compression");
-    lines.add("crossed out", text);
+    lines.add("replicated out", text);
     for (site, lag) in &status.crossing_lag {
         lag_line(lines, *site, lag);
     }
     let (calls, batches) = (crossing.calls_in, crossing.batches_in);
-    lines.add("crossed in", format!("{calls} in {batches} batches"));
+    lines.add("replicated in", format!("{calls} in {batches} batches"));
     let decided = status.hints.iter().filter(|(_, count)| **count > 0);
     lines.add("hints", joined(decided.map(|(reason, count)| format!("{reason} {count}"))));
     let (activated, back) = (status.activated, status.handed_back);
@@ -207,7 +207,7 @@ fn lag_line(lines: &mut Lines, site: u16, lag: &CrossingLag) {
         Some(ms) => format!("within {}", span(ms)),
         None => "in longer than is counted".to_owned(),
     });
-    lines.add("crossing lag", format!("to site {site}: half {half}, 99 of 100 {most}"));
+    lines.add("replication lag", format!("to site {site}: half {half}, 99 of 100 {most}"));
 }
 
 fn queue(queue: &QueueStatus) -> String {
@@ -265,7 +265,7 @@ pub(crate) fn sites(sites: &SitesReply) -> String {
         };
         let text =
             format!("{state}, {}, encrypted: {encrypted}, its calls wake: {wakes}", seen.address);
-        lines.add("peer", text);
+        lines.add("other site", text);
     }
     numbers::of_sites(&mut lines, sites);
     if let Some(on) = &sites.evacuation {
@@ -381,12 +381,12 @@ pub(crate) fn call(story: &CallStory) -> String {
     lines.add("hints", joined(hints));
     for mark in &story.crossed {
         let newest = if mark.newest { "newest" } else { "older" };
-        lines.add("crossed", format!("site {} has {} ({newest})", mark.site, mark.stamp));
+        lines.add("replicated", format!("site {} has {} ({newest})", mark.site, mark.stamp));
     }
     for decision in &story.decisions {
         lines.add("hint", format!("to site {}: {}", decision.site, decision.words));
     }
-    lines.add("waits to cross", if story.mark.is_empty() { "no" } else { &story.mark });
+    lines.add("to be replicated", if story.mark.is_empty() { "no" } else { &story.mark });
     if let Some(engine) = story.locked_by {
         lines.add("locked by", format!("engine {engine}, {} wait", story.waiters));
     }
@@ -475,7 +475,7 @@ mod tests {
             "up for             65.4 s\n",
             "calls active       7\n",
             "at risk            1 to site 2, oldest 40 ms\n",
-            "peers              site 2 serving\n",
+            "other sites        site 2 serving\n",
         ] {
             assert!(text.contains(line), "{line:?} is not in\n{text}");
         }
@@ -533,17 +533,18 @@ mod tests {
             let (role, crossing_lag) = ("state".into(), [(2, lag(calls))].into());
             status(&StatusReply { role, crossing_lag, ..StatusReply::default() })
         };
-        let line = "crossing lag       to site 2: half within 300 ms, 99 of 100 within 300 ms\n";
+        let line = "replication lag    to site 2: half within 300 ms, 99 of 100 within 300 ms\n";
         assert!(told(5).contains(line), "{}", told(5));
         assert!(!told(0).contains("lag"), "{}", told(0));
     }
 
     #[test]
     fn what_became_of_a_hint_is_told() {
-        let words = "vetoed: it is being set up; does not cross like this".to_owned();
+        let words = "vetoed: it is being set up; is not replicated like this".to_owned();
         let decision = admin_api::HintDecision { site: 2, words, ..Default::default() };
         let text = call(&CallStory { decisions: vec![decision], ..Default::default() });
-        let line = "hint               to site 2: vetoed: it is being set up; does not cross like";
+        let line =
+            "hint               to site 2: vetoed: it is being set up; is not replicated like";
         assert!(text.contains(line), "{text}");
         let hints = [("followed".to_owned(), 7), ("forced".to_owned(), 0)].into();
         let text = status(&StatusReply { role: "all".into(), hints, ..Default::default() });

@@ -215,7 +215,7 @@ impl<S> Call<'_, S> {
         self.container.act(Action::Remember { for_ms: ms(time) })
     }
 
-    /// Names who pays in the accounting record; it is the caller otherwise.
+    /// Names who pays in the CDR; it is the caller otherwise.
     pub fn charge_to(&mut self, payer: &str) -> Result<(), Refused> {
         self.container.act(Action::ChargeTo { payer: payer.into() })
     }

@@ -37,7 +37,7 @@ pub enum Event<'a> {
     Told(&'a Value),
     /// Another site has the call now. Legs, timers and questions go on by themselves.
     TakenOver,
-    /// All sounds of a leg were played to their end.
+    /// All prompts of a leg were played to their end.
     Played(&'a str),
     /// Keys were collected, without the end key; none if the time ran out before the first.
     Collected(&'a str, &'a str),

@@ -178,7 +178,7 @@ impl Body {
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct Reply {
-    /// From 101 to 699. A 2xx to an INVITE without a text accepts the call without sound.
+    /// From 101 to 699. A 2xx to an INVITE without a text accepts the call without media.
     pub status: u16,
     /// The words behind the status, which many phones show. Without them, the usual ones.
     #[serde(default, skip_serializing_if = "Option::is_none")]

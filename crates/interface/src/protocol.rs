@@ -128,7 +128,7 @@ pub enum Happened {
         #[serde(default)]
         former_site: u16,
     },
-    /// All sounds of a leg were played to their end.
+    /// All prompts of a leg were played to their end.
     Played {
         /// The name of the leg.
         leg: String,
@@ -329,25 +329,25 @@ pub enum Action {
         /// Counted from the moment of the event; 0 takes it back.
         for_ms: u64,
     },
-    /// Names who pays in the accounting record.
+    /// Names who pays in the CDR.
     ChargeTo {
         /// Any name.
         payer: String,
     },
-    /// Ends all legs of the application, and stops its timers. Sounds of this step come first.
+    /// Ends all legs of the application, and stops its timers. Prompts of this step come first.
     End {},
-    /// Says when the sound goes through a relay.
+    /// Says when the media goes through a relay.
     Relay {
         /// In place of what the configuration says.
         when: Relay,
     },
-    /// Plays a sound to a leg, after those that were named before.
+    /// Plays a prompt to a leg, after those that were named before.
     Play {
         /// The name of the leg.
         leg: String,
         /// A file, a URL, `say:TEXT`, `keys:123#`, `stored:KEY` or `tone:HERTZ/MILLISECONDS`.
         sound: String,
-        /// It repeats until the leg talks with somebody. Other sounds interrupt it.
+        /// It repeats until the leg talks with somebody. Other prompts interrupt it.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         repeat: bool,
     },

@@ -13,7 +13,7 @@ use crate::call::ms;
 use crate::protocol::{Action, Happened};
 use crate::{Call, Refused};
 
-/// When the sound of a call goes through a relay.
+/// When the media of a call goes through a relay.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
@@ -28,19 +28,19 @@ pub enum Relay {
     Always,
 }
 
-/// Something that is done with the sound of a leg.
+/// Something that is done with the media of a leg.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Verb {
-    /// Playing sounds.
+    /// Playing prompts.
     Play,
     /// Collecting digits.
     Collect,
     /// Recording.
     Record,
-    /// Copying the sound to somebody else.
+    /// Forking the media to somebody else.
     Copy,
     /// Taking part in a conference.
     Join,
@@ -89,19 +89,19 @@ pub struct CopyOptions {
 }
 
 impl<S> Call<'_, S> {
-    /// Says when the sound goes through a relay, in place of `media.relay` and the route.
+    /// Says when the media goes through a relay, in place of `media.relay` and the route.
     pub fn relay(&mut self, when: Relay) -> Result<(), Refused> {
         self.container.act(Action::Relay { when })
     }
 
-    /// Plays a sound to a leg, after those that were named before: a file below `media.sounds`, an
+    /// Plays a prompt to a leg, after those that were named before: a file below `media.sounds`, an
     /// `http(s)://` URL, `say:TEXT`, `keys:123#`, `stored:KEY` or `tone:HERTZ/MILLISECONDS`.
     /// [`Event::Played`](crate::Event::Played) follows the last one.
     pub fn play(&mut self, leg: &str, sound: &str) -> Result<(), Refused> {
         self.container.act(Action::Play { leg: leg.into(), sound: sound.into(), repeat: false })
     }
 
-    /// Repeats a sound until the leg talks with somebody. Other sounds interrupt it.
+    /// Repeats a sound until the leg talks with somebody. Other prompts interrupt it.
     pub fn play_repeating(&mut self, leg: &str, sound: &str) -> Result<(), Refused> {
         self.container.act(Action::Play { leg: leg.into(), sound: sound.into(), repeat: true })
     }

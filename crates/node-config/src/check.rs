@@ -347,7 +347,7 @@ fn sites(config: &Resolved, findings: &mut Findings<'_>) {
         if peer.id == 0 || peer.id == config.site.id {
             findings.mistake(
                 &path,
-                format!("peer {} is this site, or no site", peer.id),
+                format!("site {} is this site, or no site", peer.id),
                 "list the other sites only; they are numbered from 1 up",
             );
         }
@@ -362,7 +362,7 @@ fn sites(config: &Resolved, findings: &mut Findings<'_>) {
         if seen.insert(peer.id, ()).is_some() {
             findings.mistake(
                 &path,
-                format!("peer {} is listed twice", peer.id),
+                format!("site {} is listed twice", peer.id),
                 "remove one of the two",
             );
         }
@@ -370,11 +370,11 @@ fn sites(config: &Resolved, findings: &mut Findings<'_>) {
     match sites.backup_to {
         Some(backup) if !seen.contains_key(&backup) => findings.mistake(
             &["sites", "backup_to"],
-            format!("`backup_to = {backup}` names no peer"),
+            format!("`backup_to = {backup}` names no other site"),
             "name the `id` of one of [[sites.peer]]",
         ),
         None if config.role.has_tier() => {
-            findings.warning(&["sites"], "no `backup_to`: calls of this site cross to no other");
+            findings.warning(&["sites"], "no `backup_to`: calls of this site are not replicated");
         }
         Some(_) | None => {}
     }

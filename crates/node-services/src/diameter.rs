@@ -187,9 +187,11 @@ impl Common {
                 // before them would be masked as a number.
                 let (ours, its) = why.split_at(why.find(" (").unwrap_or(why.len()));
                 let why = format!("{ours}{}", node_base::log::redaction::text(its));
-                tracing::warn!(%url, ?why, left_out, "a peer of [service.{name}] fails");
+                tracing::warn!(%url, ?why, left_out, "a Diameter peer of [service.{name}] fails");
             }
-            (None, Some(_)) => tracing::info!(%url, "a peer of [service.{name}] takes requests"),
+            (None, Some(_)) => {
+                tracing::info!(%url, "a Diameter peer of [service.{name}] takes requests")
+            }
             (_, None) => {}
         }
         *lock(last) = trouble;

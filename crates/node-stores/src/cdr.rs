@@ -164,7 +164,7 @@ impl Writer {
                 let before = self.counts.failures.fetch_add(1, Ordering::Relaxed);
                 if before == 0 || before.is_power_of_two() {
                     let path = self.path.display();
-                    tracing::error!(%path, %error, "accounting records cannot be written");
+                    tracing::error!(%path, %error, "CDRs cannot be written");
                 }
                 // Further lines wait in the channel, which is bounded.
                 if self.is_ending.load(Ordering::Relaxed) {

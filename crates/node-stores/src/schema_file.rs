@@ -82,7 +82,7 @@ fn log_changes(before: &Schemas, after: &Schemas) {
 fn held_back(schema: u32) -> String {
     let needs = [
         (2, "new calls of applications and of [users] get 503"),
-        (3, "no sound is relayed"),
+        (3, "no media is relayed"),
         (4, "connections, PRACK, trunks and subscriptions are held back"),
         (5, "calls have the protection `steady` at most"),
     ];

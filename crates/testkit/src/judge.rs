@@ -78,7 +78,7 @@ pub(crate) fn unsteady(world: &World) -> Option<Finding> {
         end.map_or(u64::MAX, |end| end.step.now_ms.saturating_sub(step.now_ms))
     })?;
     let what = format!(
-        "`{}` said steady(false) at {} and kept the call from crossing for {} s, after which \
+        "`{}` said steady(false) at {} and kept the call unreplicated for {} s, after which \
          Rehome overruled it; until then the call would have died with its site",
         longest.step.application,
         brief(&longest.step.event),

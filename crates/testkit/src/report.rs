@@ -153,7 +153,7 @@ impl fmt::Display for Report {
         write!(
             f,
             "The engine was killed {} times and the site {} times, {} of them before a change had \
-             crossed.",
+             been replicated.",
             self.engine_kills, self.site_kills, self.not_crossed
         )?;
         if self.kills_left_out > 0 {

@@ -71,7 +71,7 @@ impl fmt::Display for Death {
             Moment::BeforePut => "before a step was stored",
             Moment::AfterPut => "after a step was stored and before its messages left",
             Moment::AfterEffects => "after the messages of a step had left",
-            Moment::Crossed => "after the call had crossed",
+            Moment::Crossed => "after the call was replicated",
         };
         write!(f, "the {victim} was killed at {:.3} s, {moment}", self.at.as_secs_f64())
     }

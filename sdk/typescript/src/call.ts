@@ -162,12 +162,12 @@ export class Call<State = Record<string, unknown>> {
     this.actions.push({ type: "remember", for_ms: whole(forMs) });
   }
 
-  /** Names who pays in the accounting record; it is the caller otherwise. */
+  /** Names who pays in the CDR; it is the caller otherwise. */
   chargeTo(payer: string): void {
     this.actions.push({ type: "charge_to", payer });
   }
 
-  /** Says when the sound goes through a relay, in place of `media.relay` and the route. */
+  /** Says when the media goes through a relay, in place of `media.relay` and the route. */
   relay(when: Relay): void {
     this.actions.push({ type: "relay", when });
   }

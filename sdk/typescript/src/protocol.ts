@@ -36,7 +36,7 @@ export interface Body {
 
 /** A response of an application. */
 export interface Reply {
-  /** From 101 to 699. A 2xx to an INVITE without a text accepts the call without sound. */
+  /** From 101 to 699. A 2xx to an INVITE without a text accepts the call without media. */
   status: number;
   /** Its headers and text. */
   body?: Body;
@@ -44,13 +44,13 @@ export interface Reply {
   reason?: string | null;
 }
 
-/** When the sound of a call goes through a relay. */
+/** When the media of a call goes through a relay. */
 export type Relay = "never" | "nat" | "always";
 
 /** The messages on the WebSocket of a copy. */
 export type StreamFormat = "raw" | "twilio";
 
-/** Something that is done with the sound of a leg. */
+/** Something that is done with the media of a leg. */
 export type Verb = "play" | "collect" | "record" | "copy" | "join";
 
 /** Gives the waiting caller to the next application, which becomes the leg `next`. */
@@ -225,33 +225,33 @@ export interface RememberAction {
   for_ms: number;
 }
 
-/** Names who pays in the accounting record. */
+/** Names who pays in the CDR. */
 export interface ChargeToAction {
   type: "charge_to";
   /** Any name. */
   payer: string;
 }
 
-/** Ends all legs of the application, and stops its timers. Sounds of this step come first. */
+/** Ends all legs of the application, and stops its timers. Prompts of this step come first. */
 export interface EndAction {
   type: "end";
 }
 
-/** Says when the sound goes through a relay. */
+/** Says when the media goes through a relay. */
 export interface RelayAction {
   type: "relay";
   /** In place of what the configuration says. */
   when: Relay;
 }
 
-/** Plays a sound to a leg, after those that were named before. */
+/** Plays a prompt to a leg, after those that were named before. */
 export interface PlayAction {
   type: "play";
   /** The name of the leg. */
   leg: string;
   /** A file, a URL, `say:TEXT`, `keys:123#`, `stored:KEY` or `tone:HERTZ/MILLISECONDS`. */
   sound: string;
-  /** It repeats until the leg talks with somebody. Other sounds interrupt it. */
+  /** It repeats until the leg talks with somebody. Other prompts interrupt it. */
   repeat?: boolean;
 }
 
@@ -639,7 +639,7 @@ export interface TakenOver {
   site?: number;
 }
 
-/** All sounds of a leg were played to their end. */
+/** All prompts of a leg were played to their end. */
 export interface Played {
   type: "played";
   /** The name of the leg. */

@@ -53,7 +53,7 @@ pub struct CdrsArguments {
     /// The nodes' token; REHOME_TOKEN when absent.
     #[arg(long)]
     pub token: Option<String>,
-    /// Prints a line of JSON for each call, with all fields of the accounting files.
+    /// Prints a line of JSON for each call, with all fields of the CDR files.
     #[arg(long)]
     pub json: bool,
     /// Prints CSV for a spreadsheet, with times in UTC.

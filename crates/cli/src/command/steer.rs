@@ -88,15 +88,15 @@ pub struct StartArguments {
 /// `rehome replication ...`
 #[derive(Clone, Debug, Subcommand)]
 pub enum ReplicationCommand {
-    /// Call states are kept back; what would have crossed is marked, and is at risk.
+    /// Call states are kept back; what is not replicated is marked, and is at risk.
     #[command(after_help = "Examples:\n  rehome replication stop --site 2")]
     Stop(SiteArguments),
-    /// They cross again, beginning with what is marked.
+    /// Replication goes on, beginning with what is marked.
     #[command(after_help = "Examples:\n  rehome replication start --site 2")]
     Start(SiteArguments),
     /// Another site keeps the copies from here on, while calls run.
     ///
-    /// Every steady call crosses to it. When it has them all, the site that kept them before is
+    /// Every steady call is copied to it. When it has them all, the site that kept them before is
     /// told and removes its copies. Until then both have some.
     #[command(after_help = "Examples:\n  rehome replication retarget --to 3 --wait")]
     Retarget(RetargetArguments),

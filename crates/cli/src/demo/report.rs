@@ -113,12 +113,12 @@ impl Report {
                 of(self.answered, self.calls),
             ),
             promise(
-                "every answered call crosses to site 2",
+                "every answered call is replicated to site 2",
                 self.crossed == self.answered,
                 of(self.crossed, self.answered),
             ),
             promise(
-                "every call that crossed survives the loss of site 1",
+                "every replicated call survives the loss of site 1",
                 self.survived == self.crossed && self.crossed > 0,
                 of(self.survived, self.crossed),
             ),
@@ -145,7 +145,7 @@ impl Report {
                 of(self.returned, self.held),
             ),
             promise(
-                "at most 4 KiB crosses per call",
+                "at most 4 KiB is replicated per call",
                 (1..=CROSSING_BYTES_MAX).contains(&self.crossing_bytes_per_call),
                 format!("{} bytes", self.crossing_bytes_per_call),
             ),
@@ -176,7 +176,7 @@ impl Report {
         };
         line("calls answered through site 1", self.answered.to_string());
         line("of these, copied to site 2 when site 1 was killed", self.crossed.to_string());
-        line("bytes that crossed per call", self.crossing_bytes_per_call.to_string());
+        line("replicated bytes per call", self.crossing_bytes_per_call.to_string());
         line("site 2 noticed after", format!("{} ms", self.noticed_ms));
         line("calls changed (re-INVITE) through site 2", self.changed_at_site_2.to_string());
         line("  half of them were answered within", format!("{:.1} ms", self.takeover_ms_p50));

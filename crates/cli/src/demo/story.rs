@@ -134,7 +134,7 @@ impl<'a> Story<'a> {
     }
 
     fn let_them_cross(&mut self, bytes_before: u64) -> Result<(), Problem> {
-        self.progress.begin("waits until they have crossed to site 2");
+        self.progress.begin("waits until they are replicated to site 2");
         let answered = self.report.answered;
         let (one, two) = (self.cluster.site(1), self.cluster.site(2));
         self.wait_counting(PATIENCE, answered, |_| {
@@ -151,7 +151,7 @@ impl<'a> Story<'a> {
             status.crossing.bytes_out.saturating_sub(bytes_before)
                 / u64::from(self.report.crossed.max(1));
         self.progress.done(format!(
-            "{} crossed, {} bytes each, {} at risk",
+            "{} replicated, {} bytes each, {} at risk",
             self.report.crossed,
             self.report.crossing_bytes_per_call,
             at_risk(&status)

@@ -35,7 +35,7 @@ pub(crate) fn warn(config: &Resolved, path: &[&str], sound: &str, findings: &mut
 }
 
 fn unplayed(sound: &str) -> String {
-    format!("the sound `{sound}` cannot be played")
+    format!("the prompt `{sound}` cannot be played")
 }
 
 /// The content of a sound that is a file.

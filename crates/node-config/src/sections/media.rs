@@ -29,7 +29,7 @@ pub struct Media {
     pub relay: interface::Relay,
     /// The folder of the files that applications play.
     pub sounds: Option<PathBuf>,
-    /// The certificates that are trusted for sounds at `https` URLs. Default: those of the system.
+    /// The certificates that are trusted for prompts at `https` URLs. Default: those of the system.
     pub ca_file: Option<PathBuf>,
     /// The text-to-speech (TTS) server for `say:`.
     pub speech: Option<super::speech::Speech>,
@@ -62,7 +62,7 @@ pub struct Relay {
     pub name: String,
     /// Address and port of its `listen-ng`.
     pub control: SocketAddr,
-    /// Address and port of its `listen-http`, for sounds above 60 kB.
+    /// Address and port of its `listen-http`, for prompts above 60 kB.
     pub http: Option<SocketAddr>,
     /// The site that it stands at. Default: it stands at an edge.
     pub site: Option<u16>,
@@ -166,7 +166,7 @@ fn check_relay(config: &Resolved, relay: &Relay, before: &[Relay], findings: &mu
     if http.is_none() && (tap.is_some() || config.media.iter().any(|all| all.sounds.is_some())) {
         findings.warning(
             &path("name"),
-            "this relay plays no sound above 60 kB (under 4 s of WAV): add `http` with its \
+            "this relay plays no prompt above 60 kB (under 4 s of WAV): add `http` with its \
              `listen-http`",
         );
     }

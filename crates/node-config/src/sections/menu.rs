@@ -23,7 +23,7 @@ const HANG_UP: &str = "hang_up";
 
 /// One `[[menu]]`.
 ///
-/// Sounds are one or a list of up to 8: files below `media.sounds`, URLs, or
+/// Prompts are one or a list of up to 8: files below `media.sounds`, URLs, or
 /// `tone:HERTZ/MILLISECONDS`.
 #[derive(Clone, Debug, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
@@ -36,17 +36,17 @@ pub struct Section {
     pub(super) number: Texts,
     /// The domain of its numbers and targets. Default: the first of `registrar.domains`.
     domain: Option<String>,
-    /// Sounds that explain the keys; a key cuts them short. Default: a tone, if there are keys.
+    /// Prompts that explain the keys; a key cuts them short. Default: a tone, if there are keys.
     prompt: Option<Texts>,
     /// The target of each DTMF key, or row of keys like `21`. Where one row begins another, `#` or
     /// a pause ends it.
     #[serde(default)]
     keys: BTreeMap<String, String>,
-    /// Sounds after a wrong key. Default: a low tone.
+    /// Prompts after a wrong key. Default: a low tone.
     invalid: Option<Texts>,
-    /// Sounds that are repeated while the target rings. Default: a ringing tone.
+    /// Prompts that are repeated while the target rings. Default: a ringing tone.
     ringing: Option<Texts>,
-    /// Sounds before the call ends, when the target has not taken it. Default: a busy tone.
+    /// Prompts before the call ends, when the target has not taken it. Default: a busy tone.
     busy: Option<Texts>,
     /// How long a key is waited for, 1 to 120. Default: `5`.
     wait_s: Option<u32>,
@@ -64,7 +64,7 @@ pub struct Section {
     #[serde(default)]
     #[cfg_attr(test, schemars(with = "Vec<serde_json::Value>"))]
     holidays: Vec<toml::Value>,
-    /// The sounds while it is closed.
+    /// The prompts while it is closed.
     closed_prompt: Option<Texts>,
     /// The target while it is closed. Default: `hang_up`.
     closed: Option<String>,
@@ -172,7 +172,7 @@ impl Reader<'_, '_> {
         let is_mute =
             menu.keys.is_empty() && menu.prompt.is_empty() && menu.closed_prompt.is_empty();
         if !is_mute && self.config.media.is_none() {
-            let what = "a menu with keys or sounds needs a relay".into();
+            let what = "a menu with keys or prompts needs a relay".into();
             self.mistake(&[], what, "add [[media.relays]] with `name`, `control` and `tap`");
         } else if !menu.keys.is_empty() && !crate::check::prompts::has_taps(self.config) {
             let what = "a relay without `tap` hears no keys, so only those sent by INFO count";
@@ -277,7 +277,7 @@ impl Reader<'_, '_> {
         };
         let sounds: Vec<String> = given.iter().filter(|it| !it.is_empty()).cloned().collect();
         if sounds.len() > SOUNDS_MAX {
-            let what = format!("`{key}` has more than {SOUNDS_MAX} sounds");
+            let what = format!("`{key}` has more than {SOUNDS_MAX} prompts");
             self.mistake(&[key], what, "join them into one file");
         }
         for sound in &sounds {

@@ -34,7 +34,7 @@ pub struct Sites {
     /// Other sites connect here (TCP).
     pub listen: SocketAddr,
     /// This site's backup site, which keeps dormant copies of its calls. Without it, nothing is
-    /// replicated. The `id` of a peer.
+    /// replicated. A `sites.peer.id`.
     pub backup_to: Option<u16>,
     /// What the death of this site loses. `acknowledged`: nothing while the link is protected,
     /// because a message that promises something waits until the backup site has its state.

@@ -68,7 +68,7 @@ impl Relay {
         }
         let Some(http) = &self.http else {
             let name = &self.config.name;
-            let why = format!("the sound is too long for a datagram: give `{name}` its `http`");
+            let why = format!("the prompt is too long for a datagram: give `{name}` its `http`");
             return Err(Error::Refused(why));
         };
         crate::ng::decode(&post(http, message).await.map_err(Error::Silent)?).map(|_| ms)

@@ -19,7 +19,7 @@ pub(super) async fn meet(session: &Session<'_>, said: Said<'_>) -> Result<String
     let is_sound = |media: &MediaLine<'_>| media.kind == "audio" && media.port != 0;
     let (taken, offered) = (Sdp::of(said.sdp).streams().enumerate())
         .find_map(|(index, stream)| Some((index, stream.media().filter(is_sound)?)))
-        .ok_or_else(|| Error::bad_sdp("the phone offers no sound"))?;
+        .ok_or_else(|| Error::bad_sdp("the phone offers no audio"))?;
     let offer = session.offer(said, Profile::Rtp, &["PCMU"]).await?;
     let mut sdp = head(nowhere(Sdp::of(&offer).address().is_some_and(|ip| ip.is_ipv6())));
     for (index, stream) in Sdp::of(&offer).streams().enumerate() {

@@ -125,7 +125,7 @@ impl Session<'_> {
         }
         let reply = self.relay.ng.ask(&command).await?;
         let sdp = reply["sdp"].as_str().filter(|sdp| !sdp.is_empty()).map(str::to_owned);
-        sdp.ok_or_else(|| Error::Refused("the relay gave no session description".into()))
+        sdp.ok_or_else(|| Error::Refused("the relay gave no SDP".into()))
     }
 
     /// All that the relay knows of the session.

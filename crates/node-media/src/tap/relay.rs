@@ -54,7 +54,7 @@ impl AtRelay {
         };
         let (tag, own) = (crate::ng::tag(self.party), self.own_tag());
         let (Some(media), Some(near)) = (audio(tag), port(tag)) else {
-            return Err(Error::Refused("the leg has no sound".into()));
+            return Err(Error::Refused("the leg has no media".into()));
         };
         let is_subscribed = list(&reply["tags"][tag]["subscribers"]).any(|it| it["tag"] == own);
         Ok(Seen {

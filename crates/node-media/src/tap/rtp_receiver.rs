@@ -224,5 +224,5 @@ struct Known {
 }
 
 fn no_way(error: std::io::Error) -> Error {
-    Error::Silent(format!("there is no socket towards the relay's sound: {error}"))
+    Error::Silent(format!("there is no socket for the relay's media: {error}"))
 }

@@ -94,7 +94,7 @@ impl Sources {
         })?;
         let read = timeout(READ_WITHIN, read(file, question)).await.map_err(|_| Refusal {
             status: 503,
-            error: "its accounting files are still being indexed: ask again".into(),
+            error: "its CDR files are still being indexed: ask again".into(),
         })?;
         read.map_err(|why| Refusal { status: 500, error: format!("CDRs cannot be read: {why}") })
     }

@@ -96,10 +96,10 @@ impl Opened {
         if self.shared.0.voicemail.has_lamps
             && let Err(Refusal { error, .. }) = self.show().await
         {
-            tracing::debug!(user = self.user.resource(), error, "the lamp of this box is stale");
+            tracing::debug!(user = self.user.resource(), error, "the MWI of this box is stale");
             tracing::warn!(
                 error = node_base::log::redaction::text(&error),
-                "a voicemail lamp was not set"
+                "the MWI of a voicemail box was not set"
             );
         }
         Ok(StatusCode::NO_CONTENT)

@@ -43,7 +43,7 @@ pub(crate) struct Arguments {
     /// An event of a program that is told to each call once it is answered.
     #[arg(long, value_name = "JSON", value_parser = json)]
     tell_in_call: Option<Value>,
-    /// Groups of keys. Each is pressed by the next phone whose keys the application collects.
+    /// Groups of DTMF digits. Each is sent by the next phone from which the application collects.
     #[arg(long, value_name = "KEYS", value_delimiter = ',', value_parser = keys)]
     press: Vec<String>,
     /// Kills the relay when each call has begun, and again while it is answered.

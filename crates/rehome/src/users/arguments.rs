@@ -125,7 +125,7 @@ pub(super) struct Fields {
     /// For how long the phones ring.
     #[arg(long, value_name = "SECONDS")]
     ring_s: Option<u32>,
-    /// When the sound of the user's calls goes through a relay.
+    /// When the media of the user's calls goes through a relay.
     #[arg(long, value_parser = ["never", "nat", "always"])]
     relay: Option<String>,
 }

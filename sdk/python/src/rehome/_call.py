@@ -152,11 +152,11 @@ class Call(Generic[State]):
         self.actions.append({"type": "remember", "for_ms": _ms(seconds)})
 
     def charge_to(self, payer: str) -> None:
-        """Names who pays in the accounting record; it is the caller otherwise."""
+        """Names who pays in the CDR; it is the caller otherwise."""
         self.actions.append({"type": "charge_to", "payer": payer})
 
     def relay(self, when: Relay) -> None:
-        """Says when the sound goes through a relay, in place of `media.relay` and the route."""
+        """Says when the media goes through a relay, in place of `media.relay` and the route."""
         self.actions.append({"type": "relay", "when": when})
 
     def play(self, leg: str, sound: str, *, repeat: bool = False) -> None:

@@ -50,7 +50,7 @@ class Reply(TypedDict):
     """A response of an application."""
 
     status: int
-    """From 101 to 699. A 2xx to an INVITE without a text accepts the call without sound."""
+    """From 101 to 699. A 2xx to an INVITE without a text accepts the call without media."""
     body: NotRequired[Body]
     """Its headers and text."""
     reason: NotRequired[str | None]
@@ -62,7 +62,7 @@ Relay = Literal[
     "nat",
     "always",
 ]
-"""When the sound of a call goes through a relay."""
+"""When the media of a call goes through a relay."""
 
 
 StreamFormat = Literal[
@@ -79,7 +79,7 @@ Verb = Literal[
     "copy",
     "join",
 ]
-"""Something that is done with the sound of a leg."""
+"""Something that is done with the media of a leg."""
 
 
 class NextAction(TypedDict):
@@ -271,7 +271,7 @@ class RememberAction(TypedDict):
 
 
 class ChargeToAction(TypedDict):
-    """Names who pays in the accounting record."""
+    """Names who pays in the CDR."""
 
     type: Literal["charge_to"]
     payer: str
@@ -279,13 +279,13 @@ class ChargeToAction(TypedDict):
 
 
 class EndAction(TypedDict):
-    """Ends all legs of the application, and stops its timers. Sounds of this step come first."""
+    """Ends all legs of the application, and stops its timers. Prompts of this step come first."""
 
     type: Literal["end"]
 
 
 class RelayAction(TypedDict):
-    """Says when the sound goes through a relay."""
+    """Says when the media goes through a relay."""
 
     type: Literal["relay"]
     when: Relay
@@ -293,7 +293,7 @@ class RelayAction(TypedDict):
 
 
 class PlayAction(TypedDict):
-    """Plays a sound to a leg, after those that were named before."""
+    """Plays a prompt to a leg, after those that were named before."""
 
     type: Literal["play"]
     leg: str
@@ -301,7 +301,7 @@ class PlayAction(TypedDict):
     sound: str
     """A file, a URL, `say:TEXT`, `keys:123#`, `stored:KEY` or `tone:HERTZ/MILLISECONDS`."""
     repeat: NotRequired[bool]
-    """It repeats until the leg talks with somebody. Other sounds interrupt it."""
+    """It repeats until the leg talks with somebody. Other prompts interrupt it."""
 
 
 class CollectAction(TypedDict):
@@ -885,7 +885,7 @@ class TakenOver:
 
 @dataclass(frozen=True)
 class Played:
-    """All sounds of a leg were played to their end."""
+    """All prompts of a leg were played to their end."""
 
     type: ClassVar[str] = "played"
     leg: str

@@ -71,7 +71,7 @@ fn addresses(one: &Listener, udp: SocketAddr, table: &mut Table<'_, '_>) {
     }
     let (host, port) = one.host_and_port().unzip();
     if host.and_then(|host| host.parse().ok()).is_some_and(|ip: IpAddr| ip.is_unspecified()) {
-        table.warning("advertise", "no peer can reach this address: advertise the public one");
+        table.warning("advertise", "no client can reach this address: advertise the public one");
     }
     let port = port.filter(|port| *port != 0).unwrap_or(one.listen.port());
     if one.transport.is_websocket() && matches!(port, 5060 | 5061) {
@@ -108,7 +108,7 @@ fn certificates(one: &Listener, host: Option<&str>, table: &mut Table<'_, '_>) {
     let mut leaves = all.iter().flatten().filter_map(|one| one.cert.first());
     if let Some(host) = host.filter(|host| !leaves.any(|leaf| node_tls::names(leaf, host))) {
         let what = format!(
-            "no certificate names `{host}`, which this listener advertises: a peer that connects \
+            "no certificate names `{host}`, which this listener advertises: a client that connects \
              to that name refuses it"
         );
         table.warning("certificate", &what);
@@ -176,7 +176,9 @@ impl Table<'_, '_> {
         let certified = identity(certificate, key)?.read().map_err(|it| self.unusable(it)).ok()?;
         match node_tls::sip::ends_at(&certified).map(|at| at.checked_sub(UnixTime::now().as_secs()))
         {
-            Some(None) => self.warning("certificate", "the certificate has ended: peers refuse it"),
+            Some(None) => {
+                self.warning("certificate", "the certificate has ended: clients refuse it")
+            }
             Some(Some(left)) if left < ENDS_SOON.as_secs() => {
                 let what = format!("the certificate ends in {} days", left / 86_400);
                 self.warning("certificate", &what);

@@ -95,7 +95,7 @@ async fn a_phone_that_is_alone_gets_an_answer_or_an_offer_of_the_relay() {
     assert_eq!(unknown, format!("{BAD_SDP}the relay knows none of the phone's codecs"));
     assert_eq!(
         desk.meet("/s", "hello").await.unwrap_err(),
-        format!("{BAD_SDP}the phone offers no sound")
+        format!("{BAD_SDP}the phone offers no audio")
     );
     relay.wait_sessions(0);
 

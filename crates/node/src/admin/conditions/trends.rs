@@ -57,7 +57,7 @@ const RISES: &[(C, Level, &[&str], &str, &str)] = &[
         Level::Warning,
         &["replica_cdrs_dropped", "engine_cdr_copies_ignored", "engine_batches_unwritten"],
         "has given up copies of CDRs",
-        "Save the accounting files of the site that made them.",
+        "Save the CDR files of the site that made them.",
     ),
     (
         C::RegistrationsNotKept,

@@ -24,21 +24,23 @@ fn words(reason: HintReason, again_ms: Option<u64>, is_forced: bool) -> String {
         HintReason::InDoubt => "its effects may not have left: looked at when they have".into(),
         HintReason::Vetoed(veto) => {
             let then = match (again_ms, veto) {
-                (Some(ms), Veto::CloseRequests) => format!("crosses in {ms} ms if left alone"),
-                (Some(ms), _) => format!("crosses all the same in {ms} ms"),
-                (None, _) => "does not cross like this".into(),
+                (Some(ms), Veto::CloseRequests) => {
+                    format!("is replicated in {ms} ms if left alone")
+                }
+                (Some(ms), _) => format!("is replicated all the same in {ms} ms"),
+                (None, _) => "is not replicated like this".into(),
             };
             format!("vetoed: {}; {then}", veto_words(veto))
         }
         HintReason::NotAtBoundary => {
-            let then = again_ms.map_or("does not cross like this".into(), |ms| {
-                format!("crosses all the same in {ms} ms")
+            let then = again_ms.map_or("is not replicated like this".into(), |ms| {
+                format!("is replicated all the same in {ms} ms")
             });
             format!("not at a boundary, and its engine does not say why; {then}")
         }
         HintReason::Settling => {
             let ms = again_ms.unwrap_or_default();
-            format!("settling: crosses in {ms} ms if left alone")
+            format!("settling: is replicated in {ms} ms if left alone")
         }
         HintReason::Followed | HintReason::Forced => format!("goes with the next batch, {why}"),
         HintReason::LinkDown => format!("would go, {why}; the site does not answer"),
@@ -46,8 +48,8 @@ fn words(reason: HintReason, again_ms: Option<u64>, is_forced: bool) -> String {
         HintReason::Refused => format!("would go, {why}; the site takes no batch at the moment"),
         HintReason::InFlight => format!("on its way, {why}; not acknowledged"),
         HintReason::Crossed => "the site has it".into(),
-        HintReason::InDatabase => "in the database: fetched when its turn to cross comes".into(),
-        HintReason::Refill => "the site began anew without it: crosses when its turn comes".into(),
+        HintReason::InDatabase => "in the database: fetched when its turn comes".into(),
+        HintReason::Refill => "the site began anew without it: is replicated in its turn".into(),
     }
 }
 
@@ -87,9 +89,9 @@ mod tests {
     #[test]
     fn a_bound_is_told() {
         let busy = said(HintReason::Vetoed(Veto::Application), Some(1_500));
-        assert!(busy.words.ends_with("crosses all the same in 1500 ms"), "{}", busy.words);
+        assert!(busy.words.ends_with("is replicated all the same in 1500 ms"), "{}", busy.words);
         let ringing = said(HintReason::Vetoed(Veto::SetUp), None);
-        assert_eq!(ringing.words, "vetoed: it is being set up; does not cross like this");
+        assert_eq!(ringing.words, "vetoed: it is being set up; is not replicated like this");
         assert_eq!((ringing.again_ms, ringing.site), (None, 2));
     }
 }

@@ -380,7 +380,7 @@ impl ManySite {
         all
     }
 
-    /// The calls whose newest state has yet to cross, as the primaries list them.
+    /// The calls whose newest state is not replicated yet, as the primaries list them.
     fn marked(&mut self) -> Vec<CallLine> {
         self.calls("marked=true&")
     }
