@@ -20,6 +20,6 @@ fn the_last_schema_outlives_a_restart_and_a_damaged_file_stops_no_start() {
 #[test]
 fn the_warning_names_only_what_that_schema_lacks() {
     assert_eq!(held_back(4), "calls have the protection `steady` at most");
-    assert!(held_back(2).contains("sound") && !held_back(2).contains("503"));
+    assert!(held_back(2).contains("media") && !held_back(2).contains("503"));
     assert!(!held_back(call::SCHEMA - 1).is_empty() && held_back(call::SCHEMA).is_empty());
 }

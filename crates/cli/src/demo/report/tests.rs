@@ -42,7 +42,7 @@ fn a_good_report_keeps_all_promises() {
 #[test]
 fn every_promise_can_be_broken() {
     check("is answered", |report| report.answered = 7);
-    check("crosses", |report| report.crossed = 7);
+    check("is replicated to", |report| report.crossed = 7);
     check("survives", |report| report.survived = 7);
     check("was ringing", |report| report.ringing.calls = 1);
     check("being answered", |report| report.being_answered.calls = 1);
