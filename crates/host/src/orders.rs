@@ -238,7 +238,7 @@ impl<E: EngineCore> Host<E> {
     fn peer(&self, site: SiteId) -> Result<(), Refusal> {
         match self.site.peers.contains_key(&site) {
             true => Ok(()),
-            false => Err(Refusal::Bad(format!("site {} is not a peer of this site", site.0))),
+            false => Err(Refusal::Bad(format!("site {} is not among the other sites", site.0))),
         }
     }
 

@@ -36,5 +36,6 @@ mod torture;
 mod transfer;
 mod trunks;
 mod ua;
+mod unlocks;
 mod waking;
 mod world;

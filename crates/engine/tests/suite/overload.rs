@@ -142,12 +142,20 @@ fn emergency_calls_and_the_priority_calls_of_peers_are_taken() {
     let networks = vec![BOB.to_string().parse().expect("an address")];
     let peers =
         Peers([TrustedPeer { name: "p".into(), networks, ..TrustedPeer::default() }].into());
-    world.guard(admission::Config { peers, emergency: vec!["110".into()], ..Default::default() });
+    let tenant = admission::Config { emergency: vec!["999".into()], ..Default::default() };
+    let tenants = [("tenant.example".into(), tenant.into())].into();
+    world.guard(admission::Config {
+        peers,
+        tenants,
+        emergency: vec!["110".into()],
+        ..Default::default()
+    });
     world.add_engine(3);
     stand(&mut world, 3, MAX);
     let cases = [
         (ALICE, "sip:110@example.com", "", true),
         (ALICE, "sip:1-%310;phone-context=+49@example.com", "", true),
+        (ALICE, "sip:999@tenant.example", "", true),
         (ALICE, "tel:110", "", true),
         (ALICE, "URN:service:sos.fire", "", true),
         (ALICE, "sip:1100@example.com", "", false),
@@ -166,7 +174,7 @@ fn emergency_calls_and_the_priority_calls_of_peers_are_taken() {
         let status = ask(&mut world, 3, source, &request).status.code();
         assert_eq!(status != 503, is_taken, "{uri} {priority}: {status}");
     }
-    assert_eq!(world.count(|stats| stats.urgent_in_backlog), 6);
+    assert_eq!(world.count(|stats| stats.urgent_in_backlog), 7);
 }
 
 #[test]

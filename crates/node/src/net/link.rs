@@ -558,7 +558,7 @@ impl Failed {
 }
 
 fn stranger() -> Failed {
-    Failed::of(Why::Secret, "the peer has another secret, or speaks something else")
+    Failed::of(Why::Secret, "the other end has another secret, or speaks something else")
 }
 
 /// One step of the beginning of a link, which has its time.

@@ -84,10 +84,8 @@ pub(crate) fn of_site(site: &Site, now: Instant) -> StatusReply {
         shell.capture.iter().for_each(|capture| capture.count(&mut status.counters));
         status.counters.insert("history_evicted".into(), shell.history.evicted);
     }
-    if node_config::cores::engine_threads(&site.config) > 0 {
-        let time = node_base::usage::busiest_thread_time();
-        status.counters.extend(time.map(|time| ("busiest_thread_ms".into(), ms(time))));
-    }
+    let busiest = node_base::usage::busiest_thread_time();
+    status.counters.extend(busiest.map(|time| ("busiest_thread_ms".into(), ms(time))));
     status.counters.insert("logins_withheld".into(), node_clients::lockout::withheld());
     let keep_file = site.host.engine().and_then(|engine| engine.keep_file.as_ref());
     status.counters.extend(keep_file.iter().flat_map(|file| file.counters()));

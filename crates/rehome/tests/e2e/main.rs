@@ -69,6 +69,7 @@ mod steering;
 mod sweep;
 mod tenants;
 mod test_application;
+mod threads;
 mod tier_network;
 mod tier_parts_lost;
 mod tier_turns;

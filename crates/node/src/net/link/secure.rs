@@ -175,7 +175,7 @@ impl Links {
         let name =
             super::dialled_site(link).or(tls.first_peer()).and_then(|site| tls.name_of(site));
         let Some(name) = name else {
-            return Err(Failed::of(Why::Name, "no name of this peer is configured"));
+            return Err(Failed::of(Why::Name, "no name of the other end is configured"));
         };
         let connecting = async { tls.connector().connect(name, stream).await };
         let mut stream = within("the TLS handshake", connecting).await.map_err(|error| {
