@@ -18,6 +18,7 @@
 
 mod half_open;
 mod lease;
+mod room;
 mod secure;
 mod silence;
 mod users;
@@ -168,10 +169,14 @@ impl Outbox {
                         Err(_) => return Err(Broken),
                     }
                 }
-                if self.buffer.len() > self.bytes_max { Err(Broken) } else { Ok(()) }
+                if self.buffer.len() > self.bytes_max {
+                    return Err(Broken);
+                }
             }
-            To::Secure { pipe, .. } => pipe.push(&mut self.buffer, self.bytes_max),
+            To::Secure { pipe, .. } => pipe.push(&mut self.buffer, self.bytes_max)?,
         }
+        room::trim(&mut self.buffer);
+        Ok(())
     }
 }
 

@@ -145,6 +145,7 @@ async fn a_link_that_was_full_goes_on_when_the_peer_reads() {
         }
     }
     assert!(times_writable > 0);
+    assert!(!outbox.buffer().try_reclaim(1 << 20), "the room of the burst is kept");
 }
 
 #[tokio::test(flavor = "current_thread")]
