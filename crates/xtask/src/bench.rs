@@ -30,7 +30,7 @@ use clap::{Parser, Subcommand, value_parser};
 #[command(
     name = "cargo xtask bench",
     about = "Without a command: Rehome beside Kamailio and Redis in one table, with the goals. It \
-             takes about eight minutes, and exits with 0 whether or not they are met.",
+             takes about 15 minutes, and exits with 0 whether or not they are met.",
     args_conflicts_with_subcommands = true,
     after_help = "Examples:\n  cargo xtask bench --json\n  cargo xtask bench --stored --json\n  \
                   cargo xtask bench application\n  cargo xtask bench call\n  \
@@ -53,12 +53,12 @@ enum What {
     #[command(after_help = "Examples:\n  cargo xtask bench application\n  \
                   cargo xtask bench application --rate 100 --seconds 10 --json")]
     Application(application::Options),
-    /// CPU time per call beside Kamailio: in one process, and protected at two sites.
+    /// CPU and set-up time of a call beside Kamailio: in one process, at two sites, and deployed.
     ///
     /// Each round starts a fresh server, loads it with SIPp until its plateau, and counts the
-    /// seconds after that. A whole run takes about seven minutes. It ends with the two ratios, and
-    /// says whether each is at most 1.0. The exit status is 0 either way, and 1 if a server could
-    /// not be measured.
+    /// seconds after that. A whole run takes ten minutes and more. It ends with the ratios of each
+    /// form of Rehome, and says whether they meet its goals. The exit status is 0 either way, and 1
+    /// if a server could not be measured or sustained no round.
     #[command(after_help = "Examples:\n  cargo xtask bench call --json\n  \
                   cargo xtask bench call --rate 1600 --protected-rate 800 --rounds 5\n  \
                   cargo xtask bench call --only rehome --rate 1600 --profile target/call.perf")]

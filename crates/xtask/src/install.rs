@@ -38,7 +38,7 @@ pub(crate) const TEST: &[Program] = &[
     Program { name: "presence.so", package: "kamailio-presence-modules", what_for: "its users" },
     Program { name: "openssl", package: "openssl", what_for: "a key as operators make it" },
     Program { name: "secsipidx", package: "secsipidx", what_for: "STIR/SHAKEN of another make" },
-    Program { name: "rtpengine", package: "rtpengine-daemon", what_for: "the relay of sound" },
+    RELAY,
     Program { name: "promtool", package: "prometheus", what_for: "metrics and alert rules" },
     Program { name: "freeDiameterd", package: "freediameterd", what_for: "a Diameter server" },
     Program { name: "dict_dcca.fdx", package: "freediameter-extensions", what_for: "its AVPs" },
@@ -124,6 +124,10 @@ pub(crate) const CONNECTIONS: &[Program] = &[
 /// What places the calls of every bench.
 pub(crate) const LOAD: Program =
     Program { name: "sipp", package: "sip-tester", what_for: "the load" };
+
+/// What each host of a deployment runs beside Rehome.
+pub(crate) const RELAY: Program =
+    Program { name: "rtpengine", package: "rtpengine-daemon", what_for: "the relay of sound" };
 
 /// Where Debian keeps programs that are not on the PATH: PostgreSQL's, in a folder of each version.
 const POSTGRESQL: &str = "/usr/lib/postgresql";

@@ -1,15 +1,19 @@
 //! CPU time and set-up time of a call under the same SIPp load: Rehome in one process beside
-//! Kamailio, and three forms of Rehome with a backup site beside Kamailio with DMQ on two nodes.
+//! Kamailio, and four forms of Rehome with a backup site beside Kamailio with DMQ on two nodes.
 //!
 //! A call is INVITE, 180, 200, ACK, one second, BYE, 200, through a B2BUA (Rehome) or a
 //! transaction-stateful proxy with dialog state (Kamailio). The two servers of a pair take turns,
 //! in the order A B B A, so that a machine that becomes faster or slower does so for both alike.
 
+mod deployment;
+mod host;
+mod login;
 mod peers;
 mod protected;
 mod report;
 mod rig;
 mod round;
+mod waits;
 
 use std::path::{Path, PathBuf};
 
@@ -32,7 +36,7 @@ pub(crate) struct Sizes {
     /// Calls a second for kamailio and rehome; without it, the highest that both sustain.
     #[arg(long, value_parser = value_parser!(u32).range(10..=50_000))]
     rate: Option<u32>,
-    /// The same for kamailio-dmq and the servers of two sites.
+    /// The same for kamailio-dmq and the servers of two sites, which all get one rate.
     #[arg(long, value_name = "RATE", value_parser = value_parser!(u32).range(10..=50_000))]
     protected_rate: Option<u32>,
     /// How often each server is started and measured.
@@ -58,7 +62,8 @@ pub(crate) struct Options {
     #[arg(long, value_name = "FILE")]
     program: Option<PathBuf>,
     /// Goes on with Rehome's last round under `perf`, keeps the profile in this file, and prints
-    /// its top. If both pairs are measured, the second profile is in FILE.protected.
+    /// its top. Of the servers of two sites only the last one's is kept, in FILE.protected if
+    /// `rehome` is measured too.
     #[arg(long, value_name = "FILE")]
     profile: Option<PathBuf>,
     /// Prints JSON beside the table, and stores it under bench/results/.
@@ -102,6 +107,9 @@ impl Bench<'_> {
         if is_chosen(&Peer::RehomeProtected) {
             install::ensure_nats(self.root)?;
         }
+        if is_chosen(&Peer::RehomeDeployment) {
+            install::ensure(&[install::RELAY])?;
+        }
         let mut profile = profile.map(Path::to_owned);
         let mut pairs = Vec::new();
         let of_two = [
@@ -109,6 +117,7 @@ impl Bench<'_> {
             Peer::RehomeProtected,
             Peer::RehomeSteady,
             Peer::RehomeAcknowledged,
+            Peer::RehomeDeployment,
         ];
         for (group, rate) in [
             (&[Peer::Kamailio, Peer::Rehome][..], self.sizes.rate),

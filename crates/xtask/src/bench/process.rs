@@ -106,16 +106,21 @@ impl Server {
         cpu_ns(&self.child.id().to_string())
     }
 
+    /// The ids of all processes of its group.
+    pub(crate) fn members(&self) -> Result<Vec<String>, String> {
+        let of_member = |entry: std::fs::DirEntry| {
+            ticks_of(&std::fs::read_to_string(entry.path().join("stat")).ok()?, self.id())?;
+            entry.file_name().into_string().ok()
+        };
+        let entries = std::fs::read_dir("/proc").map_err(|error| format!("/proc: {error}"))?;
+        Ok(entries.flatten().filter_map(of_member).collect())
+    }
+
     /// CPU time of each thread of the whole process group.
     pub(crate) fn threads(&self) -> Result<Threads, String> {
         let mut all = BTreeMap::new();
-        for entry in
-            std::fs::read_dir("/proc").map_err(|error| format!("/proc: {error}"))?.flatten()
-        {
-            let stat = std::fs::read_to_string(entry.path().join("stat")).unwrap_or_default();
-            if ticks_of(&stat, self.id()).is_some() {
-                all.append(&mut threads_of(&entry.file_name().to_string_lossy())?);
-            }
+        for member in self.members()? {
+            all.append(&mut threads_of(&member)?);
         }
         Ok(Threads(all))
     }

@@ -20,7 +20,7 @@ pub(super) struct Profile<'a> {
 
 impl<'a> Profile<'a> {
     pub(super) fn start(servers: &[&Server], file: &'a Path) -> Result<Self, String> {
-        let ids: Vec<String> = servers.iter().map(|server| server.id().to_string()).collect();
+        let ids = servers.iter().map(|it| it.members()).collect::<Result<Vec<_>, _>>()?.concat();
         let mut perf = Command::new("perf");
         perf.args(["record", "--quiet", "--no-buildid-cache", "--pid", &ids.join(",")]);
         let perf = tie(&mut perf).stdin(Stdio::null()).arg("--output").arg(file).spawn();

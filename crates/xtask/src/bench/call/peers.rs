@@ -6,8 +6,8 @@ use std::process::Command;
 
 use clap::ValueEnum;
 
-use super::protected;
-use super::rig::{Backup, Ports, Rig, is_bound, kamcmd, serves, wait_until};
+use super::rig::{Admin, Backup, Ports, Rig, is_bound, kamcmd, serves, wait_until};
+use super::{deployment, protected};
 use crate::bench::ports;
 use crate::bench::process::Server;
 use crate::bench::site::{Folder, SECRET, write};
@@ -27,6 +27,8 @@ pub(super) enum Peer {
     RehomeAcknowledged,
     /// Two sites, each with an engine, two replicas, etcd and NATS.
     RehomeProtected,
+    /// The two hosts and the witness of `rehome init`, with edges, login and accounting.
+    RehomeDeployment,
 }
 
 impl Peer {
@@ -38,6 +40,7 @@ impl Peer {
             Self::RehomeSteady => "rehome-steady",
             Self::RehomeAcknowledged => "rehome-acknowledged",
             Self::RehomeProtected => "rehome-protected",
+            Self::RehomeDeployment => "rehome-deployment",
         }
     }
 
@@ -46,12 +49,14 @@ impl Peer {
     }
 
     /// A call may take the CPU time of this many of Kamailio's.
-    pub(super) fn goal(self) -> f64 {
+    pub(super) fn goal(self) -> Option<f64> {
         match self {
-            Self::Kamailio | Self::KamailioDmq | Self::Rehome => 1.0,
-            Self::RehomeSteady => 0.8,
-            Self::RehomeAcknowledged => 1.3,
-            Self::RehomeProtected => 1.5,
+            Self::Kamailio | Self::KamailioDmq | Self::Rehome => Some(1.0),
+            Self::RehomeSteady => Some(0.8),
+            Self::RehomeAcknowledged => Some(1.3),
+            Self::RehomeProtected => Some(1.5),
+            // It does much that its peer does not.
+            Self::RehomeDeployment => None,
         }
     }
 
@@ -61,19 +66,21 @@ impl Peer {
         (root, program): (&Path, &Path),
         (folder, files): (&Folder, &Path),
         ports: Ports,
+        rate: u32,
     ) -> Result<Rig, String> {
         match self {
             Self::Kamailio => {
                 let config = template(root, "kamailio.cfg", ports)?;
-                Ok(Rig { parts: vec![kamailio("node", files, ports, &config)?], backup: None })
+                Ok(Rig { parts: vec![kamailio("node", files, ports, &config)?], ..Rig::default() })
             }
             Self::Rehome => {
-                Ok(Rig { parts: vec![combined(program, files, 1, ports, "")?.0], backup: None })
+                Ok(Rig { parts: vec![combined(program, files, 1, ports, "")?.0], ..Rig::default() })
             }
             Self::RehomeSteady => two_sites(program, files, ports, "steady"),
             Self::RehomeAcknowledged => two_sites(program, files, ports, "acknowledged"),
             Self::KamailioDmq => two_nodes(root, files, ports),
             Self::RehomeProtected => protected::start(root, program, (folder, files), ports),
+            Self::RehomeDeployment => deployment::start(program, files, ports.callee, rate),
         }
     }
 }
@@ -116,7 +123,8 @@ fn two_sites(program: &Path, files: &Path, first: Ports, level: &str) -> Result<
         serves(home)
             && ask(home, "/v1/status").is_ok_and(|it| it["peers"]["2"]["state"] == "serving")
     })?;
-    Ok(Rig { parts, backup: Some(Backup::Site(vec![backup])) })
+    let waiting = (level == "acknowledged").then_some(Admin::Plain(home));
+    Ok(Rig { parts, backup: Some(Backup::Site(vec![Admin::Plain(backup)])), waiting, edge: None })
 }
 
 fn two_nodes(root: &Path, files: &Path, first: Ports) -> Result<Rig, String> {
@@ -136,7 +144,7 @@ fn two_nodes(root: &Path, files: &Path, first: Ports) -> Result<Rig, String> {
         nodes.is_ok_and(|nodes| nodes.matches("status: active").count() == 2)
     })?;
     let [_, control] = controls;
-    Ok(Rig { parts, backup: Some(Backup::Node(control)) })
+    Ok(Rig { parts, backup: Some(Backup::Node(control)), ..Rig::default() })
 }
 
 fn template(root: &Path, name: &str, ports: Ports) -> Result<String, String> {

@@ -8,7 +8,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::process::Command;
 
-use super::rig::{Backup, Ports, Rig, serves, wait_until};
+use super::rig::{Admin, Backup, Ports, Rig, serves, wait_until};
 use crate::bench::ports;
 use crate::bench::process::Server;
 use crate::bench::site::{Etcd, Folder, SECRET, wait_until_taken, write};
@@ -63,7 +63,8 @@ pub(super) fn start(
     // A process ends sooner while what it depends on is still there.
     parts.reverse();
     let [_, (backup, _)] = admins;
-    Ok(Rig { parts, backup: Some(Backup::Site(backup)) })
+    let backup = Backup::Site(backup.into_iter().map(Admin::Plain).collect());
+    Ok(Rig { parts, backup: Some(backup), ..Rig::default() })
 }
 
 impl Sites<'_> {

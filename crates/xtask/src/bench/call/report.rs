@@ -5,6 +5,7 @@ use serde_json::{Map, Value, json};
 
 use super::peers::Peer;
 use super::round::Round;
+use super::waits::IN_A_SET_UP;
 use crate::bench::spread::{Spread, short};
 
 /// A set-up may take so many times Kamailio's, in the median and for 99 of 100.
@@ -71,7 +72,7 @@ impl Pair {
             "calls_per_s": self.rate,
             "ratio": self.ratio().map(|ratio| short(ratio.median)),
             "ratio_spread": self.ratio().map(|ratio| ratio.json()),
-            "goal": self.figure(true).map(|own| own.peer.goal()),
+            "goal": self.figure(true).and_then(|own| own.peer.goal()),
             "noise": self.noise().map(|(_, noise)| short(noise)),
         });
         for figure in self.figures() {
@@ -92,6 +93,10 @@ impl Figure<'_> {
         [0, 1].map(|nth| self.median(|round| round.set_up_ms[nth]))
     }
 
+    fn wait_ms(&self) -> Option<f64> {
+        Spread::of(self.rounds.iter().filter_map(|round| round.wait_ms)).map(|all| all.median)
+    }
+
     fn parts(&self) -> impl Iterator<Item = (&'static str, f64)> {
         let names = self.rounds[0].parts.iter().enumerate();
         names.map(|(nth, (name, _))| (*name, self.median(|round| round.parts[nth].1)))
@@ -108,6 +113,7 @@ impl Figure<'_> {
             "sustained": self.is_sustained,
             "set_up_ms_p50": p50,
             "set_up_ms_p99": p99,
+            "backup_wait_ms_mean": self.wait_ms().map(short),
             "calls_at_backup": self.rounds.iter().filter_map(|round| round.copies).min(),
         })
     }
@@ -139,6 +145,12 @@ pub(super) fn table(pairs: &[Pair]) -> String {
             );
             let parts: Vec<_> =
                 figure.parts().map(|(name, us)| format!("{name}: {us:.0}")).collect();
+            if let Some(wait) = figure.wait_ms() {
+                notes += &format!(
+                    "wait of {name} for the backup, as its site counts it: {wait:.2} ms on \
+                     average; its set-up time includes {IN_A_SET_UP} such waits\n"
+                );
+            }
             if parts.len() > 1 {
                 notes += &format!("parts of {name}: {}\n", parts.join(", "));
             }
@@ -157,10 +169,12 @@ pub(super) fn verdicts(pairs: &[Pair]) -> String {
         };
         let [median, p99] = [0, 1].map(|nth| own.set_up_ms()[nth] / peer.set_up_ms()[nth]);
         let (goal, rate) = (own.peer.goal(), pair.rate);
-        let (cpu, set_up) = (word(ratio.median <= goal), word(median.max(p99) <= SET_UP_GOAL));
+        let judge = |goal| format!("{} {goal:.1}", word(ratio.median <= goal));
+        let cpu = goal.map_or("no goal".to_owned(), judge);
+        let set_up = word(median.max(p99) <= SET_UP_GOAL);
         let (own, peer, ratio) = (own.peer.name(), peer.peer.name(), ratio.text(2));
         Some(format!(
-            "{own} / {peer} at {rate} calls/s: {ratio}, {cpu} {goal:.1}; \
+            "{own} / {peer} at {rate} calls/s: {ratio}, {cpu}; \
              set-up {median:.2} and p99 {p99:.2}, {set_up} {SET_UP_GOAL:.1}\n"
         ))
     };
@@ -180,6 +194,7 @@ pub(super) fn json(plateau: u32, seconds: u32, pairs: &[Pair]) -> Value {
         "rows": rows(&[Peer::Rehome, Peer::Kamailio]),
         "steady_rows": rows(&[Peer::RehomeSteady]),
         "acknowledged_rows": rows(&[Peer::RehomeAcknowledged]),
+        "deployment_rows": rows(&[Peer::RehomeDeployment]),
         "protected_rows": rows(&[Peer::RehomeProtected, Peer::KamailioDmq]),
     })
 }
@@ -202,7 +217,7 @@ mod tests {
     fn round(peer: Peer, us: f64, is_sustained: bool) -> Round {
         let fault = (!is_sustained).then(|| "late".to_owned());
         let parts = vec![("one", us - 10.0), ("other", 10.0)];
-        Round { peer, parts, set_up_ms: [1.0, 2.0], copies: None, fault }
+        Round { peer, parts, set_up_ms: [1.0, 2.0], wait_ms: None, copies: None, fault }
     }
 
     #[test]
@@ -233,6 +248,18 @@ mod tests {
         let said = verdicts(&Pair { rate: 400, rounds }.split());
         assert!(said.contains("above 0.8; set-up 1.00 and p99 1.00, at most"), "{said}");
         assert!(said.contains("at most 1.5; set-up 1.00 and p99 2.50, above"), "{said}");
+    }
+
+    #[test]
+    fn the_deployment_has_no_goal_and_its_wait_is_shown_apart() {
+        let own = Round { wait_ms: Some(0.25), ..round(Peer::RehomeDeployment, 300.0, true) };
+        let pairs = [Pair { rate: 400, rounds: vec![round(Peer::KamailioDmq, 100.0, true), own] }];
+        assert!(verdicts(&pairs).contains("no goal; set-up"));
+        assert!(table(&pairs).contains("0.25 ms on average"));
+        assert_eq!(
+            json(32, 8, &pairs)["deployment_rows"][0]["rehome"]["backup_wait_ms_mean"],
+            0.25
+        );
     }
 
     #[test]

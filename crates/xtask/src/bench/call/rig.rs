@@ -6,6 +6,9 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
+use serde_json::Value;
+
+use super::host::Host;
 use crate::bench::process::Server;
 use crate::load::ask;
 use crate::run;
@@ -21,10 +24,30 @@ pub(super) struct Ports {
 }
 
 /// A server that is ready for calls.
+#[derive(Default)]
 pub(super) struct Rig {
     /// All that is counted, in the order in which it is ended.
     pub(super) parts: Vec<Server>,
     pub(super) backup: Option<Backup>,
+    /// The site whose puts wait for the backup.
+    pub(super) waiting: Option<Admin>,
+    /// Where callers log in, in place of calling the server's port of the round.
+    pub(super) edge: Option<SocketAddr>,
+}
+
+/// How a site is asked for its status.
+pub(super) enum Admin {
+    Plain(SocketAddr),
+    Host(Host),
+}
+
+impl Admin {
+    pub(super) fn status(&self) -> Result<Value, String> {
+        match self {
+            Self::Plain(admin) => ask(*admin, "/v1/status"),
+            Self::Host(host) => host.site(),
+        }
+    }
 }
 
 /// Where the copies of calls are asked for.
@@ -32,7 +55,7 @@ pub(super) enum Backup {
     /// The control socket of Kamailio's second node.
     Node(PathBuf),
     /// The admin addresses of the replicas of Rehome's second site.
-    Site(Vec<SocketAddr>),
+    Site(Vec<Admin>),
 }
 
 /// What the second place says of itself.
@@ -57,7 +80,7 @@ impl Backup {
             Self::Site(admins) => {
                 let (mut held, mut stored) = (u64::MAX, 0);
                 for admin in admins {
-                    let status = ask(*admin, "/v1/status")?;
+                    let status = admin.status()?;
                     held = held.min(status["calls_dormant"]["1"].as_u64().unwrap_or(0));
                     stored = stored.max(status["crossing"]["calls_in"].as_u64().unwrap_or(0));
                 }

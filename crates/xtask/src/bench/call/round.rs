@@ -4,13 +4,16 @@
 //! expire as fast as calls begin. So the counted seconds include the whole cost of a call, also the
 //! removal of its record.
 
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::process::Child;
 use std::time::{Duration, Instant};
 
+use super::login;
 use super::peers::Peer;
 use super::protected::is_own;
 use super::rig::{self, Backup, Copies, Ports, Rig};
+use super::waits::Waits;
 use crate::bench::load::{self, Callee, Outcome};
 use crate::bench::ports;
 use crate::bench::process::{Server, Threads};
@@ -47,6 +50,8 @@ pub(super) struct Round {
     pub(super) parts: Vec<(&'static str, f64)>,
     /// Milliseconds from INVITE to 200 at the caller: the median, and 99 of 100.
     pub(super) set_up_ms: [f64; 2],
+    /// The mean wait of a put for the backup site, where puts wait.
+    pub(super) wait_ms: Option<f64>,
     /// Calls that the second node or site held at the end.
     pub(super) copies: Option<u64>,
     /// Why the rate counts as not sustained.
@@ -73,8 +78,9 @@ pub(super) fn run(
     let ports = Ports { server: ports::port()?, callee: ports::port()? };
     let _callee = Callee::start(root, &files, ports.callee, "uas.xml")?;
     rig::wait_until(&mut [], "SIPp listens", || rig::is_bound(ports.callee))?;
-    let mut rig = peer.start((root, program), (&folder, &files), ports).map_err(with_logs)?;
-    let mut caller = Caller::start(root, &files, ports.server, plan)?;
+    let mut rig =
+        peer.start((root, program), (&folder, &files), ports, plan.rate).map_err(with_logs)?;
+    let mut caller = Caller::start(root, &files, ports.server, rig.edge, plan)?;
     let round = measure(peer, &mut rig, &mut caller, plan).map_err(with_logs)?;
     if let Some(file) = plan.profile.filter(|_| peer.is_rehome() && !round.parts.is_empty()) {
         let own: Vec<&Server> = rig.parts.iter().filter(|part| is_own(part)).collect();
@@ -93,9 +99,15 @@ fn measure(
 ) -> Result<Round, String> {
     let (name, rate) = (peer.name(), plan.rate);
     let from = plan.plateau + LEAD_S;
-    let mut round =
-        Round { peer, parts: Vec::new(), set_up_ms: [0.0; 2], copies: None, fault: None };
-    let (mut samples, mut looked) = (Vec::new(), 0);
+    let mut round = Round {
+        peer,
+        parts: Vec::new(),
+        set_up_ms: [0.0; 2],
+        wait_ms: None,
+        copies: None,
+        fault: None,
+    };
+    let (mut samples, mut looked, mut waits) = (Vec::new(), 0, None);
     for second in 1..=from + plan.seconds {
         let outcome = caller.after(second)?;
         let mut fault = fault_of(&outcome, plan, second);
@@ -109,6 +121,10 @@ fn measure(
         }
         rig::all_alive(&mut rig.parts)?;
         round.fault = fault;
+        // The question costs CPU time, so it is asked outside the seconds that count.
+        if second + 1 == from {
+            waits = rig.waiting.as_ref().map(Waits::of).transpose()?;
+        }
         if second == from || second == from + plan.seconds {
             let threads = rig.parts.iter().map(Server::threads).collect::<Result<_, _>>()?;
             samples.push(Sample { at: Instant::now(), threads, outcome, timed: caller.timed() });
@@ -120,6 +136,12 @@ fn measure(
         round.parts.push((part.name, now.ns_since(before) as f64 / 1e3 / calls.max(1) as f64));
     }
     round.parts.sort_by_key(|(name, _)| *name);
+    if let Some((site, earlier)) = rig.waiting.as_ref().zip(waits) {
+        match Waits::of(site)?.mean_ms_since(earlier) {
+            Ok(mean) => round.wait_ms = Some(mean),
+            Err(fault) => round.fault = round.fault.or(Some(fault)),
+        }
+    }
     let copies = rig.backup.as_ref().map(Backup::copies).transpose()?;
     round.copies = copies.map(|copies| copies.held);
     round.set_up_ms = set_up_ms(&caller.times(first.timed, last.timed));
@@ -130,6 +152,12 @@ fn measure(
     let ended = last.outcome.successful;
     let lack = copies.and_then(|copies| lack_of(copies, rate, ended));
     round.fault = round.fault.or(lack).or(queue_of(round.set_up_ms));
+    let line = line_of(&round, copies, ended);
+    println!("{name:<19} {rate:>5} calls/s for {:>2} s: {line}", from + plan.seconds);
+    Ok(round)
+}
+
+fn line_of(round: &Round, copies: Option<Copies>, ended: u64) -> String {
     let [median, p99] = round.set_up_ms;
     let mut line = format!("{:.0} us/call, set-up {median:.1} ms, p99 {p99:.1} ms", round.us());
     if let Some(Copies { held, stored }) = copies {
@@ -137,8 +165,7 @@ fn measure(
         line.extend(stored.map(|it| format!(", and stored {it} states and ends of {ended}")));
     }
     line.extend(round.fault.iter().map(|fault| format!("; not sustained: {fault}")));
-    println!("{name:<19} {rate:>5} calls/s for {:>2} s: {line}", from + plan.seconds);
-    Ok(round)
+    line
 }
 
 /// The counters at one end of the counted seconds.
@@ -189,20 +216,33 @@ struct Caller {
 }
 
 impl Caller {
-    fn start(root: &Path, files: &Path, server: u16, plan: &Plan<'_>) -> Result<Self, String> {
+    fn start(
+        root: &Path,
+        files: &Path,
+        server: u16,
+        edge: Option<SocketAddr>,
+        plan: &Plan<'_>,
+    ) -> Result<Self, String> {
         let ordinary = root.join("interop/sipp/uac_hold.xml");
         let ordinary = std::fs::read_to_string(&ordinary)
             .map_err(|error| format!("{}: {error}", ordinary.display()))?;
         let (csv, times) = (files.join("caller.csv"), files.join("caller.times"));
         let (rate, port) = (plan.rate, ports::port()?);
+        let server = edge.unwrap_or((Ipv4Addr::LOCALHOST, server).into());
         let words = format!(
-            "127.0.0.1:{server} -i 127.0.0.1 -p {port} -r {rate} -d 1000 -l {} \
+            "{server} -i 127.0.0.1 -p {port} -r {rate} -d 1000 -l {} \
              -buff_size 4194304 -trace_logs -trace_stat -fd 1",
             rate * (plan.plateau + LEAD_S + 2 * plan.seconds)
         );
         let mut sipp = load::sipp(files);
         sipp.args(words.split(' ')).arg("-stf").arg(&csv).arg("-log_file").arg(&times);
-        sipp.arg("-sf").arg(write(files, "caller.xml", &timed(&ordinary)?)?);
+        let mut scenario = timed(&ordinary)?;
+        if edge.is_some() {
+            scenario = login::challenged(&scenario)?;
+            sipp.args(["-s", login::NUMBER, "-auth_uri", &format!("{}@{server}", login::NUMBER)]);
+            sipp.arg("-inf").arg(write(files, "users.csv", &login::fields(rate))?);
+        }
+        sipp.arg("-sf").arg(write(files, "caller.xml", &scenario)?);
         let child = sipp.spawn().map_err(|error| format!("sipp did not start: {error}"))?;
         Ok(Self { child, csv, times })
     }

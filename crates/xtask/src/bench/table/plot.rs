@@ -29,7 +29,9 @@ pub(super) fn svg(rows: &[Row]) -> String {
         rows.iter().filter_map(|row| Some((row, row.set_up_ms?))).unzip();
     let per_ms = SET_UP_LONGEST / set_ups.iter().flatten().map(|it| it[0]).fold(1.0, f64::max);
     let height = TOP + ROW * rows.len() as f64;
-    let reach = |row: &&Row| (row.own.most.max(row.peer.most) / row.peer.median).max(row.goal);
+    let reach = |row: &&Row| {
+        (row.own.most.max(row.peer.most) / row.peer.median).max(row.goal.unwrap_or(0.0))
+    };
     let unit = LONGEST / rows.iter().map(reach).fold(1.0, f64::max);
     let title = "CPU time (left) and set-up time (right) of a call: shorter is better";
     let mut svg = format!(
@@ -56,11 +58,17 @@ pub(super) fn svg(rows: &[Row]) -> String {
             svg += &rect(class, SET_UP_LEFT, top, length);
             svg += &text("note", SET_UP_LEFT + length + 8.0, top + 14.0, &words);
         }
-        let goal = LEFT + row.goal * unit;
+        if let Some(wait) = row.wait_ms {
+            let words = format!("mean wait for the backup: {wait:.1} ms, twice");
+            svg += &text("note", SET_UP_LEFT, top + 12.0, &words);
+        }
+        let goal = row.goal.map(|goal| LEFT + goal * unit);
         let scale = Scale { per_us: unit / row.peer.median, goal, digits: row.digits() };
         svg += &scale.bar("own", "Rehome", row.own, top + 23.0);
         svg += &scale.bar("peer", row.peer_name, row.peer, top + 45.0);
-        svg += &format!("<path class=\"goal\" d=\"M{goal:.1} {}v48\"/>\n", top + 19.0);
+        if let Some(goal) = goal {
+            svg += &format!("<path class=\"goal\" d=\"M{goal:.1} {}v48\"/>\n", top + 19.0);
+        }
     }
     svg + "</svg>\n"
 }
@@ -69,7 +77,7 @@ pub(super) fn svg(rows: &[Row]) -> String {
 struct Scale {
     per_us: f64,
     /// Where the line of the goal is.
-    goal: f64,
+    goal: Option<f64>,
     digits: usize,
 }
 
@@ -84,7 +92,7 @@ impl Scale {
             svg += &format!("<path d=\"M{from:.1} {top}v8m0 -4H{to:.1}m0 -4v8\"/>\n");
         }
         // The figure steps over the line of the goal where that would cross it.
-        let left = if (to..to + 64.0).contains(&self.goal) { self.goal } else { to };
+        let left = self.goal.filter(|goal| (to..to + 64.0).contains(goal)).unwrap_or(to);
         svg + &text("note", left + 8.0, top + 14.0, &format!("{:.*} µs", self.digits, us.median))
     }
 }

@@ -17,18 +17,21 @@ pub(super) struct Row {
     /// The peer's dearest round against its cheapest.
     pub(super) noise: Option<f64>,
     /// The highest ratio that is good enough.
-    pub(super) goal: f64,
+    pub(super) goal: Option<f64>,
     /// Of a call, at Rehome and at its peer: the median, and 99 of 100.
     pub(super) set_up_ms: Option<[[f64; 2]; 2]>,
+    /// The mean of Rehome's waits for the backup site, where it waits.
+    pub(super) wait_ms: Option<f64>,
 }
 
 impl Row {
-    pub(super) fn is_met(&self) -> bool {
-        self.ratio.median <= self.goal
+    pub(super) fn is_met(&self) -> Option<bool> {
+        self.goal.map(|goal| self.ratio.median <= goal)
     }
 
     pub(super) fn verdict(&self) -> String {
-        format!("at most {:.1}: {}", self.goal, if self.is_met() { "met" } else { "not met" })
+        let Some((goal, is_met)) = self.goal.zip(self.is_met()) else { return "none".to_owned() };
+        format!("at most {goal:.1}: {}", if is_met { "met" } else { "not met" })
     }
 
     /// Places after the point that its times deserve.
@@ -61,6 +64,7 @@ pub(super) fn all(call: &Value, tier: &Value) -> Result<Vec<Row>, String> {
         ("steady_rows", "Two sites, steady", "Kamailio, DMQ, 2 nodes"),
         ("acknowledged_rows", "Two sites, acknowledged", "Kamailio, DMQ, 2 nodes"),
         ("protected_rows", "Two sites of 2 replicas, steady", "Kamailio, DMQ, 2 nodes"),
+        ("deployment_rows", "Deployed, with login and CDRs", "Kamailio, DMQ, 2 nodes"),
     ] {
         rows.push(of_call(&call[key][0], what, peer).ok_or_else(|| lacks("call"))?);
     }
@@ -79,7 +83,8 @@ fn of_call(row: &Value, what: &str, peer_name: &'static str) -> Option<Row> {
         peer: Spread::from_json(&row["kamailio"]["us_per_call"])?,
         ratio: Spread::from_json(&row["ratio_spread"])?,
         noise: row["noise"].as_f64(),
-        goal: row["goal"].as_f64()?,
+        goal: row["goal"].as_f64(),
+        wait_ms: row["rehome"]["backup_wait_ms_mean"].as_f64(),
         set_up_ms: Some([set_up(&row["rehome"])?, set_up(&row["kamailio"])?]),
     })
 }
@@ -104,7 +109,8 @@ fn of_turn(tier: &Value, depth: u64) -> Option<Row> {
         peer,
         ratio: Spread { median, ..Spread::of(single.chain([median]))? },
         noise: (peer_rounds.len() > 1).then(|| peer.most / peer.least),
-        goal: 2.0,
+        goal: Some(2.0),
+        wait_ms: None,
         set_up_ms: None,
     })
 }

@@ -21,12 +21,15 @@ fn results() -> (Value, Value) {
         {"store": "2 replicas", "in_flight": 64, "servers_cpu_us_per_turn": 15.0},
         {"store": "redis", "in_flight": 64, "servers_cpu_us_per_turn": 3.0},
     ]});
-    let call = json!({
+    let mut call = json!({
         "rows": pair(90.0, 100.0, 1.0),
         "steady_rows": pair(450.0, 500.0, 0.8),
         "acknowledged_rows": pair(500.0, 500.0, 1.3),
         "protected_rows": pair(600.0, 500.0, 1.5),
+        "deployment_rows": pair(700.0, 500.0, 0.0),
     });
+    call["deployment_rows"][0]["goal"] = Value::Null;
+    call["deployment_rows"][0]["rehome"]["backup_wait_ms_mean"] = json!(0.4);
     (call, tier)
 }
 
@@ -34,12 +37,14 @@ fn results() -> (Value, Value) {
 fn each_row_is_judged_by_its_own_goal() {
     let (call, tier) = results();
     let rows = row::all(&call, &tier).unwrap();
-    let judged: Vec<_> = rows.iter().map(|row| (row.ratio.median, row.is_met())).collect();
+    let judged: Vec<_> =
+        rows.iter().filter_map(|row| Some((row.ratio.median, row.is_met()?))).collect();
     assert_eq!(
         judged,
         [(0.9, true), (0.9, false), (1.0, true), (1.2, true), (2.0, true), (5.0, false)]
     );
-    assert_eq!(rows[4].noise, Some(1.5));
+    assert_eq!(rows[4].verdict(), "none");
+    assert_eq!(rows[5].noise, Some(1.5));
     assert!(table(&rows).contains("2.00 (1.50 to 3.00)"));
 }
 
@@ -51,10 +56,12 @@ fn each_call_has_a_bar_of_set_up_time_and_one_of_cpu_time_on_which_the_peer_is_o
         let bars = svg.lines().filter(|line| line.contains(&format!("<rect class=\"{class}\"")));
         bars.filter_map(|line| line.split_once("width=\"")?.1.split('"').next()).collect()
     };
-    assert_eq!(widths("peer"), ["65.0", "200.0"].repeat(4));
+    assert_eq!(widths("peer"), ["65.0", "200.0"].repeat(5));
+    assert_eq!(svg.matches("class=\"goal\"").count(), 4);
+    assert_eq!(svg.matches("backup: 0.4 ms").count(), 1);
     assert_eq!(
         widths("own"),
-        ["180.0", "180.0", "200.0", "240.0"].map(|cpu| ["130.0", cpu]).concat()
+        ["180.0", "180.0", "200.0", "240.0", "280.0"].map(|cpu| ["130.0", cpu]).concat()
     );
 }
 

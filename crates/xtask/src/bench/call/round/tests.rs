@@ -37,3 +37,21 @@ fn the_scenario_of_the_load_can_be_timed() {
     assert_eq!(timed(&ordinary.unwrap()).unwrap().matches("<gettimeofday").count(), 2);
     assert!(timed("<scenario/>").is_err());
 }
+
+#[test]
+fn the_clock_of_a_caller_with_a_password_starts_before_the_challenge() {
+    let ordinary = std::fs::read_to_string(crate::root().join("interop/sipp/uac_hold.xml"));
+    let scenario = login::challenged(&timed(&ordinary.unwrap()).unwrap()).unwrap();
+    let steps = ["s0,us0", "1 INVITE", "1 ACK", "2 INVITE\n[field1]", "s1,us1", "2 ACK", "3 BYE"];
+    assert!(steps.map(|step| scenario.rfind(step).unwrap()).is_sorted());
+    assert!(!scenario.contains("From: <sip:caller"));
+}
+
+#[test]
+fn a_site_that_does_not_wait_for_its_backup_does_not_count() {
+    let earlier = Waits { protected: 100, unprotected: 50, waited_ms: 900 };
+    let later = Waits { protected: 300, unprotected: 51, waited_ms: 1_200 };
+    assert_eq!(later.mean_ms_since(earlier), Ok(1.5));
+    assert!(Waits { unprotected: 52, ..later }.mean_ms_since(earlier).is_err());
+    assert!(earlier.mean_ms_since(earlier).is_err());
+}
