@@ -34,7 +34,6 @@
 //! derive `Serialize` and `Deserialize`, either depend on `serde`, or take them from
 //! [`rehome::serde`](serde) and add `#[serde(crate = "rehome::serde")]`.
 
-mod allocator;
 mod apply;
 mod check;
 mod command_line;
@@ -45,7 +44,6 @@ mod program;
 mod test_application;
 mod users;
 
-pub use allocator::Allocator;
 pub use bytes::{self, Bytes};
 pub use interface::{
     Application, Begin, Body, CALLER, Call, Caller, Event, EventKind, Ims, Key, LegState, NEXT,
@@ -54,6 +52,10 @@ pub use interface::{
 };
 pub use interface::{BACKUP, CALLS, CopyOptions, RecordingEnd, StreamFormat};
 pub use interface::{Intervals, Package, user_resource};
+/// The allocator of the program `rehome`, with which a call costs less CPU time than with the
+/// system's. A program chooses it with
+/// `#[global_allocator] static ALLOCATOR: rehome::Allocator = rehome::Allocator;`.
+pub use mimalloc::MiMalloc as Allocator;
 pub use program::{Program, program};
 #[doc(inline)]
 pub use testkit;

@@ -53,8 +53,6 @@ impl Program {
     /// [`tracing`] has been set.
     #[must_use = "return it from `main`, so that a failure is seen"]
     pub fn run(self) -> ExitCode {
-        // This thread will run the cores.
-        let _keeping = crate::allocator::Keeping::begin();
         command_line::run(&self.compiled)
     }
 }

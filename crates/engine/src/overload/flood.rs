@@ -23,6 +23,8 @@ pub struct Flood {
     emergency: Option<Vec<String>>,
     dropped: f64,
     next_at: Instant,
+    /// The last interval has refused INVITEs that had passed an earlier filter.
+    is_settling: bool,
     /// The refusals and all datagrams until the last look.
     counted: (u64, u64),
     /// How often dropping has begun.
@@ -64,11 +66,13 @@ impl Flood {
         let factor = match refused {
             _ if self.emergency.is_none() => f64::INFINITY,
             0 => 1.5,
-            _ if excess > 1.0 => (0.9 / excess).max(0.6),
-            _ if excess < 0.4 => 1.1,
+            _ if std::mem::take(&mut self.is_settling) => return None,
+            _ if excess > 1.0 => (0.8 / excess).max(0.5),
+            _ if excess < 0.3 => 1.1,
             // The kernel compiles each new filter, and a lower share lets late retransmissions in.
             _ => return None,
         };
+        self.is_settling = factor < 1.0;
         let passed = ((1.0 - self.dropped) * factor).clamp(PASSED_MIN, 1.0);
         let was_dropping = std::mem::replace(&mut self.dropped, 1.0 - passed) > 0.0;
         self.count += u64::from(!was_dropping && passed < 1.0);

@@ -126,11 +126,14 @@ impl Udp {
     /// Has the kernel drop this share of the initial INVITEs, but none to these numbers.
     pub(crate) fn drop_invites(&self, share: f64, emergency: &[String]) -> io::Result<()> {
         let socket = socket2::SockRef::from(&self.socket);
+        let attach =
+            |window| socket.attach_filter(&super::invite_filter::program(share, emergency, window));
+        if share > 0.0 && attach(576).is_ok() {
+            return Ok(());
+        }
         // `net.core.optmem_max` bounds the old and the new filter together, often to 20 KiB. It is
         // no error that there is no old one.
         drop(socket.detach_filter());
-        let attach =
-            |window| socket.attach_filter(&super::invite_filter::program(share, emergency, window));
         if share > 0.0 { attach(576).or_else(|_| attach(256)) } else { Ok(()) }
     }
 

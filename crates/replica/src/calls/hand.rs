@@ -18,8 +18,9 @@ use crate::context::Context;
 use crate::planted::Planted;
 
 /// Records that only linger are removed together, once in so many nanoseconds, because each removal
-/// wakes an engine and every replica twice. To a peer, their transactions still end on time.
-const LAPSE_EVERY_NS: u64 = 125_000_000;
+/// wakes an engine and every replica twice. To a peer, their transactions still end on time. A
+/// larger batch would hold up the calls that are set up meanwhile.
+const LAPSE_EVERY_NS: u64 = 25_000_000;
 
 /// When a record with this deadline is handed to an engine.
 fn handed_at(cx: &Context, header: &RecordHeader, deadline: Instant) -> Instant {

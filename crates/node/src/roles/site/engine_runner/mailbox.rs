@@ -127,7 +127,7 @@ impl Mailbox {
         into.append(&mut lock(&self.content).outputs);
     }
 
-    /// The counters of the engine after the last input that it finished.
+    /// The counters of the engine after its last batch of inputs.
     pub(super) fn counters(&self) -> (Stats, Refusals) {
         let content = lock(&self.content);
         (content.stats, content.refusals.clone())
@@ -171,14 +171,17 @@ impl Mailbox {
                     output => content.outputs.push_back(output),
                 }
             };
+            let now = clock.now();
+            if now < batch_until && content.has_inputs() {
+                continue;
+            }
+            batch_until = now + BATCH_FOR;
             content.stats = engine.stats();
             if content.refusals != *engine.refusals() {
                 content.refusals = engine.refusals().clone();
             }
-            let now = clock.now();
-            if !content.outputs.is_empty() && (now >= batch_until || !content.has_inputs()) {
+            if !content.outputs.is_empty() {
                 drop(content);
-                batch_until = now + BATCH_FOR;
                 self.for_owner.notify_one();
             }
         }
