@@ -154,10 +154,10 @@ pub(crate) fn status(status: &StatusReply) -> String {
 }
 
 fn tier(lines: &mut Lines, status: &StatusReply) {
-    lines.add("calls active", status.calls_active);
+    lines.add("records active", status.calls_active);
     let dormant = status.calls_dormant.iter().map(|(site, n)| format!("{n} of site {site}"));
-    lines.add("calls dormant", joined(dormant));
-    lines.add("calls moved away", status.calls_moved_away);
+    lines.add("records dormant", joined(dormant));
+    lines.add("records moved away", status.calls_moved_away);
     resources::add(lines, &status.subscriptions);
     lines.add("at risk", at_risk(&status.at_risk));
     lines.add("other sites", joined(status.peers.iter().map(peer)));
@@ -270,7 +270,7 @@ pub(crate) fn sites(sites: &SitesReply) -> String {
     numbers::of_sites(&mut lines, sites);
     if let Some(on) = &sites.evacuation {
         let silent = if on.wanted { "" } else { "; it takes NO CALLS at the moment" };
-        lines.add("evacuation", format!("to site {}, {} calls left{silent}", on.to, on.left));
+        lines.add("evacuation", format!("to site {}, {} records left{silent}", on.to, on.left));
     }
     if let Some(on) = &sites.retarget {
         let how_far = match on.complete {
@@ -424,7 +424,7 @@ pub(crate) fn backup(backup: &BackupReply) -> String {
 }
 
 pub(crate) fn order(order: &OrderReply) -> String {
-    format!("{} ({} calls)\n", order.accepted, order.calls)
+    format!("{} ({} records)\n", order.accepted, order.calls)
 }
 
 pub(crate) fn route(route: &RouteReply) -> String {
@@ -473,7 +473,7 @@ mod tests {
         for line in [
             "site               1 (serving), start 3\n",
             "up for             65.4 s\n",
-            "calls active       7\n",
+            "records active     7\n",
             "at risk            1 to site 2, oldest 40 ms\n",
             "other sites        site 2 serving\n",
         ] {

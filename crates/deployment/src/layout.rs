@@ -149,7 +149,8 @@ impl Layout {
     }
 
     fn read(file: &str, text: &str, find: impl Fn(&str) -> Option<IpAddr>) -> Outcome<Self> {
-        let read = toml::from_str(text).map_err(|it| Mistake::of_toml(file, text, &it).to_string());
+        let read = toml::from_str(text)
+            .map_err(|it| Mistake::of_configuration(file, text, &it).to_string());
         let File { deployment: Some(section), media } = read? else {
             return Err(format!(
                 "{file} names no hosts\n  remedy: add [deployment], as `rehome init --help` shows"

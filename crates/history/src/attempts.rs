@@ -30,11 +30,12 @@ fn groups(lines: &[SipLine]) -> Vec<&str> {
 }
 
 /// For each message, whether any leg of its call has this part of a user, `user@host`, Call-ID or
-/// peer.
+/// peer, or a party whose user `is_alias` of the sought one.
 #[must_use]
-pub fn concerning(lines: &[SipLine], sought: &str) -> Vec<bool> {
+pub fn concerning(lines: &[SipLine], sought: &str, is_alias: impl Fn(&str) -> bool) -> Vec<bool> {
     let is_party = |party: &str| {
-        party == sought || party.split('@').next().is_some_and(|user| user.contains(sought))
+        let user = party.split('@').next().unwrap_or_default();
+        party == sought || user.contains(sought) || is_alias(user)
     };
     let has = |it: &SipLine| {
         let host = it.address.rsplit_once(':').map_or("", |(host, _)| host);

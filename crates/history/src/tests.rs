@@ -81,8 +81,15 @@ fn a_challenge_is_a_failure_only_if_nothing_follows() {
 #[test]
 fn a_party_of_one_leg_finds_the_other_leg_and_no_other_call() {
     let rest = ["<a SIP/2.0 180 Ringing|2 INVITE", ">c INVITE sip:1@d|1 INVITE"];
-    let found = concerning(&lines(&[&SENT_ON[..], &rest].concat()), "acme");
+    let found = concerning(&lines(&[&SENT_ON[..], &rest].concat()), "acme", |_| false);
     assert_eq!(found, [true, true, true, true, true, false]);
+}
+
+#[test]
+fn a_call_that_reached_no_phone_is_found_by_the_number_of_its_user() {
+    let call = lines(&[">a INVITE sip:030@d|1 INVITE", "<a SIP/2.0 480 Away|1 INVITE"]);
+    assert_eq!(concerning(&call, "alice", |user| user == "030"), [true; 2]);
+    assert_eq!(concerning(&call, "alice", |user| user == "03"), [false; 2]);
 }
 
 #[test]

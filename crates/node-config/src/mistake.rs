@@ -45,6 +45,11 @@ impl Mistake {
         let mut what = error.message().trim().replace('\n', " ");
         let span = span.unwrap_or_default();
         let remedy = remedy_of(&what, key_before(&text[..span.start]));
+        if what == "duplicate key"
+            && let Some(key) = text.get(span.clone())
+        {
+            what = format!("duplicate key `{key}`");
+        }
         if what.starts_with("invalid socket address") {
             what = format!("{} is not an IP address and a port", text.get(span).unwrap_or("this"));
         }
@@ -121,7 +126,7 @@ fn remedy_of(message: &str, key: Option<&str>) -> String {
         return "write the name of this section in double brackets: it may occur many times".into();
     }
     if message.starts_with("duplicate key") {
-        return "keep one of the two".into();
+        return "keep one of the two, or merge them if they are sections".into();
     }
     if message.starts_with("invalid type") || message.starts_with("invalid value") {
         return "give a value of the kind that is expected here".into();

@@ -111,6 +111,23 @@ pub(super) fn read<'a>(
     Err(reader.mistakes)
 }
 
+impl Mistake {
+    /// Like [`Self::of_toml`], and knows a line that would be right at the top of a configuration.
+    #[must_use]
+    pub fn of_configuration(file: &str, text: &str, error: &toml::de::Error) -> Self {
+        let mut mistake = Self::of_toml(file, text, error);
+        let line = text.lines().nth(mistake.line.saturating_sub(1)).unwrap_or_default();
+        let key = mistake.what.strip_prefix("unknown field `").and_then(|it| it.split('`').next());
+        // Missing keys are told last, so the line's own key and value have been accepted by then.
+        if key.is_some_and(|key| line.trim_start().starts_with(key))
+            && toml::from_str::<File>(line).is_err_and(|it| it.message() == "missing field `site`")
+        {
+            mistake.remedy = "move it above the first section".into();
+        }
+        mistake
+    }
+}
+
 impl<'a> Reader<'a> {
     /// Notes a mistake, unless it comes of mending another one. `None` if it cannot be mended.
     fn mend(&mut self, mut path: Vec<Step>, error: &toml::de::Error) -> Option<()> {
@@ -134,7 +151,7 @@ impl<'a> Reader<'a> {
                     let remedy = format!("add a section [{name}]");
                     Mistake { remedy, ..Mistake::of_toml(self.file, self.text, error) }
                 }
-                _ => Mistake::of_toml(self.file, self.text, error),
+                _ => Mistake::of_configuration(self.file, self.text, error),
             });
         }
         if message.starts_with("unknown field") {

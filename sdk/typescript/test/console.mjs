@@ -82,7 +82,7 @@ async function aCallIsAtRisk() {
 async function theSiteDies() {
   await please("kill site 1");
   await verdict("Site 1 is dead");
-  await see(region("Verdict"), /0 calls had no copy/);
+  await see(region("Verdict"), /0 records had no copy/);
   const colour = await region("Site 1").evaluate((it) => getComputedStyle(it).borderTopColor);
   const [red, green, blue] = colour.match(/\d+/g).map(Number);
   assert(red > 2 * Math.max(green, blue), colour);

@@ -126,7 +126,9 @@ fn done(home: SiteId, to: SiteId, order: &Order) -> Advice {
         }
         Order::Asked { .. } => ("waking them is being ordered".to_owned(), Vec::new()),
         Order::Again { why, .. } => (format!("waking them is ordered again: {why}"), Vec::new()),
-        Order::Taken { calls } => (format!("waking them was ordered ({calls} calls)"), Vec::new()),
+        Order::Taken { calls } => {
+            (format!("waking them was ordered ({calls} records)"), Vec::new())
+        }
         Order::Failed { why } => (format!("waking them could not be ordered: {why}"), activate()),
     };
     Advice { what: format!("{moved}, {more}"), steps }

@@ -25,6 +25,8 @@ const OF_SITE: &str = "/v1/sites?of=site";
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 /// A node that is silent for so long is looked at no longer.
 const PATIENCE: Duration = Duration::from_secs(10);
+/// Another site tells its counts once a second, so those of an earlier look lack the moved calls.
+const COUNTED_WITHIN: Duration = Duration::from_millis(1_500);
 
 /// `rehome evacuate`
 #[derive(Clone, Debug, Args)]
@@ -206,7 +208,8 @@ pub(super) fn evacuate(arguments: &EvacuateArguments) -> Result<String, ClientEr
         return target.print(&accepted, print::order);
     }
     let reply = wait_for(&client, OF_SITE, &accepted, evacuated)?;
-    target.print(&reply, print::sites)
+    std::thread::sleep(COUNTED_WITHIN);
+    target.print(&client.get(OF_SITE).unwrap_or(reply), print::sites)
 }
 
 fn evacuated(sites: &SitesReply) -> Result<Seen, ClientError> {
@@ -214,8 +217,15 @@ fn evacuated(sites: &SitesReply) -> Result<Seen, ClientError> {
         let why = "the evacuation is not on any more: it was aborted, or the site started anew";
         return Err(ClientError::Declined(why.into()));
     };
-    let left = on.left;
-    let silent = if on.wanted { "" } else { "; the site takes NO CALLS at the moment" };
+    // A call that was handed over lives here no longer, but a restart loses it until the other site
+    // has acknowledged it. One that still lives here can be in both numbers.
+    let on_the_way = sites.at_risk.get(&on.to).copied().unwrap_or_default();
+    let left = on.left.max(on_the_way.calls);
+    let silent = match (on.wanted, on_the_way.stopped) {
+        (false, _) => "; the site takes NO CALLS at the moment",
+        (true, true) => "; replication is STOPPED: see `rehome replication start`",
+        (true, false) => "",
+    };
     let is_over = left == 0 && is_told(sites);
     let said = if is_over { "no call is left".into() } else { format!("{left} left{silent}") };
     Ok(Seen { left, is_over, said })

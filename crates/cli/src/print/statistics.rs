@@ -40,7 +40,7 @@ fn outbound(lines: &mut Lines, site: u16, out: &Outbound) {
     let Outbound { at_risk, in_set_up, removals, queued, in_flight, .. } = out;
     lines.add(
         &format!("to site {site}"),
-        format!("{at_risk} calls at risk{oldest}{refill}{is_stopped}"),
+        format!("{at_risk} records at risk{oldest}{refill}{is_stopped}"),
     );
     lines.add("", format!("{in_set_up} calls in set-up, {removals} removals to be told"));
     lines.add("", format!("{queued} queued for a batch, {in_flight} batches under way"));
@@ -85,7 +85,7 @@ mod tests {
             "this site          1\n",
             "NOT COUNTED        partitions 1: name their primaries",
             "NOT COUNTED        batches that come in:",
-            "to site 2          2 calls at risk, oldest 70 ms\n",
+            "to site 2          2 records at risk, oldest 70 ms\n",
             "10 calls sent in 0 batches, 1200 bytes, 120 a call\n",
             "from site 2        7 calls kept dormant\n",
         ] {

@@ -38,6 +38,12 @@ impl Office {
         if config.admin.as_ref().is_some_and(|admin| admin.token.is_some()) {
             eprintln!("note: each host has its own admin.token, in place of that of the office");
         }
+        if config.registrar.is_some() {
+            eprintln!(
+                "note: registrations are not taken over, so a phone gets no calls until it \
+                 registers again: restart the phones when `rehome drill` has passed"
+            );
+        }
         let mut office = Self::default();
         let mut gone = [&DERIVED[..], &OF_A_LONE_NODE].concat();
         if let Some(users) = config.users.as_ref().filter(|users| users.is_own()) {

@@ -66,3 +66,20 @@ fn a_file_that_is_not_utf_8_is_told_with_its_line() {
         assert!(told(bytes).starts_with("site.toml:1: the file is UTF-16"), "{bytes:?}");
     }
 }
+
+#[test]
+fn a_duplicate_key_is_named() {
+    let text = "b2bua = { next_hop = 'carrier' }\n[b2bua]\nhost = 'a.test'\n";
+    assert_eq!(parse("site.toml", text, None).unwrap_err()[0].what, "duplicate key `b2bua`");
+}
+
+#[test]
+fn a_key_of_the_top_below_a_section_is_told_to_move() {
+    for (line, moves) in
+        [("media.relay = 'always'", true), ("country = 'DE'", true), ("tls = true", false)]
+    {
+        let text = format!("{}[[trunk]]\nname = 'a'\ndomain = 'c.test'\n{line}\n", whole());
+        let mistake = parse("site.toml", &text, None).unwrap_err().remove(0);
+        assert_eq!(mistake.remedy.starts_with("move it above"), moves, "{mistake}");
+    }
+}

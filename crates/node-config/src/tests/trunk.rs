@@ -51,3 +51,17 @@ fn the_servers_of_a_trunk_keep_their_order_and_weights_and_get_its_transport() {
     assert_eq!(hops, expected.map(|(at, weight)| (at.to_owned(), Some(weight))));
     assert_eq!(group.watch_every, Some(Duration::from_secs(7)));
 }
+
+#[test]
+fn a_host_that_hides_the_domain_of_a_trunk_gets_a_warning() {
+    let secret = "0123456789abcdef".repeat(4);
+    for (host, warns) in [("host = 'old.test'", true), ("host = 'C.test'", false), ("", false)] {
+        let text = format!(
+            "site = {{ id = 1, data_dir = 'data', secret = '{secret}' }}\n\
+             sip = {{ listen = '127.0.0.1:5060', advertise = '127.0.0.1:5060' }}\n\
+             trunk = [{{ name = 'a', domain = 'c.test' }}]\n[b2bua]\nnext_hop = 'a'\n{host}\n"
+        );
+        let (_, warnings) = parse("site.toml", &text, None).expect("it can start");
+        assert_eq!(warnings.iter().any(|it| it.to_string().contains("not to its domain")), warns);
+    }
+}

@@ -42,16 +42,23 @@ struct Sources {
     /// How many engines each site has, and so how many of its processes have files.
     engines: BTreeMap<u16, usize>,
     silent_at: Mutex<BTreeMap<SocketAddr, Instant>>,
+    /// What to do about a site whose engines have no CDRs.
+    remedy: &'static str,
 }
 
 pub(super) fn routes<S>(config: &Config, remotes: Arc<Remotes>) -> Router<S> {
     let file = config.accounting.as_ref().map(|it| Arc::new(Mutex::new(it.file.clone())));
     let sites = config.balancer.iter().flat_map(|balancer| &balancer.site);
     let engines = sites.map(|site| (site.id, site.engines.len().max(1))).collect();
+    let remedy = match config.member {
+        Some(_) => "no CDRs are kept: set `accounting.file` in deployment.toml, and apply it",
+        None => "each engine needs [accounting], and its address in `admin` of [[balancer.site]]",
+    };
+    let sources = Sources { file, remotes, engines, silent_at: Mutex::default(), remedy };
     Router::new()
         .route("/v1/cdrs", get(page))
         .route("/v1/cdrs/ranks", post(ranks))
-        .with_state(Arc::new(Sources { file, remotes, engines, silent_at: Mutex::default() }))
+        .with_state(Arc::new(sources))
 }
 
 async fn page(
@@ -114,9 +121,7 @@ impl Sources {
                 }
             }
             if self.engines.get(site).is_some_and(|engines| pages.len() - before < *engines) {
-                let remedy = "each engine needs [accounting], and its address in `admin` of \
-                              [[balancer.site]]";
-                let why = if reasons.is_empty() { remedy.into() } else { reasons.join(", ") };
+                let why = if reasons.is_empty() { self.remedy.into() } else { reasons.join(", ") };
                 missing.insert(*site, why);
             }
         }

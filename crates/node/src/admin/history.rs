@@ -66,6 +66,8 @@ struct Snapshot {
     /// The names of trunks, by the users of their accounts.
     accounts: BTreeMap<String, String>,
     next_hops: BTreeMap<SocketAddr, String>,
+    /// `ring.numbers`, because a call that reaches no phone never names its user.
+    numbers: BTreeMap<String, String>,
 }
 
 impl Request {
@@ -92,6 +94,7 @@ impl Request {
                 .filter_map(|it| Some((it.user.clone()?, it.name.clone())))
                 .collect(),
             next_hops: hops.filter_map(|it| Some((it.address?, it.group.clone()))).collect(),
+            numbers: config.ring.as_ref().map(|it| it.numbers.clone()).unwrap_or_default(),
         });
         Body::healthy()
     }
@@ -120,7 +123,8 @@ impl Snapshot {
     fn read(mut self, sought: &str, is_trace: bool) -> HistoryReply {
         self.logged.sort_by_key(|it| it.at_us);
         let all: Vec<_> = self.logged.iter().map(|it| self.line(it)).collect();
-        let found = history::concerning(&all, search::in_every_spelling(sought, self.plan));
+        let rings = search::rings(&self.numbers, sought, self.plan);
+        let found = history::concerning(&all, search::in_every_spelling(sought, self.plan), rings);
         let all =
             all.into_iter().zip(&self.logged).zip(found).filter_map(|(it, is)| is.then_some(it));
         let with_text = |(line, logged): (SipLine, &Logged)| SipLine {

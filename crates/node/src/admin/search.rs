@@ -1,6 +1,7 @@
 //! `GET /v1/calls?number=`: asks the owner for one step of a search after another, so that calls
 //! get their turns between the steps.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use admin_api::CallsReply;
@@ -60,6 +61,24 @@ pub(crate) fn in_every_spelling(text: &str, plan: Plan) -> &str {
     digits.map_or(text, |digits| &text[text.len() - digits..])
 }
 
+/// Tells whether a number, in any spelling, is one for which `ring.numbers` rings this user.
+pub(super) fn rings(
+    numbers: &BTreeMap<String, String>,
+    user: &str,
+    plan: Plan,
+) -> impl Fn(&str) -> bool {
+    let own = numbers.iter().filter(|(_, it)| *it == user || it.split('@').next() == Some(user));
+    let canonical =
+        move |text: &str| Some(Number::typed(text, plan).ok()?.canonical().into_owned());
+    let own: BTreeSet<_> = own.filter_map(|(number, _)| canonical(number)).collect();
+    // Some carriers leave out the plus.
+    move |text| {
+        !own.is_empty()
+            && (canonical(text).is_some_and(|it| own.contains(&it))
+                || own.contains(&format!("+{text}")))
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -79,6 +98,15 @@ mod tests {
         let sought = ["+49304711", "0304711", "0044207946", "0815", "bob"];
         let sought = sought.map(|text| in_every_spelling(text, Plan::of("DE").unwrap()));
         assert_eq!(sought, ["304711", "304711", "44207946", "0815", "bob"]);
+    }
+
+    #[test]
+    fn a_user_is_sought_by_the_whole_numbers_that_ring_her() {
+        let numbers = [("+4930123456", "alice"), ("11", "alice@a.test"), ("12", "bob")];
+        let numbers = numbers.map(|(number, user)| (number.to_owned(), user.to_owned())).into();
+        let rings = rings(&numbers, "alice", Plan::of("DE").unwrap());
+        assert_eq!(["+4930123456", "030123456", "4930123456", "11"].map(&rings), [true; 4]);
+        assert_eq!(["12", "110", "bob"].map(&rings), [false; 3]);
     }
 
     /// The owner has a call in every second step, and one record in the database in each.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use admin_api::{DormantOfSite, Evacuation, Retarget, ReturnStatus};
+use admin_api::{AtRisk, DormantOfSite, Evacuation, Retarget, ReturnStatus};
 
 use super::*;
 
@@ -20,6 +20,16 @@ fn an_evacuation_is_over_when_every_partition_says_that_no_call_is_left() {
     assert!(evacuated(&sites).expect("it is on").is_over);
     sites.evacuation = None;
     assert!(evacuated(&sites).is_err(), "somebody ended it");
+}
+
+#[test]
+fn an_evacuation_waits_for_the_calls_that_are_on_their_way_to_its_site() {
+    let evacuation = Some(Evacuation { to: 2, left: 0, wanted: true });
+    for (site, calls, is_over) in [(2, 9, false), (2, 0, true), (3, 9, true)] {
+        let at_risk = BTreeMap::from([(site, AtRisk { calls, ..AtRisk::default() })]);
+        let sites = SitesReply { evacuation, at_risk, ..SitesReply::default() };
+        assert_eq!(evacuated(&sites).expect("it is on").is_over, is_over);
+    }
 }
 
 #[test]

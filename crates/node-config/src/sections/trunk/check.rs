@@ -3,7 +3,7 @@
 use applications::b2bua::Domain;
 use call::trunk::CallerProfile;
 
-use super::{Trunk, is_number, user_of};
+use super::{NextHop, Trunk, is_number, user_of};
 use crate::Resolved;
 use crate::check::Findings;
 use crate::sections::admission::check_addresses;
@@ -13,7 +13,23 @@ const TRUNKS_MAX: usize = 64;
 const EXPIRES_S_MAX: u32 = 86_400;
 const USER_BYTES_MAX: usize = 128;
 
+/// A `host` is easily left over from the time before the trunk, and the carrier then refuses calls.
+fn check_default_host(config: &Resolved, findings: &mut Findings<'_>) {
+    if let Some(b2bua) = &config.b2bua
+        && let (Some(NextHop::One(name)), Some(host)) = (&b2bua.next_hop, &b2bua.host)
+        && let Some(Trunk { domain, .. }) = config.trunk.iter().find(|it| it.name == *name)
+        && !host.eq_ignore_ascii_case(domain)
+    {
+        let what = format!(
+            "calls through the trunk `{name}` are addressed to {host}, not to its domain \
+             {domain}: remove `b2bua.host` unless the carrier wants that"
+        );
+        findings.warning(&["b2bua", "host"], &what);
+    }
+}
+
 pub(super) fn check(config: &Resolved, findings: &mut Findings<'_>) {
+    check_default_host(config, findings);
     if config.trunk.len() > TRUNKS_MAX {
         let what = format!("there are {} trunks", config.trunk.len());
         findings.mistake(&["trunk"], what, &format!("{TRUNKS_MAX} are taken"));

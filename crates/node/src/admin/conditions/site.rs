@@ -29,8 +29,9 @@ pub(super) fn look(all: &Overview, site: &SiteOverview, dead: &[u16], last: &Las
     found.all
 }
 
-fn calls(count: u64) -> String {
-    if count == 1 { "1 call".into() } else { format!("{count} calls") }
+/// Registrations and the like are counted too, so the number is not one of calls.
+fn records(count: u64) -> String {
+    if count == 1 { "1 record".into() } else { format!("{count} records") }
 }
 
 impl Found {
@@ -70,7 +71,7 @@ impl Found {
                 let routed = routed.unwrap_or_else(|| "Its calls get no answers.".into());
                 let risk = last.get(&site.site).map_or_else(String::new, |(numbers, age)| {
                     let (age, at_risk) =
-                        (age.as_secs(), calls(numbers.at_risk + numbers.in_set_up));
+                        (age.as_secs(), records(numbers.at_risk + numbers.in_set_up));
                     format!(" When it was last seen here, {age} s ago, {at_risk} had no copy.")
                 });
                 let advice = health.advice.as_ref().map(|it| format!(" The balancer says: {it}."));
@@ -175,8 +176,9 @@ impl Found {
             && numbers.at_risk_oldest_ms > AT_RISK_FOR_MS
         {
             let detail = format!(
-                "{} would be lost if site {} died now. The oldest has waited {} s for its copy.",
-                calls(numbers.at_risk + numbers.in_set_up),
+                "{} (calls, registrations and others) would be lost if site {} died now. The \
+                 oldest has waited {} s for its copy.",
+                records(numbers.at_risk + numbers.in_set_up),
                 site.site,
                 numbers.at_risk_oldest_ms / 1_000
             );
