@@ -29,7 +29,7 @@ use crate::turn::{Became, Believed, State, Storing, Turn, What};
 
 impl Engine {
     /// Works new messages under the lock of their call's last turn if that is kept, and else asks
-    /// for the lock. Only a turn that puts may do so, because a put finds out if the lock has ended.
+    /// for the lock. Only a turn that puts may do so, as a put finds out if the lock has ended.
     pub(crate) fn begin_turn(&mut self, now: Instant, key: CallKey, mut turn: Turn) {
         let fits = |stamp| {
             self.cache

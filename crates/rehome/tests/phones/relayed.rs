@@ -169,7 +169,7 @@ impl<'a> Scene<'a> {
         }
         let admin = site.admin().address.to_string();
         wait_until("the relay in `rehome status`", SOON, || {
-            rehome(&["status", "--admin", &admin]).out.contains("at site 1: SILENT")
+            rehome(&["status", "--admin", &admin]).out.contains("by site 1: SILENT")
         });
     }
 

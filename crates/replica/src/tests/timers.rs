@@ -26,13 +26,13 @@ fn a_deadline_hands_the_call_once_and_on_time() {
 #[test]
 fn records_that_only_linger_are_handed_together_and_never_early() {
     let mut bench = Bench::new();
-    for (number, after) in [(1, 1_001), (2, 1_125), (3, 1_126)] {
+    for (number, after) in [(1, 1_001), (2, 1_025), (3, 1_026)] {
         bench.turn(key(number), BUSY, |record| {
             record.header.deadline = Some(ms(after));
             record.header.hints.push((RecordHeader::ONLY_LINGERS, Hint::Busy));
         });
     }
-    let handed = [1_124, 1, 124, 1].map(|time| grants(&bench.pass(ms(time))).len());
+    let handed = [1_024, 1, 24, 1].map(|time| grants(&bench.pass(ms(time))).len());
     assert_eq!(handed, [0, 2, 0, 1]);
 }
 

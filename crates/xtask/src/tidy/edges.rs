@@ -296,6 +296,7 @@ pub(crate) const CORES: &[&str] = &[
 /// Third-party crates that a core may name.
 const CORES_MAY_NAME: &[&str] = &[
     "bytes",
+    "derive_more",
     "hashbrown",
     // For its calendar. The time and the time zone are arguments.
     "jiff",

@@ -281,7 +281,7 @@ impl Peer {
             (FrameClass::Ping, End::Engine) | (FrameClass::Pong, End::Balancer)
                 if is_silent && is_signed() =>
             {
-                tracing::warn!(peer = %self.address, "frames are plain: the other end sends them so");
+                tracing::warn!(peer = %self.address, "frames are plain: the other end is older");
                 self.is_plain = true;
                 self.sessions.clear();
                 self.release(now, shared);

@@ -1,5 +1,5 @@
-//! Where the engines of a process run: one in the owner's turn, or each on a thread of its own. That
-//! is so with `limits.threads` (decision 53), and with code of an author, which may block
+//! Where the engines of a process run: one in the owner's turn, or each on a thread of its own.
+//! That is so with `limits.threads` (decision 53), and with code of an author, which may block
 //! (decision 24).
 
 mod clocked;

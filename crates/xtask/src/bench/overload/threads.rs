@@ -21,7 +21,8 @@ const START_WITHIN: Duration = Duration::from_secs(30);
 #[derive(Args)]
 pub(crate) struct Options {
     /// The values of `limits.threads`; the others are compared with the first.
-    #[arg(long, value_delimiter = ',', default_value = "1,2,4", value_parser = value_parser!(u8).range(1..=64))]
+    #[arg(long, value_delimiter = ',', default_value = "1,2,4",
+        value_parser = value_parser!(u8).range(1..=64))]
     threads: Vec<u8>,
     /// How often each is measured.
     #[arg(long, default_value_t = 5, value_parser = value_parser!(u32).range(1..=99))]
