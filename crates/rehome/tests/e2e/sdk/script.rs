@@ -21,7 +21,9 @@ pub(crate) fn sdk(path: &str) -> PathBuf {
 /// Runs a file with the Python package of the checkout.
 pub(crate) fn python(file: &Path) -> Command {
     let mut command = Command::new("python3");
-    command.arg("-u").arg(file).env("PYTHONPATH", sdk("python/src"));
+    let whole_lines = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/e2e/sdk/whole_lines");
+    let path = std::env::join_paths([sdk("python/src"), whole_lines]).expect("paths without `:`");
+    command.arg("-u").arg(file).env("PYTHONPATH", path);
     command
 }
 
