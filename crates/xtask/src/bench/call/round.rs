@@ -126,8 +126,12 @@ fn measure(
             waits = rig.waiting.as_ref().map(Waits::of).transpose()?;
         }
         if second == from || second == from + plan.seconds {
+            // Reading `/proc` takes a core for some milliseconds for each process, so the set-ups
+            // of that time do not count.
+            let before = caller.timed();
             let threads = rig.parts.iter().map(Server::threads).collect::<Result<_, _>>()?;
-            samples.push(Sample { at: Instant::now(), threads, outcome, timed: caller.timed() });
+            let timed = if second == from { caller.timed() } else { before };
+            samples.push(Sample { at: Instant::now(), threads, outcome, timed });
         }
     }
     let [first, last] = &samples[..] else { return Err("no second has counted".to_owned()) };
