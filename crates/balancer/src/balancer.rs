@@ -702,7 +702,10 @@ impl Balancer {
             Message { source, bytes: bytes.clone(), call, copy: self.copies.before(&bytes) };
         let region = of_request(&self.config.regions, source.addr.ip(), &scan);
         let sites = self.sites_under(&self.policy, region, source.addr.ip(), &scan);
-        match [to].into_iter().chain(sites).find(|&site| self.engines.is_healthy(site)) {
+        // As for a new request, any living site is better than silence.
+        let takes = |site: &SiteId| self.engines.takes(*site, source.transport);
+        let chosen = [to].into_iter().chain(sites).chain(self.engines.sites()).find(takes);
+        match chosen {
             Some(site) => {
                 self.pins.redirect(call, site);
                 self.send_to_site(site, None, message);

@@ -93,6 +93,8 @@ pub struct Setting {
     /// Another site may have woken its copy of the call that is stepped. A timeout then ends no
     /// answered call (`doubt`). The engine sets this for each step.
     pub may_be_replaced: bool,
+    /// The same holds for every call that has woken here, although its record may name no copy.
+    pub is_site_in_doubt: bool,
     /// The site that stored the record which is stepped. The engine sets this for each step.
     pub stored_by: SiteId,
     /// The hosts that have challenged a BYE but not its INVITE. The engine learns them.
@@ -209,6 +211,7 @@ impl Setting {
             wall: (Instant(0), WallTime(0)),
             schema_max: SCHEMA,
             may_be_replaced: false,
+            is_site_in_doubt: false,
             stored_by: here,
             bye_challengers: Vec::new(),
             early: BTreeSet::new(),

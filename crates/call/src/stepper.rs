@@ -84,6 +84,8 @@ impl Stepper<'_> {
 
 /// A step in which nothing has happened yet.
 pub(crate) fn stepper<'a>(call: &'a mut Call, now: Instant, setting: &'a Setting) -> Stepper<'a> {
+    let may_be_replaced =
+        setting.may_be_replaced || setting.is_site_in_doubt && call.crossing.may_have_woken();
     Stepper {
         env: Env { key: call.key, now, setting: setting.of_tenant(&call.crossing.tenant) },
         call,
@@ -101,7 +103,7 @@ pub(crate) fn stepper<'a>(call: &'a mut Call, now: Instant, setting: &'a Setting
         ended_by: Bytes::new(),
         refused: Vec::new(),
         has_glared: false,
-        may_be_replaced: setting.may_be_replaced,
+        may_be_replaced,
         stored_by: setting.stored_by,
         news: VecDeque::new(),
     }

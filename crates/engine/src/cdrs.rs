@@ -30,26 +30,41 @@ const REPEATED_FOR: Duration = Duration::from_secs(32);
 
 /// The datagrams that [`crate::Input::Delayed`] has announced, and when each first came.
 #[derive(Debug, Default)]
-pub(crate) struct Delayed(BTreeMap<Vec<u8>, Instant>);
+pub(crate) struct Delayed {
+    /// One that was taken stays while there is room, because it may be lost on its way to another
+    /// site and come again.
+    all: BTreeMap<Vec<u8>, (Instant, IsTaken)>,
+    last_noted_at: Instant,
+}
+
+type IsTaken = bool;
 
 impl Delayed {
     pub(crate) fn note(&mut self, now: Instant, bytes: &[u8], by: Duration, stats: &mut Stats) {
-        self.0.retain(|_, at| now.since(*at) <= REPEATED_FOR);
-        if self.0.len() >= DELAYED_MAX || bytes.len() > DELAYED_BYTES_MAX {
+        self.last_noted_at = now;
+        if self.all.len() >= DELAYED_MAX {
+            self.all.retain(|_, (at, is_taken)| !*is_taken && now.since(*at) <= REPEATED_FOR);
+        }
+        if self.all.len() >= DELAYED_MAX || bytes.len() > DELAYED_BYTES_MAX {
             stats.byes_undated += 1;
             return;
         }
-        let first = self.0.entry(bytes.into()).or_insert(now);
-        *first = (now - by).min(*first);
+        let first = self.take(now, bytes).min(now - by);
+        self.all.insert(bytes.into(), (first, false));
     }
 
     /// When a datagram that has come now came first.
     #[inline]
     pub(crate) fn take(&mut self, now: Instant, bytes: &[u8]) -> Instant {
-        if self.0.is_empty() {
+        if self.all.is_empty() {
             return now;
         }
-        self.0.remove(bytes).filter(|at| now.since(*at) <= REPEATED_FOR).unwrap_or(now)
+        if now.since(self.last_noted_at) > REPEATED_FOR {
+            self.all.clear();
+        }
+        let Some((at, is_taken)) = self.all.get_mut(bytes) else { return now };
+        *is_taken = true;
+        if now.since(*at) <= REPEATED_FOR { *at } else { now }
     }
 }
 

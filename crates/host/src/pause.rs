@@ -36,8 +36,8 @@ pub(crate) struct Hold {
     /// The pause was so long that the SIP which waited has been sent to another site as well.
     is_stale: bool,
     /// Stale 2xx responses wait for the merge, since the ring time may end before the phone's next
-    /// retransmission. Behind a balancer of ours they do not: its fence may stand for long.
-    keeps_answers: bool,
+    /// retransmission. They are dropped if the hold lasts beyond this time, as a fence may.
+    keeps_answers_until: Option<Instant>,
     /// A balancer is back that was out of reach while the backup site was silent. It may know that
     /// this site was replaced, so no SIP is taken until it could say so.
     is_back: bool,
@@ -75,7 +75,13 @@ impl Hold {
     /// Holds back as after a pause, because a balancer is in reach again.
     pub(crate) fn come_back(&mut self, now: Instant) {
         self.is_back = true;
+        self.keep_answers(now + ANSWERS_KEPT_FOR);
         (self.resumed_at, self.is_active, self.tell_at) = (Some(now), true, now);
+    }
+
+    /// Sets the time for which 2xx responses may wait, unless older ones may be waiting.
+    fn keep_answers(&mut self, until: Instant) {
+        self.keeps_answers_until.get_or_insert(until);
     }
 
     pub(crate) fn wake_at(&self) -> Instant {
@@ -85,8 +91,7 @@ impl Hold {
     /// Returns the input if the engine may have it now.
     pub(crate) fn admit(&mut self, input: engine::Input) -> Option<engine::Input> {
         use engine::Input::{Datagram, Nudge, Repeats, Replied, Told};
-        let keeps_answers =
-            self.is_stale && self.keeps_answers && self.deferred.len() < DEFERRED_MAX;
+        let keeps_answers = (self.is_stale || self.is_back) && self.deferred.len() < DEFERRED_MAX;
         match input {
             Datagram { ref bytes, .. } if keeps_answers && bytes.starts_with(b"SIP/2.0 2") => {
                 self.deferred.push(input);
@@ -179,7 +184,7 @@ impl<E> EngineSide<E> {
             let hold = &mut self.hold;
             hold.pauses += 1;
             hold.is_stale |= is_stale;
-            hold.keeps_answers = self.balancers.is_none() && pause <= ANSWERS_KEPT_FOR;
+            hold.keep_answers(now + ANSWERS_KEPT_FOR.saturating_sub(pause));
             (hold.resumed_at, hold.is_active, hold.tell_at) = (Some(now), true, now);
         }
     }
@@ -215,7 +220,12 @@ impl<E> EngineSide<E> {
                 false
             });
         }
+        if hold.keeps_answers_until.is_some_and(|until| until <= now) {
+            let is_answer = |it: &mut engine::Input| matches!(it, engine::Input::Datagram { .. });
+            hold.dropped += hold.deferred.extract_if(.., is_answer).count() as u64;
+        }
         if !hold.is_active {
+            hold.keeps_answers_until = None;
             hold.deferred.drain(..).for_each(|input| pending.for_engine(input));
             return false;
         }

@@ -168,6 +168,11 @@ impl Crossing {
         &mut self.applications[at]
     }
 
+    /// Whether its ordinals are as high as after an activation, which steps over some.
+    pub(crate) fn may_have_woken(&self) -> bool {
+        self.next_ordinal > ORDINAL_GAP
+    }
+
     /// Whether a site that has `before` misses nothing: only numbers were used since, and not so
     /// many that activation, which steps over `cseq_gap` of them, could meet one of these again.
     /// Numbers are told in steps of half of what is stepped over; the other half is for those that

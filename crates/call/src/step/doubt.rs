@@ -58,7 +58,9 @@ impl Call {
             trial.fire_client_txs();
             trial.fire_sessions();
             let is_missed = |why| matches!(why, EndReason::Expired | EndReason::Lost);
-            has_lapsed || trial.ended.iter().any(|ended| is_missed(ended.why))
+            // No phone has answered the CANCEL of a set-up, which the home may have connected.
+            let ends_unanswered = trial.call.has_ended() && !self.has_ended();
+            has_lapsed || ends_unanswered || trial.ended.iter().any(|ended| is_missed(ended.why))
         })
     }
 

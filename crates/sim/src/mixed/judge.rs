@@ -383,7 +383,10 @@ impl Cover {
         let out_for = |site| truth.out_for(now, site, side);
         let away = || (0..layout.sites).filter(|site| truth.is_away(now, *site, side));
         if layout.front == Front::Two && !is_dark {
-            let may_run = self.has_spoken.map(|has| has || self.is_shared);
+            // A new call needs the site that has taken over, for as long as the other cannot merge.
+            let is_new = self.copies == Copies::Unborn;
+            let is_left = is_new && layout.sites == 2 && (0..2).any(|it| truth.stays_fenced(it));
+            let may_run = self.has_spoken.map(|has| has || self.is_shared || is_left);
             let away = || away().filter(|site| may_run[*site]);
             let serves_others = |site| truth.out_for(now, site, 1 - side).is_none();
             self.note(

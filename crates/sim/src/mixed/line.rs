@@ -92,6 +92,8 @@ pub(super) struct Line {
     pub(super) sdp: Option<Bytes>,
     /// The status and the Contact with which it refuses each call.
     pub(super) refusal: Option<(StatusCode, String)>,
+    /// When the last request was sent that has had a provisional response.
+    pub(super) proceeding: Option<Duration>,
     /// The INVITE that rings here, and when it is answered.
     ringing: Option<(Request, Option<Duration>)>,
     /// Its reliable 180, and when that is repeated. It answers only after the PRACK.
@@ -115,6 +117,7 @@ impl Line {
             dialog: None,
             sdp: None,
             refusal: None,
+            proceeding: None,
             ringing: None,
             reliable: None,
             remote_cseq: None,
@@ -270,6 +273,9 @@ impl Line {
             prack.headers.push(HeaderName::parse(b"RAck"), format!("{rseq} {invite} INVITE"));
             dialog.cseq = early.cseq;
             self.agent.ask(now, &prack);
+        }
+        if is_awaited && code < 200 {
+            self.proceeding = self.pending.as_ref().map(|pending| pending.since);
         }
         let Some(pending) = self.pending.as_mut().filter(|_| is_awaited && code >= 200) else {
             return;

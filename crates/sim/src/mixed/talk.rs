@@ -150,6 +150,12 @@ impl Talk {
             }
             // Whatever else is under way may fail when a phone hangs up.
             _ if is_ending => return,
+            // After its 100 a re-INVITE is not retransmitted, so it wakes no copy.
+            News::Answered(Method::Invite, 408, since)
+                if self.lacks_timers() && self.lines[phone].proceeding == Some(since) =>
+            {
+                (Rule::TimerLost, "got 408 to INVITE".into())
+            }
             News::Answered(method, code, _) => {
                 let is_first = self.phase == Phase::SetUp;
                 let rule = if is_first { Rule::NoService } else { Rule::CallIsDeaf };
@@ -202,9 +208,13 @@ impl Talk {
         }
     }
 
+    fn lacks_timers(&self) -> bool {
+        self.cover.excuse(Rule::TimerLost) == Some(Excuse::NobodyWakes)
+    }
+
     fn go_on(&mut self, stage: &mut Stage<'_>) {
         let now = stage.now;
-        let lacks_timers = self.cover.excuse(Rule::TimerLost) == Some(Excuse::NobodyWakes);
+        let lacks_timers = self.lacks_timers();
         match self.phase {
             Phase::Planned => {
                 self.phase = Phase::SetUp;

@@ -52,6 +52,11 @@ fn rare_sequences_of_faults_harm_no_acknowledged_call_and_no_bill() {
         (1_307_765, "a call that comes home waits on the queue through a restart"),
         (1_314_952, "a PUT is under way when its site freezes, and is overtaken at the other"),
         (1_317_139, "a callee answers during a pause, shortly before the ring time ends"),
+        (1_600_263, "a call comes home to a restarted site, and the link is cut again"),
+        (1_600_653, "a callee answers during a pause behind a balancer of ours"),
+        (1_600_954, "a BYE is forwarded while its call is given back"),
+        (1_601_023, "the copy of a set-up is due during a long cut"),
+        (1_702_416, "an offered INVITE is given back for a site that has just fallen silent"),
     ] {
         let complaints = run(seed, Weather::Stories, None, None).complaints;
         assert!(complaints.is_empty(), "{what}: {complaints:?}");

@@ -67,6 +67,8 @@ struct SiteTruth {
     is_ready: bool,
     /// When [`Truth::is_away`] last held.
     away_at: Option<Duration>,
+    /// It has been away from all phones at once, and the sites have been apart since.
+    is_unmerged: bool,
     paused_since: Option<Duration>,
     asks_until: Duration,
     /// When [`Truth::is_alone`] last held.
@@ -148,6 +150,8 @@ impl Truth {
                     it.alone_since = now;
                 }
             }
+            let is_gone = (0..self.layout.balancers()).all(|side| self.is_away(now, site, side));
+            self.sites[site].is_unmerged = is_apart && (is_gone || self.sites[site].is_unmerged);
             let is_ready = self.note_life(now, site);
             let is_asking = self.note_pause(now, site);
             for side in 0..self.layout.balancers() {
@@ -240,6 +244,11 @@ impl Truth {
                 self.apart_since.is_some_and(|apart| apart < since || self.copies_from > since);
             now - since >= GIVEN_UP_AFTER[usize::from(was_missed)]
         })
+    }
+
+    /// Whether a site was rightly given up, and a cut keeps it from the merge that lifts its fence.
+    pub(super) fn stays_fenced(&self, site: usize) -> bool {
+        self.sites[site].is_unmerged && self.has_cut_between_sites()
     }
 
     /// Whether another site may be running the calls of this one.
