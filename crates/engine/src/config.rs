@@ -80,6 +80,8 @@ pub struct Limits {
     pub lock_lease: Duration,
     /// How long an unlock may wait for another command, or for its call's next message.
     pub unlock_wait: Duration,
+    /// How long a message that nobody waits for may wait for others; less than `unlock_wait`.
+    pub batch_wait: Duration,
     /// How long a turn waits for its put to be stored. After it the lock is left to its lease.
     pub store_wait: Duration,
     /// One of several replicas of a partition may be out of reach for this long, as a view without
@@ -141,6 +143,7 @@ impl Default for Limits {
             lock_wait: Duration::from_secs(8),
             lock_lease: Duration::from_secs(3),
             unlock_wait: Duration::from_millis(5),
+            batch_wait: Duration::from_millis(2),
             store_wait: Duration::from_secs(30),
             tier_patience: Duration::from_secs(1),
             seek_every: Duration::from_millis(20),

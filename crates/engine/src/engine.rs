@@ -407,7 +407,7 @@ impl Engine {
         }
         let Some(mut turn) = self.turns.take(key) else {
             self.bounds.ask(now, key, &mut arrival, &mut self.tier);
-            return self.begin_turn(now, key, Turn::new(vec![arrival]));
+            return crate::batching::begin_turn(self, now, key, Turn::new(vec![arrival]));
         };
         if turn.has(&arrival) {
             self.stats.repeated += 1;
@@ -423,6 +423,9 @@ impl Engine {
             if turn.waits_for_order() {
                 // It may be what the others wait for.
                 return self.ask(now, key, turn);
+            }
+            if turn.is_batched {
+                return crate::batching::begin_turn(self, now, key, turn);
             }
         }
         self.turns.keep(key, turn);
@@ -487,7 +490,7 @@ impl Engine {
 
     /// Asks under the number that the turn has: the primary takes it for the same ask.
     pub(crate) fn ask_again(&mut self, now: Instant, key: CallKey, mut turn: Turn) {
-        turn.is_confirmed = false;
+        (turn.is_confirmed, turn.is_batched) = (false, false);
         turn.state = State::Lock;
         turn.until = now + self.config.limits.lock_wait;
         turn.wake_at = turn.until;

@@ -18,6 +18,7 @@
 #![deny(clippy::wildcard_enum_match_arm)]
 
 mod arrival;
+mod batching;
 mod bounds;
 mod cache;
 mod cdrs;

@@ -198,6 +198,7 @@ impl Engine {
                 turn.wake_at = turn.until;
                 self.turns.keep(key, turn);
             }
+            State::Pause if turn.is_batched => self.begin_turn(now, key, turn),
             State::Pause => self.ask(now, key, turn),
             State::Confirm(_) if over => self.drop_late(&turn.arrivals),
             State::Read(_) => self.on_reading_wake(now, key, turn),

@@ -53,6 +53,8 @@ pub(crate) struct Turn {
     pub(crate) refusals: u32,
     /// The other members confirmed the view in which the primary's last message was said.
     pub(crate) is_confirmed: bool,
+    /// It pauses before its first ask, to begin together with other turns.
+    pub(crate) is_batched: bool,
     /// Its lock was handed so that a watcher is told the state of its resource.
     pub(crate) inquiry: Option<Box<Inquiry>>,
 }
@@ -220,6 +222,7 @@ impl Turn {
             until: Instant::NEVER,
             refusals: 0,
             is_confirmed: false,
+            is_batched: false,
             inquiry: None,
         }
     }
@@ -250,6 +253,7 @@ impl Turn {
         match &self.state {
             State::Lock => Reason::Lock,
             State::Pause if self.waits_for_order() => Reason::Order,
+            State::Pause if self.is_batched => Reason::Store,
             State::Pause => Reason::Seek,
             State::Pull => Reason::Pull,
             State::Confirm(_) => Reason::Confirm,

@@ -36,6 +36,7 @@ pub(crate) struct Unlocks {
     riding: Vec<Unlock>,
     kept: Vec<(Unlock, Kept)>,
     shared_until: Instant,
+    batch_at: Instant,
 }
 
 impl Unlock {
@@ -58,6 +59,14 @@ impl Unlocks {
 
     pub(crate) fn may_wait(&self, now: Instant) -> bool {
         now >= self.shared_until && self.riding.len().max(self.kept.len()) < WAITING_MAX
+    }
+
+    /// When the turns of [`crate::batching`] begin: `wait` after the first of them.
+    pub(crate) fn next_batch(&mut self, now: Instant, wait: Duration) -> Instant {
+        if self.batch_at <= now {
+            self.batch_at = now + wait;
+        }
+        self.batch_at
     }
 
     /// Owes each member of the view an unlock.

@@ -31,6 +31,7 @@ impl Engine {
     /// Works new messages under the lock of their call's last turn if that is kept, and else asks
     /// for the lock. Only a turn that puts may do so, as a put finds out if the lock has ended.
     pub(crate) fn begin_turn(&mut self, now: Instant, key: CallKey, mut turn: Turn) {
+        turn.is_batched = false;
         let fits = |stamp| {
             self.cache
                 .get(key)
@@ -85,7 +86,7 @@ impl Engine {
             self.turns.keep(key, turn);
             return None;
         }
-        turn.is_confirmed = false;
+        (turn.is_confirmed, turn.is_batched) = (false, false);
         turn.inquiry = None;
         // The lock may have broken in a pause, during which a twin has begun.
         turn.seek.has_twin = None;
@@ -291,6 +292,7 @@ impl Engine {
         let Work { key, grant, start, due, resume } = work;
         let active = start.is_active();
         let nudged = active && grant.cause == Cause::Nudged;
+        self.config.setting.is_site_in_doubt = self.sites.is_in_doubt();
         self.config.setting.may_be_replaced =
             start.header().is_some_and(|it| self.sites.may_be_replaced(it));
         self.config.setting.stored_by =

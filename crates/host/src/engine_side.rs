@@ -193,7 +193,8 @@ impl<E: EngineCore> EngineSide<E> {
     pub(crate) fn run(
         &mut self,
         now: Instant,
-        (nth, mut input): (usize, engine::Input),
+        nth: usize,
+        mut input: engine::Input,
         pending: &mut Pending,
     ) {
         // No ping will ever route a dead home to an engine without balancers. So an event that a

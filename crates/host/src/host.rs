@@ -199,21 +199,23 @@ impl<E: EngineCore> Host<E> {
                     None => continue,
                 }
             }
-            let message = pending.messages.pop_front();
-            message.iter().for_each(&mut see);
-            match (message, &mut self.engine, &mut self.tier) {
-                (Some(CoreInput::Engine(input)), Some(side), _) => {
-                    side.run(now, (0, input), pending)
+            let Some(message) = pending.messages.front() else { break };
+            see(message);
+            // A message is matched as it leaves the ring, because each move copies all its bytes.
+            match pending.messages.pop_front() {
+                Some(CoreInput::Engine(input)) if let Some(side) = &mut self.engine => {
+                    side.run(now, 0, input, pending)
                 }
-                (Some(CoreInput::Pooled(nth, input)), Some(side), _) => {
-                    side.run(now, (nth, input), pending)
+                Some(CoreInput::Pooled(nth, input)) if let Some(side) = &mut self.engine => {
+                    side.run(now, nth, input, pending)
                 }
-                (Some(CoreInput::Replica(input)), _, Some(tier)) => {
+                Some(CoreInput::Replica(input)) if let Some(tier) = &mut self.tier => {
                     tier.run_replica(now, input, pending);
                 }
-                (Some(CoreInput::Gate(input)), _, Some(tier)) => tier.run_gate(now, input, pending),
-                (Some(_), ..) => {}
-                (None, ..) => break,
+                Some(CoreInput::Gate(input)) if let Some(tier) = &mut self.tier => {
+                    tier.run_gate(now, input, pending);
+                }
+                Some(_) | None => {}
             }
         }
         // The rings begin at their start again, which is still in the processor's cache.

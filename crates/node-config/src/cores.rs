@@ -290,7 +290,8 @@ fn backlog(config: &Config) -> engine::Backlog {
 
 /// The threads of `limits.threads` that run an engine each; 0 where the main thread runs it.
 pub fn engine_threads(config: &Config) -> usize {
-    let all = config.limits.threads.filter(|_| config.role == crate::Role::All).unwrap_or(1);
+    let all =
+        config.limits.threads.filter(|_| config.role == crate::Role::All).map_or(1, usize::from);
     all.saturating_sub(1 + usize::from(has_sender_thread(config)))
 }
 

@@ -54,7 +54,7 @@ pub struct Limits {
     /// Threads that work on calls in a process of the role `all`, 1 to 64. Raise it when the
     /// process uses most of a core. The limits of an engine then hold for each of its engine
     /// threads. Default: `1`.
-    pub threads: Option<usize>,
+    pub threads: Option<u8>,
     /// Memory of an engine for recent SIP messages, 0 to 255. At the limit: the oldest are
     /// forgotten. Default: `8`.
     pub history_mib: Option<u8>,

@@ -11,7 +11,7 @@ use std::sync::mpsc::{SyncSender, TrySendError, sync_channel};
 
 use bytes::Bytes;
 use nix::errno::Errno;
-use nix::sys::socket::{MsgFlags, MultiHeaders, SockaddrStorage, sendmmsg};
+use nix::sys::socket::{MsgFlags, MultiHeaders, SockaddrStorage, sendmmsg, sendto};
 
 use super::{BATCH, LOOK_EVERY};
 
@@ -85,9 +85,13 @@ fn send_batch(
     headers: &mut MultiHeaders<SockaddrStorage>,
     queue: &Queue,
 ) -> nix::Result<usize> {
+    let flags = MsgFlags::MSG_DONTWAIT;
+    // A single datagram needs no lists, neither here nor in the kernel.
+    if let Some((to, bytes)) = queue.front().filter(|_| queue.len() == 1) {
+        return sendto(socket.as_raw_fd(), bytes, &SockaddrStorage::from(*to), flags).map(|_| 1);
+    }
     let batch = || queue.iter().take(BATCH);
     let slices: Vec<[IoSlice<'_>; 1]> = batch().map(|(_, bytes)| [IoSlice::new(bytes)]).collect();
     let addresses: Vec<_> = batch().map(|(to, _)| Some(SockaddrStorage::from(*to))).collect();
-    let flags = MsgFlags::MSG_DONTWAIT;
     Ok(sendmmsg(socket.as_raw_fd(), headers, slices.iter(), addresses, [], flags)?.count())
 }
