@@ -289,7 +289,7 @@ fn registrations(config: &Resolved, findings: &mut Findings<'_>) {
 }
 
 fn main_loop(config: &Resolved, findings: &mut Findings<'_>) {
-    let threads = config.limits.threads.unwrap_or(1);
+    let threads = config.limits.threads.map_or(1, usize::from);
     if !(1..=vocab::EngineId::POOL_MAX).contains(&threads) {
         let what = format!("a process cannot work on calls with {threads} threads");
         findings.mistake(
