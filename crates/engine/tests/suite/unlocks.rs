@@ -49,6 +49,12 @@ fn store(pair: &mut Pair, record: &Record) -> (Commands, Vec<(call::Peer, Bytes)
 
 /// A call whose INVITE has just left, with its record and Bob's 200.
 fn calling() -> (Pair, Record, Input) {
+    let (pair, record, [_, answer]) = ringing();
+    (pair, record, answer)
+}
+
+/// The same with his 180 before it.
+fn ringing() -> (Pair, Record, [Input; 2]) {
     let mut pair = Pair::new();
     let (asked, _) = pair.input(from_alice(new_invite("kept")));
     let record = grant(&mut pair, &asked, None);
@@ -56,8 +62,35 @@ fn calling() -> (Pair, Record, Input) {
     assert_eq!(names(&commands), "");
     let sent = sent.iter().filter_map(|(_, bytes)| parse_datagram(bytes, &Limits::default()).ok());
     let invite = requests(sent.collect()).remove(0);
-    let bytes = Ua::callee("bob", BOB, &invite).answer(&invite, 200);
-    (pair, record, Input::Datagram { source: BOB.into(), bytes, offered_by: None })
+    let response = |status| {
+        let bytes = Ua::callee("bob", BOB, &invite).answer(&invite, status);
+        Input::Datagram { source: BOB.into(), bytes, offered_by: None }
+    };
+    (pair, record, [180, 200].map(response))
+}
+
+#[test]
+fn a_180_shares_the_put_of_a_200_that_follows_at_once() {
+    let (mut pair, _, [rings, answer]) = ringing();
+    assert_eq!(names(&pair.input(rings).0), "");
+    let put = put_of(&pair.input(answer).0);
+    let (commands, sent) = store(&mut pair, &put);
+    let statuses: Vec<_> = sent.iter().map(|(_, bytes)| bytes.slice(8..11)).collect();
+    assert_eq!(statuses, ["180", "200"]);
+    assert_eq!(names(&commands), "");
+}
+
+#[test]
+fn a_180_alone_waits_2_ms_and_at_an_idle_engine_not_at_all() {
+    let (mut pair, _, [rings, _]) = ringing();
+    pair.input(rings);
+    pair.now = pair.now + Duration::from_millis(2);
+    assert_eq!(names(&pair.input(Input::Wake).0), "Put 1, Unlock 2, Put 2");
+
+    let (mut pair, _, [rings, _]) = ringing();
+    pair.now = pair.now + Duration::from_millis(5);
+    pair.input(Input::Wake);
+    assert_eq!(names(&pair.input(rings).0), "LockAndGet 1");
 }
 
 #[test]
