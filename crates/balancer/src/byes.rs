@@ -1,5 +1,5 @@
-//! Remembers when the BYEs came that a silent site has missed, so that their calls are billed until
-//! then and not until the failover.
+//! Remembers when the BYEs came that a silent site or engine has missed, so that their calls are
+//! billed until then and not until the failover.
 //!
 //! A repetition alone proves no delay: a caller could have a BYE refused, talk on, and repeat it.
 
@@ -24,6 +24,8 @@ pub(crate) struct Byes {
     /// Those that another site may have forwarded to their home.
     forwarded: Sent,
     missed: BTreeMap<CallKey, Instant>,
+    /// How many engines of each site were up at the last review.
+    engines: BTreeMap<SiteId, usize>,
     /// Missed ones for which there was no room.
     pub(crate) forgotten: u64,
 }
@@ -47,6 +49,11 @@ impl Byes {
         } else {
             self.forgotten += 1;
         }
+    }
+
+    /// Whether fewer engines of a site are `up` than at the last review.
+    pub(crate) fn has_lost_engine(&mut self, site: SiteId, up: usize) -> bool {
+        self.engines.insert(site, up).is_some_and(|before| up < before)
     }
 
     /// Counts what was sent to the `silent` sites as missed. Silence shows within `shows_within`.

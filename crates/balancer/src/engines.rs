@@ -199,6 +199,10 @@ impl Engines {
         !self.fenced.contains(&site) && self.of(site).any(|engine| engine.takes(over))
     }
 
+    pub(crate) fn count_up(&self, site: SiteId) -> usize {
+        self.of(site).filter(|engine| engine.takes(Transport::Udp)).count()
+    }
+
     fn of(&self, site: SiteId) -> impl Iterator<Item = &Engine> {
         self.by_site.get(&site).into_iter().flatten().map(|at| &self.table[*at])
     }

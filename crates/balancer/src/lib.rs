@@ -42,4 +42,5 @@ pub use stats::{Detour, Drops, EngineStats, Health, RegionStats, SiteStats, Stat
 pub use stream_frame::StreamFrame;
 pub use timers::{FAILOVER_AFTER, Timers};
 pub use verdict::{SiteReport, SitesSeen, Verdict};
+pub use waiting::races_timer;
 pub use witness::Witness;

@@ -17,6 +17,12 @@ const BYTES_MAX: usize = 4_096;
 /// Twice the longest pause between two repetitions of most requests (T2).
 const KEPT_FOR: Duration = Duration::from_secs(8);
 
+/// Whether a message is a 2xx or a BYE. A timer of its call may fire before its retransmission.
+#[must_use]
+pub fn races_timer(message: &[u8]) -> bool {
+    message.starts_with(b"SIP/2.0 2") || message.starts_with(b"BYE ")
+}
+
 /// A datagram of a call of `home`.
 #[derive(Debug)]
 pub(crate) struct Datagram {

@@ -235,8 +235,7 @@ impl<E: EngineCore> EngineSide<E> {
                         None | Some(tier_protocol::Telling::Told { .. })
                     ) =>
             {
-                self.hold.dropped += 1;
-                return;
+                return self.hold.keep_forwarded(input, pending);
             }
             _ => {}
         }

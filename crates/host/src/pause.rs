@@ -7,6 +7,7 @@
 use std::time::Duration;
 
 use call::Heard;
+use tier_protocol::GateMessage;
 use tier_protocol::frame::TierFrame;
 use vocab::Instant;
 
@@ -86,6 +87,22 @@ impl Hold {
 
     pub(crate) fn wake_at(&self) -> Instant {
         if self.is_active { self.tell_at } else { Instant::NEVER }
+    }
+
+    /// Keeps a 2xx or a BYE that another site has forwarded until the merge, and drops the rest.
+    pub(crate) fn keep_forwarded(&mut self, input: engine::Input, pending: &mut Pending) {
+        match &input {
+            engine::Input::Gate(GateMessage::Forwarded { message, .. })
+                if balancer::races_timer(&message.bytes) && self.deferred.len() < DEFERRED_MAX =>
+            {
+                if message.bytes.starts_with(b"BYE ") {
+                    let by = Duration::from_millis(message.delay_ms);
+                    pending.for_engine(engine::Input::Delayed { bytes: message.bytes.clone(), by });
+                }
+                self.deferred.push(input);
+            }
+            _ => self.dropped += 1,
+        }
     }
 
     /// Returns the input if the engine may have it now.
@@ -221,8 +238,9 @@ impl<E> EngineSide<E> {
             });
         }
         if hold.keeps_answers_until.is_some_and(|until| until <= now) {
-            let is_answer = |it: &mut engine::Input| matches!(it, engine::Input::Datagram { .. });
-            hold.dropped += hold.deferred.extract_if(.., is_answer).count() as u64;
+            let is_sip =
+                |it: &mut _| matches!(it, engine::Input::Datagram { .. } | engine::Input::Gate(_));
+            hold.dropped += hold.deferred.extract_if(.., is_sip).count() as u64;
         }
         if !hold.is_active {
             hold.keeps_answers_until = None;

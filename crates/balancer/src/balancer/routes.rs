@@ -123,8 +123,11 @@ impl Balancer {
     }
 
     pub(super) fn review_byes(&mut self, now: Instant) {
-        let engines = &self.engines;
-        let silent: Vec<_> = engines.sites().filter(|site| !engines.is_healthy(*site)).collect();
+        let (engines, byes) = (&self.engines, &mut self.byes);
+        let may_have_missed = |site: &SiteId| {
+            byes.has_lost_engine(*site, engines.count_up(*site)) || !engines.is_healthy(*site)
+        };
+        let silent: Vec<_> = engines.sites().filter(may_have_missed).collect();
         self.byes.review(now, &silent, self.config.down_after + 3 * self.config.ping_every);
     }
 
@@ -137,9 +140,9 @@ impl Balancer {
         }
         let mut waiting = std::mem::take(&mut self.waiting);
         for datagram in waiting.take(now, |home| self.server_of(now, home).is_some()) {
-            // A site that is back gets the repetitions of the phones. Only a 2xx cannot wait for
-            // that, because the ring time of its call runs on.
-            let missed = datagram.missed.filter(|_| !datagram.bytes.starts_with(b"SIP/2.0 2"));
+            // A site that is back gets the repetitions of the phones. A 2xx or a BYE cannot wait
+            // for that, because the ring time or the session timer of its call runs on.
+            let missed = datagram.missed.filter(|_| !crate::races_timer(&datagram.bytes));
             let server = self.server_of(now, datagram.home);
             let Some(site) = server.filter(|site| Some(*site) != missed) else { continue };
             let (source, bytes) = (datagram.source, datagram.bytes);

@@ -181,7 +181,7 @@ impl Call {
     }
 
     /// The instant that lies `after` the put.
-    pub(super) fn after_put(&self, after: Duration) -> Instant {
+    pub(crate) fn after_put(&self, after: Duration) -> Instant {
         (self.put_at + after) - self.age_before()
     }
 

@@ -19,10 +19,12 @@
 //! ```
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
-use tier_protocol::Doubt;
+use tier_protocol::{Doubt, RecordHeader};
 use vocab::{CallKey, SiteId};
 
+use crate::calls::call::Call;
 use crate::calls::{Calls, census};
 use crate::context::Context;
 use crate::homes::Homes;
@@ -32,6 +34,8 @@ use crate::planted::Planted;
 const ONE_IN: u64 = 10;
 /// They must also be at least so many, or a stray message would give up a site with few calls.
 const WOKEN_MIN: u64 = 3;
+/// The copy of a set-up waits so long for a message or an order, as long as a home doubts.
+const SET_UP_SLEEPS_FOR: Duration = Duration::from_secs(4 * 3_600);
 
 /// What has happened here since a home fell silent.
 #[derive(Clone, Copy, Debug, Default)]
@@ -79,6 +83,16 @@ impl Homes {
             false => (WOKEN_MIN, census::dormant_calls(calls, home)),
         };
         is_ordered || woken >= least && woken.saturating_mul(ONE_IN) >= woken + asleep as u64
+    }
+
+    /// Whether a dormant call wakes now that its last deadline has passed. The count of woken calls
+    /// is no proof, and the copy of a set-up would replace the call that its home has connected.
+    pub(crate) fn wakes_by_deadline(&self, cx: &Context, calls: &Calls, call: &Call) -> bool {
+        let is_set_up = call.header().is_some_and(RecordHeader::is_tentative)
+            && cx.now < call.after_put(SET_UP_SLEEPS_FOR);
+        call.home().is_some_and(|home| {
+            self.is_given_up(cx, calls, home) && (!is_set_up || self.silences.of(home).is_ordered)
+        })
     }
 
     /// Whether a silent site may still run a call that sleeps here, or that has woken here and has

@@ -214,7 +214,7 @@ impl Partition {
             Kind::Resume => call.is_unreleased().then_some(Cause::Resume),
             Kind::Due if has_timers => Some(Cause::Due),
             Kind::Due => {
-                if !call.home().is_some_and(|home| homes.is_given_up(cx, calls, home)) {
+                if !homes.wakes_by_deadline(cx, calls, call) {
                     // It is past its last deadline, but its home answers, or may live: it is the
                     // home's to end.
                     let at = cx.now + cx.config.pace.dead_home_after;

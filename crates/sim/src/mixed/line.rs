@@ -100,6 +100,10 @@ pub(super) struct Line {
     reliable: Option<(Response, Duration)>,
     /// The CSeq of the other side's latest request, and when that came.
     remote_cseq: Option<(u32, Duration)>,
+    /// The numbers that this CSeq has stepped over.
+    skipped: std::ops::Range<u32>,
+    /// The last request that was out of order had one of those.
+    pub(super) is_overtaken: bool,
     pending: Option<Pending>,
     /// Whether this phone refreshes, and when it does so or gives the session up.
     session: Option<(bool, Duration)>,
@@ -121,6 +125,8 @@ impl Line {
             ringing: None,
             reliable: None,
             remote_cseq: None,
+            skipped: 0..0,
+            is_overtaken: false,
             pending: None,
             session: None,
         }
@@ -360,11 +366,15 @@ impl Line {
             // The repetition of a request that was lost may come behind the next request.
             Some((last, at))
                 if cseq.number < last && now < at + PATIENCE && last - cseq.number < 8 => {}
-            Some((last, _)) if cseq.number <= last && request.method != Method::Bye => {
+            Some((last, at)) if cseq.number <= last && request.method != Method::Bye => {
+                self.is_overtaken = now < at + PATIENCE && self.skipped.contains(&cseq.number);
                 self.news.push(News::OutOfOrder);
                 return StatusCode::SERVER_INTERNAL_ERROR;
             }
-            Some(_) | None => self.remote_cseq = Some((cseq.number, now)),
+            last => {
+                self.skipped = last.map_or(0, |(last, _)| last + 1)..cseq.number;
+                self.remote_cseq = Some((cseq.number, now));
+            }
         }
         let is_inviting = |it: &Pending| it.method == Method::Invite && it.again_at.is_none();
         match request.method {

@@ -161,6 +161,8 @@ impl Talk {
                 let rule = if is_first { Rule::NoService } else { Rule::CallIsDeaf };
                 (rule, format!("got {code} to {method}"))
             }
+            // One site has raised the CSeq between a lost request and its retransmission.
+            News::OutOfOrder if self.cover.moves == 0 && self.lines[phone].is_overtaken => return,
             News::OutOfOrder => (Rule::OutOfOrder, "got a CSeq that it had seen".into()),
             News::Expired => (Rule::NotRefreshed, "saw its session run out".into()),
             News::NoAck => (Rule::CallIsDeaf, "got no ACK".into()),

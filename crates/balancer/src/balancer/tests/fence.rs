@@ -146,3 +146,33 @@ fn a_site_that_has_its_calls_back_gets_their_messages_but_no_new_calls() {
         assert_eq!(sent, [Sent::In(SITE1, Some(SITE2))], "it is only offered to the old route");
     }
 }
+
+#[test]
+fn a_bye_that_a_dying_engine_may_have_missed_keeps_its_time() {
+    for (dies, delay) in [(false, None), (true, Some(Duration::from_millis(500)))] {
+        let mut world = World::new();
+        world.pass(200);
+        let engine = world.met(&bye(SITE1));
+        world.dead.extend(dies.then_some(engine));
+        world.pass(500);
+        let again = Input::Outside { source: caller(), bytes: bye(SITE1).into() };
+        world.balancer.handle_input(world.now, again);
+        let Output::ToEngine { bytes, .. } = world.balancer.poll_output() else { panic!() };
+        assert_eq!(EdgeFrame::delay(&bytes), delay);
+    }
+}
+
+#[test]
+fn a_site_that_is_back_gets_the_bye_that_waited_and_no_other_request() {
+    let mut world = World::with(acting());
+    world.kill(SITE1);
+    for text in [bye(SITE1), bye(SITE1).replace("BYE", "INFO")] {
+        assert_eq!(world.outside(&text), []);
+    }
+    world.dead.clear();
+    let round = |_| {
+        world.now = world.now + world.balancer.config.ping_every;
+        world.input(Input::Wake)
+    };
+    assert_eq!((0..5).flat_map(round).collect::<Vec<_>>(), [Sent::In(SITE1, None)]);
+}
