@@ -318,7 +318,11 @@ impl Cover {
             Copies::Two if truth.layout.sites == 2 => self.leave(Copies::At(1 - site)),
             Copies::Two => self.leave(Copies::Either),
             Copies::At(at) if at != site => {}
-            Copies::At(_) | Copies::Somewhere | Copies::Either => self.expose(now),
+            Copies::At(_) | Copies::Somewhere | Copies::Either => {
+                // The same site may go on with an older copy after its restart.
+                self.has_lost_its_past |= self.copies == Copies::At(site) && !self.was_copying;
+                self.expose(now);
+            }
             Copies::Unborn => {}
         }
     }

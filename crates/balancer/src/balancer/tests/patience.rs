@@ -71,7 +71,7 @@ fn what_came_for_a_missing_site_follows_the_route_once() {
 
     // A site that was back meanwhile has had the repetitions.
     world.set(own(3));
-    world.outside(&bye(3));
+    world.outside(&request("INFO", 3, Some(&token(SITE1))));
     world.start(SITE1);
     world.set(all_to(4, SITE2));
 
@@ -118,9 +118,7 @@ fn the_first_message_after_a_silence_waits_for_a_round_of_pings() {
         assert_eq!(sent, []);
         world.dead.retain(|_| !is_back);
         let server = [Sent::In(if is_back { SITE1 } else { SITE2 }, None)];
-        // A site that is back gets a datagram only when the phone retransmits it.
-        let expected = if is_back && !is_stream { &[][..] } else { &server };
-        assert_eq!(repeated_within(&mut world, 400), expected, "{is_stream} {is_back}");
+        assert_eq!(repeated_within(&mut world, 400), server, "{is_stream} {is_back}");
         assert_eq!(world.outside(&bye(SITE1)), server, "the next one does not wait");
     }
 }
