@@ -307,8 +307,10 @@ impl Cover {
             .filter(|it| self.excuses[*it as usize].is_some() && it.covers(rule));
         // `UnderWay` comes first, and excuses no bill at the level `acknowledged`.
         let found = if rule == Rule::WrongBill { all.next_back() } else { all.next() };
-        found
-            .or(self.set_back_by.filter(|_| rule == Rule::OutOfOrder))
+        // A call that was set back is not judged on as after `Unaware`: its CSeq stays too low.
+        self.set_back_by
+            .filter(|_| rule == Rule::OutOfOrder)
+            .or(found)
             .or((needs_past && self.has_lost_its_past).then_some(Excuse::SoleCopy))
     }
 
