@@ -14,6 +14,8 @@ const BYES_MAX: usize = 32_768;
 const REPEATED_FOR: Duration = Duration::from_secs(32);
 /// A cut link between two sites has led to a fence within this time, if it does at all.
 const CUT_SHOWS_WITHIN: Duration = Duration::from_secs(5);
+/// Other sites forward to a dead one for at most so long.
+const LOSS_SHOWS_WITHIN: Duration = Duration::from_secs(2);
 
 type Sent = VecDeque<(Instant, CallKey, SiteId)>;
 
@@ -24,8 +26,9 @@ pub(crate) struct Byes {
     /// Those that another site may have forwarded to their home.
     forwarded: Sent,
     missed: BTreeMap<CallKey, Instant>,
-    /// How many engines of each site were up at the last review.
-    engines: BTreeMap<SiteId, usize>,
+    /// How many engines were up at the last review.
+    engines_up: usize,
+    doubts_until: Instant,
     /// Missed ones for which there was no room.
     pub(crate) forgotten: u64,
 }
@@ -51,9 +54,12 @@ impl Byes {
         }
     }
 
-    /// Whether fewer engines of a site are `up` than at the last review.
-    pub(crate) fn has_lost_engine(&mut self, site: SiteId, up: usize) -> bool {
-        self.engines.insert(site, up).is_some_and(|before| up < before)
+    /// Takes the number of engines that are up, and says whether that has fallen lately.
+    pub(crate) fn has_lost_engine(&mut self, now: Instant, up: usize) -> bool {
+        if up < std::mem::replace(&mut self.engines_up, up) {
+            self.doubts_until = now + LOSS_SHOWS_WITHIN;
+        }
+        now < self.doubts_until
     }
 
     /// Counts what was sent to the `silent` sites as missed. Silence shows within `shows_within`.

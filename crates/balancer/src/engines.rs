@@ -199,8 +199,8 @@ impl Engines {
         !self.fenced.contains(&site) && self.of(site).any(|engine| engine.takes(over))
     }
 
-    pub(crate) fn count_up(&self, site: SiteId) -> usize {
-        self.of(site).filter(|engine| engine.takes(Transport::Udp)).count()
+    pub(crate) fn count_up(&self) -> usize {
+        self.table.iter().filter(|engine| engine.takes(Transport::Udp)).count()
     }
 
     fn of(&self, site: SiteId) -> impl Iterator<Item = &Engine> {

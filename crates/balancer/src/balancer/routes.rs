@@ -123,10 +123,10 @@ impl Balancer {
     }
 
     pub(super) fn review_byes(&mut self, now: Instant) {
-        let (engines, byes) = (&self.engines, &mut self.byes);
-        let may_have_missed = |site: &SiteId| {
-            byes.has_lost_engine(*site, engines.count_up(*site)) || !engines.is_healthy(*site)
-        };
+        let engines = &self.engines;
+        // Any site may have forwarded a BYE to the engine that is gone.
+        let is_in_doubt = self.byes.has_lost_engine(now, engines.count_up());
+        let may_have_missed = |site: &SiteId| is_in_doubt || !engines.is_healthy(*site);
         let silent: Vec<_> = engines.sites().filter(may_have_missed).collect();
         self.byes.review(now, &silent, self.config.down_after + 3 * self.config.ping_every);
     }
