@@ -279,7 +279,9 @@ impl Engine {
         let work = Work { key, grant, start, due, resume };
         if let Some(purpose) = Purpose::of(now, &turn, &work, &self.sites) {
             self.read(now, turn, &work, purpose);
-        } else if turn.seek.has_twin == Some(true) && step::may_be_false_start(key, start, now) {
+        } else if has_had_twin(now, &turn, start, &self.config.setting)
+            && step::may_be_false_start(key, start, now)
+        {
             self.stats.false_starts += 1;
             self.conclude(now, turn, &work, Outcome::forgotten(Vec::new()), false);
         } else {
@@ -608,6 +610,21 @@ fn by_time(
     let may_fire = || is_idle || grant.doubt.is_none() || !matches!(expires(), Ok(Some(_)));
     let due = is_active && grant.cause == Cause::Due && may_fire();
     (due, is_idle && grant.doubt.is_some())
+}
+
+/// Whether another site has begun this call too. After a pause of 64 T1 that twin may have left no
+/// trace, and a service's late reply would ring the callee of a caller who is gone.
+fn has_had_twin(now: Instant, turn: &Turn, start: Start<'_>, setting: &call::Setting) -> bool {
+    let Some(has_twin) = turn.seek.has_twin else { return false };
+    let late_by = match start {
+        Start::Active(it) => it.header.deadline.map(|after| it.header.age.saturating_sub(after)),
+        Start::Cached(it) => it.call.next_deadline().map(|at| now.since(at)),
+        Start::Begin { .. } | Start::Ghost | Start::Lent(_) | Start::Wake(_) => None,
+    };
+    has_twin
+        || late_by >= Some(setting.timers.patience())
+            && turn.arrivals.iter().any(Arrival::is_reply)
+            && start.header().is_some_and(|it| it.crossed.is_empty())
 }
 
 /// Whether the turn's first message changes the call for sure. A stranger has no token, and so

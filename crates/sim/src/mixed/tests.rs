@@ -59,6 +59,7 @@ fn rare_sequences_of_faults_harm_no_acknowledged_call_and_no_bill() {
         (1_702_416, "an offered INVITE is given back for a site that has just fallen silent"),
         (1_802_683, "phones behind a cut wake so many calls that a living home is given up"),
         (2_106_131, "a BYE is forwarded to a dying site that its token does not name"),
+        (2_206_855, "a set-up stands still for minutes, while its twin begins and ends"),
     ] {
         let complaints = run(seed, Weather::Stories, None, None).complaints;
         assert!(complaints.is_empty(), "{what}: {complaints:?}");
