@@ -97,8 +97,7 @@ pub enum Excuse {
     /// sites apart that both served. Or a replaced site took a request before it could learn of
     /// that. Both may run the call, but neither may hang up.
     Split,
-    /// The INVITE of a fork or a forward was lost, and the ring time ran on while its site could
-    /// not repeat it.
+    /// The INVITE to a user was lost, and the ring time ran on while its site could not repeat it.
     RangOut,
 }
 

@@ -86,6 +86,12 @@ impl Users {
                 self.talk.cover.ring_out(stage.now);
             }
         }
+        // A lone callee is late if it has missed the INVITE and its first two retransmissions.
+        let (began, ring) = (self.talk.begins_at, Duration::from_secs(RING_S.into()));
+        let is_late = self.heard_at[1].is_none_or(|at| at >= began + Duration::from_millis(3_500));
+        if self.talk.lines.len() == 2 && is_late && stage.now >= began + ring {
+            self.talk.cover.ring_out(stage.now);
+        }
         self.talk.hear(stage, phone, bytes);
     }
 }
