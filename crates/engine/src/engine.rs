@@ -407,7 +407,7 @@ impl Engine {
         }
         let Some(mut turn) = self.turns.take(key) else {
             self.bounds.ask(now, key, &mut arrival, &mut self.tier);
-            return crate::batching::begin_turn(self, now, key, Turn::new(vec![arrival]));
+            return crate::work::begin_or_batch(self, now, key, Turn::new(vec![arrival]));
         };
         if turn.has(&arrival) {
             self.stats.repeated += 1;
@@ -425,7 +425,7 @@ impl Engine {
                 return self.ask(now, key, turn);
             }
             if turn.is_batched {
-                return crate::batching::begin_turn(self, now, key, turn);
+                return crate::work::begin_or_batch(self, now, key, turn);
             }
         }
         self.turns.keep(key, turn);

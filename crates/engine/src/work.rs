@@ -12,6 +12,7 @@ use tier_protocol::{Cause, Doubt, Phase, PutFlags, Record, RecordHeader, StrikeK
 use vocab::{CallKey, Epoch, Instant, LockToken, SiteId, Stamp, TokenSecret, Version};
 
 use crate::arrival::{Arrival, Kind};
+use crate::batching;
 use crate::bounds::{self, Hindrance};
 use crate::cache::{Cached, Lent};
 use crate::counting;
@@ -285,6 +286,7 @@ impl Engine {
             self.stats.false_starts += 1;
             self.conclude(now, turn, &work, Outcome::forgotten(Vec::new()), false);
         } else {
+            self.config.setting.is_site_in_doubt = self.sites.is_in_doubt();
             self.step_messages(now, turn, work, is_in_doubt);
         }
     }
@@ -294,7 +296,6 @@ impl Engine {
         let Work { key, grant, start, due, resume } = work;
         let active = start.is_active();
         let nudged = active && grant.cause == Cause::Nudged;
-        self.config.setting.is_site_in_doubt = self.sites.is_in_doubt();
         self.config.setting.may_be_replaced =
             start.header().is_some_and(|it| self.sites.may_be_replaced(it));
         self.config.setting.stored_by =
@@ -564,6 +565,20 @@ impl Engine {
         let header = Box::new(header);
         (Record { header, crossing: encoded.crossing, local: encoded.local }, call)
     }
+}
+
+/// Begins a turn, at once or with the next batch. Waiting unlocks show that the engine is busy with
+/// several replicas; without them there is nothing to share.
+pub(crate) fn begin_or_batch(engine: &mut Engine, now: Instant, key: CallKey, mut turn: Turn) {
+    let may_wait = turn.is_batched || !engine.tier.unlocks.is_empty();
+    if !may_wait || !turn.arrivals.iter().all(batching::is_unawaited) {
+        return engine.begin_turn(now, key, turn);
+    }
+    if !std::mem::replace(&mut turn.is_batched, true) {
+        let at = engine.tier.unlocks.next_batch(now, engine.config.limits.batch_wait);
+        (turn.state, turn.wake_at, turn.until) = (State::Pause, at, at);
+    }
+    engine.turns.keep(key, turn);
 }
 
 /// The next stamp, which is another one for a record that has come back from the disk.

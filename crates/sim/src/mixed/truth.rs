@@ -251,6 +251,13 @@ impl Truth {
         self.sites[site].is_unmerged && self.has_cut_between_sites()
     }
 
+    /// Whether programs reach only such sites.
+    pub(super) fn reaches_only_fenced(&self) -> bool {
+        let is_reached = |site: &usize| self.are_joined(Place::Outside, Place::Site(*site));
+        self.layout.front != Front::Foreign
+            && (0..self.layout.sites).filter(is_reached).all(|site| self.stays_fenced(site))
+    }
+
     /// Whether another site may be running the calls of this one.
     pub(super) fn may_be_given_up(&self, now: Duration, site: usize, side: usize) -> bool {
         let was_returning = self.sites[site]

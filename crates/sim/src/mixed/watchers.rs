@@ -208,7 +208,10 @@ impl Actor for Watched {
                     format!("the box has version {told} of {taken}"),
                 );
             }
-            // Nothing excuses this: the time began anew whenever no site was reached.
+            if stage.truth.reaches_only_fenced() {
+                return stage.report.count("PUTs that wait for a fenced site to merge");
+            }
+            // Nothing else excuses this: the time began anew whenever no site was reached.
             let what = format!("the PUT of version {sent} is not taken");
             stage.complain(&Cover::new(self.seat.side), Rule::NoService, what);
             (self.sent, self.again_at, self.has_failed) = (taken, None, true);

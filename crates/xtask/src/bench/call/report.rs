@@ -172,10 +172,15 @@ pub(super) fn verdicts(pairs: &[Pair]) -> String {
         let judge = |goal| format!("{} {goal:.1}", word(ratio.median <= goal));
         let cpu = goal.map_or("no goal".to_owned(), judge);
         let set_up = word(median.max(p99) <= SET_UP_GOAL);
+        let apart = own.wait_ms().map_or(String::new(), |wait| {
+            let rest = |nth: usize| own.set_up_ms()[nth] - IN_A_SET_UP * wait;
+            let [median, p99] = [0, 1].map(|nth| rest(nth) / peer.set_up_ms()[nth]);
+            format!("; less the mean waits for the backup {median:.2} and {p99:.2}")
+        });
         let (own, peer, ratio) = (own.peer.name(), peer.peer.name(), ratio.text(2));
         Some(format!(
             "{own} / {peer} at {rate} calls/s: {ratio}, {cpu}; \
-             set-up {median:.2} and p99 {p99:.2}, {set_up} {SET_UP_GOAL:.1}\n"
+             set-up {median:.2} and p99 {p99:.2}, {set_up} {SET_UP_GOAL:.1}{apart}\n"
         ))
     };
     pairs.iter().filter_map(verdict).collect()
