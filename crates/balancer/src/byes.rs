@@ -14,7 +14,7 @@ const BYES_MAX: usize = 32_768;
 const REPEATED_FOR: Duration = Duration::from_secs(32);
 /// A cut link between two sites has led to a fence within this time, if it does at all.
 const CUT_SHOWS_WITHIN: Duration = Duration::from_secs(5);
-/// Other sites forward to a dead one for at most so long.
+/// Other sites forward to a dead site for this long, unless `sites.silent_after_ms` is raised.
 const LOSS_SHOWS_WITHIN: Duration = Duration::from_secs(2);
 
 type Sent = VecDeque<(Instant, CallKey, SiteId)>;

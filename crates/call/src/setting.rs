@@ -93,7 +93,8 @@ pub struct Setting {
     /// Another site may have woken its copy of the call that is stepped. A timeout then ends no
     /// answered call (`doubt`). The engine sets this for each step.
     pub may_be_replaced: bool,
-    /// The same holds for every call that has woken here, although its record may name no copy.
+    /// This site may have been replaced. A timeout then ends no answered call that has woken here,
+    /// because the site that the call came from has a copy which its record may not name.
     pub is_site_in_doubt: bool,
     /// The site that stored the record which is stepped. The engine sets this for each step.
     pub stored_by: SiteId,

@@ -31,8 +31,8 @@ const REPEATED_FOR: Duration = Duration::from_secs(32);
 /// The datagrams that [`crate::Input::Delayed`] has announced, and when each first came.
 #[derive(Debug, Default)]
 pub(crate) struct Delayed {
-    /// One that was taken stays while there is room, because it may be lost on its way to another
-    /// site and come again.
+    /// A datagram that was taken stays while there is room, because it may be lost on its way to
+    /// another site and be retransmitted.
     all: BTreeMap<Vec<u8>, (Instant, IsTaken)>,
     last_noted_at: Instant,
 }

@@ -53,7 +53,7 @@ pub(crate) struct Turn {
     pub(crate) refusals: u32,
     /// The other members confirmed the view in which the primary's last message was said.
     pub(crate) is_confirmed: bool,
-    /// It pauses before its first ask, to begin together with other turns.
+    /// The turn waits before it takes the lock, so that it shares frames with other turns.
     pub(crate) is_batched: bool,
     /// Its lock was handed so that a watcher is told the state of its resource.
     pub(crate) inquiry: Option<Box<Inquiry>>,

@@ -168,7 +168,7 @@ impl Crossing {
         &mut self.applications[at]
     }
 
-    /// Whether its ordinals are as high as after an activation, which steps over some.
+    /// Whether the call's token ordinals are as high as after an activation, which skips some.
     pub(crate) fn may_have_woken(&self) -> bool {
         self.next_ordinal > ORDINAL_GAP
     }
