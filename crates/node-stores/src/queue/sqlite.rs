@@ -39,6 +39,9 @@ use read::{Found, Opened};
 
 /// Orders in one commit.
 const GROUP_MAX: usize = 256;
+/// Removals wait so long to share the commit of the next batch, because a commit of their own
+/// would double the syncs.
+const REMOVALS_WAIT: Duration = Duration::from_millis(10);
 /// How often a file that cannot be written is tried again.
 const RETRY_EVERY: Duration = Duration::from_secs(1);
 /// A file that the disk does not give so often in a row is a damaged one.
@@ -118,9 +121,7 @@ impl<E: From<Told>> Worker<E> {
         } else {
             self.inbox.recv().ok()?
         };
-        let mut group = vec![first];
-        group.extend(self.inbox.try_iter().take(GROUP_MAX - 1));
-        Some(group)
+        Some(gather(first, &self.inbox, REMOVALS_WAIT))
     }
 
     /// Reads the newest file, and puts a new one in its place when that is damaged.
@@ -289,6 +290,23 @@ impl<E: From<Told>> Worker<E> {
         self.damage = Some(Damage { why: error.to_string(), lost: Some(0), kept });
         self.begin_again();
     }
+}
+
+/// The orders of one commit. While all of them are removals, it waits up to `wait` for more.
+pub(super) fn gather(
+    first: Command,
+    inbox: &mpsc::Receiver<Command>,
+    wait: Duration,
+) -> Vec<Command> {
+    let (mut group, until) = (vec![first], Instant::now() + wait);
+    while group.len() < GROUP_MAX
+        && matches!(group.last(), Some(Command::Remove(_)))
+        && let Ok(order) = inbox.recv_timeout(until.duration_since(Instant::now()))
+    {
+        group.push(order);
+    }
+    group.extend(inbox.try_iter().take(GROUP_MAX - group.len()));
+    group
 }
 
 /// Why the file cannot be used now, if nothing was written and it is as good as it was.

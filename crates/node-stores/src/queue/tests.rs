@@ -153,3 +153,19 @@ fn the_settings_are_those_of_the_configuration() {
     let Login::User(user, password) = server.login else { panic!("{:?}", server.login) };
     assert_eq!((user.as_str(), password.0.as_str()), ("rehome", "p w"));
 }
+
+#[test]
+fn removals_share_the_commit_of_the_next_batch_which_waits_for_nothing() {
+    // Without a buffer, an order is only there for a receiver that waits.
+    let (orders, inbox) = std::sync::mpsc::sync_channel(0);
+    let sender = std::thread::spawn(move || {
+        (2..100).for_each(|row| orders.send(Command::Remove(row)).unwrap());
+        orders.send(Command::Append(desk::batch(100))).unwrap();
+        orders
+    });
+    let began = std::time::Instant::now();
+    assert_eq!(sqlite::gather(Command::Remove(1), &inbox, desk::SOON).len(), 100);
+    assert!(began.elapsed() < desk::SOON);
+    let _open = sender.join().unwrap();
+    assert_eq!(sqlite::gather(Command::Remove(100), &inbox, Duration::from_millis(1)).len(), 1);
+}

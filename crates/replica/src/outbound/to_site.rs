@@ -24,9 +24,11 @@ use vocab::{CallKey, Instant, ReplicaId, Stamp};
 
 use crate::stats::{MarkStage, OutboundStats};
 
-/// Batches for which puts wait leave at most this often, because each costs the other site a sync
-/// of its disk.
-const HURRIED_EVERY: Duration = Duration::from_millis(4);
+/// Batches for which puts wait leave this often on average, because each costs the other site a
+/// sync of its disk.
+const HURRIED_EVERY: Duration = Duration::from_millis(2);
+/// After a quiet moment so many may leave at once, which is enough for the puts of one set-up.
+const HURRIED_BURST: u32 = 4;
 /// Where puts wait, so many batches and bytes may be unacknowledged, so that the rate of calls does
 /// not depend on the round trip.
 const WINDOW: (usize, u64) = (256, 16 << 20);
@@ -117,7 +119,8 @@ pub(super) struct ToSite {
     pub(super) is_awaited: bool,
     /// A put waits for one of the marks that are ready.
     is_hurried: bool,
-    sent_at: Instant,
+    /// The next batch for which a put waits may leave from then on.
+    hurried_at: Instant,
     pub(super) sent_bytes: u64,
     /// When the last batch was acknowledged, and how long that took.
     pub(super) round_trip: Option<(Instant, Duration)>,
@@ -350,7 +353,7 @@ impl ToSite {
         }
         let (oldest, _) = self.first_ready()?;
         let at = if self.ready_bytes >= bytes_max { oldest } else { oldest + batch_after };
-        let at = if self.is_hurried { at.min(self.sent_at + HURRIED_EVERY) } else { at };
+        let at = if self.is_hurried { at.min(self.hurried_at) } else { at };
         Some(at.max(self.not_before))
     }
 
@@ -372,7 +375,8 @@ impl ToSite {
     }
 
     pub(super) fn note_sent(&mut self, now: Instant, bytes: usize) {
-        self.sent_at = now;
+        let earliest = now - HURRIED_EVERY * (HURRIED_BURST - 1);
+        self.hurried_at = self.hurried_at.clamp(earliest, now) + HURRIED_EVERY;
         self.sent_bytes += bytes as u64;
         self.is_hurried &= !self.ready.is_empty();
     }

@@ -53,6 +53,17 @@ fn a_long_link_has_many_batches_on_its_way() {
 }
 
 #[test]
+fn puts_cross_at_once_after_a_quiet_moment_and_share_batches_under_load() {
+    let mut bench = Bench::linked();
+    bench.pass(ms(100));
+    let sent = [1, 2, 3, 4, 5, 6].map(|number| batches(&promise(&mut bench, number)).len());
+    assert_eq!(sent, [1, 1, 1, 1, 0, 0]);
+    assert!(batches(&bench.pass(ms(1))).is_empty());
+    let said = bench.pass(ms(1)).to_vec();
+    assert_eq!((batches(&said).len(), bench.acknowledge(&said).len()), (1, 2));
+}
+
+#[test]
 fn a_slow_link_costs_one_wait_and_protects_again_when_its_backlog_has_crossed() {
     let mut bench = Bench::linked();
     let first = promise(&mut bench, 1);
