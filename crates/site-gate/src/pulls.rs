@@ -177,9 +177,9 @@ impl Gate {
         let lacks_keyset = match asker {
             Asker::Reader { .. } if !waits_for_ever => self.keyset.is_awaited(now),
             // A denial would end a dialog that may go on behind a cut link.
-            Asker::Reader { .. } | Asker::Engine { .. } | Asker::Partition(_) => {
-                !self.keyset.is_known()
-            }
+            Asker::Reader { .. } | Asker::Engine { .. } => !self.keyset.is_known(),
+            // A partition sees that a denial is partial, and its restored records wait for one.
+            Asker::Partition(_) => false,
         };
         let may_be_elsewhere = is_partial && (lacks_keyset || may_live);
         let is_returning = self.state == SiteState::Returning;

@@ -85,6 +85,22 @@ fn a_silent_third_site_is_waited_for_briefly_and_a_silent_backup_for_long() {
 }
 
 #[test]
+fn a_site_that_serves_checks_its_restored_records_without_a_silent_site() {
+    for (backup, wait) in [(THERE, ms(2_500)), (THIRD, ms(31_000))] {
+        let mut bench = Bench::with(2, |config| {
+            (config.peers, config.backup_to) = (vec![THERE, THIRD], Some(backup));
+        });
+        bench.up(THERE);
+        bench.message(THERE, page(&[1], None));
+        bench.pass_greeted(wait, THERE, SiteState::Serving);
+        let (key, answer) = (key(2), PullAnswer::NoSuch);
+        let ask = asks(&bench.replica(GateBound::Pull { key }), THERE)[0];
+        let said = bench.message(THERE, SiteMessage::Pulled { key, ask, answer: answer.clone() });
+        assert_eq!(to_replica(&said), [SiteInput::Pulled { from: None, key, answer }]);
+    }
+}
+
+#[test]
 fn a_site_that_puts_us_off_is_asked_again() {
     let mut bench = Bench::with(2, |_| {});
     bench.up(THERE);
