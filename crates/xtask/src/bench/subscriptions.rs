@@ -8,7 +8,7 @@
 mod boxes;
 
 use std::net::SocketAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use clap::{Args, value_parser};
@@ -37,6 +37,9 @@ pub(crate) struct Options {
     /// `limits.notify_per_s` of the site.
     #[arg(long, default_value_t = 20_000)]
     per_s: u32,
+    /// An existing build of `rehome`, which is measured instead of a new one.
+    #[arg(long, value_name = "FILE")]
+    program: Option<PathBuf>,
     /// Prints JSON beside the table, and stores it under bench/results/.
     #[arg(long)]
     json: bool,
@@ -57,7 +60,7 @@ pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
     let (mut rows, mut is_late) = (Vec::new(), false);
     for boxes in &options.boxes {
         let Row { boxes, ram_bytes, database_bytes, seconds, cpu_us, repeated } =
-            measure(root, boxes / ROUNDS, options.per_s)?;
+            measure(root, boxes / ROUNDS, options)?;
         let per_s = (boxes as f64 / seconds).round();
         println!(
             "{boxes:>8} {ram_bytes:>10} {database_bytes:>15} {seconds:>8.1} {per_s:>10} \
@@ -82,11 +85,11 @@ pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
     if is_late { Err(format!("a push took more than {TOLD_WITHIN_S} s")) } else { Ok(()) }
 }
 
-fn measure(root: &Path, round: u64, per_s: u32) -> Result<Row, String> {
+fn measure(root: &Path, round: u64, options: &Options) -> Result<Row, String> {
     let (folder, boxes, sip) =
         (Folder::new("bench-subscriptions")?, round * ROUNDS, ports::port()?);
-    let more = format!("notify_per_s = {per_s}\n{}", site::SPILLING);
-    let program = site::program(root, None);
+    let more = format!("notify_per_s = {}\n{}", options.per_s, site::SPILLING);
+    let program = site::program(root, options.program.clone());
     let site = Site::start((root, &program), &folder, 1, None, boxes + 1_000, &more)?;
     let mut client = site.client()?;
     let (engine, admin) = site.engine_with(sip, "[notifier]\nopen = [\"update\"]\n")?;
