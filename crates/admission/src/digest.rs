@@ -37,7 +37,10 @@ impl Algorithm {
 
     /// The hash of the parts with colons between them, in hexadecimal.
     pub(crate) fn hash(self, parts: &[&str]) -> String {
-        self.of(parts.join(":").as_bytes())
+        match self {
+            Self::Md5 => hash_joined::<Md5>(parts),
+            Self::Sha256 => hash_joined::<Sha256>(parts),
+        }
     }
 
     pub(crate) fn of(self, text: &[u8]) -> String {
@@ -46,6 +49,12 @@ impl Algorithm {
             Self::Sha256 => hex(&Sha256::digest(text)),
         }
     }
+}
+
+fn hash_joined<D: Digest>(parts: &[&str]) -> String {
+    let mut hasher = D::new();
+    parts.iter().flat_map(|part| [":", part]).skip(1).for_each(|text| hasher.update(text));
+    hex(&hasher.finalize())
 }
 
 /// Two lower-case hexadecimal digits for each byte.

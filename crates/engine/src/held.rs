@@ -6,8 +6,6 @@
 //! awaits the backup site, the primary's answer also proves that it has crossed, or says that the
 //! link is unprotected.
 
-use std::collections::BTreeSet;
-
 use bytes::Bytes;
 use call::{Effect, Heard, Setting};
 use tier_protocol::{Cause, Doubt};
@@ -56,11 +54,11 @@ impl Stored {
     /// Everybody of one view said that they hold the put.
     pub(crate) fn by_all(
         everybody: impl Iterator<Item = ReplicaId>,
-        stored_by: &BTreeSet<ReplicaId>,
+        has_it: impl FnMut(ReplicaId) -> bool,
     ) -> Option<Self> {
         let mut everybody = everybody.peekable();
         everybody.peek()?;
-        everybody.all(|member| stored_by.contains(&member)).then_some(Self(()))
+        everybody.all(has_it).then_some(Self(()))
     }
 
     /// A proof that is none: the simulator's planted bug.

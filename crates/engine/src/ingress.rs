@@ -157,23 +157,21 @@ fn note_source(headers: &mut Headers, source: SocketAddr) {
         return;
     }
     headers.change_top_via(|via| {
-        via.params.set_bytes("received", Some(printed(plain(source.ip()))));
+        let (ip, port) = printed(source);
+        via.params.set_bytes("received", Some(ip));
         if wants_port {
-            via.set_param("rport", Some(&source.port().to_string()));
+            via.params.set_bytes("rport", Some(port));
         }
     });
 }
 
-/// An address without brackets.
-fn printed(ip: IpAddr) -> Bytes {
-    match ip {
-        IpAddr::V4(_) => {
-            let mut out = BytesMut::with_capacity(16);
-            Host::Ip(ip).print_into(&mut out);
-            out.freeze()
-        }
-        IpAddr::V6(ip) => ip.to_string().into(),
-    }
+/// An address without brackets, and its port. They share one buffer.
+fn printed(source: SocketAddr) -> (Bytes, Bytes) {
+    let (ip, mut out) = (plain(source.ip()), BytesMut::with_capacity(48));
+    Host::Ip(ip).print_with_port(Some(source.port()), &mut out);
+    let (out, bracket) = (out.freeze(), usize::from(ip.is_ipv6()));
+    let colon = out.iter().rposition(|byte| *byte == b':').expect("a port was printed");
+    (out.slice(bracket..colon - bracket), out.slice(colon + 1..))
 }
 
 /// An IPv4 address that came through a dual-stack socket is an IPv4 address.

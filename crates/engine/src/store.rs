@@ -74,19 +74,20 @@ impl Engine {
         is_unprotected: bool,
     ) {
         let Some((mut turn, mut storing)) = self.take_storing(key, stamp) else { return };
-        storing.stored_by.insert(from);
         if is_unprotected {
             storing.held.note_unprotected();
         }
         let view = self.tier.map.view(key);
+        let has_it = |member| member == from || storing.stored_by.contains(&member);
         let proof = match self.planted {
             Some(Planted::UnlockBeforeAllStored) => Some(Stored::forged()),
             Some(
                 Planted::SendBeforeStored | Planted::NotHereBelieved | Planted::AddressForgotten,
             )
-            | None => view.and_then(|view| Stored::by_all(view.everybody(), &storing.stored_by)),
+            | None => view.and_then(|view| Stored::by_all(view.everybody(), has_it)),
         };
         let Some(proof) = proof else {
+            storing.stored_by.insert(from);
             turn.state = State::Store(storing);
             return self.turns.keep(key, turn);
         };

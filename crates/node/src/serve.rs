@@ -111,9 +111,11 @@ pub fn serve(mut config: Config) -> Result<(), StartError> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .max_blocking_threads(BLOCKING_THREADS_MAX)
-        .build()
+        .build_local(tokio::runtime::LocalOptions::default())
         .named(|| "the runtime cannot be made".into())?;
-    runtime.block_on(async {
+    // The loop is a task, because the runtime polls the kernel once more between a link's task and
+    // the future that it blocks on.
+    let task = runtime.spawn_local(async {
         let life = Life::begin(&config).named(|| "signals cannot be watched".into())?;
         node_media::tap::start(&config).named(|| "[tap] cannot be used".into())?;
         match config.role {
@@ -122,7 +124,8 @@ pub fn serve(mut config: Config) -> Result<(), StartError> {
             Role::Witness => serve_witness(config, life).await,
             Role::All | Role::State | Role::Engine => serve_site(config, life).await,
         }
-    })
+    });
+    runtime.block_on(task).unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()))
 }
 
 /// What the loop below drives.
