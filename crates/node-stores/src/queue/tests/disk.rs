@@ -95,15 +95,20 @@ fn child_of_a_full_disk(folder: PathBuf) {
         let heard = desk.hear_of(6);
         refused += heard.refused.len();
         disk.leave_room(None);
-        let mut is_away = !heard.refused.is_empty() || !heard.others.is_empty();
-        let mut told = heard.others.into_iter();
-        while is_away {
-            match told.next().unwrap_or_else(|| desk.next()) {
-                Answer::Back => is_away = false,
-                Answer::Away { .. } | Answer::Damaged(_) => {}
-                other => panic!("{other:?}"),
+        // A checkpoint can fail after the last answer, so only a further batch shows the state.
+        desk.order(Command::Append(batch(row)));
+        if desk.hear_of(1).appended.is_empty() {
+            loop {
+                match desk.next() {
+                    Answer::Back => break,
+                    Answer::Away { .. } | Answer::Damaged(_) => {}
+                    other => panic!("{other:?}"),
+                }
             }
+            desk.append([row]);
         }
+        desk.order(Command::Remove(row));
+        row += 1;
         if room > 1 << 20 {
             heard.appended.iter().for_each(|row| desk.order(Command::Remove(*row)));
         } else {
