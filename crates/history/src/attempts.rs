@@ -183,7 +183,10 @@ fn call(lines: &[&SipLine], proofs: &Proofs<'_>) -> Option<Attempt> {
         .partition(|it| it.request.is_inbound);
     let answered = legs.iter().find(|it| it.status() / 100 == 2);
     let main = callers.first().or(answered).or(legs.last())?;
-    if proofs.answer(main) {
+    // An INVITE that had no response here and was not retransmitted has had one from another site.
+    let is_elsewhere = matches!(lines, [only] if only.is_inbound)
+        && main.request.at_us + ANSWERED_WITHIN_US <= proofs.now_us;
+    if is_elsewhere || proofs.answer(main) {
         return None;
     }
     let mut byes = lines.iter().filter(|it| it.method == "BYE" && it.status == 0);

@@ -79,6 +79,12 @@ fn a_challenge_is_a_failure_only_if_nothing_follows() {
 }
 
 #[test]
+fn an_invite_that_another_site_has_taken_does_not_ring_here() {
+    let listed = |copies, now_us| calls(&lines(&[SENT_ON[0]].repeat(copies)), now_us).len();
+    assert_eq!([listed(1, SECOND), listed(1, LATER), listed(2, LATER)], [1, 0, 1]);
+}
+
+#[test]
 fn a_party_of_one_leg_finds_the_other_leg_and_no_other_call() {
     let rest = ["<a SIP/2.0 180 Ringing|2 INVITE", ">c INVITE sip:1@d|1 INVITE"];
     let found = concerning(&lines(&[&SENT_ON[..], &rest].concat()), "acme", |_| false);
