@@ -88,7 +88,7 @@ enum What {
                   cargo xtask bench memory --calls 1000000 --json")]
     Memory {
         /// Steady calls, clones of real ones; with fewer, what the allocator holds ahead shows.
-        #[arg(long, default_value_t = 20_000, value_parser = value_parser!(u64).range(10_000..))]
+        #[arg(long, default_value_t = 200_000, value_parser = value_parser!(u64).range(10_000..))]
         calls: u64,
         /// An existing build of `rehome`, which is measured instead of a new one.
         #[arg(long, value_name = "FILE")]
