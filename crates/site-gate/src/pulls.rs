@@ -178,7 +178,7 @@ impl Gate {
             Asker::Reader { .. } if !waits_for_ever => self.keyset.is_awaited(now),
             // A denial would end a dialog that may go on behind a cut link.
             Asker::Reader { .. } | Asker::Engine { .. } => !self.keyset.is_known(),
-            // A partition sees that a denial is partial, and its restored records wait for one.
+            // A partition is told if a site was silent. `AskLater` would block restored records.
             Asker::Partition(_) => false,
         };
         let may_be_elsewhere = is_partial && (lacks_keyset || may_live);

@@ -119,7 +119,7 @@ pub(super) struct ToSite {
     pub(super) is_awaited: bool,
     /// A put waits for one of the marks that are ready.
     is_hurried: bool,
-    /// The next batch for which a put waits may leave from then on.
+    /// The earliest time at which the next batch may leave if a put waits for it.
     hurried_at: Instant,
     pub(super) sent_bytes: u64,
     /// When the last batch was acknowledged, and how long that took.
