@@ -342,6 +342,7 @@ impl Balancer {
     pub fn handle_input(&mut self, now: Instant, input: Input) {
         if now.since(self.ping_at) >= 2 * self.config.health.dead_after {
             self.stale_until = now + self.config.ping_every;
+            self.judge(now, health::Input::MayBeOutdated(true));
             self.wake(now);
         }
         match input {
@@ -351,6 +352,7 @@ impl Balancer {
             Input::Engine { from, bytes } => self.take_frame(now, from, &bytes),
             Input::EngineUnreachable { addr } => self.engines.note_unreachable(now, addr),
             Input::SetPolicy(policy) if policy.is_newer_than(&self.policy) => {
+                self.judge(now, health::Input::MayBeOutdated(true));
                 self.set_policy(now, policy);
                 self.send_waiting(now);
             }
@@ -358,8 +360,9 @@ impl Balancer {
             Input::Peer(theirs) => {
                 if let Some(policy) = self.policy.following(theirs) {
                     self.set_policy(now, policy);
-                    self.send_waiting(now);
                 }
+                self.judge(now, health::Input::MayBeOutdated(false));
+                self.send_waiting(now);
             }
             Input::SetSecret(secret) => self.config.secret = *secret,
             Input::SetRegions(regions) => self.set_regions(now, regions),

@@ -30,6 +30,9 @@ use evidence::{Evidence, Observers};
 pub use evidence::{Kind, Observed, Observer};
 use takeover::History;
 
+/// A balancer asks its peers for their policy twice in this time.
+const PEER_HEARD_WITHIN: Duration = Duration::from_secs(1);
+
 /// What the judge is told at its start.
 #[derive(Clone, Debug)]
 pub struct Config {
@@ -84,6 +87,9 @@ pub enum Input {
     },
     /// The policy in force is another.
     Policy(Policy),
+    /// Whether other balancers may have a newer policy: this one has restarted or stood still, or
+    /// has just heard one of them.
+    MayBeOutdated(bool),
     /// An operator changes the policy.
     Order(RouteOrder),
     /// What became of [`Output::Activate`]: calls it is about, or why not.
@@ -181,6 +187,8 @@ pub struct Judge {
     /// Sites whose calls were routed away, until they have them and their new calls again.
     away: BTreeSet<SiteId>,
     takeovers: u64,
+    /// Until then a takeover in the policy may have been undone by another balancer.
+    outdated_until: Instant,
     planted: Option<Planted>,
     outputs: VecDeque<Output>,
     /// The moment of the last input.
@@ -213,6 +221,7 @@ impl Judge {
             policy,
             away: BTreeSet::new(),
             takeovers: 0,
+            outdated_until: now,
             planted: None,
             outputs: VecDeque::new(),
             judged_at: now,
@@ -239,6 +248,8 @@ impl Judge {
                 self.policy = policy;
                 self.note_away();
             }
+            Input::MayBeOutdated(true) => self.outdated_until = now + PEER_HEARD_WITHIN,
+            Input::MayBeOutdated(false) => self.outdated_until = now,
             Input::Order(order) => self.obey(order),
             Input::Activation { home, answer } => self.note_answer(now, home, answer),
             Input::Wake => {}

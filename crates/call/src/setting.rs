@@ -93,9 +93,9 @@ pub struct Setting {
     /// Another site may have woken its copy of the call that is stepped. A timeout then ends no
     /// answered call (`doubt`). The engine sets this for each step.
     pub may_be_replaced: bool,
-    /// This site may have been replaced. A timeout then ends no answered call that has woken here,
-    /// because the site that the call came from has a copy which its record may not name.
-    pub is_site_in_doubt: bool,
+    /// Since when this site may have been replaced. A timeout then ends no answered call that is
+    /// older, or has woken here: another site may have a copy that it has never acknowledged.
+    pub site_in_doubt_since: Option<Instant>,
     /// The site that stored the record which is stepped. The engine sets this for each step.
     pub stored_by: SiteId,
     /// The hosts that have challenged a BYE but not its INVITE. The engine learns them.
@@ -212,7 +212,7 @@ impl Setting {
             wall: (Instant(0), WallTime(0)),
             schema_max: SCHEMA,
             may_be_replaced: false,
-            is_site_in_doubt: false,
+            site_in_doubt_since: None,
             stored_by: here,
             bye_challengers: Vec::new(),
             early: BTreeSet::new(),

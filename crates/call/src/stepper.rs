@@ -84,8 +84,9 @@ impl Stepper<'_> {
 
 /// A step in which nothing has happened yet.
 pub(crate) fn stepper<'a>(call: &'a mut Call, now: Instant, setting: &'a Setting) -> Stepper<'a> {
+    let may_have_copy = |since| call.crossing.begun_at < since || call.crossing.may_have_woken();
     let may_be_replaced =
-        setting.may_be_replaced || setting.is_site_in_doubt && call.crossing.may_have_woken();
+        setting.may_be_replaced || setting.site_in_doubt_since.is_some_and(may_have_copy);
     Stepper {
         env: Env { key: call.key, now, setting: setting.of_tenant(&call.crossing.tenant) },
         call,

@@ -7,9 +7,9 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use bytes::Bytes;
-use sip_message::{Request, Response, Uri};
+use sip_message::{Message, Request, Response, Uri};
 use vocab::token::TOKEN_CHARS;
-use vocab::{CallKey, Token, TokenKind, TokenSecret};
+use vocab::{CallKey, SiteId, Token, TokenKind, TokenSecret};
 
 /// What every branch of RFC 3261 begins with (§8.1.1.7).
 const COOKIE: &[u8] = b"z9hG4bK";
@@ -89,6 +89,15 @@ pub(crate) fn second_key(request: &Request, setting: &call::Setting) -> Option<C
     let call_id = request.headers.call_id().ok()?;
     let asked = call::asked_for(&setting.secret, request).to_be_bytes();
     Some(setting.secret.call_key(&[call_id, &tag, b"for another user", &asked]))
+}
+
+/// The site at which the dialog of a message began.
+pub(crate) fn site_of(message: &Message, secret: &TokenSecret) -> Option<SiteId> {
+    let token = match message {
+        Message::Request(request) => read_request(request, secret),
+        Message::Response(response) => read_branch(&response.headers.top_branch().ok()??, secret),
+    };
+    token.map(|token| token.site)
 }
 
 /// The token in a branch of ours.

@@ -17,7 +17,7 @@ pub(crate) enum Homing {
     Wake,
     /// The call lives at a site that answers: forward its messages.
     Away(SiteId),
-    /// Only its header is held and its home does not answer: other sites may know more.
+    /// Only its header is held and its home is silent or fenced: other sites may know more.
     Seek,
     /// The call is dormant, its home does not answer, and a message may not wake it here.
     Asleep,
@@ -27,7 +27,7 @@ pub(crate) enum Homing {
 pub(crate) fn find_home(record: &Record, dormant: bool, cause: Cause, sites: &Sites) -> Homing {
     let home = record.header.home();
     if is_stub(record) {
-        return match home != sites.here() && sites.is_alive(home) {
+        return match home != sites.here() && sites.is_alive(home) && !sites.is_fenced(home) {
             true => Homing::Away(home),
             false => Homing::Seek,
         };

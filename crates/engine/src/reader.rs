@@ -44,6 +44,8 @@ pub(crate) enum Scope {
     Anywhere,
     /// At the other sites alone, through the gate.
     Elsewhere,
+    /// The same for a call that began at another site. It is found as a stub if it has ended.
+    Twin,
 }
 
 /// Who is asked.
@@ -116,7 +118,7 @@ impl Reader {
                 self.stage = Stage::Primary;
                 to.tier.tell_primary(key, |view| Command::Get { view, key, turn });
             }
-            Scope::Elsewhere => self.ask_sites(to),
+            Scope::Elsewhere | Scope::Twin => self.ask_sites(to),
         }
     }
 
@@ -178,6 +180,7 @@ impl Reader {
     fn ask_sites(&mut self, to: &mut Asking<'_>) {
         self.stage = Stage::Sites;
         to.stats.pulls += 1;
-        to.tier.push(Output::Gate(EngineMessage::Read { key: self.of, turn: self.number }));
+        let (key, turn, for_twin) = (self.of, self.number, self.scope == Scope::Twin);
+        to.tier.push(Output::Gate(EngineMessage::Read { key, turn, for_twin }));
     }
 }

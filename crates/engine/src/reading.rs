@@ -22,13 +22,13 @@
 
 use call::Heard;
 use sip_message::Message;
-use tier_protocol::{Command, RecordHeader};
+use tier_protocol::{Command, Record};
 use vocab::{CallKey, Instant, PartitionId};
 
 use crate::arrival::{Arrival, Content};
 use crate::engine::Engine;
+use crate::homing::is_stub;
 use crate::reader::{Answer, Asking, Found, Reader, Scope};
-use crate::sites::Sites;
 use crate::step::{self, Aim, Start};
 use crate::turn::{Believed, State, Turn};
 use crate::work::Work;
@@ -52,23 +52,27 @@ pub(crate) enum Purpose {
     /// The turn's own record is to begin, unless another site has it.
     Claim,
     /// The turn's own call is in set-up, and another site may have begun it too.
-    Twin,
+    Twin {
+        /// A twin's record lingers for 64 T1. Before then, a tombstone is of an earlier call.
+        may_be_gone: bool,
+    },
     /// The call watches this resource.
     News(CallKey, Scope),
 }
 
 impl Purpose {
     /// What the turn has yet to read before its call is stepped.
-    pub(crate) fn of(now: Instant, turn: &Turn, work: &Work<'_>, sites: &Sites) -> Option<Self> {
+    pub(crate) fn of(now: Instant, turn: &Turn, work: &Work<'_>, engine: &Engine) -> Option<Self> {
+        let Engine { sites, config, .. } = engine;
         if let Some((of, scope)) = turn.inquiry.as_ref().and_then(|inquiry| inquiry.open()) {
             return Some(Self::News(of, scope));
         }
         if sites.may_have_twins(now)
             && turn.seek.has_twin.is_none()
             && (work.due || turn.arrivals.iter().all(Arrival::is_reply))
-            && step::may_be_false_start(work.key, work.start, now)
+            && let Some(age) = step::age_of_false_start(work.key, work.start, now)
         {
-            return Some(Self::Twin);
+            return Some(Self::Twin { may_be_gone: age >= config.setting.timers.patience() });
         }
         // Of two sites, each has a copy of the other's registrations, and need not ask.
         let is_claimed = |it: &Arrival| it.is_named() && (it.told().is_some() || sites.has_third());
@@ -101,7 +105,8 @@ impl Engine {
         let (of, scope) = match purpose {
             Purpose::Aim(of) => (of, Scope::Anywhere),
             Purpose::News(of, scope) => (of, scope),
-            Purpose::Claim | Purpose::Twin => (work.key, Scope::Elsewhere),
+            Purpose::Claim => (work.key, Scope::Elsewhere),
+            Purpose::Twin { .. } => (work.key, Scope::Twin),
         };
         let reader = Reader::start(&mut self.asking(), of, scope);
         let reading = Reading { reader, purpose, believed, since: now };
@@ -190,11 +195,14 @@ impl Engine {
         match (purpose, found) {
             (Purpose::Aim(of), found) => self.aim(now, &mut turn, of, found),
             (Purpose::News(..), found) => hear_news(self, now, key, &mut turn, found),
-            (Purpose::Twin, found) => {
+            (Purpose::Twin { may_be_gone }, found) => {
                 let here = self.config.here;
-                let is_twin = |it: &RecordHeader| it.origin != here && it.home() != here;
-                turn.seek.has_twin =
-                    Some(matches!(found, Found::Record(it) if is_twin(&it.header)));
+                let is_twin = |it: &Record| {
+                    it.header.origin != here
+                        && it.header.home() != here
+                        && (may_be_gone || !is_stub(it))
+                };
+                turn.seek.has_twin = Some(matches!(found, Found::Record(it) if is_twin(&it)));
             }
             (Purpose::Claim, Found::Nothing) => turn.seek.claimed = believed.token(),
             (Purpose::Claim, Found::Record(_) | Found::Unknown) => {

@@ -13,6 +13,7 @@ use sip_message::StatusCode;
 
 use crate::arrival::{Arrival, Content, Kind, Origin};
 use crate::engine::{Engine, Takes};
+use crate::find_call::site_of;
 use crate::forward;
 use crate::held::Grant;
 use crate::homing::is_stub;
@@ -109,6 +110,13 @@ impl Engine {
             Some(PullAnswer::Lives(epoch)) if epoch.site == self.config.here => {
                 self.no_such(now, key, turn);
             }
+            Some(PullAnswer::Lives(epoch))
+                if self.sites.is_fenced(epoch.site)
+                    && turn.arrivals.iter().all(Arrival::renews) =>
+            {
+                turn.seek.is_denied = true;
+                self.ask(now, key, turn);
+            }
             Some(PullAnswer::Lives(epoch)) => {
                 let (sought, others) = split(turn.arrivals, Arrival::is_sought);
                 for arrival in sought {
@@ -194,6 +202,8 @@ impl Engine {
             |it: &&mut Arrival| it.is_named() && it.told().is_none() && it.was_forwarded();
         turn.arrivals.iter_mut().filter(registers).for_each(|it| it.origin = Origin::Outside);
         let (mut sought, others) = split(std::mem::take(&mut turn.arrivals), Arrival::is_sought);
+        let unanswered = sought.extract_if(.., |it| self.may_live_behind_cut(it)).count();
+        self.stats.dropped_homeless += unanswered as u64;
         let ghost = sought.iter().position(|arrival| arrival.kind == Kind::Answer);
         let ghost = ghost.map(|index| sought.remove(index));
         for arrival in sought {
@@ -214,6 +224,17 @@ impl Engine {
         turn.arrivals.extend(others);
         turn.seek.ghost = true;
         self.ask(now, key, turn);
+    }
+
+    /// Whether a balancer of ours has sent the message on a detour, while another one may still hear
+    /// the site of its dialog. A 481 or a BYE would end a call that goes on there.
+    fn may_live_behind_cut(&self, arrival: &Arrival) -> bool {
+        let is_silent = |site| site != self.config.here && !self.sites.is_alive(site);
+        self.sites.is_in_doubt()
+            && arrival.sip().is_some_and(|(message, source)| {
+                source.flow.is_some()
+                    && site_of(message, &self.config.setting.secret).is_some_and(is_silent)
+            })
     }
 
     /// Ends a message that belongs to no call that is known.

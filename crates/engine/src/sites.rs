@@ -25,6 +25,7 @@ pub(crate) struct Sites {
     condition: Box<Condition>,
     /// Until then a call in set-up may have been begun at another site too.
     twins_until: Instant,
+    in_doubt_since: Option<Instant>,
     /// The sites that were heard since this one was last in doubt. None of them has replaced it.
     settled_with: Vec<SiteId>,
     /// No other site has answered since this engine started.
@@ -45,6 +46,7 @@ impl Sites {
             has_gate: false,
             condition: Box::default(),
             twins_until: Instant(0),
+            in_doubt_since: None,
             settled_with: Vec::new(),
             has_been_alone: true,
         }
@@ -110,6 +112,12 @@ impl Sites {
         self.alive.contains(&site)
     }
 
+    /// Whether a site is fenced in favour of a third one. It may answer this one for hours, while
+    /// nobody outside hears it.
+    pub(crate) fn is_fenced(&self, site: SiteId) -> bool {
+        self.condition.fenced.contains(&site)
+    }
+
     /// The site that answers, if no other one does.
     pub(crate) fn only_one_alive(&self) -> Option<SiteId> {
         self.alive.first().copied().filter(|_| self.alive.len() == 1)
@@ -128,11 +136,16 @@ impl Sites {
     /// This site may be replaced from now on, or no longer.
     pub(crate) fn note_doubt(&mut self, now: Instant, begins: bool) {
         self.twins_until = if begins { Instant::NEVER } else { now + TURN_WITHIN };
+        self.in_doubt_since = begins.then(|| self.in_doubt_since.unwrap_or(now));
         self.note_settled();
     }
 
     pub(crate) fn is_in_doubt(&self) -> bool {
-        self.twins_until == Instant::NEVER
+        self.in_doubt_since.is_some()
+    }
+
+    pub(crate) fn in_doubt_since(&self) -> Option<Instant> {
+        self.in_doubt_since
     }
 
     /// Whether another site may be running a call in this one's place. That needs a copy, which a

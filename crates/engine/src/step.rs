@@ -319,20 +319,18 @@ pub(crate) fn expiry_in_doubt(
     })
 }
 
-/// [`Call::may_be_false_start`] of a call that is active here. A subscription may be one until its
-/// watcher has answered.
-pub(crate) fn may_be_false_start(key: CallKey, start: Start<'_>, now: Instant) -> bool {
-    if start.is_active()
-        && start.header().is_some_and(|it| it.is_tentative() && it.topic().is_some())
-    {
-        return true;
-    }
-    let may_be = catch_unwind(AssertUnwindSafe(|| match start {
-        Start::Active(it) => decode(key, it, now).is_ok_and(|(call, _)| call.may_be_false_start()),
-        Start::Cached(cached) => cached.call.may_be_false_start(),
-        Start::Begin { .. } | Start::Ghost | Start::Lent(_) | Start::Wake(_) => false,
+/// The age of a call that is active here, if [`Call::may_be_false_start`]. A subscription may be one
+/// until its watcher has answered.
+pub(crate) fn age_of_false_start(key: CallKey, start: Start<'_>, now: Instant) -> Option<Duration> {
+    let subscribes = start.header().is_some_and(|it| it.is_tentative() && it.topic().is_some());
+    let age_of = |call: &Call| (subscribes || call.may_be_false_start()).then(|| call.age(now));
+    let age = catch_unwind(AssertUnwindSafe(|| match start {
+        Start::Active(it) => decode(key, it, now).ok().and_then(|(call, _)| age_of(&call)),
+        Start::Cached(cached) => age_of(&cached.call),
+        Start::Lent(_) => subscribes.then_some(Duration::ZERO),
+        Start::Begin { .. } | Start::Ghost | Start::Wake(_) => None,
     }));
-    may_be.unwrap_or(false)
+    age.ok().flatten()
 }
 
 /// Whether the record is of a call that rings. One that cannot be read does not.

@@ -278,15 +278,15 @@ impl Engine {
         let (due, is_in_doubt) =
             by_time(&grant, active, turn.arrivals.is_empty() && !resume, expires);
         let work = Work { key, grant, start, due, resume };
-        if let Some(purpose) = Purpose::of(now, &turn, &work, &self.sites) {
+        if let Some(purpose) = Purpose::of(now, &turn, &work, self) {
             self.read(now, turn, &work, purpose);
-        } else if has_had_twin(now, &turn, start, &self.config.setting)
-            && step::may_be_false_start(key, start, now)
+        } else if turn.seek.has_twin == Some(true)
+            && step::age_of_false_start(key, start, now).is_some()
         {
             self.stats.false_starts += 1;
             self.conclude(now, turn, &work, Outcome::forgotten(Vec::new()), false);
         } else {
-            self.config.setting.is_site_in_doubt = self.sites.is_in_doubt();
+            self.config.setting.site_in_doubt_since = self.sites.in_doubt_since();
             self.step_messages(now, turn, work, is_in_doubt);
         }
     }
@@ -625,21 +625,6 @@ fn by_time(
     let may_fire = || is_idle || grant.doubt.is_none() || !matches!(expires(), Ok(Some(_)));
     let due = is_active && grant.cause == Cause::Due && may_fire();
     (due, is_idle && grant.doubt.is_some())
-}
-
-/// Whether another site has begun this call too. After a pause of 64 T1 that twin may have left no
-/// trace, and a service's late reply would ring the callee of a caller who is gone.
-fn has_had_twin(now: Instant, turn: &Turn, start: Start<'_>, setting: &call::Setting) -> bool {
-    let Some(has_twin) = turn.seek.has_twin else { return false };
-    let late_by = match start {
-        Start::Active(it) => it.header.deadline.map(|after| it.header.age.saturating_sub(after)),
-        Start::Cached(it) => it.call.next_deadline().map(|at| now.since(at)),
-        Start::Begin { .. } | Start::Ghost | Start::Lent(_) | Start::Wake(_) => None,
-    };
-    has_twin
-        || late_by >= Some(setting.timers.patience())
-            && turn.arrivals.iter().any(Arrival::is_reply)
-            && start.header().is_some_and(|it| it.crossed.is_empty())
 }
 
 /// Whether the turn's first message changes the call for sure. A stranger has no token, and so

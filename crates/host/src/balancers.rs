@@ -3,6 +3,7 @@
 //! A datagram leaves through the balancer that its peer speaks with, because a NAT lets no other
 //! one in. If that balancer is silent or not known, another one that was heard recently is used.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -34,6 +35,8 @@ struct BalancerSeen {
     in_touch_at: Option<Instant>,
     /// Its last verdict about the sites, and when that came.
     verdict: Option<(SitesSeen, Instant)>,
+    /// When it last said of each site that it hears that one.
+    sites_heard_at: BTreeMap<SiteId, Instant>,
     /// The sites that it heard by its last ping, while this one did not.
     vouched: Vec<SiteId>,
 }
@@ -58,6 +61,7 @@ impl Balancers {
             heard_at: None,
             in_touch_at: None,
             verdict: None,
+            sites_heard_at: BTreeMap::new(),
             vouched: Vec::new(),
         };
         let all = balancers.into_iter().map(seen).collect();
@@ -80,6 +84,7 @@ impl Balancers {
             seen.in_touch_at = Some(now);
         }
         if let Some(sites) = verdict.and_then(|verdict| verdict.sites.clone()) {
+            seen.sites_heard_at.extend(sites.heard.iter().map(|site| (*site, now)));
             seen.verdict = Some((sites, now));
         }
         true
@@ -148,11 +153,17 @@ impl Balancers {
     }
 
     /// Whether a balancer other than `asker` is silent, and which sites the others hear.
+    ///
+    /// The asker may have missed a site for long, behind a cut. So the others' silence counts early,
+    /// and their loss of that site late, or a brief pause would complete the asker's verdict.
     pub(crate) fn others(&self, now: Instant, asker: SocketAddr) -> (bool, Vec<SiteId>) {
         let span = self.dead_after().unwrap_or(HEARD_WITHIN);
         let (mut is_any_silent, mut heard) = (false, Vec::new());
         for seen in self.all.iter().filter(|seen| seen.address != asker) {
-            is_any_silent |= !is_within(seen.in_touch_at, span, now);
+            is_any_silent |= !is_within(seen.in_touch_at, span / 2, now);
+            let lately =
+                seen.sites_heard_at.iter().filter(|(_, at)| now.since(**at) <= span * 3 / 4);
+            heard.extend(lately.map(|(site, _)| *site));
             heard.extend(seen.said_within(span, now).into_iter().flat_map(|it| &it.heard));
         }
         heard.sort_unstable();

@@ -356,9 +356,9 @@ impl Gate {
                 let partition = self.partition_of(key);
                 self.tell_replica(partition, SiteInput::Pull { site, key, ask });
             }
-            SiteMessage::Read { key, ask } => {
+            SiteMessage::Read { key, ask, for_twin } => {
                 let partition = self.partition_of(key);
-                self.tell_replica(partition, SiteInput::Read { site, key, ask });
+                self.tell_replica(partition, SiteInput::Read { site, key, ask, for_twin });
             }
             SiteMessage::Pulled { key, ask, answer } => self.pulled(site, key, ask, answer),
             SiteMessage::Forward(message) => self.forwarded(site, message),
@@ -372,8 +372,8 @@ impl Gate {
             EngineMessage::Pull { key, turn } => {
                 self.ask_sites(now, pulls::Asker::Engine { engine, turn }, key);
             }
-            EngineMessage::Read { key, turn } => {
-                self.ask_sites(now, pulls::Asker::Reader { engine, turn }, key);
+            EngineMessage::Read { key, turn, for_twin } => {
+                self.ask_sites(now, pulls::Asker::Reader { engine, turn, for_twin }, key);
             }
             EngineMessage::BatchDone { id, superseded } => self.batch_done(id, superseded),
             EngineMessage::BatchApplied { id } => {

@@ -314,6 +314,13 @@ impl Gate {
                 .filter(|it| self.peers.merging_start(*it).is_some())
                 .collect(),
             outranks: fenced.intersection(&self.merges.owed).copied().collect(),
+            fenced: self
+                .config
+                .peers
+                .iter()
+                .copied()
+                .filter(|it| self.merges.is_fenced(*it) && !fenced.contains(it))
+                .collect(),
             activated: self.merges.activated.iter().copied().collect(),
             returned: self
                 .merges

@@ -30,6 +30,7 @@ pub(super) enum Asker {
     Reader {
         engine: EngineId,
         turn: u64,
+        for_twin: bool,
     },
     Partition(PartitionId),
 }
@@ -99,7 +100,7 @@ impl Gate {
         for site in waiting {
             let message = match asker {
                 Asker::Engine { .. } | Asker::Partition(_) => SiteMessage::Pull { key, ask },
-                Asker::Reader { .. } => SiteMessage::Read { key, ask },
+                Asker::Reader { for_twin, .. } => SiteMessage::Read { key, ask, for_twin },
             };
             self.tell_site(site, message);
         }
@@ -112,10 +113,14 @@ impl Gate {
         if pull.key != key || !pull.waiting.remove(&site) {
             return;
         }
-        let is_better = match &pull.best {
-            None => true,
-            Some((_, best)) => compare(&answer, best) == Ordering::Greater,
+        // The copy of a false start may have a higher epoch than its twin at a third site.
+        let is_twin = |it: &PullAnswer| {
+            matches!(pull.asker, Asker::Reader { for_twin: true, .. })
+                && matches!(it, PullAnswer::Copy(it) if it.header.origin != self.config.here)
         };
+        let is_better = pull.best.as_ref().is_none_or(|(_, best)| {
+            is_twin(&answer).cmp(&is_twin(best)).then(compare(&answer, best)) == Ordering::Greater
+        });
         if is_better {
             (pull.best, pull.best_at) = (Some((site, answer)), self.now);
         }
@@ -193,13 +198,13 @@ impl Gate {
 
     fn answer(&mut self, asker: Asker, from: Option<SiteId>, key: CallKey, answer: PullAnswer) {
         match asker {
-            Asker::Engine { engine, turn } | Asker::Reader { engine, turn }
+            Asker::Engine { engine, turn } | Asker::Reader { engine, turn, .. }
                 if answer == PullAnswer::NoSuch =>
             {
                 let held = Held::Pulled { key, ask: 0, answer: Box::new(answer) };
                 self.say_as_gatekeeper(To::Engine(engine, turn), held);
             }
-            Asker::Engine { engine, turn } | Asker::Reader { engine, turn } => {
+            Asker::Engine { engine, turn } | Asker::Reader { engine, turn, .. } => {
                 self.tell_engine(engine, GateMessage::Pulled { key, turn, answer });
             }
             Asker::Partition(partition) => {

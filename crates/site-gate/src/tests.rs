@@ -484,14 +484,17 @@ fn a_reader_gets_the_newest_copy_of_all() {
         (PullAnswer::NoSuch, PullAnswer::NoSuch, PullAnswer::NoSuch),
     ];
     for (turn, (one, two, best)) in (0_u64..).zip(cases) {
-        let said = bench.engine(A, EngineMessage::Read { key: key(1), turn });
+        let said = bench.engine(A, EngineMessage::Read { key: key(1), turn, for_twin: false });
         let [SiteMessage::Read { ask, .. }] = to_site(&said, THERE)[..] else { panic!("{said:?}") };
         bench.message(THERE, SiteMessage::Pulled { key: key(1), ask, answer: one });
         let said = bench.message(THIRD, SiteMessage::Pulled { key: key(1), ask, answer: two });
         assert_eq!(pulled(&said), [(A, turn, best)]);
     }
-    let said = bench.message(THERE, SiteMessage::Read { key: key(1), ask: 5 });
-    assert_eq!(to_replica(&said), [SiteInput::Read { site: THERE, key: key(1), ask: 5 }]);
+    let said = bench.message(THERE, SiteMessage::Read { key: key(1), ask: 5, for_twin: true });
+    assert_eq!(
+        to_replica(&said),
+        [SiteInput::Read { site: THERE, key: key(1), ask: 5, for_twin: true }]
+    );
     let answer = GateBound::PullAnswer { site: THERE, ask: 5, key: key(1), answer: copy(low) };
     let told = SiteMessage::Pulled { key: key(1), ask: 5, answer: copy(low) };
     assert_eq!(to_site(&bench.replica(answer), THERE), [told]);

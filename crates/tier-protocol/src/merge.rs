@@ -74,5 +74,7 @@ message! {
         pub restarts: Vec<Epoch> = 9 as List,
         /// The linked sites whose release sends SIP for another site.
         pub detours: Vec<SiteId> = 10 as List,
+        /// The other sites that are fenced in favour of a third one.
+        pub fenced: Vec<SiteId> = 11 as List,
     }
 }

@@ -295,6 +295,8 @@ message! {
             ask: u64 = 6,
             /// The call.
             key: CallKey = 8,
+            /// As in [`crate::SiteMessage::Read`].
+            for_twin: bool = 31,
         },
         /// A site asks for one call.
         Pull = 7 {

@@ -273,6 +273,9 @@ message! {
             ask: u64 = 5,
             /// The call.
             key: CallKey = 10,
+            /// The asker looks for a call that another site has begun under this key. One that has
+            /// ended is answered with a stub of its last epoch, except by older releases.
+            for_twin: bool = 32,
         },
         /// Asks for one call.
         Pull = 8 {
@@ -320,6 +323,8 @@ message! {
             key: CallKey = 4,
             /// The engine's number for the question.
             turn: u64 = 5,
+            /// As in [`SiteMessage::Read`].
+            for_twin: bool = 9,
         },
         /// Ask every other site that is alive for a call. Exactly one `GateMessage::Pulled`
         /// follows.

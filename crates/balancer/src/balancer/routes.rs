@@ -76,6 +76,11 @@ impl Balancer {
     /// The site that can serve the calls of `home` at this moment, if one can.
     pub(super) fn server_of(&self, now: Instant, home: SiteId) -> Option<SiteId> {
         let routed = self.policy.runner_of(home);
+        let may_live =
+            || self.engines.is_healthy(home) || self.engines.is_first_pong_due(now, home);
+        if routed != home && self.judge.may_be_undone(now, home) && may_live() {
+            return None;
+        }
         if self.engines.is_healthy(routed) {
             return (!self.judge.awaits_order(now, home)).then_some(routed);
         }

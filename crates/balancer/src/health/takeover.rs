@@ -258,7 +258,14 @@ impl Judge {
         if self.policy.runner_of(home) == home {
             return self.is_dead(home) && !self.is_in_doubt(now, home, by);
         }
-        self.is_dead(home) || missing.any(|it| *it == Observer::Peer(by))
+        self.is_dead(home)
+            || !self.may_be_undone(now, home) && missing.any(|it| *it == Observer::Peer(by))
+    }
+
+    /// Whether another balancer may have sent the route of `home` back, unknown to this one. Behind
+    /// a cut link, an order or a message would then wake calls that their home runs.
+    pub(crate) fn may_be_undone(&self, now: Instant, home: SiteId) -> bool {
+        now < self.outdated_until && self.policy.failover.takeovers.contains_key(&home)
     }
 
     /// Fences a dead site whose calls another one serves, by order or not, and lifts the fence.

@@ -11,6 +11,8 @@
 //! session timer instead of ending the call. If the call is still here when the doubt is over, a
 //! refresh finds out whether the phone is.
 
+use std::time::Duration;
+
 use servlet::EndReason;
 use vocab::Instant;
 
@@ -34,6 +36,12 @@ impl Call {
             ClientMachine::Other(_) => false,
         };
         self.phase() == Phase::Ringing && !self.local.client_txs.iter().any(is_heard)
+    }
+
+    /// The time since its first request.
+    #[must_use]
+    pub fn age(&self, now: Instant) -> Duration {
+        now.since(self.crossing.begun_at)
     }
 
     /// Whether its parties are gone, and services have yet to be told so.

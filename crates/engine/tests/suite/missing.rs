@@ -4,8 +4,9 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use engine::Input;
 use tier_protocol::{EngineMessage, GateMessage, PullAnswer};
-use vocab::{CallKey, Epoch, SiteId, Token, TokenKind};
+use vocab::{CallKey, Epoch, Flow, Peer, SiteId, Token, TokenKind};
 
 use crate::basic::{answered, called};
 use crate::ua::{Ua, names, new_invite, replaced, requests};
@@ -178,6 +179,27 @@ fn a_2xx_for_a_call_that_nobody_holds_is_acknowledged_and_ended() {
     assert!(!world.holds(key));
     assert_eq!(world.count(|stats| stats.ghosts), 1);
     assert!(world.take(BOB).is_empty());
+}
+
+#[test]
+fn in_doubt_no_dialog_of_a_silent_site_is_denied_behind_our_balancers() {
+    let (_, bob, invite) = called(&mut World::new(), "ghost");
+    let flow = Flow { edge: ([192, 0, 2, 9], 5070).into(), connection: None };
+    for (from, bytes) in [(BOB, bob.answer(&invite, 200)), (ALICE, within("BYE"))] {
+        for (here, is_in_doubt, flow, is_denied) in [
+            (2, true, Some(flow), false),
+            (2, false, Some(flow), true),
+            (2, true, None, true),
+            (1, true, Some(flow), true),
+        ] {
+            let mut world = World::at(SiteId(here));
+            world.input(1, Input::MayBeReplaced(is_in_doubt));
+            let source = Peer { flow, ..from.into() };
+            world.input(1, Input::Datagram { source, bytes: bytes.clone(), offered_by: None });
+            assert_eq!(!world.sent.is_empty(), is_denied);
+            assert_eq!(world.count(|stats| stats.dropped_homeless), u64::from(!is_denied));
+        }
+    }
 }
 
 #[test]

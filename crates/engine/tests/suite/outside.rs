@@ -80,7 +80,9 @@ pub(crate) fn exchange(worlds: &mut [World; 2]) {
             let site = worlds[from].here;
             for message in std::mem::take(&mut worlds[from].messages) {
                 let question = match message {
-                    EngineMessage::Read { key, turn } => SiteInput::Read { site, key, ask: turn },
+                    EngineMessage::Read { key, turn, for_twin } => {
+                        SiteInput::Read { site, key, ask: turn, for_twin }
+                    }
                     EngineMessage::Pull { key, turn } => SiteInput::Pull { site, key, ask: turn },
                     EngineMessage::ForwardTo { message, .. } => {
                         deliveries.push((to, GateMessage::Forwarded { from: site, message }));
@@ -282,8 +284,9 @@ fn no_record_begins_until_the_other_sites_have_denied_it() {
         tell(&mut world, "name", "1", NOTHING);
         let answer_all = |world: &mut World, answer: PullAnswer, times| {
             for _ in 0..times {
-                if let Some(EngineMessage::Read { key, turn } | EngineMessage::Pull { key, turn }) =
-                    world.messages.pop()
+                if let Some(
+                    EngineMessage::Read { key, turn, .. } | EngineMessage::Pull { key, turn },
+                ) = world.messages.pop()
                 {
                     world.gate(1, GateMessage::Pulled { key, turn, answer: answer.clone() });
                 }

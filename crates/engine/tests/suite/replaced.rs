@@ -84,7 +84,16 @@ fn a_false_start_is_dropped_only_if_another_site_has_its_twin() {
 }
 
 #[test]
-fn only_a_call_that_has_crossed_is_spared_its_timeout() {
+fn a_call_from_before_the_doubt_is_spared_although_its_copy_was_never_acknowledged() {
+    let (mut home, _) = home_with_call(false);
+    home.advance(Duration::from_millis(600));
+    doubt(&mut home, true);
+    home.advance(Duration::from_secs(1_900));
+    assert!(!names(&home.take(BOB)).contains(&"BYE".into()));
+}
+
+#[test]
+fn of_later_calls_only_one_that_has_crossed_is_spared_its_timeout() {
     for (is_in_doubt, has_crossed) in [(true, true), (true, false), (false, true)] {
         let (mut home, _) = home_with_call(has_crossed);
         doubt(&mut home, is_in_doubt);

@@ -62,7 +62,7 @@ fn is_carols(invite: &Request, carol: &Ua) {
 /// The question that the engine asked its gate.
 fn asked(world: &mut World) -> (CallKey, u64) {
     match world.messages.pop() {
-        Some(EngineMessage::Read { key, turn }) => (key, turn),
+        Some(EngineMessage::Read { key, turn, .. }) => (key, turn),
         other => panic!("no other site is asked: {other:?}"),
     }
 }

@@ -1,13 +1,14 @@
 //! What the partition answers to the site's gate.
 
 use tier_protocol::{
-    DormantOutcome, KeysetEntry, KeysetKind, Progress, PullAnswer, SiteInput, SiteOrder,
+    DormantOutcome, KeysetEntry, KeysetKind, Progress, PullAnswer, SiteInput, SiteOrder, Tombstone,
 };
-use vocab::{CallKey, SiteId};
+use vocab::{CallKey, Epoch, SiteId};
 
 use crate::calls::call::Call;
 use crate::homes::{Homes, keyset, pull};
 use crate::input_output::GateBound;
+use crate::partition::remote::stub;
 use crate::partition::{Partition, restore};
 use crate::spill::Why;
 
@@ -72,7 +73,9 @@ impl Partition {
                 return Some(GateBound::KeysetPage { site, ask, entries, next });
             }
             SiteInput::Pull { site, key, ask } => return self.pull(site, key, ask),
-            SiteInput::Read { site, key, ask } => return self.read(site, key, ask),
+            SiteInput::Read { site, key, ask, for_twin } => {
+                return self.read((site, ask), key, for_twin);
+            }
             SiteInput::KeysetPage { entries } => self.take_keyset(&entries),
             SiteInput::Pulled { from, key, answer } => self.pulled(from, key, answer),
             // The view's business.
@@ -124,13 +127,21 @@ impl Partition {
 
     /// Another site wants to read a call. Nothing changes by it: neither where the call lives nor
     /// whose lock it has.
-    fn read(&mut self, site: SiteId, key: CallKey, ask: u64) -> Option<GateBound> {
+    fn read(
+        &mut self,
+        (site, ask): (SiteId, u64),
+        key: CallKey,
+        for_twin: bool,
+    ) -> Option<GateBound> {
         let answer = match self.calls.get(key) {
             _ if !self.cx.leads() || self.lasting.is_unread(self.cx.now, key) => {
                 PullAnswer::AskLater
             }
             None if self.calls.is_spilled(key) => self.fetch_for_later(key),
             Some(call) if is_beginning(call) => PullAnswer::AskLater,
+            _ if for_twin && let Some(epoch) = self.ended_twin(site, key) => {
+                PullAnswer::Copy(stub(key, epoch, epoch.site))
+            }
             Some(call) if !call.is_set_aside() && !call.is_stub() => {
                 let record = self.editions.shown(self.cx.now, key, call);
                 record.map_or(PullAnswer::AskLater, |aged| PullAnswer::Copy(aged.trimmed()))
@@ -139,6 +150,15 @@ impl Partition {
         };
         let is_safe = answer != PullAnswer::NoSuch;
         self.answer(GateBound::PullAnswer { site, ask, key, answer }, is_safe)
+    }
+
+    /// The last epoch of a call that has ended at another site than `asker`. The asker's false
+    /// start may have been replicated here since, and does not hide it.
+    fn ended_twin(&self, asker: SiteId, key: CallKey) -> Option<Epoch> {
+        let held = self.calls.get(key).and_then(Call::header);
+        let stamp = self.calls.removals().removed_at(key)?;
+        let is_end = !Tombstone { key, stamp }.is_of_copy() && stamp.epoch.site != asker;
+        (is_end && held.is_none_or(|it| it.origin == asker)).then_some(stamp.epoch)
     }
 
     fn answer(&mut self, message: GateBound, is_safe: bool) -> Option<GateBound> {

@@ -30,11 +30,11 @@ fn came_late(now: Instant, held: &Call, again: &Record) -> bool {
     held.standing() == Standing::Copy && is_as_it_came && again.header.age > held.age(now) + JITTER
 }
 
-fn stub(key: CallKey, epoch: Epoch, here: SiteId) -> Record {
+pub(super) fn stub(key: CallKey, epoch: Epoch, origin: SiteId) -> Record {
     let header = RecordHeader {
         key,
         stamp: Stamp { epoch, token: LockToken::default(), version: Version::default() },
-        origin: here,
+        origin,
         backup: None,
         schema: STUB_SCHEMA,
         age: Duration::ZERO,

@@ -82,7 +82,8 @@ fn whoever_reads_a_call_gets_a_copy_wherever_it_lives() {
     bench.site(SiteInput::KeysetPage { entries });
     bench.lock(A, key(2));
     let mut read = |number: u8| {
-        let said = bench.site(SiteInput::Read { site: THIRD, key: key(number), ask: 8 });
+        let said =
+            bench.site(SiteInput::Read { site: THIRD, key: key(number), ask: 8, for_twin: false });
         let [Output::Gate(GateBound::PullAnswer { site: THIRD, answer, ask: 8, .. })] =
             said.as_slice()
         else {
@@ -362,6 +363,28 @@ fn a_call_that_the_engine_would_not_give_back_is_offered_again_later() {
     bench.unlock(A, key(1), hand_backs(&said)[0].1);
     assert!(hand_backs(&bench.pass(ms(999))).is_empty());
     assert_eq!(hand_backs(&bench.pass(ms(101))).len(), 1);
+}
+
+#[test]
+fn a_twin_that_has_ended_is_found_behind_the_copy_of_its_false_start() {
+    let mut bench = Bench::new();
+    let ended = stamp(65_536, THIRD, 9);
+    bench.store_tombstone(key(1), ended);
+    let read = |bench: &mut Bench, site, for_twin| {
+        let said = bench.site(SiteInput::Read { site, key: key(1), ask: 8, for_twin });
+        match said.as_slice() {
+            [Output::Gate(GateBound::PullAnswer { answer: PullAnswer::Copy(it), .. })] => {
+                Some(it.header.origin)
+            }
+            _ => None,
+        }
+    };
+    assert_eq!(read(&mut bench, THERE, true), Some(THIRD));
+    assert_eq!(read(&mut bench, THERE, false), None, "other readers would try to decode it");
+    assert_eq!(read(&mut bench, THIRD, true), None, "a site's own call is no twin");
+    bench.store_dormant(from_there(1, 1));
+    assert_eq!(read(&mut bench, THERE, true), Some(THIRD));
+    assert_eq!(read(&mut bench, THERE, false), Some(THERE));
 }
 
 #[test]

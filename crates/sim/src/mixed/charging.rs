@@ -16,6 +16,7 @@ use super::calls::between_peers;
 use super::judge::{Activity, Cover, Excuse, Rule};
 use super::sites::EPOCH_MS;
 use super::talk::{Phase, Talk};
+use super::truth::PINGED_WITHIN;
 
 const SERVICE: &str = "books";
 const PREFIX: &str = "paid";
@@ -84,6 +85,10 @@ fn entry(call: &mut Call<(u64, u64)>, what: &str) -> Value {
     json!({ "actor": call.state().0, "what": what, "at": at })
 }
 
+fn time_of(at: &Value) -> Duration {
+    Duration::from_millis(at.as_u64().unwrap_or(EPOCH_MS) - EPOCH_MS)
+}
+
 /// A call, and what the service has heard of it.
 struct Charged {
     talk: Talk,
@@ -106,9 +111,16 @@ impl Actor for Charged {
         let was_cut_off =
             stage.speaker.is_some_and(|site| stage.truth.was_cut_off_lately(stage.now, site));
         // A question that was decided then may get through only now.
-        let decided_at = Duration::from_millis(body["at"].as_u64().unwrap_or(EPOCH_MS) - EPOCH_MS);
+        let decided_at = time_of(&body["at"]);
         let is_from_cut =
             stage.speaker.is_some_and(|site| stage.truth.was_cut_off_at(decided_at, site));
+        // Its backup has fired the timer a moment before, and the fence was still on its way.
+        let is_unaware = |first_at: Duration| {
+            let is_given_up = |site| self.talk.cover.may_be_given_up(stage.now, stage.truth, site);
+            is_unit
+                && decided_at < first_at + PINGED_WITHIN
+                && stage.speaker.is_some_and(is_given_up)
+        };
         match self.books.get(what) {
             None => {
                 self.books.insert(
@@ -132,6 +144,9 @@ impl Actor for Charged {
             }
             Some((id, ..)) if *id != question.id => {
                 self.talk.complain(stage, Rule::WrongCharge, &format!("`{what}` has two ids"));
+            }
+            Some((_, at, _)) if *at != body["at"] && is_unaware(time_of(at)) => {
+                *stage.report.excused.entry(Excuse::Unaware).or_default() += 1;
             }
             Some((_, at, _)) if is_unit && *at != body["at"] => {
                 self.talk.complain(stage, Rule::TimerTwice, &format!("`{what}` fired twice"));

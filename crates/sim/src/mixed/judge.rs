@@ -254,6 +254,11 @@ impl Cover {
         }
     }
 
+    /// Whether another site may be serving its phones in place of this one.
+    pub(super) fn may_be_given_up(&self, now: Duration, truth: &Truth, site: usize) -> bool {
+        truth.may_be_given_up(now, site, self.side)
+    }
+
     /// The site that has just been heard may have answered for any other one that served.
     pub(super) fn doubt_speaker(&mut self, now: Duration, truth: &Truth) {
         self.copies = Copies::Somewhere;

@@ -15,6 +15,8 @@ use super::line::{Line, Manner, News, State};
 const ARRIVES_WITHIN: Duration = Duration::from_secs(32);
 /// A call is connected within this time, besides the ringing.
 const CONNECTS_WITHIN: Duration = Duration::from_secs(20);
+/// A callee has retransmitted its 2xx within this time: T2.
+const ANSWERED_AGAIN_WITHIN: Duration = Duration::from_secs(4);
 /// A phone that is asked to hold while it is busy tries again after this time.
 const IN_A_MOMENT: Duration = Duration::from_millis(700);
 
@@ -52,6 +54,9 @@ pub(super) struct Talk {
     hangs_up: usize,
     /// When the caller heard the answer, and when the callee gave it.
     answered_at: [Option<Duration>; 2],
+    /// The site that passed the answer on before it could hear of its fence. The bill then begins
+    /// when its backup has the retransmission.
+    answered_by_replaced: Option<usize>,
     /// When each of the two phones last got a request that the other one may have caused.
     reached_at: [Option<Duration>; 2],
     /// The time of the kill that the pending request followed at once.
@@ -90,6 +95,7 @@ impl Talk {
             hangs_up: cast.rng.below(2) as usize,
             reached_at: [None; 2],
             answered_at: [None; 2],
+            answered_by_replaced: None,
             follows_kill: None,
         }
     }
@@ -177,6 +183,8 @@ impl Talk {
         match (self.phase, method) {
             (Phase::SetUp, Method::Invite) if self.lines[1].state == State::Up => {
                 self.phase = Phase::Talking;
+                self.answered_by_replaced =
+                    stage.speaker.filter(|site| stage.truth.was_cut_off_lately(stage.now, *site));
                 stage.report.count(self.kind);
             }
             (Phase::SetUp, Method::Invite) => {
@@ -300,6 +308,14 @@ impl Actor for Talk {
         line.receive(stage.now, bytes);
         if let Some(site) = stage.speaker {
             self.cover.listen_to(stage.now, stage.truth, site);
+            let answers_again = |first: &mut usize| {
+                *first != site
+                    && bytes.starts_with(b"SIP/2.0 200")
+                    && self.answered_at[0].is_some_and(|at| stage.now < at + ANSWERED_AGAIN_WITHIN)
+            };
+            if self.answered_by_replaced.take_if(answers_again).is_some() {
+                self.answered_at[0] = Some(stage.now);
+            }
         }
         // What a site says cannot excuse itself, so it is judged before it counts as a change.
         for news in std::mem::take(&mut line.news) {

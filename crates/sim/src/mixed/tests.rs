@@ -47,6 +47,7 @@ fn rare_sequences_of_faults_harm_no_acknowledged_call_and_no_bill() {
         (1_010_585, "a site stands still while it asks for a twin"),
         (1_013_902, "a fetched call waits for the answer of a dead third site"),
         (1_013_963, "a site that is cut off has the copy of a trunk's registration"),
+        (1_014_702, "a false start is heard when the record of its twin is gone"),
         (1_113_457, "a message comes to the third site, and its home is dead"),
         (1_117_632, "a BYE is forwarded over a cut link, and its home is fenced then"),
         (1_307_765, "a call that comes home waits on the queue through a restart"),
@@ -60,6 +61,13 @@ fn rare_sequences_of_faults_harm_no_acknowledged_call_and_no_bill() {
         (1_802_683, "phones behind a cut wake so many calls that a living home is given up"),
         (2_106_131, "a BYE is forwarded to a dying site that its token does not name"),
         (2_206_855, "a set-up stands still for minutes, while its twin begins and ends"),
+        (2_617_016, "a fenced site has woken the trunk of a third one"),
+        (2_619_866, "the shared address moves to a data centre that never heard of the call"),
+        (3_006_548, "a false start stands still until the record of its twin is gone"),
+        (3_019_527, "a balancer restarts with a takeover that its peer has undone"),
+        (3_032_569, "a data centre is cut off just after the other site has stopped"),
+        (3_044_542, "a copy crosses a link that is cut for its acknowledgement"),
+        (3_047_164, "a site pauses briefly that one of two balancers has missed for long"),
     ] {
         let complaints = run(seed, Weather::Stories, None, None).complaints;
         assert!(complaints.is_empty(), "{what}: {complaints:?}");

@@ -30,7 +30,7 @@ const ASKS_FOR: Duration = Duration::from_millis(2_200);
 /// again as soon as its backup misses it.
 const RETURNS_WITHIN: Duration = Duration::from_secs(7);
 /// After a cut, a site has been pinged within this time, which includes one survey.
-const PINGED_WITHIN: Duration = Duration::from_millis(300);
+pub(super) const PINGED_WITHIN: Duration = Duration::from_millis(300);
 /// It has dialled its backup again, and has merged, within this one.
 const RELINKS_WITHIN: Duration = Duration::from_millis(1_700);
 /// A link that was slow is protected again within this time.

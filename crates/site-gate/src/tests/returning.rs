@@ -265,7 +265,7 @@ fn a_question_goes_to_the_partition_that_the_engines_would_ask() {
 
 /// What an engine hears that is about to make a record.
 fn read(bench: &mut Bench) -> PullAnswer {
-    let said = bench.engine(A, EngineMessage::Read { key: key(1), turn: 1 });
+    let said = bench.engine(A, EngineMessage::Read { key: key(1), turn: 1, for_twin: false });
     pulled(&said).pop().expect("no site is there to be asked").2
 }
 
@@ -299,7 +299,7 @@ fn a_survivor_asks_the_other_site_again_when_that_is_back() {
     bench.input(up(A));
     bench.pass(ms(3_600_000));
     assert_eq!(to_site(&bench.up(THERE), THERE), [SiteMessage::KeysetAsk { cursor: None }]);
-    let said = bench.engine(A, EngineMessage::Read { key: key(1), turn: 1 });
+    let said = bench.engine(A, EngineMessage::Read { key: key(1), turn: 1, for_twin: false });
     assert!(pulled(&said).is_empty(), "a site that answers has its say");
     let said = bench.input(GateInput::LinkDown { site: THERE });
     assert_eq!(pulled(&said), [(A, 1, PullAnswer::AskLater)], "it may be back in a moment");

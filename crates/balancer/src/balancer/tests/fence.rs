@@ -59,6 +59,36 @@ fn the_fence_outlives_a_restart_and_reaches_a_peer() {
 }
 
 #[test]
+fn a_takeover_from_the_disk_wakes_no_call_before_a_peer_could_undo_it() {
+    let kept = taken_over().kept.expect("the takeover was written down");
+    let mut undone = kept.clone();
+    undone.give_back(SITE1);
+    undone.failover.fences.clear();
+    for (of_peer, server, orders) in [(undone, SITE1, 0), (kept.clone(), SITE2, 1)] {
+        let mut world = World::with(acting());
+        (world.hears, world.report) = (vec![(SITE1, false)], Some(SiteReport::default()));
+        let mut merged = kept.clone();
+        merged.failover.fences.clear();
+        world.set(merged);
+        world.pass(400);
+        assert!(world.outside(&bye(SITE1)).is_empty() && world.ordered.is_empty());
+        let mut sent = world.input(Input::Peer(of_peer));
+        assert_eq!(world.ordered.len(), orders);
+        sent.extend(world.input(Input::Activation { home: SITE1, answer: Ok(0) }));
+        assert_eq!(sent, [Sent::In(server, None)], "the BYE has waited");
+    }
+}
+
+#[test]
+fn a_balancer_without_peers_acts_on_its_disk_after_a_second() {
+    let mut world = World::with(acting());
+    (world.hears, world.report) = (vec![(SITE1, false)], Some(SiteReport::default()));
+    world.set(taken_over().kept.expect("the takeover was written down"));
+    world.pass(1_100);
+    assert_eq!(world.ordered, [(SITE1, SITE2)]);
+}
+
+#[test]
 fn a_site_of_an_older_release_is_let_in_when_its_backup_hears_it() {
     let mut world = taken_over();
     world.report = None;
