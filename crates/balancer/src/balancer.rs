@@ -700,9 +700,17 @@ impl Balancer {
     fn take_bounce(&mut self, source: Remote, to: SiteId, bytes: Bytes) {
         self.bounced += 1;
         let scan = Scan::of(&bytes);
-        let call = self.call_of(&scan, None, &bytes);
+        let token = scan.token(&self.config.secret).filter(|it| it.kind != TokenKind::Probe);
+        let call = self.call_of(&scan, token, &bytes);
         let message =
             Message { source, bytes: bytes.clone(), call, copy: self.copies.before(&bytes) };
+        if let Some(token) = token {
+            // Its call has moved to `to`. The offer keeps either site from giving it back again.
+            let runner = self.policy.runner_of(to);
+            let site =
+                if self.engines.takes(runner, source.transport) { runner } else { token.site };
+            return self.send_to_site(site, Some(site), message);
+        }
         let region = of_request(&self.config.regions, source.addr.ip(), &scan);
         let sites = self.sites_under(&self.policy, region, source.addr.ip(), &scan);
         // As for a new request, any living site is better than silence.

@@ -191,6 +191,12 @@ impl Arrival {
         self.has_token && self.sip().is_some()
     }
 
+    /// The site that its token names, if it has come through a balancer of ours.
+    pub(crate) fn balanced_to(&self, secret: &TokenSecret) -> Option<SiteId> {
+        let (message, _) = self.sip().filter(|(_, source)| source.flow.is_some())?;
+        crate::find_call::site_of(message, secret)
+    }
+
     /// Whether the call is sought at other sites when it is not here: one of ours was named, or
     /// the site that forwarded the message knows of it.
     pub(crate) fn is_sought(&self) -> bool {

@@ -53,6 +53,12 @@ impl Delayed {
         self.all.insert(bytes.into(), (first, false));
     }
 
+    /// A BYE goes to another site. If the link is cut, its retransmission ends the call here.
+    pub(crate) fn note_forwarded(&mut self, now: Instant, bye: &Arrival, stats: &mut Stats) {
+        self.note(now, &bye.raw, now.since(bye.came_at), stats);
+        self.take(now, &bye.raw);
+    }
+
     /// When a datagram that has come now came first.
     #[inline]
     pub(crate) fn take(&mut self, now: Instant, bytes: &[u8]) -> Instant {

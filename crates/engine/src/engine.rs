@@ -671,7 +671,8 @@ impl Engine {
     pub(crate) fn bounce(&mut self, arrival: Arrival, to: SiteId) {
         let Some((_, source)) = arrival.sip() else { return };
         self.stats.bounced += 1;
-        self.tier.push(Output::Bounce { source, bytes: arrival.raw, to });
+        let is_of_dialog = arrival.has_token;
+        self.tier.push(Output::Bounce { source, bytes: arrival.raw, to, is_of_dialog });
     }
 
     pub(crate) fn send(&mut self, to: Destination, bytes: Bytes) {

@@ -208,7 +208,7 @@ pub enum Output {
         /// Which message.
         mark: Mark,
     },
-    /// Hand an offered datagram back to the edge, for another site.
+    /// Hand a datagram back to the edge, for another site.
     Bounce {
         /// Who sent it.
         source: Peer,
@@ -216,6 +216,9 @@ pub enum Output {
         bytes: Bytes,
         /// The site it is for.
         to: SiteId,
+        /// It was not offered: its call has moved to `to`, which is silent. If no balancer hears
+        /// that site, give it to the engine again as offered, and it wakes the call.
+        is_of_dialog: bool,
     },
     /// Nothing more to do until then (or until an input comes): ends the drain.
     WakeAt(Instant, Reason),

@@ -9,11 +9,10 @@ use call::Heard;
 use tier_protocol::{EngineMessage, PullAnswer, Record};
 use vocab::{CallKey, Instant, SiteId};
 
-use sip_message::StatusCode;
+use sip_message::{Method, StatusCode};
 
 use crate::arrival::{Arrival, Content, Kind, Origin};
 use crate::engine::{Engine, Takes};
-use crate::find_call::site_of;
 use crate::forward;
 use crate::held::Grant;
 use crate::homing::is_stub;
@@ -231,10 +230,7 @@ impl Engine {
     fn may_live_behind_cut(&self, arrival: &Arrival) -> bool {
         let is_silent = |site| site != self.config.here && !self.sites.is_alive(site);
         self.sites.is_in_doubt()
-            && arrival.sip().is_some_and(|(message, source)| {
-                source.flow.is_some()
-                    && site_of(message, &self.config.setting.secret).is_some_and(is_silent)
-            })
+            && arrival.balanced_to(&self.config.setting.secret).is_some_and(is_silent)
     }
 
     /// Ends a message that belongs to no call that is known.
@@ -345,6 +341,9 @@ impl Engine {
         ) {
             Ok(mut message) => {
                 message.delay_ms = self.now.since(arrival.came_at).as_millis() as u64;
+                if arrival.request().is_some_and(|it| it.method == Method::Bye) {
+                    self.delayed.note_forwarded(self.now, arrival, &mut self.stats);
+                }
                 self.stats.forwarded_out += 1;
                 self.tier.push(Output::Gate(EngineMessage::ForwardTo { site, message }));
             }

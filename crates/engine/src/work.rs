@@ -11,7 +11,7 @@ use tier_protocol::resource;
 use tier_protocol::{Cause, Doubt, Phase, PutFlags, Record, RecordHeader, StrikeKind, Tombstone};
 use vocab::{CallKey, Epoch, Instant, LockToken, SiteId, Stamp, TokenSecret, Version};
 
-use crate::arrival::{Arrival, Kind};
+use crate::arrival::{Arrival, Kind, Origin};
 use crate::batching;
 use crate::bounds::{self, Hindrance};
 use crate::cache::{Cached, Lent};
@@ -162,6 +162,7 @@ impl Engine {
         }
         if homing == Homing::Wake && grant.doubt == Some(Doubt::MayBeCutOff) {
             turn_events_away(self, &mut turn);
+            bounce_own_dialogs(self, &mut turn, record.header.home());
         }
         let idle = turn.arrivals.is_empty();
         match homing {
@@ -682,6 +683,17 @@ fn leave_to_home(engine: &mut Engine, turn: &mut Turn, home: SiteId, homing: Hom
 fn turn_events_away(engine: &mut Engine, turn: &mut Turn) {
     let events: Vec<_> = turn.arrivals.extract_if(.., |it| it.is_event_for_call()).collect();
     engine.turn_away(&events, &Heard::NotNow);
+}
+
+/// Sends the messages of dialogs that began here to the call's new home by way of the balancer. They
+/// came by their token and not by a route, so that home may merely be cut off from this site.
+fn bounce_own_dialogs(engine: &mut Engine, turn: &mut Turn, home: SiteId) {
+    let (here, secret) = (engine.config.here, &engine.config.setting.secret);
+    let is_own =
+        |it: &mut Arrival| it.origin == Origin::Outside && it.balanced_to(secret) == Some(here);
+    for arrival in turn.arrivals.extract_if(.., is_own).collect::<Vec<_>>() {
+        engine.bounce(arrival, home);
+    }
 }
 
 /// Ends a message over which the step has panicked.

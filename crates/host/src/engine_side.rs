@@ -286,8 +286,13 @@ impl<E: EngineCore> EngineSide<E> {
                 return self.balancers.as_ref()?.taken(now, source, mark).map(edge);
             }
             // Nothing is offered to an engine without balancers.
-            engine::Output::Bounce { source, bytes, to } => {
-                return self.balancers.as_ref()?.bounce(now, source, to, bytes).map(edge);
+            engine::Output::Bounce { source, bytes, to, is_of_dialog } => {
+                let balancers = self.balancers.as_ref()?;
+                if !is_of_dialog || balancers.vouch_for(now, to) {
+                    return balancers.bounce(now, source, to, bytes).map(edge);
+                }
+                let offered_by = Some(self.here);
+                pending.for_engine(engine::Input::Datagram { source, bytes, offered_by });
             }
             engine::Output::Heard { ticket, heard } if self.trunks.has_asked(ticket) => {
                 self.trunks.withholds_registrar = self.planted == Some(Planted::RegistrarIgnored);

@@ -435,6 +435,16 @@ fn a_dead_site_is_not_asked_first() {
 }
 
 #[test]
+fn a_bounced_message_of_a_dialog_goes_to_the_new_home_or_back_and_is_marked_as_offered() {
+    let mut world = World::new();
+    let bounce = EdgeFrame::Bounce { source: caller(), to: SITE2, bytes: bye(SITE1).into() };
+    let input = || Input::Engine { from: engine(SITE1, 0), bytes: bounce.encode(&secret()) };
+    assert_eq!(world.input(input()), [Sent::In(SITE2, Some(SITE2))]);
+    world.kill(SITE2);
+    assert_eq!(world.input(input()), [Sent::In(SITE1, Some(SITE1))]);
+}
+
+#[test]
 fn a_bounce_to_a_dead_site_finds_another() {
     let mut world = World::new();
     world.set(policy(2, [(SITE1, SITE1), (SITE2, SITE2)], [(SITE1, 1), (SITE2, 1)]));

@@ -30,6 +30,9 @@ const ORDER_AWAITED_FOR: Duration = Duration::from_millis(500);
 const BACKUP_HEARD_FOR: Duration = Duration::from_millis(300);
 /// The last calls that were given back have arrived after this time.
 const RETURNED_FOR: Duration = Duration::from_secs(1);
+/// A call in a long transaction stays away for longer. Its home then passes its messages on, so that
+/// a cut link does not fence all the others.
+const RETURNS_WITHIN: Duration = Duration::from_secs(4);
 /// A link between two sites that is cut for so long does not merely flap.
 const APART_FOR: Duration = Duration::from_secs(3);
 /// A site that is taken over again within this time has had a relapse.
@@ -229,10 +232,11 @@ impl Judge {
     fn note_return(&mut self, now: Instant, home: SiteId) {
         let by = self.policy.failover.takeovers.get(&home).filter(|_| !self.policy.is_fenced(home));
         let is_on_probation = by.is_some();
-        let has_returned =
-            by.and_then(|by| self.report(*by)).is_some_and(|it| it.returned.contains(&home))
-                && self.in_touch_for(now, home).is_some()
-                && self.is_way_home_open(home);
+        let has_all = |it: &SiteReport| it.returned.contains(&home);
+        let has_returned = self.in_touch_for(now, home).is_some_and(|lasted| {
+            by.and_then(|by| self.report(*by))
+                .is_some_and(|it| has_all(it) || lasted >= RETURNS_WITHIN)
+        }) && self.is_way_home_open(home);
         let since = &mut self.site_mut(home).history.returned_since;
         *since = has_returned.then(|| since.unwrap_or(now));
         let is_due = since.is_some_and(|since| now.since(since) >= RETURNED_FOR);

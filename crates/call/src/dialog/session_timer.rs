@@ -63,6 +63,12 @@ impl SessionTimer {
         *self = Self::start(self.interval, self.refresher, now);
     }
 
+    /// Whether the present interval began after `at`.
+    pub(crate) fn is_newer_than(&self, at: Instant) -> bool {
+        !self.is_suspended()
+            && self.expire_at > Self::start(self.interval, self.refresher, at).expire_at
+    }
+
     pub(crate) fn next_deadline(&self) -> Option<Instant> {
         Some(self.refresh_at.map_or(self.expire_at, |at| at.min(self.expire_at)))
     }

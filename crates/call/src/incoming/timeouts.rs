@@ -126,6 +126,8 @@ impl Stepper<'_> {
         client_tx.purpose = Purpose::Ending;
         let timeout = StatusCode::REQUEST_TIMEOUT;
         let is_steered = self.call.crossing.leg(id).is_some_and(|leg| leg.is_steered);
+        let sent_at = self.env.now - self.env.setting.timers.patience();
+        let timer = self.call.crossing.leg(id).and_then(|leg| leg.timer);
         match purpose {
             Purpose::Relay { server_tx } if is_bye => self.hang_up(server_tx),
             // Another next hop was asked beside this one, and may answer.
@@ -146,6 +148,8 @@ impl Stepper<'_> {
                     end_for_silence(self, id, EndReason::Lost);
                 }
             }
+            // A later request has refreshed the session, so only this one was lost.
+            Purpose::Refresh if timer.is_some_and(|it| it.is_newer_than(sent_at)) => {}
             Purpose::Refresh => end_for_silence(self, id, EndReason::Lost),
             Purpose::Subscription => subscription::on_response(self, index, None),
             Purpose::Ending => {}

@@ -55,6 +55,17 @@ fn an_unanswered_refresh_ends_the_call_only_after_the_doubt() {
 }
 
 #[test]
+fn an_unanswered_refresh_ends_no_call_whose_phone_has_answered_a_later_request() {
+    let (mut world, answered, _) = refreshed("", "600;refresher=uac", true);
+    assert_eq!(told(&world.after(secs(300 - 40))), "UPDATE>bob");
+    assert!(!hangs_up(&mut world, 2));
+    let update = world.within(Method::Update, &answered);
+    let to_bob = requests(&world.request(update)).remove(0);
+    assert_eq!(told(&world.response(ok(&to_bob))), "200/UPDATE>alice");
+    assert!(!hangs_up(&mut world, 60));
+}
+
+#[test]
 fn an_unanswered_reinvite_ends_the_call_only_after_the_doubt() {
     for may_be_replaced in [false, true] {
         let (mut world, answered) = talking(may_be_replaced);

@@ -7,7 +7,7 @@ use tier_protocol::{
     EngineMessage, Entry, ForwardedMessage, GateMessage, KeysetEntry, KeysetKind, PullAnswer,
     Record, SiteState, Steering,
 };
-use vocab::{CallKey, Epoch, SiteId};
+use vocab::{CallKey, Epoch, Flow, Peer, SiteId};
 
 use crate::basic::{Answered, answered};
 use crate::inbox::apply;
@@ -43,6 +43,26 @@ fn a_dormant_call_of_a_dead_home_wakes_on_a_message() {
     backup.deliver(2, BOB, call.bob.answer(&bye, 200));
     backup.advance(Duration::from_secs(60));
     assert!(!backup.holds(call.key));
+}
+
+#[test]
+fn a_message_that_came_by_its_token_wakes_no_call_whose_new_home_may_be_cut_off() {
+    let flow = Some(Flow { edge: ([192, 0, 2, 9], 5070).into(), connection: None });
+    for (flow, offered_by, wakes) in
+        [(flow, None, false), (flow, Some(SiteId(1)), true), (None, None, true)]
+    {
+        let mut first = World::new();
+        let mut call = answered(&mut first, "moved");
+        let mut moved = first.last_put().trimmed();
+        moved.header.stamp.epoch = moved.header.stamp.epoch.woken_at(SiteId(2));
+        let mut world = World::new();
+        world.sites(&[], &[2], 0);
+        apply(&mut world, 1, &[Entry::Record(moved)]);
+        let (source, bytes) = (Peer { flow, ..ALICE.into() }, call.alice.request("INFO"));
+        world.input(1, engine::Input::Datagram { source, bytes: bytes.clone(), offered_by });
+        assert_eq!(world.count(|stats| stats.activated), u64::from(wakes));
+        assert_eq!(world.bounced, if wakes { Vec::new() } else { vec![(SiteId(2), bytes)] });
+    }
 }
 
 /// The CSeq of the first request that Bob gets of a call when `here` has woken it, out of the state

@@ -370,8 +370,7 @@ impl Cover {
             Copies::Unborn => false,
         };
         let is_dark = (0..layout.sites).all(|site| out_for(site).is_some());
-        // A site that has restarted may serve sooner than it has to.
-        let is_early = |site| truth.has_died_lately(site) && truth.runs(Place::Site(site));
+        let is_early = |site| truth.may_serve_early(now, site);
         if is_exposed && (!is_dark || (0..layout.sites).any(is_early)) {
             self.expose(now);
         }

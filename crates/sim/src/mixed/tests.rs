@@ -68,6 +68,10 @@ fn rare_sequences_of_faults_harm_no_acknowledged_call_and_no_bill() {
         (3_032_569, "a data centre is cut off just after the other site has stopped"),
         (3_044_542, "a copy crosses a link that is cut for its acknowledgement"),
         (3_047_164, "a site pauses briefly that one of two balancers has missed for long"),
+        (3_104_769, "a BYE is forwarded over a link that stays cut"),
+        (3_106_201, "a call has gone home with a leg of its backup site, and the link is cut"),
+        (3_120_944, "a refresh is lost, and a later request is answered"),
+        (3_157_359, "one call keeps the others on their way home until the link is cut"),
     ] {
         let complaints = run(seed, Weather::Stories, None, None).complaints;
         assert!(complaints.is_empty(), "{what}: {complaints:?}");

@@ -204,6 +204,12 @@ impl Truth {
         !self.sites[site].is_ready
     }
 
+    /// Whether a site has restarted or gone on after a pause, and may serve sooner than it has to.
+    pub(super) fn may_serve_early(&self, now: Duration, site: usize) -> bool {
+        let SiteTruth { is_ready, asks_until, .. } = self.sites[site];
+        self.runs(Place::Site(site)) && (!is_ready || now < asks_until)
+    }
+
     pub(super) fn is_dead(&self, place: Place) -> bool {
         self.dead[place.index()] > 0
     }

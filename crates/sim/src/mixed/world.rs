@@ -228,7 +228,12 @@ impl Simulation {
                 let Some((actor, phone)) = phone_at(to) else { return };
                 let site = speaker.map_or(0, |site| site + 1);
                 self.net.note(format_args!("#{actor}.{phone} < site {site}: {}", gist(&bytes)));
-                self.play(actor, speaker, |actor, stage| actor.hear(stage, phone, &bytes));
+                // An excuse may have begun since the last survey.
+                self.net.truth.advance(self.net.now);
+                self.play(actor, speaker, |actor, stage| {
+                    actor.covers(&mut |cover, doing| cover.survey(stage.now, stage.truth, doing));
+                    actor.hear(stage, phone, &bytes);
+                });
             }
             Mail::Question(site, question) => self.serve(site, &question),
             Mail::Heard(site, ticket, heard) => {

@@ -166,9 +166,9 @@ fn merged(returned: &[SiteId]) -> World {
 }
 
 #[test]
-fn a_cut_fences_no_site_that_has_had_its_calls_back_for_a_second() {
+fn a_cut_fences_no_site_that_has_its_calls_back_or_has_had_time_for_that() {
     for (returned, ms, is_fenced) in
-        [(&[S1][..], 1_200, false), (&[S1], 500, true), (&[], 1_200, true)]
+        [(&[S1][..], 1_200, false), (&[S1], 500, true), (&[], 1_200, true), (&[], 5_200, false)]
     {
         let mut world = merged(returned);
         world.pass(ms);
