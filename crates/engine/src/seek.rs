@@ -225,12 +225,11 @@ impl Engine {
         self.ask(now, key, turn);
     }
 
-    /// Whether a balancer of ours has sent the message on a detour, while another one may still hear
-    /// the site of its dialog. A 481 or a BYE would end a call that goes on there.
+    /// Whether a balancer of ours has sent the message on a detour, while another one may still
+    /// hear the site of its dialog. A 481 or a BYE would end a call that goes on there.
     fn may_live_behind_cut(&self, arrival: &Arrival) -> bool {
-        let is_silent = |site| site != self.config.here && !self.sites.is_alive(site);
-        self.sites.is_in_doubt()
-            && arrival.balanced_to(&self.config.setting.secret).is_some_and(is_silent)
+        let site = arrival.balanced_to(&self.config.setting.secret);
+        site.is_some_and(|site| self.sites.doubts_death_of(site))
     }
 
     /// Ends a message that belongs to no call that is known.

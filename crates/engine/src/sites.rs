@@ -144,6 +144,12 @@ impl Sites {
         self.in_doubt_since.is_some()
     }
 
+    /// Whether a site is silent, this one is in doubt, and nobody has given that one up.
+    pub(crate) fn doubts_death_of(&self, site: SiteId) -> bool {
+        let is_given_up = self.condition.activated.contains(&site) || self.is_fenced(site);
+        self.is_in_doubt() && site != self.here && !self.is_alive(site) && !is_given_up
+    }
+
     pub(crate) fn in_doubt_since(&self) -> Option<Instant> {
         self.in_doubt_since
     }

@@ -319,8 +319,8 @@ pub(crate) fn expiry_in_doubt(
     })
 }
 
-/// The age of a call that is active here, if [`Call::may_be_false_start`]. A subscription may be one
-/// until its watcher has answered.
+/// The age of a call that is active here, if [`Call::may_be_false_start`]. A subscription may be
+/// one until its watcher has answered.
 pub(crate) fn age_of_false_start(key: CallKey, start: Start<'_>, now: Instant) -> Option<Duration> {
     let subscribes = start.header().is_some_and(|it| it.is_tentative() && it.topic().is_some());
     let age_of = |call: &Call| (subscribes || call.may_be_false_start()).then(|| call.age(now));

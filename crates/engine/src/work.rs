@@ -685,8 +685,8 @@ fn turn_events_away(engine: &mut Engine, turn: &mut Turn) {
     engine.turn_away(&events, &Heard::NotNow);
 }
 
-/// Sends the messages of dialogs that began here to the call's new home by way of the balancer. They
-/// came by their token and not by a route, so that home may merely be cut off from this site.
+/// Sends the messages of dialogs that began here to the call's new home by way of the balancer.
+/// They came by their token and not by a route, so that home may merely be cut off from this site.
 fn bounce_own_dialogs(engine: &mut Engine, turn: &mut Turn, home: SiteId) {
     let (here, secret) = (engine.config.here, &engine.config.setting.secret);
     let is_own =

@@ -154,8 +154,8 @@ impl Balancers {
 
     /// Whether a balancer other than `asker` is silent, and which sites the others hear.
     ///
-    /// The asker may have missed a site for long, behind a cut. So the others' silence counts early,
-    /// and their loss of that site late, or a brief pause would complete the asker's verdict.
+    /// The asker may have missed a site for long, behind a cut. So the others' silence counts
+    /// early, and their loss of that site late, or a brief pause would complete its verdict.
     pub(crate) fn others(&self, now: Instant, asker: SocketAddr) -> (bool, Vec<SiteId>) {
         let span = self.dead_after().unwrap_or(HEARD_WITHIN);
         let (mut is_any_silent, mut heard) = (false, Vec::new());

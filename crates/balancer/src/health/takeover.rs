@@ -30,8 +30,8 @@ const ORDER_AWAITED_FOR: Duration = Duration::from_millis(500);
 const BACKUP_HEARD_FOR: Duration = Duration::from_millis(300);
 /// The last calls that were given back have arrived after this time.
 const RETURNED_FOR: Duration = Duration::from_secs(1);
-/// A call in a long transaction stays away for longer. Its home then passes its messages on, so that
-/// a cut link does not fence all the others.
+/// A site gets the messages of its calls after this time, even if a long transaction keeps one of
+/// them away. A cut link would otherwise fence all the others.
 const RETURNS_WITHIN: Duration = Duration::from_secs(4);
 /// A link between two sites that is cut for so long does not merely flap.
 const APART_FOR: Duration = Duration::from_secs(3);

@@ -3,11 +3,14 @@
 use std::time::Duration;
 
 use engine::Input;
-use tier_protocol::{Condition, Entry, GateBound, GateMessage, SiteInput, SiteState, Steering};
-use vocab::{Epoch, SiteId};
+use tier_protocol::{
+    Condition, Entry, GateBound, GateMessage, PullAnswer, SiteInput, SiteState, Steering,
+};
+use vocab::{Epoch, Flow, Peer, SiteId};
 
 use crate::basic::{Answered, answered};
 use crate::inbox::apply;
+use crate::missing::asked;
 use crate::outside::exchange;
 use crate::ua::{Ua, names, new_invite, requests};
 use crate::world::{ALICE, BOB, World, serving, sites};
@@ -90,6 +93,20 @@ fn a_call_from_before_the_doubt_is_spared_although_its_copy_was_never_acknowledg
     doubt(&mut home, true);
     home.advance(Duration::from_secs(1_900));
     assert!(!names(&home.take(BOB)).contains(&"BYE".into()));
+}
+
+#[test]
+fn in_doubt_a_lost_call_gets_481_once_its_site_is_given_up() {
+    let mut call = answered(&mut World::at(HOME), "lost");
+    let flow = Some(Flow { edge: ([192, 0, 2, 9], 5070).into(), connection: None });
+    let (source, bytes) = (Peer { flow, ..ALICE.into() }, call.alice.request("BYE"));
+    let mut backup = World::at(BACKUP);
+    tell(&mut backup, Condition { activated: vec![HOME], ..Condition::default() });
+    doubt(&mut backup, true);
+    backup.input(1, Input::Datagram { source, bytes, offered_by: None });
+    let turn = asked(&mut backup);
+    backup.gate(1, GateMessage::Pulled { key: call.key, turn, answer: PullAnswer::NoSuch });
+    assert_eq!(names(&backup.take(ALICE)), ["481"]);
 }
 
 #[test]
