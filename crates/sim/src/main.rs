@@ -27,7 +27,7 @@ const PROOF_SEEDS: u64 = 10_000;
 const FOUND_BY: &[(Planted, Size, u64)] = &[
     (Planted::NotHereBelieved, Size::Tier, 25),
     (Planted::OldViewAccepted, Size::Tier, 99),
-    (Planted::DueForgotten, Size::Tier, 30),
+    (Planted::DueForgotten, Size::Tier, 3),
     (Planted::SweepSkipsAbsent, Size::Sites, 21),
     (Planted::AcknowledgedBeforeStored, Size::Wide, 44),
     (Planted::KeysetOfOnePartition, Size::Wide, 26),

@@ -64,7 +64,7 @@ impl Bug {
     pub const ALL: &[(Self, &str, u64)] = &[
         (Self::CutLinkWakesCalls, "cut-link-wakes-calls", 202),
         (Self::FrozenSiteGoesOn, "frozen-site-goes-on", 13),
-        (Self::NoFence, "no-fence", 225),
+        (Self::NoFence, "no-fence", 47),
         (Self::NoAskAfterPause, "no-ask-after-pause", 36),
         (Self::PauseDoublesCalls, "pause-doubles-calls", 9),
         (Self::NeverRearms, "never-rearms", 25),
