@@ -23,7 +23,7 @@ pub struct Stats {
     pub outside_out: u64,
     /// Requests without a token that were offered to the site of the policy before.
     pub offered: u64,
-    /// Of these, given back.
+    /// Messages that engines gave back: offered ones, and those of calls that have moved.
     pub bounced: u64,
     /// 503 answers: no engine of any site was healthy.
     pub refused: u64,

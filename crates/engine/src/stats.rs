@@ -145,7 +145,7 @@ pub struct Stats {
     pub pulled: u64,
     /// 2xx responses for calls that no site holds, answered with ACK and BYE.
     pub ghosts: u64,
-    /// Offered datagrams given back to the edge.
+    /// Offered datagrams given back to the edge, and those of calls that moved to a silent site.
     pub bounced: u64,
     /// Turns that panicked. Each is a defect.
     pub panics: u64,

@@ -35,7 +35,7 @@ struct BalancerSeen {
     in_touch_at: Option<Instant>,
     /// Its last verdict about the sites, and when that came.
     verdict: Option<(SitesSeen, Instant)>,
-    /// When it last said of each site that it hears that one.
+    /// For each site, when a ping of this balancer last named it as heard.
     sites_heard_at: BTreeMap<SiteId, Instant>,
     /// The sites that it heard by its last ping, while this one did not.
     vouched: Vec<SiteId>,
@@ -154,8 +154,10 @@ impl Balancers {
 
     /// Whether a balancer other than `asker` is silent, and which sites the others hear.
     ///
-    /// The asker may have missed a site for long, behind a cut. So the others' silence counts
-    /// early, and their loss of that site late, or a brief pause would complete its verdict.
+    /// Both answers keep the asker from a takeover, so both err towards doubt. A balancer counts as
+    /// silent after half of `dead_after`, because the asker may be the one that is cut off. A site
+    /// counts as heard for most of that time, because the asker may have missed it for long and
+    /// would otherwise give it up during a brief pause.
     pub(crate) fn others(&self, now: Instant, asker: SocketAddr) -> (bool, Vec<SiteId>) {
         let span = self.dead_after().unwrap_or(HEARD_WITHIN);
         let (mut is_any_silent, mut heard) = (false, Vec::new());
