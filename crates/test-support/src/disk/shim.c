@@ -11,6 +11,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <pthread.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -33,6 +34,8 @@ struct control {
 
 static struct control *control;
 static const char *folder, *synced;
+/* Threads sync at the same time, and their copies share a buffer and a temporary name. */
+static pthread_mutex_t copying = PTHREAD_MUTEX_INITIALIZER;
 
 static int (*real_fsync)(int);
 static int (*real_fdatasync)(int);
@@ -114,7 +117,9 @@ static int synced_by(int (*real)(int), int fd) {
     if (synced) {
         struct stat status;
         if (fstat(fd, &status)) abort();
+        pthread_mutex_lock(&copying);
         S_ISDIR(status.st_mode) ? copy_names() : copy_file(fd, status.st_ino);
+        pthread_mutex_unlock(&copying);
         return 0;
     }
     return real(fd);
