@@ -1,5 +1,5 @@
-//! Remembers when the BYEs came that a silent site or engine has missed, so that their calls are
-//! billed until then and not until the failover.
+//! Remembers when the BYEs came that a site or engine may have missed, as it has missed a ping too.
+//! Their calls are billed until then, and not until the failover or the retransmission.
 //!
 //! A repetition alone proves no delay: a caller could have a BYE refused, talk on, and repeat it.
 

@@ -51,6 +51,8 @@ struct Engine {
     is_silent: bool,
     /// Answers to pings before this moment say nothing: the port was unreachable then.
     ignore_before: Instant,
+    /// The longest time between two pings that it answered, since [`Engines::take_lossy`].
+    widest_gap: Duration,
     to_engine: u64,
     from_engine: u64,
 }
@@ -120,6 +122,7 @@ impl Engines {
                     reads_verdicts: false,
                     is_silent: false,
                     ignore_before: Instant(0),
+                    widest_gap: Duration::ZERO,
                     to_engine: 0,
                     from_engine: 0,
                 });
@@ -238,6 +241,9 @@ impl Engines {
         }
         (engine.id, engine.knows_flows) = (Some(id), knows_flows);
         (engine.reads_verdicts, engine.is_silent) = (reads_verdicts, false);
+        if let State::Up { proven_at } = engine.state {
+            engine.widest_gap = engine.widest_gap.max(pinged_at.since(proven_at));
+        }
         engine.state = match engine.state {
             State::Up { proven_at } | State::NotServing { proven_at } if proven_at > pinged_at => {
                 return None;
@@ -254,6 +260,14 @@ impl Engines {
             self.served_at = Some(now);
         }
         Some(engine.site)
+    }
+
+    /// The sites with an engine that has left a ping unanswered since the last call.
+    pub(crate) fn take_lossy(&mut self, ping_every: Duration) -> BTreeSet<SiteId> {
+        let lossy = |engine: &mut Engine| {
+            (std::mem::take(&mut engine.widest_gap) >= 2 * ping_every).then_some(engine.site)
+        };
+        self.table.iter_mut().filter_map(lossy).collect()
     }
 
     /// Whether an engine has served connections so lately that it may do so again in a moment.

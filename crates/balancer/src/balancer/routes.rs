@@ -128,10 +128,12 @@ impl Balancer {
     }
 
     pub(super) fn review_byes(&mut self, now: Instant) {
+        let lossy = self.engines.take_lossy(self.config.ping_every);
         let engines = &self.engines;
         // Any site may have forwarded a BYE to the engine that is gone.
         let is_in_doubt = self.byes.has_lost_engine(now, engines.count_up());
-        let may_have_missed = |site: &SiteId| is_in_doubt || !engines.is_healthy(*site);
+        let may_have_missed =
+            |site: &SiteId| is_in_doubt || lossy.contains(site) || !engines.is_healthy(*site);
         let silent: Vec<_> = engines.sites().filter(may_have_missed).collect();
         self.byes.review(now, &silent, self.config.down_after + 3 * self.config.ping_every);
     }

@@ -91,6 +91,12 @@ fn an_answer_that_came_during_a_pause_is_taken_before_the_ring_time_is_over() {
 }
 
 #[test]
+fn a_bye_that_is_lost_in_two_short_cuts_is_billed_from_its_first_copy() {
+    let complaints = run(4_100_079, Weather::Flapping, None, None).complaints;
+    assert!(complaints.is_empty(), "{complaints:?}");
+}
+
+#[test]
 fn a_message_that_leaves_before_it_has_crossed_is_found() {
     for flow in [Flow::Plain, Flow::Post] {
         let run = |blow| Trial { seed: 0, flow, blow }.run(Some(Bug::ReleasedBeforeCrossed), None);

@@ -178,13 +178,16 @@ fn a_site_that_has_its_calls_back_gets_their_messages_but_no_new_calls() {
 }
 
 #[test]
-fn a_bye_that_a_dying_engine_may_have_missed_keeps_its_time() {
-    for (dies, delay) in [(false, None), (true, Some(Duration::from_millis(500)))] {
+fn a_bye_keeps_its_time_if_its_engine_has_missed_a_ping_too() {
+    let first_copy = Some(Duration::from_millis(500));
+    for (silent_ms, delay) in [(0, None), (100, first_copy), (500, first_copy)] {
         let mut world = World::new();
         world.pass(200);
         let engine = world.met(&bye(SITE1));
-        world.dead.extend(dies.then_some(engine));
-        world.pass(500);
+        world.dead.extend([engine]);
+        world.pass(silent_ms);
+        world.dead.clear();
+        world.pass(500 - silent_ms);
         let again = Input::Outside { source: caller(), bytes: bye(SITE1).into() };
         world.balancer.handle_input(world.now, again);
         let Output::ToEngine { bytes, .. } = world.balancer.poll_output() else { panic!() };
