@@ -8,6 +8,7 @@
 //!      │                                                                  ▼   │`dead_after`
 //!      └───────────── all hear it, for `healthy_after` ───────────────── Recovering
 //! ```
+//! At the balancer's start each site is `Suspected`, until all hear it for the first time.
 //! A site that comes and goes faster than `dead_after` stays `Suspected` or `Recovering`, so that
 //! the judgement does not change each time. *All miss it* requires this balancer and at least one
 //! other observer, of any kind. One observer that hears the site proves that it lives. So a cut
@@ -152,6 +153,8 @@ enum State {
 struct Site {
     state: State,
     since: Instant,
+    /// It has been suspected since the balancer's start, and so is not known to come and go.
+    is_new: bool,
     observers: Observers,
     /// What it last said of itself.
     report: Option<SiteReport>,
@@ -207,6 +210,7 @@ impl Judge {
         let begun = || Site {
             state: State::Suspected(Agreed::default()),
             since: now,
+            is_new: true,
             observers: Observers::default(),
             report: None,
             history: History::default(),
@@ -358,7 +362,9 @@ impl Site {
                 let agreed = agreed.noting(now, evidence);
                 if is_over(agreed.missed_since, dead_after, now) {
                     State::Dead
-                } else if is_over(agreed.heard_since, dead_after, now) {
+                } else if is_over(agreed.heard_since, dead_after, now)
+                    || self.is_new && evidence == Evidence::Heard
+                {
                     State::Healthy
                 } else {
                     State::Suspected(agreed)
@@ -390,7 +396,7 @@ impl Site {
         let before = self.standing();
         self.state = next;
         if self.standing() != before {
-            self.since = now;
+            (self.since, self.is_new) = (now, false);
         }
     }
 

@@ -57,10 +57,12 @@ impl World {
         let says = sites.iter().map(|site| (*site, ALL_HEAR)).collect();
         let (acts, standings) = (Vec::new(), Vec::new());
         let mut world = Self { judge, now, says, acts, standings };
-        world.pass(6 * SECOND);
+        assert_eq!(world.standing(S1), Standing::Suspected, "nobody has heard it yet");
+        world.pass(100);
         for site in sites {
             assert_eq!(world.standing(*site), Standing::Healthy);
         }
+        world.pass(6 * SECOND - 100);
         world.standings.clear();
         world
     }
