@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::CdrLine;
+
 /// Answer to `GET /v1/history` and `GET /v1/trace`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -10,6 +12,8 @@ pub struct HistoryReply {
     pub attempts: Vec<Attempt>,
     /// Of a trace, or with `local`: the messages, the oldest first.
     pub messages: Vec<SipLine>,
+    /// With `local`: the newest CDRs, which tell what an engine that has ended had seen.
+    pub cdrs: Vec<CdrLine>,
     /// Calls before this time are forgotten by some engine; 0 if none is.
     pub since_ms: u64,
     /// There is more than the answer has room for.

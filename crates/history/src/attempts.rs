@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use admin_api::{Attempt, SipLine, Tried};
+use admin_api::{Attempt, CdrLine, SipLine, Tried};
+
+use crate::cdrs::{Ends, as_line};
 
 /// A challenge without an answer for so long has failed.
 const ANSWERED_WITHIN_US: u64 = 2_000_000;
@@ -166,18 +168,23 @@ impl<'a> Proofs<'a> {
     }
 }
 
-/// The calls whose first INVITE is among the messages.
+/// The calls whose first INVITE is among the messages, or that have a CDR.
 #[must_use]
-pub fn calls(lines: &[SipLine], now_us: u64) -> Vec<Attempt> {
+pub fn calls(lines: &[SipLine], cdrs: &[CdrLine], now_us: u64) -> Vec<Attempt> {
     let mut calls = BTreeMap::<_, Vec<_>>::new();
-    for (line, group) in lines.iter().zip(groups(lines)) {
+    // A CDR names the record of a caller whose responses are forgotten.
+    let named: Vec<_> = lines.iter().cloned().chain(cdrs.iter().map(as_line)).collect();
+    for (line, group) in lines.iter().zip(groups(&named)) {
         calls.entry(group).or_default().push(line);
     }
-    let proofs = Proofs::among(lines, now_us);
-    calls.values().filter_map(|lines| call(lines, &proofs)).collect()
+    let (proofs, mut ends) = (Proofs::among(lines, now_us), Ends::of(cdrs));
+    let told = calls.values().filter_map(|lines| call(lines, &proofs, &mut ends));
+    let mut all: Vec<_> = told.collect();
+    all.extend(ends.into_rest());
+    all
 }
 
-fn call(lines: &[&SipLine], proofs: &Proofs<'_>) -> Option<Attempt> {
+fn call(lines: &[&SipLine], proofs: &Proofs<'_>, ends: &mut Ends) -> Option<Attempt> {
     let (callers, legs): (Vec<_>, Vec<_>) = exchanges(lines.iter().copied(), "INVITE")
         .into_iter()
         .partition(|it| it.request.is_inbound);
@@ -191,17 +198,18 @@ fn call(lines: &[&SipLine], proofs: &Proofs<'_>) -> Option<Attempt> {
     }
     let mut byes = lines.iter().filter(|it| it.method == "BYE" && it.status == 0);
     let bye = byes.clone().find(|it| it.call_id == main.request.call_id);
-    let attempt = match (main.status(), bye) {
-        (..200, _) => main.attempt("ringing", String::new()),
+    let seen = match (main.status(), bye) {
+        (..200, None) => main.attempt("ringing", String::new()),
         (200..300, None) => main.attempt("talking", String::new()),
-        (200..300, Some(bye)) => {
+        (..300, Some(bye)) => {
             // An earlier BYE, such as that of a transferor, has not ended the call.
             let near =
                 byes.find(|it| it.is_inbound && it.at_us.abs_diff(bye.at_us) < ANSWERED_WITHIN_US);
             let ending = near.filter(|_| !bye.is_inbound).unwrap_or(bye);
             let by = if ending.is_inbound { &ending.from } else { "Rehome" };
             let cause = ending.cause.as_ref().map(|it| format!(" ({it})")).unwrap_or_default();
-            let duration_ms = main.response.map(|it| bye.at_us.saturating_sub(it.at_us) / 1_000);
+            let answer = main.response.filter(|it| it.status >= 200);
+            let duration_ms = answer.map(|it| bye.at_us.saturating_sub(it.at_us) / 1_000);
             Attempt { duration_ms, ..main.attempt("ended", format!("{by} hung up{cause}")) }
         }
         (487, _) => main.attempt("cancelled", "the caller gave up".into()),
@@ -210,12 +218,26 @@ fn call(lines: &[&SipLine], proofs: &Proofs<'_>) -> Option<Attempt> {
         _ => main.attempt("failed", main.refusal(&legs)),
     };
     let answers = lines.iter().filter(|it| (180..300).contains(&it.status));
-    Some(Attempt {
+    let seen = Attempt {
         key: answers.clone().chain(legs.iter().map(|it| &it.request)).find_map(|it| it.key.clone()),
         to: if callers.is_empty() { &main.request.to } else { &main.request.subject }.clone(),
+        ..seen
+    };
+    let has_seen_end = match main.response {
+        Some(response) if response.status >= 300 => !is_challenge(response),
+        Some(_) | None => seen.duration_ms.is_some(),
+    };
+    let own = ends.take(&main.request.call_id, seen.began_ms);
+    let of_others: Vec<_> =
+        legs.iter().filter_map(|it| ends.take(&it.request.call_id, seen.began_ms)).collect();
+    // Legs that have no CDR of their own were made for a caller whose INVITE is forgotten.
+    let is_orphan = callers.is_empty() && own.is_none() && of_others.is_empty();
+    let of_caller = seen.key.as_deref().filter(|_| is_orphan).and_then(|key| ends.take_of(key));
+    let told = own.filter(|_| !has_seen_end).or(of_caller).unwrap_or(seen);
+    Some(Attempt {
         tried: legs.iter().map(Exchange::tried).collect(),
         codec: answers.rev().find_map(|it| it.codec.clone()),
-        ..attempt
+        ..told
     })
 }
 

@@ -37,7 +37,7 @@ pub(crate) fn cseq(message: &[u8]) -> Option<(&[u8], &[u8])> {
     words.next().zip(words.next_back())
 }
 
-fn text(bytes: &[u8]) -> String {
+pub(crate) fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(&bytes[..bytes.len().min(TEXT_MAX)]).into()
 }
 
@@ -48,6 +48,12 @@ fn party(uri: &Uri) -> String {
         (None, Some(host)) => text(host.to_string().as_bytes()),
         (_, None) => before_parameters(uri.as_bytes()),
     }
+}
+
+/// The party of a From, a To or a bare URI.
+pub(crate) fn party_of(value: &[u8]) -> String {
+    let address = NameAddr::parse(&Bytes::copy_from_slice(value));
+    address.map_or_else(|_| before_parameters(value), |it| party(&it.uri))
 }
 
 fn before_parameters(value: &[u8]) -> String {
@@ -86,10 +92,7 @@ pub fn read(logged: &Logged, secret: &TokenSecret) -> SipLine {
     let to_tag = parameter(to, "tag=");
     let tokens = [to_tag, parameter(from, "tag="), parameter(via, "branch=z9hG4bK")];
     let mut tokens = tokens.into_iter().flatten().filter_map(|it| secret.read(it));
-    let [from, to] = [from, to].map(|value| {
-        let address = NameAddr::parse(&Bytes::copy_from_slice(value));
-        address.map_or_else(|_| before_parameters(value), |it| party(&it.uri))
-    });
+    let [from, to] = [from, to].map(party_of);
     let (number, method) = cseq(message).unwrap_or_default();
     SipLine {
         at_us: logged.at_us,

@@ -1,6 +1,6 @@
 //! Calls and logins from scripts of messages, the bounds of the log, and masking.
 
-use admin_api::SipLine;
+use admin_api::{CdrLine, SipLine};
 use vocab::{CallKey, SiteId, Token, TokenKind, TokenSecret};
 
 use super::*;
@@ -51,7 +51,7 @@ fn a_call_is_told_once_with_who_refused_or_ended_it() {
         (&[ok, ">b BYE x|1 BYE", "<a BYE x|1 BYE"], "ended", "acme@d hung up"),
         (&[ok, ok, "<a BYE x|1 BYE\nReason: timer"], "ended", "Rehome hung up (timer)"),
     ] {
-        let [call] = &calls(&lines(&[&SENT_ON, rest].concat()), LATER)[..] else {
+        let [call] = &calls(&lines(&[&SENT_ON, rest].concat()), &[], LATER)[..] else {
             panic!("{rest:?}")
         };
         assert_eq!([&call.state, &call.reason, &call.tried[0].to], [state, reason, "+4930@c"]);
@@ -64,11 +64,11 @@ fn a_call_is_told_once_with_who_refused_or_ended_it() {
 fn a_challenge_is_a_failure_only_if_nothing_follows() {
     let challenged = lines(&SENT_ON[..2]);
     for (now_us, state) in [(2 * SECOND, "challenged"), (LATER, "failed")] {
-        let [call] = &calls(&challenged, now_us)[..] else { panic!("no call is {state}") };
+        let [call] = &calls(&challenged, &[], now_us)[..] else { panic!("no call is {state}") };
         assert_eq!([&call.state, &call.reason], [state, "Rehome: 407 Who (no password followed)"]);
     }
     let anew = lines(&[SENT_ON[0], SENT_ON[1], &SENT_ON[2].replace(">a", ">c")]);
-    assert!(matches!(&calls(&anew, 3 * SECOND)[..], [call] if call.state == "ringing"));
+    assert!(matches!(&calls(&anew, &[], 3 * SECOND)[..], [call] if call.state == "ringing"));
     let login = lines(&[
         ">a REGISTER sip:d|1 REGISTER",
         "<a SIP/2.0 401 Who|1 REGISTER",
@@ -80,8 +80,60 @@ fn a_challenge_is_a_failure_only_if_nothing_follows() {
 
 #[test]
 fn an_invite_that_another_site_has_taken_does_not_ring_here() {
-    let listed = |copies, now_us| calls(&lines(&[SENT_ON[0]].repeat(copies)), now_us).len();
+    let listed = |copies, now_us| calls(&lines(&[SENT_ON[0]].repeat(copies)), &[], now_us).len();
     assert_eq!([listed(1, SECOND), listed(1, LATER), listed(2, LATER)], [1, 0, 1]);
+}
+
+/// The CDR of the caller's leg of [`lines`], which was answered at 5 s and hung up by the caller.
+fn cdr(ended_s: u64) -> CdrLine {
+    let fields = serde_json::json!({
+        "id": format!("{}-000000-0", CallKey([2; 16])), "epoch": { "n": 1, "site": 1 },
+        "from": "\"Ann\" <sip:ann@d>", "to": "<sip:x@d>", "dialled": "sip:030@d", "call_id": "a",
+        "begun_ms": 1_000, "answered_ms": 5_000, "ended_ms": ended_s * 1_000,
+        "why": "bye", "status": null, "ended_by": "caller",
+    });
+    serde_json::from_value(fields).unwrap()
+}
+
+#[test]
+fn a_cdr_tells_what_a_dead_engine_had_seen_of_a_call() {
+    let [invite, challenge, proof, leg] = SENT_ON;
+    let ok = "<a SIP/2.0 200 OK|2 INVITE";
+    for (left, legs) in [
+        (&[][..], 0),
+        (&[invite], 0),
+        (&[invite, challenge], 0),
+        (&[proof, leg], 1),
+        (&[proof, leg, ok], 1),
+        (&[leg], 1),
+        (&[">a BYE x|3 BYE"], 0),
+    ] {
+        let [call] = &calls(&lines(left), &[cdr(9)], LATER)[..] else { panic!("{left:?}") };
+        let told = [&call.state, &call.from, &call.to, &call.reason];
+        assert_eq!(told, ["ended", "ann@d", "030@d", "ann@d hung up, says its CDR"], "{left:?}");
+        assert_eq!((call.duration_ms, call.tried.len()), (Some(4_000), legs), "{left:?}");
+    }
+}
+
+#[test]
+fn a_cdr_neither_repeats_a_call_nor_ends_a_later_attempt() {
+    let ok = "<a SIP/2.0 200 OK|2 INVITE";
+    for (rest, ended_s, told) in
+        [(&[ok, ">a BYE x|3 BYE"][..], 6, ["ended", "ann@d hung up"]), (&[ok], 2, ["talking", ""])]
+    {
+        let lines = lines(&[&SENT_ON, rest].concat());
+        let [call] = &calls(&lines, &[cdr(ended_s)], LATER)[..] else { panic!("{rest:?}") };
+        assert_eq!([&call.state, &call.reason], told);
+    }
+}
+
+#[test]
+fn a_cdr_and_the_legs_of_its_call_are_found_together() {
+    let mut all = lines(&SENT_ON[3..]);
+    all.push(as_line(&cdr(9)));
+    for (sought, found) in [("ann", true), ("acme", true), ("bob", false)] {
+        assert_eq!(concerning(&all, sought, |_| false), [found; 2], "{sought}");
+    }
 }
 
 #[test]

@@ -10,6 +10,7 @@
 //! that.
 
 mod index;
+mod tail;
 
 use std::fs::File;
 use std::io::{self, Write as _};
@@ -29,6 +30,7 @@ use tokio::sync::oneshot;
 use vocab::Epoch;
 
 pub use index::CdrIndex;
+pub use tail::newest;
 
 /// Ends the name of the file with the CDRs of other sites.
 const COPIES: &str = "-copies";

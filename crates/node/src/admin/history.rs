@@ -3,10 +3,11 @@
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
-use admin_api::{ErrorReply, HistoryReply, SipLine};
+use admin_api::{CdrLine, CdrsReply, ErrorReply, HistoryReply, SipLine};
 use axum::Router;
 use axum::extract::{Json, Query, State};
 use axum::http::{Method, StatusCode, Uri};
@@ -30,6 +31,8 @@ const TRACE: &str = "/v1/trace";
 const HISTORY_MIB: u8 = 8;
 /// Bytes of the messages in one engine's answer.
 const ANSWER_BYTES_MAX: usize = 2 << 20;
+/// Bytes at the end of each CDR file that are read: about as many calls as the history holds.
+const CDR_BYTES: u64 = 384 << 10;
 const ASKED_WITHIN: Duration = Duration::from_secs(2);
 
 pub(crate) fn log(config: &Config) -> Log {
@@ -57,6 +60,10 @@ pub(crate) struct Request(u64, oneshot::Sender<Snapshot>);
 struct Snapshot {
     logged: Vec<Logged>,
     forgotten_us: u64,
+    /// Calls that ended before this time are not asked for.
+    since_us: u64,
+    /// `accounting.file`.
+    cdr_file: Option<PathBuf>,
     site: u16,
     ours: SocketAddr,
     plan: telephone::Plan,
@@ -82,6 +89,8 @@ impl Request {
         let _client_gone = self.1.send(Snapshot {
             logged: log.since(self.0),
             forgotten_us: log.forgotten_us,
+            since_us: self.0.max(log.forgotten_us),
+            cdr_file: config.accounting.as_ref().map(|it| it.file.clone()),
             site: config.site.id,
             ours: ours.unwrap_or((Ipv4Addr::UNSPECIFIED, 5060).into()),
             plan: config.plan,
@@ -119,12 +128,25 @@ impl Snapshot {
         SipLine { site: self.site, ours: self.ours.to_string(), peer, ..line }
     }
 
-    /// The refused logins and the messages of calls, or all messages with their text.
+    fn cdrs(&self) -> Result<Vec<CdrLine>, String> {
+        let Some(file) = &self.cdr_file else { return Ok(Vec::new()) };
+        let mut all = node_stores::cdr::newest(file, CDR_BYTES)
+            .map_err(|error| format!("the CDRs in {}: {error}", file.display()))?;
+        all.retain(|it| it.ended_ms >= self.since_us / 1_000);
+        Ok(all)
+    }
+
+    /// The refused logins and the messages and CDRs of calls, or all messages with their text.
     fn read(mut self, sought: &str, is_trace: bool) -> HistoryReply {
         self.logged.sort_by_key(|it| it.at_us);
-        let all: Vec<_> = self.logged.iter().map(|it| self.line(it)).collect();
+        let cdrs = if is_trace { Ok(Vec::new()) } else { self.cdrs() };
+        let (missing, cdrs) = (cdrs.as_ref().err().cloned(), cdrs.unwrap_or_default());
+        let lines = self.logged.iter().map(|it| self.line(it));
+        let all: Vec<_> = lines.chain(cdrs.iter().map(history::as_line)).collect();
         let rings = search::rings(&self.numbers, sought, self.plan);
         let found = history::concerning(&all, search::in_every_spelling(sought, self.plan), rings);
+        let cdrs = cdrs.into_iter().zip(&found[self.logged.len()..]);
+        let cdrs = cdrs.filter_map(|(it, is)| is.then_some(it)).collect();
         let all =
             all.into_iter().zip(&self.logged).zip(found).filter_map(|(it, is)| is.then_some(it));
         let with_text = |(line, logged): (SipLine, &Logged)| SipLine {
@@ -141,9 +163,10 @@ impl Snapshot {
         HistoryReply {
             attempts: history::refused_logins(&others, now_us()),
             messages: messages.split_off(too_old.map_or(0, |at| at + 1)),
+            cdrs,
             since_ms: self.forgotten_us / 1_000,
             is_cut: too_old.is_some(),
-            missing: Vec::new(),
+            missing: missing.into_iter().collect(),
         }
     }
 }
@@ -174,7 +197,11 @@ async fn answer(
     };
     if !is_trace && !wanted.local {
         let messages = std::mem::take(&mut reply.messages);
-        reply.attempts.extend(apart(move || history::calls(&messages, now_us())).await?);
+        let cdrs = CdrsReply { cdrs: std::mem::take(&mut reply.cdrs), ..CdrsReply::default() };
+        let calls = move || {
+            history::calls(&messages, &CdrsReply::merge(vec![cdrs], usize::MAX).cdrs, now_us())
+        };
+        reply.attempts.extend(apart(calls).await?);
     }
     let limit = wanted.limit.unwrap_or(PAGE).clamp(1, PAGE_MAX);
     reply.attempts.sort_by_key(|it| std::cmp::Reverse(it.began_ms));
@@ -219,6 +246,8 @@ impl Sources {
                 Ok(Some(part)) => {
                     all.attempts.extend(part.attempts);
                     all.messages.extend(part.messages);
+                    all.cdrs.extend(part.cdrs);
+                    all.missing.extend(part.missing);
                     all.since_ms = all.since_ms.max(part.since_ms);
                     all.is_cut |= part.is_cut;
                     has_answer = true;

@@ -60,6 +60,19 @@ fn check_listed(at: &Addresses, mut lines: Vec<Value>) {
     }
 }
 
+/// `rehome calls` has the calls whose messages site 1 took with it, each once and with its end.
+fn check_recent(at: &Addresses, calls: u32) {
+    let admin = at.balancer_admin.to_string();
+    let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_rehome"));
+    command.args(["calls", "--json", "--limit", "400", "--admin", &admin]);
+    let output = command.output().expect("it runs");
+    let said = String::from_utf8_lossy(&output.stderr);
+    let found: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{said}"));
+    let recent = found["recent"]["attempts"].as_array().expect("a list");
+    assert!(recent.iter().all(|call| call["state"] == "ended"), "{recent:?}");
+    assert_eq!(recent.len(), calls.min(400) as usize);
+}
+
 #[test]
 fn d33_a_call_has_one_record_wherever_it_ends() {
     let mut stage = Stage::new("accounting");
@@ -123,4 +136,5 @@ fn d33_a_call_has_one_record_wherever_it_ends() {
     assert!(one.iter().all(|record| home(record) == Some(1)));
     assert!(two.iter().all(|record| home(record) == Some(2)), "under the epoch of the take-over");
     check_listed(&at, [one, two].concat());
+    check_recent(&at, short + long);
 }
