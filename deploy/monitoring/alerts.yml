@@ -71,7 +71,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} loses its protection again and again'
-          description: The link, or the disk of the backup site, is too slow at times.
+          description: The backup site restarts or stands still, the link is cut or slow, or the disk of the backup site is slow.
       - alert: RehomeProtectionDiffers
         expr: count by (own_site) (count by (own_site, level) (rehome_protection_level)) > 1
         for: 5m

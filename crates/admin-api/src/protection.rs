@@ -25,6 +25,8 @@ pub struct ProtectedLink {
     pub unprotected: Option<Unprotected>,
     /// How often the link has become unprotected since the process started.
     pub lapses: u64,
+    /// The cause of the last of them, in words.
+    pub last_lapse: Option<String>,
     /// Puts whose messages left after the backup site had them.
     pub protected_puts: u64,
     /// The sum of their waits.

@@ -212,6 +212,8 @@ pub struct ProtectionStats {
     pub unprotected: Option<(Duration, Unprotected)>,
     /// How often it has become so.
     pub lapses: u64,
+    /// The cause of the last of these lapses.
+    pub last_lapse: Option<Unprotected>,
     /// Puts that were answered after they had crossed.
     pub protected_puts: u64,
     /// The sum of their waits.

@@ -100,8 +100,12 @@ impl Waits {
             let is_returning = backup.is_some_and(|it| it.state != SiteState::Serving);
             (is_returning || to.lacks_calls()).then_some(Unprotected::Refill)
         };
-        self.stats.lapses +=
-            u64::from(why.is_some() && self.unprotected.is_none() && to.is_awaited);
+        let lapses = why.is_some() && self.unprotected.is_none() && to.is_awaited;
+        self.stats.lapses += u64::from(lapses);
+        // A site that dies seems slow at first, and needs a refill at last.
+        if lapses || why == Some(Unprotected::Away) && self.stats.lapses > 0 {
+            self.stats.last_lapse = why;
+        }
         self.unprotected = why.map(|why| (self.unprotected.map_or(now, |(since, _)| since), why));
         self.wake_at = overdue_at.into_iter().chain(slow_until).filter(|at| *at > now).min();
     }

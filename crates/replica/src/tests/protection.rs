@@ -80,6 +80,7 @@ fn a_slow_link_costs_one_wait_and_protects_again_when_its_backlog_has_crossed() 
     assert!(answers(&promise(&mut bench, 3)).is_empty());
     let stats = bench.stats().outbound[&THERE].protection;
     assert_eq!((stats.lapses, stats.unprotected_puts), (1, 2));
+    assert_eq!(stats.last_lapse, Some(Unprotected::Slow));
 }
 
 #[test]
@@ -89,6 +90,7 @@ fn a_broken_link_ends_the_wait_at_once() {
     bench.link_down(THERE);
     assert_eq!(answers(&bench.said), ["unprotected"]);
     assert_eq!(link(&bench), Some((ms(0), Unprotected::Away)));
+    assert_eq!(bench.stats().outbound[&THERE].protection.last_lapse, Some(Unprotected::Away));
 }
 
 #[test]

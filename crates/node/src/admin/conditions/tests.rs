@@ -99,6 +99,15 @@ fn a_trend_ends_five_minutes_after_its_cause() {
 }
 
 #[test]
+fn lapses_of_the_protection_are_told_with_their_last_cause() {
+    let link = json!({ "lapses": 4, "last_lapse": "site 2 does not answer" });
+    let mut found = Found::of_site(1);
+    Trends::default().look(&mut found, &status(json!({ "protection": { "link": link } })));
+    let [finding] = &found.all[..] else { panic!("{:?}", found.all) };
+    assert!(finding.detail.contains("The last time: site 2 does not answer."), "{finding:?}");
+}
+
+#[test]
 fn an_edge_that_could_not_act_on_a_death_is_not_well() {
     let mut route = admin_api::RouteReply::default();
     let witness =

@@ -108,6 +108,7 @@ struct Sample {
     set_ups: u64,
     slow: u64,
     lapses: u64,
+    last_lapse: Option<String>,
     cpu_ms: u64,
     inbox: u64,
     unsaved: u64,
@@ -143,6 +144,7 @@ impl Sample {
             set_ups: set_ups.map(|range| range.calls).sum(),
             slow: slow.map(|range| range.calls).sum(),
             lapses: link.map_or(0, |link| link.lapses),
+            last_lapse: link.and_then(|link| link.last_lapse.clone()),
             cpu_ms: counter("busiest_thread_ms")
                 .or(status.process.map(|it| (it.cpu_seconds * 1e3) as u64))
                 .unwrap_or(0),
@@ -212,8 +214,14 @@ impl Trends {
             let detail = format!("{slow} of {calls} waited over 5 s for a response {LATELY}.");
             found.warn(C::SetUpSlow, "sets calls up slowly", detail);
         }
-        if more(|it| it.lapses) > LAPSES_MAX {
-            let detail = "The link, or the disk of the backup site, is too slow at times.";
+        let lapses = more(|it| it.lapses);
+        if lapses > LAPSES_MAX {
+            let last = now.last_lapse.as_ref().map(|why| format!(" The last time: {why}."));
+            let detail = format!(
+                "{lapses} times {LATELY}.{} Look for restarts and pauses of the backup site, a cut \
+                 or slow link, and a slow disk there.",
+                last.unwrap_or_default()
+            );
             found.warn(C::ProtectionLapses, "loses its protection again and again", detail);
         }
         let passed_ms = more(|it| it.uptime_ms);

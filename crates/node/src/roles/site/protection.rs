@@ -74,6 +74,7 @@ impl Site {
         Some(ProtectedLink {
             unprotected: of_link.or(of_release),
             lapses: stats.lapses,
+            last_lapse: stats.last_lapse.map(|cause| in_words(cause, site).1),
             protected_puts: stats.protected_puts,
             waited_ms: stats.waited.as_millis() as u64,
             unprotected_puts: stats.unprotected_puts,
