@@ -469,6 +469,25 @@ fn a_pull_asks_every_site_that_answers_and_brings_the_best() {
 }
 
 #[test]
+fn a_twin_counts_before_the_newer_copy_of_the_false_start_that_asks_for_it() {
+    let mut bench = Bench::with(1, |config| config.peers = vec![THERE, THIRD]);
+    bench.input(up(A));
+    bench.up(THERE);
+    bench.up(THIRD);
+    let own = PullAnswer::Copy(record(1, Epoch { n: 8, site: HERE }));
+    let mut twin = record(1, Epoch { n: 7, site: THIRD });
+    twin.header.origin = THIRD;
+    let twin = PullAnswer::Copy(twin);
+    for (turn, for_twin, best) in [(0, true, &twin), (1, false, &own)] {
+        let said = bench.engine(A, EngineMessage::Read { key: key(1), turn, for_twin });
+        let [SiteMessage::Read { ask, .. }] = to_site(&said, THERE)[..] else { panic!("{said:?}") };
+        bench.message(THERE, SiteMessage::Pulled { key: key(1), ask, answer: own.clone() });
+        let last = SiteMessage::Pulled { key: key(1), ask, answer: twin.clone() };
+        assert_eq!(pulled(&bench.message(THIRD, last)), [(A, turn, best.clone())]);
+    }
+}
+
+#[test]
 fn a_reader_gets_the_newest_copy_of_all() {
     let mut bench = Bench::with(1, |config| config.peers = vec![THERE, THIRD]);
     bench.input(up(A));

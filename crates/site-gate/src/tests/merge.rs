@@ -91,6 +91,15 @@ fn take_over(bench: &mut Bench) {
 }
 
 #[test]
+fn engines_are_told_of_a_site_that_a_third_one_has_replaced() {
+    for (by, fenced) in [(THIRD, &[THERE][..]), (HERE, &[])] {
+        let mut bench = Bench::with(1, |config| config.peers = vec![THERE, THIRD]);
+        bench.input(GateInput::Fenced(Fenced { site: THERE, by, id: 7 }));
+        assert_eq!(condition(&bench).fenced, fenced);
+    }
+}
+
+#[test]
 fn a_silent_site_that_is_heard_again_is_asked_unless_it_has_restarted() {
     for (silent_ms, start, asks) in [(3_000, 1, true), (1_000, 1, false), (3_000, 2, false)] {
         let mut bench = Bench::linked();

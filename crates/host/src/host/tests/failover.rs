@@ -1,6 +1,7 @@
 //! What an engine's process does after a pause, behind a fence, and when no balancer hears it.
 
 mod doubt;
+mod verdicts;
 
 use std::time::Duration;
 
@@ -68,8 +69,12 @@ impl Rig {
     }
 
     fn ping_from(&mut self, port: u16, fenced: &[u16]) -> Vec<Output> {
+        self.ping_hearing(port, fenced, Vec::new())
+    }
+
+    fn ping_hearing(&mut self, port: u16, fenced: &[u16], heard: Vec<SiteId>) -> Vec<Output> {
         let fence = |site: &u16| (SiteId(*site), Fence { by: SiteId(3 - site), id: 5 });
-        let (dead_after, heard) = (Duration::from_millis(DEAD_AFTER_MS), Vec::new());
+        let dead_after = Duration::from_millis(DEAD_AFTER_MS);
         let sites =
             Some(SitesSeen { dead_after, heard, fences: fenced.iter().map(fence).collect() });
         let verdict = Some(Verdict { is_missed: false, sites });

@@ -23,6 +23,30 @@ fn run(name: &str, work: fn(PathBuf)) {
     child.runs_on(&disk);
 }
 
+/// The queue and the lasting records open their files at the same moment, each on its own thread.
+#[test]
+fn the_shim_keeps_what_threads_sync_at_once() {
+    const NAMES: [u8; 4] = *b"abcd";
+    let child = Child::doing(|folder| {
+        let sync = |name: u8| {
+            let mut file = std::fs::File::create(folder.join(name.to_string())).unwrap();
+            for _ in 0..100 {
+                file.write_all(&[name; 100]).unwrap();
+                file.sync_all().unwrap();
+                std::fs::File::open(&folder).unwrap().sync_all().unwrap();
+            }
+        };
+        std::thread::scope(|scope| drop(NAMES.map(|name| scope.spawn(move || sync(name)))));
+    });
+    let scratch = Scratch::new("shim_threads");
+    let disk = Disk::with_power(&scratch.path().join("data"), &scratch.path().join("beside"));
+    child.runs_on(&disk);
+    disk.lose_power(|| false);
+    for name in NAMES {
+        assert_eq!(std::fs::read(disk.folder().join(name.to_string())).unwrap(), [name; 10_000]);
+    }
+}
+
 /// A batch that fills more than a log may hold before a checkpoint, five times.
 fn large(row: u64) -> QueuedBatch {
     QueuedBatch { bytes: vec![7; 900_000].into(), ..batch(row) }

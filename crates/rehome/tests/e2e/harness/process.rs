@@ -39,6 +39,17 @@ pub(crate) struct Node {
     environment: Vec<(&'static str, &'static str)>,
 }
 
+impl Drop for Node {
+    /// A process that a signal has ended leaves no line in its log, and a test may fail elsewhere.
+    fn drop(&mut self) {
+        if std::thread::panicking()
+            && let Some(Ok(Some(status))) = self.child.as_mut().map(|child| child.try_wait())
+        {
+            println!("{} had ended by itself, {status}", self.name);
+        }
+    }
+}
+
 impl Node {
     /// Writes the configuration `text` and starts the process. `admin` is its admin address.
     pub(crate) fn start(stage: &Stage, name: &str, text: &str, admin: SocketAddr) -> Self {
