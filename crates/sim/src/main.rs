@@ -68,6 +68,9 @@ struct Cli {
     /// `every-message`: only the runs with this in their name, such as `Fork/Killed`.
     #[arg(long, value_name = "WORDS")]
     only: Option<String>,
+    /// In `every-message`: a kill, a freeze and a restart take turns, which is a third of the runs.
+    #[arg(long, requires = "scenario")]
+    one_blow: bool,
     /// In a replay of the mixed world: shows each input of the sites' cores between these seconds.
     #[arg(long, value_name = "FROM-TO", requires = "replay", value_parser = seconds)]
     inputs: Option<Range<Duration>>,
@@ -138,7 +141,8 @@ fn mixed(cli: &Cli, weather: Weather) -> bool {
         let from = cli.replay.or(cli.from).unwrap_or(0);
         let seeds = from..from + if cli.replay.is_some() { 1 } else { cli.seeds };
         let shown = cli.replay.map(|_| cli.inputs.clone().unwrap_or_default());
-        trials::search(seeds, bug, cli.only.as_deref().unwrap_or_default(), shown.as_ref())
+        let only = cli.only.as_deref().unwrap_or_default();
+        trials::search(seeds, bug, only, cli.one_blow, shown.as_ref())
     } else if cli.scenario.is_some() && weather == Weather::Stories {
         let names = sweep::SCENARIOS.map(|(name, _)| name);
         eprintln!("error: the scenes of this world are {}", names.join(", "));

@@ -9,17 +9,23 @@ use sim::mixed::every_message::{Blow, Flow, Trial, difference};
 
 use crate::sweep::{EVERY_MESSAGE, run_all};
 
-/// Runs the trials whose names have `only` in them. With `shown`, it prints their traces.
+/// Runs the trials whose names have `only` in them. With `shown`, it prints their traces. With
+/// `one_blow`, the kinds of blows take turns from message to message.
 pub(crate) fn search(
     seeds: Range<u64>,
     bug: Option<Bug>,
     only: &str,
+    one_blow: bool,
     shown: Option<&Range<Duration>>,
 ) -> bool {
     let (mut runs, violations) = (0, AtomicU64::new(0));
     for (seed, flow) in seeds.flat_map(|seed| Flow::ALL.map(|flow| (seed, flow))) {
         let calm = Trial { seed, flow, blow: None }.run(bug, None);
-        let blows = (1..=calm.messages).flat_map(|after| Blow::ALL.map(|it| Some((it, after))));
+        let blows = (1..=calm.messages).flat_map(|after| {
+            let in_turn = Blow::ALL[after as usize % Blow::ALL.len()];
+            let kinds = Blow::ALL.into_iter().filter(move |it| !one_blow || *it == in_turn);
+            kinds.map(move |it| Some((it, after)))
+        });
         let trials = [None].into_iter().chain(blows).map(|blow| Trial { seed, flow, blow });
         let trials: Vec<_> = trials.filter(|it| it.to_string().contains(only)).collect();
         runs += trials.len();

@@ -174,7 +174,7 @@ const STEPS: &[Step] = &[
     Step {
         name: "doc",
         what: "documentation without warnings",
-        from: Form::Short,
+        from: Form::Full,
         run: |run| doc(run.root),
     },
     Step {

@@ -13,7 +13,7 @@ use crate::run;
 
 /// The steps, in their order. The simulator is last because it writes nothing to the disk, and so
 /// may run beside more tests than the compiler.
-const STEPS: [&str; 4] = ["clippy", "doc", LAST_OF_CARGO, SIMULATOR];
+const STEPS: [&str; 3] = ["clippy", LAST_OF_CARGO, SIMULATOR];
 pub(super) const LAST_OF_CARGO: &str = "author";
 pub(super) const SIMULATOR: &str = "sim";
 

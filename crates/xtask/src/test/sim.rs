@@ -4,10 +4,14 @@ use super::{Run, programs};
 use crate::run;
 
 /// The short form has the same seeds each time, so that a change is judged by itself.
-const SHORT: &[&str] = &["--seeds 300 --from 10000", "--world wide --seeds 100 --from 10000"];
+const SHORT: &[&str] = &[
+    "--seeds 300 --from 10000",
+    "--world wide --seeds 100 --from 10000",
+    "--scenario every-message --seeds 1 --one-blow",
+];
 const FULL: &[&str] = &[
     "--seeds 5000",
-    "--scenario every-message --seeds 10 --from 1",
+    "--scenario every-message --seeds 11 --from 0",
     "--world wide --seeds 1000 --from 10000",
     // Duplicated, reordered and stale deliveries, a million of each seed.
     "--scenario deliveries --seeds 1 --from 0",
@@ -15,7 +19,6 @@ const FULL: &[&str] = &[
 const BOTH: &[&str] = &[
     "--world mixed --seeds 60 --from 0",
     "--scenario steady --seeds 40 --from 60",
-    "--scenario every-message --seeds 1",
     "--scenario flapping --seeds 2 --from 0",
     "--scenario blackout --seeds 20 --from 0",
     "--prove-the-tester",
