@@ -84,6 +84,8 @@ pub struct SipLine {
     pub call_id: String,
     /// The record that a tag or branch of ours names.
     pub key: Option<String>,
+    /// Of a first INVITE that came: the record that its Call-ID and From tag usually name.
+    pub likely_key: Option<String>,
     /// That of CSeq.
     pub method: String,
     /// The number of CSeq.

@@ -109,6 +109,14 @@ impl Exchange<'_> {
         format!("{} ({cause})", response.subject)
     }
 
+    /// The end that a CDR tells of this INVITE. One without a response may be a late copy, which
+    /// lay in the socket of a site that stood still.
+    fn take_end(&self, ends: &mut Ends) -> Option<Attempt> {
+        ends.take(&self.request.call_id, |ended_ms, status| {
+            ended_ms <= self.request.at_us / 1_000 && ![0, status].contains(&self.status())
+        })
+    }
+
     fn tried(&self) -> Tried {
         let SipLine { subject, peer, .. } = self.request;
         Tried {
@@ -196,15 +204,16 @@ fn call(lines: &[&SipLine], proofs: &Proofs<'_>, ends: &mut Ends) -> Option<Atte
     if is_elsewhere || proofs.answer(main) {
         return None;
     }
-    let mut byes = lines.iter().filter(|it| it.method == "BYE" && it.status == 0);
+    let byes = lines.iter().filter(|it| it.method == "BYE" && it.status == 0);
     let bye = byes.clone().find(|it| it.call_id == main.request.call_id);
     let seen = match (main.status(), bye) {
         (..200, None) => main.attempt("ringing", String::new()),
         (200..300, None) => main.attempt("talking", String::new()),
         (..300, Some(bye)) => {
             // An earlier BYE, such as that of a transferor, has not ended the call.
-            let near =
-                byes.find(|it| it.is_inbound && it.at_us.abs_diff(bye.at_us) < ANSWERED_WITHIN_US);
+            let distance = |it: &&&SipLine| it.at_us.abs_diff(bye.at_us);
+            let near = byes.filter(|it| it.is_inbound && distance(it) < ANSWERED_WITHIN_US);
+            let near = near.min_by_key(distance);
             let ending = near.filter(|_| !bye.is_inbound).unwrap_or(bye);
             let by = if ending.is_inbound { &ending.from } else { "Rehome" };
             let cause = ending.cause.as_ref().map(|it| format!(" ({it})")).unwrap_or_default();
@@ -227,12 +236,16 @@ fn call(lines: &[&SipLine], proofs: &Proofs<'_>, ends: &mut Ends) -> Option<Atte
         Some(response) if response.status >= 300 => !is_challenge(response),
         Some(_) | None => seen.duration_ms.is_some(),
     };
-    let own = ends.take(&main.request.call_id, seen.began_ms);
-    let of_others: Vec<_> =
-        legs.iter().filter_map(|it| ends.take(&it.request.call_id, seen.began_ms)).collect();
+    let own = main.take_end(ends);
+    let others = legs.iter().filter(|it| it.request.call_id != main.request.call_id);
+    let of_others: Vec<_> = others.filter_map(|it| it.take_end(ends)).collect();
     // Legs that have no CDR of their own were made for a caller whose INVITE is forgotten.
     let is_orphan = callers.is_empty() && own.is_none() && of_others.is_empty();
     let of_caller = seen.key.as_deref().filter(|_| is_orphan).and_then(|key| ends.take_of(key));
+    // A site that stood still has seen its messages late.
+    let duration_ms = own.as_ref().map_or(seen.duration_ms, |it| it.duration_ms);
+    let likely_key = main.request.likely_key.clone().filter(|_| seen.state == "ringing");
+    let seen = Attempt { duration_ms, key: seen.key.or(likely_key), ..seen };
     let told = own.filter(|_| !has_seen_end).or(of_caller).unwrap_or(seen);
     Some(Attempt {
         tried: legs.iter().map(Exchange::tried).collect(),

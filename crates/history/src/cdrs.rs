@@ -66,12 +66,19 @@ impl Ends {
         Self(cdrs.iter().filter(|it| field(it, "ended_by") != "unseen").map(entry).collect())
     }
 
-    /// Takes all ends with this Call-ID, and gives the one of the INVITE that came at `began_ms`.
-    /// An earlier end is that of a refusal, such as a 422, after which the caller has tried again.
-    pub(crate) fn take(&mut self, call_id: &str, began_ms: u64) -> Option<Attempt> {
+    /// Takes the last end with this Call-ID, unless it `is_earlier`, by its time and status: after
+    /// a refusal such as 302 or 422, a caller tries again under the same Call-ID.
+    pub(crate) fn take(
+        &mut self,
+        call_id: &str,
+        is_earlier: impl Fn(u64, u16) -> bool,
+    ) -> Option<Attempt> {
         let [first, last] = [0, u64::MAX].map(|ms| (call_id.to_owned(), ms));
-        let ((_, ended_ms), attempt) = self.0.extract_if(first..=last, |_, _| true).last()?;
-        (ended_ms > began_ms).then_some(attempt)
+        let (name, end) = self.0.range(first..=last).next_back()?;
+        if end.state == "failed" && is_earlier(name.1, end.status) {
+            return None;
+        }
+        self.0.remove(&name.clone())
     }
 
     /// The first end of a leg of this record.

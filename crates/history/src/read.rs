@@ -89,8 +89,10 @@ pub fn read(logged: &Logged, secret: &TokenSecret) -> SipLine {
         let uri = Uri::parse(&Bytes::copy_from_slice(second));
         (0, uri.map_or_else(|_| before_parameters(second), |uri| party(&uri)))
     };
-    let to_tag = parameter(to, "tag=");
-    let tokens = [to_tag, parameter(from, "tag="), parameter(via, "branch=z9hG4bK")];
+    let (to_tag, from_tag) = (parameter(to, "tag="), parameter(from, "tag="));
+    let begins_call = logged.is_inbound && first == b"INVITE" && to_tag.is_none();
+    let likely_key = || secret.call_key(&[call_id, from_tag.unwrap_or_default()]).to_string();
+    let tokens = [to_tag, from_tag, parameter(via, "branch=z9hG4bK")];
     let mut tokens = tokens.into_iter().flatten().filter_map(|it| secret.read(it));
     let [from, to] = [from, to].map(party_of);
     let (number, method) = cseq(message).unwrap_or_default();
@@ -101,6 +103,7 @@ pub fn read(logged: &Logged, secret: &TokenSecret) -> SipLine {
         peer: logged.address.to_string(),
         call_id: text(call_id),
         key: tokens.find(|it| it.kind != TokenKind::Forward).map(|it| it.key.to_string()),
+        likely_key: begins_call.then(likely_key),
         method: text(method),
         cseq: text(number).parse().unwrap_or(0),
         status,

@@ -116,15 +116,40 @@ fn a_cdr_tells_what_a_dead_engine_had_seen_of_a_call() {
 }
 
 #[test]
-fn a_cdr_neither_repeats_a_call_nor_ends_a_later_attempt() {
-    let ok = "<a SIP/2.0 200 OK|2 INVITE";
-    for (rest, ended_s, told) in
-        [(&[ok, ">a BYE x|3 BYE"][..], 6, ["ended", "ann@d hung up"]), (&[ok], 2, ["talking", ""])]
-    {
-        let lines = lines(&[&SENT_ON, rest].concat());
-        let [call] = &calls(&lines, &[cdr(ended_s)], LATER)[..] else { panic!("{rest:?}") };
-        assert_eq!([&call.state, &call.reason], told);
+fn a_cdr_corrects_the_duration_of_a_call_and_does_not_repeat_it() {
+    let whole = [&SENT_ON[..], &["<a SIP/2.0 200 OK|2 INVITE", ">a BYE x|3 BYE"]].concat();
+    let [call] = &calls(&lines(&whole), &[cdr(7)], LATER)[..] else { panic!("not one call") };
+    assert_eq!((call.reason.as_str(), call.duration_ms), ("ann@d hung up", Some(2_000)));
+}
+
+#[test]
+fn an_earlier_end_is_that_of_another_attempt_only_if_it_is_a_refusal_and_more_followed() {
+    let mut refused = cdr(0);
+    refused.rest.insert("status".into(), 422.into());
+    let retried = [SENT_ON[2], "<a SIP/2.0 200 OK|2 INVITE"];
+    for (script, end, states) in [
+        (retried, &refused, &["talking", "failed"][..]),
+        ([SENT_ON[2], "<a SIP/2.0 422 Short|2 INVITE"], &refused, &["failed"]),
+        ([SENT_ON[2]; 2], &refused, &["failed"]),
+        ([SENT_ON[2], "<a SIP/2.0 100 Trying|2 INVITE"], &cdr(0), &["ended"]),
+    ] {
+        let all = calls(&lines(&script), std::slice::from_ref(end), LATER);
+        assert_eq!(Vec::from_iter(all.iter().map(|it| &it.state)), states, "{script:?}");
     }
+}
+
+#[test]
+fn a_call_whose_responses_another_site_has_sent_names_its_record() {
+    let [call] = &calls(&lines(&[SENT_ON[2]; 2]), &[], LATER)[..] else { panic!("not one call") };
+    assert_eq!(call.key, Some(TokenSecret::new([1; 32]).call_key(&[b"a", b""]).to_string()));
+}
+
+#[test]
+fn who_has_transferred_a_call_just_before_its_end_has_not_ended_it() {
+    let end = ["<a SIP/2.0 200 OK|2 INVITE", ">b BYE x|1 BYE", ">b BYE x|2 BYE", "<a BYE x|1 BYE"];
+    let mut all = lines(&[&SENT_ON[..], &end].concat());
+    (all[5].from, all[5].at_us) = ("bob@d".into(), all[6].at_us - 1);
+    assert_eq!(calls(&all, &[], LATER)[0].reason, "acme@d hung up");
 }
 
 #[test]

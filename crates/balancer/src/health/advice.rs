@@ -63,6 +63,13 @@ pub(super) fn of(judge: &Judge, now: Instant, site: SiteId) -> Option<Advice> {
             ),
             steps: Vec::new(),
         }),
+        Standing::Recovering if served_by != site && has_returned(judge, site) => Some(Advice {
+            what: format!(
+                "site {number} answers again and has its calls back; site {by} gets the new ones: \
+                 wait until it is healthy"
+            ),
+            steps: Vec::new(),
+        }),
         Standing::Recovering if served_by != site => Some(Advice {
             what: format!(
                 "site {number} answers again, and its calls are served by site {by}: wait until it \
@@ -138,6 +145,11 @@ fn fail_back(judge: &Judge, home: SiteId, by: SiteId) -> Advice {
     let site = home.0;
     let what = match by == home {
         true => format!("site {site} is healthy and has its calls back, but it gets no new ones"),
+        false if has_returned(judge, home) && judge.is_way_home_open(home) => format!(
+            "site {site} is healthy and has its calls back: new ones follow by themselves when it \
+             has been in touch for {} s, or at once by order",
+            judge.way_home_after(home).as_secs()
+        ),
         false if is_taken_over(judge, home) && judge.is_way_home_open(home) => format!(
             "site {site} is healthy and its calls are served by site {}: they go back by \
              themselves when it has been in touch for {} s",
@@ -172,6 +184,11 @@ fn weights_with(judge: &Judge, home: SiteId) -> BTreeMap<SiteId, u32> {
 pub(super) fn is_back(judge: &Judge, home: SiteId) -> bool {
     judge.policy.serves(home) == home
         && (has_share(&judge.policy.weights, home) || !has_share(&weights_with(judge, home), home))
+}
+
+/// Whether a site whose route is still away runs its own calls again.
+fn has_returned(judge: &Judge, home: SiteId) -> bool {
+    judge.policy.failover.returned.contains(&home)
 }
 
 fn is_taken_over(judge: &Judge, home: SiteId) -> bool {

@@ -37,13 +37,17 @@ pub(crate) fn calls(held: &CallsReply, recent: &HistoryReply) -> String {
     let (mut lines, mut rest) = (Vec::new(), Vec::from_iter(&recent.attempts));
     for call in &held.calls {
         let [from, to] = [&call.from, &call.to].map(|it| it.as_deref().unwrap_or("?"));
-        let phase = call.phase.as_deref().unwrap_or("dormant");
-        if ["talking", "ringing", "dormant"].contains(&phase) {
-            lines.push(format!("{}  home {}  {phase:<8} {from} -> {to}", call.key, call.home));
-            lines.extend(
-                rest.extract_if(.., |it| it.key.as_ref() == Some(&call.key)).flat_map(details),
-            );
+        if call.phase.as_deref().is_some_and(|it| !["talking", "ringing"].contains(&it)) {
+            continue;
         }
+        // A refusal under the same key is an earlier attempt, and has a line of its own.
+        let is_own = |it: &mut &Attempt| it.key.as_ref() == Some(&call.key) && it.state != "failed";
+        let own: Vec<_> = rest.extract_if(.., is_own).collect();
+        // A backup site does not look into its copies, but the messages of their home tell.
+        let told = own.first().map_or("dormant", |it| it.state.as_str());
+        let phase = call.phase.as_deref().unwrap_or(told);
+        lines.push(format!("{}  home {}  {phase:<8} {from} -> {to}", call.key, call.home));
+        lines.extend(own.into_iter().flat_map(details));
     }
     for attempt in rest {
         let Attempt { began_ms, state, from, to, .. } = attempt;
@@ -102,6 +106,22 @@ mod tests {
         let recent = HistoryReply { attempts, ..HistoryReply::default() };
         let text = calls(&CallsReply::default(), &recent) + &rung(&line, true, true);
         assert_eq!(text.matches("a?[2J").count(), 4, "{text}");
+    }
+
+    #[test]
+    fn a_copy_has_the_state_of_its_messages_and_an_earlier_refusal_its_own_line() {
+        let attempt = |state: &str| Attempt {
+            key: Some("k".into()),
+            state: state.into(),
+            ..Attempt::default()
+        };
+        let attempts = vec![attempt("talking"), attempt("failed")];
+        let held = vec![admin_api::CallLine { key: "k".into(), ..Default::default() }];
+        let text = calls(
+            &CallsReply { calls: held, ..CallsReply::default() },
+            &HistoryReply { attempts, ..HistoryReply::default() },
+        );
+        assert_eq!(text, "k  home 0  talking  ? -> ?\n1970-01-01T00:00:00Z  failed\n");
     }
 
     #[test]

@@ -69,9 +69,13 @@ pub(super) fn found(
     warnings.iter().for_each(|warning| eprintln!("warning: {warning}"));
     let started = start::begin(home, store, &own.name, &first.start, compiled)?;
     let file = home.path(WORKING_COPY);
+    // Users that the file itself names stay in it, and are not counted.
+    let copied = match users + recordings {
+        0 => String::new(),
+        _ => format!("Copied: {users} users into the directory, {recordings} recordings. "),
+    };
     let text = format!(
-        "{started}\nTaken over: {users} users, {recordings} recordings. From now on, edit {}.\n\
-         Within a day, run as root:{lines}",
+        "{started}\n{copied}From now on, edit {}.\nWithin a day, run as root:{lines}",
         file.display()
     );
     let json = json!({

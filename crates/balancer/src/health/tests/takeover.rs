@@ -152,6 +152,16 @@ fn a_dead_site_that_an_operator_routes_away_is_fenced() {
     assert!(!world.judge.policy.is_fenced(S1));
 }
 
+#[test]
+fn the_advice_says_where_the_calls_are_while_the_route_is_still_away() {
+    for (returned, words) in [(&[S1][..], "has its calls back"), (&[], "are served by site 2")] {
+        let mut world = merged(returned);
+        world.pass(2 * SECOND);
+        let advice = world.advice(S1).expect("its route is away").what;
+        assert!(advice.contains(words), "{advice}");
+    }
+}
+
 /// Site 1 was taken over, and has just merged. Site 2 reports whose calls it has given back.
 fn merged(returned: &[SiteId]) -> World {
     let mut world = World::new(true);
