@@ -43,11 +43,14 @@ impl Stepper<'_> {
         let Some((branch, salt)) = self.known().branch_of(response) else { return };
         let Ok(cseq) = response.headers.cseq() else { return };
         let is_ours = salt == self.call.crossing.salt;
-        let mut client_txs = self.call.local.client_txs.iter();
-        let found = client_txs.position(|client_tx| {
+        let local = &self.call.local;
+        let found = local.client_txs.iter().position(|client_tx| {
             is_ours && client_tx.branch() == branch && *client_tx.method() == cseq.method
         });
-        let Some(index) = found else {
+        // A callee may answer an INVITE that has failed here, and hangs up without the ACK.
+        let is_stray =
+            |index: &usize| response.status.is_success() && local.client_txs[*index].is_refused();
+        let Some(index) = found.filter(|index| !is_stray(index)) else {
             if cseq.method == Method::Options {
                 keep_alive::hear(&mut self.call.crossing.applications, salt, response, &self.env);
                 registration::drive(self, |it| it.on_pong(response));

@@ -12,7 +12,7 @@ use super::order::{Done, Task};
 use crate::io::input_output::Effect;
 use crate::io::outbox::{Negotiation, Outbox, SdpRole};
 use crate::io::outside::NoticeKind;
-use crate::message::fields::kept_message;
+use crate::message::fields::{kept_message, kept_request};
 use crate::message::sdp::{self, reader};
 use crate::query::prack::is_answering;
 use crate::setting::media::Profile;
@@ -52,6 +52,14 @@ pub(super) fn with_description(bytes: &Bytes, described: &[u8]) -> Option<Bytes>
 fn without_refused_streams(sent: &Bytes, offered: u8) -> Bytes {
     let kept = reader::Sdp(sent).with_streams(offered.max(1).into()).0.len();
     sdp::raised(&sent.slice(..kept), 0..kept, (kept < sent.len()).into())
+}
+
+/// Whether this is a request whose transaction has ended while it was held, as in a copy that woke
+/// late. Nobody would take the answer to its offer.
+fn is_given_up(local: &Local, message: &Bytes) -> bool {
+    kept_request(message).and_then(|it| it.headers.cseq().ok()).is_some_and(|cseq| {
+        !local.client_txs.iter().any(|it| it.is_pending() && it.cseq == cseq.number)
+    })
 }
 
 /// Lets the transactions repeat `new` where they would repeat `old`.
@@ -315,6 +323,8 @@ impl Media<'_> {
                 }
             }
         }
-        self.out.extend(to.map(|to| Effect::Transmit { to, bytes }));
+        if carries != Carries::Offer || !is_given_up(self.local, &bytes) {
+            self.out.extend(to.map(|to| Effect::Transmit { to, bytes }));
+        }
     }
 }

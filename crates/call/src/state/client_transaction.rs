@@ -158,6 +158,14 @@ impl ClientTransaction {
         }
     }
 
+    /// Whether it is an INVITE that was refused, or that was failed here without a response.
+    pub(crate) fn is_refused(&self) -> bool {
+        match &self.machine {
+            ClientMachine::Invite(machine) => matches!(machine.state, State::Completed { .. }),
+            ClientMachine::Other(_) => false,
+        }
+    }
+
     /// Where it was sent, if that is an address: of a name, the one that answered.
     pub(crate) fn next_hop(&self) -> Option<Peer> {
         match &self.request().to {

@@ -76,3 +76,12 @@ fn a_2xx_of_a_held_dialog_is_acknowledged_without_its_transaction() {
     assert_eq!(told(&sent), "ACK>bob");
     assert_eq!(there.changed, Changed::Nothing);
 }
+
+#[test]
+fn a_2xx_to_a_reinvite_that_was_given_up_at_the_waking_gets_its_ack_and_no_bye() {
+    let mut world = World::new();
+    let (answered, _) = world.answered();
+    let reinvite = requests(&world.sends(Method::Invite, &answered)).remove(0);
+    assert_eq!(told(&world.input(Input::Resume { is_overdue: true })), "500/INVITE>alice");
+    assert_eq!(told(&world.response(ok(&reinvite))), "ACK>bob");
+}
