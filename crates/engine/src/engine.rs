@@ -298,7 +298,7 @@ impl Engine {
                     .setting
                     .update(|it| it.schema_max = schema.clamp(SCHEMA_FIRST, call::SCHEMA));
                 let outranked = self.sites.outranks_any();
-                self.sites.note(message);
+                self.sites.note(now, message);
                 // A cached header lacks the newest acknowledgements, which say what has crossed.
                 if self.sites.outranks_any() && !outranked {
                     self.cache.clear();
@@ -630,9 +630,11 @@ impl Engine {
     }
 
     /// Refuses what cannot be taken at the moment. Messages of calls are dropped: over UDP they
-    /// come again, and a 503 would end a transaction that can still succeed.
+    /// come again, and a 503 would end a transaction that can still succeed. So is a first request
+    /// just after a restart, because its retransmission finds a site that serves.
     pub(crate) fn refuse_closed(&mut self, arrival: &Arrival) {
-        if arrival.begins() {
+        let is_repeated = arrival.sip().is_some_and(|(_, source)| !source.transport.is_stream());
+        if arrival.begins() && !(is_repeated && self.sites.had_just_started(arrival.came_at)) {
             self.stats.refused_closed += 1;
             self.refuse(arrival, StatusCode::SERVICE_UNAVAILABLE);
         } else {

@@ -12,6 +12,9 @@ use vocab::{Epoch, Instant, SiteId};
 /// Every call in set-up has had a turn within this time: the longest pause of timer A.
 const TURN_WITHIN: Duration = Duration::from_secs(16);
 
+/// Within this time a restarted site serves, or the pings of a balancer show that it does not.
+const START_SHOWS_WITHIN: Duration = Duration::from_secs(2);
+
 #[derive(Clone, Debug)]
 pub(crate) struct Sites {
     here: SiteId,
@@ -26,6 +29,7 @@ pub(crate) struct Sites {
     /// Until then a call in set-up may have been begun at another site too.
     twins_until: Instant,
     in_doubt_since: Option<Instant>,
+    returning_since: Option<Instant>,
     /// The sites that were heard since this one was last in doubt. None of them has replaced it.
     settled_with: Vec<SiteId>,
     /// No other site has answered since this engine started.
@@ -47,13 +51,14 @@ impl Sites {
             condition: Box::default(),
             twins_until: Instant(0),
             in_doubt_since: None,
+            returning_since: None,
             settled_with: Vec::new(),
             has_been_alone: true,
         }
     }
 
     /// Takes over `GateMessage::Sites`; other messages say nothing of the sites.
-    pub(crate) fn note(&mut self, message: GateMessage) {
+    pub(crate) fn note(&mut self, now: Instant, message: GateMessage) {
         if let GateMessage::Sites {
             here,
             start,
@@ -66,6 +71,8 @@ impl Sites {
         } = message
         {
             self.state = here;
+            self.returning_since =
+                self.returning_since.or(Some(now)).filter(|_| !self.is_serving());
             self.start = start;
             let others = alive.into_iter().map(|(site, _)| site).filter(|site| *site != self.here);
             self.alive = others.collect();
@@ -106,6 +113,12 @@ impl Sites {
             SiteState::Serving => true,
             SiteState::Returning => false,
         }
+    }
+
+    /// Whether this site is returning, and had begun to so shortly before `at` that a balancer may
+    /// not have known.
+    pub(crate) fn had_just_started(&self, at: Instant) -> bool {
+        self.returning_since.is_some_and(|since| at.since(since) < START_SHOWS_WITHIN)
     }
 
     pub(crate) fn is_alive(&self, site: SiteId) -> bool {

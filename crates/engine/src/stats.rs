@@ -67,7 +67,7 @@ pub struct Stats {
     pub refused_closed: u64,
     /// Messages dropped for lack of room.
     pub dropped_overload: u64,
-    /// Messages dropped because the partition's link broke.
+    /// Messages dropped because the partition's link broke, or the site had just restarted.
     pub dropped_tier: u64,
     /// Messages dropped because a lock, a put or another site's answer did not come in time.
     pub dropped_late: u64,

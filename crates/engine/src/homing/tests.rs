@@ -55,17 +55,20 @@ fn check(record: Record, dormant: bool, cause: Cause, sites: &Sites, expect: Hom
 
 fn sites(alive: &[SiteId], wakes: &[SiteId]) -> Sites {
     let mut sites = Sites::new(HERE, 1);
-    sites.note(GateMessage::Sites {
-        here: SiteState::Serving,
-        start: 1,
-        alive: alive.iter().map(|site| (*site, SiteState::Serving)).collect(),
-        wakes_on_message: wakes.to_vec(),
-        inbox: 0,
-        waiting: Vec::new(),
-        schema: call::SCHEMA,
-        is_refilling: false,
-        condition: None,
-    });
+    sites.note(
+        vocab::Instant(0),
+        GateMessage::Sites {
+            here: SiteState::Serving,
+            start: 1,
+            alive: alive.iter().map(|site| (*site, SiteState::Serving)).collect(),
+            wakes_on_message: wakes.to_vec(),
+            inbox: 0,
+            waiting: Vec::new(),
+            schema: call::SCHEMA,
+            is_refilling: false,
+            condition: None,
+        },
+    );
     sites
 }
 

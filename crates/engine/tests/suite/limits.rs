@@ -102,6 +102,9 @@ fn a_returning_site_begins_no_call() {
     let mut world = World::new();
     world.gate(1, sites(SiteState::Returning, &[2], &[], 0));
     world.deliver(1, ALICE, new_invite("early"));
+    assert!(world.take(ALICE).is_empty(), "its retransmission may find a site that serves");
+    world.advance(Duration::from_secs(2));
+    world.deliver(1, ALICE, new_invite("early"));
     assert_eq!(names(&world.take(ALICE)), ["503"]);
     world.gate(1, sites(SiteState::Serving, &[2], &[], 0));
     world.deliver(1, ALICE, new_invite("later"));

@@ -305,7 +305,7 @@ impl Cover {
     }
 
     pub(super) fn excuse(&self, rule: Rule) -> Option<Excuse> {
-        let needs_past = matches!(rule, Rule::TimerTwice | Rule::WrongBill);
+        let needs_past = matches!(rule, Rule::TimerTwice | Rule::WrongBill | Rule::OutOfOrder);
         let mut all = Excuse::ALL
             .into_iter()
             .filter(|it| self.excuses[*it as usize].is_some() && it.covers(rule));

@@ -72,10 +72,24 @@ fn rare_sequences_of_faults_harm_no_acknowledged_call_and_no_bill() {
         (3_106_201, "a call has gone home with a leg of its backup site, and the link is cut"),
         (3_120_944, "a refresh is lost, and a later request is answered"),
         (3_157_359, "one call keeps the others on their way home until the link is cut"),
+        (6_005_021, "a SUBSCRIBE comes to a site that has restarted between two pings"),
+        (
+            6_016_025,
+            "a restarted site gets the first copy of an INVITE, and another one the second",
+        ),
     ] {
         let complaints = run(seed, Weather::Stories, None, None).complaints;
         assert!(complaints.is_empty(), "{what}: {complaints:?}");
     }
+}
+
+#[test]
+fn a_reinvite_that_waits_for_the_relay_in_an_overdue_copy_never_leaves() {
+    let outcome = run(5_014_503, Weather::Stories, None, Some(Default::default()));
+    assert!(outcome.complaints.is_empty(), "{:?}", outcome.complaints);
+    let has = |text| outcome.trace.lines().iter().any(|line| line.contains(text));
+    assert!(has("#6.1 < site 2: UPDATE | CSeq: 68"), "the seed has another story");
+    assert!(!has("#6.1 < site 2: INVITE | CSeq: 3 "));
 }
 
 #[test]
