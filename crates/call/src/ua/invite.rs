@@ -171,7 +171,7 @@ impl Stepper<'_> {
         }
     }
 
-    /// A 2xx to an INVITE whose transaction is gone or has failed: of a dialog that we hold, or of none.
+    /// A 2xx to an INVITE whose transaction is gone or failed: of a dialog that we hold, or none.
     pub(crate) fn on_stray_2xx(&mut self, response: &Response, branch: u16) {
         if self.acknowledge_again(response) {
             return;
