@@ -630,8 +630,8 @@ impl Engine {
     }
 
     /// Refuses what cannot be taken at the moment. Messages of calls are dropped: over UDP they
-    /// come again, and a 503 would end a transaction that can still succeed. So is a first request
-    /// just after a restart, because its retransmission finds a site that serves.
+    /// come again, and a 503 would end a transaction that can still succeed. A first request over
+    /// UDP is dropped too just after a restart, because its retransmission finds a serving site.
     pub(crate) fn refuse_closed(&mut self, arrival: &Arrival) {
         let is_repeated = arrival.sip().is_some_and(|(_, source)| !source.transport.is_stream());
         if arrival.begins() && !(is_repeated && self.sites.had_just_started(arrival.came_at)) {

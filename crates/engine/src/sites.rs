@@ -115,8 +115,8 @@ impl Sites {
         }
     }
 
-    /// Whether this site is returning, and had begun to so shortly before `at` that a balancer may
-    /// not have known.
+    /// Whether this site is returning from a restart that was so recent at `at` that a balancer may
+    /// not have noticed it yet.
     pub(crate) fn had_just_started(&self, at: Instant) -> bool {
         self.returning_since.is_some_and(|since| at.since(since) < START_SHOWS_WITHIN)
     }

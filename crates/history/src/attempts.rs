@@ -242,7 +242,7 @@ fn call(lines: &[&SipLine], proofs: &Proofs<'_>, ends: &mut Ends) -> Option<Atte
     // Legs that have no CDR of their own were made for a caller whose INVITE is forgotten.
     let is_orphan = callers.is_empty() && own.is_none() && of_others.is_empty();
     let of_caller = seen.key.as_deref().filter(|_| is_orphan).and_then(|key| ends.take_of(key));
-    // A site that stood still has seen its messages late.
+    // The CDR's duration counts, because a paused site logs a BYE only when it goes on.
     let duration_ms = own.as_ref().map_or(seen.duration_ms, |it| it.duration_ms);
     let likely_key = main.request.likely_key.clone().filter(|_| seen.state == "ringing");
     let seen = Attempt { duration_ms, key: seen.key.or(likely_key), ..seen };

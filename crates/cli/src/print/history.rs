@@ -43,7 +43,7 @@ pub(crate) fn calls(held: &CallsReply, recent: &HistoryReply) -> String {
         // A refusal under the same key is an earlier attempt, and has a line of its own.
         let is_own = |it: &mut &Attempt| it.key.as_ref() == Some(&call.key) && it.state != "failed";
         let own: Vec<_> = rest.extract_if(.., is_own).collect();
-        // A backup site does not look into its copies, but the messages of their home tell.
+        // A backup site reports no phase for a dormant copy, so the SIP history supplies it.
         let told = own.first().map_or("dormant", |it| it.state.as_str());
         let phase = call.phase.as_deref().unwrap_or(told);
         lines.push(format!("{}  home {}  {phase:<8} {from} -> {to}", call.key, call.home));

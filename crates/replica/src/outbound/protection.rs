@@ -102,7 +102,7 @@ impl Waits {
         };
         let lapses = why.is_some() && self.unprotected.is_none() && to.is_awaited;
         self.stats.lapses += u64::from(lapses);
-        // A site that dies seems slow at first, and needs a refill at last.
+        // `Away` replaces the first cause, because a backup site that has died seems slow at first.
         if lapses || why == Some(Unprotected::Away) && self.stats.lapses > 0 {
             self.stats.last_lapse = why;
         }
