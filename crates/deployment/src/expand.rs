@@ -6,6 +6,7 @@
 use std::net::{IpAddr, SocketAddr};
 
 use node_config::Role;
+use node_config::sections::member::DERIVED_BEGINS;
 use node_stores::directory::Settings;
 use serde_json::{Value, json};
 
@@ -73,8 +74,13 @@ fn lay_over(below: &mut Value, above: Value) {
     }
 }
 
+/// A name or an address as the host of a URI, where IPv6 needs brackets (RFC 3261 §25.1).
+fn uri_host(host: &str) -> String {
+    if host.contains(':') { format!("[{host}]") } else { host.into() }
+}
+
 fn with_port(host: &str, port: u16) -> String {
-    if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
+    format!("{}:{port}", uri_host(host))
 }
 
 fn list(value: &Value) -> Vec<Value> {
@@ -108,10 +114,7 @@ impl<'a> Expansion<'a> {
             layers.into_iter().for_each(|layer| lay_over(&mut all[process.name], layer));
         }
         let derived = toml::to_string(&json!({ "process": all })).about("[deployment]")?;
-        Ok(format!(
-            "{}\n\n# Rehome writes this file: edit deployment.toml.\n{derived}",
-            self.settings.text
-        ))
+        Ok(format!("{}{DERIVED_BEGINS}{derived}", self.settings.text))
     }
 
     /// `value`, unless the operator has set the key.
@@ -272,8 +275,10 @@ impl<'a> Expansion<'a> {
         };
         let relays: Vec<_> = layout.edges().map(relay).collect();
         let mut own_hosts = list(&file["admission"]["own_hosts"]);
-        own_hosts
-            .extend(layout.edges().flat_map(|it| [json!(it.public()), json!(layout.sip(it).ip())]));
+        for edge in layout.edges() {
+            own_hosts.push(uri_host(edge.public()).into());
+            own_hosts.push(uri_host(&layout.sip(edge).ip().to_string()).into());
+        }
         own_hosts.dedup();
         let is_by_dns = layout.address.is_none();
         json!({

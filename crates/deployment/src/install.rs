@@ -7,6 +7,7 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use node_base::files::private::create_folder;
 use node_config::secrets::Secret as Text;
 use node_config::sections::applications::Compiled;
+pub(crate) use node_config::sections::member::INSTALLED;
 use node_config::sections::member::TOKEN_DIGESTS;
 use node_config::source::Source;
 use node_config::{Config, Mistake, Warning};
@@ -20,8 +21,6 @@ use crate::{About as _, Outcome, identity, told};
 
 pub(crate) const RTPENGINE: &str = "rtpengine.conf";
 pub(crate) const BIRD: &str = "bird.conf";
-/// The settings that the files were written from, for a start while newer ones have a mistake.
-pub(crate) const INSTALLED: &str = "installed.json";
 /// The text of a change that a concurrent one has replaced.
 pub(crate) const OVERRULED: &str = "overruled.toml";
 

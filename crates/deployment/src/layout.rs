@@ -126,6 +126,11 @@ pub(crate) fn is_local(ip: IpAddr) -> bool {
     UdpSocket::bind((ip, 0)).is_ok()
 }
 
+/// An IPv6 address may be written as it is in a URI.
+pub(crate) fn without_brackets(address: &str) -> &str {
+    address.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(address)
+}
+
 impl Host {
     pub(crate) fn public(&self) -> &str {
         self.public.as_deref().unwrap_or(&self.address)
@@ -157,6 +162,7 @@ impl Layout {
             ));
         };
         let (top, mut layout, mut found) = (section.span().start, section.into_inner(), Vec::new());
+        layout.remove_brackets();
         layout.runs_relays = media.is_none_or(|media| media.get("relays").is_none());
         let mut wrong = |at, what, remedy: &str| found.push(mistake(file, text, at, what, remedy));
         let of_hosts = layout.hosts.iter().flat_map(|it| {
@@ -179,6 +185,14 @@ impl Layout {
             layout.check_host(index, |what, remedy| wrong(host.span().start, what, remedy));
         }
         if found.is_empty() { Ok(layout) } else { Err(told(found)) }
+    }
+
+    fn remove_brackets(&mut self) {
+        let hosts = self.hosts.iter_mut().map(Spanned::get_mut);
+        let of_hosts = hosts.flat_map(|host| [Some(&mut host.address), host.public.as_mut()]);
+        for address in of_hosts.chain([self.address.as_mut()]).flatten() {
+            *address = without_brackets(address).to_owned();
+        }
     }
 
     fn check_sites(&self, mut wrong: impl FnMut(String, &str)) {

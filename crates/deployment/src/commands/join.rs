@@ -10,7 +10,7 @@ use serde_json::json;
 use super::{Report, Start, start};
 use crate::entries::{Invitation, Kind as _, Retired, Secret};
 use crate::home::{Home, TOKEN};
-use crate::layout::{Host, Layout, is_local, port};
+use crate::layout::{Host, Layout, is_local, port, without_brackets};
 use crate::link::{self, Link, Request};
 use crate::{About as _, Outcome, identity, now_s};
 
@@ -45,7 +45,7 @@ pub(super) fn join(
     let pin = token.split_once('.').filter(|_| token.len() == 65);
     let (pin, _) =
         pin.ok_or("this is no token, which has 65 characters: copy the whole command")?;
-    let found = (address, port::SERVICE).to_socket_addrs().about(address)?.min();
+    let found = (without_brackets(address), port::SERVICE).to_socket_addrs().about(address)?.min();
     let member =
         identity::make(home).map_err(|why| format!("{why}\n  remedy: run this with sudo"))?;
     let mut link =
