@@ -14,7 +14,7 @@ use clap::{Args, Subcommand};
 use node_config::sections::applications::Compiled;
 use serde_json::{Value, json};
 
-use crate::entries::Secret;
+use crate::entries::{Crash, Kind as _, Secret, State};
 use crate::home::{Home, WORKING_COPY};
 use crate::layout::Layout;
 use crate::{Outcome, drill};
@@ -159,9 +159,15 @@ fn hosts(home: &Home) -> Outcome<Report> {
         let role = if host.site == 0 { "witness".into() } else { format!("site {}", host.site) };
         let site = Some(host.site).filter(|site| *site != 0);
         let problem = result.as_ref().err();
-        all.push(json!({ "name": name, "site": site, "address": address, "problem": problem }));
+        let crashes = State::get(&store, name)?.unwrap_or_default().crashes;
+        all.push(json!({
+            "name": name, "site": site, "address": address, "problem": problem, "crashes": crashes,
+        }));
         text +=
             &format!("{name:<8} {role:<8} {address:<20} {}\n", result.unwrap_or_else(|why| why));
+        for Crash { program, count, cause } in crashes {
+            text += &format!("{:<9}lately, `{program}` {cause} (failures: {count})\n", "");
+        }
     }
     let (rotates, file) =
         (Secret::of(&store)?.is_known_to_retired(&store)?, home.path(WORKING_COPY));

@@ -121,6 +121,17 @@ pub(crate) struct State {
     /// Why a restart is put off.
     pub(crate) waits: Option<String>,
     pub(crate) problems: Vec<String>,
+    pub(crate) crashes: Vec<Crash>,
+}
+
+/// A program that has crashed or hung within the last hour, whether or not it runs again.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Crash {
+    pub(crate) program: String,
+    /// How often, since the program last ran for an hour.
+    pub(crate) count: u32,
+    /// The last cause, in words that follow the program's name.
+    pub(crate) cause: String,
 }
 
 impl Kind for State {

@@ -321,7 +321,8 @@ impl<'a> Expansion<'a> {
     }
 
     /// `None` where Rehome announces no address. Site 2 has the longer AS path, so that the
-    /// packets of one connection are not spread over both edges.
+    /// packets of one connection are not spread over both edges. Until the service enables the
+    /// protocol `usual`, the path is longer than the usual one of either site.
     pub(crate) fn bird(&self) -> Option<String> {
         let Bgp { own_as, router, router_as } = self.host.bgp.as_ref()?;
         let (address, site) = (self.layout.sip(self.host).ip(), self.host.site);
@@ -331,9 +332,13 @@ impl<'a> Expansion<'a> {
             IpAddr::V6(_) => u32::from(site).into(),
         };
         let prepend = format!("bgp_path.prepend({own_as}); ").repeat(3 * usize::from(site == 2));
+        let more = format!("bgp_path.prepend({own_as}); ").repeat(6);
+        let prepend = format!("{prepend}if proto = \"yielding\" then {{ {more}}} ");
+        let route = format!("route {address}/{bits} blackhole;");
         Some(format!(
             "log stderr {{ warning, error, fatal }};\nrouter id {id};\nprotocol device {{}}\n\
-             protocol static {{ {family}; route {address}/{bits} blackhole; }}\n\
+             protocol static usual {{ disabled; {family}; {route} }}\n\
+             protocol static yielding {{ {family} {{ preference 100; }}; {route} }}\n\
              protocol bfd {{ interface \"*\" {{ interval 200 ms; multiplier 5; }}; }}\n\
              protocol bgp uplink {{\n  local as {own_as};\n  neighbor {router} as {router_as};\n  \
              bfd on;\n  hold time 9;\n  graceful restart off;\n  connect delay time 1;\n  \

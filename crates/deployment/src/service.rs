@@ -1,18 +1,25 @@
 //! The service of a host: keeps its files as the directory says, and its processes running.
+//!
+//! The first thread supervises the processes, takes signals and feeds the watchdog of systemd. It
+//! never touches the disk, so a host whose disk hangs serves on. Another thread keeps the files.
 
 mod child;
 mod conditions;
 mod peers;
+mod probe;
 mod rollout;
 mod rotation;
 mod server;
 mod supervisor;
 mod tunnel;
 
+use std::io::Write as _;
+use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
 use nix::sys::signal::{SigSet, Signal};
 use nix::sys::signalfd::{SfdFlags, SignalFd};
+use node_base::manager::Manager;
 use node_config::sections::applications::Compiled;
 use node_stores::directory::{LOOK_EVERY, Settings, Store};
 
@@ -22,13 +29,14 @@ use crate::install::{self, Installed};
 use crate::{About as _, Outcome, drill, identity, link};
 pub use child::become_child;
 use peers::Peers;
-use supervisor::Supervisor;
+use supervisor::{Freshness, Supervisor};
 
 /// A start waits at most so long for changes that are still arriving.
 const CATCH_UP_S: u64 = 30;
 const REVIEW_EVERY: Duration = Duration::from_millis(500);
 /// Settings that this host has refused may only lack a file.
 const RETRY_EVERY: Duration = Duration::from_secs(5);
+const WATCHDOG_EVERY: Duration = Duration::from_secs(2);
 const PID: &str = "service.pid";
 
 struct Service<'a> {
@@ -36,8 +44,8 @@ struct Service<'a> {
     compiled: &'a Compiled,
     store: Store,
     peers: Peers,
-    installed: Installed,
-    supervisor: Supervisor,
+    installed: Arc<Installed>,
+    supervisor: &'a Supervisor,
     state: State,
     /// Why the newest settings are not installed.
     refusal: Option<String>,
@@ -45,23 +53,60 @@ struct Service<'a> {
 
 /// Runs until SIGTERM or SIGINT.
 pub fn run(home: &Home, compiled: &Compiled) -> Outcome {
-    let (name, store, lock) = (home.name()?, home.store()?, home.open(home::NAME)?);
+    let name = home.name()?;
+    let lock = home.open(home::NAME)?;
     lock.try_lock().map_err(|_| format!("the service of {} runs already", home.0.display()))?;
-    home.write(PID, format!("{}\n", std::process::id()))?;
     let endings = SigSet::from_iter([Signal::SIGTERM, Signal::SIGINT]);
     endings.thread_block().about("signals")?;
     let flags = SfdFlags::SFD_NONBLOCK | SfdFlags::SFD_CLOEXEC;
     let endings = SignalFd::with_flags(&endings, flags).about("signals")?;
+    let supervisor = Arc::new(Supervisor::new(home)?);
+    let keeper = std::thread::spawn({
+        let home = home.clone();
+        let compiled = compiled.clone();
+        let supervisor = supervisor.clone();
+        move || keep_files(&home, &name, &compiled, &supervisor)
+    });
+    let manager = Manager::of_environment();
+    let mut feed_at = Instant::now();
+    while !keeper.is_finished() && !matches!(endings.read_signal(), Ok(Some(_))) {
+        supervisor.turn();
+        if Instant::now() >= feed_at {
+            manager.tell("WATCHDOG=1");
+            feed_at = Instant::now() + WATCHDOG_EVERY;
+        }
+        std::thread::park_timeout(supervision::TICK);
+    }
+    supervisor.end_all();
+    if !keeper.is_finished() {
+        return Ok(());
+    }
+    keeper.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+}
 
+/// The id means nothing after a loss of power, so it is not synced.
+fn write_pid(home: &Home) -> std::io::Result<()> {
+    drop(std::fs::remove_file(home.path(PID)));
+    let mut file = node_base::files::private::create(&home.path(PID))?;
+    file.write_all(format!("{}\n", std::process::id()).as_bytes())
+}
+
+/// Follows the directory. Returns only if the host cannot start, or is shut out.
+fn keep_files(home: &Home, name: &str, compiled: &Compiled, supervisor: &Supervisor) -> Outcome {
+    let store = home.store()?;
+    if let Err(error) = write_pid(home) {
+        tracing::warn!(%error, "{PID} cannot be written");
+    }
     let last = serde_json::from_str(&home.read(install::INSTALLED)?).about(install::INSTALLED)?;
     let installed = install_from(home, &store, &store.settings()?, compiled)
         .or_else(|_| install_from(home, &store, &last, compiled))?;
     server::start(home, &installed)?;
-    let (peers, supervisor) = (Peers::default(), Supervisor::new(home)?);
+    supervisor.reload(&installed)?;
+    let peers = Peers::default();
     peers.follow(home, &installed);
     drop(crate::within(CATCH_UP_S, || peers.all_tried()));
     tunnel::start(home);
-    drill::remove_users(&store, &name);
+    drill::remove_users(&store, name);
     drill::schedule(home.clone());
     tracing::info!(host = name, "the service runs");
 
@@ -70,7 +115,7 @@ pub fn run(home: &Home, compiled: &Compiled) -> Outcome {
         Service { home, compiled, store, peers, installed, supervisor, state, refusal };
     let (token, mut position) = (identity::make(home)?.token, None);
     let (mut follow_at, mut review_at) = (Instant::now(), Instant::now());
-    while !matches!(endings.read_signal(), Ok(Some(_))) {
+    loop {
         if let Ok(Some(_)) = Retired::get(&service.store, &token) {
             let remedy = format!("to use it again, delete {} and join", home.0.display());
             return Err(format!("{}: {remedy}", link::RETIRED));
@@ -79,7 +124,7 @@ pub fn run(home: &Home, compiled: &Compiled) -> Outcome {
         if std::mem::replace(&mut position, end) != end || now >= follow_at {
             (service.refusal, follow_at) = (service.follow().err(), now + RETRY_EVERY);
         }
-        service.supervisor.keep_running(&service.installed);
+        service.supervisor.keep_running();
         if now >= review_at {
             // A full disk must not end the processes, which go on with their calls.
             let reviewed = service.review().inspect_err(|why| tracing::error!("{why}"));
@@ -87,7 +132,6 @@ pub fn run(home: &Home, compiled: &Compiled) -> Outcome {
         }
         std::thread::sleep(LOOK_EVERY);
     }
-    Ok(())
 }
 
 fn install_from(
@@ -95,25 +139,26 @@ fn install_from(
     store: &Store,
     settings: &Settings,
     compiled: &Compiled,
-) -> Outcome<Installed> {
+) -> Outcome<Arc<Installed>> {
     let names = (&*home.name()?, home::WORKING_COPY);
-    install::settings(home, names, (settings, &store.contents(settings)?), compiled)
+    install::settings(home, names, (settings, &store.contents(settings)?), compiled).map(Arc::new)
 }
 
 impl Service<'_> {
     /// Brings the files up to the directory, and has the processes read them.
     fn follow(&mut self) -> Outcome {
-        let Installed { host, layout, .. } = &self.installed;
+        let Installed { host, layout, .. } = &*self.installed;
         identity::renew(self.home, host, layout.ip(&host.address), SystemTime::now())?;
         if install::trust(self.home, &self.store)? {
-            self.supervisor.reload(&self.installed);
+            self.supervisor.reload(&self.installed)?;
         }
         let settings = self.store.settings()?;
         self.state.seen = settings.edition();
         if self.state.seen != self.installed.edition {
-            self.installed = install_from(self.home, &self.store, &settings, self.compiled)?;
-            self.peers.follow(self.home, &self.installed);
-            self.supervisor.reload(&self.installed);
+            let installed = install_from(self.home, &self.store, &settings, self.compiled)?;
+            self.supervisor.reload(&installed)?;
+            self.peers.follow(self.home, &installed);
+            self.installed = installed;
             tracing::info!("the deployment's file has changed");
         }
         Ok(())
@@ -125,13 +170,17 @@ impl Service<'_> {
         let (away, secret, states) = (self.peers.away(), Secret::of(store)?, State::all(store)?);
         let is_settled = state.runs == installed.edition && state.secret == secret.digest();
         state.waits = None;
-        if !is_settled || secret.lines.len() > 1 || supervisor.is_outdated() {
+        let freshness = supervisor.freshness();
+        let is_outdated = freshness == Freshness::Outdated;
+        let has_work = !is_settled || secret.lines.len() > 1 || is_outdated;
+        // A process that is about to end would still answer that it serves.
+        if has_work && freshness != Freshness::Restarting {
             let processes = installed.layout.processes_of(&installed.host);
             let running = processes.iter().filter(|it| supervisor.has(it.name));
             let statuses = running.map(|it| home.get(it.admin, "/v1/status"));
             let statuses = statuses.collect::<Outcome<Vec<_>>>().unwrap_or_default();
             rotation::report(&secret, &statuses, state);
-            if supervisor.is_outdated() {
+            if is_outdated {
                 let hosts = installed.layout.hosts().map(|host| host.name.as_str());
                 let before = hosts.take_while(|name| *name != installed.host.name);
                 let before = before.filter(|name| !away.contains_key(*name));
@@ -159,13 +208,14 @@ impl Service<'_> {
                     "a concurrent change has replaced {file}: apply what you miss, and delete that"
                 )
             });
-        let problems: Vec<_> =
-            self.refusal.iter().cloned().chain(overruled).chain(supervisor.problems()).collect();
+        let mut problems: Vec<_> = self.refusal.iter().cloned().chain(overruled).collect();
+        problems.extend(supervisor.problems(installed));
         problems
             .iter()
             .filter(|it| !state.problems.contains(it))
             .for_each(|it| tracing::warn!("{it}"));
         state.problems = problems;
+        state.crashes = supervisor.crashes();
         state.put(store, &installed.host.name)?;
         rotation::advance(store, installed, &secret, &states)?;
         conditions::write(home, store, installed, &away)

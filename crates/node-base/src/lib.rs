@@ -8,5 +8,6 @@ pub mod clock;
 pub mod files;
 pub mod keyring;
 pub mod log;
+pub mod manager;
 pub mod usage;
 pub mod xml;

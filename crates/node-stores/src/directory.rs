@@ -49,7 +49,7 @@ impl Store {
     /// Opens the copy in `folder`, and makes it if there is none.
     pub fn open(folder: &Path) -> Result<Self, String> {
         let path = folder.join(FILE);
-        let failed = |error| format!("{}: {error}", path.display());
+        let failed = |error| told(&path, &error);
         let mut connection = crate::sqlite::open(&path).map_err(failed)?;
         if prepare(&mut connection).map_err(failed)? != SCHEMA {
             return Err(format!("{} is of a newer release of Rehome", path.display()));
@@ -68,7 +68,7 @@ impl Store {
                 let result = work(&mut Tables(&it, self.id))?;
                 it.commit().map(|()| result)
             });
-        done.map_err(|error| format!("{}: {error}", self.path.display()))
+        done.map_err(|error| told(&self.path, &error))
     }
 
     pub(crate) fn read<T>(
@@ -123,6 +123,20 @@ impl Store {
             false => Ok(()),
         }
     }
+}
+
+/// An error as the operator reads it.
+fn told(path: &Path, error: &rusqlite::Error) -> String {
+    use rusqlite::ErrorCode::{DatabaseCorrupt, NotADatabase};
+    let remedy = match error.sqlite_error_code() {
+        Some(DatabaseCorrupt | NotADatabase) => {
+            "\n  remedy: every other host has a copy. Stop this host's service, move this file's \
+             folder away (it also has the CDRs), run `rehome invite NAME` at another host, and \
+             here what that prints"
+        }
+        _ => "",
+    };
+    format!("{}: {error}{remedy}", path.display())
 }
 
 /// Makes the tables of a new file, and returns the file's schema.

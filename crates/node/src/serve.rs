@@ -2,7 +2,6 @@
 
 mod gathering;
 mod life;
-mod manager;
 mod signals;
 
 use std::fs::File;

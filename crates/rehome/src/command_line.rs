@@ -7,6 +7,7 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory as _, Parser, Subcommand, ValueEnum};
 use deployment::Home;
+use node_base::log::output::Stderr;
 use node_config::Role;
 use node_config::sections::applications::Compiled;
 use node_config::source::Source;
@@ -212,10 +213,16 @@ fn exit(outcome: Result<(), String>) -> ExitCode {
 
 fn serve(arguments: &ConfigArguments, compiled: &Compiled) -> ExitCode {
     let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new("info"));
-    let log = tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr);
+    let log = tracing_subscriber::fmt().with_env_filter(filter).with_writer(|| Stderr);
     // An author who has set a subscriber keeps it. A line that cannot be written, because the
     // terminal is gone, is dropped: to report that on the same stream would panic.
     drop(log.log_internal_errors(false).try_init());
+    let status = serve_with_log(arguments, compiled);
+    Stderr::finish();
+    status
+}
+
+fn serve_with_log(arguments: &ConfigArguments, compiled: &Compiled) -> ExitCode {
     // If this fails, so does `node::serve`, which then says why.
     drop(node::serve::survive_signals());
     let PartArguments { name, role } = &arguments.part;
@@ -235,7 +242,10 @@ fn serve(arguments: &ConfigArguments, compiled: &Compiled) -> ExitCode {
         Err(_) if deployment::is_deployment(path) => {
             return exit(Err("this is the file of a deployment: give it to `rehome init`".into()));
         }
-        Err(mistakes) => return check::complain(&mistakes),
+        Err(mistakes) => {
+            Stderr::finish();
+            return check::complain(&mistakes);
+        }
     };
     for warning in warnings {
         tracing::warn!("{warning}");

@@ -1,22 +1,28 @@
-//! One program that the service keeps running.
+//! One process of a program that the service runs.
+//!
+//! Starting it needs the disk, and probing it needs its answer. So both happen on a thread of the
+//! child, and no method waits.
 
 use std::ffi::OsString;
-use std::io::{BufRead as _, BufReader, Write as _};
+use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::os::unix::process::CommandExt as _;
-use std::path::Path;
-use std::process::{Command, Stdio};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::process::{ChildStderr, Command, Stdio};
+use std::sync::mpsc::{self, Receiver, Sender};
+use std::thread::{self, Thread};
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::{SigSet, Signal, kill};
 use nix::unistd::Pid;
+use node_base::log::output::Stderr;
+use supervision::{Answer, Bgp, Input, Program, Route};
 
+use super::probe::Probe;
 use crate::{About as _, Outcome};
 
-const RESTART_AFTER: Duration = Duration::from_secs(1);
-/// A program that has run for so long has got over its last end.
-const STEADY_AFTER: Duration = Duration::from_secs(3);
-const STOP_WITHIN_S: u64 = 5;
+/// A process that has just been started would die of SIGHUP, or miss it.
+const HEARS_SIGNALS_AFTER: Duration = Duration::from_secs(2);
+/// The log of a process ends with it, unless a process of its own has inherited the pipe.
+const LAST_LINE_WITHIN: Duration = Duration::from_millis(300);
 
 /// Turns this process into a program that ends with the service, even if that is killed. A relay or
 /// a BIRD that stayed behind would hold its ports, and attract calls.
@@ -28,80 +34,141 @@ pub fn become_child(words: &[OsString]) -> Outcome {
     Err(format!("{} cannot be run: {error}; is it installed?", program.display()))
 }
 
-#[derive(Default)]
+/// What the threads of a child report.
+enum Report {
+    Started(io::Result<std::process::Child>),
+    Probed(Answer),
+    LastLine(String),
+}
+
+#[derive(Clone)]
+struct Reporter {
+    reports: Sender<Report>,
+    supervisor: Thread,
+}
+
+impl Reporter {
+    fn send(&self, report: Report) {
+        // Nobody cares for the reports of a process that has ended.
+        drop(self.reports.send(report));
+        self.supervisor.unpark();
+    }
+}
+
 pub(super) struct Child {
-    running: Option<std::process::Child>,
-    started_at: Option<Instant>,
-    last_line: Arc<Mutex<String>>,
-    /// Why it has ended by itself.
-    pub(super) problem: Option<String>,
+    program: Program,
+    /// The process and the time of its start, once it exists.
+    process: Option<(std::process::Child, Instant)>,
+    probes: Sender<(Option<Bgp>, Route)>,
+    reports: Receiver<Report>,
+    /// A signal that ends the process, and has yet to be sent.
+    ending: Option<Signal>,
+    must_reload: bool,
+    last_line: Option<String>,
+    ended_at: Option<Instant>,
 }
 
 impl Child {
-    /// Starts it unless it runs, and says whether it has. `own` is this program.
-    pub(super) fn keep_running(
-        &mut self,
-        name: &'static str,
-        own: &Path,
-        words: &[OsString],
-    ) -> bool {
-        let age = self.started_at.map_or(Duration::MAX, |at| at.elapsed());
-        if let Some(running) = &mut self.running {
-            let Ok(Some(status)) = running.try_wait() else {
-                self.problem.take_if(|_| age > STEADY_AFTER);
-                return false;
-            };
-            let line = self.last_line.lock().unwrap_or_else(PoisonError::into_inner);
-            let said = if status.code().is_some() { line.as_str() } else { "" };
-            // The first reason stays, or each further failure would be a change to replicate.
-            self.problem
-                .get_or_insert_with(|| format!("`{name}` has ended with {status}. {said:.400}"));
-            self.running = None;
+    /// The calling thread is unparked whenever [`Self::poll`] may have news.
+    pub(super) fn start(program: Program, mut command: Command, probe: Probe) -> Self {
+        let (probes, orders) = mpsc::channel();
+        let (sender, reports) = mpsc::channel();
+        let reporter = Reporter { reports: sender.clone(), supervisor: thread::current() };
+        command.env_remove("NOTIFY_SOCKET").stdin(Stdio::null()).stderr(Stdio::piped());
+        let attend = move || attend(program, command, &probe, orders, &reporter);
+        if let Err(error) = thread::Builder::new().spawn(attend) {
+            drop(sender.send(Report::Started(Err(error))));
         }
-        if age < RESTART_AFTER {
-            return false;
+        Self {
+            program,
+            process: None,
+            probes,
+            reports,
+            ending: None,
+            must_reload: false,
+            last_line: None,
+            ended_at: None,
         }
-        self.started_at = Some(Instant::now());
-        let mut command = Command::new(own);
-        command.args(["child", "--"]).args(words).env_remove("NOTIFY_SOCKET");
-        match command.stdin(Stdio::null()).stderr(Stdio::piped()).spawn() {
-            Ok(child) => {
-                let (log, last) =
-                    (self.running.insert(child).stderr.take(), self.last_line.clone());
-                std::thread::spawn(move || {
-                    let lines = log.into_iter().flat_map(|log| BufReader::new(log).split(b'\n'));
-                    for line in lines.map_while(Result::ok) {
-                        let line = String::from_utf8_lossy(&line);
-                        drop(std::io::stderr().write_all(format!("{name}: {line}\n").as_bytes()));
-                        *last.lock().unwrap_or_else(PoisonError::into_inner) = line.into();
-                    }
-                });
+    }
+
+    pub(super) fn probe(&self, bgp: Option<Bgp>, route: Route) {
+        // The thread is gone only after a failed start, which it has reported.
+        let _failed = self.probes.send((bgp, route));
+    }
+
+    pub(super) fn end(&mut self, signal: Signal) {
+        self.ending = Some(signal);
+    }
+
+    pub(super) fn reload(&mut self) {
+        self.must_reload = true;
+    }
+
+    /// Sends the signals that are due, and returns the next news of the process.
+    pub(super) fn poll(&mut self) -> Option<Input> {
+        let program = self.program;
+        while let Ok(report) = self.reports.try_recv() {
+            match report {
+                Report::Started(Ok(process)) => self.process = Some((process, Instant::now())),
+                Report::Started(Err(error)) => {
+                    let cause = format!("cannot be started: {error}");
+                    return Some(Input::Ended { program, cause });
+                }
+                Report::Probed(answer) => return Some(Input::Probed { program, answer }),
+                Report::LastLine(line) => self.last_line = Some(line),
             }
-            Err(error) => self.problem = Some(format!("`{name}` cannot be started: {error}")),
         }
-        true
-    }
-
-    /// For how long it has run.
-    pub(super) fn age(&self) -> Duration {
-        self.running.as_ref().and(self.started_at).map(|at| at.elapsed()).unwrap_or_default()
-    }
-
-    pub(super) fn signal(&self, signal: Signal) {
-        if let Some(running) = &self.running {
-            // It may have just ended.
-            let _ended = kill(Pid::from_raw(running.id().cast_signed()), signal);
+        let (process, started_at) = self.process.as_mut()?;
+        if let Ok(Some(status)) = process.try_wait() {
+            let since = self.ended_at.get_or_insert_with(Instant::now).elapsed();
+            let cause = match (status.code(), &self.last_line) {
+                (Some(_), Some(line)) => format!("has ended with {status}. {line:.400}"),
+                (Some(_), None) if since < LAST_LINE_WITHIN => return None,
+                _ => format!("has ended with {status}"),
+            };
+            return Some(Input::Ended { program, cause });
         }
+        // The id is still that of this process, because only this function reaps it.
+        let pid = Pid::from_raw(process.id().cast_signed());
+        if let Some(signal) = self.ending.take() {
+            let _ended = kill(pid, signal);
+        } else if self.must_reload && started_at.elapsed() > HEARS_SIGNALS_AFTER {
+            self.must_reload = false;
+            let _ended = kill(pid, Signal::SIGHUP);
+        }
+        None
     }
 }
 
-impl Drop for Child {
-    fn drop(&mut self) {
-        self.signal(Signal::SIGTERM);
-        let Some(running) = &mut self.running else { return };
-        let has_ended = || running.try_wait().ok().flatten().ok_or_else(String::new);
-        if crate::within(STOP_WITHIN_S, has_ended).is_err() {
-            drop(running.kill().and_then(|()| running.wait()));
-        }
+/// Starts the process, and probes it on order. The kernel kills the process when this thread ends.
+fn attend(
+    program: Program,
+    mut command: Command,
+    probe: &Probe,
+    orders: Receiver<(Option<Bgp>, Route)>,
+    reporter: &Reporter,
+) {
+    probe.prepare();
+    let mut process = match command.spawn() {
+        Ok(process) => process,
+        Err(error) => return reporter.send(Report::Started(Err(error))),
+    };
+    let pid = process.id();
+    let log = process.stderr.take().expect("the log is piped");
+    reporter.send(Report::Started(Ok(process)));
+    let of_log = reporter.clone();
+    thread::spawn(move || of_log.send(Report::LastLine(copy_log(program, log))));
+    for (bgp, route) in orders {
+        reporter.send(Report::Probed(probe.ask(pid, bgp, route)));
     }
+}
+
+/// Keeps the pipe empty, also while the service's own log hangs. Returns the last line.
+fn copy_log(program: Program, log: ChildStderr) -> String {
+    let mut last = String::new();
+    for line in BufReader::new(log).split(b'\n').map_while(Result::ok) {
+        last = String::from_utf8_lossy(&line).into_owned();
+        drop(Stderr.write_all(format!("{}: {last}\n", program.name()).as_bytes()));
+    }
+    last
 }

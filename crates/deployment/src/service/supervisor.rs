@@ -1,176 +1,265 @@
-//! Runs the programs of a host, and knows which of them need a restart for the installed files.
+//! Runs the programs of a host as the crate `supervision` decides, and knows which of them need a
+//! restart for the installed files.
 //!
-//! BIRD runs only while the edge is ready. Its end closes the BGP session, so the router withdraws
-//! the moving address at once, also when this service is killed.
+//! The service's first thread calls [`Supervisor::turn`], and the thread that follows the directory
+//! calls the rest. Neither waits for a disk or a child while it holds the lock between them.
 
-use std::collections::BTreeMap;
-use std::ffi::OsString;
-use std::io::{BufRead as _, BufReader, Write as _};
-use std::os::unix::net::UnixStream;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::process::Command;
-use std::time::{Duration, Instant};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use nix::sys::signal::Signal;
-use node_config::Config;
+use node_base::clock::Clock;
 use node_config::live::values::Values;
+use supervision::{Input, Output, Problem, Program};
 
 use super::child::Child;
+use super::probe::{self, BIRD_SOCKET, Probe};
+use crate::entries::Crash;
 use crate::home::{Home, PROCESSES};
 use crate::install::{BIRD, Installed, RTPENGINE};
-use crate::layout::is_local;
 use crate::{About as _, Outcome};
-
-const PROBE_EVERY: Duration = Duration::from_millis(500);
-/// An edge that was not ready for so long loses the address.
-const READY_FOR: Duration = Duration::from_secs(2);
-/// A process that has just been started would die of SIGHUP, or miss it.
-const HEARS_SIGNALS_AFTER: Duration = Duration::from_secs(2);
-/// Relative to the working directory, because the path of a socket is short.
-const BIRD_SOCKET: &str = "../bird.ctl";
-
-#[derive(Default)]
-struct Program {
-    child: Child,
-    /// What a process of Rehome was started with.
-    config: Option<Config>,
-    /// The same of another program.
-    text: Option<String>,
-    is_outdated: bool,
-    must_reload: bool,
-}
 
 pub(super) struct Supervisor {
     home: Home,
     /// This program, as it was found before an upgrade replaced it.
     own: PathBuf,
-    /// They end in this order, so BIRD goes before the edge.
-    programs: BTreeMap<&'static str, Program>,
-    probe_at: Instant,
-    ready_at: Option<Instant>,
-    /// Why the moving address cannot come here.
-    unannounced: Option<String>,
+    shared: Mutex<Shared>,
 }
 
-fn text_of<'a>(installed: &'a Installed, name: &str) -> Option<&'a String> {
-    match name {
-        "rtpengine" => installed.rtpengine.as_ref(),
-        "bird" => installed.bird.as_ref(),
-        _ => None,
-    }
+struct Shared {
+    clock: Clock,
+    core: supervision::Supervisor,
+    /// The programs of the installed files.
+    planned: BTreeSet<Program>,
+    /// The programs that are kept running. They differ from `planned` until a restart.
+    wanted: BTreeSet<Program>,
+    /// What the next process of each program that was ever planned is started with.
+    next: BTreeMap<Program, (Arc<Installed>, Probe)>,
+    processes: BTreeMap<Program, Process>,
+    is_ending: bool,
+}
+
+struct Process {
+    child: Child,
+    started_with: Arc<Installed>,
+    freshness: Freshness,
+}
+
+/// Whether processes run with the installed files.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Freshness {
+    Current,
+    Outdated,
+    Restarting,
 }
 
 impl Supervisor {
     pub(super) fn new(home: &Home) -> Outcome<Self> {
-        let (own, probe_at) = (std::env::current_exe().about("this program")?, Instant::now());
-        let (programs, ready_at, unannounced) = Default::default();
-        Ok(Self { home: home.clone(), own, programs, probe_at, ready_at, unannounced })
-    }
-
-    fn words(&self, name: &str) -> Vec<OsString> {
-        let (program, arguments, file): (OsString, &[&str], _) = match name {
-            "rtpengine" => {
-                (name.into(), &["--foreground", "--log-stderr", "--config-file"], RTPENGINE)
-            }
-            "bird" => (name.into(), &["-f", "-s", BIRD_SOCKET, "-c"], BIRD),
-            _ => (self.own.clone().into(), &["serve", "--name", name, "--config"], PROCESSES),
+        let own = std::env::current_exe().about("this program")?;
+        let clock = Clock::start();
+        let shared = Shared {
+            clock,
+            core: supervision::Supervisor::new(clock.now()),
+            planned: BTreeSet::new(),
+            wanted: BTreeSet::new(),
+            next: BTreeMap::new(),
+            processes: BTreeMap::new(),
+            is_ending: false,
         };
-        let arguments = arguments.iter().map(Into::into);
-        [program].into_iter().chain(arguments).chain([self.home.path(file).into()]).collect()
+        Ok(Self { home: home.clone(), own, shared: Mutex::new(shared) })
     }
 
-    pub(super) fn keep_running(&mut self, installed: &Installed) {
-        if self.probe_at <= Instant::now() {
-            self.unannounced = self.probe_edge(installed).err();
-            self.probe_at = Instant::now() + PROBE_EVERY;
-        }
-        let mut wanted: Vec<_> = installed.configs.keys().copied().collect();
-        wanted.extend(installed.rtpengine.as_ref().map(|_| "rtpengine"));
-        wanted.extend(installed.bird.as_ref().and(self.ready_at).map(|_| "bird"));
-        self.programs.retain(|name, it| wanted.contains(name) || it.is_outdated && *name != "bird");
-        // A new process may need the ports of one that has yet to be restarted.
-        let may_add = !self.is_outdated();
-        wanted.retain(|name| may_add || *name == "bird" || self.programs.contains_key(name));
-        for name in wanted {
-            let (words, it) = (self.words(name), self.programs.entry(name).or_default());
-            if it.child.keep_running(name, &self.own, &words) {
-                (it.config, it.text) =
-                    (installed.configs.get(name).cloned(), text_of(installed, name).cloned());
-                (it.is_outdated, it.must_reload) = (false, false);
-            }
-            if it.child.age() > HEARS_SIGNALS_AFTER && std::mem::take(&mut it.must_reload) {
-                it.child.signal(Signal::SIGHUP);
-            }
-        }
+    fn lock(&self) -> MutexGuard<'_, Shared> {
+        self.shared.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Both edges always have the moving address, so either can send from it.
-    fn probe_edge(&mut self, Installed { layout, host, bird, .. }: &Installed) -> Outcome {
-        let ip = layout.sip(host).ip();
-        if layout.address.is_some() && layout.has_edge(host) && !is_local(ip) {
-            let words = format!("address replace {ip} dev lo");
-            if !Command::new("ip")
-                .args(words.split(' '))
-                .output()
-                .is_ok_and(|it| it.status.success())
-            {
-                self.ready_at = None;
-                return Err(format!("it lacks the moving address: run `sudo ip {words}`"));
+    /// Gives the core the news of the children, and does what it says.
+    pub(super) fn turn(&self) {
+        let mut shared = self.lock();
+        shared.give(Input::Tick);
+        loop {
+            while let Some(output) = shared.core.poll_output() {
+                self.carry_out(&mut shared, output);
             }
-        }
-        let Some(bgp) = bird.as_ref().and(host.bgp.as_ref()) else { return Ok(()) };
-        let edge = layout.processes_of(host)[0].admin;
-        if let Err(why) = self.home.get::<serde_json::Value>(edge, "/v1/ready") {
-            self.ready_at.take_if(|at| at.elapsed() > READY_FOR);
-            let withdrawn = || format!("its edge is not ready, and announces no address: {why}");
-            return self.ready_at.map(drop).ok_or_else(withdrawn);
-        }
-        self.ready_at = Some(Instant::now());
-        match is_established() {
-            Ok(true) => Ok(()),
-            Ok(false) | Err(_) => Err(format!("it has no BGP session with {}", bgp.router)),
-        }
-    }
-
-    /// Has the processes take the keys that need no restart.
-    pub(super) fn reload(&mut self, installed: &Installed) {
-        for (name, it) in &mut self.programs {
-            it.must_reload = it.config.is_some();
-            it.is_outdated = match (&it.config, installed.configs.get(name)) {
-                (Some(old), Some(new)) => {
-                    Values::of(old).compare(old, new).0.iter().any(|key| key.needs_restart)
-                }
-                (Some(_), None) => true,
-                (None, _) => it.text.as_ref() != text_of(installed, name),
+            let Some(news) = shared.processes.values_mut().find_map(|it| it.child.poll()) else {
+                return;
             };
+            if let Input::Ended { program, cause } = &news {
+                tracing::info!("`{}` {cause}", program.name());
+                shared.processes.remove(program);
+            }
+            shared.give(news);
         }
+    }
+
+    fn carry_out(&self, shared: &mut Shared, output: Output) {
+        match output {
+            Output::Start(program) => {
+                let (started_with, probe) = shared.next[&program].clone();
+                let child = Child::start(program, self.command(program), probe);
+                let process = Process { child, started_with, freshness: Freshness::Current };
+                shared.processes.insert(program, process);
+            }
+            Output::Stop(program) => shared.child(program).end(Signal::SIGTERM),
+            Output::Kill(program) => {
+                tracing::warn!("`{}` does not respond, and is killed", program.name());
+                shared.child(program).end(Signal::SIGKILL);
+            }
+            Output::Probe { program, bgp, route } => shared.child(program).probe(bgp, route),
+        }
+    }
+
+    fn command(&self, program: Program) -> Command {
+        let mut command = Command::new(&self.own);
+        command.args(["child", "--"]);
+        match program {
+            Program::Relay => command
+                .args(["rtpengine", "--foreground", "--log-stderr", "--config-file"])
+                .arg(self.home.path(RTPENGINE)),
+            Program::Bird => {
+                command.args(["bird", "-f", "-s", BIRD_SOCKET, "-c"]).arg(self.home.path(BIRD))
+            }
+            Program::Edge | Program::Engine | Program::Site | Program::Witness => command
+                .arg(&self.own)
+                .args(["serve", "--name", program.name(), "--config"])
+                .arg(self.home.path(PROCESSES)),
+        };
+        command
+    }
+
+    /// Ends all programs in order, for good.
+    pub(super) fn end_all(&self) {
+        let mut shared = self.lock();
+        shared.is_ending = true;
+        shared.want();
+        drop(shared);
+        while self.lock().core.is_stopping() {
+            self.turn();
+            std::thread::park_timeout(supervision::TICK);
+        }
+    }
+
+    /// Starts later processes with these files. Running ones take the keys that need no restart.
+    pub(super) fn reload(&self, installed: &Arc<Installed>) -> Outcome {
+        let probes = Probe::all(&self.home, installed)?;
+        let mut shared = self.lock();
+        shared.planned = probes.iter().map(|(program, _)| *program).collect();
+        for (program, probe) in probes {
+            shared.next.insert(program, (installed.clone(), probe));
+        }
+        let running = shared.processes.iter();
+        let running: Vec<_> = running.map(|(it, run)| (*it, run.started_with.clone())).collect();
+        drop(shared);
+        for (program, old) in running {
+            let freshness = freshness(program, &old, installed);
+            if let Some(process) = self.lock().processes.get_mut(&program)
+                && Arc::ptr_eq(&process.started_with, &old)
+                && process.freshness != Freshness::Restarting
+            {
+                process.freshness = freshness;
+                if old.configs.contains_key(program.name()) {
+                    process.child.reload();
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Has the programs of the installed files run, as far as no restart is in the way.
+    pub(super) fn keep_running(&self) {
+        self.lock().want();
     }
 
     pub(super) fn has(&self, name: &str) -> bool {
-        self.programs.contains_key(name)
+        self.lock().wanted.iter().any(|program| program.name() == name)
     }
 
-    pub(super) fn is_outdated(&self) -> bool {
-        self.programs.values().any(|it| it.is_outdated)
+    pub(super) fn freshness(&self) -> Freshness {
+        self.lock().processes.values().map(|it| it.freshness).max().unwrap_or(Freshness::Current)
     }
 
-    pub(super) fn restart_outdated(&mut self) {
+    pub(super) fn restart_outdated(&self) {
         tracing::info!("processes are restarted for the deployment's file");
-        self.programs.retain(|_, it| !it.is_outdated);
+        let mut shared = self.lock();
+        let outdated = shared.outdated();
+        for process in shared.processes.values_mut() {
+            if process.freshness == Freshness::Outdated {
+                process.freshness = Freshness::Restarting;
+            }
+        }
+        shared.give(Input::Restart(outdated));
+        shared.want();
     }
 
-    pub(super) fn problems(&self) -> impl Iterator<Item = String> {
-        self.programs
-            .values()
-            .filter_map(|it| it.child.problem.clone())
-            .chain(self.unannounced.clone())
+    pub(super) fn problems(&self, installed: &Installed) -> Vec<String> {
+        let router = installed.host.bgp.as_ref().map(|bgp| bgp.router.to_string());
+        let router = router.unwrap_or_default();
+        let problems = self.lock().core.problems();
+        let told = problems.into_iter().map(|problem| match problem {
+            Problem::Ended(program, cause) => format!("`{}` {cause}", program.name()),
+            Problem::Silent(program) => format!("`{}` does not answer", program.name()),
+            Problem::Withdrawn(why) => {
+                format!("its edge is not ready, and announces no address: {why}")
+            }
+            Problem::NoSession => format!("it has no BGP session with {router}"),
+        });
+        told.chain(probe::missing_address(installed)).collect()
+    }
+
+    pub(super) fn crashes(&self) -> Vec<Crash> {
+        let shared = self.lock();
+        let told = shared.core.crashes().map(|(program, crashes)| Crash {
+            program: program.name().into(),
+            count: crashes.count,
+            cause: crashes.cause.clone(),
+        });
+        told.collect()
     }
 }
 
-fn is_established() -> std::io::Result<bool> {
-    let mut bird = UnixStream::connect(BIRD_SOCKET)?;
-    bird.set_read_timeout(Some(READY_FOR))?;
-    bird.write_all(b"show protocols uplink\n")?;
-    let lines = BufReader::new(bird).lines().map_while(Result::ok);
-    Ok(lines.take_while(|line| !line.starts_with("0000")).any(|line| line.contains("Established")))
+impl Shared {
+    fn give(&mut self, input: Input) {
+        self.core.handle_input(self.clock.now(), input);
+    }
+
+    fn child(&mut self, program: Program) -> &mut Child {
+        let process = self.processes.get_mut(&program);
+        &mut process.expect("the core's outputs are drained before it hears of an end").child
+    }
+
+    fn outdated(&self) -> BTreeSet<Program> {
+        let outdated = self.processes.iter().filter(|(_, it)| it.freshness == Freshness::Outdated);
+        outdated.map(|(program, _)| *program).collect()
+    }
+
+    fn want(&mut self) {
+        let outdated = self.outdated();
+        let mut wanted = self.planned.clone();
+        if self.is_ending {
+            wanted.clear();
+        } else if !outdated.is_empty() {
+            // A new process may need the ports of one that has yet to be restarted.
+            wanted.retain(|it| *it == Program::Bird || self.wanted.contains(it));
+            wanted.extend(outdated.into_iter().filter(|it| *it != Program::Bird));
+        }
+        if wanted != self.wanted {
+            self.wanted.clone_from(&wanted);
+            self.give(Input::Want(wanted));
+        }
+    }
+}
+
+fn freshness(program: Program, old: &Installed, new: &Installed) -> Freshness {
+    let name = program.name();
+    let is_outdated = match (program, old.configs.get(name), new.configs.get(name)) {
+        (Program::Relay, ..) => old.rtpengine != new.rtpengine,
+        (Program::Bird, ..) => old.bird != new.bird,
+        (_, Some(old), Some(new)) => {
+            Values::of(old).compare(old, new).0.iter().any(|key| key.needs_restart)
+        }
+        _ => true,
+    };
+    if is_outdated { Freshness::Outdated } else { Freshness::Current }
 }

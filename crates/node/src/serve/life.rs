@@ -11,11 +11,11 @@ use std::io;
 use std::time::Duration;
 
 use node_base::clock::Clock;
+use node_base::manager::Manager;
 use node_config::Config;
 use tokio::sync::mpsc;
 use vocab::Instant;
 
-use super::manager::Manager;
 use super::signals::{self, Ending};
 use super::{DRAIN_FOR, Owner};
 use crate::roles::site::Census;

@@ -1,6 +1,7 @@
 //! The loop of a process, with an owner that always has more to do.
 
-use super::manager::Manager;
+use node_base::manager::Manager;
+
 use super::signals::Ending;
 use super::*;
 

@@ -1,5 +1,6 @@
 //! The deployment of the manual's page, with real phones, a registering trunk, rtpengine and BIRD.
 
+mod hangs;
 mod machine;
 mod outage;
 mod upkeep;

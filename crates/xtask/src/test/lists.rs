@@ -101,6 +101,7 @@ pub(super) const SIMULATED: &[(&str, &str)] = &[
 /// in [`SIMULATED`].
 pub(super) const LONG: &[(&str, &str)] = &[
     ("deployment::moving_address_", "deployment::the_page"),
+    ("deployment::hangs::", "deployment::the_page"),
     ("deployment::dns_", "deployment::the_page"),
     ("deployment::upkeep::a_drill", "deployment::the_page"),
     ("deployment::upkeep::a_change", "deployment::the_page"),

@@ -47,6 +47,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     ("user-agent", &["sip-message"]),
     ("connector", &[]),
     ("directory", &[]),
+    ("supervision", &["vocab"]),
     ("history", &["admin-api", "sip-message", "vocab"]),
     (
         "deployment",
@@ -56,6 +57,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
             "cli",
             "connector",
             "directory",
+            "supervision",
             "node-base",
             "node-config",
             "node-stores",
@@ -273,6 +275,7 @@ pub(crate) const CORES: &[&str] = &[
     "admission",
     "history",
     "directory",
+    "supervision",
     "vocab",
     "wire",
     "sip-message",

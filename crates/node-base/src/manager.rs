@@ -9,10 +9,11 @@ use std::os::unix::net::{SocketAddr, UnixDatagram};
 
 /// The way to the service manager, if there is one.
 #[derive(Default)]
-pub(super) struct Manager(Option<(UnixDatagram, SocketAddr)>);
+pub struct Manager(Option<(UnixDatagram, SocketAddr)>);
 
 impl Manager {
-    pub(super) fn of_environment() -> Self {
+    /// The manager that has started this process.
+    pub fn of_environment() -> Self {
         let Some(name) = std::env::var_os("NOTIFY_SOCKET") else { return Self::default() };
         let way = open(&name).inspect_err(|error| {
             tracing::warn!(?name, %error, "NOTIFY_SOCKET cannot be used");
@@ -20,7 +21,8 @@ impl Manager {
         Self(way.ok())
     }
 
-    pub(super) fn tell(&self, lines: &str) {
+    /// Sends lines such as `READY=1`, and never waits.
+    pub fn tell(&self, lines: &str) {
         if let Some((socket, address)) = &self.0
             && let Err(error) = socket.send_to_addr(lines.as_bytes(), address)
         {

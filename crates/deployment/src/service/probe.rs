@@ -1,0 +1,216 @@
+//! Asks a program of this host how it does, each in its own protocol. A probe reads no disk.
+
+use std::io::{self, BufRead as _, BufReader, ErrorKind, Write as _};
+use std::net::{IpAddr, SocketAddr, UdpSocket};
+use std::os::unix::net::UnixStream;
+use std::path::Path;
+use std::process::Command;
+
+use cli::ClientError;
+use serde_json::{Value, json};
+use supervision::{Answer, Bgp, PROBE_WITHIN, Program, Route};
+
+use crate::Outcome;
+use crate::home::Home;
+use crate::install::Installed;
+use crate::layout::is_local;
+
+/// Relative to the working directory, because the path of a socket is short.
+pub(super) const BIRD_SOCKET: &str = "../bird.ctl";
+
+#[derive(Clone)]
+pub(super) enum Probe {
+    Edge { admin: Admin, moving: Option<IpAddr> },
+    Process(Admin),
+    Relay(SocketAddr),
+    Bird,
+}
+
+/// The admin server of a process, which answers from the loop that carries SIP.
+#[derive(Clone)]
+pub(super) struct Admin {
+    ip: IpAddr,
+    client: cli::Client,
+}
+
+impl Probe {
+    /// The programs that a host is to run, each with its probe.
+    pub(super) fn all(home: &Home, installed: &Installed) -> Outcome<Vec<(Program, Self)>> {
+        let Installed { layout, host, .. } = installed;
+        let mut all = Vec::new();
+        for process in layout.processes_of(host) {
+            let program = Program::named(process.name).expect("each process is a program");
+            let client = home.client(process.admin)?.waiting(PROBE_WITHIN);
+            let admin = Admin { ip: process.admin.ip(), client };
+            let probe = match program {
+                Program::Edge => Self::Edge { admin, moving: moving_address(installed) },
+                _ => Self::Process(admin),
+            };
+            all.push((program, probe));
+        }
+        if installed.rtpengine.is_some() {
+            all.push((Program::Relay, Self::Relay(layout.relay(host, host.site).control)));
+        }
+        if installed.bird.is_some() {
+            all.push((Program::Bird, Self::Bird));
+        }
+        Ok(all)
+    }
+
+    /// Gives the host the moving address. Both edges always have it, so either can send from it.
+    pub(super) fn prepare(&self) {
+        if let Self::Edge { moving: Some(ip), .. } = self
+            && lacks(*ip)
+        {
+            // The supervisor tells the operator if the address is still missing.
+            drop(Command::new("ip").args(words_to_add(*ip).split(' ')).output());
+        }
+    }
+
+    pub(super) fn ask(&self, pid: u32, bgp: Option<Bgp>, route: Route) -> Answer {
+        self.prepare();
+        let asked = match self {
+            Self::Edge { moving: Some(ip), .. } if lacks(*ip) => {
+                Ok(Answer::Unready(format!("the host lacks {ip}")))
+            }
+            // The address of a VPN goes with its link, and the process behind it is not to blame.
+            Self::Edge { admin, .. } | Self::Process(admin) if !is_local(admin.ip) => {
+                Ok(Answer::Unknown(format!("{} cannot be used", admin.ip)))
+            }
+            Self::Edge { admin, .. } => admin.ask_edge(bgp).or_else(failure),
+            Self::Process(admin) => admin.ask("/v1/health").or_else(failure),
+            Self::Relay(control) => ask_relay(*control),
+            Self::Bird => ask_bird(route),
+        };
+        match asked {
+            Ok(answer) => answer,
+            Err(error) if !is_silence(&error) => Answer::Unknown(error.to_string()),
+            Err(_) if self.is_busy(pid) => Answer::Busy,
+            Err(_) => Answer::Silent,
+        }
+    }
+
+    /// rtpengine answers on any of its threads, and the other programs on their first.
+    fn is_busy(&self, pid: u32) -> bool {
+        let process = Path::new("/proc").join(pid.to_string());
+        let Self::Relay(_) = self else { return works(&process) };
+        let mut threads = process.join("task").read_dir().into_iter().flatten().flatten();
+        threads.any(|thread| works(&thread.path()))
+    }
+}
+
+impl Admin {
+    fn ask(&self, path: &str) -> Result<Answer, ClientError> {
+        self.client.text("GET", path, "").map(|_| Answer::Ready)
+    }
+
+    fn ask_edge(&self, bgp: Option<Bgp>) -> Result<Answer, ClientError> {
+        let session = match bgp {
+            Some(Bgp::Up) => "up",
+            Some(Bgp::Down) => "down",
+            None => "unknown",
+        };
+        let order = json!({ "session": session }).to_string();
+        let reply = match self.client.text("PUT", "/v1/bgp", &order) {
+            // The edge is of an older release if it has restarted after a downgrade.
+            Err(ClientError::Refused { .. }) => return self.ask("/v1/ready"),
+            reply => serde_json::from_str::<Value>(&reply?).unwrap_or_default(),
+        };
+        Ok(match reply["announce"].as_str() {
+            Some("usual") => Answer::Ready,
+            Some("last") => Answer::Yields,
+            _ => Answer::Unready("no engine serves".into()),
+        })
+    }
+}
+
+/// A refusal is an answer too.
+fn failure(error: ClientError) -> io::Result<Answer> {
+    match error {
+        ClientError::Refused { error, .. } => Ok(Answer::Unready(error)),
+        ClientError::Unreachable { error, .. } => Err(error),
+        other => Ok(Answer::Unknown(other.to_string())),
+    }
+}
+
+fn ask_relay(control: SocketAddr) -> io::Result<Answer> {
+    let socket = UdpSocket::bind((control.ip(), 0))?;
+    socket.connect(control)?;
+    socket.set_read_timeout(Some(PROBE_WITHIN))?;
+    // rtpengine answers a known cookie from its cache.
+    let cookie = node_base::clock::wall_time().0;
+    socket.send(format!("service-{cookie} d7:command4:pinge").as_bytes())?;
+    socket.recv(&mut [0; 128]).map(|_| Answer::Ready)
+}
+
+fn ask_bird(route: Route) -> io::Result<Answer> {
+    let bird = connect_to_bird()?;
+    bird.set_read_timeout(Some(PROBE_WITHIN))?;
+    let mut bird = BufReader::new(bird);
+    let _greeting = reply_of_bird(&mut bird)?;
+    let order = match route {
+        Route::Usual => "enable usual\n",
+        Route::Last => "disable usual\n",
+    };
+    bird.get_mut().write_all(order.as_bytes())?;
+    reply_of_bird(&mut bird)?;
+    bird.get_mut().write_all(b"show protocols uplink\n")?;
+    if reply_of_bird(&mut bird)?.contains("Established") {
+        return Ok(Answer::Ready);
+    }
+    Ok(Answer::Unready("it has no session".into()))
+}
+
+/// A reply ends with a line that begins with four digits and a blank.
+fn reply_of_bird(bird: &mut BufReader<UnixStream>) -> io::Result<String> {
+    let mut reply = String::new();
+    for line in bird.lines() {
+        let line = line?;
+        reply += &line;
+        if line.split_once(' ').is_some_and(|(code, _)| code.parse::<u16>().is_ok()) {
+            return Ok(reply);
+        }
+    }
+    Err(ErrorKind::UnexpectedEof.into())
+}
+
+/// A plain `connect` would wait for ever once the short backlog of a hung BIRD is full.
+fn connect_to_bird() -> io::Result<UnixStream> {
+    use nix::sys::socket::{AddressFamily, SockFlag, SockType, UnixAddr, connect, socket};
+    use std::os::fd::AsRawFd as _;
+    let socket = socket(AddressFamily::Unix, SockType::Stream, SockFlag::SOCK_CLOEXEC, None)?;
+    let stream = UnixStream::from(socket);
+    stream.set_write_timeout(Some(PROBE_WITHIN))?;
+    connect(stream.as_raw_fd(), &UnixAddr::new(BIRD_SOCKET)?)?;
+    Ok(stream)
+}
+
+fn is_silence(error: &io::Error) -> bool {
+    use ErrorKind::{ConnectionRefused, TimedOut, WouldBlock};
+    matches!(error.kind(), TimedOut | WouldBlock | ConnectionRefused)
+}
+
+/// Whether the thread with this folder in `/proc` runs, or waits for a processor or a disk.
+fn works(thread: &Path) -> bool {
+    let stat = std::fs::read_to_string(thread.join("stat")).unwrap_or_default();
+    stat.rsplit_once(") ").is_some_and(|(_, state)| state.starts_with(['R', 'D']))
+}
+
+fn moving_address(Installed { layout, host, .. }: &Installed) -> Option<IpAddr> {
+    (layout.address.is_some() && layout.has_edge(host)).then(|| layout.sip(host).ip())
+}
+
+/// Other errors, such as a lack of descriptors, say nothing about the address.
+fn lacks(ip: IpAddr) -> bool {
+    UdpSocket::bind((ip, 0)).is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable)
+}
+
+fn words_to_add(ip: IpAddr) -> String {
+    format!("address replace {ip} dev lo")
+}
+
+/// What the operator is told if the service may not give the host the moving address.
+pub(super) fn missing_address(installed: &Installed) -> Option<String> {
+    let ip = moving_address(installed)?;
+    lacks(ip).then(|| format!("it lacks the moving address: run `sudo ip {}`", words_to_add(ip)))
+}
