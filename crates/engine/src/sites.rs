@@ -75,7 +75,11 @@ impl Sites {
                 self.returning_since.or(Some(now)).filter(|_| !self.is_serving());
             self.start = start;
             let others = alive.into_iter().map(|(site, _)| site).filter(|site| *site != self.here);
-            self.alive = others.collect();
+            let before = std::mem::replace(&mut self.alive, others.collect());
+            // Calls that have begun during the doubt may have crossed until now.
+            if self.is_in_doubt() && before.iter().any(|site| !self.alive.contains(site)) {
+                self.in_doubt_since = Some(now);
+            }
             self.has_been_alone &= self.alive.is_empty();
             self.wakes_on_message = wakes_on_message;
             self.inbox = inbox;

@@ -96,6 +96,18 @@ fn a_call_from_before_the_doubt_is_spared_although_its_copy_was_never_acknowledg
 }
 
 #[test]
+fn a_call_from_between_two_silences_is_spared_although_the_doubt_never_ended() {
+    let mut home = World::at(HOME);
+    doubt(&mut home, true);
+    home.sites(&[BACKUP.0], &[BACKUP.0], 0);
+    answered(&mut home, "call");
+    home.advance(Duration::from_millis(600));
+    tell(&mut home, Condition::default());
+    home.advance(Duration::from_secs(1_900));
+    assert!(!names(&home.take(BOB)).contains(&"BYE".into()));
+}
+
+#[test]
 fn in_doubt_a_lost_call_gets_481_once_its_site_is_given_up() {
     let mut call = answered(&mut World::at(HOME), "lost");
     let flow = Some(Flow { edge: ([192, 0, 2, 9], 5070).into(), connection: None });
