@@ -53,6 +53,8 @@ pub struct Tier {
     own_engine: Option<EngineId>,
     /// The links that others dialled, and who that was, once they said Hello.
     accepted: BTreeMap<u64, Option<Dialler>>,
+    /// When the last ping came on each accepted link.
+    pinged_at: BTreeMap<u64, Instant>,
     engine_links: BTreeMap<EngineId, u64>,
     pub(crate) sites: SiteLinks,
     replica_wake_at: Instant,
@@ -90,6 +92,7 @@ impl Tier {
             is_expelled: false,
             own_engine,
             accepted: BTreeMap::new(),
+            pinged_at: BTreeMap::new(),
             engine_links: BTreeMap::new(),
             sites: SiteLinks::new(site, is_shared),
             loads: Loads::default(),
@@ -437,6 +440,7 @@ impl Tier {
         );
         self.replica = self.replica.reborn(now, replica);
         self.replica_wake_at = now;
+        self.pinged_at.clear();
         for link in std::mem::take(&mut self.accepted).into_keys() {
             pending.say(Output::Close(LinkId::Engine(link)));
         }

@@ -24,6 +24,14 @@ pub enum Input {
         /// The engine.
         engine: EngineId,
     },
+    /// As [`Self::EngineDown`], of an engine that had fallen silent before. No call that it was
+    /// given after that can be the cause.
+    EngineSilent {
+        /// The engine.
+        engine: EngineId,
+        /// When its sign of life was overdue.
+        since: Instant,
+    },
     /// A balancer's ping has said that it routes the calls of these homes to this site. It counts
     /// for two seconds: while such a home is silent, its applications' calls wake for deadlines.
     Routed {

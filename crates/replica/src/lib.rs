@@ -153,7 +153,11 @@ impl Replica {
             Input::EngineUp { engine } => self.partition.engine_up(engine),
             Input::EngineDown { engine } => {
                 self.view.forget_deferred(engine);
-                self.partition.engine_down(engine);
+                self.partition.engine_down(engine, Instant::NEVER);
+            }
+            Input::EngineSilent { engine, since } => {
+                self.view.forget_deferred(engine);
+                self.partition.engine_down(engine, since);
             }
             Input::Routed { engine, homes } => self.partition.cx_mut().note_routed(engine, &homes),
             Input::Heard { engine, homes } => self.partition.cx_mut().note_heard(engine, &homes),

@@ -50,6 +50,8 @@ pub(crate) enum Ending {
     Deleted,
     /// The holder's link broke.
     Broken,
+    /// The holder's link broke, and had been silent before the lock was granted.
+    Unreached,
     /// The holder did not renew.
     LeaseOver,
 }

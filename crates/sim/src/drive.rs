@@ -188,7 +188,9 @@ impl Witness<'_> {
             CoreInput::Engine(engine::Input::TierDown { replica }) => {
                 self.trace.note(now, format_args!("  e{me} lost r{replica}"));
             }
-            CoreInput::Replica(replica::Input::EngineDown { engine }) => {
+            CoreInput::Replica(
+                replica::Input::EngineDown { engine } | replica::Input::EngineSilent { engine, .. },
+            ) => {
                 self.trace.note(now, format_args!("  r{me} lost its link to e{engine}"));
                 self.watch.engine_gone(ReplicaId(me), *engine);
             }

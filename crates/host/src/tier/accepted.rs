@@ -1,6 +1,8 @@
 //! The links that engines and other replicas have dialled to this state process. Each counts when
 //! its Hello has come.
 
+use std::time::Duration;
+
 use replica::PeerNews;
 use site_gate::GateInput;
 use tier_protocol::PROTOCOL_VERSION;
@@ -11,6 +13,9 @@ use super::{Tier, map_frames};
 use crate::LOG;
 use crate::input_output::{LinkEvent, LinkId, Output};
 use crate::pending::Pending;
+
+/// An engine has missed a ping when it has sent none for so long.
+const OVERDUE_AFTER: Duration = Duration::from_millis(500);
 
 /// Who dialled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,9 +35,10 @@ impl Tier {
         match event {
             LinkEvent::Up { .. } => {
                 self.accepted.insert(link, None);
+                self.pinged_at.insert(link, now);
             }
             LinkEvent::Frame(frame) => self.take_frame(now, link, frame, pending),
-            LinkEvent::Down => self.lose(link, pending),
+            LinkEvent::Down => self.lose(now, link, pending),
             LinkEvent::Refused => debug_assert!(false, "nobody dialled"),
         }
     }
@@ -41,6 +47,7 @@ impl Tier {
         let Some(from) = self.accepted.get(&link) else { return };
         match (*from, frame) {
             (Some(_), TierFrame::Ping) => {
+                self.pinged_at.insert(link, now);
                 pending.say(Output::Tier(LinkId::Engine(link), TierFrame::Pong))
             }
             (None, TierFrame::Replica { replica, version, name, .. })
@@ -70,7 +77,7 @@ impl Tier {
             (None, TierFrame::Hello { role, name, version, dictionary, schema })
                 if version == PROTOCOL_VERSION =>
             {
-                self.admit_engine(link, (role, dictionary, schema), &name, pending);
+                self.admit_engine(now, link, (role, dictionary, schema), &name, pending);
             }
             (Some(Dialler::Engine(engine)), TierFrame::Command { partition: _, command }) => {
                 pending.for_replica(replica::Input::Command { engine, command });
@@ -94,24 +101,25 @@ impl Tier {
                     version,
                     "a link speaks another version of the protocol"
                 );
-                self.close(link, pending);
+                self.close(now, link, pending);
             }
             (_, _) => {
                 tracing::warn!(target: LOG, link, "an engine sent a message that is not due");
-                self.close(link, pending);
+                self.close(now, link, pending);
             }
         }
     }
 
     fn admit_engine(
         &mut self,
+        now: Instant,
         link: u64,
         (engine, dictionary, schema): (EngineId, u16, u32),
         name: &str,
         pending: &mut Pending,
     ) {
         if let Some(before) = self.engine_links.get(&engine).copied() {
-            self.close(before, pending);
+            self.close(now, before, pending);
         }
         self.accepted.insert(link, Some(Dialler::Engine(engine)));
         let mut tell = |frame| pending.say(Output::Tier(LinkId::Engine(link), frame));
@@ -127,16 +135,21 @@ impl Tier {
         pending.for_gate(GateInput::EngineUp { engine, dictionary, schema });
     }
 
-    fn close(&mut self, link: u64, pending: &mut Pending) {
+    fn close(&mut self, now: Instant, link: u64, pending: &mut Pending) {
         pending.say(Output::Close(LinkId::Engine(link)));
-        self.lose(link, pending);
+        self.lose(now, link, pending);
     }
 
-    fn lose(&mut self, link: u64, pending: &mut Pending) {
+    fn lose(&mut self, now: Instant, link: u64, pending: &mut Pending) {
+        let since = self.pinged_at.remove(&link).unwrap_or(now) + OVERDUE_AFTER;
         let Some(Some(Dialler::Engine(engine))) = self.accepted.remove(&link) else { return };
         self.engine_links.remove(&engine);
         tracing::warn!(target: LOG, %engine, "an engine is lost");
-        pending.for_replica(replica::Input::EngineDown { engine });
+        pending.for_replica(if since < now {
+            replica::Input::EngineSilent { engine, since }
+        } else {
+            replica::Input::EngineDown { engine }
+        });
         pending.for_gate(GateInput::EngineDown { engine });
     }
 }

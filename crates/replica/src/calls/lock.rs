@@ -225,10 +225,10 @@ impl Calls {
                 is_suspect
             }
             Ending::Deleted => false,
-            Ending::Broken | Ending::LeaseOver => {
+            Ending::Broken | Ending::Unreached | Ending::LeaseOver => {
                 // A put under it may still come to other members: no later lock has its token.
                 self.tokens += 1;
-                cx.counts.locks_broken += u64::from(ending == Ending::Broken);
+                cx.counts.locks_broken += u64::from(ending != Ending::LeaseOver);
                 cx.counts.leases_over += u64::from(ending == Ending::LeaseOver);
                 if !lock.has_put {
                     call.broken_locks = call.broken_locks.saturating_add(1);

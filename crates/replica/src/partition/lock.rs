@@ -105,7 +105,10 @@ impl Partition {
         }
         self.free(key);
         let forgets = self.cx.has(Planted::DueForgotten);
-        if forgets && ending == Ending::Broken && lock.cause == Cause::Due {
+        if forgets
+            && matches!(ending, Ending::Broken | Ending::Unreached)
+            && lock.cause == Cause::Due
+        {
             self.calls.disarm(key, Kind::Due);
         }
     }
@@ -163,7 +166,7 @@ impl Partition {
     }
 
     /// An engine's link broke: its locks end, its turns are forgotten.
-    pub(crate) fn engine_down(&mut self, engine: EngineId) {
+    pub(crate) fn engine_down(&mut self, engine: EngineId, silent_since: Instant) {
         if !self.calls.engine_down(engine) {
             return;
         }
@@ -171,7 +174,12 @@ impl Partition {
         // Other turns wait only for locked calls, and every locked call has a lease.
         for key in self.calls.locked() {
             if self.calls.forget_turns(key, engine) {
-                self.end_lock(key, Ending::Broken);
+                let last_expiry = silent_since + self.cx.config.pace.lock_lease;
+                let ending = match self.calls.get(key).and_then(Call::lock) {
+                    Some(lock) if lock.expires_at > last_expiry => Ending::Unreached,
+                    Some(_) | None => Ending::Broken,
+                };
+                self.end_lock(key, ending);
             }
         }
     }

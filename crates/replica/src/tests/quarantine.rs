@@ -203,6 +203,24 @@ fn a_call_that_is_condemned_when_its_timer_is_due_is_handed_to_be_ended() {
 }
 
 #[test]
+fn only_a_call_that_an_engine_had_before_it_fell_silent_gets_a_strike() {
+    let mut bench = Bench::new();
+    bench.turn(key(1), BOUNDARY, |record| record.header.deadline = Some(ms(1_000)));
+    bench.input(Input::EngineUp { engine: B });
+    bench.lock(A, key(2));
+    let since = bench.now + ms(500);
+    assert_eq!(grants(&bench.pass(ms(1_500))).len(), 1);
+    for engine in [A, B] {
+        bench.input(Input::EngineSilent { engine, since });
+    }
+    assert_eq!(bench.stats().counts.locks_broken, 3);
+    assert_eq!(bench.stats().counts.strikes, 1);
+    bench.pass(ms(5_000));
+    let granted = grants(bench.input(Input::EngineUp { engine: EngineId(3) }));
+    assert_eq!(granted[0].cause, Cause::Due);
+}
+
+#[test]
 fn a_lock_that_broke_after_a_put_is_no_strike() {
     let mut bench = Bench::new();
     let (token, _) = bench.lock(A, key(1));
