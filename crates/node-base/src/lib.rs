@@ -9,5 +9,6 @@ pub mod files;
 pub mod keyring;
 pub mod log;
 pub mod manager;
+pub mod mtu;
 pub mod usage;
 pub mod xml;

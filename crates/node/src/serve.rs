@@ -655,7 +655,10 @@ fn bind_udp(key: &str, address: SocketAddr, buffer: usize) -> Result<Udp, StartE
 }
 
 async fn bind_tcp(key: &str, address: SocketAddr) -> Result<TcpListener, StartError> {
-    TcpListener::bind(address).await.named(|| format!("`{key}`: TCP {address} cannot be bound"))
+    let bound = TcpListener::bind(address).await;
+    let listener = bound.named(|| format!("`{key}`: TCP {address} cannot be bound"))?;
+    node_base::mtu::clamp(&listener, address);
+    Ok(listener)
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Encrypts the frames between a balancer and its engines, one frame to a datagram.
+//! Encrypts the frames between a balancer and its engines.
 //!
 //! ```text
 //! balancer                          engine
@@ -10,10 +10,11 @@
 //!
 //! Nothing is retransmitted or put in order, so a lost datagram costs one frame and delays no ping.
 //! There are no timers: the balancer's pings drive everything. `noise` has the cryptography, and
-//! `peer` decides between encrypted and plain frames.
+//! `peer` decides between encrypted and plain frames. A long frame travels in `pieces`.
 
 mod noise;
 mod peer;
+mod pieces;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -94,13 +95,15 @@ impl Tunnels {
             self.peers.iter().map(|(at, it)| (at.to_string(), it.state().into())).collect();
         status.secret =
             Some(SecretStatus { frames, ..node_base::keyring::status(&self.shared.secret) });
-        let Counts { handshakes, unreadable, replayed, plain_refused, unsent } = self.shared.counts;
+        let Counts { handshakes, unreadable, replayed, plain_refused, unsent, incomplete } =
+            self.shared.counts;
         let counters = [
             ("frames_handshakes", handshakes),
             ("frames_unreadable", unreadable),
             ("frames_replayed", replayed),
             ("frames_plain_refused", plain_refused),
             ("frames_unsent", unsent),
+            ("frames_incomplete", incomplete),
         ];
         status.counters.extend(counters.map(|(name, count)| (name.to_owned(), count)));
     }

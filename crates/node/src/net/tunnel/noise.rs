@@ -15,6 +15,8 @@ use snow::types::{Cipher, Dh, Hash, Random};
 use snow::{Builder, Error, HandshakeState, StatelessTransportState};
 use vocab::SigningKey;
 
+use super::pieces::Joiner;
+
 const PROTOCOL: &str = "Noise_NNpsk0_25519_ChaChaPoly_SHA256";
 const PURPOSE: &[u8] = b"rehome frames 1";
 
@@ -31,6 +33,13 @@ const HANDSHAKE: usize = 32 + TAG;
 const DATA_HEADER: usize = 1 + ID + 8;
 /// What a UDP datagram over IPv4 holds.
 const DATAGRAM_MAX: usize = 65_507;
+/// The longest frame.
+pub(super) const FRAME_MAX: usize = DATAGRAM_MAX - DATA_HEADER - TAG;
+/// The longest content of a datagram that passes any link.
+pub(super) const PIECE_MAX: usize = node_base::mtu::DATAGRAM_BYTES - DATA_HEADER - TAG;
+/// An end that joins pieces says so by counting its nonces from here. Release 0.3 counts from zero
+/// and reads any nonce, but would refuse a handshake with a payload.
+pub(super) const JOINS_PIECES: u64 = 1 << 62;
 /// A datagram is read unless at least so many later ones have overtaken it.
 pub(super) const WINDOW: usize = 1024;
 
@@ -88,7 +97,14 @@ impl Half {
 
     fn into_session(self) -> Option<Session> {
         let (id, state) = (id_of(&self.hello)?, self.state.into_stateless_transport_mode().ok()?);
-        Some(Session { id, key: self.key, state, sent: 0, seen: vec![0; WINDOW].into() })
+        Some(Session {
+            id,
+            key: self.key,
+            state,
+            joiner: Joiner::default(),
+            sent: JOINS_PIECES,
+            seen: vec![0; WINDOW].into(),
+        })
     }
 }
 
@@ -96,8 +112,9 @@ pub(super) struct Session {
     pub(super) id: Id,
     pub(super) key: SigningKey,
     state: StatelessTransportState,
-    /// The nonce of the last datagram. The first one has 1.
-    sent: u64,
+    /// The nonce of the last datagram.
+    pub(super) sent: u64,
+    pub(super) joiner: Joiner,
     /// For each remainder by [`WINDOW`], the highest nonce that was read.
     seen: Box<[u64]>,
 }
@@ -120,7 +137,8 @@ impl Session {
         Some(datagram.into())
     }
 
-    pub(super) fn open(&mut self, datagram: &[u8]) -> Result<Bytes, Unread> {
+    /// Returns the nonce and the content.
+    pub(super) fn open(&mut self, datagram: &[u8]) -> Result<(u64, Bytes), Unread> {
         let parts = datagram.get(1 + ID..).and_then(<[u8]>::split_first_chunk);
         let (nonce, sealed) = parts.ok_or(Unread::Foreign)?;
         let (nonce, mut frame) = (u64::from_be_bytes(*nonce), vec![0; sealed.len()]);
@@ -131,7 +149,7 @@ impl Session {
             return Err(Unread::Replayed);
         }
         *seen = nonce;
-        Ok(frame.into())
+        Ok((nonce, frame.into()))
     }
 }
 

@@ -13,7 +13,10 @@ use bytes::Bytes;
 use node_base::keyring::accepts;
 use vocab::{Instant, TokenSecret};
 
-use super::noise::{DATA, HELLO, Half, LOST, Session, Unread, WELCOME, id_of};
+use super::noise::{
+    DATA, FRAME_MAX, HELLO, Half, JOINS_PIECES, LOST, PIECE_MAX, Session, Unread, WELCOME, id_of,
+};
+use super::pieces;
 
 /// The least time between two hellos, two new welcomes, or two `LOST`.
 const PACE: Duration = Duration::from_millis(20);
@@ -52,11 +55,14 @@ pub(super) struct Counts {
     pub(super) replayed: u64,
     pub(super) plain_refused: u64,
     pub(super) unsent: u64,
+    pub(super) incomplete: u64,
 }
 
 pub(super) struct Peer {
     address: SocketAddr,
     is_plain: bool,
+    /// The peer joins pieces, and a network may lie before it.
+    gets_pieces: bool,
     /// The first one is the newest, and sends.
     sessions: VecDeque<Session>,
     rekey_at: Instant,
@@ -86,6 +92,7 @@ impl Peer {
         Self {
             address,
             is_plain: !is_required && address.ip().is_loopback(),
+            gets_pieces: false,
             sessions: VecDeque::new(),
             rekey_at: Instant::NEVER,
             begun: None,
@@ -124,6 +131,10 @@ impl Peer {
             self.before_ping(now, &frame, shared);
         }
         if let Some(session) = self.sessions.front_mut() {
+            if self.gets_pieces && frame.len() > PIECE_MAX && frame.len() <= FRAME_MAX {
+                let sealed = pieces::cut(&frame, PIECE_MAX).filter_map(|it| session.seal(&it));
+                return shared.out.extend(sealed.map(|datagram| (self.address, datagram)));
+            }
             match session.seal(&frame) {
                 Some(datagram) => shared.out.push((self.address, datagram)),
                 None => shared.counts.unsent += 1,
@@ -220,9 +231,12 @@ impl Peer {
             None => self.confirm(now, data, shared),
         };
         match opened {
-            Ok(frame) => {
+            Ok((nonce, content)) => {
                 (self.heard_at, self.unanswered_since) = (Some(now), None);
-                return Some(frame).filter(|frame| !frame.is_empty());
+                self.gets_pieces = nonce > JOINS_PIECES && !self.address.ip().is_loopback();
+                let session = self.sessions.iter_mut().find(|it| Some(it.id) == id_of(data))?;
+                let frame = session.joiner.take(nonce, content, &mut shared.counts.incomplete);
+                return frame.filter(|frame| !frame.is_empty());
             }
             Err(Unread::Replayed) => shared.counts.replayed += 1,
             Err(Unread::Foreign) => {
@@ -234,13 +248,18 @@ impl Peer {
     }
 
     /// Opens the first data of a session that this engine has welcomed.
-    fn confirm(&mut self, now: Instant, data: &[u8], shared: &mut Shared) -> Result<Bytes, Unread> {
+    fn confirm(
+        &mut self,
+        now: Instant,
+        data: &[u8],
+        shared: &mut Shared,
+    ) -> Result<(u64, Bytes), Unread> {
         let at = self.welcomed.iter().position(|(it, _)| Some(it.id) == id_of(data));
         let at = at.ok_or(Unread::Foreign)?;
-        let frame = self.welcomed[at].0.open(data)?;
+        let opened = self.welcomed[at].0.open(data)?;
         let (session, _) = self.welcomed.remove(at).ok_or(Unread::Foreign)?;
         self.establish(now, session, shared);
-        Ok(frame)
+        Ok(opened)
     }
 
     fn establish(&mut self, now: Instant, session: Session, shared: &mut Shared) {

@@ -260,3 +260,59 @@ fn frames_that_cannot_leave_are_counted() {
     }
     assert_eq!((pair.messages, pair.end(ENGINE).shared.counts.unsent), (HELD_MAX + 1, 2));
 }
+
+fn long_frame(length: usize) -> Bytes {
+    (b'A'..=b'Z').cycle().take(length).collect()
+}
+
+/// The datagrams in which an end sends a frame.
+fn sealed(pair: &mut Pair, from: usize, frame: Bytes) -> Vec<Bytes> {
+    let Pair { now, peer, .. } = *pair;
+    pair.end(from).seal(now, peer, frame);
+    pair.end(from).shared.out.drain(..).map(|(_, datagram)| datagram).collect()
+}
+
+fn opened(pair: &mut Pair, at: usize, datagrams: &[Bytes]) -> Vec<Bytes> {
+    let Pair { now, peer, .. } = *pair;
+    datagrams.iter().filter_map(|it| pair.end(at).open(now, peer, it.clone())).collect()
+}
+
+#[test]
+fn a_long_frame_needs_no_ip_fragment_and_its_pieces_may_come_in_any_order() {
+    let mut pair = Pair::far(true);
+    assert!(pair.round());
+    for from in [BALANCER, ENGINE] {
+        for frame in (1_190..1_210).chain([2_392, 2_393, 65_474]).map(long_frame) {
+            let mut datagrams = sealed(&mut pair, from, frame.clone());
+            assert!(datagrams.iter().all(|it| it.len() <= 1_232));
+            datagrams.reverse();
+            datagrams.extend(datagrams.clone());
+            assert_eq!(opened(&mut pair, 1 - from, &datagrams), [frame]);
+        }
+    }
+}
+
+#[test]
+fn a_lost_piece_costs_only_its_frame() {
+    let mut pair = Pair::far(true);
+    assert!(pair.round());
+    for _ in 0..pieces::INCOMPLETE_MAX + 2 {
+        let datagrams = sealed(&mut pair, ENGINE, long_frame(3_000));
+        assert!(opened(&mut pair, BALANCER, &datagrams[1..]).is_empty());
+    }
+    assert_eq!(pair.end(BALANCER).shared.counts.incomplete, 2);
+    let datagrams = sealed(&mut pair, ENGINE, long_frame(3_001));
+    assert_eq!(opened(&mut pair, BALANCER, &datagrams), [long_frame(3_001)]);
+}
+
+#[test]
+fn an_end_that_counts_its_nonces_from_one_gets_whole_frames() {
+    let mut pair = Pair::far(true);
+    pair.loses = Box::new(|_, _| true);
+    let half = noise::Half::begin(*pair.secret(BALANCER).current()).unwrap();
+    pair.arrive(ENGINE, half.hello.clone());
+    let mut older = half.finish(&pair.wire[0].1).unwrap();
+    older.sent = 0;
+    pair.arrive(ENGINE, older.seal(&[]).unwrap());
+    assert_eq!(sealed(&mut pair, ENGINE, long_frame(3_000)).len(), 1);
+}
