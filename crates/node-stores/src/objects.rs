@@ -17,6 +17,7 @@ mod remote;
 mod s3;
 mod server;
 pub mod service;
+mod stand_in;
 pub mod tls;
 mod volume;
 
@@ -30,7 +31,7 @@ use node_clients::failure::Failure;
 use node_config::Config;
 use node_config::sections::storage::Section;
 
-use channel::Credentials;
+use channel::{Answer, Credentials, Request};
 pub use object::{OBJECT_BYTES_MAX, Object, Page};
 use remote::Remote;
 use s3::S3;
@@ -48,9 +49,24 @@ pub struct Storage(Backend);
 
 #[derive(Clone)]
 enum Backend {
+    Folder(Keeper),
+    S3(Arc<S3>),
+}
+
+/// Who has the folder.
+#[derive(Clone)]
+enum Keeper {
     Here(Arc<Volume>),
     Remote(Arc<Remote>),
-    S3(Arc<S3>),
+}
+
+impl Keeper {
+    async fn ask(&self, request: &Request, content: Bytes) -> Result<(Answer, Bytes), Failure> {
+        match self {
+            Self::Here(volume) => stand_in::answer(volume, request, content).await,
+            Self::Remote(remote) => remote.ask(request, &content).await,
+        }
+    }
 }
 
 /// How the folder of this process does, if it has one.
@@ -74,11 +90,12 @@ impl Storage {
             return Ok(Self(Backend::S3(Arc::new(S3::new(bucket)?))));
         }
         let Some(path) = &section.folder else {
-            return Ok(Self(Backend::Remote(Arc::new(Remote::new(&section.servers, secret)))));
+            let remote = Arc::new(Remote::new(&section.servers, secret));
+            return Ok(Self(Backend::Folder(Keeper::Remote(remote))));
         };
         let mut volumes = VOLUMES.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(volume) = volumes.get(path).and_then(Weak::upgrade) {
-            return Ok(Self(Backend::Here(volume)));
+            return Ok(Self(Backend::Folder(Keeper::Here(volume))));
         }
         let volume = Volume::start(path, section, secret.clone())
             .map_err(|error| format!("`storage.folder` {}: {error}", path.display()))?;
@@ -88,10 +105,10 @@ impl Storage {
             })?;
         }
         volumes.insert(path.clone(), Arc::downgrade(&volume));
-        Ok(Self(Backend::Here(volume)))
+        Ok(Self(Backend::Folder(Keeper::Here(volume))))
     }
 
-    /// Returns when the object is on the disks of both sites, or of one while the other is away.
+    /// Returns when the object is on the disks of both sites, or of one while the other fails.
     pub async fn put(&self, key: &str, content: Bytes) -> Result<(), Failure> {
         object::check_key(key)?;
         if content.len() > OBJECT_BYTES_MAX {
@@ -99,8 +116,10 @@ impl Storage {
             return Err(Failure::Rejected(why));
         }
         match &self.0 {
-            Backend::Here(volume) => volume.change(key, Some(content)).await,
-            Backend::Remote(remote) => remote.put(key, content).await,
+            Backend::Folder(keeper) => {
+                let request = Request::Put { key: key.into(), is_passed_on: false };
+                keeper.ask(&request, content).await.map(drop)
+            }
             Backend::S3(bucket) => bucket.put(key, content).await,
         }
     }
@@ -109,8 +128,11 @@ impl Storage {
     pub async fn get(&self, key: &str) -> Result<Option<Bytes>, Failure> {
         object::check_key(key)?;
         match &self.0 {
-            Backend::Here(volume) => volume.get(key).await,
-            Backend::Remote(remote) => remote.get(key).await,
+            Backend::Folder(keeper) => {
+                let request = Request::Get { key: key.into(), is_passed_on: false };
+                let (answer, content) = keeper.ask(&request, Bytes::new()).await?;
+                Ok(matches!(answer, Answer::Done).then_some(content))
+            }
             Backend::S3(bucket) => bucket.get(key).await,
         }
     }
@@ -118,8 +140,17 @@ impl Storage {
     /// The first objects whose keys begin with `prefix` and are greater than `after`.
     pub(crate) async fn list(&self, prefix: &str, after: &str) -> Result<Page, Failure> {
         match &self.0 {
-            Backend::Here(volume) => Ok(volume.folder.list(prefix, after)),
-            Backend::Remote(remote) => remote.list(prefix, after).await,
+            Backend::Folder(keeper) => {
+                let request = Request::List {
+                    prefix: prefix.into(),
+                    after: after.into(),
+                    is_passed_on: false,
+                };
+                match keeper.ask(&request, Bytes::new()).await?.0 {
+                    Answer::Page(page) => Ok(page),
+                    other => Err(Failure::Silent(format!("a list was answered with {other:?}"))),
+                }
+            }
             Backend::S3(bucket) => bucket.list(prefix, after).await,
         }
     }
@@ -141,8 +172,10 @@ impl Storage {
     pub async fn delete(&self, key: &str) -> Result<(), Failure> {
         object::check_key(key)?;
         match &self.0 {
-            Backend::Here(volume) => volume.change(key, None).await,
-            Backend::Remote(remote) => remote.delete(key).await,
+            Backend::Folder(keeper) => {
+                let request = Request::Delete { key: key.into(), is_passed_on: false };
+                keeper.ask(&request, Bytes::new()).await.map(drop)
+            }
             Backend::S3(bucket) => bucket.delete(key).await,
         }
     }

@@ -29,16 +29,54 @@ const GREET_WITHIN: Duration = Duration::from_secs(3);
 /// For each piece, and so also for the disks before an answer.
 const PIECE_WITHIN: Duration = Duration::from_secs(15);
 
-/// What a volume is asked. `Offer` and `Copy` come from its mirror.
-#[derive(Debug, Serialize, Deserialize)]
+/// What a volume is asked. `Offer` and `Copy` come from its mirror, and so does a request that
+/// `is_passed_on` because the disk there is bad.
+#[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Request {
-    Put { key: String },
-    Get { key: String },
-    List { prefix: String, after: String },
-    Delete { key: String },
-    Offer { versions: Vec<(String, Version)> },
-    Copy { key: String, version: Version },
+    Put {
+        key: String,
+        #[serde(default)]
+        is_passed_on: bool,
+    },
+    Get {
+        key: String,
+        #[serde(default)]
+        is_passed_on: bool,
+    },
+    List {
+        prefix: String,
+        after: String,
+        #[serde(default)]
+        is_passed_on: bool,
+    },
+    Delete {
+        key: String,
+        #[serde(default)]
+        is_passed_on: bool,
+    },
+    Offer {
+        versions: Vec<(String, Version)>,
+    },
+    Copy {
+        key: String,
+        version: Version,
+    },
+}
+
+impl Request {
+    /// The same request for the mirror, unless it has come from there.
+    pub(super) fn passed_on(&self) -> Option<Self> {
+        let mut request = self.clone();
+        let is_of_mirror = match &mut request {
+            Self::Put { is_passed_on, .. }
+            | Self::Get { is_passed_on, .. }
+            | Self::List { is_passed_on, .. }
+            | Self::Delete { is_passed_on, .. } => std::mem::replace(is_passed_on, true),
+            Self::Offer { .. } | Self::Copy { .. } => true,
+        };
+        (!is_of_mirror).then_some(request)
+    }
 }
 
 /// What it answers.

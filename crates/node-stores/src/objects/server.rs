@@ -10,7 +10,7 @@ use node_clients::failure::Failure;
 use tokio::net::TcpListener;
 use tokio::task::{AbortHandle, JoinSet};
 
-use super::channel::{Answer, Channel, Credentials, Request};
+use super::channel::{Answer, Channel, Credentials};
 use super::volume::Volume;
 
 /// Connections that have yet to prove the secret. The oldest one gives way to a new one.
@@ -26,6 +26,7 @@ pub(super) fn start(
     secret: Credentials,
 ) -> io::Result<()> {
     let listener = std::net::TcpListener::bind(address)?;
+    node_base::mtu::clamp(&listener, address);
     listener.set_nonblocking(true)?;
     let listener = TcpListener::from_std(listener)?;
     volume.state().tasks.spawn(listen(listener, Arc::downgrade(volume), secret));
@@ -66,21 +67,9 @@ async fn listen(listener: TcpListener, volume: Weak<Volume>, secret: Credentials
 
 async fn serve(mut channel: Channel, volume: Arc<Volume>) -> io::Result<()> {
     let (request, content) = channel.receive().await?;
-    let done = |()| Answer::Done;
-    let answer = match request {
-        Request::Get { key } => match volume.get(&key).await {
-            Ok(Some(content)) => return channel.send(&Answer::Done, &content).await,
-            absent => absent.map(|_| Answer::Absent),
-        },
-        Request::Put { key } => volume.change(&key, Some(content)).await.map(done),
-        Request::Delete { key } => volume.change(&key, None).await.map(done),
-        Request::List { prefix, after } => Ok(Answer::Page(volume.folder.list(&prefix, &after))),
-        Request::Offer { versions } => Ok(volume.wanted(&versions)),
-        Request::Copy { key, version } => volume.take(key, version, content).await.map(done),
-    };
-    let answer = answer.unwrap_or_else(|failure| match failure {
-        Failure::Rejected(why) => Answer::Rejected(why),
-        Failure::Silent(why) => Answer::Failed(why),
-    });
-    channel.send(&answer, &[]).await
+    match super::stand_in::answer(&volume, &request, content).await {
+        Ok((answer, content)) => channel.send(&answer, &content).await,
+        Err(Failure::Rejected(why)) => channel.send(&Answer::Rejected(why), &[]).await,
+        Err(Failure::Silent(why)) => channel.send(&Answer::Failed(why), &[]).await,
+    }
 }

@@ -39,7 +39,7 @@ fn through(servers: impl IntoIterator<Item = SocketAddr>, secret: [u8; 32]) -> S
 }
 
 fn volume(storage: &Storage) -> &Arc<Volume> {
-    let Backend::Here(volume) = &storage.0 else { panic!("it has no folder") };
+    let Backend::Folder(Keeper::Here(volume)) = &storage.0 else { panic!("it has no folder") };
     volume
 }
 
@@ -194,9 +194,10 @@ async fn a_folder_takes_nothing_beyond_its_bounds_or_outside_itself() {
     let version = folder::Version { ms: 1, is_deleted: false, bytes: 0 };
     for key in ["../outside", &outside, "", ".lock", "a//c", "a,c", "a", "a/b/c", &"x".repeat(256)]
     {
-        for request in
-            [Request::Put { key: key.into() }, Request::Copy { key: key.into(), version }]
-        {
+        for request in [
+            Request::Put { key: key.into(), is_passed_on: false },
+            Request::Copy { key: key.into(), version },
+        ] {
             let answer =
                 channel::ask(section.listen.unwrap(), &knowing(SECRET), &request, &[]).await;
             assert!(matches!(answer, Err(Failure::Rejected(_))), "{request:?}: {answer:?}");
@@ -252,8 +253,13 @@ async fn ends_that_are_one_step_of_a_rotation_apart_agree_and_no_others() {
         server.keyring.set(secret);
         for (here, secret) in node_base::keyring::rotation().into_iter().enumerate() {
             client.keyring.set(secret);
-            let asked =
-                channel::ask(address, &client, &Request::Get { key: "a".into() }, &[]).await;
+            let asked = channel::ask(
+                address,
+                &client,
+                &Request::Get { key: "a".into(), is_passed_on: false },
+                &[],
+            )
+            .await;
             assert_eq!(asked.is_ok(), here.abs_diff(there) <= 1, "{here} asks {there}: {asked:?}");
         }
         let older = Legacy::greet(TcpStream::connect(address).await.unwrap(), &SECRET, true).await;
@@ -273,10 +279,47 @@ async fn an_older_server_is_asked_in_its_own_way_unless_tls_is_required() {
             channel.send(&Answer::Done, &content).await.unwrap();
         }
     });
-    let (request, content) = (Request::Put { key: "a".into() }, vec![5; 100_000]);
+    let (request, content) =
+        (Request::Put { key: "a".into(), is_passed_on: false }, vec![5; 100_000]);
     let (_, echo) = channel::ask(address, &knowing(SECRET), &request, &content).await.unwrap();
     assert_eq!(echo, content);
     let strict = Credentials { requires_tls: true, ..knowing(SECRET) };
     let refused = channel::ask(address, &strict, &request, &[]).await.unwrap_err();
     assert!(refused.to_string().contains("no TLS"), "{refused}");
+}
+
+#[tokio::test]
+async fn the_mirror_stands_in_for_a_disk_that_fails_or_hangs() {
+    let scratch = Scratch::in_memory("storage-stand-in");
+    let sections = pair(&scratch, 40);
+    let bad = start(&sections[0]).await;
+    let good = start(&sections[1]).await;
+    let tap = through(sections[0].listen, SECRET);
+    let keeps = async |key: &str| {
+        tap.put(key, "message".into()).await.unwrap();
+        assert_eq!(volume(&bad).folder.version(key), None);
+        assert_eq!(bad.list_all(key).await.unwrap().len(), 1);
+        assert_eq!(bad.get(key).await, Ok(Some("message".into())));
+    };
+    agreed([&bad, &good], 0).await;
+
+    let (release, released) = std::sync::mpsc::channel::<()>();
+    let hang = volume(&bad).on_disk(move |_| Ok(released.recv()));
+    let meanwhile = async {
+        keeps("hung").await;
+        drop(release);
+    };
+    tokio::join!(hang, meanwhile).0.unwrap().unwrap_err();
+    agreed([&bad, &good], 1).await;
+
+    let rename = |from, to| fs::rename(scratch.path().join(from), scratch.path().join(to)).unwrap();
+    rename("0", "0.away");
+    keeps("failed").await;
+    rename("0.away", "0");
+    agreed([&bad, &good], 2).await;
+
+    rename("0", "0.away");
+    rename("1", "1.away");
+    assert!(tap.put("nowhere", Bytes::new()).await.is_err());
+    assert_eq!(volume(&good).status().turned_away, 0, "a request went round in circles");
 }

@@ -9,7 +9,7 @@ use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use admin_api::StorageStatus;
 use bytes::Bytes;
@@ -24,6 +24,12 @@ use super::folder::{Folder, Version};
 use super::object::{PAGE_MAX, check_key};
 
 const OFFER_EVERY: Duration = Duration::from_secs(1);
+/// A disk hangs when one piece of work has taken so long.
+const HANGS_AFTER: Duration = Duration::from_secs(2);
+/// A failure of the disk counts for so long. The mirror's copies try it again each second.
+const FAILS_FOR: Duration = Duration::from_secs(3);
+/// A change waits so long for its copy, and a millisecond more for each kilobyte.
+const COPY_WITHIN: Duration = Duration::from_secs(3);
 /// A deletion that the mirror has is remembered for this long, since a copy may still be under way.
 const DELETIONS_FOR_MS: u64 = 3_600_000;
 
@@ -46,6 +52,9 @@ pub(super) struct State {
     mirror_life: [u8; 16],
     /// Why the last request to the mirror had no answer.
     mirror_trouble: Option<String>,
+    /// When the last work on the disk has begun, and when the disk has last failed.
+    work_began_at: Option<Instant>,
+    failed_at: Option<Instant>,
     full: u64,
     failed: u64,
     pub(super) turned_away: u64,
@@ -79,6 +88,9 @@ impl Volume {
     pub(super) async fn change(&self, key: &str, content: Option<Bytes>) -> Result<(), Failure> {
         check_key(key)?;
         let (name, bytes_max, objects_max) = (key.to_owned(), self.bytes_max, self.objects_max);
+        let kilobytes = content.as_ref().map_or(0, |content| content.len() as u64 / 1_000);
+        // A change that has waited for the disk must not undo what was ordered meanwhile.
+        let ordered_ms = wall_time().0;
         self.on_disk(move |folder| {
             let (is_deleted, content) = (content.is_none(), content.unwrap_or_default());
             let (before, bytes, has) =
@@ -94,13 +106,14 @@ impl Volume {
                 return Err(io::Error::new(ErrorKind::QuotaExceeded, why));
             }
             // A change wins over what it replaces, whatever the clock of the other site said.
-            let ms = wall_time().0.max(before.map_or(0, |before| before.ms + 1));
+            let ms = ordered_ms.max(before.map_or(0, |before| before.ms + 1));
             folder.write(&name, Version { ms, is_deleted, bytes }, &content)
         })
         .await?;
-        if self.mirror.is_some() && self.state().mirror_trouble.is_none() {
+        if self.has_good_mirror() {
             // If it fails, the change stays at risk and is offered later.
-            drop(self.copy(key).await);
+            let patience = COPY_WITHIN + Duration::from_millis(kilobytes);
+            drop(tokio::time::timeout(patience, self.copy(key)).await);
         }
         Ok(())
     }
@@ -108,6 +121,27 @@ impl Volume {
     pub(super) async fn get(&self, key: &str) -> Result<Option<Bytes>, Failure> {
         let found = self.read(key).await?.filter(|(version, _)| !version.is_deleted);
         Ok(found.map(|(_, content)| content.into()))
+    }
+
+    /// Whether the disk hangs, or has just been full or failed.
+    pub(super) fn has_bad_disk(&self) -> bool {
+        let state = self.state();
+        let is_long_ago = state.work_began_at.is_some_and(|at| at.elapsed() >= HANGS_AFTER);
+        let hangs = is_long_ago && self.disk.try_lock().is_err();
+        hangs || state.failed_at.is_some_and(|at| at.elapsed() < FAILS_FOR)
+    }
+
+    pub(super) fn has_good_mirror(&self) -> bool {
+        self.mirror.is_some() && self.state().mirror_trouble.is_none()
+    }
+
+    /// The mirror's answer to a request, if there is a mirror and it succeeds.
+    pub(super) async fn pass_on(
+        &self,
+        request: &Request,
+        content: &[u8],
+    ) -> Option<(Answer, Bytes)> {
+        channel::ask(self.mirror?, &self.secret, request, content).await.ok()
     }
 
     /// Answers an offer of the mirror.
@@ -200,11 +234,12 @@ impl Volume {
         answer
     }
 
-    async fn on_disk<T: Send + 'static>(
+    pub(super) async fn on_disk<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Folder) -> io::Result<T> + Send + 'static,
     ) -> Result<T, Failure> {
         let (turn, folder) = (self.disk.clone().lock_owned().await, self.folder.clone());
+        self.state().work_began_at = Some(Instant::now());
         let done = tokio::task::spawn_blocking(move || {
             let _turn = turn;
             work(&folder)
@@ -226,6 +261,10 @@ impl Volume {
                 Failure::Silent(format!("the disk of `storage.folder` fails: {error}"))
             }
         };
+        // The configured bounds are no fault of the disk, and the mirror must not lift them.
+        if error.raw_os_error().is_some() {
+            self.state().failed_at = Some(Instant::now());
+        }
         if let Some(left_out) = self.failed_log.admit() {
             tracing::error!(left_out, "{failure}");
         }
