@@ -100,7 +100,7 @@ fn keep_files(home: &Home, name: &str, compiled: &Compiled, supervisor: &Supervi
     let last = serde_json::from_str(&home.read(install::INSTALLED)?).about(install::INSTALLED)?;
     let installed = install_from(home, &store, &store.settings()?, compiled)
         .or_else(|_| install_from(home, &store, &last, compiled))?;
-    server::start(home, &installed)?;
+    server::start(home, &installed, supervisor.unstored.clone())?;
     supervisor.reload(&installed)?;
     let peers = Peers::default();
     peers.follow(home, &installed);

@@ -4,6 +4,7 @@
 //! running process. Whoever follows the changes asks for those behind a position.
 
 mod settings;
+pub mod unstored;
 
 use std::hash::{BuildHasher as _, RandomState};
 use std::path::{Path, PathBuf};

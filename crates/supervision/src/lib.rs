@@ -94,6 +94,8 @@ pub enum Answer {
     Silent,
     /// No answer came, but the process computes, or waits for a processor or a disk.
     Busy,
+    /// No answer came, and the process has used up its file descriptors.
+    Exhausted,
     /// The probe itself has failed for this reason, which is no sign of a hang.
     Unknown(String),
 }

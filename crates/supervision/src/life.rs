@@ -145,12 +145,17 @@ impl Life {
                 run.active_at = now;
             }
             Answer::Busy => run.active_at = now,
-            Answer::Silent => {}
+            Answer::Silent | Answer::Exhausted => {}
         }
-        if !run.hangs(now) {
+        // A process without descriptors still attracts calls, and can give them no relay.
+        let cause = if *answer == Answer::Exhausted && run.is_silent(now) {
+            "has run out of open files (`LimitNOFILE=`), and was killed"
+        } else if run.hangs(now) {
+            "has hung, and was killed"
+        } else {
             return None;
-        }
-        self.fail(now, "has hung, and was killed".into());
+        };
+        self.fail(now, cause.into());
         self.phase = Phase::Killed;
         Some(Output::Kill(self.program))
     }

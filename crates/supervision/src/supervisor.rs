@@ -138,7 +138,7 @@ impl Supervisor {
             (Answer::Unready(why), _) | (Answer::Unknown(why), Edge::Unready(_)) => {
                 self.edge = Edge::Unready(why);
             }
-            (Answer::Silent | Answer::Busy | Answer::Unknown(_), _) => {}
+            (Answer::Silent | Answer::Busy | Answer::Exhausted | Answer::Unknown(_), _) => {}
         }
     }
 
@@ -151,7 +151,11 @@ impl Supervisor {
             Answer::Unready(_) | Answer::Silent if self.session == Session::Up => {
                 self.session = Session::Down;
             }
-            Answer::Unready(_) | Answer::Silent | Answer::Busy | Answer::Unknown(_) => {}
+            Answer::Unready(_)
+            | Answer::Silent
+            | Answer::Busy
+            | Answer::Exhausted
+            | Answer::Unknown(_) => {}
         }
     }
 

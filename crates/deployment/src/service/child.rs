@@ -74,7 +74,7 @@ impl Child {
         let (probes, orders) = mpsc::channel();
         let (sender, reports) = mpsc::channel();
         let reporter = Reporter { reports: sender.clone(), supervisor: thread::current() };
-        command.env_remove("NOTIFY_SOCKET").stdin(Stdio::null()).stderr(Stdio::piped());
+        command.env_remove("NOTIFY_SOCKET").stderr(Stdio::piped());
         let attend = move || attend(program, command, &probe, orders, &reporter);
         if let Err(error) = thread::Builder::new().spawn(attend) {
             drop(sender.send(Report::Started(Err(error))));

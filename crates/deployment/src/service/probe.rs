@@ -85,6 +85,7 @@ impl Probe {
         match asked {
             Ok(answer) => answer,
             Err(error) if !is_silence(&error) => Answer::Unknown(error.to_string()),
+            Err(_) if free_descriptors(pid) == Some(0) => Answer::Exhausted,
             Err(_) if self.is_busy(pid) => Answer::Busy,
             Err(_) => Answer::Silent,
         }
@@ -194,6 +195,14 @@ fn is_silence(error: &io::Error) -> bool {
 fn works(thread: &Path) -> bool {
     let stat = std::fs::read_to_string(thread.join("stat")).unwrap_or_default();
     stat.rsplit_once(") ").is_some_and(|(_, state)| state.starts_with(['R', 'D']))
+}
+
+fn free_descriptors(pid: u32) -> Option<usize> {
+    let limits = std::fs::read_to_string(format!("/proc/{pid}/limits")).ok()?;
+    let (_, figures) = limits.split_once("Max open files")?;
+    let limit: usize = figures.split_whitespace().next()?.parse().ok()?;
+    let open = std::fs::read_dir(format!("/proc/{pid}/fd")).ok()?.count();
+    Some(limit.saturating_sub(open))
 }
 
 fn moving_address(Installed { layout, host, .. }: &Installed) -> Option<IpAddr> {

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use node_base::log::limiter::LogLimiter;
 use node_config::source::applied::digest;
+use node_stores::directory::unstored::Outbox;
 use node_stores::directory::{MESSAGE_BYTES_MAX, Store};
 use serde_json::{Value, json};
 
@@ -21,9 +22,10 @@ use crate::{About as _, Outcome, drill, identity, now_s};
 /// Connections that have proven nothing. The oldest makes room, so they keep no host out.
 const STRANGERS_MAX: usize = 64;
 
-pub(super) fn start(home: &Home, installed: &Installed) -> Outcome {
+pub(super) fn start(home: &Home, installed: &Installed, unstored: Arc<Outbox>) -> Outcome {
     let address = installed.layout.at(&installed.host, port::SERVICE);
     let listener = TcpListener::bind(address).about(format!("TCP {address} cannot be bound"))?;
+    node_base::mtu::clamp(&listener, address);
     let (home, log) = (home.clone(), LogLimiter::default());
     let mut strangers: VecDeque<Weak<TcpStream>> = VecDeque::new();
     std::thread::spawn(move || {
@@ -44,11 +46,12 @@ pub(super) fn start(home: &Home, installed: &Installed) -> Outcome {
                 }
             }
             let (handle, home) = (Arc::new(handle), home.clone());
+            let unstored = unstored.clone();
             strangers.push_back(Arc::downgrade(&handle));
             // The other end reports a failure, and tries again.
             drop(
                 std::thread::Builder::new()
-                    .spawn(move || drop(converse(&home, stream, Some(handle)))),
+                    .spawn(move || drop(converse(&home, &unstored, stream, Some(handle)))),
             );
         }
     });
@@ -57,6 +60,7 @@ pub(super) fn start(home: &Home, installed: &Installed) -> Outcome {
 
 fn converse(
     home: &Home,
+    unstored: &Outbox,
     stream: TcpStream,
     mut as_stranger: Option<Arc<TcpStream>>,
 ) -> Result<(), Box<dyn std::error::Error>> {
@@ -65,14 +69,14 @@ fn converse(
         let bytes_max =
             as_stranger.as_ref().map_or(MESSAGE_BYTES_MAX, |_| link::STRANGER_BYTES_MAX);
         let (token, request): (String, Request) = link::receive(&mut stream, bytes_max)?;
-        let reply = answer(home, &store, &token, &request);
+        let reply = answer(home, &store, unstored, &token, &request);
         link::send(&mut stream, &reply)?;
         reply?;
         as_stranger = None;
         if let Request::Tunnel { is_http } = request {
             let layout = Layout::of(&store.settings()?)?;
             let own = layout.host(&home.name()?)?;
-            let counts = || answer(home, &store, &token, &request).is_ok();
+            let counts = || answer(home, &store, unstored, &token, &request).is_ok();
             return Ok(tunnel::far_end(
                 &mut stream,
                 layout.relay(own, own.site),
@@ -83,7 +87,13 @@ fn converse(
     }
 }
 
-fn answer(home: &Home, store: &Store, token: &str, request: &Request) -> Outcome<Value> {
+fn answer(
+    home: &Home,
+    store: &Store,
+    unstored: &Outbox,
+    token: &str,
+    request: &Request,
+) -> Outcome<Value> {
     match request {
         Request::Greet => {
             let (name, layout) =
@@ -96,7 +106,8 @@ fn answer(home: &Home, store: &Store, token: &str, request: &Request) -> Outcome
             Err("it has not heard yet that this host has joined".into())
         }
         Request::Sync(heard) => {
-            store.merge(heard).and_then(|()| Ok(json!(store.offer(Some(heard))?)))
+            store.merge(heard).inspect_err(|_| unstored.send(&heard.entries))?;
+            Ok(json!(store.offer(Some(heard))?))
         }
         Request::Tunnel { .. } => Ok(Value::Null),
         Request::Drill(call) => drill::call::make(home, store, call).map(Into::into),

@@ -6,12 +6,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use nix::sys::signal::Signal;
 use node_base::clock::Clock;
 use node_config::live::values::Values;
+use node_stores::directory::unstored::Outbox;
 use supervision::{Input, Output, Problem, Program};
 
 use super::child::Child;
@@ -25,6 +26,8 @@ pub(super) struct Supervisor {
     home: Home,
     /// This program, as it was found before an upgrade replaced it.
     own: PathBuf,
+    /// The way to the process that has the engine.
+    pub(super) unstored: Arc<Outbox>,
     shared: Mutex<Shared>,
 }
 
@@ -68,7 +71,8 @@ impl Supervisor {
             processes: BTreeMap::new(),
             is_ending: false,
         };
-        Ok(Self { home: home.clone(), own, shared: Mutex::new(shared) })
+        let unstored = Arc::new(Outbox::new().about("a pair of sockets")?);
+        Ok(Self { home: home.clone(), own, unstored, shared: Mutex::new(shared) })
     }
 
     fn lock(&self) -> MutexGuard<'_, Shared> {
@@ -98,7 +102,7 @@ impl Supervisor {
         match output {
             Output::Start(program) => {
                 let (started_with, probe) = shared.next[&program].clone();
-                let child = Child::start(program, self.command(program), probe);
+                let child = Child::start(program, self.command(program, &started_with), probe);
                 let process = Process { child, started_with, freshness: Freshness::Current };
                 shared.processes.insert(program, process);
             }
@@ -111,9 +115,14 @@ impl Supervisor {
         }
     }
 
-    fn command(&self, program: Program) -> Command {
+    fn command(&self, program: Program, installed: &Installed) -> Command {
         let mut command = Command::new(&self.own);
-        command.args(["child", "--"]);
+        command.args(["child", "--"]).stdin(Stdio::null());
+        if installed.configs.get(program.name()).is_some_and(|it| it.role.has_engine())
+            && let Err(error) = self.unstored.lead_to(&mut command)
+        {
+            tracing::warn!(%error, "the engine will hear of users only through the disk");
+        }
         match program {
             Program::Relay => command
                 .args(["rtpengine", "--foreground", "--log-stderr", "--config-file"])

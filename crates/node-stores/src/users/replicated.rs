@@ -1,10 +1,11 @@
 //! The users in the directory of a deployment. An engine follows it entry by entry, so that a
 //! change costs the same however many users there are.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
-use directory::Log as _;
+use directory::{Entry, Log as _};
 use node_config::sections::users::account::Account;
 use node_config::sections::users::domains::Domains;
 use serde_json::{Map, Value};
@@ -12,6 +13,7 @@ use serde_json::{Map, Value};
 use super::cache::Cache;
 use super::change::{Change, Verb};
 use super::rows::{self, Rows};
+use crate::directory::unstored::Inbox;
 use crate::directory::{LOOK_EVERY, Store, USER};
 
 /// What messages call this source.
@@ -68,6 +70,8 @@ pub(super) fn follow(
     let mut domains = served.borrow_and_update().clone();
     let all = read(&store, None, &domains)?;
     cache.replace_by_rows(all.accounts, all.left_out, all.unusable);
+    // The unstored entries that the cache has.
+    let mut laid_over = BTreeSet::new();
     super::watch::repeat(&cache, LOOK_EVERY, move |cache| {
         // The users of a new tenant may have come before the tenant did.
         let now = served.borrow().clone();
@@ -77,23 +81,36 @@ pub(super) fn follow(
                 Err(why) => return cache.fail(why),
             }
             domains = now;
+            laid_over.clear();
         }
         loop {
             let page = match store.read(|log| log.after(position)) {
-                Ok(page) if page.is_empty() => return cache.recover(),
+                Ok(page) if page.is_empty() => break,
                 Ok(page) => page,
                 Err(why) => return cache.fail(why),
             };
             for (at, entry) in page {
                 position = at;
-                if let Some(address) = entry.key.strip_prefix(USER) {
-                    let user = entry.value.and_then(|row| account_of(&row, &domains).ok());
-                    cache.set(address, user.map(|(_, account)| account));
-                }
+                take(cache, &entry, &domains);
+            }
+            laid_over.clear();
+        }
+        for entry in Inbox::of_process().into_iter().flat_map(|it| it.newer_than(&store)) {
+            if !laid_over.contains(&entry) {
+                take(cache, &entry, &domains);
+                laid_over.insert(entry);
             }
         }
+        cache.recover();
     })?;
     Ok(cache)
+}
+
+fn take(cache: &Cache, entry: &Entry, domains: &Domains) {
+    if let Some(address) = entry.key.strip_prefix(USER) {
+        let user = entry.value.as_ref().and_then(|row| account_of(row, domains).ok());
+        cache.set(address, user.map(|(_, account)| account));
+    }
 }
 
 #[cfg(test)]

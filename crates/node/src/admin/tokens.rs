@@ -15,6 +15,8 @@ use axum::response::Response;
 use node_config::Config;
 use node_config::sections::member::TOKEN_DIGESTS;
 use node_config::source::applied::digest;
+use node_stores::directory::LOOK_EVERY;
+use tokio::sync::watch;
 
 use super::roles::{self, Access};
 use super::scope::Scope;
@@ -32,8 +34,8 @@ pub(crate) struct Tokens {
     pub(super) operator: Option<String>,
     pub(super) by_role: Vec<(Access, String)>,
     pub(super) by_application: BTreeMap<String, String>,
-    /// The file that admits the hosts of a deployment. It changes when one is replaced.
-    pub(super) of_hosts: Option<PathBuf>,
+    /// The digests that admit the hosts of a deployment. They change when one is replaced.
+    pub(super) of_hosts: Option<watch::Receiver<String>>,
     /// It has the tokens of the tenants, which come and go.
     pub(super) config: Option<Config>,
 }
@@ -51,13 +53,12 @@ impl Tokens {
                 .filter_map(|entry| Some((entry.name.clone(), entry.common.token.clone()?.0)))
                 .collect(),
             config: Some(config.clone()),
-            of_hosts: config.member.as_ref().map(|member| member.home.join(TOKEN_DIGESTS)),
+            of_hosts: config.member.as_ref().map(|it| follow(it.home.join(TOKEN_DIGESTS))),
         }
     }
 
     fn is_of_a_host(&self, given: &str) -> bool {
-        let digests = self.of_hosts.as_ref().and_then(|file| std::fs::read_to_string(file).ok());
-        digests.is_some_and(|all| all.contains(&digest(given)))
+        self.of_hosts.as_ref().is_some_and(|all| all.borrow().contains(&digest(given)))
     }
 
     /// Admits a request whose token has the role `needed` or a higher one, or is that of
@@ -93,6 +94,18 @@ impl Tokens {
             }
         }
     }
+}
+
+/// Keeps reading a file on a thread, because tokens are checked in the loop that carries SIP.
+fn follow(file: PathBuf) -> watch::Receiver<String> {
+    let read = move || std::fs::read_to_string(&file).unwrap_or_default();
+    let (sender, text) = watch::channel(read());
+    std::thread::spawn(move || {
+        while sender.send(read()).is_ok() {
+            std::thread::sleep(LOOK_EVERY);
+        }
+    });
+    text
 }
 
 /// Handlers find the role and the scope of the token among the extensions of the request.

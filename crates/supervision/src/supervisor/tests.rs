@@ -116,6 +116,15 @@ fn a_busy_program_has_two_minutes() {
 }
 
 #[test]
+fn a_program_without_descriptors_is_replaced_after_seconds() {
+    let mut host = Host::serving();
+    host.answers.insert(Site, Answer::Exhausted);
+    assert_eq!(host.pass(3_500), []);
+    assert_eq!(host.pass(2_500), [Output::Kill(Site), Output::Start(Site)]);
+    assert!(host.core.crashes().any(|(_, crashes)| crashes.cause.contains("open files")));
+}
+
+#[test]
 fn a_start_may_take_as_long_as_it_works() {
     let mut host = Host::serving();
     host.first_answers.insert(Site, Answer::Busy);
