@@ -16,8 +16,10 @@
 //!
 //! What follows from a death is in `takeover`.
 
+mod activation;
 mod advice;
 mod evidence;
+mod reach;
 mod takeover;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};

@@ -3,6 +3,11 @@
 //! That is so while it is fenced or out of date after a pause, and while another site is silent and
 //! nobody vouches for this one. Balancers of ours vouch if all of them hear it. Without balancers
 //! only an operator's order to wake that site's calls says as much.
+//!
+//! ```text
+//!   Sure ── a cause ──► Doubting ── no cause ──► Lingering ── `LINGERS_FOR` ──► Sure
+//!                           ▲──────── a cause ───────┘
+//! ```
 
 use std::time::Duration;
 
@@ -26,14 +31,23 @@ pub(crate) struct HomeDoubt {
     was_parted: bool,
     /// The site has balancers, and none of them is in touch.
     has_no_balancer: bool,
-    /// `None` without doubt, and [`Instant::NEVER`] while its cause lasts.
-    ends_at: Option<Instant>,
+    state: State,
+}
+
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+enum State {
+    #[default]
+    Sure,
+    Doubting,
+    Lingering {
+        until: Instant,
+    },
 }
 
 impl HomeDoubt {
     /// Whether the doubt's cause lasts, and another site cannot be asked.
     pub(crate) fn is_alone(&self) -> bool {
-        self.ends_at == Some(Instant::NEVER) && self.silent_since.is_some()
+        self.state == State::Doubting && self.silent_since.is_some()
     }
 
     /// Whether it is alone, and none of its balancers hears it either.
@@ -44,7 +58,7 @@ impl HomeDoubt {
     /// A balancer has missed this site, so it may have begun this site's newest calls at another.
     /// The engine looks for such twins for a while after it hears of the end of a doubt.
     pub(crate) fn note_missed(&self, pending: &mut Pending) {
-        if self.ends_at.is_none() {
+        if self.state == State::Sure {
             pending.for_engine(engine::Input::MayBeReplaced(false));
         }
     }
@@ -53,12 +67,16 @@ impl HomeDoubt {
 impl<E> EngineSide<E> {
     /// Tells the engine when the doubt begins or ends. It is called before any deadline is worked.
     pub(crate) fn renew_doubt(&mut self, now: Instant, pending: &mut Pending) {
-        let ends_at = match self.has_cause_for_doubt(now) {
-            true => Some(Instant::NEVER),
-            false => self.doubt.ends_at.map(|at| at.min(now + LINGERS_FOR)).filter(|at| now < *at),
+        let before = self.doubt.state;
+        self.doubt.state = match before {
+            _ if self.has_cause_for_doubt(now) => State::Doubting,
+            State::Doubting => State::Lingering { until: now + LINGERS_FOR },
+            State::Lingering { until } if now < until => before,
+            State::Lingering { .. } | State::Sure => State::Sure,
         };
-        if std::mem::replace(&mut self.doubt.ends_at, ends_at).is_some() != ends_at.is_some() {
-            pending.for_engine(engine::Input::MayBeReplaced(ends_at.is_some()));
+        let is_sure = self.doubt.state == State::Sure;
+        if is_sure != (before == State::Sure) {
+            pending.for_engine(engine::Input::MayBeReplaced(!is_sure));
         }
     }
 
@@ -68,7 +86,7 @@ impl<E> EngineSide<E> {
         let is_silent = self.greeted_by == Instant::NEVER && silent.clone().next().is_some();
         doubt.silent_since = is_silent.then(|| doubt.silent_since.unwrap_or(now));
         doubt.was_parted &= is_silent;
-        if self.hold.refuses_events() || condition.is_merging && doubt.ends_at.is_some() {
+        if self.hold.refuses_events() || condition.is_merging && doubt.state != State::Sure {
             return true;
         }
         if doubt.silent_since.is_none_or(|since| now.since(since) >= DOUBTED_FOR) {

@@ -4,6 +4,8 @@
 //! service is worked, until the gate has asked the other sites and the balancers have pinged anew.
 //! Both have a bounded time for that: this site may be the last one alive.
 
+mod state;
+
 use std::time::Duration;
 
 use call::Heard;
@@ -17,6 +19,7 @@ use crate::host::Host;
 use crate::input_output::Output;
 use crate::pending::Pending;
 use crate::planted::Planted;
+use state::{Event, Reasons, State};
 
 /// A process that is woken so much later than it asked for has not merely slept.
 const LATE: Duration = Duration::from_millis(100);
@@ -34,18 +37,12 @@ const DEFERRED_MAX: usize = 4_096;
 pub(crate) struct Hold {
     /// When this process last went on after a pause.
     resumed_at: Option<Instant>,
-    /// The pause was so long that the SIP which waited has been sent to another site as well.
-    is_stale: bool,
     /// Stale 2xx responses wait for the merge, since the ring time may end before the phone's next
     /// retransmission. They are dropped if the hold lasts beyond this time, as a fence may.
     keeps_answers_until: Option<Instant>,
-    /// A balancer is back that was out of reach while the backup site was silent. It may know that
-    /// this site was replaced, so no SIP is taken until it could say so.
-    is_back: bool,
-    /// The gate asks other sites, or a balancer has fenced this one.
-    is_site_held: bool,
-    is_fenced: bool,
-    is_active: bool,
+    state: State,
+    /// The reasons that the last review found.
+    reasons: Reasons,
     tell_at: Instant,
     deferred: Vec<engine::Input>,
     pub(crate) pauses: u64,
@@ -55,38 +52,40 @@ pub(crate) struct Hold {
 impl Hold {
     /// Whether the engine takes no SIP at this moment.
     pub(crate) fn is_stale(&self) -> bool {
-        self.is_stale
+        matches!(self.state, State::Stale { .. })
     }
 
     pub(crate) fn is_active(&self) -> bool {
-        self.is_active
+        self.state != State::Free
     }
 
     pub(crate) fn refuses_events(&self) -> bool {
-        self.is_fenced || self.is_stale
+        self.reasons.is_fenced || self.is_stale()
     }
 
     /// Has the host look at the reasons to hold back, in its next turn.
     pub(crate) fn begin(&mut self, now: Instant) {
-        if !self.is_active {
-            (self.is_active, self.tell_at) = (true, now);
+        if !self.is_active() {
+            self.tell_at = now;
         }
+        self.state = self.state.after(Event::MergeBegan);
     }
 
     /// Holds back as after a pause, because a balancer is in reach again.
     pub(crate) fn come_back(&mut self, now: Instant) {
-        self.is_back = true;
-        self.keep_answers(now + ANSWERS_KEPT_FOR);
-        (self.resumed_at, self.is_active, self.tell_at) = (Some(now), true, now);
+        self.resume(now, Event::BalancerBack, Duration::ZERO);
     }
 
-    /// Sets the time for which 2xx responses may wait, unless older ones may be waiting.
-    fn keep_answers(&mut self, until: Instant) {
-        self.keeps_answers_until.get_or_insert(until);
+    /// Begins the grace. The time for 2xx responses is not renewed while older ones may wait.
+    fn resume(&mut self, now: Instant, event: Event, pause: Duration) {
+        self.state = self.state.after(event);
+        self.keeps_answers_until.get_or_insert(now + ANSWERS_KEPT_FOR.saturating_sub(pause));
+        self.resumed_at = Some(now);
+        self.tell_at = now;
     }
 
     pub(crate) fn wake_at(&self) -> Instant {
-        if self.is_active { self.tell_at } else { Instant::NEVER }
+        if self.is_active() { self.tell_at } else { Instant::NEVER }
     }
 
     /// Keeps a 2xx or a BYE that another site has forwarded until the merge, and drops the rest.
@@ -108,28 +107,28 @@ impl Hold {
     /// Returns the input if the engine may have it now.
     pub(crate) fn admit(&mut self, input: engine::Input) -> Option<engine::Input> {
         use engine::Input::{Datagram, Nudge, Repeats, Replied, Told};
-        let keeps_answers = (self.is_stale || self.is_back) && self.deferred.len() < DEFERRED_MAX;
+        let keeps_answers = !self.state.takes_sip() && self.deferred.len() < DEFERRED_MAX;
         match input {
             Datagram { ref bytes, .. } if keeps_answers && bytes.starts_with(b"SIP/2.0 2") => {
                 self.deferred.push(input);
             }
-            Datagram { bytes, .. } if self.is_stale || self.is_back => {
+            Datagram { bytes, .. } if !self.state.takes_sip() => {
                 self.dropped += 1;
                 // The call is billed until now, and not until the phone's repetition.
                 if bytes.starts_with(b"BYE ") {
                     return Some(engine::Input::Delayed { bytes, by: Duration::ZERO });
                 }
             }
-            Repeats if self.is_stale || self.is_back => {}
+            Repeats if !self.state.takes_sip() => {}
             // A fence may stand for long, and the program may have gone to another site during the
             // pause. So it is answered at once.
             Told(_) if self.refuses_events() => return Some(input),
             Replied { .. } | Nudge(_) | Told(_)
-                if self.is_active && self.deferred.len() < DEFERRED_MAX =>
+                if self.is_active() && self.deferred.len() < DEFERRED_MAX =>
             {
                 self.deferred.push(input);
             }
-            Replied { .. } | Nudge(_) | Told(_) if self.is_active => self.dropped += 1,
+            Replied { .. } | Nudge(_) | Told(_) if self.is_active() => self.dropped += 1,
             input => return Some(input),
         }
         None
@@ -195,14 +194,12 @@ impl<E> EngineSide<E> {
         if is_stale {
             pending.for_engine(engine::Input::StoodStill);
         }
-        if is_stale || pause >= silent_after || self.hold.is_stale {
+        if is_stale || pause >= silent_after || self.hold.is_stale() {
             let pause_ms = pause.as_millis();
             tracing::warn!(target: LOG, pause_ms, "this process stood still, and asks first");
-            let hold = &mut self.hold;
-            hold.pauses += 1;
-            hold.is_stale |= is_stale;
-            hold.keep_answers(now + ANSWERS_KEPT_FOR.saturating_sub(pause));
-            (hold.resumed_at, hold.is_active, hold.tell_at) = (Some(now), true, now);
+            let event = if is_stale { Event::LongPause } else { Event::ShortPause };
+            self.hold.pauses += 1;
+            self.hold.resume(now, event, pause);
         }
     }
 
@@ -221,14 +218,12 @@ impl<E> EngineSide<E> {
         let is_merging = self.condition.as_ref().is_some_and(|it| it.is_merging);
         let is_fenced = self.balancers.as_ref().is_some_and(|it| it.is_fenced(now, self.here));
         let is_fenced = is_fenced && self.planted != Some(Planted::NoAskAfterPause);
-        let is_linking = self.hold.is_back && self.is_linking(now);
+        let is_linking = self.hold.state.is_rejoining() && self.is_linking(now);
         let hold = &mut self.hold;
-        let was_held = std::mem::replace(&mut hold.is_site_held, is_merging || is_fenced);
-        hold.is_fenced = is_fenced;
+        let was_held = hold.reasons.holds_site();
         let is_in_grace = hold.resumed_at.is_some_and(|at| now < at + GRACE);
-        hold.is_stale &= is_in_grace || is_merging;
-        hold.is_back &= is_in_grace || is_merging || is_linking;
-        hold.is_active = hold.is_site_held || is_in_grace || hold.is_back;
+        hold.reasons = Reasons { is_in_grace, is_merging, is_fenced, is_linking };
+        hold.state = hold.state.after(Event::Reviewed(hold.reasons));
         if hold.refuses_events() {
             hold.deferred.retain(|input| {
                 let engine::Input::Told(told) = input else { return true };
@@ -242,15 +237,15 @@ impl<E> EngineSide<E> {
                 |it: &mut _| matches!(it, engine::Input::Datagram { .. } | engine::Input::Gate(_));
             hold.dropped += hold.deferred.extract_if(.., is_sip).count() as u64;
         }
-        if !hold.is_active {
+        if !hold.is_active() {
             hold.keeps_answers_until = None;
             hold.deferred.drain(..).for_each(|input| pending.for_engine(input));
             return false;
         }
-        let is_due = now >= hold.tell_at || hold.is_site_held && !was_held;
+        let is_due = now >= hold.tell_at || hold.reasons.holds_site() && !was_held;
         if is_due {
             hold.tell_at = now + HOLD_EVERY;
         }
-        is_due && (hold.is_site_held || hold.is_back)
+        is_due && (hold.reasons.holds_site() || hold.state.is_rejoining())
     }
 }

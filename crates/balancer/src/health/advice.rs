@@ -6,7 +6,8 @@ use std::collections::BTreeMap;
 
 use vocab::{Instant, SiteId};
 
-use super::takeover::{Detour, Order};
+use super::activation::Order;
+use super::reach::Detour;
 use super::{Judge, Standing};
 use crate::Routes;
 

@@ -1,30 +1,30 @@
 //! What the judge does about a death, and how it undoes that.
 //!
 //! ```text
-//!           dead, and no doubt             it has merged           whole, and in touch for long
-//!   at home ──────────────────► taken over ─────────────► taken over ─────────────────► at home
-//!                               and fenced
+//!              dead, no doubt            its calls are back
+//!    AtHome ──────────────────► TakenOver ─────────────────► Returned
+//!    ▲ ▲  ▲                      │ │   ▲                      │   │
+//!    │ │  │                      │ │lost│merged          dead │   │
+//!    │ │  │                      │ ▼   │                      │   │
+//!    │ │  │                      │ Fenced ◄───────────────────┘   │
+//!    │ │  └──────────────────────┴── whole, and in touch for long ┘
+//!    │ └─ heard ── Overruled                  dead
+//!    └─── order ──────────────► SentAway ────────────► Fenced
+//!                                        ◄── merged ──
 //! ```
-//! A site whose death is in doubt, or that only another site hears, keeps its route in the policy:
-//! only this balancer sends its messages on a *detour*, for as long as that lasts.
+//! The [`Phase`] is read from the policy and stored nowhere else, because an operator's order or
+//! the policy of another balancer can put a site into any phase.
 
 use std::time::Duration;
 
 use vocab::{Instant, SiteId};
 
+use super::activation::Order;
 use super::evidence::Observer;
-use super::{Judge, Output, Site, Standing};
+use super::{Judge, Output, Site};
 use crate::Planted;
 use crate::policy::Fence;
-use crate::verdict::SiteReport;
 
-/// Time between two tries to order the activation.
-const ORDER_AGAIN_AFTER: Duration = Duration::from_secs(5);
-/// Tries after which the operator is told to order it.
-const ORDERS_MAX: u32 = 12;
-/// Messages wait so long for the answer to the first order, because `activation = "operator"`
-/// refuses them before it.
-const ORDER_AWAITED_FOR: Duration = Duration::from_millis(500);
 /// A backup takes over when it has been heard for so long. When the balancer's own network is back,
 /// the site that answers first must not take over from the one that answers a moment later.
 const BACKUP_HEARD_FOR: Duration = Duration::from_millis(300);
@@ -40,34 +40,38 @@ const RELAPSE_WITHIN: Duration = Duration::from_secs(3_600);
 /// Each relapse doubles the wait for the way home, so many times at most.
 const RELAPSES_MAX: u32 = 5;
 
-/// The order to wake the calls of a site that was taken over.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Order {
-    /// Nobody knows whom to order.
-    Impossible,
-    /// Waits for the answer.
-    Asked { tries: u32, at: Instant },
-    /// Waits to be given again.
-    Again { tries: u32, at: Instant, why: String },
-    /// It was taken.
-    Taken { calls: u64 },
-    /// It was given up.
-    Failed { why: String },
+/// Where the calls of a site are served, and why.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Phase {
+    /// The site serves its own calls.
+    AtHome,
+    /// The site is dead, but an operator has routed its calls to it.
+    Overruled,
+    /// An operator has routed its calls to another site, where they stay until the next order.
+    SentAway,
+    /// Its call traffic is dropped until it has merged with the site that has its calls.
+    Fenced(Fence),
+    /// Its backup serves its calls, and gives them back as they become steady.
+    TakenOver,
+    /// The site runs its own calls again, but new calls still go to its backup.
+    Returned,
 }
 
-/// Why the messages of a site go to another one although the policy does not say so.
+/// A change of the policy that leads to another [`Phase`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Detour {
-    /// That site hears it, and passes messages on in both directions.
-    HeardByPeer,
-    /// It may be serving another balancer.
-    InDoubt,
+enum Transition {
+    TakeOver { to: SiteId },
+    EndOverruling,
+    Fence,
+    Unfence,
+    NoteReturn,
+    GiveBack,
 }
 
 /// What the judge remembers of the takeovers of one site.
 #[derive(Debug, Default)]
 pub(super) struct History {
-    /// With the site that it was given to.
+    /// The order to activate this site's calls, and the backup site that received it.
     pub(super) order: Option<(SiteId, Order)>,
     /// Since when nobody who counts has missed the site, while it is taken over or fenced.
     in_touch_since: Option<Instant>,
@@ -82,15 +86,22 @@ pub(super) struct History {
 impl Judge {
     pub(super) fn act(&mut self, now: Instant) {
         let before = (self.policy.version, self.policy.failover.revision);
+        // All takeovers come first, because each changes who serves the calls of other sites.
         for index in 0..self.ids.len() {
             let site = self.ids[index];
-            self.take_over(now, site);
+            if self.policy.serves(site) == site {
+                self.advance(now, site);
+            }
         }
         for index in 0..self.ids.len() {
             let site = self.ids[index];
             self.note_touch(now, site);
-            self.fence(now, site);
-            self.give_back(now, site);
+            self.note_fence(now, site);
+            self.note_return(now, site);
+            if self.policy.serves(site) != site {
+                self.advance(now, site);
+            }
+            self.drop_leftovers(site);
             self.note_return(now, site);
         }
         if before != (self.policy.version, self.policy.failover.revision) {
@@ -102,111 +113,103 @@ impl Judge {
         }
     }
 
-    /// The site that gets the messages of `site` while this balancer cannot reach it.
-    pub(crate) fn detour(&self, now: Instant, site: SiteId) -> Option<SiteId> {
-        self.detour_of(now, site).map(|(to, _)| to)
+    fn phase(&self, home: SiteId) -> Phase {
+        let failover = &self.policy.failover;
+        let is_at_home = self.policy.serves(home) == home;
+        if is_at_home && failover.overruled.contains(&home) {
+            Phase::Overruled
+        } else if is_at_home {
+            Phase::AtHome
+        } else if let Some(fence) = failover.fences.get(&home) {
+            Phase::Fenced(*fence)
+        } else if !failover.takeovers.contains_key(&home) {
+            Phase::SentAway
+        } else if failover.returned.contains(&home) {
+            Phase::Returned
+        } else {
+            Phase::TakenOver
+        }
     }
 
-    /// Whether a site seems dead that may be serving another balancer.
-    pub(crate) fn doubts_any(&self, now: Instant) -> bool {
-        let is_doubted = |site: &SiteId| {
-            self.policy.runner_of(*site) == *site
-                && matches!(self.detour_of(now, *site), Some((_, Detour::InDoubt)))
-        };
-        self.ids.iter().any(is_doubted)
+    /// The transition of the module's drawing that is due, if one is.
+    fn transition(&self, now: Instant, home: SiteId) -> Option<Transition> {
+        use Phase::{AtHome, Fenced, Overruled, Returned, SentAway, TakenOver};
+        match self.phase(home) {
+            AtHome => self.heir(now, home).map(|to| Transition::TakeOver { to }),
+            Overruled if self.heard_for(now, home).is_some() => Some(Transition::EndOverruling),
+            Fenced(fence) if self.may_lift(now, home, fence) => Some(Transition::Unfence),
+            // The calls have moved on to a third site, with which the home must merge instead.
+            Fenced(fence) if fence.by != self.policy.serves(home) => Some(Transition::Fence),
+            SentAway | TakenOver | Returned if self.needs_fence(now, home) => {
+                Some(Transition::Fence)
+            }
+            TakenOver | Returned if self.may_go_home(now, home) => Some(Transition::GiveBack),
+            TakenOver if self.has_calls_back(now, home) => Some(Transition::NoteReturn),
+            Overruled | Fenced(_) | SentAway | TakenOver | Returned => None,
+        }
     }
 
-    pub(super) fn detour_of(&self, now: Instant, site: SiteId) -> Option<(SiteId, Detour)> {
-        let to = self.config.backups.get(&site).copied().filter(|_| self.config.auto_failover)?;
-        if self.missed_for(now, site) < self.config.dead_after
-            || self.policy.failover.overruled.contains(&site)
-        {
+    /// Writes the transition that is due into the policy.
+    fn advance(&mut self, now: Instant, home: SiteId) {
+        let Some(transition) = self.transition(now, home) else { return };
+        let by = self.policy.serves(home);
+        let failover = &mut self.policy.failover;
+        match transition {
+            Transition::TakeOver { to } => self.take_over(now, home, to),
+            Transition::EndOverruling => {
+                failover.overruled.remove(&home);
+                failover.revision += 1;
+            }
+            Transition::Fence => {
+                let id = (now.0 / 1_000) << 16 | u64::from(home.0);
+                failover.fences.insert(home, Fence { by, id });
+                failover.revision += 1;
+            }
+            Transition::Unfence => {
+                failover.fences.remove(&home);
+                failover.revision += 1;
+            }
+            Transition::NoteReturn => {
+                failover.returned.insert(home);
+                failover.revision += 1;
+            }
+            Transition::GiveBack => {
+                self.policy.give_back(home);
+                self.site_mut(home).history.given_back_at = Some(now);
+            }
+        }
+    }
+
+    /// Removes the marks of earlier phases from the policy.
+    fn drop_leftovers(&mut self, home: SiteId) {
+        let phase = self.phase(home);
+        let failover = &mut self.policy.failover;
+        if !matches!(phase, Phase::Fenced(_)) && failover.fences.remove(&home).is_some() {
+            failover.revision += 1;
+        }
+        if phase != Phase::Returned && failover.returned.remove(&home) {
+            failover.revision += 1;
+        }
+    }
+
+    /// The site that is to take over from `home` now. It is enough that this balancer hears the
+    /// backup, whatever others say of it.
+    fn heir(&self, now: Instant, home: SiteId) -> Option<SiteId> {
+        if !self.config.auto_failover || !self.is_dead(home) {
             return None;
         }
-        if self.is_dead(site) {
-            return self.is_in_doubt(now, site, to).then_some((to, Detour::InDoubt));
-        }
-        self.peer_that_hears(now, site).map(|peer| (peer, Detour::HeardByPeer))
-    }
-
-    /// Whether the messages of `home` are to wait for the answer to the order that wakes its calls.
-    pub(crate) fn awaits_order(&self, now: Instant, home: SiteId) -> bool {
-        let order = self.sites.get(&home).and_then(|site| site.history.order.as_ref());
-        matches!(order, Some((_, Order::Asked { tries: 1, at })) if now < *at + ORDER_AWAITED_FOR)
-    }
-
-    /// For how long this balancer has missed the engines of `site`.
-    pub(crate) fn missed_for(&self, now: Instant, site: SiteId) -> Duration {
-        let missed = self.own_view(now, site).filter(|(answers, _)| !answers);
-        missed.map_or(Duration::ZERO, |(_, lasted)| lasted)
-    }
-
-    /// A site that hears `site`, and can pass its messages on; its backup if possible.
-    pub(crate) fn peer_that_hears(&self, now: Instant, site: SiteId) -> Option<SiteId> {
-        let observers = &self.sites.get(&site)?.observers;
-        let hears =
-            |by: &SiteId| observers.said(now, &Observer::Peer(*by)).is_some_and(|(is, _)| is);
-        std::iter::once(self.config.backups.get(&site)?).chain(&self.ids).copied().find(hears)
-    }
-
-    pub(super) fn heard_for(&self, now: Instant, site: SiteId) -> Option<Duration> {
-        self.own_view(now, site).filter(|(answers, _)| *answers).map(|(_, lasted)| lasted)
-    }
-
-    fn own_view(&self, now: Instant, site: SiteId) -> Option<(bool, Duration)> {
-        self.sites.get(&site)?.observers.said(now, &Observer::Balancer)
-    }
-
-    fn is_dead(&self, site: SiteId) -> bool {
-        self.standing(site) == Some(Standing::Dead)
-    }
-
-    fn report(&self, site: SiteId) -> Option<&SiteReport> {
-        self.sites.get(&site)?.report.as_ref()
-    }
-
-    /// A balancer and the site beside it cannot tell the death of the other data centre from a cut
-    /// line. A witness can, if it hears the backup.
-    fn is_in_doubt(&self, now: Instant, home: SiteId, backup: SiteId) -> bool {
-        let report = self.report(backup).filter(|_| self.planted != Some(Planted::NoDoubt));
-        report.is_some_and(|report| {
-            report.heard_by_others.contains(&home)
-                || (report.misses_balancer && !self.is_missed_by_witness(now, home, backup))
-        })
-    }
-
-    /// Whether a witness misses `site` and hears `other`. One that misses both may be blind.
-    fn is_missed_by_witness(&self, now: Instant, site: SiteId, other: SiteId) -> bool {
-        let (Some(site), Some(other)) = (self.sites.get(&site), self.sites.get(&other)) else {
-            return false;
-        };
-        site.observers.missing(now).any(|observer| {
-            matches!(observer, Observer::Witness(_))
-                && other.observers.said(now, observer).is_some_and(|(answers, _)| answers)
-        })
-    }
-
-    /// It is enough that this balancer hears the backup, whatever others say of it. Calls that an
-    /// operator has sent away stay where they were sent.
-    fn take_over(&mut self, now: Instant, home: SiteId) {
         let failover = &self.policy.failover;
-        if failover.overruled.contains(&home) {
-            if self.heard_for(now, home).is_some() {
-                self.policy.failover.overruled.remove(&home);
-                self.policy.failover.revision += 1;
-            }
-            return;
-        }
-        if !self.config.auto_failover || !self.is_dead(home) || self.policy.serves(home) != home {
-            return;
-        }
-        let Some(&to) = self.config.backups.get(&home) else { return };
+        let to = *self.config.backups.get(&home)?;
         let is_ready = self.heard_for(now, to).is_some_and(|lasted| lasted >= BACKUP_HEARD_FOR)
             && failover.fences.get(&to).is_none_or(|fence| fence.by == home);
         let is_spent = self.planted == Some(Planted::NeverRearms) && !failover.takeovers.is_empty();
         if !is_ready || is_spent || self.is_in_doubt(now, home, to) {
-            return;
+            return None;
         }
+        Some(to)
+    }
+
+    fn take_over(&mut self, now: Instant, home: SiteId, to: SiteId) {
         self.policy.take_over(home, to);
         self.policy.failover.fences.remove(&to);
         self.takeovers += 1;
@@ -228,24 +231,30 @@ impl Judge {
         *since = is_in_touch.then(|| since.unwrap_or(now));
     }
 
-    /// Notes in the policy whether a site that is taken over runs its own calls again.
+    fn note_fence(&mut self, now: Instant, home: SiteId) {
+        let is_fenced = self.policy.is_fenced(home);
+        let since = &mut self.site_mut(home).history.fenced_since;
+        *since = is_fenced.then(|| since.unwrap_or(now));
+    }
+
     fn note_return(&mut self, now: Instant, home: SiteId) {
-        let by = self.policy.failover.takeovers.get(&home).filter(|_| !self.policy.is_fenced(home));
-        let is_on_probation = by.is_some();
-        let has_all = |it: &SiteReport| it.returned.contains(&home);
-        let has_returned = self.in_touch_for(now, home).is_some_and(|lasted| {
-            by.and_then(|by| self.report(*by))
-                .is_some_and(|it| has_all(it) || lasted >= RETURNS_WITHIN)
-        }) && self.is_way_home_open(home);
+        let has_returned = self.is_return_reported(now, home);
         let since = &mut self.site_mut(home).history.returned_since;
         *since = has_returned.then(|| since.unwrap_or(now));
-        let is_due = since.is_some_and(|since| now.since(since) >= RETURNED_FOR);
-        let failover = &mut self.policy.failover;
-        let has_changed = match is_on_probation {
-            true => is_due && failover.returned.insert(home),
-            false => failover.returned.remove(&home),
-        };
-        failover.revision += u64::from(has_changed);
+    }
+
+    /// Whether the site that took over has given all calls back, or has had its time for that.
+    fn is_return_reported(&self, now: Instant, home: SiteId) -> bool {
+        let Some(by) = self.policy.failover.takeovers.get(&home) else { return false };
+        let Some(report) = self.report(*by) else { return false };
+        let Some(in_touch_for) = self.in_touch_for(now, home) else { return false };
+        !self.policy.is_fenced(home)
+            && (report.returned.contains(&home) || in_touch_for >= RETURNS_WITHIN)
+            && self.is_way_home_open(home)
+    }
+
+    fn has_calls_back(&self, now: Instant, home: SiteId) -> bool {
+        super::is_over(self.sites[&home].history.returned_since, RETURNED_FOR, now)
     }
 
     fn in_touch_for(&self, now: Instant, home: SiteId) -> Option<Duration> {
@@ -254,7 +263,7 @@ impl Judge {
 
     /// Whether a site is dead, or is taken over by one that misses it. While calls are going
     /// home, their messages would wake them again behind a cut, and the home would run them too.
-    fn is_lost(&self, now: Instant, home: SiteId) -> bool {
+    pub(super) fn is_lost(&self, now: Instant, home: SiteId) -> bool {
         let Some(&by) = self.policy.failover.takeovers.get(&home) else {
             return self.is_dead(home);
         };
@@ -272,26 +281,11 @@ impl Judge {
         now < self.outdated_until && self.policy.failover.takeovers.contains_key(&home)
     }
 
-    /// Fences a dead site whose calls another one serves, by order or not, and lifts the fence.
-    fn fence(&mut self, now: Instant, home: SiteId) {
-        let by = self.policy.serves(home);
-        let before = self.policy.failover.fences.get(&home).copied();
-        let since = &mut self.site_mut(home).history.fenced_since;
-        *since = before.map(|_| since.unwrap_or(now));
-        let fresh = Fence { by, id: (now.0 / 1_000) << 16 | u64::from(home.0) };
-        let next = match before {
-            _ if by == home || self.planted == Some(Planted::NoFence) => None,
-            Some(fence) if self.may_lift(now, home, fence) => None,
-            Some(fence) if fence.by == by => before,
-            Some(_) => Some(fresh),
-            None => (self.is_lost(now, home) && self.heard_for(now, by).is_some()).then_some(fresh),
-        };
-        if next != before {
-            let failover = &mut self.policy.failover;
-            failover.revision += 1;
-            failover.fences.remove(&home);
-            failover.fences.extend(next.map(|fence| (home, fence)));
-        }
+    /// Whether a site is lost while the one that serves its calls, by order or not, is heard.
+    fn needs_fence(&self, now: Instant, home: SiteId) -> bool {
+        self.is_lost(now, home)
+            && self.heard_for(now, self.policy.serves(home)).is_some()
+            && self.planted != Some(Planted::NoFence)
     }
 
     fn may_lift(&self, now: Instant, home: SiteId, fence: Fence) -> bool {
@@ -335,60 +329,14 @@ impl Judge {
             && [home, by].iter().all(|site| self.heard_for(now, *site) >= Some(APART_FOR))
     }
 
-    fn give_back(&mut self, now: Instant, home: SiteId) {
-        let is_due = self.policy.failover.takeovers.contains_key(&home)
-            && (self.in_touch_for(now, home) >= Some(self.way_home_after(home))
-                || self.is_apart(now, home))
+    fn may_go_home(&self, now: Instant, home: SiteId) -> bool {
+        (self.in_touch_for(now, home) >= Some(self.way_home_after(home))
+            || self.is_apart(now, home))
             && self.is_way_home_open(home)
-            && !self.policy.is_fenced(home)
-            && self.planted != Some(Planted::NeverRearms);
-        if is_due {
-            self.policy.give_back(home);
-            self.site_mut(home).history.given_back_at = Some(now);
-        }
+            && self.planted != Some(Planted::NeverRearms)
     }
 
-    /// Each balancer that finds a site dead and taken over orders the activation, also after its
-    /// restart: the one that took over may have died before it could.
-    fn order(&mut self, now: Instant, home: SiteId) {
-        let to = self.policy.failover.takeovers.get(&home).copied();
-        let is_lost = self.is_lost(now, home) && self.policy.runner_of(home) != home;
-        let is_orderable = to.is_some_and(|to| self.config.orderable.contains(&to));
-        let held = &mut self.site_mut(home).history.order;
-        // Calls may have gone home since the last order, so a second death needs another one.
-        let Some(to) = to.filter(|_| is_lost) else { return *held = None };
-        let tries = match held.as_ref().filter(|(at, _)| *at == to) {
-            None if !is_orderable => return *held = Some((to, Order::Impossible)),
-            None => 1,
-            Some((_, Order::Again { tries, at, .. })) if *at <= now => tries + 1,
-            Some(_) => return,
-        };
-        *held = Some((to, Order::Asked { tries, at: now }));
-        self.outputs.push_back(Output::Activate { home, at: to });
-    }
-
-    pub(super) fn note_answer(&mut self, now: Instant, home: SiteId, answer: Result<u64, String>) {
-        let held = self.sites.get_mut(&home).and_then(|site| site.history.order.as_mut());
-        let Some((_, order)) = held else { return };
-        let Order::Asked { tries, at: _ } = *order else { return };
-        *order = match answer {
-            Ok(calls) => Order::Taken { calls },
-            Err(why) if tries >= ORDERS_MAX => Order::Failed { why },
-            Err(why) => Order::Again { tries, at: now + ORDER_AGAIN_AFTER, why },
-        };
-    }
-
-    fn site_mut(&mut self, site: SiteId) -> &mut Site {
+    pub(super) fn site_mut(&mut self, site: SiteId) -> &mut Site {
         self.sites.get_mut(&site).expect("the sites are fixed, and this one is of their list")
-    }
-}
-
-impl History {
-    /// When the order is to be given again. All else is looked at with each round of pings.
-    pub(super) fn wake_at(&self) -> Option<Instant> {
-        match &self.order {
-            Some((_, Order::Again { at, .. })) => Some(*at),
-            Some(_) | None => None,
-        }
     }
 }
