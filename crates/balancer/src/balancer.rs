@@ -178,7 +178,7 @@ pub enum Output {
         /// The response.
         bytes: Bytes,
     },
-    /// This policy is in force: write it down before the next outputs, for a restart.
+    /// This policy is in force: write it down for a restart. No output waits for that.
     Keep(Policy),
     /// Do this with a connection.
     Socket(Connection, SocketOrder),

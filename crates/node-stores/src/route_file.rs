@@ -1,9 +1,8 @@
 //! Keeps a balancer's routing policy in its `data_dir`, so that a restart does not forget it.
 //!
 //! The file also holds the policy that the configuration had when the file was written. If the
-//! operator has changed the configured policy since, the file is ignored. The file is written on
-//! the balancer's own thread before the policy has any effect. That blocks the thread for one sync,
-//! which is acceptable because the policy rarely changes.
+//! operator has changed the configured policy since, the file is ignored. A thread of its own
+//! writes the file, because the policy changes at a failover, when SIP must not wait for a disk.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -14,6 +13,7 @@ use admin_api::{RouteFailover, RouteFence};
 use balancer::{Failover, Fence, Policy, Routes};
 use node_base::files::atomic;
 use serde::{Deserialize, Serialize};
+use tokio::sync::watch;
 use vocab::SiteId;
 
 /// A policy as the file and `GET /v1/route` have it.
@@ -121,7 +121,7 @@ impl RouteFile {
     }
 
     /// A policy that cannot be written is in force all the same.
-    pub fn keep(&self, policy: &Policy) {
+    fn keep(&self, policy: &Policy) {
         if let Err(error) = self.write(policy) {
             let file = self.path.display();
             tracing::error!(%file, %error, "a restart will forget the routing policy");
@@ -133,6 +133,45 @@ impl RouteFile {
         let folder = self.path.parent().unwrap_or(Path::new("."));
         node_base::files::private::create_folder(folder)?;
         atomic::write(&self.path, serde_json::to_vec(&content)?)
+    }
+}
+
+/// Writes policies to a [`RouteFile`] in the background. Only the newest one waits for the disk.
+pub struct RouteWriter {
+    wanted: watch::Sender<Option<Policy>>,
+    written: watch::Receiver<Option<Policy>>,
+}
+
+impl RouteWriter {
+    /// Starts the thread, which ends with this value.
+    pub fn start(file: RouteFile) -> io::Result<Self> {
+        Self::writing_by(move |policy| file.keep(policy))
+    }
+
+    fn writing_by(write: impl Fn(&Policy) + Send + 'static) -> io::Result<Self> {
+        let (wanted, mut policies) = watch::channel(None);
+        let (done, written) = watch::channel(None);
+        let runtime = tokio::runtime::Builder::new_current_thread().build()?;
+        std::thread::Builder::new().name("route-file".into()).spawn(move || {
+            while runtime.block_on(policies.changed()).is_ok() {
+                let policy: Option<Policy> = policies.borrow_and_update().clone();
+                policy.iter().for_each(&write);
+                done.send_replace(policy);
+            }
+        })?;
+        Ok(Self { wanted, written })
+    }
+
+    /// Has a policy written, and returns at once.
+    pub fn keep(&self, policy: Policy) {
+        self.wanted.send_replace(Some(policy));
+    }
+
+    /// Completes when the newest policy is on the disk, or the failure to write it is logged.
+    pub fn flushed(&self) -> impl Future<Output = ()> + use<> {
+        let wanted = self.wanted.subscribe();
+        let mut written = self.written.clone();
+        async move { drop(written.wait_for(|policy| *policy == *wanted.borrow()).await) }
     }
 }
 

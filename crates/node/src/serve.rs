@@ -372,11 +372,10 @@ async fn serve_balancer(config: Config, life: Life) -> Result<(), StartError> {
     let orders = (Orders::new(balancer, sender.clone()), Runbook::new(&config, balancer));
     let mut shell = BalancerShell::new(core, clock, (outer, inner, sockets), tunnels, orders);
     if let Some(folder) = &config.site.data_dir {
-        shell.keep_policy_in(RouteFile::new(
-            folder,
-            balancer.listen,
-            &node_config::cores::policy(balancer),
-        ));
+        let file = RouteFile::new(folder, balancer.listen, &node_config::cores::policy(balancer));
+        shell
+            .keep_policy_in(file)
+            .named(|| "the thread for `data_dir` cannot be started".into())?;
     }
     shell.follow(crate::roles::balancer::policy_sync::follow(balancer));
     tracing::info!(role = "balancer", listen = %balancer.listen, "ready");

@@ -41,3 +41,23 @@ fn a_file_from_before_fences_is_read() {
     fs::write(&file.path, older).unwrap();
     assert_eq!(file.read(), Some(Policy::new(2, sites([(1, 2)].into()), shares([(2, 1)].into()))));
 }
+
+#[tokio::test]
+async fn a_hanging_disk_holds_nobody_up_and_gets_the_newest_policy_afterwards() {
+    let (begin, begun) = std::sync::mpsc::channel();
+    let (disk, hanging) = std::sync::mpsc::channel::<()>();
+    let write = move |policy: &Policy| {
+        begin.send(policy.version).unwrap();
+        hanging.recv().unwrap_err();
+    };
+    let writer = RouteWriter::writing_by(write).unwrap();
+    let policy = |version| Policy { version, ..Policy::default() };
+    writer.keep(policy(1));
+    assert_eq!(begun.recv(), Ok(1));
+    (2..=100).for_each(|version| writer.keep(policy(version)));
+    assert!(tokio::time::timeout(std::time::Duration::ZERO, writer.flushed()).await.is_err());
+
+    drop(disk);
+    writer.flushed().await;
+    assert_eq!(Vec::from_iter(begun.try_iter()), [100]);
+}

@@ -6,13 +6,14 @@ pub(crate) mod runbook;
 pub(crate) mod site_client;
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use admin_api::{RouteOrder, RouteReply, SiteHealth, SitesReply};
 use balancer::health::Standing;
 use balancer::{Balancer, Input, Output, Policy, RouteRefusal};
 use engine::Refusals;
 use node_base::clock::Clock;
-use node_stores::route_file::{Route, RouteFile};
+use node_stores::route_file::{Route, RouteFile, RouteWriter};
 use tokio::sync::mpsc;
 use vocab::{Instant, SiteId};
 
@@ -25,6 +26,9 @@ use crate::refusals::RefusalLog;
 use runbook::Runbook;
 use site_client::Orders;
 
+/// The answer to an operator's route waits so long for the disk. The route is in force at once.
+const WRITTEN_WITHIN: Duration = Duration::from_secs(2);
+
 pub(crate) struct BalancerShell {
     pub(crate) core: Balancer,
     pub(crate) clock: Clock,
@@ -34,7 +38,7 @@ pub(crate) struct BalancerShell {
     sockets: Sockets,
     orders: Orders,
     runbook: Runbook,
-    route_file: Option<RouteFile>,
+    route_file: Option<RouteWriter>,
     /// The policies of other balancers, which each turn looks at.
     peers: Option<mpsc::Receiver<Policy>>,
     wake_at: Instant,
@@ -76,12 +80,13 @@ impl BalancerShell {
     }
 
     /// Puts the policy of this file in force, and writes each later one there.
-    pub(crate) fn keep_policy_in(&mut self, file: RouteFile) {
+    pub(crate) fn keep_policy_in(&mut self, file: RouteFile) -> std::io::Result<()> {
         if let Some(policy) = file.read() {
             self.core.handle_input(self.clock.now(), Input::SetPolicy(policy));
             self.told_policy = self.core.policy().clone();
         }
-        self.route_file = Some(file);
+        self.route_file = Some(RouteWriter::start(file)?);
+        Ok(())
     }
 
     pub(crate) fn follow(&mut self, peers: mpsc::Receiver<Policy>) {
@@ -94,7 +99,7 @@ impl BalancerShell {
             return;
         }
         if let Some(file) = &self.route_file {
-            file.keep(&policy);
+            file.keep(policy.clone());
         }
         let before = std::mem::replace(&mut self.told_policy, policy);
         let (version, now, then) =
@@ -210,6 +215,18 @@ impl BalancerShell {
             Event::Admin(Ask::Sites, answer) => {
                 let said = self.answer(now, Ask::Sites);
                 self.orders.add_overview(said, answer);
+            }
+            Event::Admin(ask @ Ask::SetRoute(_), answer) => {
+                let said = self.answer(now, ask);
+                let flushed = self.route_file.as_ref().map(RouteWriter::flushed);
+                tokio::spawn(async move {
+                    if let Some(flushed) = flushed
+                        && tokio::time::timeout(WRITTEN_WITHIN, flushed).await.is_err()
+                    {
+                        tracing::error!("the disk hangs: a restart may forget the routing policy");
+                    }
+                    drop(answer.send(said));
+                });
             }
             Event::Admin(ask, answer) => {
                 let said = self.answer(now, ask);
@@ -334,7 +351,7 @@ impl BalancerShell {
                 Refusal::conflict(format!("version {version} is not above {in_force}"))
             }
         })?;
-        // The policy is on the disk before the order is answered.
+        // The turn hands the policy to the writer, for which the answer waits.
         self.turn(now);
         Body::json(&self.route(now))
     }
