@@ -15,6 +15,7 @@ pub mod connections;
 pub mod dial_plan;
 mod directory;
 mod end;
+mod fitness;
 pub mod health;
 mod history;
 pub mod next_hop;
@@ -54,6 +55,7 @@ pub use connections::{ConnectionsStatus, ListenerStatus};
 pub use dial_plan::{DialPlan, DialPlanReply};
 pub use directory::DirectoryStatus;
 pub use end::{EndKind, EndOrder, EndReply};
+pub use fitness::{Announce, BgpOrder, BgpReply, BgpSession, Grade, HostFitness};
 pub use health::{HealthState, Observation, ProbedSite, SiteHealth, Step, WitnessStatus};
 pub use history::{Attempt, HistoryReply, SipLine, Tried};
 pub use next_hop::{HopState, NextHop};
@@ -95,6 +97,7 @@ pub const ROUTES: &[(&str, &str)] = &[
     ("get", "/v1/status"),
     ("get", "/v1/health"),
     ("get", "/v1/ready"),
+    ("put", "/v1/bgp"),
     ("get", "/v1/sites"),
     ("get", "/v1/overview"),
     ("get", "/v1/settings"),

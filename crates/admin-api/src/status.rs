@@ -354,6 +354,8 @@ pub struct BalancerStatus {
     pub auto_failover: bool,
     /// The regions, and where each goes now.
     pub regions: Vec<crate::RegionStatus>,
+    /// The hosts of a deployment that have an edge or a witness; empty elsewhere.
+    pub fitness: Vec<crate::HostFitness>,
 }
 
 /// One engine, seen from a balancer.

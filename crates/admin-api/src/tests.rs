@@ -46,6 +46,13 @@ fn the_schemas_of_protection_have_the_fields_of_the_types() {
 }
 
 #[test]
+fn the_schemas_of_fitness_have_the_fields_of_the_types() {
+    check("HostFitness", &HostFitness::default());
+    check("BgpOrder", &BgpOrder::default());
+    check("BgpReply", &BgpReply::default());
+}
+
+#[test]
 fn the_schemas_have_the_fields_of_the_types() {
     check("StatusReply", &StatusReply::default());
     check("ConnectionsStatus", &ConnectionsStatus::default());

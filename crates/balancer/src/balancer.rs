@@ -15,6 +15,7 @@
 //! ([`Pins`]) that keeps an INVITE with a site that stalls.
 
 mod connections;
+mod fitness;
 mod observers;
 mod regions;
 mod routes;
@@ -231,6 +232,7 @@ pub struct Balancer {
     not_sip: Window,
     judge: Judge,
     judge_at: Instant,
+    consulted: fitness::Consulted,
     /// Of each witness: the life and the number of its newest report.
     reports: BTreeMap<String, (u64, u64)>,
     copies: Copies,
@@ -305,6 +307,7 @@ impl Balancer {
                 config.policy.clone(),
             ),
             judge_at: Instant::NEVER,
+            consulted: fitness::Consulted::default(),
             reports: BTreeMap::new(),
             copies: Copies::new(),
             edge: Edge::new(config.edge.clone()),
@@ -460,6 +463,7 @@ impl Balancer {
         }
         let scan = Scan::of(&bytes);
         let token = scan.token(&self.config.secret);
+        self.consulted.note_sip(now, source, token.is_some() && scan.kind == Kind::Response);
         let probed = token.and_then(|token| probe::aim(&scan, &token, &self.config.secret));
         let asker = token.filter(|token| token.kind == TokenKind::Probe);
         if let Some(token) = asker
@@ -594,6 +598,8 @@ impl Balancer {
         let is_too_soon = (registers && is_stream && self.engines.may_be_stalled(now))
             || self.engines.may_answer_yet(now)
             || self.asks_until.is_some()
+            // The repetition finds the other edge, once the address has moved there.
+            || self.consulted.may_move
             // A fenced site that answers serves again as soon as the other one is judged dead.
             || self.policy.failover.fences.keys().any(|site| self.engines.answers(*site))
             || self.resumed_at.is_some_and(|at| now.since(at) < self.config.down_after);
@@ -659,7 +665,10 @@ impl Balancer {
                 peers,
                 report,
             } => {
-                let pong = Pong { engine, serving, knows_flows, reads_verdicts };
+                let is_stuck = report.as_ref().is_some_and(|report| report.cannot_commit)
+                    && self.planted != Some(Planted::StuckEngineServes);
+                let serving = serving && !(is_stuck && self.has_fitter_engine(from));
+                let pong = Pong { engine, serving, is_stuck, knows_flows, reads_verdicts };
                 let site = self.engines.note_pong(now, from, Instant(nonce), pong);
                 // A site that returns, or an engine that has lost its state tier, hears nobody.
                 if let Some(site) = site.filter(|_| serving) {

@@ -47,6 +47,8 @@ struct Engine {
     id: Option<EngineId>,
     knows_flows: bool,
     reads_verdicts: bool,
+    /// The engine says that it cannot commit in some partition.
+    is_stuck: bool,
     /// It is down because its pongs have ceased, and not because its port is closed.
     is_silent: bool,
     /// Answers to pings before this moment say nothing: the port was unreachable then.
@@ -62,6 +64,7 @@ struct Engine {
 pub(crate) struct Pong {
     pub(crate) engine: EngineId,
     pub(crate) serving: bool,
+    pub(crate) is_stuck: bool,
     pub(crate) knows_flows: bool,
     pub(crate) reads_verdicts: bool,
 }
@@ -76,6 +79,10 @@ pub(crate) struct Pinged {
 }
 
 impl Engine {
+    fn commits(&self) -> bool {
+        self.takes(Transport::Udp) && !self.is_stuck
+    }
+
     fn takes(&self, over: Transport) -> bool {
         matches!(self.state, State::Up { .. }) && (self.knows_flows || !over.is_stream())
     }
@@ -120,6 +127,7 @@ impl Engines {
                     id: None,
                     knows_flows: false,
                     reads_verdicts: false,
+                    is_stuck: false,
                     is_silent: false,
                     ignore_before: Instant(0),
                     widest_gap: Duration::ZERO,
@@ -193,6 +201,24 @@ impl Engines {
         self.of(site).any(|engine| engine.takes(Transport::Udp))
     }
 
+    /// Whether an engine of `site` serves and can commit, fenced or not.
+    pub(crate) fn commits(&self, site: SiteId) -> bool {
+        self.of(site).any(Engine::commits)
+    }
+
+    /// Whether an engine other than that at `addr` can commit, at the same site or at any.
+    pub(crate) fn another_commits(&self, addr: SocketAddr, at_any_site: bool) -> bool {
+        let site = self.by_addr.get(&addr).map(|at| self.table[*at].site);
+        let mut others = self.table.iter().filter(|it| it.addr != addr && it.commits());
+        others.any(|other| at_any_site || Some(other.site) == site)
+    }
+
+    /// Whether the engine at `addr` gets no traffic because it cannot commit.
+    pub(crate) fn is_passed_over(&self, addr: SocketAddr) -> bool {
+        let engine = self.by_addr.get(&addr).map(|at| &self.table[*at]);
+        engine.is_some_and(|engine| engine.is_stuck && !engine.takes(Transport::Udp))
+    }
+
     pub(crate) fn is_healthy(&self, site: SiteId) -> bool {
         self.takes(site, Transport::Udp)
     }
@@ -230,7 +256,7 @@ impl Engines {
         pinged_at: Instant,
         pong: Pong,
     ) -> Option<SiteId> {
-        let Pong { engine: id, serving, knows_flows, reads_verdicts } = pong;
+        let Pong { engine: id, serving, is_stuck, knows_flows, reads_verdicts } = pong;
         let position = *self.by_addr.get(&addr)?;
         let engine = &mut self.table[position];
         let late = pinged_at > now
@@ -256,6 +282,7 @@ impl Engines {
                 }
             }
         };
+        engine.is_stuck = is_stuck;
         if serving && knows_flows {
             self.served_at = Some(now);
         }

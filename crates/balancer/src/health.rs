@@ -93,6 +93,8 @@ pub enum Input {
     /// Whether other balancers may have a newer policy: this one has restarted or stood still, or
     /// has just heard one of them.
     MayBeOutdated(bool),
+    /// The sites that phones may be using through the other edge; `None` if nobody can tell.
+    ServedElsewhere(Option<Vec<SiteId>>),
     /// An operator changes the policy.
     Order(RouteOrder),
     /// What became of [`Output::Activate`]: calls it is about, or why not.
@@ -194,6 +196,8 @@ pub struct Judge {
     takeovers: u64,
     /// Until then a takeover in the policy may have been undone by another balancer.
     outdated_until: Instant,
+    /// The last [`Input::ServedElsewhere`].
+    served_elsewhere: Option<Vec<SiteId>>,
     planted: Option<Planted>,
     outputs: VecDeque<Output>,
     /// The moment of the last input.
@@ -228,6 +232,7 @@ impl Judge {
             away: BTreeSet::new(),
             takeovers: 0,
             outdated_until: now,
+            served_elsewhere: None,
             planted: None,
             outputs: VecDeque::new(),
             judged_at: now,
@@ -256,6 +261,7 @@ impl Judge {
             }
             Input::MayBeOutdated(true) => self.outdated_until = now + PEER_HEARD_WITHIN,
             Input::MayBeOutdated(false) => self.outdated_until = now,
+            Input::ServedElsewhere(sites) => self.served_elsewhere = sites,
             Input::Order(order) => self.obey(order),
             Input::Activation { home, answer } => self.note_answer(now, home, answer),
             Input::Wake => {}

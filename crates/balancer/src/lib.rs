@@ -17,6 +17,7 @@ mod choice;
 mod copies;
 pub mod edge_frame;
 mod engines;
+pub mod fitness;
 pub mod health;
 mod pins;
 mod planted;

@@ -14,4 +14,10 @@ pub enum Planted {
     NeverRearms,
     /// A balancer and the site beside it count as two observers.
     NoDoubt,
+    /// Sites are not told that the host of a relay has lost its public line.
+    RelayWithoutLine,
+    /// Sites are not told that the host of an edge has lost its public line.
+    EdgeWithoutLine,
+    /// An engine that cannot commit counts as healthy.
+    StuckEngineServes,
 }

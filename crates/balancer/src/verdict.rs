@@ -6,9 +6,11 @@
 
 use std::time::Duration;
 
-use bytes::{Buf, BufMut};
+use bytes::{Buf, BufMut, Bytes, BytesMut};
 use vocab::SiteId;
+use wire::{Message as _, Reader, Writer};
 
+use crate::fitness::Advice;
 use crate::policy::Fence;
 
 /// Entries of one list; further ones are left out.
@@ -17,6 +19,7 @@ const LIST_MAX: usize = 64;
 const WHOLE: u8 = 1;
 const PAUSED: u8 = 2;
 const MISSES_BALANCER: u8 = 4;
+const CANNOT_COMMIT: u8 = 8;
 
 /// What a balancer tells an engine with each ping.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -36,6 +39,8 @@ pub struct SitesSeen {
     pub heard: Vec<SiteId>,
     /// The sites that are fenced.
     pub fences: Vec<(SiteId, Fence)>,
+    /// Which edges and relays the sites are to use.
+    pub advice: Advice,
 }
 
 /// What a site tells a balancer with each pong.
@@ -47,6 +52,8 @@ pub struct SiteReport {
     pub is_return_paused: bool,
     /// Another balancer of its configuration does not ping it.
     pub misses_balancer: bool,
+    /// The engine lacks replicas of a partition, so it cannot commit the records there.
+    pub cannot_commit: bool,
     /// The sites that other balancers hear.
     pub heard_by_others: Vec<SiteId>,
     /// The fences, by [`Fence::id`], whose site has merged.
@@ -57,7 +64,7 @@ pub struct SiteReport {
 
 impl SitesSeen {
     /// ```text
-    /// dead_after (ms, 4)|count|sites (2 each)|count|site (2), by (2), id (8) each
+    /// dead_after (ms, 4)|count|sites (2 each)|count|site (2), by (2), id (8) each|advice
     /// ```
     pub(crate) fn put(&self, out: &mut Vec<u8>) {
         out.put_u32(u32::try_from(self.dead_after.as_millis()).unwrap_or(u32::MAX));
@@ -67,16 +74,22 @@ impl SitesSeen {
             out.put_u16(fence.by.0);
             out.put_u64(fence.id);
         });
+        let mut advice = BytesMut::new();
+        self.advice.write(&mut Writer::new(&mut advice));
+        out.put(advice);
     }
 
-    /// What follows the known fields is passed over, so that a later release can add some.
+    /// The advice is a protocol buffer, to which a later release can add fields. Advice that cannot
+    /// be read is passed over, because the rest of the ping still counts.
     pub(crate) fn read(mut from: &[u8]) -> Option<Self> {
         let dead_after = Duration::from_millis(from.try_get_u32().ok()?.into());
         let heard = list(&mut from, site)?;
         let fences = list(&mut from, |from| {
             Some((site(from)?, Fence { by: site(from)?, id: from.try_get_u64().ok()? }))
         })?;
-        Some(Self { dead_after, heard, fences })
+        let rest = Bytes::copy_from_slice(from).into();
+        let advice = Advice::read_fields(&Reader::new(&rest)).unwrap_or_default();
+        Some(Self { dead_after, heard, fences, advice })
     }
 }
 
@@ -88,7 +101,8 @@ impl SiteReport {
         out.put_u8(
             (u8::from(self.is_whole) * WHOLE)
                 | (u8::from(self.is_return_paused) * PAUSED)
-                | (u8::from(self.misses_balancer) * MISSES_BALANCER),
+                | (u8::from(self.misses_balancer) * MISSES_BALANCER)
+                | (u8::from(self.cannot_commit) * CANNOT_COMMIT),
         );
         put_list(&self.heard_by_others, out, |site, out| out.put_u16(site.0));
         put_list(&self.merged, out, |id, out| out.put_u64(*id));
@@ -101,6 +115,7 @@ impl SiteReport {
             is_whole: flags & WHOLE != 0,
             is_return_paused: flags & PAUSED != 0,
             misses_balancer: flags & MISSES_BALANCER != 0,
+            cannot_commit: flags & CANNOT_COMMIT != 0,
             heard_by_others: list(&mut from, site)?,
             merged: list(&mut from, |from| from.try_get_u64().ok())?,
             returned: list(&mut from, site).unwrap_or_default(),

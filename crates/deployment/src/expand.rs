@@ -53,6 +53,8 @@ const REFRESH_S: u32 = 25;
 const DNS_NONCE_S: u32 = 600;
 /// Leaves TCP the time to repeat a segment in the tunnel to a relay.
 const RELAY_DEAD_AFTER_MS: u32 = 1_000;
+/// A beacon with the reports of so many witnesses still fits one packet.
+const PROBING_WITNESSES_MAX: usize = 3;
 
 pub(crate) struct Expansion<'a> {
     home: &'a Home,
@@ -103,8 +105,8 @@ impl<'a> Expansion<'a> {
         for process in self.layout.processes_of(self.host) {
             let mut layers = vec![self.common(process)];
             match process.role {
-                Role::Balancer => layers.push(self.edge()),
-                Role::Witness => layers.push(self.witness()),
+                Role::Balancer => layers.extend([self.edge(), self.fitness()]),
+                Role::Witness => layers.extend([self.witness(), self.fitness()]),
                 role => {
                     let own = self.layout.site.get(&self.host.site.to_string());
                     layers.extend([self.site(role), self.engine(role)]);
@@ -215,6 +217,28 @@ impl<'a> Expansion<'a> {
         })
     }
 
+    fn fitness(&self) -> Value {
+        let Self { layout, host, .. } = self;
+        let prober = |it: &Host| {
+            let public = SocketAddr::new(layout.ip(it.public()), port::PUBLIC_BEACONS);
+            let mut prober = json!({ "name": it.name, "site": it.site, "public": public });
+            if layout.has_edge(it) {
+                prober["private"] = json!(layout.at(it, port::EDGE_BEACONS));
+                prober["edge"] = json!(layout.at(it, port::EDGE_FRAMES));
+            } else {
+                prober["private"] = json!(layout.at(it, port::WITNESS_BEACONS));
+            }
+            prober
+        };
+        let probers = layout.edges().chain(layout.of_site(0).take(PROBING_WITNESSES_MAX));
+        json!({ "member": { "fitness": {
+            "host": host.name,
+            "shares_address": layout.address.is_some(),
+            "runs_relays": layout.runs_relays,
+            "probers": probers.map(prober).collect::<Vec<_>>(),
+        }}})
+    }
+
     fn storage(&self, has_folder: bool) -> Value {
         let mut both = self.all_at(self.layout.edges(), port::STORAGE);
         both.rotate_left(usize::from(self.host.site == 2));
@@ -314,7 +338,7 @@ impl<'a> Expansion<'a> {
         (layout.has_edge(host) && layout.runs_relays).then(|| {
             format!(
                 "[rtpengine]\ntable = -1\ninterface = {public}\nport-min = 20000\n\
-                 port-max = 29999\nlisten-ng = {control}\nlisten-http = {http}\n\
+                 port-max = 29997\nlisten-ng = {control}\nlisten-http = {http}\n\
                  dtmf-log-dest = {tap}\ndtmf-no-suppress = true\nlog-level = 4\n"
             )
         })

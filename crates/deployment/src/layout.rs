@@ -18,6 +18,11 @@ pub(crate) mod port {
     pub(crate) const EDGE_FRAMES: u16 = 6060;
     pub(crate) const ENGINE_FRAMES: u16 = 6061;
     pub(crate) const WITNESS: u16 = 6062;
+    /// Beacons take ports that firewalls have open already, and that such a host has free.
+    pub(crate) const EDGE_BEACONS: u16 = WITNESS;
+    pub(crate) const WITNESS_BEACONS: u16 = ENGINE_FRAMES;
+    /// The last port of the range for RTP, so that beacons meet the same filters as sound does.
+    pub(crate) const PUBLIC_BEACONS: u16 = 29_999;
     pub(crate) const SERVICE: u16 = 7400;
     pub(crate) const TIER: u16 = 9000;
     pub(crate) const SITES: u16 = 9100;

@@ -2,11 +2,13 @@
 //!
 //! A datagram leaves through the balancer that its peer speaks with, because a NAT lets no other
 //! one in. If that balancer is silent or not known, another one that was heard recently is used.
+//! So it is when the edges of a deployment advise against that one, as after the loss of its line.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use balancer::fitness::{Advice, EdgeUse, HostAdvice};
 use balancer::{EdgeFrame, SitesSeen, StreamFrame, Verdict};
 use bytes::Bytes;
 use edge::Outgoing;
@@ -16,6 +18,8 @@ use crate::config::EdgeConfig;
 
 /// A balancer that pinged within this time is used before others.
 const HEARD_WITHIN: Duration = Duration::from_secs(1);
+/// The advice of the near edge counts unless that of another one is so much newer.
+const NEAR_ADVICE_FOR: Duration = Duration::from_millis(300);
 
 /// What an engine knows of its balancers.
 pub struct Balancers {
@@ -23,6 +27,8 @@ pub struct Balancers {
     all: Vec<BalancerSeen>,
     near: Option<SocketAddr>,
     ours: Bytes,
+    /// The advice that the relays have been told.
+    told: Advice,
     pub(crate) bad_frames: u64,
     /// When this process started or last went on after a pause. It could hear nobody before.
     pub(crate) awake_at: Instant,
@@ -65,7 +71,7 @@ impl Balancers {
             vouched: Vec::new(),
         };
         let all = balancers.into_iter().map(seen).collect();
-        Self { secret, all, near, ours, bad_frames: 0, awake_at: now }
+        Self { secret, all, near, ours, told: Advice::default(), bad_frames: 0, awake_at: now }
     }
 
     /// Returns whether the ping came from a balancer of the configuration.
@@ -173,6 +179,46 @@ impl Balancers {
         (is_any_silent, heard)
     }
 
+    /// One edge is believed at a time, because two may differ for a moment.
+    fn advice(&self, now: Instant) -> &[HostAdvice] {
+        let advising = self.all.iter().filter_map(|seen| {
+            let (said, at) = seen.verdict.as_ref()?;
+            if said.advice.hosts.is_empty() || now.since(*at) > HEARD_WITHIN {
+                return None;
+            }
+            let is_near = Some(seen.address) == self.near;
+            let rank = if is_near { *at + NEAR_ADVICE_FOR } else { *at };
+            Some((rank, &said.advice.hosts))
+        });
+        advising.max_by_key(|(rank, _)| *rank).map_or(&[], |(_, hosts)| hosts)
+    }
+
+    pub(crate) fn changed_advice(&mut self, now: Instant) -> Option<Advice> {
+        let hosts = self.advice(now);
+        if hosts == self.told.hosts {
+            return None;
+        }
+        self.told = Advice { hosts: hosts.to_vec() };
+        Some(self.told.clone())
+    }
+
+    /// The edge through which a message for `peer` should leave in place of its usual one.
+    fn fitter_edge(&self, now: Instant, peer: Peer) -> Option<SocketAddr> {
+        let hosts = self.advice(now);
+        let usual = peer.flow.map(|flow| flow.edge).or(self.near)?;
+        let usual = hosts.iter().find(|host| host.edge == usual)?;
+        let stays = match usual.edge_use {
+            EdgeUse::All => true,
+            EdgeUse::Flows => peer.flow.is_some(),
+            EdgeUse::Connections => peer.transport.is_stream(),
+            EdgeUse::Nothing => false,
+        };
+        if stays || peer.addr.ip() == usual.public.ip() {
+            return None;
+        }
+        hosts.iter().find(|host| host.edge_use < usual.edge_use).map(|host| host.edge)
+    }
+
     /// Datagrams that were not a balancer's frames.
     #[must_use]
     pub fn bad_frames(&self) -> u64 {
@@ -195,7 +241,7 @@ impl Balancers {
         } else {
             EdgeFrame::Outbound { to: to.addr, bytes }
         };
-        self.address(now, to, &frame)
+        self.address(now, to, self.fitter_edge(now, to), &frame)
     }
 
     /// Gives an offered message back.
@@ -210,16 +256,22 @@ impl Balancers {
             true => EdgeFrame::Stream(StreamFrame::Bounce(source.into(), to, bytes)),
             false => EdgeFrame::Bounce { source: source.addr, to, bytes },
         };
-        self.address(now, source, &frame)
+        self.address(now, source, None, &frame)
     }
 
     /// Tells the edge of a connection that a message need not be repeated.
     #[must_use]
     pub fn taken(&self, now: Instant, source: Peer, mark: Mark) -> Option<(SocketAddr, Bytes)> {
-        self.address(now, source, &EdgeFrame::Stream(StreamFrame::Taken(source.into(), mark)))
+        self.address(now, source, None, &EdgeFrame::Stream(StreamFrame::Taken(source.into(), mark)))
     }
 
-    fn address(&self, now: Instant, peer: Peer, frame: &EdgeFrame) -> Option<(SocketAddr, Bytes)> {
+    fn address(
+        &self,
+        now: Instant,
+        peer: Peer,
+        fitter: Option<SocketAddr>,
+        frame: &EdgeFrame,
+    ) -> Option<(SocketAddr, Bytes)> {
         let is_in_touch = |seen: &BalancerSeen| is_within(seen.in_touch_at, HEARD_WITHIN, now);
         // A balancer that pings and gets no pong may get no SIP either.
         let has_choice = self.all.iter().any(is_in_touch);
@@ -227,7 +279,7 @@ impl Balancers {
             true => is_in_touch(seen),
             false => is_within(seen.heard_at, HEARD_WITHIN, now),
         };
-        let wanted = peer.flow.map(|flow| flow.edge).or(self.near);
+        let wanted = fitter.or(peer.flow.map(|flow| flow.edge)).or(self.near);
         let its = self.all.iter().filter(heard).find(|seen| Some(seen.address) == wanted);
         let alive = self.all.iter().filter(heard).count();
         // One peer keeps one balancer while the set stays the same.

@@ -163,7 +163,7 @@ impl<E: EngineCore> Host<E> {
         }
         self.pass_routes_on();
         self.hold(now);
-        if let Some(tier) = &self.tier {
+        if let Some(tier) = &mut self.tier {
             tier.wake(now, &mut self.pending);
         }
     }
@@ -298,6 +298,12 @@ impl<E: EngineCore> Host<E> {
     #[must_use]
     pub fn balancers(&self) -> Option<&Balancers> {
         self.engine.as_ref()?.balancers.as_ref()
+    }
+
+    /// What the edges advise, if that has changed. The driver asks in each turn, and passes it on
+    /// to [`Relays::advise`](crate::relays::Relays::advise).
+    pub fn relay_advice(&mut self, now: Instant) -> Option<balancer::fitness::Advice> {
+        self.engine.as_mut()?.balancers.as_mut()?.changed_advice(now)
     }
 
     /// Replica and gate.

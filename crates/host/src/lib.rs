@@ -20,6 +20,7 @@
 //! ```
 
 mod balancers;
+mod commit;
 mod config;
 mod detour;
 mod doubt;

@@ -103,19 +103,21 @@ impl<E> EngineSide<E> {
     }
 
     fn answer_ping(
-        &self,
+        &mut self,
         now: Instant,
         to: SocketAddr,
         (nonce, reads_reports): (u64, bool),
         pending: &mut Pending,
     ) {
         let Some(balancers) = &self.balancers else { return };
+        let cannot_commit = self.uplinks.as_mut().is_some_and(|uplinks| uplinks.is_stuck(now));
         let report = self.condition.as_ref().filter(|_| reads_reports).map(|condition| {
             let (misses_balancer, heard_by_others) = balancers.others(now, to);
             SiteReport {
                 is_whole: !self.is_refilling && !condition.evacuates,
                 is_return_paused: condition.is_return_paused,
                 misses_balancer,
+                cannot_commit,
                 heard_by_others,
                 merged: condition.merged.clone(),
                 returned: condition.returned.clone(),

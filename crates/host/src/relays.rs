@@ -2,6 +2,8 @@
 //!
 //! The driver probes each relay [`PAUSE`] after its last probe ended, and carries the orders. When
 //! a relay dies, its calls are only nudged: each then asks for its session, and moves by itself.
+//! In a deployment the edges know better than a probe whether a relay carries sound, and their
+//! advice prevails ([`Relays::advise`]).
 //!
 //! ```text
 //! probe ─► Relays::note ─► a label ─► engine::Input::Nudge
@@ -15,6 +17,8 @@ use std::hash::Hasher;
 use std::time::Duration;
 
 use admin_api::{HopState, RelayStatus};
+pub use balancer::fitness::Advice;
+use balancer::fitness::{RelayChoice, RelayProof};
 use call::media::order::{Done, Order, Task};
 use siphasher::sip::SipHasher13;
 use vocab::{Instant, Label, LabelKind};
@@ -34,6 +38,9 @@ pub const COUNT_EVERY: Duration = Duration::from_secs(2);
 const CHECK_EVERY: Duration = Duration::from_secs(15);
 /// A relay that has failed at a session which another one took is asked last for this long.
 const SHUN_FOR: Duration = Duration::from_secs(30);
+
+/// Prompts, keys and recordings wait so long for the link to a relay that still carries sound.
+const HICCUP_MAX: Duration = Duration::from_secs(5);
 
 /// A relay as it is configured.
 #[derive(Clone, Debug)]
@@ -68,7 +75,7 @@ pub enum Patience {
     Brief,
     /// Whatever the probes find.
     Whole,
-    /// Until [`Relays::is_given_up`], which is asked before the order leaves and after each probe;
+    /// Until [`Relays::gives_up`], which is asked before the order leaves and after each probe;
     /// then the outcome is [`Outcome::Gone`].
     WhileItLives,
 }
@@ -137,6 +144,10 @@ struct Watched {
     found: Found,
     /// Since when it has been alive, or dead.
     since: Instant,
+    choice: RelayChoice,
+    proof: RelayProof,
+    /// Its calls have been nudged to leave it.
+    is_left: bool,
     nudged_at: Instant,
     /// It answers again, and the calls that wait for a relay have yet to be nudged.
     is_back: bool,
@@ -154,6 +165,18 @@ struct Watched {
 }
 
 impl Watched {
+    fn lose(&mut self, now: Instant, why: &str) {
+        self.losses += 1;
+        self.again_at = Some(now + AGAIN_AFTER);
+        let Relay { name, control, .. } = &self.relay;
+        tracing::warn!(target: LOG, %control, "relay `{name}` {why}: its calls need new sessions");
+    }
+
+    fn nudge(&mut self, now: Instant) -> Label {
+        self.nudged_at = now;
+        Label::new(LabelKind::Relay, &self.relay.name)
+    }
+
     fn shun(&mut self, now: Instant) {
         if self.shunned_until.replace(now + SHUN_FOR).is_none() {
             let Relay { name, control, .. } = &self.relay;
@@ -176,6 +199,9 @@ impl Relays {
             relay,
             found: Found::Nothing,
             since: now,
+            choice: RelayChoice::Usual,
+            proof: RelayProof::None,
+            is_left: false,
             nudged_at: now,
             is_back: false,
             again_at: None,
@@ -198,26 +224,85 @@ impl Relays {
         if found != Found::Nothing {
             watched.found = found;
         }
-        let (is_dead, Relay { name, control, .. }) = (watched.is_dead(), &watched.relay);
-        if was_dead != is_dead || found == Found::Restarted {
-            (watched.since, watched.is_back) = (now, was_dead);
+        let is_dead = watched.is_dead();
+        let Relay { name, control, .. } = &watched.relay;
+        let has_changed = was_dead != is_dead || found == Found::Restarted;
+        if has_changed {
+            watched.since = now;
+            watched.is_back = was_dead;
             if was_dead {
                 tracing::info!(target: LOG, %control, "relay `{name}` answers again");
-            } else {
-                watched.losses += 1;
-                watched.again_at = Some(now + AGAIN_AFTER);
-                let what = if is_dead { "does not answer" } else { "has started again" };
-                tracing::warn!(
-                    target: LOG, %control, "relay `{name}` {what}: its calls need new sessions"
-                );
+            } else if !is_dead {
+                watched.lose(now, "has started again");
             }
-        } else if watched.again_at.take_if(|at| *at <= now).is_none()
-            && (!is_dead || now.since(watched.nudged_at) <= NUDGE_EVERY)
-        {
-            return std::mem::take(&mut watched.is_back).then(call::media::label_of_unrelayed);
         }
-        watched.nudged_at = now;
-        Some(Label::new(LabelKind::Relay, name))
+        if self.begins_leaving(now, relay) || has_changed && !is_dead {
+            return Some(self.all[relay].nudge(now));
+        }
+        let watched = &mut self.all[relay];
+        if watched.again_at.take_if(|at| *at <= now).is_some()
+            || watched.is_left && now.since(watched.nudged_at) > NUDGE_EVERY
+        {
+            return Some(watched.nudge(now));
+        }
+        std::mem::take(&mut watched.is_back).then(call::media::label_of_unrelayed)
+    }
+
+    /// Takes the advice of the edges. Gives the labels of the calls that have to move.
+    pub fn advise(&mut self, now: Instant, advice: &Advice) -> Vec<Label> {
+        for watched in &mut self.all {
+            let host =
+                advice.hosts.iter().find(|host| host.relay.as_ref() == Some(&watched.relay.name));
+            watched.choice = host.map_or(RelayChoice::Usual, |host| host.relay_choice);
+            watched.proof = host.map_or(RelayProof::None, |host| host.relay_proof);
+        }
+        let mut labels = Vec::new();
+        for relay in 0..self.all.len() {
+            if self.begins_leaving(now, relay) {
+                labels.push(self.all[relay].nudge(now));
+            }
+        }
+        labels
+    }
+
+    /// Notes whether the calls of a relay have to leave it, and returns whether that is new.
+    fn begins_leaving(&mut self, now: Instant, relay: usize) -> bool {
+        let is_outdone = self.is_outdone(relay);
+        let watched = &mut self.all[relay];
+        let was_left = watched.is_left;
+        watched.is_left = is_outdone || watched.is_dead() && watched.proof != RelayProof::Carries;
+        if was_left || !watched.is_left {
+            return false;
+        }
+        watched.lose(now, if watched.is_dead() { "does not answer" } else { "carries no sound" });
+        true
+    }
+
+    /// Whether a relay is proven to fail while another one can take its calls.
+    fn is_outdone(&self, relay: usize) -> bool {
+        self.all[relay].proof == RelayProof::Fails
+            && self.all.iter().any(|other| other.proof != RelayProof::Fails && !other.is_dead())
+    }
+
+    /// Whether an order is to hear that its relay is gone, upon which its call moves.
+    #[must_use]
+    pub fn gives_up(&self, now: Instant, relay: usize, order: &Order) -> bool {
+        let watched = &self.all[relay];
+        if self.is_outdone(relay) && order.task != Task::Delete {
+            return true;
+        }
+        if watched.proof != RelayProof::Carries || order.relay.is_empty() {
+            return self.is_given_up(now, relay);
+        }
+        // The sound goes on, so the call moves only for what a caller would wait for in vain.
+        let must_move = match order.task {
+            Task::Check => false,
+            Task::Offer { .. } | Task::Answer { .. } | Task::Meet { .. } | Task::Greet { .. } => {
+                true
+            }
+            _ => now.since(watched.since) >= HICCUP_MAX,
+        };
+        must_move && self.is_given_up(now, relay)
     }
 
     /// Takes a relay's count of the sessions that it has ended by itself. It does not say which
@@ -270,7 +355,8 @@ impl Relays {
             lot.write(order.call().as_bytes());
             lot.write(name.as_bytes());
             let is_shunned = self.all[*index].shunned_until.is_some();
-            (is_shunned, site.is_some_and(|site| site != self.here), lot.finish())
+            let choice = self.all[*index].choice;
+            (is_shunned, choice, site.is_some_and(|site| site != self.here), lot.finish())
         });
         left.reverse();
         Errand { left, begins: true, failed: Vec::new() }

@@ -79,12 +79,27 @@ impl SiteLinks {
     }
 
     pub(crate) fn close(&mut self, pending: &mut Pending) {
-        self.is_open = false;
+        if !std::mem::take(&mut self.is_open) {
+            return;
+        }
         self.dialled().for_each(|(link, _)| pending.say(Output::HangUp(link)));
         self.to.clear();
         self.ungreeted.clear();
         for link in std::mem::take(&mut self.from).into_keys() {
             pending.say(Output::Close(LinkId::FromSite(link)));
+        }
+    }
+
+    /// Closes the links of a gate that stays open, or dials them again.
+    pub(crate) fn set_silent(&mut self, is_silent: bool, pending: &mut Pending) {
+        if is_silent && self.is_open {
+            tracing::warn!(target: LOG, "this site cannot commit, and hangs up on other sites");
+            for site in Vec::from_iter(self.to.keys().copied()) {
+                self.lose(site, pending);
+            }
+            self.close(pending);
+        } else if !is_silent && !self.is_open {
+            self.open(pending);
         }
     }
 

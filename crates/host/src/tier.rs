@@ -14,6 +14,7 @@ use tier_protocol::{
 use vocab::{CallKey, EngineId, Instant, PartitionId, ReplicaId, SiteId};
 
 use crate::LOG;
+use crate::commit::{Gap, Reach};
 use crate::config::{PARTITION, SiteConfig, TierConfig};
 use crate::input_output::{LinkEvent, LinkId, Output, QueueNews, QueueOrder};
 use crate::loads::Loads;
@@ -23,6 +24,9 @@ use crate::peers::Peers;
 use crate::pending::{CoreInput, Pending};
 use crate::site_links::SiteLinks;
 use accepted::Dialler;
+
+/// A gatekeeper waits so long for its view to drop members whose processes have ended.
+const MINORITY_FOR: std::time::Duration = std::time::Duration::from_millis(500);
 
 /// Replica and gate of a process.
 pub struct Tier {
@@ -57,6 +61,7 @@ pub struct Tier {
     pinged_at: BTreeMap<u64, Instant>,
     engine_links: BTreeMap<EngineId, u64>,
     pub(crate) sites: SiteLinks,
+    gap: Gap,
     replica_wake_at: Instant,
     gate_wake_at: Instant,
     /// The call that [`Self::record`] asks for at this moment: its answer goes to no engine.
@@ -96,6 +101,7 @@ impl Tier {
             engine_links: BTreeMap::new(),
             sites: SiteLinks::new(site, is_shared),
             loads: Loads::default(),
+            gap: Gap::default(),
             replica_wake_at: now,
             gate_wake_at: Instant::NEVER,
             asked: None,
@@ -150,13 +156,28 @@ impl Tier {
         self.replica_wake_at.min(self.gate_wake_at)
     }
 
-    pub(crate) fn wake(&self, now: Instant, pending: &mut Pending) {
+    pub(crate) fn wake(&mut self, now: Instant, pending: &mut Pending) {
         if self.gate_wake_at <= now {
             pending.for_gate(GateInput::Wake);
         }
         if self.replica_wake_at <= now {
             pending.for_replica(replica::Input::Wake);
+            self.review_commits(now, pending);
         }
+    }
+
+    /// A gatekeeper that cannot commit falls silent, because no other site would wake the calls of
+    /// a site that it still hears.
+    fn review_commits(&mut self, now: Instant, pending: &mut Pending) {
+        if !self.is_shared() || !self.is_queue_open {
+            self.gap = Gap::default();
+            return;
+        }
+        let replica = &self.replica;
+        let answers = |member| member == replica.id() || replica.hears(now, member);
+        let reach = Reach::of(&replica.view().members, answers);
+        let is_stuck = self.gap.note(now, reach, MINORITY_FOR);
+        self.sites.set_silent(is_stuck, pending);
     }
 
     /// What the gate last said of this site.

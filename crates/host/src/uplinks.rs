@@ -10,10 +10,11 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use tier_protocol::frame::TierFrame;
-use tier_protocol::{PROTOCOL_VERSION, PartitionView, Seat, dictionary};
+use tier_protocol::{PROTOCOL_VERSION, PartitionView, Seat, SlotSet, dictionary};
 use vocab::{EngineId, Instant, PartitionId, ReplicaId};
 
 use crate::LOG;
+use crate::commit::{Gap, Reach};
 use crate::input_output::{LinkEvent, LinkId, Output};
 use crate::pending::Pending;
 
@@ -21,6 +22,9 @@ use crate::pending::Pending;
 const PING_EVERY: Duration = Duration::from_millis(250);
 /// A link on which nothing came for so long is given up.
 const SILENT_AFTER: Duration = Duration::from_secs(1);
+/// A replica that has missed two pings does not count for a commit. Balancers learn that before
+/// they could give the other site up in favour of this engine.
+const LATE_AFTER: Duration = Duration::from_millis(750);
 /// Addresses that are dialled, configured ones and those that the state tier names.
 const ADDRESSES_MAX: usize = 256;
 
@@ -57,6 +61,9 @@ pub(crate) struct Uplinks {
     numbers: u64,
     /// The newest view of each partition, as far as it has a member.
     views: BTreeMap<PartitionId, PartitionView>,
+    /// The replicas on the site's map. The last view of a partition that is gone names others.
+    seated: BTreeSet<ReplicaId>,
+    gap: Gap,
 }
 
 impl Uplinks {
@@ -77,6 +84,8 @@ impl Uplinks {
             pinged_at: Some(now),
             numbers: 0,
             views: BTreeMap::new(),
+            seated: BTreeSet::new(),
+            gap: Gap::default(),
         };
         addresses.iter().for_each(|address| uplinks.dial(*address, pending));
         uplinks
@@ -99,6 +108,7 @@ impl Uplinks {
         seats: &[Seat],
         pending: &mut Pending,
     ) -> Vec<News> {
+        self.seated = seats.iter().map(|seat| seat.replica).collect();
         let mut named = BTreeSet::new();
         for seat in seats {
             match seat.address.parse() {
@@ -139,6 +149,19 @@ impl Uplinks {
     /// Whether a replica can be reached at all.
     pub(crate) fn any_up(&self) -> bool {
         !self.by_replica.is_empty()
+    }
+
+    /// Whether this engine lacks the replicas to commit in some partition.
+    pub(crate) fn is_stuck(&mut self, now: Instant) -> bool {
+        let is_timely =
+            |uplink: &Uplink| self.pinged_at.is_none() || now.since(uplink.heard_at) < LATE_AFTER;
+        let answers = |replica| {
+            let uplink = self.by_replica.get(&replica).and_then(|link| self.up.get(link));
+            !self.seated.contains(&replica) || uplink.is_some_and(is_timely)
+        };
+        let views = self.views.values().filter(|view| view.slots != SlotSet::NONE);
+        let worst = views.map(|view| Reach::of(&view.members, answers)).min();
+        self.gap.note(now, worst.unwrap_or(Reach::All), Duration::ZERO)
     }
 
     /// Takes an event of a link.

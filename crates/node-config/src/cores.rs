@@ -471,6 +471,32 @@ pub fn may_choose(config: &Config) -> bool {
     })
 }
 
+/// The fitness core of an edge or a witness of a deployment. `life` differs at each start.
+pub fn fitness(config: &Config, life: u64) -> Option<balancer::fitness::Config> {
+    let section = config.member.as_ref()?.fitness.as_ref()?;
+    let members = section.probers.iter().map(|prober| balancer::fitness::Member {
+        name: prober.name.clone(),
+        site: SiteId(prober.site),
+        public: prober.public,
+        private: prober.private,
+        edge: prober.edge,
+    });
+    if members.len() < 2 {
+        return None;
+    }
+    let probation_ms = config.balancer.as_ref().map_or(0, |balancer| balancer.healthy_after_ms);
+    Some(balancer::fitness::Config {
+        members: members.collect(),
+        me: section.probers.iter().position(|prober| prober.name == section.host)?,
+        life,
+        secret: secret(config),
+        shares_address: section.shares_address,
+        runs_relays: section.runs_relays,
+        has_listeners: !config.listener.is_empty(),
+        probation: Duration::from_millis(probation_ms),
+    })
+}
+
 /// The IP versions that SIP of this process can be sent by.
 pub fn family(sip: &crate::sections::sip::Sip) -> Family {
     match (sip.listen, &sip.edge) {

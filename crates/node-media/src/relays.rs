@@ -9,6 +9,7 @@
 //! a watch for each relay ─► dead, back, restarted or a timeout ─► Report::Nudge
 //! ```
 
+pub mod beside;
 mod client;
 mod guard;
 mod lone;
@@ -131,6 +132,15 @@ impl Media {
                 }
             }
         }
+    }
+
+    /// Takes the advice of the edges. Gives the labels of the calls that have to move.
+    pub fn advise(&self, advice: &host::relays::Advice) -> Vec<vocab::Label> {
+        let labels = self.relays.health().advise(self.relays.clock.now(), advice);
+        for relay in &self.relays.all {
+            relay.probes.send_replace(());
+        }
+        labels
     }
 
     /// Sends an order on its way, or drops it. It never waits.

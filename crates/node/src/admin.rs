@@ -70,6 +70,8 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 #[derive(Debug)]
 pub(crate) enum Ask {
     Health,
+    Fit,
+    Bgp(admin_api::BgpSession),
     Status,
     Metrics,
     Sites,
@@ -244,6 +246,7 @@ fn router(owner: Owner, more: Router<Owner>, boxes: Option<Boxes>, tokens: Arc<T
         .route("/v1/partitions/move/cancel", post(cancel_move))
         .route("/v1/partitions/refound", post(refound))
         .route("/v1/route", get(route).post(set_route))
+        .route("/v1/bgp", axum::routing::put(bgp))
         .route("/v1/test/forget", post(forget))
         .route("/v1/openapi.json", get(openapi))
         .fallback(unknown)
@@ -297,8 +300,16 @@ async fn ready(State(owner): State<Owner>) -> Result<Response, Refusal> {
         Some(it) => it.engines.iter().any(|engine| engine.health == admin_api::Health::Up),
         None => status.site == 0 || status.state == "serving",
     };
+    if is_ready && status.balancer.is_some() {
+        return Ok(ask(&owner, Ask::Fit).await);
+    }
     let refusal = || Refusal { status: 503, error: "no engine serves".into() };
     is_ready.then(|| respond(Body::healthy())).ok_or_else(refusal)
+}
+
+async fn bgp(State(owner): State<Owner>, body: Given) -> Result<Response, Refusal> {
+    let order: admin_api::BgpOrder = given(body)?;
+    Ok(ask(&owner, Ask::Bgp(order.session)).await)
 }
 
 #[derive(Debug, Deserialize)]

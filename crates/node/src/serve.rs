@@ -39,6 +39,7 @@ use crate::net::udp::Udp;
 use crate::roles::balancer::BalancerShell;
 use crate::roles::balancer::runbook::Runbook;
 use crate::roles::balancer::site_client::Orders;
+use crate::roles::fitness::FitnessShell;
 use crate::roles::site::accounting::CdrFiles;
 use crate::roles::site::callbacks::Callbacks;
 use crate::roles::site::engine_runner::EngineCore;
@@ -377,6 +378,7 @@ async fn serve_balancer(config: Config, life: Life) -> Result<(), StartError> {
             .keep_policy_in(file)
             .named(|| "the thread for `data_dir` cannot be started".into())?;
     }
+    shell.fitness = FitnessShell::open(clock.now(), &config);
     shell.follow(crate::roles::balancer::policy_sync::follow(balancer));
     tracing::info!(role = "balancer", listen = %balancer.listen, "ready");
     run(&mut shell, clock, events, life, Gathering::of(&config)).await;
@@ -393,6 +395,7 @@ async fn serve_witness(config: Config, life: Life) -> Result<(), StartError> {
     let core = balancer::Witness::new(clock.now(), setting);
     tracing::info!(role = "witness", listen = %witness.listen, "ready");
     let mut shell = WitnessShell::new(core, witness.name.clone(), clock, udp, config.keyring());
+    shell.fitness = FitnessShell::open(clock.now(), &config);
     // Without [admin], too, the channel stays open.
     run(&mut shell, clock, events, life, Gathering::default()).await;
     drop(sender);

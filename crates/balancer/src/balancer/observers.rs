@@ -23,6 +23,7 @@ impl Balancer {
             dead_after: self.config.health.dead_after,
             heard: self.engines.sites().filter(|site| self.engines.is_healthy(*site)).collect(),
             fences: self.policy.failover.fences.iter().map(|(site, it)| (*site, *it)).collect(),
+            advice: self.consulted.advice.clone(),
         };
         for engine in self.engines.pinged() {
             let sites = engine.reads_verdicts.then(|| seen.clone());
@@ -54,10 +55,14 @@ impl Balancer {
 
     /// Whether a message that an engine sends is dropped, because its site is fenced. OPTIONS and
     /// their responses pass: witnesses must see the site, and the site its next hops.
+    ///
+    /// The 503 of an engine that cannot commit is dropped too, because a fitter engine will serve
+    /// the repetition of its request.
     pub(super) fn is_fenced_off(&mut self, engine: SocketAddr, message: &[u8]) -> bool {
         let is_options = |cseq: &[u8]| cseq.trim_ascii_end().ends_with(b"OPTIONS");
-        let is_dropped =
-            self.engines.is_fenced(engine) && !Scan::of(message).cseq.is_some_and(is_options);
+        let is_dropped = self.engines.is_fenced(engine)
+            && !Scan::of(message).cseq.is_some_and(is_options)
+            || message.starts_with(b"SIP/2.0 503") && self.engines.is_passed_over(engine);
         self.drops.fenced += u64::from(is_dropped);
         is_dropped
     }

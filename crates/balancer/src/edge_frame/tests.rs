@@ -14,6 +14,7 @@ fn addr(text: &str) -> SocketAddr {
 
 fn heard() -> Verdict {
     let sites = SitesSeen {
+        advice: crate::fitness::Advice::default(),
         dead_after: Duration::from_millis(800),
         heard: vec![SiteId(2), SiteId(300)],
         fences: vec![(SiteId(1), crate::Fence { by: SiteId(2), id: u64::MAX })],
@@ -29,6 +30,7 @@ fn frames() -> Vec<EdgeFrame> {
     let (name, ours) = (Some("a.example".into()), "us.example:5060".into());
     let missed = Verdict { is_missed: true, sites: None };
     let report = SiteReport {
+        cannot_commit: false,
         is_whole: true,
         is_return_paused: false,
         misses_balancer: true,

@@ -25,7 +25,7 @@ pub(super) enum Order {
     /// Waits to be given again.
     Again { tries: u32, at: Instant, why: String },
     /// It was taken.
-    Taken { calls: u64 },
+    Taken,
     /// It was given up.
     Failed { why: String },
 }
@@ -61,7 +61,7 @@ impl Judge {
         let Some((_, order)) = held else { return };
         let Order::Asked { tries, at: _ } = *order else { return };
         *order = match answer {
-            Ok(calls) => Order::Taken { calls },
+            Ok(_) => Order::Taken,
             Err(why) if tries >= ORDERS_MAX => Order::Failed { why },
             Err(why) => Order::Again { tries, at: now + ORDER_AGAIN_AFTER, why },
         };

@@ -49,6 +49,10 @@ pub(super) fn of(judge: &Judge, now: Instant, site: SiteId) -> Option<Advice> {
     }
     let (number, by) = (site.0, served_by.0);
     match standing {
+        Standing::Dead if judge.is_served_elsewhere(site) => Some(Advice {
+            what: format!("site {number} serves the other edge: mend the link between the hosts"),
+            steps: Vec::new(),
+        }),
         Standing::Dead if served_by == site => Some(fail_over(judge, now, site)),
         Standing::Dead => {
             let backup = judge.config.backups.get(&site);
@@ -134,9 +138,7 @@ fn done(home: SiteId, to: SiteId, order: &Order) -> Advice {
         }
         Order::Asked { .. } => ("waking them is being ordered".to_owned(), Vec::new()),
         Order::Again { why, .. } => (format!("waking them is ordered again: {why}"), Vec::new()),
-        Order::Taken { calls } => {
-            (format!("waking them was ordered ({calls} records)"), Vec::new())
-        }
+        Order::Taken => ("waking them was ordered".to_owned(), Vec::new()),
         Order::Failed { why } => (format!("waking them could not be ordered: {why}"), activate()),
     };
     Advice { what: format!("{moved}, {more}"), steps }

@@ -80,13 +80,21 @@ impl Judge {
     }
 
     /// A balancer and the site beside it cannot tell the death of the other data centre from a cut
-    /// line. A witness can, if it hears the backup.
+    /// line. The beacons of the other edge can, and so can a witness that hears the backup.
     pub(super) fn is_in_doubt(&self, now: Instant, home: SiteId, backup: SiteId) -> bool {
-        let report = self.report(backup).filter(|_| self.planted != Some(Planted::NoDoubt));
-        report.is_some_and(|report| {
-            report.heard_by_others.contains(&home)
-                || (report.misses_balancer && !self.is_missed_by_witness(now, home, backup))
-        })
+        let Some(report) = self.report(backup) else { return false };
+        if self.planted == Some(Planted::NoDoubt) {
+            return false;
+        }
+        let may_serve_others = match &self.served_elsewhere {
+            Some(sites) => sites.contains(&home),
+            None => report.misses_balancer && !self.is_missed_by_witness(now, home, backup),
+        };
+        may_serve_others || report.heard_by_others.contains(&home)
+    }
+
+    pub(super) fn is_served_elsewhere(&self, site: SiteId) -> bool {
+        self.served_elsewhere.as_ref().is_some_and(|sites| sites.contains(&site))
     }
 
     /// Whether a witness misses `site` and hears `other`. One that misses both may be blind.

@@ -293,6 +293,7 @@ impl Judge {
         let has_merged = reports.iter().flatten().any(|it| it.merged.contains(&fence.id));
         // It is the last one alive. A fence that comes as a cut ends is newer than that view.
         let is_needed = self.is_dead(fence.by)
+            && !self.is_served_elsewhere(fence.by)
             && self.heard_for(now, home).is_some()
             && self.sites[&home]
                 .history

@@ -274,7 +274,7 @@ fn a_death_moves_the_route_fences_the_site_and_orders_its_calls_to_wake() {
     assert_eq!(*order, Output::Activate { home: S1, at: S2 });
     world.input(Input::Activation { home: S1, answer: Ok(7) });
     let advice = world.advice(S1).expect("it is told");
-    assert!(advice.what.ends_with("waking them was ordered (7 records)"), "{}", advice.what);
+    assert!(advice.what.ends_with("waking them was ordered"), "{}", advice.what);
     assert!(advice.steps.is_empty());
     // A site of an older release does not say that it is refilled, so an operator must.
     for _ in 0..3 {

@@ -108,3 +108,46 @@ fn timeouts_at_a_relay_nudge_its_calls_twice_and_seldom() {
     });
     assert_eq!(nudged.collect::<Vec<_>>(), [2, 17, 32, 52]);
 }
+
+/// The advice about the relays `r1`, `r2` and so on.
+fn advice(proofs: &[RelayProof]) -> Advice {
+    let address = ([192, 0, 2, 1], 6060).into();
+    let host = |(proof, site): (&RelayProof, u16)| balancer::fitness::HostAdvice {
+        relay: Some(format!("r{site}")),
+        edge: address,
+        public: address,
+        edge_use: Default::default(),
+        relay_choice: RelayChoice::Usual,
+        relay_proof: *proof,
+    };
+    Advice { hosts: proofs.iter().zip(1..).map(host).collect() }
+}
+
+#[test]
+fn calls_leave_a_relay_without_sound_only_for_a_better_one() {
+    let mut relays = relays(&[1, 2]);
+    assert_eq!(relays.advise(NOW, &advice(&[RelayProof::Fails; 2])), []);
+    assert!(!relays.gives_up(NOW, 0, &order("r1")));
+    let labels = relays.advise(NOW, &advice(&[RelayProof::Fails, RelayProof::Carries]));
+    assert_eq!(labels, [Label::new(LabelKind::Relay, "r1")]);
+    assert!(relays.gives_up(NOW, 0, &order("r1")));
+    assert!(!relays.gives_up(NOW, 0, &Order { task: Task::Delete, ..order("r1") }));
+    relays.note(NOW, 1, Found::Silent);
+    assert!(!relays.gives_up(NOW, 0, &order("r1")));
+}
+
+#[test]
+fn a_silent_link_moves_only_the_calls_that_need_their_relay_to_act() {
+    let mut relays = relays(&[1, 2]);
+    relays.advise(NOW, &advice(&[RelayProof::Carries; 2]));
+    let later = NOW + 2 * HICCUP_MAX;
+    for now in [NOW, later] {
+        assert_eq!(relays.note(now, 1, Found::Silent), None);
+        assert!(!relays.gives_up(now, 1, &order("r2")));
+        assert!(relays.gives_up(now, 1, &order("")));
+        let hush = Order { task: Task::Hush, ..order("r2") };
+        assert_eq!(relays.gives_up(now, 1, &hush), now == later);
+    }
+    assert_eq!(relays.advise(later, &Advice::default()), [Label::new(LabelKind::Relay, "r2")]);
+    assert!(relays.gives_up(later, 1, &order("r2")));
+}

@@ -34,6 +34,40 @@ pub struct Member {
     pub processes: Vec<Process>,
     /// A digest of the files that are read only at the start, so that a change restarts them.
     pub read_once: String,
+    /// How edges and witnesses probe each other. The service of release 0.3 does not write it.
+    pub fitness: Option<Fitness>,
+}
+
+/// `member.fitness`.
+#[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub struct Fitness {
+    /// The name of this host.
+    pub host: String,
+    /// Both edges take SIP at one address, which moves between them.
+    pub shares_address: bool,
+    /// The relays are those of the hosts, and have their names.
+    pub runs_relays: bool,
+    /// The hosts of both edges, and then the witnesses.
+    pub probers: Vec<Prober>,
+}
+
+/// One of `member.fitness.probers`.
+#[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub struct Prober {
+    /// The name of the host.
+    pub name: String,
+    /// The site of the host; 0 for a witness.
+    pub site: u16,
+    /// Where the host takes beacons at its public address.
+    pub public: SocketAddr,
+    /// Where the host takes beacons over the private link.
+    pub private: SocketAddr,
+    /// The `balancer.inner` of the host's edge.
+    pub edge: Option<SocketAddr>,
 }
 
 /// One of `member.processes`.

@@ -62,7 +62,7 @@ impl Relays {
     async fn at(&self, index: usize, id: QuestionId, order: &Order) -> Result<Option<Done>, Error> {
         let relay = &self.all[index];
         let mut probes = relay.probes.subscribe();
-        let is_given_up = || self.health().is_given_up(self.clock.now(), index);
+        let is_given_up = || self.health().gives_up(self.clock.now(), index, order);
         let patience = self.health().patience(index, &order.task);
         let work = self.work(relay, id, order);
         let result = match patience {

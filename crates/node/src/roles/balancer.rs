@@ -23,6 +23,7 @@ use crate::net::streams::Sockets;
 use crate::net::tunnel::Tunnels;
 use crate::net::udp::Udp;
 use crate::refusals::RefusalLog;
+use crate::roles::fitness::FitnessShell;
 use runbook::Runbook;
 use site_client::Orders;
 
@@ -41,6 +42,7 @@ pub(crate) struct BalancerShell {
     route_file: Option<RouteWriter>,
     /// The policies of other balancers, which each turn looks at.
     peers: Option<mpsc::Receiver<Policy>>,
+    pub(crate) fitness: Option<FitnessShell>,
     wake_at: Instant,
     /// What was logged last: of each site, and of the policy.
     told: BTreeMap<SiteId, Standing>,
@@ -71,6 +73,7 @@ impl BalancerShell {
             runbook,
             route_file: None,
             peers: None,
+            fitness: None,
             wake_at,
             told,
             told_policy,
@@ -127,7 +130,7 @@ impl BalancerShell {
     }
 
     pub(crate) fn wake_at(&self) -> Instant {
-        self.wake_at
+        self.wake_at.min(self.fitness.as_ref().map_or(Instant::NEVER, FitnessShell::wake_at))
     }
 
     /// Takes datagrams that wait; says how many.
@@ -155,6 +158,9 @@ impl BalancerShell {
                 self.core.handle_input(now, Input::Peer(policy));
             }
             self.core.handle_input(now, Input::Wake);
+        }
+        if let Some(fitness) = &mut self.fitness {
+            fitness.turn(now, Some(&mut self.core));
         }
         loop {
             match self.core.poll_output() {
@@ -237,6 +243,9 @@ impl BalancerShell {
                 let regions = node_config::sections::regions::resolved(&config);
                 self.core.handle_input(now, Input::SetRegions(regions));
                 let secret = node_config::cores::secret(&config);
+                if let Some(fitness) = &mut self.fitness {
+                    fitness.core.set_secret(secret.clone());
+                }
                 self.tunnels.set_secret(secret.clone());
                 self.core.handle_input(now, Input::SetSecret(Box::new(secret)));
                 let _is_awaited = done.send(());
@@ -267,6 +276,14 @@ impl BalancerShell {
     fn answer(&mut self, now: Instant, ask: Ask) -> Answer {
         match ask {
             Ask::Health => Body::healthy(),
+            Ask::Fit => match self.fitness.as_ref().and_then(FitnessShell::why_unready) {
+                Some(error) => Err(Refusal { status: 503, error }),
+                None => Body::healthy(),
+            },
+            Ask::Bgp(session) => match &mut self.fitness {
+                Some(fitness) => Body::json(&fitness.note_bgp(now, session)),
+                None => Err(Refusal::wrong_role("this balancer is no edge of a deployment")),
+            },
             Ask::Status => Body::json(&self.status(now)),
             Ask::Metrics => Ok(Body::metrics(&self.status(now), None)),
             Ask::Sites => {
@@ -322,6 +339,9 @@ impl BalancerShell {
         let dropped = self.outer.dropped() + self.inner.dropped();
         status.counters.extend(node_media::tap::counters::all());
         self.tunnels.report(&mut status);
+        if let Some(fitness) = &self.fitness {
+            fitness.report(&mut status);
+        }
         crate::admin::report(&mut status);
         status.counters.insert("udp_send_dropped".into(), dropped);
         self.sockets.report(self.core.edge(), &mut status);

@@ -291,6 +291,7 @@ impl Site {
         {
             give(&mut self.host, now, shell.responders.directory.revocations(now));
         }
+        self.advise_relays(now);
         self.host.handle_input(now, Input::Wake);
         self.run(now);
         // After the gate has spoken: a site closes a link that begins without its greeting.
@@ -316,6 +317,14 @@ impl Site {
             }
         }
         Some(())
+    }
+
+    fn advise_relays(&mut self, now: Instant) {
+        if let Some(media) = self.engine.as_ref().and_then(|shell| shell.responders.media.as_ref())
+            && let Some(advice) = self.host.relay_advice(now)
+        {
+            give(&mut self.host, now, media.advise(&advice).into_iter().map(engine::Input::Nudge));
+        }
     }
 
     fn tell_trunks(&mut self, now: Instant) {

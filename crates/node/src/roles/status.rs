@@ -499,6 +499,7 @@ pub(crate) fn of_balancer(
             health: health::by_site(picture),
             auto_failover: stats.fails_over,
             regions: Vec::new(),
+            fitness: Vec::new(),
         }),
         ..StatusReply::default()
     };

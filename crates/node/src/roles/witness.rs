@@ -9,6 +9,7 @@ use vocab::Instant;
 use crate::admin::{Answer, Ask, Body, Refusal};
 use crate::event::Event;
 use crate::net::udp::Udp;
+use crate::roles::fitness::FitnessShell;
 
 pub(crate) struct WitnessShell {
     core: Witness,
@@ -16,6 +17,7 @@ pub(crate) struct WitnessShell {
     clock: Clock,
     udp: Udp,
     keyring: Keyring,
+    pub(crate) fitness: Option<FitnessShell>,
     wake_at: Instant,
 }
 
@@ -27,7 +29,7 @@ impl WitnessShell {
         udp: Udp,
         keyring: Keyring,
     ) -> Self {
-        Self { core, name, clock, udp, keyring, wake_at: Instant(0) }
+        Self { core, name, clock, udp, keyring, fitness: None, wake_at: Instant(0) }
     }
 
     pub(crate) async fn datagrams(&self) {
@@ -35,7 +37,7 @@ impl WitnessShell {
     }
 
     pub(crate) fn wake_at(&self) -> Instant {
-        self.wake_at
+        self.wake_at.min(self.fitness.as_ref().map_or(Instant::NEVER, FitnessShell::wake_at))
     }
 
     pub(crate) fn receive(&mut self, now: Instant) -> usize {
@@ -46,6 +48,9 @@ impl WitnessShell {
     pub(crate) fn turn(&mut self, now: Instant) {
         if self.wake_at <= now {
             self.core.handle_input(now, Input::Wake);
+        }
+        if let Some(fitness) = &mut self.fitness {
+            fitness.turn(now, None);
         }
         loop {
             match self.core.poll_output() {
@@ -67,6 +72,9 @@ impl WitnessShell {
                 drop(answer.send(said));
             }
             Event::Changed(_, done) => {
+                if let Some(fitness) = &mut self.fitness {
+                    fitness.core.set_secret(self.keyring.get());
+                }
                 self.core.set_secret(self.keyring.get());
                 let _is_awaited = done.send(());
             }
@@ -94,6 +102,8 @@ impl WitnessShell {
             Ask::Metrics => Ok(Body::metrics(&self.status(now), None)),
             Ask::Route
             | Ask::SetRoute(_)
+            | Ask::Fit
+            | Ask::Bgp(_)
             | Ask::Sites
             | Ask::Partitions
             | Ask::MoveSlots(_)
@@ -136,6 +146,9 @@ impl WitnessShell {
         );
         status.counters.extend(node_media::tap::counters::all());
         status.secret = Some(node_base::keyring::status(&self.keyring.get()));
+        if let Some(fitness) = &self.fitness {
+            fitness.report(&mut status);
+        }
         crate::admin::report(&mut status);
         status.counters.insert("udp_send_dropped".into(), self.udp.dropped());
         status

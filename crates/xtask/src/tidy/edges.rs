@@ -27,7 +27,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     ),
     ("diameter-client", &["vocab"]),
     ("edge", &["vocab", "sip-message"]),
-    ("balancer", &["vocab", "sip-message", "telephone", "edge"]),
+    ("balancer", &["vocab", "wire", "sip-message", "telephone", "edge"]),
     ("applications", &["servlet", "interface", "sip-message", "telephone"]),
     ("admin-api", &[]),
     (

@@ -75,8 +75,12 @@ impl Rig {
     fn ping_hearing(&mut self, port: u16, fenced: &[u16], heard: Vec<SiteId>) -> Vec<Output> {
         let fence = |site: &u16| (SiteId(*site), Fence { by: SiteId(3 - site), id: 5 });
         let dead_after = Duration::from_millis(DEAD_AFTER_MS);
-        let sites =
-            Some(SitesSeen { dead_after, heard, fences: fenced.iter().map(fence).collect() });
+        let sites = Some(SitesSeen {
+            dead_after,
+            heard,
+            fences: fenced.iter().map(fence).collect(),
+            ..SitesSeen::default()
+        });
         let verdict = Some(Verdict { is_missed: false, sites });
         let bytes = EdgeFrame::Ping { nonce: 7, routed: Vec::new(), verdict }.encode(&secret());
         self.give(Input::Edge { from: at(port), bytes })
@@ -277,7 +281,7 @@ fn a_route_is_passed_on_as_soon_as_no_balancer_vouches_for_the_silent_home() {
     let mut is_routed_after = |port, hears: bool| {
         let home_if = |holds: bool| holds.then_some(SiteId(2)).into_iter().collect();
         let dead_after = Duration::from_millis(DEAD_AFTER_MS);
-        let sites = Some(SitesSeen { dead_after, heard: home_if(hears), fences: Vec::new() });
+        let sites = Some(SitesSeen { dead_after, heard: home_if(hears), ..SitesSeen::default() });
         let verdict = Some(Verdict { is_missed: false, sites });
         let bytes =
             EdgeFrame::Ping { nonce: 7, routed: home_if(!hears), verdict }.encode(&secret());

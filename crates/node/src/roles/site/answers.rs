@@ -85,7 +85,7 @@ impl Site {
             Ask::MoveSlots(order) => reply(self.host.move_slots(now, &order)),
             Ask::CancelMove(order) => reply(self.host.cancel_move(now, &order)),
             Ask::Refound => reply(self.host.refound(now)),
-            Ask::Route | Ask::SetRoute(_) => {
+            Ask::Route | Ask::SetRoute(_) | Ask::Fit | Ask::Bgp(_) => {
                 Err(Refusal::wrong_role("only a balancer has a routing policy"))
             }
         }

@@ -1,0 +1,347 @@
+//! Which parts of a deployment's hosts can do their job, judged over the paths that calls take.
+//!
+//! Both edges and the witnesses run this core. Ten times a second each sends the others a *beacon*
+//! with what it observes, over its public *line* and over the private *link*. So all derive the
+//! same table while any path joins them, also one through a third host.
+//!
+//! ```text
+//! beacons ─► neighbour ─► line ─► lead ─► BGP, `/v1/ready`
+//! relay, tap, BGP, balancer ─┴──► advice ─► pings ─► the sites' choice of edge and relay
+//!                            └──► table ─► status, alarms
+//! ```
+//! Fitness is a preference. A part yields only to a strictly fitter one, so a fault that hits both
+//! hosts, a silent prober and a probe that never worked change nothing.
+
+mod advice;
+mod beacon;
+mod lead;
+mod line;
+mod neighbour;
+mod table;
+
+use std::collections::VecDeque;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use bytes::Bytes;
+use vocab::{Instant, SiteId, TokenSecret};
+
+pub use advice::{Advice, EdgeUse, HostAdvice, RelayChoice, RelayProof};
+pub(crate) use beacon::Traffic;
+use beacon::{Beacon, Parts, Report, Stamp};
+pub use lead::{Announce, Shortfall};
+use line::Line;
+use neighbour::Neighbour;
+pub use table::{Grade, Row};
+
+/// Time between two beacons on one path.
+const TICK: Duration = Duration::from_millis(100);
+/// A host whose newest report is this old is silent. Its relay is vouched for no more by the time
+/// that an engine's own probes miss it.
+const SILENT_AFTER: Duration = Duration::from_millis(700);
+/// A beacon counts only if it echoes one of ours that is younger than this. So neither a replay nor
+/// what waited in a socket during a pause passes for a sign of life.
+const ECHO_WITHIN: Duration = Duration::from_millis(1_500);
+/// The two edges are the first of [`Config::members`].
+const EDGES: [usize; 2] = [0, 1];
+
+/// What the core is told at its start.
+#[derive(Clone, Debug)]
+pub struct Config {
+    /// The host of site 1's edge, the host of site 2's edge, and then the witnesses.
+    pub members: Vec<Member>,
+    /// The place of this host among the members.
+    pub me: usize,
+    /// Differs from one start to the next.
+    pub life: u64,
+    /// Signs the beacons.
+    pub secret: TokenSecret,
+    /// Both edges take SIP at one address, which moves between them.
+    pub shares_address: bool,
+    /// The relays are those of the hosts, and have their names.
+    pub runs_relays: bool,
+    /// Phones can connect by TCP, TLS or WebSocket.
+    pub has_listeners: bool,
+    /// A line that has failed gets no new calls until it has worked for so long.
+    pub probation: Duration,
+}
+
+impl Config {
+    /// This host.
+    #[must_use]
+    pub fn own(&self) -> &Member {
+        &self.members[self.me]
+    }
+}
+
+/// A host that sends beacons.
+#[derive(Clone, Debug)]
+pub struct Member {
+    /// The name of the host, and of its relay.
+    pub name: String,
+    /// The host's site; 0 for a witness.
+    pub site: SiteId,
+    /// The socket for beacons at its public address.
+    pub public: SocketAddr,
+    /// The socket for beacons at its private address.
+    pub private: SocketAddr,
+    /// The address by which engines know its edge; `None` for a witness.
+    pub edge: Option<SocketAddr>,
+}
+
+/// The way that a beacon takes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Path {
+    /// Between the public addresses, as RTP does.
+    Public,
+    /// Over the private link.
+    Private,
+}
+
+/// What comes in.
+#[derive(Clone, Debug)]
+pub enum Input {
+    /// A datagram at one of the two sockets.
+    Beacon {
+        /// The socket.
+        path: Path,
+        /// The source.
+        from: SocketAddr,
+        /// The content, which anybody may have sent.
+        bytes: Bytes,
+    },
+    /// Whether this host's relay answers, and has its sessions.
+    Relay(bool),
+    /// Whether this host's tap answers.
+    Tap(bool),
+    /// Whether this host's BGP session stands; `None` while that is unknown.
+    Bgp(Option<bool>),
+    /// The moment of [`Output::WakeAt`] has come. An edge calls [`crate::Balancer::consult`].
+    Wake,
+}
+
+/// What goes out.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Output {
+    /// Send a beacon.
+    Send {
+        /// The socket.
+        path: Path,
+        /// The destination.
+        to: SocketAddr,
+        /// The datagram.
+        bytes: Bytes,
+    },
+    /// Nothing more to do before this moment, unless something comes in.
+    WakeAt(Instant),
+}
+
+/// One host's view of all members. See the module.
+#[derive(Debug)]
+pub struct Fitness {
+    config: Config,
+    /// What this host said in its last beacons. Its time is that of all judgements.
+    own: Report,
+    /// One entry for each member. That of this host stays empty.
+    neighbours: Vec<Neighbour>,
+    /// The public line of each edge.
+    lines: [Line; 2],
+    /// When this process started or last went on after a pause.
+    awake_at: Instant,
+    /// When either edge was last silent. No line could be proven against the other before.
+    apart_at: Instant,
+    /// When the public path between the edges was last silent in both directions.
+    parted_at: Instant,
+    /// When this edge last had a reason to yield.
+    unfit_at: Option<Instant>,
+    tick_at: Instant,
+    refused: u64,
+    outputs: VecDeque<Output>,
+}
+
+impl Fitness {
+    /// A core that has heard nobody yet.
+    #[must_use]
+    pub fn new(now: Instant, config: Config) -> Self {
+        let own = Report {
+            member: config.me as u64,
+            life: config.life,
+            number: 0,
+            at: now,
+            hearing: Vec::new(),
+            parts: Parts::default(),
+            traffic: Traffic::default(),
+        };
+        Self {
+            own,
+            neighbours: config.members.iter().map(Neighbour::new).collect(),
+            lines: Default::default(),
+            awake_at: now,
+            apart_at: now,
+            parted_at: now,
+            unfit_at: None,
+            tick_at: now,
+            refused: 0,
+            outputs: VecDeque::new(),
+            config,
+        }
+    }
+
+    /// Takes one input.
+    pub fn handle_input(&mut self, now: Instant, input: Input) {
+        match input {
+            Input::Beacon { path, from, bytes } => self.take_beacon(now, path, from, &bytes),
+            Input::Relay(answers) => self.own.parts.relay = Some(answers),
+            Input::Tap(answers) => self.own.parts.tap = Some(answers),
+            Input::Bgp(stands) => self.own.parts.bgp = stands,
+            Input::Wake if self.is_due(now) => self.tick(now, Traffic::default()),
+            Input::Wake => {}
+        }
+    }
+
+    /// The next output. The caller polls until it gets [`Output::WakeAt`].
+    pub fn poll_output(&mut self) -> Output {
+        self.outputs.pop_front().unwrap_or(Output::WakeAt(self.tick_at))
+    }
+
+    /// Takes the secret after a step of its rotation.
+    pub fn set_secret(&mut self, secret: TokenSecret) {
+        self.config.secret = secret;
+    }
+
+    /// Datagrams that were no beacons of this deployment.
+    #[must_use]
+    pub fn refused(&self) -> u64 {
+        self.refused
+    }
+
+    pub(crate) fn config(&self) -> &Config {
+        &self.config
+    }
+
+    pub(crate) fn is_due(&self, now: Instant) -> bool {
+        now >= self.tick_at
+    }
+
+    /// Judges all anew, and sends the beacons. `traffic` is what this host's balancer observes.
+    pub(crate) fn tick(&mut self, now: Instant, traffic: Traffic) {
+        if now.since(self.tick_at) >= 3 * TICK {
+            self.awake_at = now;
+        }
+        self.tick_at = now + TICK;
+        self.own.at = now;
+        self.own.number += 1;
+        self.own.traffic = traffic;
+        self.own.hearing = self.neighbours.iter().map(Neighbour::hearing).collect();
+        if EDGES.contains(&self.config.me) {
+            self.judge_lines();
+            self.judge_lead();
+        }
+        for to in 0..self.neighbours.len() {
+            if to != self.config.me {
+                self.send_beacon(to);
+            }
+        }
+    }
+
+    fn send_beacon(&mut self, to: usize) {
+        let is_news = |report: &&Report| {
+            let member = report.member as usize;
+            let arrivals = [Path::Public, Path::Private].map(|path| self.arrival(member, to, path));
+            member != to && !arrivals.into_iter().any(|at| self.is_within(at, 3 * TICK))
+        };
+        let relayed = self.others().filter_map(|member| self.heard(member)).filter(is_news);
+        let beacon = Beacon {
+            stamp: Stamp { life: self.own.life, nanos: self.own.at.0 },
+            echo: self.neighbours[to].echo,
+            report: self.own.clone(),
+            relayed: relayed.cloned().collect(),
+        };
+        let bytes = beacon.encode(self.own.at, &self.config.secret);
+        let public = self.neighbours[to].public_address;
+        self.outputs.push_back(Output::Send {
+            path: Path::Public,
+            to: public,
+            bytes: bytes.clone(),
+        });
+        let private = self.config.members[to].private;
+        self.outputs.push_back(Output::Send { path: Path::Private, to: private, bytes });
+    }
+
+    fn take_beacon(&mut self, now: Instant, path: Path, from: SocketAddr, bytes: &Bytes) {
+        let Some(beacon) = Beacon::decode(now, bytes, &self.config.secret) else {
+            self.refused += 1;
+            return;
+        };
+        let is_fresh = beacon.echo.is_some_and(|echo| {
+            echo.life == self.own.life && now.since(Instant(echo.nanos)) < ECHO_WITHIN
+        });
+        let Some(sender) = self.neighbour_mut(beacon.report.member) else { return };
+        sender.note_stamp(beacon.stamp);
+        if !is_fresh {
+            return;
+        }
+        sender.note_beacon(now, path, from, beacon.report);
+        for report in beacon.relayed {
+            if let Some(author) = self.neighbour_mut(report.member) {
+                author.note_report(report);
+            }
+        }
+    }
+
+    /// `None` for this host, and for a witness that only the sender's newer file has.
+    fn neighbour_mut(&mut self, member: u64) -> Option<&mut Neighbour> {
+        if member == self.own.member {
+            return None;
+        }
+        self.neighbours.get_mut(usize::try_from(member).ok()?)
+    }
+
+    fn others(&self) -> impl Iterator<Item = usize> + use<> {
+        self.others_than(self.config.me)
+    }
+
+    fn others_than(&self, member: usize) -> impl Iterator<Item = usize> + use<> {
+        (0..self.neighbours.len()).filter(move |other| *other != member)
+    }
+
+    /// The newest report of a member, however old.
+    fn report(&self, member: usize) -> Option<&Report> {
+        if member == self.config.me {
+            return Some(&self.own);
+        }
+        self.neighbours[member].report.as_ref()
+    }
+
+    /// The report of a member that is not silent.
+    fn heard(&self, member: usize) -> Option<&Report> {
+        self.report(member).filter(|report| self.is_within(Some(report.at), SILENT_AFTER))
+    }
+
+    /// When a beacon of `from` last reached `to` on a path.
+    fn arrival(&self, from: usize, to: usize, path: Path) -> Option<Instant> {
+        self.report(to)?.hearing.get(from)?.on(path).at
+    }
+
+    /// When beacons last passed in both directions between two members.
+    fn exchange(&self, one: usize, other: usize, path: Path) -> Option<Instant> {
+        self.arrival(one, other, path).min(self.arrival(other, one, path))
+    }
+
+    fn is_within(&self, at: Option<Instant>, span: Duration) -> bool {
+        at.is_some_and(|at| self.own.at.since(at) < span)
+    }
+}
+
+/// The edge that is not `edge`.
+fn rival_of(edge: usize) -> usize {
+    usize::from(edge == 0)
+}
+
+/// Whether something has happened at `theirs`, and at `own` never or at least `span` earlier.
+fn lags(own: Option<Instant>, theirs: Option<Instant>, span: Duration) -> bool {
+    theirs.is_some_and(|theirs| own.is_none_or(|own| theirs.since(own) >= span))
+}
+
+#[cfg(test)]
+mod tests;

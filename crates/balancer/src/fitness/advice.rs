@@ -1,0 +1,138 @@
+//! What an edge tells the sites in its pings: which edge to send through, and which relay to use.
+
+use std::net::SocketAddr;
+
+use wire::{choice, message};
+
+use super::line::State;
+use super::{EDGES, Fitness, rival_of};
+
+message! {
+    /// The advice about all hosts with an edge. It is empty outside a deployment.
+    #[derive(Clone, Debug, Default, PartialEq, Eq)]
+    pub struct Advice {
+        /// One entry for each such host.
+        pub hosts: Vec<HostAdvice> = 1,
+    }
+}
+
+message! {
+    /// The advice about the edge and the relay of one host.
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    pub struct HostAdvice {
+        /// The name of the host's relay; `None` where the operator runs the relays.
+        pub relay: Option<String> = 1,
+        /// The address by which engines know the edge.
+        pub edge: SocketAddr = 2,
+        /// A peer at this IP address runs on the host itself, as the phones of a drill do.
+        pub public: SocketAddr = 3,
+        /// What may leave through the edge.
+        pub edge_use: EdgeUse = 4,
+        /// Whether new calls take the relay.
+        pub relay_choice: RelayChoice = 5,
+        /// Whether running calls stay at the relay.
+        pub relay_proof: RelayProof = 6,
+    }
+}
+
+choice! {
+    /// What may leave through an edge while there is a better one, the best first.
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+    pub enum EdgeUse {
+        /// Any message may.
+        #[default]
+        All = 0,
+        /// Only messages for peers that have their flow there, as a NAT admits no other edge.
+        Flows = 1,
+        /// Only messages for its connections, because the moving address is elsewhere.
+        Connections = 2,
+        /// No message would arrive.
+        Nothing = 3,
+    }
+}
+
+choice! {
+    /// How willingly a new call takes a relay, the best first.
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+    pub enum RelayChoice {
+        /// The configuration decides.
+        #[default]
+        Usual = 0,
+        /// The host has the phones' connections, so its death would take sound and signalling.
+        Second = 1,
+        /// The relay, its tap or its line is under suspicion.
+        Last = 2,
+    }
+}
+
+choice! {
+    /// What is proven of the sound that passes a relay.
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+    pub enum RelayProof {
+        /// Nothing is, so the engine's own probes decide.
+        #[default]
+        None = 0,
+        /// The relay carries sound, even if the engine cannot reach it.
+        Carries = 1,
+        /// The relay carries no sound, or choppy sound, even if it answers the engine.
+        Fails = 2,
+    }
+}
+
+impl Fitness {
+    pub(crate) fn advice(&self) -> Advice {
+        Advice { hosts: EDGES.into_iter().filter_map(|edge| self.advice_on(edge)).collect() }
+    }
+
+    fn advice_on(&self, edge: usize) -> Option<HostAdvice> {
+        let member = &self.config.members[edge];
+        Some(HostAdvice {
+            relay: self.config.runs_relays.then(|| member.name.clone()),
+            edge: member.edge?,
+            public: member.public,
+            edge_use: self.edge_use(edge),
+            relay_choice: self.relay_choice(edge),
+            relay_proof: self.relay_proof(edge),
+        })
+    }
+
+    fn edge_use(&self, edge: usize) -> EdgeUse {
+        match self.lines[edge].state {
+            State::Down => EdgeUse::Nothing,
+            _ if self.holder() == Some(rival_of(edge)) => EdgeUse::Connections,
+            State::Late | State::Lossy => EdgeUse::Flows,
+            State::Unproven | State::Fit | State::Recovering { .. } => EdgeUse::All,
+        }
+    }
+
+    fn relay_choice(&self, edge: usize) -> RelayChoice {
+        // A host that has never sent a beacon may run an older release.
+        let Some(report) = self.report(edge) else { return RelayChoice::Usual };
+        // The tap runs in the edge's process, and falls silent with it.
+        let is_suspect = self.heard(edge).is_none()
+            || report.parts.tap == Some(false)
+            || report.parts.relay == Some(false)
+            || !matches!(self.lines[edge].state, State::Unproven | State::Fit);
+        // The configuration expects the connections at the first edge.
+        let has_connections =
+            self.config.has_listeners && edge != EDGES[0] && self.holder() == Some(edge);
+        if is_suspect {
+            RelayChoice::Last
+        } else if has_connections {
+            RelayChoice::Second
+        } else {
+            RelayChoice::Usual
+        }
+    }
+
+    fn relay_proof(&self, edge: usize) -> RelayProof {
+        let answers = self.heard(edge).and_then(|report| report.parts.relay);
+        match (self.lines[edge].state, answers) {
+            (State::Down | State::Lossy, _) | (_, Some(false)) => RelayProof::Fails,
+            (State::Unproven, _) | (_, None) => RelayProof::None,
+            (State::Fit | State::Late | State::Recovering { .. }, Some(true)) => {
+                RelayProof::Carries
+            }
+        }
+    }
+}

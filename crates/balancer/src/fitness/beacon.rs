@@ -1,0 +1,230 @@
+//! What hosts tell each other about their fitness, and its bytes.
+//!
+//! ```text
+//! "RHB1"|MAC (8)|protocol buffer
+//! ```
+//! A beacon is signed and not encrypted: it holds nothing of any call. Moments travel as ages, so
+//! the clocks of the hosts need not agree.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use bytes::{Bytes, BytesMut};
+use vocab::{Instant, SiteId, TokenSecret};
+use wire::{Clock, Frame, List, Message as _, Reader, Writer, message};
+
+use super::Path;
+use crate::policy::{Failover, Fence, Policy, Routes};
+
+const MAGIC: &[u8; 4] = b"RHB1";
+
+/// One datagram from a member to another.
+#[derive(Debug)]
+pub(super) struct Beacon {
+    pub(super) stamp: Stamp,
+    /// The newest stamp of the receiver that the sender has seen.
+    pub(super) echo: Option<Stamp>,
+    pub(super) report: Report,
+    /// The reports of members that the receiver does not hear itself.
+    pub(super) relayed: Vec<Report>,
+}
+
+message! {
+    impl struct Beacon {
+        stamp: Stamp = 1,
+        echo: Option<Stamp> = 2,
+        report: Report = 3,
+        relayed: Vec<Report> = 4,
+    }
+}
+
+/// A moment on the sender's own clock, which only the sender can read.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Stamp {
+    pub(super) life: u64,
+    pub(super) nanos: u64,
+}
+
+message! {
+    impl struct Stamp {
+        life: u64 = 1,
+        nanos: u64 = 2,
+    }
+}
+
+/// What one member observes.
+#[derive(Clone, Debug)]
+pub(super) struct Report {
+    /// The author's place among the members.
+    pub(super) member: u64,
+    pub(super) life: u64,
+    /// The count of reports in this life.
+    pub(super) number: u64,
+    pub(super) at: Instant,
+    /// How the beacons of each member arrive at the author.
+    pub(super) hearing: Vec<Hearing>,
+    pub(super) parts: Parts,
+    pub(super) traffic: Traffic,
+}
+
+message! {
+    impl struct Report {
+        member: u64 = 1,
+        life: u64 = 2,
+        number: u64 = 3,
+        at: Instant = 4,
+        hearing: Vec<Hearing> = 5,
+        parts: Parts = 6,
+        traffic: Traffic = 7,
+    }
+}
+
+/// How the beacons of one member arrive.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Hearing {
+    pub(super) public: Reception,
+    pub(super) private: Reception,
+}
+
+message! {
+    impl struct Hearing {
+        public: Reception = 1,
+        private: Reception = 2,
+    }
+}
+
+/// How beacons arrive on one path.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Reception {
+    /// When the last beacon came.
+    pub(super) at: Option<Instant>,
+    pub(super) loss_percent: u8,
+}
+
+message! {
+    impl struct Reception {
+        at: Option<Instant> = 1,
+        loss_percent: u8 = 2,
+    }
+}
+
+/// The state of the parts beside an edge, and the edge's own decisions.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Parts {
+    pub(super) relay: Option<bool>,
+    pub(super) tap: Option<bool>,
+    pub(super) bgp: Option<bool>,
+    /// The edge claims the moving address.
+    pub(super) leads: bool,
+    /// The edge has had no reason to yield for the time of probation.
+    pub(super) is_steady: bool,
+}
+
+message! {
+    impl struct Parts {
+        relay: Option<bool> = 1,
+        tap: Option<bool> = 2,
+        bgp: Option<bool> = 3,
+        leads: bool = 4,
+        is_steady: bool = 5,
+    }
+}
+
+/// What the balancer of an edge observes.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Traffic {
+    /// The sites that answer the edge and can commit, fenced or not.
+    pub(crate) reached: Vec<SiteId>,
+    /// When such a site was last unfenced as well.
+    pub(crate) served_at: Option<Instant>,
+    /// When any engine last said that it serves.
+    pub(crate) engine_at: Option<Instant>,
+    /// When SIP last came by UDP from another machine.
+    pub(crate) sip_at: Option<Instant>,
+    /// When that was last a response to a request of ours.
+    pub(crate) response_at: Option<Instant>,
+    /// Phones have connections, which a move of the address would break.
+    pub(crate) has_connections: bool,
+    /// The routing policy, so that a fence also passes a link that is cut.
+    pub(crate) policy: Option<Policy>,
+}
+
+message! {
+    impl struct Traffic {
+        reached: Vec<SiteId> = 1 as List,
+        served_at: Option<Instant> = 2,
+        engine_at: Option<Instant> = 3,
+        sip_at: Option<Instant> = 4,
+        response_at: Option<Instant> = 5,
+        has_connections: bool = 6,
+        policy: Option<Policy> = 7,
+    }
+}
+
+message! {
+    impl struct Policy {
+        version: u64 = 1,
+        serves: BTreeMap<SiteId, SiteId> = 2 as List,
+        weights: BTreeMap<SiteId, u32> = 3 as List,
+        failover: Failover = 4,
+    }
+}
+
+message! {
+    impl struct Failover {
+        revision: u64 = 1,
+        takeovers: BTreeMap<SiteId, SiteId> = 2 as List,
+        manual: Option<Routes> = 3,
+        fences: BTreeMap<SiteId, Fence> = 4 as List,
+        overruled: BTreeSet<SiteId> = 5 as List,
+        returned: BTreeSet<SiteId> = 6 as List,
+    }
+}
+
+message! {
+    impl struct Routes {
+        serves: BTreeMap<SiteId, SiteId> = 1 as List,
+        weights: BTreeMap<SiteId, u32> = 2 as List,
+    }
+}
+
+wire::element! { impl Fence { by: SiteId, id: u64 } }
+
+impl Beacon {
+    pub(super) fn encode(&self, now: Instant, secret: &TokenSecret) -> Bytes {
+        let mut body = BytesMut::with_capacity(256);
+        let mut writer = Writer::new(&mut body);
+        writer.clock.now = now;
+        self.write(&mut writer);
+        let mac = secret.sign(&[MAGIC, &body]);
+        [&MAGIC[..], &mac.to_be_bytes(), &body].concat().into()
+    }
+
+    /// `None` for anything that a host of this deployment has not written.
+    pub(super) fn decode(now: Instant, bytes: &Bytes, secret: &TokenSecret) -> Option<Self> {
+        let (mac, body) = bytes.strip_prefix(MAGIC)?.split_first_chunk()?;
+        if !secret.verifies(&[MAGIC, body], u64::from_be_bytes(*mac)) {
+            return None;
+        }
+        let frame =
+            Frame { bytes: bytes.slice_ref(body), clock: Clock { now, age: Duration::ZERO } };
+        Self::read_fields(&Reader::new(&frame)).ok()
+    }
+}
+
+impl Hearing {
+    pub(super) fn on(self, path: Path) -> Reception {
+        match path {
+            Path::Public => self.public,
+            Path::Private => self.private,
+        }
+    }
+}
+
+impl Traffic {
+    /// The sites to which the edge can give calls.
+    pub(crate) fn serving(&self) -> Vec<SiteId> {
+        let is_fenced = |site| self.policy.as_ref().is_some_and(|policy| policy.is_fenced(site));
+        self.reached.iter().copied().filter(|site| !is_fenced(*site)).collect()
+    }
+}

@@ -1,0 +1,297 @@
+//! Two edges and a witness on a network whose paths fail one by one.
+
+use super::*;
+
+const A: usize = 0;
+const B: usize = 1;
+const W: usize = 2;
+
+struct Hosts {
+    now: Instant,
+    cores: Vec<Fitness>,
+    traffic: [Traffic; 3],
+    /// The members whose process does not run.
+    stopped: Vec<usize>,
+    /// The ways, from and to, on which nothing passes.
+    cuts: Vec<(usize, usize, Path)>,
+    /// The members whose public line loses each fifth beacon.
+    lossy: Vec<usize>,
+    /// All that host a has received.
+    recorded: Vec<Input>,
+}
+
+fn config(me: usize, life: u64) -> Config {
+    let member = |(name, site, octet): (&str, u16, u8)| Member {
+        name: name.into(),
+        site: SiteId(site),
+        public: ([192, 0, 2, octet], 29_999).into(),
+        private: ([10, 0, 0, octet], 6_062).into(),
+        edge: (site != 0).then(|| ([10, 0, 0, octet], 6_060).into()),
+    };
+    Config {
+        members: [("a", 1, 1), ("b", 2, 2), ("w", 0, 3)].map(member).into(),
+        me,
+        life,
+        secret: TokenSecret::new([7; 32]),
+        shares_address: true,
+        runs_relays: true,
+        has_listeners: false,
+        probation: Duration::from_secs(30),
+    }
+}
+
+impl Hosts {
+    fn starting() -> Self {
+        let now = Instant(1 << 50);
+        Self {
+            now,
+            cores: [A, B, W].map(|me| Fitness::new(now, config(me, 100))).into(),
+            traffic: Default::default(),
+            stopped: Vec::new(),
+            cuts: Vec::new(),
+            lossy: Vec::new(),
+            recorded: Vec::new(),
+        }
+    }
+
+    fn well() -> Self {
+        let mut hosts = Self::starting();
+        hosts.pass(2_000);
+        assert_eq!(hosts.announced(), [Announce::Usual, Announce::Last]);
+        assert_eq!(hosts.relays(A), [RelayProof::Carries; 2]);
+        hosts
+    }
+
+    fn cut(&mut self, member: usize, path: Path) {
+        for other in [A, B, W] {
+            self.cuts.extend([(member, other, path), (other, member, path)]);
+        }
+    }
+
+    fn pass(&mut self, ms: u64) {
+        for _ in 0..ms / 100 {
+            self.now = self.now + TICK;
+            for member in [A, B, W] {
+                if !self.stopped.contains(&member) {
+                    self.tick(member);
+                }
+            }
+        }
+    }
+
+    fn tick(&mut self, member: usize) {
+        let now = self.now;
+        self.traffic[member].engine_at = Some(now);
+        self.traffic[member].served_at = Some(now);
+        self.cores[member].handle_input(now, Input::Relay(true));
+        self.cores[member].tick(now, self.traffic[member].clone());
+        while let Output::Send { path, to, bytes } = self.cores[member].poll_output() {
+            let members = &self.cores[member].config.members;
+            let to = members.iter().position(|it| it.public == to || it.private == to).unwrap();
+            let input = Input::Beacon { path, from: members[member].public, bytes };
+            let is_lost = path == Path::Public
+                && (self.lossy.contains(&member) || self.lossy.contains(&to))
+                && self.cores[member].own.number.is_multiple_of(5);
+            if is_lost || self.cuts.contains(&(member, to, path)) || self.stopped.contains(&to) {
+                continue;
+            }
+            if to == A {
+                self.recorded.push(input.clone());
+            }
+            self.cores[to].handle_input(now, input);
+        }
+    }
+
+    fn announced(&self) -> [Announce; 2] {
+        EDGES.map(|edge| self.cores[edge].announcement())
+    }
+
+    fn advice(&self, at: usize, about: usize) -> HostAdvice {
+        self.cores[at].advice().hosts.remove(about)
+    }
+
+    fn relays(&self, at: usize) -> [RelayProof; 2] {
+        EDGES.map(|about| self.advice(at, about).relay_proof)
+    }
+
+    /// Lets time pass, in which no running call may be told to move.
+    fn pass_calmly(&mut self, ms: u64) {
+        for _ in 0..ms / 100 {
+            self.pass(100);
+            assert!(!EDGES.iter().any(|at| self.relays(*at).contains(&RelayProof::Fails)));
+        }
+    }
+}
+
+#[test]
+fn new_calls_leave_a_line_on_suspicion_and_running_ones_on_proof() {
+    for lost in EDGES {
+        let mut hosts = Hosts::well();
+        hosts.cut(lost, Path::Public);
+        hosts.pass_calmly(800);
+        assert_eq!(hosts.advice(A, lost).relay_choice, RelayChoice::Last);
+        hosts.pass(500);
+        for at in EDGES {
+            assert_eq!(hosts.advice(at, lost).edge_use, EdgeUse::Nothing);
+            assert_eq!(hosts.relays(at)[lost], RelayProof::Fails);
+            assert_eq!(hosts.relays(at)[rival_of(lost)], RelayProof::Carries);
+        }
+        assert_eq!(hosts.cores[lost].yields(), Some(Shortfall::NoLine));
+        assert_eq!(hosts.announced()[lost], Announce::Last);
+        assert_eq!(hosts.announced()[rival_of(lost)], Announce::Usual);
+    }
+}
+
+#[test]
+fn a_line_that_fails_in_one_direction_is_told_from_the_other_edges() {
+    let receives_nothing = vec![(A, B, Path::Public), (W, B, Path::Public)];
+    let sends_only_over_the_link = vec![(B, A, Path::Public)];
+    for cuts in [receives_nothing, sends_only_over_the_link] {
+        let mut hosts = Hosts { cuts, ..Hosts::well() };
+        hosts.pass(1_500);
+        assert_eq!(hosts.relays(A), [RelayProof::Carries, RelayProof::Fails]);
+    }
+}
+
+#[test]
+fn a_tie_a_silent_prober_and_a_pause_move_no_call() {
+    let faults: [fn(&mut Hosts); 6] = [
+        |hosts| EDGES.into_iter().for_each(|edge| hosts.cut(edge, Path::Public)),
+        |hosts| hosts.lossy = vec![A, B],
+        |hosts| hosts.cut(W, Path::Public),
+        |hosts| hosts.stopped = vec![W],
+        |hosts| hosts.stopped = vec![B],
+        |hosts| hosts.stopped = vec![A, W],
+    ];
+    for fault in faults {
+        let mut hosts = Hosts::well();
+        fault(&mut hosts);
+        hosts.pass_calmly(20_000);
+        assert_eq!(hosts.announced()[A], Announce::Usual);
+        hosts.cuts.clear();
+        hosts.stopped.clear();
+        hosts.pass_calmly(2_000);
+    }
+}
+
+#[test]
+fn a_probe_that_never_worked_is_only_shown() {
+    let mut hosts = Hosts::starting();
+    hosts.cut(A, Path::Public);
+    hosts.pass_calmly(5_000);
+    assert_eq!(hosts.announced(), [Announce::Usual, Announce::Last]);
+    assert_eq!(hosts.cores[B].table()[A].line, Grade::Unknown);
+}
+
+#[test]
+fn a_relay_is_vouched_for_over_the_public_path_and_through_the_witness() {
+    let mut hosts = Hosts::well();
+    hosts.cut(B, Path::Private);
+    for cuts in [vec![], vec![(A, B, Path::Public), (B, A, Path::Public)]] {
+        hosts.cuts.extend(cuts);
+        for _ in 0..30 {
+            hosts.pass(100);
+            assert_eq!(hosts.relays(A), [RelayProof::Carries; 2]);
+        }
+    }
+    let links: Vec<Grade> = hosts.cores[A].table().iter().map(|row| row.link).collect();
+    assert_eq!(links, [Grade::Fit, Grade::Unfit, Grade::Fit]);
+    hosts.stopped = vec![B];
+    hosts.pass(900);
+    assert_eq!(hosts.relays(A)[B], RelayProof::None);
+}
+
+#[test]
+fn without_a_witness_the_router_or_a_phone_decides() {
+    let proofs: [fn(&mut Hosts); 2] = [
+        |hosts| hosts.traffic[A].response_at = Some(hosts.now),
+        |hosts| hosts.cores[B].handle_input(hosts.now, Input::Bgp(Some(false))),
+    ];
+    for prove in proofs {
+        let mut hosts = Hosts { stopped: vec![W], ..Hosts::well() };
+        hosts.cores[A].handle_input(hosts.now, Input::Bgp(Some(true)));
+        hosts.cut(B, Path::Public);
+        hosts.pass_calmly(3_000);
+        prove(&mut hosts);
+        hosts.pass(1_300);
+        assert_eq!(hosts.relays(A), [RelayProof::Carries, RelayProof::Fails]);
+    }
+}
+
+#[test]
+fn calls_leave_a_line_that_loses_packets() {
+    let mut hosts = Hosts { lossy: vec![B], ..Hosts::well() };
+    hosts.pass(7_000);
+    assert_eq!(hosts.relays(A), [RelayProof::Carries, RelayProof::Fails]);
+    hosts.pass(7_000);
+    let table = hosts.cores[A].table();
+    assert_eq!(table[A].line_loss_percent, 0);
+    assert!((19..=20).contains(&table[B].line_loss_percent), "{table:?}");
+}
+
+#[test]
+fn the_address_moves_back_after_a_probation_and_never_under_connections() {
+    for has_connections in [false, true] {
+        let mut hosts = Hosts::well();
+        hosts.cut(A, Path::Public);
+        hosts.pass(3_000);
+        hosts.traffic[B].has_connections = has_connections;
+        hosts.cuts.clear();
+        hosts.pass(29_000);
+        assert_eq!(hosts.announced(), [Announce::Last, Announce::Usual]);
+        hosts.pass(3_000);
+        assert_eq!(hosts.announced()[A] == Announce::Last, has_connections);
+        assert_eq!(hosts.announced()[B] == Announce::Usual, has_connections);
+    }
+}
+
+#[test]
+fn a_host_that_starts_alone_announces_the_longest_path() {
+    let mut hosts = Hosts::well();
+    hosts.cut(A, Path::Public);
+    hosts.cut(A, Path::Private);
+    // Its clock has been set back as well.
+    hosts.cores[A] = Fitness::new(hosts.now, config(A, 5));
+    hosts.pass(60_000);
+    assert_eq!(hosts.announced(), [Announce::Last, Announce::Usual]);
+    hosts.cuts.clear();
+    hosts.pass(1_000);
+    assert_eq!(hosts.announced(), [Announce::Usual, Announce::Last]);
+}
+
+#[test]
+fn only_the_holder_of_the_address_sends_and_gives_sites_up() {
+    let mut hosts = Hosts::well();
+    hosts.traffic[A].reached = vec![SiteId(1)];
+    hosts.traffic[B].reached = vec![SiteId(2)];
+    hosts.traffic[B].sip_at = Some(hosts.now);
+    hosts.pass(200);
+    assert_eq!(hosts.advice(A, A).edge_use, EdgeUse::Connections);
+    assert_eq!(hosts.cores[A].served_elsewhere(), Some(vec![SiteId(2)]));
+    assert_eq!(hosts.cores[B].served_elsewhere(), Some(vec![]));
+
+    hosts.stopped = vec![A, W];
+    hosts.pass(1_000);
+    assert_eq!(hosts.cores[B].served_elsewhere(), None, "b may be cut off itself");
+    hosts.traffic[B].sip_at = Some(hosts.now);
+    hosts.pass(100);
+    assert_eq!(hosts.cores[B].served_elsewhere(), Some(vec![]));
+}
+
+#[test]
+fn neither_a_replay_nor_a_forgery_revives_a_host() {
+    let mut hosts = Hosts { stopped: vec![B, W], ..Hosts::well() };
+    hosts.cores[A] = Fitness::new(hosts.now, config(A, 101));
+    for input in hosts.recorded.clone() {
+        hosts.cores[A].handle_input(hosts.now, input);
+    }
+    let Some(Input::Beacon { path, from, bytes }) = hosts.recorded.pop() else { panic!() };
+    for at in 0..bytes.len() {
+        let mut forged = bytes.to_vec();
+        forged[at] ^= 1;
+        hosts.cores[A].handle_input(hosts.now, Input::Beacon { path, from, bytes: forged.into() });
+    }
+    hosts.pass(100);
+    assert!(hosts.cores[A].table()[B..].iter().all(|row| !row.is_heard));
+    assert_eq!(hosts.cores[A].refused(), bytes.len() as u64);
+}

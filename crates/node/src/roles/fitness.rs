@@ -1,0 +1,185 @@
+//! Runs the fitness core of an edge or a witness: its two sockets, and its part of the admin API.
+//!
+//! The sockets are read at each tick of the core, so that neither beacons nor a stranger's
+//! datagrams wake the process.
+
+use std::net::{SocketAddr, UdpSocket};
+
+use admin_api::{BgpReply, BgpSession, HostFitness, StatusReply};
+use balancer::Balancer;
+use balancer::fitness::{Announce, Fitness, Grade, Input, Output, Path, Row, Shortfall};
+use bytes::Bytes;
+use node_config::Config;
+use node_media::relays::beside::{self, Beside};
+use tokio::sync::watch;
+use vocab::Instant;
+
+/// Datagrams that one tick takes from a socket.
+const READS_MAX: usize = 1_024;
+/// No beacon is longer.
+const BEACON_BYTES_MAX: usize = 2_048;
+
+pub(crate) struct FitnessShell {
+    pub(crate) core: Fitness,
+    public: Port,
+    private: Port,
+    beside: watch::Receiver<Beside>,
+    wake_at: Instant,
+    /// What the log has last said of this edge.
+    told: Option<Shortfall>,
+}
+
+/// A socket for beacons. A process serves without it, and binds it as soon as it can.
+struct Port {
+    address: SocketAddr,
+    socket: Option<UdpSocket>,
+    has_warned: bool,
+}
+
+impl FitnessShell {
+    /// `None` outside a deployment.
+    pub(crate) fn open(now: Instant, config: &Config) -> Option<Self> {
+        let setting = node_config::cores::fitness(config, node_base::clock::wall_time().0)?;
+        let port = |address| Port { address, socket: None, has_warned: false };
+        Some(Self {
+            public: port(setting.own().public),
+            private: port(setting.own().private),
+            core: Fitness::new(now, setting),
+            beside: beside::watch(config),
+            wake_at: now,
+            told: None,
+        })
+    }
+
+    pub(crate) fn wake_at(&self) -> Instant {
+        self.wake_at
+    }
+
+    /// Has the core judge, if that is due. An edge passes its balancer.
+    pub(crate) fn turn(&mut self, now: Instant, balancer: Option<&mut Balancer>) {
+        if now < self.wake_at {
+            return;
+        }
+        self.receive(now, Path::Public);
+        self.receive(now, Path::Private);
+        let Beside { relay, tap } = *self.beside.borrow();
+        for input in relay.map(Input::Relay).into_iter().chain(tap.map(Input::Tap)) {
+            self.core.handle_input(now, input);
+        }
+        match balancer {
+            Some(balancer) => balancer.consult(now, &mut self.core),
+            None => self.core.handle_input(now, Input::Wake),
+        }
+        self.wake_at = loop {
+            match self.core.poll_output() {
+                Output::Send { path, to, bytes } => {
+                    // The receiver counts a beacon that cannot be sent as lost.
+                    drop(self.socket(path).map(|socket| socket.send_to(&bytes, to)));
+                }
+                Output::WakeAt(at) => break at,
+            }
+        };
+        self.log();
+    }
+
+    fn receive(&mut self, now: Instant, path: Path) {
+        let mut area = [0; BEACON_BYTES_MAX];
+        for _ in 0..READS_MAX {
+            let Some(socket) = self.socket(path) else { return };
+            let Ok((length, from)) = socket.recv_from(&mut area) else { return };
+            let bytes = Bytes::copy_from_slice(&area[..length]);
+            self.core.handle_input(now, Input::Beacon { path, from, bytes });
+        }
+    }
+
+    fn socket(&mut self, path: Path) -> Option<&UdpSocket> {
+        match path {
+            Path::Public => self.public.bound(),
+            Path::Private => self.private.bound(),
+        }
+    }
+
+    fn log(&mut self) {
+        let shortfall = self.core.yields();
+        if std::mem::replace(&mut self.told, shortfall) == shortfall {
+            return;
+        }
+        match self.why_unready() {
+            Some(why) => tracing::warn!("{why}"),
+            None => tracing::info!("no other edge is fitter any more"),
+        }
+    }
+
+    /// Why SIP should rather go to the other edge.
+    pub(crate) fn why_unready(&self) -> Option<String> {
+        let why = match self.core.yields()? {
+            Shortfall::Loss => "loses packets on its public line",
+            Shortfall::NoBgp => "has no BGP session",
+            Shortfall::NoSite => "reaches no site that can serve",
+            Shortfall::NoLine => "has lost its public line",
+        };
+        Some(format!("the other edge is fitter, because this one {why}"))
+    }
+
+    pub(crate) fn note_bgp(&mut self, now: Instant, session: BgpSession) -> BgpReply {
+        let stands = match session {
+            BgpSession::Up => Some(true),
+            BgpSession::Down => Some(false),
+            BgpSession::Unknown => None,
+        };
+        self.core.handle_input(now, Input::Bgp(stands));
+        let announce = match self.core.announcement() {
+            Announce::Usual => admin_api::Announce::Usual,
+            Announce::Last => admin_api::Announce::Last,
+            Announce::Nothing => admin_api::Announce::Nothing,
+        };
+        BgpReply { announce }
+    }
+
+    pub(crate) fn report(&self, status: &mut StatusReply) {
+        status.counters.insert("beacons_refused".into(), self.core.refused());
+        if let Some(balancer) = &mut status.balancer {
+            balancer.fitness = self.core.table().into_iter().map(host_fitness).collect();
+        }
+    }
+}
+
+impl Port {
+    fn bound(&mut self) -> Option<&UdpSocket> {
+        if self.socket.is_none() {
+            let bound = UdpSocket::bind(self.address);
+            match bound.and_then(|socket| socket.set_nonblocking(true).map(|()| socket)) {
+                Ok(socket) => self.socket = Some(socket),
+                Err(_) if self.has_warned => {}
+                Err(error) => {
+                    self.has_warned = true;
+                    let address = self.address;
+                    tracing::warn!(%address, %error, "no beacons pass until this port can be bound");
+                }
+            }
+        }
+        self.socket.as_ref()
+    }
+}
+
+fn host_fitness(row: Row) -> HostFitness {
+    let grade = |grade| match grade {
+        Grade::Unknown => admin_api::Grade::Unknown,
+        Grade::Fit => admin_api::Grade::Fit,
+        Grade::Suspect => admin_api::Grade::Suspect,
+        Grade::Unfit => admin_api::Grade::Unfit,
+    };
+    HostFitness {
+        name: row.name,
+        site: row.site.0,
+        heard: row.is_heard,
+        holds_address: row.holds_address,
+        line: grade(row.line),
+        link: grade(row.link),
+        calls: grade(row.calls),
+        relay: grade(row.relay),
+        tap: grade(row.tap),
+        line_loss_percent: row.line_loss_percent,
+        link_loss_percent: row.link_loss_percent,
+    }
+}
