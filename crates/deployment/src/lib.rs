@@ -19,11 +19,13 @@ mod identity;
 mod install;
 mod layout;
 mod link;
+mod preview;
 mod proposal;
 pub mod service;
 
 pub use home::Home;
 pub use layout::is_deployment;
+pub use preview::{HostPreview, preview};
 
 /// A result whose error is for the operator.
 pub type Outcome<T = ()> = Result<T, String>;

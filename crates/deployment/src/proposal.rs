@@ -29,10 +29,14 @@ pub(crate) struct Trial(Home);
 
 impl Trial {
     pub(crate) fn new() -> Outcome<Self> {
+        Self::with_secret(&identity::random()?)
+    }
+
+    pub(crate) fn with_secret(secret: &str) -> Outcome<Self> {
         let name = format!("rehome-check-{:.16}", identity::random()?);
         let trial = Self(Home(std::env::temp_dir().join(name)));
         trial.0.write(CAS, identity::make(&trial.0)?.ca)?;
-        trial.0.write(SECRET, identity::random()?)?;
+        trial.0.write(SECRET, secret)?;
         Ok(trial)
     }
 

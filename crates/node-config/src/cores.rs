@@ -242,6 +242,20 @@ pub fn engine(
     }
 }
 
+/// What a host is told about its engine, which has been made with `id`.
+pub fn hosted_engine<E>(config: &Config, id: EngineId, core: E) -> host::EngineConfig<E> {
+    let edge = config.sip.as_ref().and_then(|sip| sip.edge.as_ref()).map(|edge| host::EdgeConfig {
+        secret: secret(config),
+        balancers: edge.balancers.to_vec(),
+        near: config.member.as_ref().and_then(|member| member.edge),
+        ours: ours(config),
+    });
+    let tier = config.tier.as_ref();
+    let name = tier.map(|tier| tier.name.clone()).unwrap_or_default();
+    let connect = tier.map(|tier| tier.connect.0.clone()).unwrap_or_default();
+    host::EngineConfig { core, id, name, connect, edge }
+}
+
 fn setting_of(config: &Config, stir: &StirShaken) -> Setting {
     let edge = own_edge(config);
     let mut setting = Setting::new(here(config), secret(config), edge, applications(config));

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{fmt, io};
 
-use host::{EdgeConfig, EngineConfig, Host, TierConfig};
+use host::{EngineConfig, Host, TierConfig};
 use node_base::clock::Clock;
 use node_clients::reports::Reports;
 use node_config::{Config, Role};
@@ -556,20 +556,8 @@ fn engine_shell(
     shell.history = admin::history::log(config);
     shell.trunks = crate::roles::site::trunks::Trunks::start(config);
     shell.has_admission = node_config::sections::admission::resolved(config).is_some();
-    Ok((shell, engine_of_host(config, id, core)))
-}
-
-fn engine_of_host(config: &Config, id: EngineId, core: EngineCore) -> EngineConfig<KeptEngine> {
-    let edge = config.sip.as_ref().and_then(|sip| sip.edge.as_ref()).map(|edge| EdgeConfig {
-        secret: node_config::cores::secret(config),
-        balancers: edge.balancers.to_vec(),
-        near: config.member.as_ref().and_then(|member| member.edge),
-        ours: node_config::cores::ours(config),
-    });
-    let tier = config.tier.as_ref();
-    let (name, connect) =
-        tier.map(|tier| (tier.name.clone(), tier.connect.0.clone())).unwrap_or_default();
-    EngineConfig { core: KeptEngine { core, keep_file: None }, id, name, connect, edge }
+    let core = KeptEngine { core, keep_file: None };
+    Ok((shell, node_config::cores::hosted_engine(config, id, core)))
 }
 
 /// What a site keeps on its disk beside the queue.

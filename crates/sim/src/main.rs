@@ -1,5 +1,6 @@
 //! The simulator's command line: fresh seeds, one seed again, and proof that it finds bugs.
 
+use std::num::NonZeroUsize;
 use std::ops::Range;
 use std::process::ExitCode;
 use std::sync::Mutex;
@@ -10,6 +11,7 @@ use clap::{Parser, ValueEnum};
 use sim::mixed::{Bug, Weather};
 use sim::{Planted, Size, run};
 
+mod deployments;
 mod scenes;
 mod sweep;
 mod tally;
@@ -20,6 +22,8 @@ use tally::Tally;
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
+/// So many seeds are run unless the command line says otherwise.
+const SEEDS: u64 = 300;
 /// Seeds in which a planted bug must show.
 const PROOF_SEEDS: u64 = 10_000;
 /// Seeds that found a planted bug for which the search takes long: they are tried first. One that
@@ -46,28 +50,36 @@ const WORKERS: usize = 2;
                   cargo xtask sim --seeds 100 --mutation old-token-accepted"
 )]
 struct Cli {
-    /// How many seeds to run.
-    #[arg(long, default_value_t = 300)]
-    seeds: u64,
+    /// How many seeds to run. Default: 300, or 1 for a scenario of the world `hosts`.
+    #[arg(long)]
+    seeds: Option<u64>,
     /// The first seed; without it, one that the clock gives.
     #[arg(long)]
     from: Option<u64>,
     /// Runs one seed and prints what happened.
     #[arg(long, value_name = "SEED")]
     replay: Option<u64>,
-    /// Two sites with one replica each, one site with several, two with several each, or the
-    /// product as it ships, with mixed features; the first two when absent.
+    /// Two sites with one replica each, one site with several, two with several each, the
+    /// product as it ships, with mixed features, or the hosts that `rehome init` makes; the first
+    /// two when absent.
     #[arg(long, value_enum)]
     world: Option<World>,
     /// Plays a named scene with each seed; an unknown name lists them. `deliveries` is a million
     /// deliveries of batches, and `all` is all of them but those of the mixed world: `flapping`,
-    /// `steady`, `blackout` and `every-message`.
+    /// `steady`, `blackout` and `every-message`. The world `hosts` has the lists `singles`,
+    /// `flaps`, `twins` and `pairs`, and names such as `plain/a.line.cut@0+40`.
     #[arg(long, value_name = "NAME")]
     scenario: Option<String>,
     /// In the mixed world: runs only the seeds whose deployment or story has these words. In
-    /// `every-message`: only the runs with this in their name, such as `Fork/Killed`.
+    /// `every-message` and `hosts`: only the runs with this in their name, such as `Fork/Killed`.
     #[arg(long, value_name = "WORDS")]
     only: Option<String>,
+    /// In the world `hosts`: runs only every Nth scenario.
+    #[arg(long, value_name = "N", default_value = "1")]
+    every: NonZeroUsize,
+    /// Fails if more than N complaints of the mixed world, or calls of `hosts`, were excused.
+    #[arg(long, value_name = "N")]
+    excused_max: Option<u64>,
     /// In `every-message`: a kill, a freeze and a restart take turns, which is a third of the runs.
     #[arg(long, requires = "scenario")]
     one_blow: bool,
@@ -88,10 +100,14 @@ enum World {
     Tier,
     Wide,
     Mixed,
+    Hosts,
 }
 
 fn main() -> ExitCode {
     let cli = Cli::parse();
+    if cli.world == Some(World::Hosts) {
+        return if deployments::play(&cli) { ExitCode::SUCCESS } else { ExitCode::FAILURE };
+    }
     let weather = cli.scenario.as_deref().and_then(sweep::weather);
     if weather.is_some() || cli.world == Some(World::Mixed) {
         let weather = weather.unwrap_or(Weather::Stories);
@@ -113,19 +129,19 @@ fn main() -> ExitCode {
         Some(World::Sites) => &[Size::Sites],
         Some(World::Tier) => &[Size::Tier],
         Some(World::Wide) => &[Size::Wide],
-        Some(World::Mixed) => &[],
+        Some(World::Mixed | World::Hosts) => &[],
     };
     let is_fine = if let Some(name) = &cli.scenario {
         let from = cli.replay.or(cli.from).unwrap_or(0);
-        let seeds = if cli.replay.is_some() { 1 } else { cli.seeds };
+        let seeds = if cli.replay.is_some() { 1 } else { cli.seeds.unwrap_or(SEEDS) };
         scenes::play(name, from..from + seeds, cli.replay.is_some())
     } else if cli.prove_the_tester {
-        prove(sizes) & (cli.world.is_some() || sweep::prove())
+        prove(sizes) & (cli.world.is_some() || sweep::prove() & deployments::prove())
     } else if let Some(seed) = cli.replay {
         sizes.iter().filter(|size| !replay(**size, seed, planted)).count() == 0
     } else {
         let from = cli.from.unwrap_or_else(fresh);
-        let seeds = from..from + cli.seeds;
+        let seeds = from..from + cli.seeds.unwrap_or(SEEDS);
         sizes.iter().filter(|size| !search(**size, seeds.clone(), planted)).count() == 0
     };
     if is_fine { ExitCode::SUCCESS } else { ExitCode::FAILURE }
@@ -139,7 +155,7 @@ fn mixed(cli: &Cli, weather: Weather) -> bool {
         false
     } else if cli.scenario.as_deref() == Some(sweep::EVERY_MESSAGE) {
         let from = cli.replay.or(cli.from).unwrap_or(0);
-        let seeds = from..from + if cli.replay.is_some() { 1 } else { cli.seeds };
+        let seeds = from..from + if cli.replay.is_some() { 1 } else { cli.seeds.unwrap_or(SEEDS) };
         let shown = cli.replay.map(|_| cli.inputs.clone().unwrap_or_default());
         let only = cli.only.as_deref().unwrap_or_default();
         trials::search(seeds, bug, only, cli.one_blow, shown.as_ref())
@@ -153,7 +169,13 @@ fn mixed(cli: &Cli, weather: Weather) -> bool {
         sweep::replay(seed, weather, bug, cli.inputs.clone().unwrap_or_default())
     } else {
         let from = cli.from.unwrap_or_else(fresh);
-        sweep::search(from..from + cli.seeds, weather, bug, cli.only.as_deref().unwrap_or_default())
+        sweep::search(
+            from..from + cli.seeds.unwrap_or(SEEDS),
+            weather,
+            bug,
+            cli.only.as_deref().unwrap_or_default(),
+            cli.excused_max,
+        )
     }
 }
 

@@ -14,8 +14,9 @@
 //! | `truth`, `judge` | say which complaint is excused |
 //! | `every_message` | strikes a site after each message of a flow |
 //! | `bills` | judges the accounting files at the end |
+//! | `hosts` | puts the same phones in front of the hosts that `rehome init` makes |
 //!
-//! Deliberately absent: an operator, sites of several processes, TLS, and phones behind NAT.
+//! Deliberately absent: an operator, TLS, and phones behind NAT.
 
 mod actor;
 mod bills;
@@ -27,6 +28,7 @@ pub mod every_message;
 mod faults;
 mod fronts;
 mod gateways;
+pub mod hosts;
 mod household;
 mod judge;
 mod layout;
@@ -41,6 +43,7 @@ mod sites;
 mod sound;
 mod streams;
 mod talk;
+mod timetable;
 mod trunk;
 mod truth;
 mod users;

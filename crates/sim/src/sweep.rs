@@ -79,7 +79,13 @@ pub(crate) fn run_all(seeds: Range<u64>, each: impl Fn(u64) -> bool + Sync) {
     });
 }
 
-pub(crate) fn search(seeds: Range<u64>, weather: Weather, bug: Option<Bug>, only: &str) -> bool {
+pub(crate) fn search(
+    seeds: Range<u64>,
+    weather: Weather,
+    bug: Option<Bug>,
+    only: &str,
+    excused_max: Option<u64>,
+) -> bool {
     let started = Instant::now();
     let which = flags(weather);
     let sums = Mutex::new((Report::default(), 0, 0, 0_u64));
@@ -123,7 +129,20 @@ pub(crate) fn search(seeds: Range<u64>, weather: Weather, bug: Option<Bug>, only
     if done == 0 {
         eprintln!("error: no seed was run; `--only` takes words of a report's lines `runs:`");
     }
-    violations == 0 && done > 0
+    bounds_excuses(report.excused.values().sum(), excused_max) && violations == 0 && done > 0
+}
+
+/// Prints how much was excused, and says whether that is within its bound.
+pub(crate) fn bounds_excuses(excused: u64, max: Option<u64>) -> bool {
+    match max {
+        Some(max) if excused > max => {
+            eprintln!("error: {excused} excused, but these seeds needed only {max} before");
+            return false;
+        }
+        Some(max) if excused < max => println!("{excused} excused: lower `--excused-max {max}`"),
+        _ => println!("{excused} excused"),
+    }
+    true
 }
 
 /// Puts each bug back in turn, and says whether each was found.

@@ -24,9 +24,9 @@ use super::report::{Complaint, Report};
 use super::truth::Truth;
 
 /// A bill may be so much too short: a copy does not know how long it took to cross.
-const TOO_SHORT: Duration = Duration::from_millis(250);
+pub(super) const TOO_SHORT: Duration = Duration::from_millis(250);
 /// It may be so much too long: a BYE that is lost in a fault too brief to show comes again at T1.
-const TOO_LONG: Duration = Duration::from_millis(650);
+pub(super) const TOO_LONG: Duration = Duration::from_millis(650);
 /// A link that works again has repeated its unacknowledged batches after this time.
 const REPEATED_WITHIN: Duration = Duration::from_secs(3);
 /// The run goes on for so long after the last call, so that its bill can cross.
@@ -241,7 +241,7 @@ impl Bills {
 }
 
 /// The lines that bill the call. An attempt that was refused may have had the same Call-ID.
-fn lines<'a>(
+pub(super) fn lines<'a>(
     file: impl IntoIterator<Item = &'a (Cdr, Epoch)>,
     call: &Billable,
 ) -> impl Iterator<Item = &'a (Cdr, Epoch)> {
@@ -249,7 +249,7 @@ fn lines<'a>(
 }
 
 /// The line that counts, by the rule of the manual. It may be one that says "not answered".
-fn best<'a>(
+pub(super) fn best<'a>(
     file: impl IntoIterator<Item = &'a (Cdr, Epoch), IntoIter: Clone>,
     call: &Billable,
 ) -> Option<&'a (Cdr, Epoch)> {

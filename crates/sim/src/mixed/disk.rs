@@ -11,7 +11,7 @@ use vocab::CallKey;
 use super::layout::Place;
 use super::net::{Mail, Net};
 
-const TAKES: Duration = Duration::from_millis(15);
+pub(super) const TAKES: Duration = Duration::from_millis(15);
 /// Pages are short, so that a few records are read in several steps.
 const PAGE: usize = 3;
 
@@ -24,20 +24,25 @@ pub(super) struct Disk {
 
 impl Disk {
     pub(super) fn ask(&mut self, net: &mut Net, site: usize, request: DiskAsk) {
-        self.end_write(net.now);
-        let answer = match request {
+        let answer = self.answer(net.now, request);
+        net.give(TAKES, Place::Site(site), Mail::Host(Box::new(host::Input::Disk(answer))));
+    }
+
+    /// Begins to carry a request out. The answer is due after [`TAKES`].
+    pub(super) fn answer(&mut self, now: Duration, request: DiskAsk) -> DiskMessage {
+        self.end_write(now);
+        match request {
             DiskAsk::Read { ask, after, rows_max } => {
                 let from = after.map_or(Bound::Unbounded, Bound::Excluded);
                 let page = self.rows.range((from, Bound::Unbounded)).take(rows_max.min(PAGE));
-                let rows = page.map(|(_, (at, row))| aged(row.clone(), net.now - *at)).collect();
+                let rows = page.map(|(_, (at, row))| aged(row.clone(), now - *at)).collect();
                 DiskMessage::Page { ask, holders: self.holders.clone(), rows }
             }
             DiskAsk::Write { ask, .. } => {
-                self.writing = Some((net.now, request));
+                self.writing = Some((now, request));
                 DiskMessage::Written { ask }
             }
-        };
-        net.give(TAKES, Place::Site(site), Mail::Host(Box::new(host::Input::Disk(answer))));
+        }
     }
 
     /// Keeps the last write if it has had its time, and loses it otherwise.

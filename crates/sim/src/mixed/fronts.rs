@@ -17,7 +17,7 @@ use super::net::{Datagram, Mail, Net};
 use super::streams::Streams;
 
 /// The program waits so long for the answer to an order.
-const ORDER_WITHIN: Duration = Duration::from_secs(3);
+pub(super) const ORDER_WITHIN: Duration = Duration::from_secs(3);
 /// The foreign load balancer takes a site out after so many failed checks, two a second.
 const CHECKS_MAX: u8 = 4;
 

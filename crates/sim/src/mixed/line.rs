@@ -90,6 +90,8 @@ pub(super) struct Line {
     pub(super) dialog: Option<Dialog>,
     /// Its offers and answers, where they have to be told from those of other lines.
     pub(super) sdp: Option<Bytes>,
+    /// The last session description of the other side that this phone has accepted.
+    pub(super) remote_sdp: Bytes,
     /// The status and the Contact with which it refuses each call.
     pub(super) refusal: Option<(StatusCode, String)>,
     /// When the last request was sent that has had a provisional response.
@@ -120,6 +122,7 @@ impl Line {
             news: Vec::new(),
             dialog: None,
             sdp: None,
+            remote_sdp: Bytes::new(),
             refusal: None,
             proceeding: None,
             ringing: None,
@@ -302,12 +305,21 @@ impl Line {
             self.session = self.manner.interval_s.and(session_of(now, &response.headers, "uac"));
         }
         self.pending = None;
+        if response.status.is_success() {
+            self.accept_sdp(&response.body);
+        }
+    }
+
+    fn accept_sdp(&mut self, body: &Bytes) {
+        if body.starts_with(b"v=0") {
+            self.remote_sdp = body.clone();
+        }
     }
 
     fn on_request(&mut self, now: Duration, request: Request) {
         let is_first = request.headers.to_tag().ok().flatten().is_none();
         match request.method {
-            Method::Ack => {}
+            Method::Ack => self.accept_sdp(&request.body),
             Method::Cancel => {
                 self.respond(now, &request, StatusCode::OK);
                 let branch = request.headers.top_branch().ok();
@@ -391,6 +403,9 @@ impl Line {
     }
 
     fn respond(&mut self, now: Duration, request: &Request, status: StatusCode) {
+        if status.is_success() {
+            self.accept_sdp(&request.body);
+        }
         let mut response = self.agent.answer(request, status);
         let headers = &mut response.headers;
         headers.push(HeaderName::Allow, self.agent.allow);

@@ -13,9 +13,9 @@ use super::layout::{Place, site_id, site_of};
 use super::net::{Mail, Net};
 
 /// The program gives a connection up when its bytes have not been acknowledged for so long.
-const UNANSWERED_MAX: Duration = Duration::from_secs(3);
+pub(super) const UNANSWERED_MAX: Duration = Duration::from_secs(3);
 /// The program's first and longest pause between two tries to connect.
-const BACK_OFF: [Duration; 2] = [Duration::from_millis(50), Duration::from_secs(1)];
+pub(super) const BACK_OFF: [Duration; 2] = [Duration::from_millis(50), Duration::from_secs(1)];
 
 #[derive(Debug)]
 struct Connection {

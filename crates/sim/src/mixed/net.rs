@@ -1,7 +1,5 @@
 //! The network and the clock of the mixed world: what is on its way, and when it arrives.
 
-use std::cmp::Ordering;
-use std::collections::BinaryHeap;
 use std::fmt;
 use std::net::SocketAddr;
 use std::ops::Range;
@@ -16,6 +14,7 @@ use super::faults::Episode;
 use super::layout::{Layout, PLACES, Place};
 use super::planted::Bug;
 use super::report::Report;
+use super::timetable::Timetable;
 use super::truth::Truth;
 use crate::rng::Rng;
 use crate::trace::Trace;
@@ -67,28 +66,6 @@ pub(super) enum Event {
     Survey,
 }
 
-struct Due(Duration, u64, Box<Event>);
-
-impl Ord for Due {
-    fn cmp(&self, other: &Self) -> Ordering {
-        (other.0, other.1).cmp(&(self.0, self.1))
-    }
-}
-
-impl PartialOrd for Due {
-    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl PartialEq for Due {
-    fn eq(&self, other: &Self) -> bool {
-        self.1 == other.1
-    }
-}
-
-impl Eq for Due {}
-
 /// What all parts of the world share.
 pub(super) struct Net {
     pub(super) now: Duration,
@@ -111,8 +88,7 @@ pub(super) struct Net {
     pub(super) messages: u64,
     /// A fault that begins after so many of them.
     pub(super) blow: Option<(u64, Episode)>,
-    agenda: BinaryHeap<Due>,
-    added: u64,
+    agenda: Timetable<Event>,
 }
 
 impl Net {
@@ -137,8 +113,7 @@ impl Net {
             secrets: Vec::new(),
             messages: 0,
             blow: None,
-            agenda: BinaryHeap::new(),
-            added: 0,
+            agenda: Timetable::new(),
         }
     }
 
@@ -153,15 +128,14 @@ impl Net {
     }
 
     pub(super) fn at(&mut self, at: Duration, event: Event) {
-        self.added += 1;
-        self.agenda.push(Due(at.max(self.now), self.added, Box::new(event)));
+        self.agenda.add(at.max(self.now), event);
     }
 
     /// Moves the clock to the next event.
     pub(super) fn next(&mut self) -> Option<Event> {
-        let Due(at, _, event) = self.agenda.pop()?;
+        let (at, event) = self.agenda.next()?;
         self.now = at;
-        Some(*event)
+        Some(event)
     }
 
     /// Gives something to the present life of a process, after a time.

@@ -53,7 +53,7 @@ impl Farm {
         self.deaths.iter().find(|it| it.relay == relay && it.during.contains(&now))
     }
 
-    fn life(&self, now: Duration, relay: usize) -> usize {
+    pub(super) fn life(&self, now: Duration, relay: usize) -> usize {
         self.deaths.iter().filter(|it| it.relay == relay && it.during.start <= now).count()
     }
 
@@ -72,8 +72,13 @@ impl Farm {
             && (0..NAMES.len()).any(|relay| seat.starts_with(&self.seat(now, relay, "")))
     }
 
+    /// The relay that has given out a seat.
+    pub(super) fn relay_of(seat: &str) -> Option<usize> {
+        NAMES.iter().position(|name| seat.starts_with(name))
+    }
+
     /// `None` if the relay lacks the session.
-    fn carry_out(&mut self, now: Duration, relay: usize, order: &Order) -> Option<Done> {
+    pub(super) fn carry_out(&mut self, now: Duration, relay: usize, order: &Order) -> Option<Done> {
         let seat = self.seat(now, relay, &order.session);
         let mut done = Done { relay: NAMES[relay].into(), ..Done::default() };
         match &order.task {

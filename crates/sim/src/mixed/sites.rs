@@ -18,7 +18,7 @@ use super::setup::Process as Host;
 use super::setup::Setup;
 
 /// How long a disk takes to sync.
-const SYNC: Duration = Duration::from_millis(2);
+pub(super) const SYNC: Duration = Duration::from_millis(2);
 /// How long the DNS takes.
 const LOOK_UP: Duration = Duration::from_millis(20);
 /// What the wall clock shows when a run begins, in milliseconds.
@@ -179,7 +179,7 @@ fn activate(net: &mut Net, host: &mut Host, (site, by): (usize, usize), home: Si
     net.give(net.layout.distance, Place::Balancer(by), Mail::Balancer(Box::new(input)));
 }
 
-fn obey_queue(
+pub(super) fn obey_queue(
     now: Duration,
     queue: &mut BTreeMap<u64, (Duration, QueuedBatch)>,
     opening: &mut u64,
@@ -208,6 +208,9 @@ fn obey_engine(
     setup: &Setup,
     output: engine::Output,
 ) -> Option<engine::Input> {
+    if let Some(answer) = ask_directory(setup, &output) {
+        return Some(answer);
+    }
     let here = Place::Site(site);
     match output {
         engine::Output::LookUp { query, .. } => {
@@ -216,24 +219,6 @@ fn obey_engine(
         engine::Output::Cdr { account, epoch } => net.bills.files[site].push((*account, epoch)),
         engine::Output::CdrCopies { batch, cdrs } => {
             net.give(SYNC, here, Mail::Synced(batch, cdrs))
-        }
-        engine::Output::Verify(login) => {
-            let user = setup.who_is(&login.name).filter(|_| !setup.denies_logins);
-            let valid = user.map(|user| user.hashes.clone()).unwrap_or_default();
-            return Some(engine::Input::Verified(login, valid));
-        }
-        engine::Output::WhoIs(name) => {
-            let user = setup.who_is(&name);
-            return Some(engine::Input::Is(name, user));
-        }
-        engine::Output::Ask(question) if is_for(&question, interface::USERS) => {
-            let body = serde_json::from_slice(&question.body).unwrap_or_default();
-            let replied = Replied {
-                id: question.id,
-                result: Ok(setup.describe(&body).to_string().into()),
-                affinity: None,
-            };
-            return Some(engine::Input::Replied { key: question.key, replied });
         }
         engine::Output::Ask(question) if net.truth.are_joined(here, Place::Outside) => {
             net.carry(here, Place::Outside, Mail::Question(site, question));
@@ -249,12 +234,37 @@ fn obey_engine(
     None
 }
 
-fn is_for(question: &Question, name: &str) -> bool {
+/// The answer of the directory of users, if the output asks that.
+pub(super) fn ask_directory(setup: &Setup, output: &engine::Output) -> Option<engine::Input> {
+    match output {
+        engine::Output::Verify(login) => {
+            let user = setup.who_is(&login.name).filter(|_| !setup.denies_logins);
+            let valid = user.map(|user| user.hashes.clone()).unwrap_or_default();
+            Some(engine::Input::Verified(login.clone(), valid))
+        }
+        engine::Output::WhoIs(name) => {
+            let user = setup.who_is(name);
+            Some(engine::Input::Is(name.clone(), user))
+        }
+        engine::Output::Ask(question) if is_for(question, interface::USERS) => {
+            let body = serde_json::from_slice(&question.body).unwrap_or_default();
+            let replied = Replied {
+                id: question.id,
+                result: Ok(setup.describe(&body).to_string().into()),
+                affinity: None,
+            };
+            Some(engine::Input::Replied { key: question.key, replied })
+        }
+        _ => None,
+    }
+}
+
+pub(super) fn is_for(question: &Question, name: &str) -> bool {
     matches!(&question.whom, Whom::Service { service, .. } if service == name)
 }
 
 /// The site for which this input has a message sent.
-fn sent_for(input: &CoreInput) -> Option<usize> {
+pub(super) fn sent_for(input: &CoreInput) -> Option<usize> {
     let (CoreInput::Engine(input) | CoreInput::Pooled(_, input)) = input else { return None };
     let engine::Input::Gate(GateMessage::Forwarded { from, message }) = input else {
         return None;

@@ -33,6 +33,16 @@ pub(super) enum Phase {
     Broken,
 }
 
+/// What the users of a call do, and when.
+pub(super) struct Course {
+    pub(super) begins_at: Duration,
+    pub(super) ends_at: Duration,
+    /// When which phone holds.
+    pub(super) holds: Vec<(Duration, usize)>,
+    /// The phone that hangs up.
+    pub(super) hangs_up: usize,
+}
+
 pub(super) struct Talk {
     pub(super) cover: Cover,
     pub(super) phase: Phase,
@@ -46,6 +56,8 @@ pub(super) struct Talk {
     pub(super) refers_to: Option<String>,
     /// What the report calls a call of this kind that was connected.
     pub(super) kind: &'static str,
+    /// The call goes on after a complaint, for as long as a phone has it.
+    pub(super) outlasts_complaints: bool,
     name: String,
     from: String,
     to: String,
@@ -74,12 +86,26 @@ impl Talk {
         let mut holds: Vec<_> =
             (0..cast.rng.below(3)).map(|_| (cast.moment(), cast.rng.below(2) as usize)).collect();
         holds.push((ends_at.saturating_sub(Duration::from_secs(2)), cast.rng.below(2) as usize));
-        holds.retain(|(at, _)| (begins_at..ends_at).contains(at));
-        holds.sort_by(|a, b| b.cmp(a));
         let lines = [("caller", 0), ("callee", 1)].map(|(role, phone)| {
             Line::new(&format!("{role}{}", seat.number), seat.phone(phone), Manner::draw(cast.rng))
         });
+        let hangs_up = cast.rng.below(2) as usize;
+        Self::between(lines, seat, from, to, Course { begins_at, ends_at, holds, hangs_up })
+    }
+
+    /// A call from the first of these phones to the second one.
+    pub(super) fn between(
+        lines: [Line; 2],
+        seat: Seat,
+        from: String,
+        to: String,
+        course: Course,
+    ) -> Self {
+        let Course { begins_at, ends_at, mut holds, hangs_up } = course;
+        holds.retain(|(at, _)| (begins_at..ends_at).contains(at));
+        holds.sort_by(|a, b| b.cmp(a));
         Self {
+            outlasts_complaints: false,
             cover: Cover::new(seat.side),
             phase: Phase::Planned,
             lines: lines.into(),
@@ -92,7 +118,7 @@ impl Talk {
             from,
             to,
             holds,
-            hangs_up: cast.rng.below(2) as usize,
+            hangs_up,
             reached_at: [None; 2],
             answered_at: [None; 2],
             answered_by_replaced: None,
@@ -124,8 +150,22 @@ impl Talk {
         if self.phase != Phase::Broken {
             stage.complain(&self.cover, rule, format!("{}: {what}", self.name));
         }
-        if self.cover.excuse(rule) != Some(Excuse::Unaware) {
+        if self.outlasts_complaints {
+            self.outlast(stage, rule);
+        } else if self.cover.excuse(rule) != Some(Excuse::Unaware) {
             self.give_up();
+        }
+    }
+
+    /// Goes on with what is left of the call after a complaint.
+    fn outlast(&mut self, stage: &mut Stage<'_>, rule: Rule) {
+        match (self.phase, rule) {
+            (Phase::Talking, Rule::UncausedBye) => self.phase = Phase::HangingUp(stage.now),
+            (Phase::Talking, _) | (_, Rule::ConnectedTwice | Rule::OutOfOrder) => {}
+            _ => {
+                self.ask_for_bill(stage);
+                self.give_up();
+            }
         }
     }
 
@@ -279,7 +319,7 @@ impl Talk {
         self.follows_kill = follows_kill.filter(|_| self.cover.excuse(Rule::CallIsDeaf).is_none());
     }
 
-    fn finish(&mut self, stage: &mut Stage<'_>) {
+    fn ask_for_bill(&self, stage: &mut Stage<'_>) {
         if let (Phase::HangingUp(since), [Some(heard), Some(given)]) =
             (self.phase, self.answered_at)
         {
@@ -291,6 +331,10 @@ impl Talk {
                 excuse: self.cover.excuse(Rule::WrongBill),
             }));
         }
+    }
+
+    fn finish(&mut self, stage: &mut Stage<'_>) {
+        self.ask_for_bill(stage);
         self.phase = Phase::Ended;
         stage.report.count("calls hung up at both phones");
         if self.cover.moves > 0 {

@@ -141,7 +141,7 @@ impl Actor for Users {
 
 /// The registration of one phone, which it refreshes in time.
 pub(super) struct Binding {
-    agent: UserAgent,
+    pub(super) agent: UserAgent,
     dialog: Dialog,
     cover: Cover,
     expires: Duration,
@@ -149,7 +149,7 @@ pub(super) struct Binding {
     asked_at: Duration,
     tries: u8,
     pub(super) is_bound: bool,
-    has_failed: bool,
+    pub(super) has_failed: bool,
 }
 
 impl Binding {
@@ -175,6 +175,19 @@ impl Binding {
             is_bound: false,
             has_failed: false,
         }
+    }
+
+    /// When the REGISTER that waits for its answer was first sent.
+    pub(super) fn asks_since(&self) -> Option<Duration> {
+        self.agent.waiting().next().map(|_| self.asked_at)
+    }
+
+    /// Gives up the REGISTER that may be under way, and begins anew at this time.
+    pub(super) fn start_over(&mut self, at: Duration) {
+        self.agent.give_up(|_| true);
+        self.next_at = Some(at);
+        self.tries = 0;
+        self.has_failed = false;
     }
 
     fn register(&mut self, now: Duration, challenge: Option<&Response>) {

@@ -314,7 +314,7 @@ fn carry_out(net: &mut Net, (actor, edge): (usize, Place), deed: Deed) {
 }
 
 /// A SIP message in one line.
-fn gist(bytes: &[u8]) -> String {
+pub(super) fn gist(bytes: &[u8]) -> String {
     let text = String::from_utf8_lossy(bytes);
     let mut lines = text.lines();
     let first = lines.next().unwrap_or_default();

@@ -87,6 +87,9 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     (
         "sim",
         &[
+            "deployment",
+            "node-config",
+            "supervision",
             "directory",
             "vocab",
             "sip-message",

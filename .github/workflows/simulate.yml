@@ -1,0 +1,25 @@
+# Runs the simulator each night with seeds that no run has had. The log names the command that
+# replays each violation.
+name: simulate
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  simulate:
+    runs-on: ubuntu-latest
+    timeout-minutes: 300
+    container:
+      image: rust:1.95-bookworm
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: cargo build --profile dist --locked -p rehome-sim
+      - run: cargo xtask test --full --only sim

@@ -1,0 +1,69 @@
+//! The phones of the mixed world in front of what `rehome init` makes: hosts with a public line, a
+//! private link and a disk, whose services run edge, site, relay and BIRD.
+//!
+//! Every core has its settings from the product's own expansion of one file.
+//!
+//! | module | what it does |
+//! |---|---|
+//! | `plan` | expands the file |
+//! | `scenario`, `catalogue`, `damage` | name, list and hold the faults |
+//! | `world`, `net`, `links`, `flows`, `routers`, `stores` | are machines, networks and disks |
+//! | `services`, `edges`, `witness`, `beacons`, `sites`, `relays` | drive the product's cores |
+//! | `calls`, `phones` | are the workload |
+//! | `judge` | says which complaint no server could have avoided |
+//!
+//! Deliberately absent: encryption, RTP packets, voicemail, trunks that register, wrong clocks,
+//! changes of the file, and the recipe with two addresses.
+
+mod beacons;
+mod calls;
+mod catalogue;
+mod damage;
+mod edges;
+mod flows;
+mod judge;
+mod links;
+mod net;
+mod phones;
+mod plan;
+mod planted;
+mod relays;
+mod routers;
+mod scenario;
+mod services;
+mod sites;
+mod stores;
+mod witness;
+mod world;
+
+pub use catalogue::List;
+pub use judge::Excuse;
+pub use planted::Bug;
+pub use scenario::{BadName, Scenario};
+
+use std::ops::Range;
+use std::time::Duration;
+
+use super::Outcome;
+use crate::rng::Rng;
+
+/// Plays a scenario. The seed decides the calls, the distances and the lost packets. With `shown`,
+/// the trace keeps its lines, and has the inputs of the sites' cores during that time.
+#[must_use]
+pub fn run(
+    scenario: &Scenario,
+    seed: u64,
+    bug: Option<Bug>,
+    shown: Option<Range<Duration>>,
+) -> Outcome {
+    // The name is mixed in, so that the scenarios of one list do not all have the same calls.
+    let mix = |seed: u64, byte: u8| Rng::new(seed).next() ^ u64::from(byte);
+    let rng = Rng::new(scenario.to_string().bytes().fold(seed, mix));
+    let net = net::Net::new(rng, scenario.shape.plan(), bug, shown);
+    let mut outcome = world::World::new(net, scenario).run();
+    outcome.report.runs.insert(scenario.shape.name(), 1);
+    outcome
+}
+
+#[cfg(test)]
+mod tests;

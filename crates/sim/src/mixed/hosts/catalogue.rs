@@ -1,0 +1,121 @@
+//! Which scenarios are played: lists that leave no fault out, and sequences that a seed draws.
+
+use std::time::Duration;
+
+use super::plan::Shape;
+use super::scenario::{Episode, Fault, Harm, LONG, Scenario};
+use crate::rng::Rng;
+
+/// A fault of this length ends just after a failover.
+const HICCUP: Duration = Duration::from_secs(2);
+/// The second fault of a pair follows the first after one of these times. They lie around the
+/// timers of pings, BFD, the failover, broken links and the return of calls.
+const OFFSETS_MS: [u64; 8] = [0, 300, 900, 1_400, 1_700, 3_200, 6_000, 10_000];
+/// For how long a flapping part is down, and then up.
+const FLAPS_MS: [(u64, u64); 2] = [(700, 1_300), (3_000, 5_000)];
+const FLAPS: u32 = 4;
+
+/// An enumeration of scenarios, for each deployment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum List {
+    /// Each fault alone, briefly and for long.
+    Singles,
+    /// Each fault again and again, quickly and slowly.
+    Flaps,
+    /// Each fault at both hosts with an edge at once, briefly and for long.
+    Twins,
+    /// Each two faults of different parts.
+    Pairs,
+}
+
+impl List {
+    /// Each list with its name on the command line.
+    pub const ALL: [(Self, &str); 4] = [
+        (Self::Singles, "singles"),
+        (Self::Flaps, "flaps"),
+        (Self::Twins, "twins"),
+        (Self::Pairs, "pairs"),
+    ];
+
+    /// The scenarios. Each pair has another order or offset in each of 16 successive seeds.
+    #[must_use]
+    pub fn scenarios(self, seed: u64) -> Vec<Scenario> {
+        let mut all = Vec::new();
+        for shape in Shape::ALL {
+            let faults = Fault::all(shape);
+            let stories: Vec<Vec<Episode>> = match self {
+                Self::Singles => {
+                    faults.iter().flat_map(|it| alone(*it)).map(|it| vec![it]).collect()
+                }
+                Self::Flaps => faults.iter().flat_map(|fault| flapping(*fault)).collect(),
+                Self::Twins => twins(&faults),
+                Self::Pairs => pairs(&faults, seed),
+            };
+            all.extend(stories.into_iter().map(|episodes| Scenario { shape, episodes }));
+        }
+        all
+    }
+}
+
+fn alone(fault: Fault) -> [Episode; 2] {
+    let is_crash = fault.harm == Harm::Dies && fault.unit.part.is_process();
+    let brief = if is_crash { Duration::ZERO } else { HICCUP };
+    [brief, LONG].map(|lasts| fault.during(Duration::ZERO, lasts))
+}
+
+fn flapping(fault: Fault) -> [Vec<Episode>; 2] {
+    FLAPS_MS.map(|(down_ms, up_ms)| {
+        let period = Duration::from_millis(down_ms + up_ms);
+        (0..FLAPS).map(|nth| fault.during(nth * period, Duration::from_millis(down_ms))).collect()
+    })
+}
+
+fn twins(faults: &[Fault]) -> Vec<Vec<Episode>> {
+    let mut all = Vec::new();
+    for at_b in faults.iter().filter(|fault| fault.unit.host == 1) {
+        let at_a = Fault { unit: at_b.unit.part.at(0), ..*at_b };
+        all.extend(alone(*at_b).map(|episode| vec![Episode { fault: at_a, ..episode }, episode]));
+    }
+    all
+}
+
+fn pairs(faults: &[Fault], seed: u64) -> Vec<Vec<Episode>> {
+    let mut all = Vec::new();
+    let mut rng = Rng::new(0);
+    for (index, one) in faults.iter().enumerate() {
+        for other in faults[..index].iter().filter(|other| other.unit != one.unit) {
+            let turn = rng.next().wrapping_add(seed) as usize;
+            let [first, second] = if turn.is_multiple_of(2) { [one, other] } else { [other, one] };
+            let offset = Duration::from_millis(OFFSETS_MS[turn / 2 % OFFSETS_MS.len()]);
+            // Either fault may be the one that is mended first.
+            let lasts = LONG - Duration::from_secs(5);
+            all.push(vec![first.during(Duration::ZERO, LONG), second.during(offset, lasts)]);
+        }
+    }
+    all
+}
+
+impl Scenario {
+    /// The deployment and the sequence of faults of a seed. At most two faults hold at once.
+    #[must_use]
+    pub fn draw(seed: u64) -> Self {
+        let mut rng = Rng::new(seed).fork();
+        let shape =
+            if rng.chance(150) { Shape::Large } else { rng.pick(&[Shape::Plain, Shape::Listener]) };
+        let faults = Fault::all(shape);
+        let mut episodes = Vec::new();
+        let mut after = Duration::ZERO;
+        let mut earlier_ones_end = Duration::ZERO;
+        for _ in 0..rng.pick(&[1, 2, 2, 3]) {
+            let longest_ms = rng.pick(&[1_500, 4_000, 4_000, 12_000, 12_000, 45_000]);
+            let lasts = Duration::from_millis(rng.below(longest_ms));
+            episodes.push(rng.pick(&faults).during(after, lasts));
+            let end = after + lasts;
+            let from = if rng.chance(300) { after } else { end };
+            let longest_ms = rng.pick(&[2_000, 8_000, 8_000, 35_000]);
+            after = from.max(earlier_ones_end) + Duration::from_millis(rng.below(longest_ms));
+            earlier_ones_end = earlier_ones_end.max(end);
+        }
+        Self { shape, episodes }
+    }
+}

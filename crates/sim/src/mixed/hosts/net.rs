@@ -1,0 +1,258 @@
+//! The clock, the two networks, and the processes as their kernels see them.
+//!
+//! A packet for a private address passes the links of both hosts. Any other one passes their lines.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::net::SocketAddr;
+use std::ops::Range;
+use std::time::Duration;
+
+use vocab::{Instant, SiteId};
+
+use super::Bug;
+use super::damage::Damage;
+use super::links::Segment;
+use super::plan::{Part, Plan, Unit, phone_at};
+use super::scenario::{Fault, Harm};
+use crate::mixed::Report;
+use crate::mixed::layout::EDGE;
+use crate::mixed::net::Datagram;
+use crate::mixed::sites::EPOCH_MS;
+use crate::mixed::timetable::Timetable;
+use crate::rng::Rng;
+use crate::trace::Trace;
+
+/// The time of a packet between a phone and a host.
+pub(super) const TO_PHONE: Duration = Duration::from_millis(5);
+/// The time of a packet within a site.
+const NEARBY: Duration = Duration::from_micros(200);
+/// TCP repeats a lost segment after this time.
+const RETRANSMIT_AFTER: Duration = Duration::from_millis(200);
+
+/// What arrives at a process.
+pub(super) enum Mail {
+    Datagram(Datagram),
+    /// A phone has written on its connection.
+    Stream(Datagram),
+    Host(Box<host::Input>),
+    Balancer(Box<balancer::Input>),
+    /// Something arrives on the connection of this number, between two processes.
+    Link(u64, Segment),
+    /// The pause before the next try to connect is over.
+    Dial(host::LinkId),
+    /// An edge orders calls to wake.
+    Activate(Activation),
+    /// An edge takes its order to the next process of the site.
+    AskNext(Activation),
+    Wake,
+}
+
+/// An edge's order that a site wake the calls of a dead one.
+#[derive(Clone, Copy)]
+pub(super) struct Activation {
+    pub(super) by: Unit,
+    pub(super) home: SiteId,
+    pub(super) at: SiteId,
+    /// How many processes of the site have been asked.
+    pub(super) asked: usize,
+}
+
+pub(super) enum Event {
+    /// Mail for this life of a process.
+    Arrive(Unit, u64, Mail),
+    AtPhone(Datagram),
+    /// A phone learns that its connection is gone.
+    Reset(SocketAddr),
+    WakeCall(usize),
+    Begin(Fault),
+    End(Fault),
+    /// Services, routers, stores and the judge look around.
+    Tick,
+}
+
+#[derive(Clone, Copy, Default)]
+pub(super) struct Process {
+    /// How often the process has been started.
+    pub(super) life: u64,
+    pub(super) exists: bool,
+    pub(super) is_hung: bool,
+    pub(super) wake_at: Option<Duration>,
+}
+
+/// What all parts of the world share.
+pub(super) struct Net {
+    pub(super) now: Duration,
+    pub(super) rng: Rng,
+    pub(super) plan: &'static Plan,
+    pub(super) damage: Damage,
+    pub(super) bug: Option<Bug>,
+    pub(super) report: Report,
+    pub(super) trace: Trace,
+    /// When the trace shows each input of the sites' cores.
+    pub(super) inputs_during: Range<Duration>,
+    pub(super) processes: [Process; Unit::COUNT],
+    /// The host to which the routers send what is for the moving address.
+    pub(super) holder: Option<usize>,
+    /// The process that has each UDP port of each host.
+    ports: BTreeMap<(usize, u16), Unit>,
+    /// The time of a packet between two data centres.
+    distance: Duration,
+    timetable: Timetable<Event>,
+}
+
+impl Net {
+    pub(super) fn new(
+        mut rng: Rng,
+        plan: &'static Plan,
+        bug: Option<Bug>,
+        shown: Option<Range<Duration>>,
+    ) -> Self {
+        Self {
+            now: Duration::ZERO,
+            distance: rng.between_us(1_000, 20_000),
+            rng,
+            plan,
+            damage: Damage::none(),
+            bug,
+            report: Report::default(),
+            trace: Trace::new(shown.is_some()),
+            inputs_during: shown.unwrap_or_default(),
+            processes: [Process::default(); Unit::COUNT],
+            holder: None,
+            ports: BTreeMap::new(),
+            timetable: Timetable::new(),
+        }
+    }
+
+    pub(super) fn at(&mut self, at: Duration, event: Event) {
+        self.timetable.add(at.max(self.now), event);
+    }
+
+    /// Moves the clock to the next event.
+    pub(super) fn next(&mut self) -> Option<Event> {
+        let (at, event) = self.timetable.next()?;
+        self.now = at;
+        Some(event)
+    }
+
+    pub(super) fn life(&self, process: Unit) -> u64 {
+        self.processes[process.index()].life
+    }
+
+    pub(super) fn exists(&self, process: Unit) -> bool {
+        self.processes[process.index()].exists
+    }
+
+    pub(super) fn runs(&self, process: Unit) -> bool {
+        self.exists(process)
+            && !self.processes[process.index()].is_hung
+            && !self.damage.has(Part::Host.at(process.host), Harm::Hangs)
+    }
+
+    /// Gives something to the present life of a process, after a time.
+    pub(super) fn give(&mut self, after: Duration, to: Unit, mail: Mail) {
+        self.at(self.now + after, Event::Arrive(to, self.life(to), mail));
+    }
+
+    pub(super) fn give_site(&mut self, after: Duration, to: Unit, input: host::Input) {
+        self.give(after, to, Mail::Host(Box::new(input)));
+    }
+
+    pub(super) fn give_edge(&mut self, after: Duration, to: Unit, input: balancer::Input) {
+        self.give(after, to, Mail::Balancer(Box::new(input)));
+    }
+
+    pub(super) fn bind(&mut self, process: Unit, address: SocketAddr) {
+        self.ports.insert((process.host, address.port()), process);
+    }
+
+    /// Sends a datagram of a process.
+    pub(super) fn send(&mut self, from: Unit, datagram: Datagram) {
+        let to = datagram.to;
+        if phone_at(to).is_some() {
+            if self.passes(Part::Line.at(from.host)) {
+                self.at(self.now + TO_PHONE, Event::AtPhone(datagram));
+            }
+            return;
+        }
+        let way = if to.ip() == EDGE.ip() {
+            self.holder.map(|host| Part::Line.at(host))
+        } else {
+            self.plan.way_to(to.ip())
+        };
+        let Some(way) = way else { return };
+        if way.host != from.host && !(self.passes(way.part.at(from.host)) && self.passes(way)) {
+            return;
+        }
+        let Some(&process) = self.ports.get(&(way.host, to.port())) else { return };
+        let delay = self.delay(from.host, way.host);
+        if self.exists(process) {
+            self.give(delay, process, Mail::Datagram(datagram));
+        } else if from.part == Part::Edge && matches!(process.part, Part::Site | Part::Engine) {
+            self.give_edge(2 * delay, from, balancer::Input::EngineUnreachable { addr: to });
+        }
+    }
+
+    /// Sends a datagram of a phone to the moving address.
+    pub(super) fn send_from_phone(&mut self, datagram: Datagram) {
+        if let Some(host) = self.holder
+            && self.passes(Part::Line.at(host))
+        {
+            self.give(TO_PHONE, Part::Edge.at(host), Mail::Datagram(datagram));
+        }
+    }
+
+    fn passes(&mut self, way: Unit) -> bool {
+        self.damage.is_open(way) && !self.rng.chance(self.damage.loss(way))
+    }
+
+    pub(super) fn delay(&self, from: usize, to: usize) -> Duration {
+        if self.plan.hosts[from].site == self.plan.hosts[to].site { NEARBY } else { self.distance }
+    }
+
+    /// How long TCP takes over the links of two hosts, which are not cut.
+    pub(super) fn stream_delay(&mut self, from: usize, to: usize) -> Duration {
+        if from == to {
+            return NEARBY;
+        }
+        self.delay(from, to) + self.repairs(Part::Link.at(from)) + self.repairs(Part::Link.at(to))
+    }
+
+    /// The time that TCP spends on repeating one segment over a line or a link.
+    pub(super) fn repairs(&mut self, way: Unit) -> Duration {
+        let mut time = Duration::ZERO;
+        while self.rng.chance(self.damage.loss(way)) {
+            time += RETRANSMIT_AFTER;
+        }
+        time
+    }
+
+    pub(super) fn wall_ms(&self) -> u64 {
+        EPOCH_MS + self.now.as_millis() as u64
+    }
+
+    /// What the clock of a process shows. No two lives of any processes count from one moment.
+    pub(super) fn clock(&self, process: Unit) -> Instant {
+        self.origin(process) + self.now
+    }
+
+    fn origin(&self, process: Unit) -> Instant {
+        let number = self.life(process) * Unit::COUNT as u64 + process.index() as u64;
+        Instant((1 << 50) + (number << 40))
+    }
+
+    /// A process wants to be woken then, by its own clock. An earlier wake does no harm.
+    pub(super) fn wake_at(&mut self, process: Unit, at: Instant) {
+        let wanted = at.since(self.origin(process)).max(self.now);
+        let set = &mut self.processes[process.index()].wake_at;
+        if at != Instant::NEVER && set.is_none_or(|set| wanted < set) {
+            *set = Some(wanted);
+            self.give(wanted - self.now, process, Mail::Wake);
+        }
+    }
+
+    pub(super) fn note(&mut self, line: fmt::Arguments<'_>) {
+        self.trace.note(Instant(0) + self.now, line);
+    }
+}

@@ -1,0 +1,216 @@
+//! Plays the calls of a run, and takes their complaints to the judge.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use call::Cdr;
+use vocab::Epoch;
+
+use super::calls::{Call, has_method};
+use super::flows::Flows;
+use super::judge::{Case, Judge, SILENCE_MAX, wrong_bill};
+use super::net::{Event, Net};
+use super::plan::phone_at;
+use crate::mixed::actor::{Deed, Stage};
+use crate::mixed::bills::Billable;
+use crate::mixed::layout::Layout;
+use crate::mixed::net::Datagram;
+use crate::mixed::relays::Farm;
+use crate::mixed::talk::Phase;
+use crate::mixed::truth::Truth;
+use crate::mixed::world::gist;
+use crate::mixed::{Complaint, Rule};
+use crate::rng::Rng;
+
+struct Followed {
+    call: Call,
+    case: Case,
+    wake_at: Option<Duration>,
+    /// Since when the call has been silent, and when it last complained of that.
+    silent_since: Option<Duration>,
+    complained_at: Duration,
+    bill: Option<Billable>,
+}
+
+pub(super) struct Phones {
+    pub(super) judge: Judge,
+    pub(super) flows: Flows,
+    calls: Vec<Followed>,
+    /// Actors consult the judge of the mixed world. It hears of no fault, and its word is ignored.
+    calm: Truth,
+    violations: Vec<Complaint>,
+}
+
+impl Phones {
+    pub(super) fn new(net: &mut Net, calls: Vec<Call>) -> Self {
+        let follow = |call| Followed {
+            call,
+            case: Case::default(),
+            wake_at: None,
+            silent_since: None,
+            complained_at: Duration::ZERO,
+            bill: None,
+        };
+        let mut phones = Self {
+            judge: Judge::default(),
+            flows: Flows::default(),
+            calls: calls.into_iter().map(follow).collect(),
+            calm: Truth::new(Layout::draw(&mut Rng::new(0))),
+            violations: Vec::new(),
+        };
+        for number in 0..phones.calls.len() {
+            net.report.count("calls");
+            phones.play(net, number, None, |_, _| ());
+        }
+        phones
+    }
+
+    pub(super) fn are_done(&self) -> bool {
+        self.calls.iter().all(|it| it.call.talk.is_over())
+    }
+
+    pub(super) fn hear(&mut self, net: &mut Net, Datagram { to, bytes, speaker, .. }: Datagram) {
+        let Some((number, phone)) = phone_at(to) else { return };
+        let site = speaker.map_or(0, |site| site + 1);
+        net.note(format_args!("#{number}.{phone} < site {site}: {}", gist(&bytes)));
+        // What a site says cannot excuse itself, so it is judged before it counts as a change.
+        self.play(net, number, speaker, |call, stage| call.hear(stage, phone, &bytes));
+        if let Some(site) = speaker
+            && !has_method(&bytes, "REGISTER")
+            && !has_method(&bytes, "OPTIONS")
+        {
+            self.judge.hear(net.now, &mut self.calls[number].case, site);
+        }
+    }
+
+    pub(super) fn reset(&mut self, net: &mut Net, address: SocketAddr) {
+        let Some((number, phone)) = phone_at(address) else { return };
+        net.note(format_args!("#{number}.{phone} has lost its connection"));
+        net.report.count("connections of phones that broke");
+        self.play(net, number, None, |call, stage| call.reconnect(stage.now));
+    }
+
+    pub(super) fn wake(&mut self, net: &mut Net, number: usize) {
+        if self.calls[number].wake_at.take_if(|at| *at == net.now).is_some() {
+            self.play(net, number, None, |_, _| ());
+        }
+    }
+
+    /// The process that keeps calls at a host has ended.
+    pub(super) fn note_end(&mut self, net: &Net, host: usize) {
+        if let Some(site) = self.judge.note_end(net, host) {
+            self.calls.iter_mut().for_each(|it| it.case.lose(site));
+        }
+    }
+
+    pub(super) fn survey(&mut self, net: &mut Net, farm: &Farm) {
+        let now = net.now;
+        self.judge.survey(net);
+        for number in 0..self.calls.len() {
+            let it = &mut self.calls[number];
+            let dead_end = it.call.connected.and_then(|phone| self.flows.dead_end(net, phone));
+            self.judge.follow(now, &mut it.case, dead_end);
+            let Some(why) = it.call.silence(net, farm) else {
+                it.silent_since = None;
+                continue;
+            };
+            let since = *it.silent_since.get_or_insert(now);
+            if now > since.max(it.complained_at) + SILENCE_MAX {
+                it.complained_at = now;
+                let what = format!("call {number}: silent since {since:.1?}: {why}");
+                self.complain(net, number, Complaint { at: now, rule: Rule::NoSound, what }, since);
+            }
+        }
+        self.flows.tick(net);
+    }
+
+    /// Judges the bills, counts the excuses, and returns all violations.
+    pub(super) fn finish(mut self, net: &mut Net, cdrs: &[(Cdr, Epoch)]) -> Vec<Complaint> {
+        for number in 0..self.calls.len() {
+            if let Some(bill) = self.calls[number].bill.take() {
+                net.report.count("bills judged");
+                if let Some(wrong) = wrong_bill(cdrs, &bill) {
+                    let what = format!("call {number}: {wrong}");
+                    let complaint =
+                        Complaint { at: *bill.ended.end(), rule: Rule::WrongBill, what };
+                    self.complain(net, number, complaint, *bill.answered.start());
+                }
+            }
+            let Followed { call, case, .. } = &self.calls[number];
+            case.excuses.iter().for_each(|excuse| net.report.count(excuse.counter()));
+            if !case.excuses.is_empty() && call.talk.phase == Phase::Ended {
+                net.report.count("calls hung up at both phones, after an excuse");
+            }
+        }
+        self.violations
+    }
+
+    /// Gives a call an input, and carries out what its phones do.
+    fn play(
+        &mut self,
+        net: &mut Net,
+        number: usize,
+        speaker: Option<usize>,
+        input: impl FnOnce(&mut Call, &mut Stage<'_>),
+    ) {
+        let it = &mut self.calls[number];
+        let since = it.call.waits_since();
+        let mut stage = Stage {
+            now: net.now,
+            truth: &self.calm,
+            speaker,
+            report: &mut net.report,
+            deeds: Vec::new(),
+            complaints: Vec::new(),
+        };
+        input(&mut it.call, &mut stage);
+        it.call.act(&mut stage);
+        let Stage { deeds, complaints, .. } = stage;
+        let wanted = it.call.wake_at().map(|at| at.max(net.now));
+        if wanted != it.wake_at
+            && let Some(at) = wanted
+        {
+            net.at(at, Event::WakeCall(number));
+        }
+        it.wake_at = wanted;
+        for deed in deeds {
+            match deed {
+                Deed::Send { from, to, bytes, is_stream } => {
+                    let phone = phone_at(from).map_or(0, |(_, phone)| phone);
+                    net.note(format_args!("#{number}.{phone} > {}", gist(&bytes)));
+                    let datagram = Datagram { from, to, bytes, speaker: None };
+                    if is_stream {
+                        self.flows.write_to_edge(net, datagram);
+                    } else {
+                        net.send_from_phone(datagram);
+                    }
+                }
+                Deed::Billable(bill) => it.bill = Some(bill),
+                other => unreachable!("no phone does {other:?}"),
+            }
+        }
+        for (complaint, _) in complaints {
+            self.complain(net, number, complaint, since);
+        }
+    }
+
+    fn complain(
+        &mut self,
+        net: &mut Net,
+        number: usize,
+        mut complaint: Complaint,
+        since: Duration,
+    ) {
+        let Followed { call, case, .. } = &mut self.calls[number];
+        if call.connected.is_some() {
+            complaint.what += " (TCP)";
+        }
+        let excuse = case.excuse(complaint.at, complaint.rule, since);
+        net.note(format_args!("#{number} COMPLAINT {complaint}; excuse: {excuse:?}"));
+        if let Some(excuse) = excuse {
+            case.excuses.insert(excuse);
+        } else {
+            self.violations.push(complaint);
+        }
+    }
+}

@@ -1,0 +1,242 @@
+//! The simulated deployments: the file that an operator would write, and what it expands to.
+
+use std::net::{IpAddr, SocketAddr};
+use std::sync::LazyLock;
+
+use deployment::HostPreview;
+use node_config::Config;
+
+use crate::mixed::layout::{DOMAIN, EDGE, phone_address};
+
+/// The file has a route for so many calls.
+pub(super) const CALLS_MAX: usize = 32;
+/// The hosts in the order of the file. The first two have the edges of their sites.
+pub(super) const HOSTS: [&str; 5] = ["a", "b", "w", "c", "d"];
+
+/// Which file the operator has given to `rehome init`. Each has the address that moves by BGP.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Shape {
+    /// Two hosts and a witness, for phones on UDP.
+    Plain,
+    /// The same with a listener, so each site prefers the other one's relay.
+    Listener,
+    /// Site 1 has the hosts a, c and d, each with etcd and NATS. There is a listener.
+    Large,
+}
+
+/// What can fail at a host.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Part {
+    /// The machine with all that is on it.
+    Host,
+    /// The public line.
+    Line,
+    /// The private link.
+    Link,
+    Disk,
+    Service,
+    Edge,
+    Witness,
+    /// The process that keeps calls. In a site of one host it has the engine too.
+    Site,
+    Engine,
+    Relay,
+    Bird,
+}
+
+/// One part of one host.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Unit {
+    /// The place in [`HOSTS`].
+    pub(super) host: usize,
+    pub(super) part: Part,
+}
+
+/// The hosts of a shape, as the expansion has made them.
+pub(super) struct Plan {
+    pub(super) hosts: Vec<HostPreview>,
+    pub(super) units: Vec<Unit>,
+}
+
+impl Shape {
+    pub(super) const ALL: [Self; 3] = [Self::Plain, Self::Listener, Self::Large];
+
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Plain => "plain",
+            Self::Listener => "listener",
+            Self::Large => "large",
+        }
+    }
+
+    pub(super) fn has_listener(self) -> bool {
+        self != Self::Plain
+    }
+
+    pub(super) fn plan(self) -> &'static Plan {
+        // An expansion changes the working directory, so no two may run at once.
+        static PLANS: LazyLock<[Plan; 3]> = LazyLock::new(|| Shape::ALL.map(Plan::expand));
+        &PLANS[self as usize]
+    }
+
+    fn file(self) -> String {
+        let mut text = format!(
+            "country = 'DE'\nregistrar.domains = ['{DOMAIN}']\nusers = {{}}\nring = {{}}\n\
+             media.relay = 'always'\naccounting.file = 'calls.jsonl'\n\
+             peer = [{{ name = 'carrier', address = ['198.18.0.0/24'] }}]\n"
+        );
+        if self.has_listener() {
+            text += "listener = [{ transport = 'tcp', listen = '0.0.0.0:5060' }]\n";
+        }
+        for call in 0..CALLS_MAX {
+            let number = outside_number(call);
+            let hop = carrier_address(call, 1);
+            let relay = if is_route_relayed(call) { "always" } else { "never" };
+            text += &format!(
+                "[[b2bua.routes]]\nuser_prefix = '{number}'\nnext_hop = '{hop}'\n\
+                 relay = '{relay}'\n"
+            );
+        }
+        text += &format!("[deployment]\naddress = '{}'\n", EDGE.ip());
+        text += include_str!("plan/hosts.toml");
+        if self == Self::Large {
+            text += include_str!("plan/large.toml");
+        }
+        text
+    }
+}
+
+impl Part {
+    pub(super) const ALL: [Self; 11] = [
+        Self::Host,
+        Self::Line,
+        Self::Link,
+        Self::Disk,
+        Self::Service,
+        Self::Edge,
+        Self::Witness,
+        Self::Site,
+        Self::Engine,
+        Self::Relay,
+        Self::Bird,
+    ];
+
+    /// The name in scenarios. A process of Rehome has it in the expansion too.
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Host => "host",
+            Self::Line => "line",
+            Self::Link => "link",
+            Self::Disk => "disk",
+            Self::Service => "service",
+            Self::Edge => "edge",
+            Self::Witness => "witness",
+            Self::Site => "site",
+            Self::Engine => "engine",
+            Self::Relay => "relay",
+            Self::Bird => "bird",
+        }
+    }
+
+    pub(super) fn at(self, host: usize) -> Unit {
+        Unit { host, part: self }
+    }
+
+    pub(super) fn is_process(self) -> bool {
+        !matches!(self, Self::Host | Self::Line | Self::Link | Self::Disk)
+    }
+}
+
+impl Unit {
+    /// How many values [`Self::index`] has.
+    pub(super) const COUNT: usize = HOSTS.len() * Part::ALL.len();
+
+    pub(super) fn index(self) -> usize {
+        self.host * Part::ALL.len() + self.part as usize
+    }
+}
+
+impl std::fmt::Display for Unit {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}.{}", HOSTS[self.host], self.part.name())
+    }
+}
+
+impl Plan {
+    fn expand(shape: Shape) -> Self {
+        let secret: String = (0..32).map(|byte| format!("{byte:02x}")).collect();
+        let hosts = deployment::preview(&shape.file(), &secret)
+            .unwrap_or_else(|why| panic!("the file of `{}` is refused: {why}", shape.name()));
+        let mut units = Vec::new();
+        for (index, host) in hosts.iter().enumerate() {
+            let has = |part: &Part| match part {
+                Part::Host | Part::Link | Part::Service => true,
+                Part::Line => host.has_bird || host.site == 0,
+                Part::Disk => host.site != 0,
+                Part::Relay => host.has_relay,
+                Part::Bird => host.has_bird,
+                process => host.configs.contains_key(process.name()),
+            };
+            units.extend(Part::ALL.into_iter().filter(has).map(|part| part.at(index)));
+        }
+        Self { hosts, units }
+    }
+
+    pub(super) fn config(&self, process: Unit) -> &Config {
+        &self.hosts[process.host].configs[process.part.name()]
+    }
+
+    /// The site of a host that is no witness, counted from 0.
+    pub(super) fn site_of(&self, host: usize) -> usize {
+        usize::from(self.hosts[host].site) - 1
+    }
+
+    pub(super) fn hosts_of(&self, site: usize) -> impl Iterator<Item = usize> + Clone {
+        (0..self.hosts.len()).filter(move |host| usize::from(self.hosts[*host].site) == site + 1)
+    }
+
+    pub(super) fn is_large(&self, site: usize) -> bool {
+        self.hosts_of(site).count() > 1
+    }
+
+    /// The host that has an address to itself, and whether its link or its line leads there.
+    pub(super) fn way_to(&self, ip: IpAddr) -> Option<Unit> {
+        if let Some(host) = self.hosts.iter().position(|host| host.private == ip) {
+            return Some(Part::Link.at(host));
+        }
+        self.hosts.iter().position(|host| host.public == ip).map(|host| Part::Line.at(host))
+    }
+
+    /// The process whose admin API has this address.
+    pub(super) fn admin_at(&self, address: SocketAddr) -> Option<Unit> {
+        let host = self.way_to(address.ip())?.host;
+        let listens = |part: &Part| {
+            let config = self.hosts[host].configs.get(part.name());
+            config.and_then(|it| it.admin.as_ref()).is_some_and(|it| it.listen == address)
+        };
+        Part::ALL.into_iter().find(listens).map(|part| part.at(host))
+    }
+}
+
+/// What a user dials to reach the carrier's end of a call.
+pub(super) fn outside_number(call: usize) -> String {
+    format!("+49301234{call:02}")
+}
+
+pub(super) fn is_route_relayed(call: usize) -> bool {
+    call % 4 != 3
+}
+
+pub(super) fn carrier_address(call: usize, phone: usize) -> SocketAddr {
+    phone_address(call, phone)
+}
+
+/// Users are outside the carrier's network, so they have to log in.
+pub(super) fn user_address(call: usize, phone: usize) -> SocketAddr {
+    phone_address(256 + call, phone)
+}
+
+/// The call and its phone that have this address.
+pub(super) fn phone_at(address: SocketAddr) -> Option<(usize, usize)> {
+    crate::mixed::layout::phone_at(address).map(|(actor, phone)| (actor % 256, phone))
+}

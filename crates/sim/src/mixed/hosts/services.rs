@@ -1,0 +1,134 @@
+//! The service of a host: the product's [`Supervisor`], and the systemd unit that runs it.
+
+use std::time::Duration;
+
+use supervision::{Answer, Bgp, Input, Output, PROBE_WITHIN, Program, Route, Supervisor};
+
+use super::net::Net;
+use super::plan::{Part, Unit};
+use super::scenario::Harm;
+
+/// `RestartSec` and `WatchdogSec` of the unit.
+const RESTART_AFTER: Duration = Duration::from_secs(3);
+const WATCHDOG: Duration = Duration::from_secs(60);
+
+const PROGRAMS: [(Program, Part); 6] = [
+    (Program::Bird, Part::Bird),
+    (Program::Edge, Part::Edge),
+    (Program::Engine, Part::Engine),
+    (Program::Relay, Part::Relay),
+    (Program::Site, Part::Site),
+    (Program::Witness, Part::Witness),
+];
+
+/// What systemd or the service does to a process.
+pub(super) enum Order {
+    Start(Unit),
+    /// SIGTERM, which a hung process does not heed.
+    Stop(Unit),
+    Kill(Unit),
+}
+
+/// A question of the service to one of its children.
+#[derive(Clone, Copy)]
+pub(super) struct Probe {
+    pub(super) program: Program,
+    pub(super) bgp: Option<Bgp>,
+    pub(super) route: Route,
+    asked_at: Duration,
+}
+
+pub(super) struct Service {
+    unit: Unit,
+    supervisor: Option<Supervisor>,
+    /// The children whose end the supervisor has not been told.
+    children: Vec<Program>,
+    probes: Vec<Probe>,
+    /// When systemd starts the service, or else kills it for its silence.
+    systemd_acts_at: Duration,
+}
+
+impl Service {
+    pub(super) fn new(host: usize, boots_at: Duration) -> Self {
+        Self {
+            unit: Part::Service.at(host),
+            supervisor: None,
+            children: Vec::new(),
+            probes: Vec::new(),
+            systemd_acts_at: boots_at,
+        }
+    }
+
+    pub(super) fn start(&mut self, net: &Net) {
+        let now = net.clock(self.unit);
+        let wanted =
+            PROGRAMS.iter().filter(|(_, part)| net.plan.units.contains(&part.at(self.unit.host)));
+        let wanted = wanted.map(|(program, _)| *program).collect();
+        self.supervisor.insert(Supervisor::new(now)).handle_input(now, Input::Want(wanted));
+        self.systemd_acts_at = net.now + WATCHDOG;
+    }
+
+    /// The service has ended. Returns its children, which end with it.
+    pub(super) fn bury(&mut self, now: Duration) -> [Unit; PROGRAMS.len()] {
+        *self = Self::new(self.unit.host, now + RESTART_AFTER);
+        PROGRAMS.map(|(_, part)| part.at(self.unit.host))
+    }
+
+    /// One turn of systemd and the service. `ask` gives the answer of a child that runs.
+    pub(super) fn tick(&mut self, net: &Net, mut ask: impl FnMut(Probe) -> Answer) -> Vec<Order> {
+        if !net.runs(self.unit) {
+            return self.systemd(net).into_iter().collect();
+        }
+        self.systemd_acts_at = net.now + WATCHDOG;
+        let supervisor = self.supervisor.as_mut().expect("the service runs");
+        let now = net.clock(self.unit);
+        let host = self.unit.host;
+        let child = |program| {
+            let (_, part) = PROGRAMS.iter().find(|(it, _)| *it == program).expect("all are listed");
+            part.at(host)
+        };
+        for program in self.children.extract_if(.., |program| !net.exists(child(*program))) {
+            self.probes.retain(|probe| probe.program != program);
+            supervisor.handle_input(now, Input::Ended { program, cause: "has ended".into() });
+        }
+        supervisor.handle_input(now, Input::Tick);
+        let mut orders = Vec::new();
+        loop {
+            self.probes.retain(|probe| {
+                let answer = if net.runs(child(probe.program)) {
+                    ask(*probe)
+                } else if probe.asked_at + PROBE_WITHIN <= net.now {
+                    Answer::Silent
+                } else {
+                    return true;
+                };
+                supervisor.handle_input(now, Input::Probed { program: probe.program, answer });
+                false
+            });
+            match supervisor.poll_output() {
+                Some(Output::Start(program)) => {
+                    self.children.push(program);
+                    orders.push(Order::Start(child(program)));
+                }
+                Some(Output::Stop(program)) => orders.push(Order::Stop(child(program))),
+                Some(Output::Kill(program)) => orders.push(Order::Kill(child(program))),
+                Some(Output::Probe { program, bgp, route }) => {
+                    self.probes.push(Probe { program, bgp, route, asked_at: net.now });
+                }
+                None => return orders,
+            }
+        }
+    }
+
+    fn systemd(&self, net: &Net) -> Option<Order> {
+        let machine = Part::Host.at(self.unit.host);
+        let is_off = net.damage.has(machine, Harm::Dies) || net.damage.has(machine, Harm::Hangs);
+        if is_off || net.now < self.systemd_acts_at {
+            None
+        } else if net.exists(self.unit) {
+            Some(Order::Kill(self.unit))
+        } else {
+            Some(Order::Start(self.unit))
+        }
+    }
+}

@@ -1,0 +1,241 @@
+//! Drives the processes of the sites, as `node` does: each is a [`Host`] from its expanded file.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+
+use engine::Engine;
+use host::{Host, Input, Output, QueueOrder};
+use node_config::{Config, cores};
+use sip_message::Bytes;
+use vocab::{EngineId, ReplicaId, SiteId, WallTime};
+
+use super::links::{Links, Segment};
+use super::net::{Activation, Mail, Net};
+use super::plan::{HOSTS, Unit};
+use super::relays::Desk;
+use super::stores::{Stores, Work};
+use crate::mixed::net::Datagram;
+use crate::mixed::relays::Farm;
+use crate::mixed::setup::Setup;
+use crate::mixed::sites::{ask_directory, is_for, sent_for};
+use crate::rng::Rng;
+
+struct Process {
+    unit: Unit,
+    host: Host,
+    /// Where the engine takes frames, if the process has one.
+    address: Option<SocketAddr>,
+    desk: Option<Desk>,
+    /// The last opening of the queue.
+    opening: u64,
+}
+
+pub(super) struct Sites {
+    processes: BTreeMap<Unit, Box<Process>>,
+    /// What each host's disk says of the schemas that the sites read.
+    schemas: [BTreeMap<SiteId, u32>; HOSTS.len()],
+    pub(super) around: Surroundings,
+}
+
+/// What the processes are connected to.
+pub(super) struct Surroundings {
+    pub(super) links: Links,
+    pub(super) stores: Stores,
+    pub(super) farm: Farm,
+    directory: Setup,
+}
+
+impl Sites {
+    pub(super) fn new(rng: Rng, directory: Setup) -> Self {
+        let around = Surroundings {
+            links: Links::default(),
+            stores: Stores::new(rng),
+            farm: Farm::default(),
+            directory,
+        };
+        Self { processes: BTreeMap::new(), schemas: Default::default(), around }
+    }
+
+    pub(super) fn start(&mut self, net: &mut Net, unit: Unit) {
+        let config = net.plan.config(unit);
+        let start = if config.role.has_tier() { net.life(unit) } else { 0 };
+        let tier = config.role.has_tier().then(|| {
+            let mut gate = cores::gate(config, start);
+            gate.boot = net.wall_ms();
+            gate.schemas = self.schemas[unit.host].clone().into_iter().collect();
+            let among = config.coordination.is_some().then(|| ReplicaId(unique_id(net, unit)));
+            host::TierConfig { replica: cores::replica(config, start, among), gate }
+        });
+        let id = EngineId(unique_id(net, unit));
+        let engine = config.role.has_engine().then(|| engine_of(config, id, start));
+        let now = net.clock(unit);
+        let mut host =
+            Host::new(now, host::Config { site: cores::site(config), start, engine, tier });
+        host.handle_input(now, Input::Engine(engine::Input::Clock(WallTime(net.wall_ms()))));
+        let address = config.sip.as_ref().and_then(|sip| sip.edge.as_ref()).map(|it| it.listen);
+        if let Some(address) = address {
+            net.bind(unit, address);
+        }
+        let desk = config.role.has_engine().then(|| Desk::new(net, unit));
+        self.processes.insert(unit, Box::new(Process { unit, host, address, desk, opening: 0 }));
+        self.take(net, unit, Mail::Wake);
+    }
+
+    pub(super) fn kill(&mut self, net: &mut Net, unit: Unit) {
+        if let Some(process) = self.processes.remove(&unit)
+            && let Some(tier) = process.host.tier()
+        {
+            self.schemas[unit.host].clone_from(tier.gate.schemas());
+        }
+        self.around.links.bury(net, unit);
+        self.around.stores.bury(net.now, unit);
+    }
+
+    pub(super) fn tick(&mut self, net: &mut Net) {
+        self.around.links.tick(net);
+        self.around.stores.tick(net);
+        for process in self.processes.values_mut() {
+            if let Some(desk) = &mut process.desk
+                && net.runs(process.unit)
+            {
+                desk.probe(net, &mut self.around.farm, &mut process.host);
+            }
+        }
+    }
+
+    pub(super) fn take(&mut self, net: &mut Net, unit: Unit, mail: Mail) {
+        let Some(process) = self.processes.get_mut(&unit) else { return };
+        let now = net.clock(unit);
+        let links = &mut self.around.links;
+        match mail {
+            Mail::Datagram(Datagram { from, bytes, .. }) => {
+                process.host.handle_input(now, Input::Edge { from, bytes });
+            }
+            Mail::Host(input) => process.host.handle_input(now, *input),
+            Mail::Link(number, segment) => {
+                if let Some(input) = links.receive(net, unit, number, segment) {
+                    process.host.handle_input(now, input);
+                }
+            }
+            Mail::Dial(name) => links.connect(net, unit, name),
+            Mail::Activate(order) => process.activate(net, order),
+            Mail::Wake => process.host.handle_input(now, Input::Wake),
+            Mail::Stream(_) | Mail::Balancer(_) | Mail::AskNext(_) => {
+                unreachable!("that is for an edge")
+            }
+        }
+        process.drain(net, &mut self.around);
+    }
+}
+
+impl Process {
+    fn drain(&mut self, net: &mut Net, around: &mut Surroundings) {
+        let unit = self.unit;
+        let site = net.plan.site_of(unit.host);
+        loop {
+            let mut author = site;
+            let output = self.host.poll_output_seen(|input| {
+                if net.inputs_during.contains(&net.now) {
+                    net.note(format_args!("{unit} takes {input:?}"));
+                }
+                author = sent_for(input).unwrap_or(site);
+            });
+            let Surroundings { links, stores, .. } = around;
+            match output {
+                Output::Engine(output) => self.obey_engine(net, around, author, output),
+                Output::Edge { to, bytes } => self.send_frame(net, site, to, bytes),
+                Output::Dial(name, address) => links.dial(net, unit, name, address),
+                Output::Close(name) => links.close(net, unit, name),
+                Output::HangUp(name) => links.hang_up(net, unit, name),
+                Output::Tier(name, frame) => {
+                    links.send(net, unit, name, Segment::Tier(frame.into()))
+                }
+                Output::Site(name, message) => {
+                    links.send(net, unit, name, Segment::Site(message.into()))
+                }
+                Output::Queue(order) => {
+                    if let QueueOrder::Open { opening } = order {
+                        self.opening = opening;
+                    }
+                    stores.ask(net, unit, Work::Queue(self.opening, order));
+                }
+                Output::Store(ask) => stores.ask(net, unit, Work::Map(ask)),
+                Output::Disk(ask) => stores.ask(net, unit, Work::Lasting(ask)),
+                Output::Database(_) => unreachable!("the file names no database"),
+                Output::Expelled => {
+                    net.note(format_args!("{unit} is expelled"));
+                    let id = ReplicaId(unique_id(net, unit));
+                    self.host.handle_input(net.clock(unit), Input::Reborn(id));
+                }
+                Output::WakeAt(at) => return net.wake_at(unit, at),
+            }
+        }
+    }
+
+    fn obey_engine(
+        &mut self,
+        net: &mut Net,
+        around: &mut Surroundings,
+        author: usize,
+        output: engine::Output,
+    ) {
+        let unit = self.unit;
+        let now = net.clock(unit);
+        if let Some(answer) = ask_directory(&around.directory, &output) {
+            return self.host.handle_input(now, Input::Engine(answer));
+        }
+        match output {
+            engine::Output::Transmit { to, name, bytes } => {
+                let framed = self.host.balancers().and_then(|all| all.frame(now, to, name, bytes));
+                if let Some((edge, frame)) = framed {
+                    self.send_frame(net, author, edge, frame);
+                }
+            }
+            engine::Output::Ask(question) if is_for(&question, call::media::SERVICE) => {
+                let desk = self.desk.as_mut().expect("each engine has relays");
+                desk.ask(net, &mut around.farm, question);
+            }
+            engine::Output::Cdr { account, epoch } => {
+                net.note(format_args!("{unit} bills {:?}: {:?}", account.call_id, account.why));
+                around.stores.ask(net, unit, Work::Cdrs(None, vec![(*account, epoch)]));
+            }
+            engine::Output::CdrCopies { batch, cdrs } => {
+                around.stores.ask(net, unit, Work::Cdrs(Some(batch), cdrs));
+            }
+            engine::Output::Notice(notice) if !notice.text.is_empty() => {
+                net.note(format_args!("{unit} notes {notice:?}"));
+            }
+            _ => {}
+        }
+    }
+
+    fn send_frame(&self, net: &mut Net, author: usize, to: SocketAddr, bytes: Bytes) {
+        let from = self.address.expect("only an engine sends frames");
+        net.send(self.unit, Datagram { from, to, bytes, speaker: Some(author) });
+    }
+
+    fn activate(&mut self, net: &mut Net, order: Activation) {
+        let Activation { by, home, .. } = order;
+        let request = admin_api::ActivateOrder { site: home.0, force: false };
+        let answer = self.host.activate(net.clock(self.unit), request).map(|reply| reply.calls);
+        net.note(format_args!("{} is ordered to wake site {home}: {answer:?}", self.unit));
+        let delay = net.stream_delay(self.unit.host, by.host);
+        match answer {
+            Ok(calls) => {
+                net.give_edge(delay, by, balancer::Input::Activation { home, answer: Ok(calls) })
+            }
+            Err(_) => net.give(delay, by, Mail::AskNext(order)),
+        }
+    }
+}
+
+/// The program makes such ids of the time and the process id. Traces show the host in the end.
+fn unique_id(net: &Net, unit: Unit) -> u64 {
+    (net.now.as_millis() as u64 + 1) * 1_000 + unit.host as u64
+}
+
+fn engine_of(config: &Config, id: EngineId, start: u64) -> host::EngineConfig {
+    let view = cores::view(config, start);
+    let core = Engine::new(cores::engine(config, id, start, view, cores::StirShaken::default()));
+    cores::hosted_engine(config, id, core)
+}

@@ -1,0 +1,52 @@
+//! A name says all of a run, the lists leave no fault out, and the judge is strict.
+
+use std::collections::BTreeSet;
+
+use super::{BadName, Excuse, List, Scenario, run};
+use crate::mixed::Outcome;
+
+fn play(name: &str, seed: u64) -> Outcome {
+    run(&name.parse().unwrap(), seed, None, None)
+}
+
+#[test]
+fn two_runs_of_one_name_and_seed_are_the_same() {
+    let [one, other, third] = [1, 1, 2].map(|seed| play("listener/a.line.lossy@0+2", seed));
+    assert_eq!(one.trace.hash(), other.trace.hash());
+    assert_ne!(one.trace.hash(), third.trace.hash());
+}
+
+#[test]
+fn each_scenario_is_read_back_from_its_name() {
+    let listed = List::ALL.into_iter().flat_map(|(list, _)| list.scenarios(0));
+    for scenario in listed.chain((0..1_000).map(Scenario::draw)) {
+        assert_eq!(scenario.to_string().parse(), Ok(scenario));
+    }
+}
+
+#[test]
+fn a_wrong_name_is_refused() {
+    let refusal = |name: &str| name.parse::<Scenario>().unwrap_err();
+    assert_eq!(refusal("a.line.cut"), BadName::Shape);
+    assert!(matches!(refusal("plain/c.link.cut"), BadName::Fault { .. }));
+    for times in ["1", "-1+2", "1+1e12", "nan+1"] {
+        assert_eq!(refusal(&format!("plain/a.line.cut@{times}")), BadName::Times(times.into()));
+    }
+}
+
+#[test]
+fn sixteen_seeds_give_each_pair_both_orders_at_each_offset() {
+    let all = (5..21).flat_map(|seed| List::Pairs.scenarios(seed));
+    let names: BTreeSet<String> = all.map(|scenario| scenario.to_string()).collect();
+    assert_eq!(names.len(), 16 * List::Pairs.scenarios(0).len());
+    assert!(names.contains("plain/w.host.dies@0+40,a.host.dies@6+35"));
+    assert!(names.contains("large/c.host.dies@0+40,d.host.dies@0+35"));
+}
+
+#[test]
+fn calls_that_nobody_could_serve_are_counted_and_followed_to_their_end() {
+    let Outcome { complaints, report, .. } = play("plain/a.line.cut@0+8,b.line.cut@0+8", 0);
+    assert_eq!(complaints, []);
+    assert!(report.counted(Excuse::NoWholeHost.counter()) >= 3, "{report}");
+    assert!(report.counted("calls hung up at both phones, after an excuse") >= 3, "{report}");
+}

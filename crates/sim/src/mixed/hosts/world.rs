@@ -1,0 +1,233 @@
+//! The loop of a run: it takes events in the order of time, and starts, stops and ends processes.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use supervision::{Answer, Program, TICK};
+
+use super::calls::{cast, user_of};
+use super::edges::Edges;
+use super::net::{Event, Mail, Net, Process};
+use super::phones::Phones;
+use super::plan::{Part, Unit};
+use super::routers::Routers;
+use super::scenario::{Fault, Harm, Scenario};
+use super::services::{Order, Service};
+use super::sites::Sites;
+use super::witness::Witness;
+use crate::mixed::Outcome;
+use crate::mixed::relays::Death;
+use crate::mixed::setup::Setup;
+
+/// The sockets of a hung process keep so many datagrams.
+const BUFFER: usize = 4_096;
+/// The run goes on for so long after its last call, so that the bills are written.
+const BILLED_WITHIN: Duration = Duration::from_secs(1);
+
+pub(super) struct World {
+    net: Net,
+    phones: Phones,
+    sites: Sites,
+    edges: Edges,
+    witness: Option<Witness>,
+    routers: Routers,
+    services: Vec<Service>,
+    /// What waits for each hung process.
+    waiting: BTreeMap<Unit, Vec<Mail>>,
+}
+
+impl World {
+    pub(super) fn new(mut net: Net, scenario: &Scenario) -> Self {
+        for episode in &scenario.episodes {
+            net.at(episode.begins_at(), Event::Begin(episode.fault));
+            net.at(episode.ends_at(), Event::End(episode.fault));
+        }
+        let phase = net.rng.between_us(0, 100_000);
+        net.at(phase, Event::Tick);
+        let calls = cast(&mut net.rng.fork(), scenario);
+        let users = (0..calls.len()).map(|call| (user_of(call), Vec::new())).collect();
+        let hosts = 0..net.plan.hosts.len();
+        Self {
+            services: hosts
+                .map(|host| Service::new(host, net.rng.between_us(0, 300_000)))
+                .collect(),
+            phones: Phones::new(&mut net, calls),
+            sites: Sites::new(net.rng.fork(), Setup { users, ..Setup::default() }),
+            edges: Edges::default(),
+            witness: None,
+            routers: Routers::new(),
+            waiting: BTreeMap::new(),
+            net,
+        }
+    }
+
+    pub(super) fn run(mut self) -> Outcome {
+        let mut ends_at = BILLED_WITHIN;
+        while self.net.now < ends_at
+            && let Some(event) = self.net.next()
+        {
+            match event {
+                Event::Arrive(process, life, mail) => self.arrive(process, life, mail),
+                Event::AtPhone(datagram) => self.phones.hear(&mut self.net, datagram),
+                Event::Reset(phone) => self.phones.reset(&mut self.net, phone),
+                Event::WakeCall(number) => self.phones.wake(&mut self.net, number),
+                Event::Begin(fault) => self.begin(fault),
+                Event::End(fault) => self.end(fault),
+                Event::Tick => {
+                    self.tick();
+                    if !self.phones.are_done() {
+                        ends_at = self.net.now + BILLED_WITHIN;
+                    }
+                }
+            }
+        }
+        let complaints = self.phones.finish(&mut self.net, &self.sites.around.stores.cdrs);
+        let Net { mut report, trace, now, .. } = self.net;
+        report.lasted = now;
+        Outcome { complaints, report, trace, messages: 0, stories: Vec::new() }
+    }
+
+    fn tick(&mut self) {
+        self.net.at(self.net.now + TICK, Event::Tick);
+        for host in 0..self.services.len() {
+            self.supervise(host);
+        }
+        self.routers.tick(&mut self.net);
+        self.sites.tick(&mut self.net);
+        self.edges.tick(&mut self.net);
+        self.phones.survey(&mut self.net, &self.sites.around.farm);
+    }
+
+    fn supervise(&mut self, host: usize) {
+        let Self { net, edges, routers, services, .. } = self;
+        let orders = services[host].tick(net, |probe| match probe.program {
+            Program::Edge => edges.probe(net, host, probe.bgp),
+            Program::Bird => {
+                let has_session = routers.announce(host, probe.route);
+                if has_session { Answer::Ready } else { Answer::Unready("no session".into()) }
+            }
+            _ => Answer::Ready,
+        });
+        for order in orders {
+            match order {
+                Order::Start(process) => self.start(process),
+                Order::Stop(process) if self.net.runs(process) => self.kill(process),
+                Order::Stop(_) => {}
+                Order::Kill(process) => {
+                    self.net.report.count("hung processes that were replaced");
+                    self.kill(process);
+                }
+            }
+        }
+    }
+
+    fn begin(&mut self, fault: Fault) {
+        let Fault { unit, harm } = fault;
+        self.net.note(format_args!("FAULT begins: {fault}"));
+        self.net.report.count("faults");
+        self.net.damage.begin(fault);
+        match harm {
+            Harm::Dies if unit.part == Part::Host => self.kill(Part::Service.at(unit.host)),
+            Harm::Dies => self.kill(unit),
+            Harm::Hangs => self.net.processes[unit.index()].is_hung = true,
+            Harm::Cut | Harm::Blackhole | Harm::Lossy | Harm::Full => {}
+        }
+        self.phones.judge.note_fault(&self.net, fault);
+        self.phones.survey(&mut self.net, &self.sites.around.farm);
+    }
+
+    fn end(&mut self, fault: Fault) {
+        self.net.note(format_args!("FAULT ends: {fault}"));
+        self.net.damage.end(fault);
+        if !self.net.damage.has(fault.unit, Harm::Hangs) {
+            self.net.processes[fault.unit.index()].is_hung = false;
+        }
+        let resumed: Vec<_> =
+            self.waiting.extract_if(.., |process, _| self.net.runs(*process)).collect();
+        for (process, waiting) in resumed {
+            // A process that goes on may look at its clock first, or at its sockets.
+            if self.net.rng.chance(500) {
+                self.deliver(process, Mail::Wake);
+            }
+            for mail in waiting {
+                self.deliver(process, mail);
+            }
+        }
+    }
+
+    fn start(&mut self, process: Unit) {
+        let net = &mut self.net;
+        // A site's process has to count its start on the disk.
+        let lacks_disk =
+            process.part == Part::Site && !net.damage.is_sound(Part::Disk.at(process.host));
+        if lacks_disk || net.damage.has(process, Harm::Dies) {
+            return;
+        }
+        net.note(format_args!("{process} starts"));
+        net.processes[process.index()] =
+            Process { life: net.life(process) + 1, exists: true, ..Process::default() };
+        match process.part {
+            Part::Service => self.services[process.host].start(net),
+            Part::Edge => self.edges.start(net, process),
+            Part::Witness => self.witness = Some(Witness::start(net, process)),
+            Part::Site | Part::Engine => self.sites.start(net, process),
+            _ => {}
+        }
+    }
+
+    fn kill(&mut self, process: Unit) {
+        let net = &mut self.net;
+        if !std::mem::take(&mut net.processes[process.index()].exists) {
+            return;
+        }
+        net.note(format_args!("{process} ends"));
+        self.waiting.remove(&process);
+        let host = process.host;
+        match process.part {
+            Part::Service => {
+                for child in self.services[host].bury(net.now) {
+                    self.kill(child);
+                }
+            }
+            Part::Edge => self.edges.kill(net, &mut self.phones.flows, process),
+            Part::Engine => self.sites.kill(net, process),
+            Part::Site => {
+                self.sites.kill(net, process);
+                self.phones.note_end(net, host);
+            }
+            Part::Relay => {
+                let death = Death { relay: host, during: net.now..net.now, is_closed: false };
+                self.sites.around.farm.deaths.push(death);
+            }
+            Part::Bird => self.routers.bury(net, host),
+            _ => {}
+        }
+    }
+
+    fn arrive(&mut self, process: Unit, life: u64, mail: Mail) {
+        let state = self.net.processes[process.index()];
+        let is_stale = matches!(mail, Mail::Wake) && state.wake_at != Some(self.net.now);
+        if !state.exists || state.life != life || is_stale {
+            return;
+        }
+        if self.net.runs(process) {
+            return self.deliver(process, mail);
+        }
+        let waiting = self.waiting.entry(process).or_default();
+        if waiting.len() < BUFFER || !matches!(mail, Mail::Datagram(_)) {
+            waiting.push(mail);
+        }
+    }
+
+    fn deliver(&mut self, process: Unit, mail: Mail) {
+        let net = &mut self.net;
+        if matches!(mail, Mail::Wake) {
+            net.processes[process.index()].wake_at = None;
+        }
+        match (process.part, &mut self.witness) {
+            (Part::Edge, _) => self.edges.take(net, &mut self.phones.flows, process, mail),
+            (Part::Witness, Some(witness)) => witness.take(net, mail),
+            _ => self.sites.take(net, process, mail),
+        }
+    }
+}
