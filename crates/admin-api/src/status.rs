@@ -133,6 +133,8 @@ pub struct StatusReply {
     pub trunks: Vec<TrunkStatus>,
     /// The files and the database that this engine reads users from.
     pub directory: Vec<DirectoryStatus>,
+    /// A sentence for each extension that has an emergency number of the country; at most ten.
+    pub emergency_numbers_taken: Vec<String>,
     /// The relays of sound, as this engine sees them.
     pub relays: Vec<RelayStatus>,
     /// The applications of this engine.

@@ -61,6 +61,9 @@ pub struct Config {
     pub emergency_strangers_per_minute: usize,
     /// Calls to them that all strangers have at once.
     pub emergency_strangers_calls_max: u32,
+    /// The further emergency numbers that follow from the country. Nobody has chosen them, so they
+    /// admit no stranger, and an extension that has one of them keeps it.
+    pub emergency_of_country: Vec<String>,
     /// How many calls an address may make that is no peer.
     pub source_bounds: Bounds,
     /// The domain of the tenant whose rules these are.
@@ -107,6 +110,7 @@ impl Default for Config {
             emergency: vec!["112".into(), "911".into()],
             emergency_strangers_per_minute: 2,
             emergency_strangers_calls_max: 4,
+            emergency_of_country: Vec::new(),
             source_bounds: Bounds::default(),
             tenant: None,
             tenant_bounds: Bounds::default(),
@@ -121,6 +125,11 @@ impl Config {
     #[must_use]
     pub fn has_users(&self) -> bool {
         !self.domains.is_empty()
+    }
+
+    /// Each number that can make an emergency call.
+    pub fn emergency_numbers(&self) -> impl Iterator<Item = &String> {
+        self.emergency.iter().chain(&self.emergency_of_country)
     }
 
     /// Whether a number has so few digits that it counts as an extension.

@@ -9,22 +9,65 @@ use vocab::Instant;
 
 use crate::config::Config;
 use crate::destination::Dialled;
+use crate::known::Known;
 use crate::nonce::REPEATS_FOR;
-use crate::verdict::Arrived;
+use crate::user::Name;
+use crate::verdict::{Arrived, Stop};
 
 const MINUTE: Duration = Duration::from_secs(60);
 
 /// The emergency number that a request calls.
-pub(crate) fn number<'a>(request: &Request, config: &'a Config) -> Option<&'a String> {
-    if request.method != Method::Invite {
-        return None;
+///
+/// # Errors
+/// When the request has to wait, until the directory says whether a user has that number.
+pub(crate) fn number<'a>(
+    request: &Request,
+    arrived: &Arrived,
+    config: &'a Config,
+    known: &Known,
+) -> Result<Option<&'a String>, Stop> {
+    if request.method != Method::Invite || arrived.is_for_a_dialog {
+        return Ok(None);
     }
-    let service = request.uri.as_bytes().split(|byte| *byte == b'.').next()?;
+    let service = request.uri.as_bytes().split(|byte| *byte == b'.').next().unwrap_or_default();
     if service.eq_ignore_ascii_case(b"urn:service:sos") {
-        return config.emergency.first();
+        return Ok(config.emergency.first());
     }
     let dialled = Dialled::by(&request.uri);
-    config.emergency.iter().find(|number| Some(number.as_str()) == dialled.number())
+    let is_dialled = |number: &&String| Some(number.as_str()) == dialled.number();
+    if let Some(listed) = config.emergency.iter().find(is_dialled) {
+        return Ok(Some(listed));
+    }
+    match config.emergency_of_country.iter().find(is_dialled) {
+        Some(number) if !is_extension(number, request, arrived, config, known)? => Ok(Some(number)),
+        Some(_) | None => Ok(None),
+    }
+}
+
+/// Whether the request means an application, a user, or somebody in a foreign domain by `number`.
+fn is_extension(
+    number: &str,
+    request: &Request,
+    arrived: &Arrived,
+    config: &Config,
+    known: &Known,
+) -> Result<bool, Stop> {
+    if config.is_internal(number) {
+        return Ok(true);
+    }
+    if !config.has_users() {
+        return Ok(false);
+    }
+    // A PBX may write any host behind a number, but a phone means the host that it names.
+    let is_of_phone = config.peers.at(arrived.source).is_none_or(|peer| peer.is_for_phones);
+    if is_of_phone && !config.is_ours(&request.uri) {
+        return Ok(true);
+    }
+    let domain = domain(request, &Identity::default(), None, config);
+    match domain.and_then(|domain| Name::new(number.as_bytes(), domain)) {
+        Some(name) => known.is_user(arrived, &name),
+        None => Ok(false),
+    }
 }
 
 /// The domain of an emergency call, which chooses its trunk and so the address that help is sent

@@ -137,6 +137,20 @@ impl Known {
         }
     }
 
+    /// Whether a user has the number that an emergency call dials. A directory that is away gets
+    /// half the patience, so that time is left to find the caller's registration.
+    pub(crate) fn is_user(&self, arrived: &Arrived, name: &Name) -> Result<bool, Stop> {
+        let key = self.key(name);
+        let user = self.users.get(key);
+        let heard_at = user.map(|(at, _)| at).or(self.nobodies.get(key));
+        let is_fresh = heard_at.is_some_and(|at| arrived.since < *at + FRESH_FOR);
+        let until = arrived.since + PATIENCE / 2;
+        if !is_fresh && arrived.now < until {
+            return Err(Stop::Waits(Question::WhoIs(name.clone()), until));
+        }
+        Ok(user.is_some())
+    }
+
     pub(crate) fn note_phone(&mut self, name: &Name, at: SocketAddr, until: Instant) {
         let (key, at) = (self.key(name), SocketAddr::new(at.ip().to_canonical(), at.port()));
         let mut phones = self.phones.take(key).unwrap_or_else(|| Vec::with_capacity(1));

@@ -182,15 +182,15 @@ impl Admission {
                 request.uri = uri;
             }
         }
-        let emergency = emergency::number(request, &config).filter(|_| !arrived.is_for_a_dialog);
+        let emergency = emergency::number(request, arrived, &config, &self.known)?;
         // The REGISTER of an IMS core tells of a registration there, and makes none here.
         let is_ims = peer.is_some_and(|peer| peer.is_ims);
         let mut admitted = if request.method == Method::Register && config.has_users() && !is_ims {
             self.register(request, arrived, stats)?
         } else if is_open {
             peer.map(|peer| self.of_peer(request, peer)).unwrap_or_default()
-        } else if emergency.is_some() {
-            self.in_emergency(request, arrived, stats)?
+        } else if let Some(number) = emergency {
+            self.in_emergency(number, request, arrived, stats)?
         } else {
             self.of_user(request, arrived, stats)?
         };
@@ -287,7 +287,7 @@ impl Admission {
         let config = &*self.config;
         let identity = Identity::of(&request.headers).filter(|it| it.dialled_by.is_some());
         let mut identity = identity.ok_or_else(|| forbidden("Not From A Call"))?;
-        identity.is_emergency = emergency::number(request, config).is_some();
+        identity.is_emergency = emergency::number(request, arrived, config, &self.known)?.is_some();
         identity.is_barred &= !identity.is_emergency && !arrived.is_for_a_dialog;
         identity.has_entered = identity.tenant != config.tenant;
         identity.tenant.clone_from(&config.tenant);
@@ -467,6 +467,7 @@ impl Admission {
     /// reason to refuse it, and who is beyond the bound of strangers can still log in.
     fn in_emergency(
         &mut self,
+        number: &str,
         request: &mut Request,
         arrived: &Arrived,
         stats: &mut Stats,
@@ -510,7 +511,8 @@ impl Admission {
         {
             return Ok(by_address);
         }
-        if self.strangers.take(arrived, config.emergency_strangers_per_minute) {
+        let admits_strangers = config.emergency.iter().any(|listed| listed == number);
+        if admits_strangers && self.strangers.take(arrived, config.emergency_strangers_per_minute) {
             stats.emergencies_of_strangers += 1;
             let calls_max = Some(config.emergency_strangers_calls_max);
             let mut quota =

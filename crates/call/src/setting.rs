@@ -79,6 +79,8 @@ pub struct Setting {
     pub servlets: Vec<Arc<dyn Application>>,
     /// The applications that a new request passes, in their order.
     pub chain: Vec<Deployed>,
+    /// The names of those that emergency calls pass by.
+    pub skipped_in_emergency: BTreeSet<String>,
     /// Applications that take no new calls, and go on with those that they have.
     pub retired: Vec<Deployed>,
     /// The event packages that can be subscribed to.
@@ -206,6 +208,7 @@ impl Setting {
             applications,
             servlets: Vec::new(),
             chain: Vec::new(),
+            skipped_in_emergency: BTreeSet::new(),
             retired: Vec::new(),
             packages: Vec::new(),
             watch: None,

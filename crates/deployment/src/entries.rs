@@ -114,6 +114,8 @@ pub(crate) struct State {
     pub(crate) seen: String,
     /// The last edition that all its processes have served with.
     pub(crate) runs: String,
+    /// The highest value of the key `edition` that its release knows; 0 if it lacks that key.
+    pub(crate) newest_edition: u16,
     /// The digest of the secret that all its processes have.
     pub(crate) secret: String,
     /// Calls or subscriptions there need the second line of that secret.

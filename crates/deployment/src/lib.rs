@@ -12,6 +12,7 @@
 mod attachments;
 pub mod commands;
 mod drill;
+mod edition;
 mod entries;
 mod expand;
 mod home;

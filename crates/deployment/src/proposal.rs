@@ -108,6 +108,9 @@ impl Proposal {
     pub(crate) fn warnings(&self, hosts: &[Installed]) -> BTreeSet<String> {
         let of_file = hosts.iter().flat_map(|it| &it.warnings).map(|it| it.what.clone());
         let mut all: BTreeSet<_> = of_file.collect();
+        for config in hosts.iter().flat_map(|it| it.configs.values()) {
+            all.extend(node_config::edition::preview(config).into_iter().map(|it| it.what));
+        }
         let values = toml::from_str(&self.settings.text).unwrap_or_default();
         for (_, path) in attachments::named(&values).into_iter().filter(|it| it.1.starts_with('/'))
         {

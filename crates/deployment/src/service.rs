@@ -216,6 +216,7 @@ impl Service<'_> {
             .for_each(|it| tracing::warn!("{it}"));
         state.problems = problems;
         state.crashes = supervisor.crashes();
+        state.newest_edition = node_config::edition::NEWEST;
         state.put(store, &installed.host.name)?;
         rotation::advance(store, installed, &secret, &states)?;
         conditions::write(home, store, installed, &away)

@@ -6,8 +6,8 @@ use crate::reading::Reading;
 use crate::secrets::{self, Secret};
 use crate::sections::applications::Compiled;
 use crate::sections::{
-    admission, applications, capture, country, listeners, menu, notifier, regions, registrar,
-    services, site, sites, snmp, stir_shaken, storage, tap, tenant, tls, trunk,
+    admission, applications, capture, country, edition, emergency, listeners, menu, notifier,
+    regions, registrar, services, site, sites, snmp, stir_shaken, storage, tap, tenant, tls, trunk,
 };
 use crate::{Checked, Resolved, Role, check, mistake};
 
@@ -47,6 +47,7 @@ impl Config {
         site::failover::derive(&mut config, &table);
         let lines = mistake::Lines::of_table(name, text, table);
         let mut findings = check::Findings::new(&lines).after(mistakes, unsure);
+        edition::check(&config, &mut findings);
         secrets::files::secret(&mut config, &mut findings);
         secrets::files::password(&mut config, &mut findings);
         secrets::files::database_password(&mut config, &mut findings);
@@ -73,6 +74,7 @@ impl Config {
         admission::check(&config, &mut findings);
         trunk::install(&mut config, &mut findings);
         tenant::check::install(&mut config, &mut findings);
+        emergency::check(&config, &mut findings);
         stir_shaken::check(&config, &mut findings);
         findings.into_result().map(|warnings| (Self(config), warnings))
     }

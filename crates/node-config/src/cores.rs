@@ -348,6 +348,7 @@ fn redirects(config: &Config) -> BTreeMap<SiteId, Edge> {
 fn install(config: &Config, setting: &mut Setting) {
     let block_on = config.test.block_on.clone().filter(|_| config.test.allow_faults);
     setting.chain.extend(block_on.map(blocking::Blocking).map(interface::host::Deployed::of));
+    setting.skipped_in_emergency = crate::sections::emergency::skipped_applications(config);
     for entry in &config.installed.0 {
         match &entry.kind {
             Kind::Servlet(servlet) => setting.servlets.push(servlet.clone()),

@@ -87,11 +87,14 @@ impl Role {
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct File {
+    /// `2027` chooses safer defaults; `rehome check` lists what that would change in a file. A key
+    /// that is written always wins. Default: the file means what it did in release 0.3.
+    pub edition: Option<u16>,
     /// What the process does; `--role` overrides it. Default: `all`.
     #[serde(default)]
     pub role: Role,
     /// The country whose dial plan says how telephone numbers are dialled, such as `"DE"`. Without
-    /// it, only `00` and `+` count as the same.
+    /// it, only `00` and `+` count as the same. Its emergency numbers follow from it.
     pub country: Option<String>,
     /// The site (data centre) of this process, its folder and the secret of the deployment.
     pub site: Site,

@@ -37,6 +37,7 @@ pub use file::Role;
 pub use mistake::Mistake;
 pub use resolved::Resolved;
 use sections::applications::Compiled;
+pub use sections::edition;
 use source::Source;
 
 /// A name that is not found within this is left out of [`examine`], and so are all after it.
@@ -102,7 +103,8 @@ pub fn examine(path: &Path, role: Option<Role>, compiled: &Compiled) -> Checked 
 /// The same for a file that has been read.
 pub fn examine_source(source: Source) -> Checked {
     let file = source.name();
-    let (config, warnings) = examine_leniently(source)?;
+    let (config, mut warnings) = examine_leniently(source)?;
+    warnings.extend(edition::preview(&config));
     let mistake = |Warning { line, what, remedy }| {
         Some(Mistake { file: file.clone(), line, what, remedy: remedy?.into() })
     };
@@ -148,6 +150,7 @@ fn examined(
     for own in sections::next_hops::itself(&config, look_up) {
         findings.mistake(&own.path(), own.what.clone(), own.remedy);
     }
+    sections::emergency::examine(&config, &mut findings);
     sections::media::examine(&config, &mut findings);
     sections::tap::examine(&config, look_up, &mut findings);
     findings.into_result().map(|more| (config, [warnings, more].concat()))

@@ -16,13 +16,14 @@ use crate::sections::stir_shaken;
 use crate::{Config, Resolved, Role};
 
 /// Sections that only an engine reads.
-const OF_ENGINES: [&str; 17] = [
+const OF_ENGINES: [&str; 18] = [
     "accounting",
     "admission",
     "b2bua",
     "call_queue",
     "capture",
     "conference",
+    "edition",
     "menu",
     "next_hops",
     "peer",

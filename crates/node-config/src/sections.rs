@@ -15,6 +15,8 @@ pub mod coordination;
 pub(crate) mod country;
 pub mod crossing;
 pub mod database;
+pub mod edition;
+pub mod emergency;
 pub mod limits;
 pub mod listeners;
 pub mod media;

@@ -15,6 +15,7 @@ mod cache;
 mod change;
 mod database;
 pub(crate) mod edit;
+mod emergency;
 mod emptied;
 mod import;
 mod journal;
@@ -45,6 +46,7 @@ use sip_message::Uri;
 use assigned::Assigned;
 use cache::Cache;
 use database::Database;
+use emergency::Collisions;
 pub use import::{Imported, Sheet};
 pub use journal::Journal;
 pub use manage::{Listing, Manager, Password, Written, random_password};
@@ -60,6 +62,7 @@ pub struct Directory {
     /// The first that has a user counts.
     sources: Vec<Arc<Cache>>,
     assigned: Assigned,
+    collisions: Collisions,
     known: u64,
     unknown: u64,
     unanswered: u64,
@@ -86,8 +89,9 @@ impl Directory {
         config: &Config,
         folder: Option<&std::path::Path>,
     ) -> Result<Self, String> {
+        let collisions = Collisions::of(config);
         let (Some(section), Some(_)) = (&config.users, &config.registrar) else {
-            return Ok(Self::default());
+            return Ok(Self { collisions, ..Self::default() });
         };
         let domains = Arc::new(Domains::of(config));
         let served = tokio::sync::watch::Sender::new(domains.clone());
@@ -112,11 +116,20 @@ impl Directory {
             sources.push(watch::database(database, served.subscribe(), snapshot)?);
         }
         let assigned = Assigned::of(config);
-        Ok(Self { section: section.clone(), domains, served, sources, assigned, ..Self::default() })
+        Ok(Self {
+            section: section.clone(),
+            domains,
+            served,
+            sources,
+            assigned,
+            collisions,
+            ..Self::default()
+        })
     }
 
     /// Takes the `[[user]]` entries and the bounds of a changed configuration. It reads no file.
     pub fn change(&mut self, config: &Config) {
+        self.collisions = Collisions::of(config);
         let (Some(section), Some(first)) = (&config.users, self.sources.first_mut()) else {
             return;
         };
@@ -271,6 +284,11 @@ impl Directory {
         let fixed = self.sources.first().filter(|_| self.section.configuration.is_none());
         fixed.into_iter().for_each(|source| source.confirm());
         self.sources.iter().map(|source| source.status()).collect()
+    }
+
+    /// Tells of the first extensions that have an emergency number of the country.
+    pub fn emergency_numbers_taken(&self) -> Vec<String> {
+        self.collisions.with_users_of(&self.sources)
     }
 
     /// Adds the counters of the directory to those of the status.

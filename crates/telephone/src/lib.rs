@@ -13,11 +13,13 @@
 //!
 //! Deliberately absent: whether a number is assigned, what it costs, and local area codes.
 
+mod emergency;
 mod number;
 mod plan;
 mod spelling;
 mod uri;
 
+pub use emergency::emergency_numbers;
 pub use number::{Format, Number};
 pub use plan::Plan;
 pub use spelling::{NumberError, is_dash, trim};

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 
 use sip_message::Uri;
 
+use crate::emergency::is_emergency;
 use crate::plan::{Length, Plan, Scope, WITHOUT_PLUS_DIGITS_MIN};
 use crate::spelling::{self, NumberError, Source};
 
@@ -126,17 +127,21 @@ impl<'a> Number<'a> {
         }
     }
 
-    /// Whether it has a form with `+`, unlike an extension or a service code.
+    /// Whether it has a form with `+`, unlike an extension or a service code. An emergency number
+    /// has none, even if it begins like a call abroad, as Australia's 000 does.
     #[must_use]
     pub fn is_public(&self) -> bool {
-        self.scope != Scope::Local
+        self.scope != Scope::Local && !is_emergency(&self.keys, self.plan.code())
     }
 
     /// The number as a carrier wants it. One that is not public stays as it is.
     #[must_use]
     pub fn written(&self, format: Format) -> String {
+        if !self.is_public() {
+            return self.keys().into();
+        }
         let canonical = self.canonical();
-        let Some(digits) = canonical.strip_prefix('+') else { return canonical.into() };
+        let digits = canonical.trim_start_matches('+');
         match format {
             Format::Plus => canonical.into(),
             Format::Digits => digits.into(),

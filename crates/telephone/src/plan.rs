@@ -97,8 +97,7 @@ impl Plan {
     /// gets the trunk prefix `0` and the international prefix `00`.
     #[must_use]
     pub fn of(country: &str) -> Option<Self> {
-        let country = trim(country).to_ascii_uppercase();
-        let country = if country == "UK" { "GB" } else { &country };
+        let country = tidy_country(country);
         let given = country.strip_prefix('+').filter(|code| is_country_code(code));
         let known = listed().find(|(name, code, _)| *name == country || Some(*code) == given);
         let (digits, rules) = match known {
@@ -188,6 +187,12 @@ impl Plan {
         let trunk = self.rules.trunk;
         keys.strip_prefix(trunk).filter(|rest| !trunk.is_empty() && !rest.starts_with('0'))
     }
+}
+
+/// A country as the tables spell it.
+pub(crate) fn tidy_country(country: &str) -> String {
+    let country = trim(country).to_ascii_uppercase();
+    if country == "UK" { "GB".into() } else { country }
 }
 
 /// The name, the country code and the rules of each country.

@@ -180,3 +180,55 @@ fn a_barred_number_reaches_the_trunk_in_no_other_place() {
         assert_eq!(office.send_as(DESK, &text, "alice", RIGHT), status, "{number}");
     }
 }
+
+fn with_numbers_of_a_country() -> Office {
+    let emergency_of_country = ["999", "77", "88"].map(String::from).into();
+    Office::new(Config { emergency_of_country, internal: vec!["88".into()], ..config() })
+}
+
+#[test]
+fn a_number_of_the_country_is_an_emergency_for_all_but_strangers() {
+    let mut office = with_numbers_of_a_country();
+    office.register(DESK, "alice", RIGHT);
+    let text = office.request("INVITE sip:999@d.test", "alice");
+    assert_eq!(office.send(ABROAD, &text), 407);
+    assert_eq!(office.send_as(ABROAD, &text, "alice", RIGHT), PASSES);
+    assert!(office.identity().is_emergency);
+    for source in [DESK, TRUNK] {
+        assert_eq!(office.send(source, &text), PASSES);
+        assert!(office.identity().is_emergency && !office.identity().is_barred);
+    }
+}
+
+#[test]
+fn a_number_of_the_country_needs_no_directory() {
+    let mut office = with_numbers_of_a_country();
+    office.register(DESK, "alice", RIGHT);
+    office.users = None;
+    let dialled_at = office.now;
+    let text = office.request("INVITE tel:999", "alice");
+    assert_eq!(office.send(DESK, &text), PASSES);
+    assert!(office.identity().is_emergency);
+    assert!(office.now.since(dialled_at) < Duration::from_millis(300));
+}
+
+#[test]
+fn an_extension_keeps_a_number_of_the_country_but_no_listed_one() {
+    let mut office = with_numbers_of_a_country();
+    office.users = Some(vec!["alice", "bob", "999", "112"]);
+    office.register(DESK, "alice", RIGHT);
+    for number in ["999", "77", "88"] {
+        let text = office.request(&format!("INVITE sip:{number}@d.test"), "alice");
+        assert_eq!(office.send_as(DESK, &text, "alice", RIGHT), PASSES);
+        assert!(!office.identity().is_emergency, "{number}");
+    }
+    office.users = Some(vec!["alice", "112"]);
+    office.after(2);
+    for number in ["112", "999"] {
+        let text = office.request(&format!("INVITE sip:{number}@d.test"), "alice");
+        assert_eq!(office.send(DESK, &text), PASSES);
+        assert!(office.identity().is_emergency, "{number}");
+    }
+    let foreign = office.request("INVITE sip:999@other.test", "alice");
+    assert_eq!(office.send_as(DESK, &foreign, "alice", RIGHT), 403);
+}

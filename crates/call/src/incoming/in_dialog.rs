@@ -44,6 +44,10 @@ impl Known<'_> {
         if let Some(answer) = unsupported(request, self.setting) {
             return Some(Refusal::Final(answer));
         }
+        if self.is_refer_of_stranger(id, request) {
+            let reason = Some("Only Users Transfer".into());
+            return Some(Refusal::Final(Answer { reason, ..Answer::new(StatusCode::FORBIDDEN) }));
+        }
         let glare = self.glare(request, id).map(Refusal::Glare);
         glare.or_else(|| self.too_small_interval(request).map(Refusal::Final))
     }

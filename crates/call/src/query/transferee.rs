@@ -1,13 +1,27 @@
-//! Whether a REFER is passed on, or is carried out by Rehome.
+//! Whether a REFER is refused, is passed on, or is carried out by Rehome.
 
-use interface::identity;
+use interface::identity::{self, Identity};
 use sip_message::{Method, Request};
 
 use super::Known;
-use crate::dialog::leg::LegState;
+use crate::dialog::leg::{Leg, LegState};
 use crate::state::call::Call;
 
 impl Known<'_> {
+    /// Whether this is the REFER of a caller who is not known as a user. Admission asks no password
+    /// for a transfer to a name, but that name may forward the call at its user's cost.
+    pub(crate) fn is_refer_of_stranger(&self, from: u16, request: &Request) -> bool {
+        if request.method != Method::Refer {
+            return false;
+        }
+        let is_unproven = Identity::of(&request.headers).is_some_and(|sender| !sender.is_proven);
+        // Behind the hairpin, the record of the sender's own leg has judged the REFER.
+        let leg = self.call.crossing.leg(from).filter(|leg| !leg.is_hairpin());
+        // Only an emergency call admits a phone that has no user.
+        let is_stranger = |caller: &Identity| caller.is_emergency && caller.user.is_none();
+        is_unproven && leg.and_then(Leg::identity).is_some_and(is_stranger)
+    }
+
     /// The leg that Rehome itself has to move for this request of the leg `from`. Admission writes
     /// an identity only into the REFER of a phone, so that of a peer is passed on.
     pub(crate) fn transferee(&self, from: u16, request: &Request) -> Option<u16> {

@@ -9,6 +9,7 @@ use std::fmt::Display;
 use bytes::Bytes;
 use interface::EventKind;
 use interface::host::{Deployed, KeyHeader, Runs};
+use interface::identity::Identity;
 use servlet::{Application, KeyView};
 use sip_message::{HeaderName, Headers, Method, Request, Uri};
 use vocab::CallKey;
@@ -160,6 +161,16 @@ impl Setting {
             deployed.events.contains(&EventKind::Begin)
                 && deployed.methods.iter().any(|heard| heard.as_bytes() == method.as_bytes())
         })
+    }
+
+    /// The names of the applications that a first request passes, in their order.
+    pub(crate) fn chain_for(&self, request: &Request) -> Vec<Bytes> {
+        let skipped = &self.skipped_in_emergency;
+        let skips = !skipped.is_empty()
+            && Identity::of(&request.headers).is_some_and(|identity| identity.is_emergency);
+        let names = self.takers(&request.method).map(|deployed| &deployed.name);
+        let passed = names.filter(|name| !(skips && skipped.contains(*name)));
+        passed.map(|name| name.clone().into()).collect()
     }
 
     pub(crate) fn deployed(&self, name: &str) -> Option<&Deployed> {

@@ -226,7 +226,7 @@ impl Ports {
     fn balancer_config(&self, secret: &str) -> String {
         let [one, two] = &self.sites;
         format!(
-            "role = \"balancer\"\n\n[site]\nsecret = \"{secret}\"\n\n\
+            "edition = 2027\nrole = \"balancer\"\n\n[site]\nsecret = \"{secret}\"\n\n\
              [admin]\nlisten = \"{}\"\n\n\
              [balancer]\nlisten = \"{}\"\ninner = \"{}\"\n\
              # On a busy machine, new calls are still to go to site 1.\ndown_after_ms = 4000\n\n\
@@ -248,7 +248,7 @@ impl Ports {
         let (here, there) = (&self.sites[index(site)], &self.sites[index(other)]);
         let Setting { session_expires_s, allow_forget } = setting;
         format!(
-            "role = \"all\"\n\n\
+            "edition = 2027\nrole = \"all\"\n\n\
              [site]\nid = {site}\ndata_dir = {:?}\nsecret = \"{secret}\"\n\n\
              [sip]\nadvertise = \"{}\"\n\
              edge = {{ listen = \"{}\", balancers = [\"{}\"] }}\n\n\

@@ -19,7 +19,7 @@ use crate::install::Installed;
 use crate::layout::Layout;
 use crate::link::Link;
 use crate::proposal::{self, Proposal, Trial};
-use crate::{Outcome, within};
+use crate::{Outcome, edition, within};
 
 /// Checks a file as each of its hosts would.
 #[must_use]
@@ -27,7 +27,15 @@ pub fn check(file: &Path, as_json: bool, compiled: &Compiled) -> ExitCode {
     let report = Office::read(file, compiled).and_then(|office| {
         let known = Home::find().store().and_then(|it| Proposal::in_force(&it)).unwrap_or_default();
         let proposal = Proposal::read(file, office.text, &known)?;
-        let warnings = proposal.warnings(&Trial::new()?.check(&proposal, compiled)?);
+        let trial = Trial::new()?;
+        let hosts = trial.check(&proposal, compiled)?;
+        let mut warnings = proposal.warnings(&hosts);
+        warnings.extend(edition::check_users(&office.users, &hosts)?);
+        if let Ok(store) = Home::find().store_of_member() {
+            let in_force = trial.check(&known, compiled).unwrap_or_default();
+            edition::refuse_older_hosts(&store, &in_force, &hosts)?;
+            warnings.extend(edition::check_users(&store.list(USER)?, &hosts)?);
+        }
         let lines: String = warnings.iter().map(|it| format!("warning: {it}\n")).collect();
         let text = format!("{lines}{}: all hosts can start", file.display());
         Ok(Report { text, json: json!({ "can_start": true, "warnings": warnings }), status: 0 })
@@ -84,6 +92,8 @@ pub(super) fn propose(
     refuse_harm_to_hosts(home, &store, &Layout::of(&old.settings)?, &layout)?;
     refuse_harm_to_users(&store, &after)?;
     let before = trial.check(&old, compiled).unwrap_or_default();
+    edition::refuse_older_hosts(&store, &before, &after)?;
+    edition::check_users(&store.list(USER)?, &after)?;
     let differences = differences((&old, &before), (new, &after));
     let (known, mut text) = (old.warnings(&before), String::new());
     new.warnings(&after).difference(&known).for_each(|warning| eprintln!("warning: {warning}"));

@@ -12,7 +12,7 @@ use crate::entries::{Kind as _, Secret};
 use crate::home::{Home, WORKING_COPY};
 use crate::layout::{Host, Layout, is_local};
 use crate::proposal::{Proposal, Trial};
-use crate::{About as _, Outcome, identity, now_s};
+use crate::{About as _, Outcome, edition, identity, now_s};
 
 pub(super) fn init(
     home: &Home,
@@ -32,7 +32,9 @@ pub(super) fn found(
     first: &First,
     compiled: &Compiled,
 ) -> Outcome<Report> {
-    let warnings = proposal.warnings(&Trial::new()?.check(proposal, compiled)?);
+    let hosts = Trial::new()?.check(proposal, compiled)?;
+    let mut warnings = proposal.warnings(&hosts);
+    warnings.extend(edition::check_users(&office.users, &hosts)?);
     let layout = Layout::of(&proposal.settings)?;
     let own = own_host(&layout, first.host.as_deref())?;
     if office.recordings.is_some() && !layout.has_edge(own) {

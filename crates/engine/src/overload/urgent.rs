@@ -20,8 +20,8 @@ const EMERGENCY: [&str; 2] = ["112", "911"];
 /// The emergency numbers of the operator and of all tenants, each once.
 pub(super) fn emergency_numbers(config: &Config) -> Vec<String> {
     let Some(rules) = &config.admission else { return EMERGENCY.map(String::from).into() };
-    let of_tenants = rules.tenants.values().flat_map(|tenant| &tenant.emergency);
-    BTreeSet::from_iter(of_tenants.chain(&rules.emergency)).into_iter().cloned().collect()
+    let of_tenants = rules.tenants.values().flat_map(|tenant| tenant.emergency_numbers());
+    BTreeSet::from_iter(of_tenants.chain(rules.emergency_numbers())).into_iter().cloned().collect()
 }
 
 /// `numbers` are the [`emergency_numbers`] at the beginning of the overload.
@@ -35,7 +35,7 @@ pub(super) fn is_urgent(
         request.message.starts_with(b"INVITE")
             && match &config.admission {
                 Some(rules) => {
-                    dials(uri, rules.emergency.iter().chain(numbers).map(String::as_str))
+                    dials(uri, rules.emergency_numbers().chain(numbers).map(String::as_str))
                 }
                 None => dials(uri, EMERGENCY.into_iter()),
             }

@@ -20,6 +20,7 @@ pub(super) fn of(key: &[&str], value: &str) -> Agreement {
         ["admission", "own_hosts" | "internal"] | ["admission" | "ring" | "b2bua"] => {
             Agreement::Free
         }
+        ["application", _, "takes_emergency_calls"] => Agreement::Value,
         ["application" | "service" | "next_hops", _, ..] | ["stir_shaken", _, ..] => {
             Agreement::Presence(2)
         }
@@ -38,7 +39,7 @@ pub(super) fn of(key: &[&str], value: &str) -> Agreement {
         | ["users", "home_prefixes"] => Agreement::Members,
         ["voicemail" | "notifier", ..] => Agreement::Presence(1),
         ["country" | "admission" | "applications" | "conference" | "menu", ..]
-        | ["call_queue" | "peer" | "ring" | "trunk", ..]
+        | ["call_queue" | "edition" | "peer" | "ring" | "trunk", ..]
         | ["registrar", "domains"]
         | ["media", "relay"]
         | ["sip", "advertise"]

@@ -5,20 +5,25 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use admission::{Algorithm, Bounds, Network, Peers, TrustedPeer};
+use applications::conference::Room;
+use applications::menu::Menus;
+use applications::queue::Queue;
 use serde::Deserialize;
 
 use crate::Resolved;
 use crate::check::{Findings, split_host_port};
+use crate::sections::edition::Rule;
 
 /// `[admission]`.
 #[derive(Clone, Debug, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, deny_unknown_fields)]
 pub struct Admission {
-    /// The emergency numbers.
-    pub emergency: Vec<String>,
-    /// Emergency calls that an engine takes from all strangers in a minute; 0 to 1000.
-    pub emergency_strangers_per_minute: usize,
+    /// The emergency numbers. Default: 112, 911 and those of `country`.
+    pub emergency: Option<Vec<String>>,
+    /// Emergency calls that an engine takes from all strangers in a minute; 0 to 1000. Default:
+    /// `0` with `edition = 2027`, else `2`.
+    pub emergency_strangers_per_minute: Option<usize>,
     /// Emergency calls that all strangers have at once.
     pub emergency_strangers_calls_max: u32,
     /// Namespaces and values of `Resource-Priority` with which a peer's calls are taken in an
@@ -57,8 +62,8 @@ impl Default for Admission {
     fn default() -> Self {
         let default = admission::Config::default();
         Self {
-            emergency: default.emergency,
-            emergency_strangers_per_minute: default.emergency_strangers_per_minute,
+            emergency: None,
+            emergency_strangers_per_minute: None,
             emergency_strangers_calls_max: default.emergency_strangers_calls_max,
             priority: Vec::new(),
             source_calls_max: None,
@@ -139,10 +144,23 @@ impl Addresses {
     }
 }
 
+/// Whether the file asks that senders are told apart.
+pub(super) fn is_configured(config: &Resolved) -> bool {
+    let has_peers = !config.peer.is_empty() || !config.trunk.is_empty();
+    config.users.is_some() || config.admission.is_some() || has_peers
+}
+
+fn emergency_strangers_per_minute(config: &Resolved) -> usize {
+    match config.admission.as_ref().and_then(|section| section.emergency_strangers_per_minute) {
+        Some(written) => written,
+        None if config.follows(Rule::EmergencyNeedsKnownCaller) => 0,
+        None => admission::Config::default().emergency_strangers_per_minute,
+    }
+}
+
 /// What the stage is told; `None` if the file asks for no admission.
 pub fn resolved(config: &Resolved) -> Option<admission::Config> {
-    let has_peers = !config.peer.is_empty() || !config.trunk.is_empty();
-    if config.users.is_none() && config.admission.is_none() && !has_peers {
+    if !is_configured(config) {
         return None;
     }
     let section = config.admission.clone().unwrap_or_default();
@@ -191,9 +209,10 @@ pub fn resolved(config: &Resolved) -> Option<admission::Config> {
             .as_ref()
             .map(|it| it.subscriptions_max)
             .filter(|max| *max > 0),
-        internal: built_in_numbers(config).cloned().chain(section.internal).collect(),
-        emergency: section.emergency,
-        emergency_strangers_per_minute: section.emergency_strangers_per_minute,
+        internal: internal_numbers(config).map(|(_, number)| number.clone()).collect(),
+        emergency: section.emergency.unwrap_or_else(|| admission::Config::default().emergency),
+        emergency_of_country: super::emergency::of_country(config),
+        emergency_strangers_per_minute: emergency_strangers_per_minute(config),
         emergency_strangers_calls_max: section.emergency_strangers_calls_max,
         source_bounds: Bounds {
             calls_max: section.source_calls_max,
@@ -204,13 +223,26 @@ pub fn resolved(config: &Resolved) -> Option<admission::Config> {
     })
 }
 
-/// The numbers that built-in applications take.
-fn built_in_numbers(config: &Resolved) -> impl Iterator<Item = &String> {
-    let rooms = config.conference.iter().map(|room| &room.number);
-    let rooms = rooms.chain(config.call_queue.iter().map(|queue| &queue.number));
-    let menus = config.menus.iter().flat_map(|all| all.menus.values()).flat_map(|it| &it.numbers);
-    let numbers = rooms.chain(menus).chain(config.voicemail.iter().map(|it| &it.number));
-    numbers.chain(config.ring.iter().flat_map(|ring| ring.numbers.keys()))
+/// The numbers that applications take, each behind the key that names it.
+pub(super) fn internal_numbers(config: &Resolved) -> impl Iterator<Item = (&'static str, &String)> {
+    let rung = config.ring.iter().flat_map(|ring| ring.numbers.keys());
+    let listed = config.admission.iter().flat_map(|section| &section.internal);
+    numbers_of_office(&config.conference, &config.call_queue, config.menus.as_ref())
+        .chain(config.voicemail.iter().map(|voicemail| ("voicemail", &voicemail.number)))
+        .chain(rung.map(|number| ("ring.numbers", number)))
+        .chain(listed.map(|number| ("admission.internal", number)))
+}
+
+/// The part of [`internal_numbers`] that each tenant has for itself.
+pub(super) fn numbers_of_office<'a>(
+    rooms: &'a [Room],
+    queues: &'a [Queue],
+    menus: Option<&'a Menus>,
+) -> impl Iterator<Item = (&'static str, &'a String)> {
+    let rooms = rooms.iter().map(|room| ("conference", &room.number));
+    let queues = queues.iter().map(|queue| ("call_queue", &queue.number));
+    let menus = menus.into_iter().flat_map(|all| all.menus.values()).flat_map(|it| &it.numbers);
+    rooms.chain(queues).chain(menus.map(|number| ("menu", number)))
 }
 
 pub(crate) fn check(config: &Resolved, findings: &mut Findings<'_>) {
@@ -286,7 +318,7 @@ fn check_section(section: &Admission, findings: &mut Findings<'_>) {
     within("wait_s", section.wait_s, 1..=86_400);
     within("wrong_passwords_max", section.wrong_passwords_max as u64, 1..=100);
     within("extension_digits", section.extension_digits as u64, 0..=15);
-    let strangers = section.emergency_strangers_per_minute as u64;
+    let strangers = section.emergency_strangers_per_minute.unwrap_or_default() as u64;
     within("emergency_strangers_per_minute", strangers, 0..=1_000);
     for host in section
         .own_hosts

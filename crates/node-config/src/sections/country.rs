@@ -83,8 +83,8 @@ struct Reader<'a, 'f> {
 impl Reader<'_, '_> {
     fn of_admission(&mut self, config: &mut Resolved) {
         if let Some(section) = &mut config.admission {
-            let lists =
-                [("emergency", &mut section.emergency), ("internal", &mut section.internal)];
+            let emergency = section.emergency.as_deref_mut().unwrap_or_default();
+            let lists = [("emergency", emergency), ("internal", &mut section.internal[..])];
             for (key, list) in lists {
                 for (index, text) in list.iter_mut().enumerate() {
                     self.whole(&["admission", key, &index.to_string()], text);

@@ -37,7 +37,7 @@ pub struct Tenant {
     /// The prefixes that each of its users may dial. Default: `users.home_prefixes`.
     home_prefixes: Option<Vec<String>>,
     /// Its emergency numbers. Default: `admission.emergency`.
-    emergency: Option<Vec<String>>,
+    pub(super) emergency: Option<Vec<String>>,
     /// Its routes, with the keys of `[b2bua]`. Emergency calls take them too. Default: no call
     /// leaves.
     pub b2bua: Option<B2bua>,
@@ -72,6 +72,11 @@ pub(super) fn serves(tenant: Option<&str>, is_shared: bool) -> Serves {
 }
 
 impl Tenant {
+    /// The numbers of its rooms, queues and menus, each behind the key that names it.
+    pub(super) fn internal_numbers(&self) -> impl Iterator<Item = (&'static str, &String)> {
+        super::admission::numbers_of_office(&self.conference, &self.call_queue, self.menus.as_ref())
+    }
+
     /// `common` is that of [`Resolved::common_to_tenants`].
     fn office(&self, all: &Resolved, common: &Resolved) -> Resolved {
         let mut office = common.clone();
@@ -83,7 +88,7 @@ impl Tenant {
             users.home_prefixes = own;
         }
         if let Some(own) = self.emergency.clone() {
-            office.admission.get_or_insert_default().emergency = own;
+            office.admission.get_or_insert_default().emergency = Some(own);
         }
         let ring = office.ring.insert(self.ring.clone().unwrap_or_default());
         ring.push = ring.push.take().or_else(|| all.ring.as_ref()?.push.clone());

@@ -80,7 +80,7 @@ impl Users {
         is_local && self.ldap.is_none() && self.query.is_none()
     }
 
-    fn own_file(&self) -> Option<UsersFile> {
+    pub(super) fn own_file(&self) -> Option<UsersFile> {
         self.file.clone().map(|path| UsersFile { path, is_configuration: false })
     }
 

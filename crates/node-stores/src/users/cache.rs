@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use admin_api::DirectoryStatus;
 use node_base::log::limiter::LogLimiter;
+use node_config::sections::emergency::CountryNumbers;
 use node_config::sections::users::account::{Account, Accounts};
 
 use super::aliases::Aliases;
@@ -62,6 +63,13 @@ impl Cache {
     /// The address of the user who has this number or login name.
     pub(super) fn owner(&self, alias: &str) -> Option<String> {
         self.state().aliases.owner(alias).map(Into::into)
+    }
+
+    /// Tells of at most `max` users who have one of these emergency numbers.
+    pub(super) fn hiding(&self, numbers: &CountryNumbers, max: usize) -> Vec<String> {
+        let state = self.state();
+        let found = numbers.all().iter().flat_map(|number| state.aliases.extensions(number));
+        found.filter_map(|(alias, owner)| numbers.hidden_by_alias(alias, owner)).take(max).collect()
     }
 
     pub(super) fn accounts(&self) -> Option<Arc<Accounts>> {

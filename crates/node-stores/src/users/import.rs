@@ -57,6 +57,8 @@ impl Manager {
                 done.mistakes.push((*line, format!("{address} is also in line {other}: {remedy}")));
             } else if known.has(&address, Some(&account)) {
                 done.unchanged += 1;
+            } else if let Some(refusal) = self.emergency.refusal(&address, &account) {
+                done.mistakes.push((*line, refusal));
             } else {
                 let is_new = change.verb == Verb::Add;
                 let has_hash = account.md5.is_some() || account.sha256.is_some();

@@ -8,6 +8,7 @@ use std::slice::from_ref;
 use admission::Algorithm;
 use applications::ring::Address;
 use node_config::Config;
+use node_config::sections::emergency::{self, CountryNumbers};
 use node_config::sections::ring::slips::Office;
 use node_config::sections::users::Users;
 use node_config::sections::users::account::{self, Account, Accounts};
@@ -25,6 +26,7 @@ use crate::directory::Store;
 pub struct Manager {
     section: Users,
     pub(super) domains: Domains,
+    pub(super) emergency: CountryNumbers,
     database: Option<Database>,
     /// The `[[user]]` entries of a configuration that is not changed from here.
     fixed: Accounts,
@@ -179,8 +181,16 @@ impl Listing {
         let of_hashes = offered.iter().filter_map(|it| self.without_hash(*it));
         let users = self.users.iter().map(|(address, (account, _))| (address.as_str(), account));
         let shared = account::conflicts(users).into_iter().map(|(_, why)| why.what);
-        let mut all =
-            of_hashes.chain(self.without_password()).chain(shared).chain(of_ring).chain(of_users);
+        let numbers = CountryNumbers::of(config);
+        let hidden = self.users.iter().filter_map(|(address, (account, _))| {
+            Some(format!("{}: {}", numbers.hidden_by_user(address, account)?, emergency::REMEDY))
+        });
+        let mut all = hidden
+            .chain(of_hashes)
+            .chain(self.without_password())
+            .chain(shared)
+            .chain(of_ring)
+            .chain(of_users);
         let mut told: Vec<String> = all.by_ref().take(MISTAKES_MAX).collect();
         told.extend(Some(all.count()).filter(|it| *it > 0).map(|more| format!("and {more} more")));
         told
@@ -228,7 +238,16 @@ impl Manager {
         let fixed = entries::accounts(fixed.unwrap_or_default(), &domains).unwrap_or_default();
         let replicated = config.member.as_ref().map(|it| Store::open(&it.home)).transpose()?;
         let journal = config.journal_of_users().map(Into::into);
-        Ok(Self { section: section.clone(), domains, database, fixed, replicated, journal })
+        let emergency = CountryNumbers::of(config);
+        Ok(Self {
+            section: section.clone(),
+            domains,
+            emergency,
+            database,
+            fixed,
+            replicated,
+            journal,
+        })
     }
 
     /// Reads all users as an engine does.
@@ -305,6 +324,12 @@ impl Manager {
         let mut change = self.change_of(if exists { Verb::Update } else { Verb::Add }, user);
         change.fields = fields;
         let new = rows::account(change.applied_to(Map::new()), &self.domains)?;
+        // A user who has such a name already must still be able to get a new password.
+        if (!exists || change.fields.contains_key("numbers") || change.fields.contains_key("login"))
+            && let Some(refusal) = self.emergency.refusal(&new.0, &new.1)
+        {
+            return Err(refusal);
+        }
         let has_aliases = new.1.aliases(&new.0).next().is_some();
         // The first user makes the table, so a new one needs no listing.
         let known = match self.read((!has_aliases).then_some(&new.0)) {

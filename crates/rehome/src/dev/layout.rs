@@ -84,6 +84,7 @@ impl Layout {
         let events: Vec<_> =
             EventKind::ALL.iter().filter(|it| **it != EventKind::Refused).collect();
         let mut config = json!({
+            "edition": node_config::edition::NEWEST,
             "site": { "id": 1, "data_dir": format!("{FOLDER}/data") },
             "sip": { "listen": sip, "advertise": sip },
             "listener": [{ "transport": "ws", "listen": websocket, "advertise": websocket }],

@@ -36,6 +36,7 @@ fn a_number_is_routed_rung_or_refused_as_in_a_call() {
         ("11", "040555555", &["Route 1, for \"+4940\", leads to 127.0.0.2:5060"]),
         ("ann", "+49900123456", &["403 Destination Not Allowed", "!0900"]),
         ("ann", "urn:service:sos", &["sent to sip:112@carrier.test", "from sip:4930123451@"]),
+        ("ann", "110", &["sent to sip:110@carrier.test", "from sip:4930123451@"]),
         ("ann", "nobody", &["404 No Such User"]),
         ("carrier", "4930123452", &["rings sip:bob@", "rings sip:ann@", "to sip:491705550000@"]),
         ("carrier", "4940555555", &["refused: 404"]),

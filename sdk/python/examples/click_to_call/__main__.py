@@ -16,6 +16,7 @@ from page import Page
 from rehome import Client, Server
 
 CONFIGURATION = """
+edition = 2027
 site = {{ id = 1, data_dir = "data", secret = "{secret}" }}
 sip = {{ listen = "{sip}", advertise = "{sip}" }}
 admin = {{ listen = "{admin}" }}

@@ -58,7 +58,7 @@ impl Chain<'_, '_> {
             leg.cdr.get_or_insert_default().origin = Some(origin);
             from = To::Leg { leg: leg.id };
         }
-        let mut rest = setting.takers(&request.method).map(|it| it.name.clone().into()).collect();
+        let mut rest = setting.chain_for(request);
         if is_hairpin && let Some(identity) = Identity::of(&request.headers) {
             if let (To::Leg { leg }, Some(REPLACES)) = (from, identity.dialled_by.as_deref()) {
                 return self.take_replaces(server_tx, leg, &request.uri);

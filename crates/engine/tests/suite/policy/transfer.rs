@@ -8,7 +8,7 @@ use interface::host::Deployed;
 use sip_message::{Method, Request};
 
 use super::OUTSIDE;
-use super::office::{ANN, CARRIER, End, Office, PBX, text};
+use super::office::{ANN, CARRIER, End, Office, PBX, STRANGER, text};
 
 /// A caller that wants privacy is transferred by ann. Returns both ends, and the carrier's INVITE.
 fn transferred(target: &str) -> (Office, [End; 2], Request) {
@@ -48,5 +48,19 @@ fn both_calls_are_billed_until_the_last_bye_whatever_the_transferor_does() {
             .filter(|it| it.ended_at.since(it.begun_at) >= talk);
         let payers: Vec<_> = whole.map(|it| it.payer.clone()).collect();
         assert_eq!(payers, ["sip:+4969111111@far.test", "sip:ann@a.test"]);
+    }
+}
+
+#[test]
+fn a_strangers_refer_is_neither_carried_out_nor_passed_on() {
+    for transfer in [Some(Deployed::of(Transfer::default())), None] {
+        let mut office = Office::with(CallerProfile::Asserted, None, transfer);
+        let mut stranger = End::calling(STRANGER, "sip:112@a.test");
+        office.talk(&mut stranger, CARRIER, "");
+        office.ask(&mut stranger, "REFER", "Refer-To: <sip:ann@a.test>\n");
+        assert_eq!(office.response_at(STRANGER).reason, "Only Users Transfer");
+        assert_eq!(office.request_at(ANN), None);
+        assert_eq!(office.request_at(CARRIER), None);
+        assert!(office.world.accounts.is_empty(), "the call goes on");
     }
 }

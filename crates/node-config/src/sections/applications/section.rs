@@ -14,8 +14,8 @@ use crate::secrets::Secret;
 use crate::sections::sites::Protection;
 
 /// The keys of [`Common`], which no application gets as its settings.
-pub(super) const COMMON_KEYS: [&str; 5] =
-    ["early", "may_order_backup", "token", "token_file", "told_per_s"];
+pub(super) const COMMON_KEYS: [&str; 6] =
+    ["early", "may_order_backup", "takes_emergency_calls", "token", "token_file", "told_per_s"];
 
 /// What every section may say.
 #[derive(Clone, Debug, Deserialize)]
@@ -33,6 +33,9 @@ pub struct Common {
     #[serde(skip)]
     #[cfg_attr(test, schemars(!skip, with = "serde_json::Value"))]
     pub protection: Option<Protection>,
+    /// It gets emergency calls too, and must let them through. Default: `false` with
+    /// `edition = 2027`, else `true`.
+    pub takes_emergency_calls: Option<bool>,
     /// Lets a program tell it events, and do nothing else. One line of ASCII.
     pub token: Option<Secret>,
     /// A file that holds `token`; read once, at the start.
@@ -47,6 +50,7 @@ impl Default for Common {
             early: false,
             may_order_backup: false,
             protection: None,
+            takes_emergency_calls: None,
             token: None,
             token_file: None,
             told_per_s: 100,

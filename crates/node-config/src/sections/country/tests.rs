@@ -79,7 +79,7 @@ fn what_can_never_match_is_named() {
         (route, "domain = 'd:5060'", Some("never used")),
         ("+44 (0)20", "0044*", Some("write \"0044\"")),
         ("(030) 11", "030 1X", Some("taken for a name")),
-        ("emergency = [\"1 12\"], ", "", Some("only 112 and 911")),
+        ("1 12", "110", Some("add 112")),
         ("(030) 11", "030 13", Some("the same number")),
     ] {
         let mut new = warnings(&OFFICE.replace(right, wrong));

@@ -42,16 +42,11 @@ pub(super) fn warn(
             ring.routed.iter().any(String::is_empty)
                 || table.find(&Uri::sip(Some(number), first.as_str(), None)).is_some()
         };
-        for number in rules.emergency.iter().filter(|number| !is_routed(number)) {
+        for number in rules.emergency_numbers().filter(|number| !is_routed(number)) {
             let remedy = "add a route or a `next_hop`, or list others in `admission.emergency`";
             let what = format!("no route takes the emergency number {number}: {remedy}");
             findings.warning(&["b2bua"], &what);
         }
-    }
-    let has_others = rules.plan.has_country() && Some(rules.plan) != telephone::Plan::of("US");
-    if has_others && rules.emergency == admission::Config::default().emergency {
-        let what = "only 112 and 911 are emergency numbers: list yours in `admission.emergency`";
-        findings.warning(&["country"], what);
     }
     let users = config.user.iter().map(|user| Address {
         name: user.name.clone(),

@@ -115,7 +115,7 @@ pub(crate) fn install(config: &mut Resolved, findings: &mut Findings<'_>) {
         (tenant.b2bua, tenant.ring, tenant.conference) = (read.b2bua, read.ring, read.conference);
         tenant.call_queue = read.call_queue;
         tenant.home_prefixes = read.users.map(|it| it.home_prefixes);
-        tenant.emergency = read.admission.map(|it| it.emergency);
+        tenant.emergency = read.admission.and_then(|it| it.emergency);
     }
 }
 

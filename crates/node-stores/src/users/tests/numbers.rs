@@ -62,3 +62,29 @@ fn an_old_table_in_postgresql_gets_the_new_columns() {
     assert_eq!(import(&office, "name\nfirst\n", false).added.len(), 1);
     an_old_table_gets_the_new_columns(&office, |sql| drop(server.query(sql).unwrap()));
 }
+
+#[test]
+fn users_with_an_emergency_number_of_the_country_are_reported() {
+    let office = Office::new("emergency-taken", "country = 'FR'\nusers.file = 'FOLDER/u.toml'");
+    office.add("150").unwrap();
+    assert!(office.open().emergency_numbers_taken().is_empty());
+    office.add("15").unwrap();
+    office.change("150", json!({ "numbers": ["17"] })).unwrap();
+    let [name, extension] = &office.open().emergency_numbers_taken()[..] else { panic!() };
+    assert!(name.starts_with("15 reaches the user 15@a.example"), "{name}");
+    assert!(extension.starts_with("17 reaches the user 150@a.example"), "{extension}");
+}
+
+#[test]
+fn the_edition_gives_no_user_an_emergency_number_of_the_country() {
+    let keys = "edition = 2027\ncountry = 'FR'\nusers.file = 'FOLDER/u.toml'";
+    let office = Office::new("emergency-reserved", keys);
+    office.add("150").unwrap();
+    assert!(office.add("15").unwrap_err().contains("emergency"));
+    assert!(office.change("150", json!({ "numbers": ["17"] })).unwrap_err().contains("emergency"));
+    assert!(import(&office, "name,password\n18,new\n", false).mistakes[0].1.contains("emergency"));
+
+    std::fs::write(office.path("u.toml"), "[[user]]\nname = '18'").unwrap();
+    let checked = node_config::examine(&office.path("office.toml"), None, &Default::default());
+    assert!(checked.unwrap_err()[0].what.starts_with("18 reaches"));
+}

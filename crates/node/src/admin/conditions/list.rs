@@ -33,6 +33,7 @@ conditions! {
         ProcessBusy FilesShort CaptureLoses
     }
     others {
+        EmergencyNumberTaken
         SiteRecovering TrafficElsewhere NotSeenInFull OrderInForce NoBackup EngineWithoutState
         NoNextHop NoRelay MixerDown DiskShort SettingsDiffer BalancerAway WitnessAway FailoverOff
         SecretDiffers TrunkRefuses

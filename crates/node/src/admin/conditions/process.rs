@@ -77,6 +77,11 @@ fn stores(found: &mut Found, status: &StatusReply) {
 }
 
 fn carriers(found: &mut Found, status: &StatusReply) {
+    if !status.emergency_numbers_taken.is_empty() {
+        let taken = status.emergency_numbers_taken.join("; ");
+        let detail = format!("{taken}: {}.", node_config::sections::emergency::REMEDY);
+        found.alarm(C::EmergencyNumberTaken, "has an extension with an emergency number", detail);
+    }
     for trunk in status.trunks.iter().filter(|it| it.state == TrunkState::Unregistered) {
         let what = format!("is not registered at trunk {}", trunk.name);
         let why = trunk.why_unregistered();

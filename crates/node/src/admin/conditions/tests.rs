@@ -57,6 +57,12 @@ fn a_part_that_is_down_is_a_warning_and_the_last_of_its_kind_an_alarm() {
 }
 
 #[test]
+fn an_extension_with_an_emergency_number_is_an_alarm() {
+    let status = status(json!({ "emergency_numbers_taken": ["110 reaches a user"] }));
+    assert_eq!(raised(|found| found.take_from(&status)), "EmergencyNumberTaken!");
+}
+
+#[test]
 fn a_listeners_certificate_and_a_disk_warn_before_they_are_an_alarm() {
     for (days, free_mib, expected) in [
         (14, 2_048, ""),

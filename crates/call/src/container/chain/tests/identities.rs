@@ -63,3 +63,26 @@ fn an_emergency_call_is_neither_refused_nor_ended_for_a_server_that_is_away() {
     stage.sends("alice", Method::Ack);
     assert_eq!(stage.after(120), "");
 }
+
+#[test]
+fn an_emergency_call_skips_the_applications_that_have_not_asked_for_it() {
+    for (identity, skipped, first) in [
+        ("peer=trunk", &["a", "b"][..], Some("a")),
+        ("peer=trunk emergency", &["a"], Some("b")),
+        ("peer=trunk emergency", &["a", "b"], None),
+    ] {
+        let mut stage = Stage::new(&["a", "b"]);
+        stage.world.setting.skipped_in_emergency = skipped.iter().map(|it| (*it).into()).collect();
+        let mut invite = stage.world.invite();
+        invite.headers.push(HEADER.clone(), identity);
+        let sent = stage.request("alice", &invite);
+        assert_eq!(["a", "b"].into_iter().find(|name| stage.step(name).is_some()), first);
+        if first.is_none() {
+            assert!(sent.contains("INVITE>bob"), "{sent}");
+            assert!(stage.responds("bob", Method::Invite, 200).contains("200>alice"));
+            stage.sends("alice", Method::Ack);
+            stage.take_over();
+            assert!(stage.sends("alice", Method::Bye).contains("BYE>bob"));
+        }
+    }
+}

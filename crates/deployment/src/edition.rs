@@ -1,0 +1,86 @@
+//! What the key `edition` asks of a deployment beyond its file: that each host knows the edition,
+//! and that the users of the directory keep its rules.
+
+use node_config::edition::{NEWEST, Rule};
+use node_config::sections::emergency::{self, CountryNumbers};
+use node_config::sections::users::domains::Domains;
+use node_stores::directory::Store;
+use node_stores::users::account_of;
+
+use crate::Outcome;
+use crate::entries::{Kind as _, Member, State};
+use crate::install::Installed;
+
+fn edition_of(hosts: &[Installed]) -> Option<u16> {
+    hosts.iter().flat_map(|host| host.configs.values()).find_map(|config| config.edition)
+}
+
+/// An older host could not read the file, and would miss this change and every later one.
+pub(crate) fn refuse_older_hosts(store: &Store, old: &[Installed], new: &[Installed]) -> Outcome {
+    let Some(edition) = edition_of(new) else { return Ok(()) };
+    if edition_of(old) >= Some(edition) {
+        return Ok(());
+    }
+    let older = older_hosts(store, new.iter().map(|it| it.host.name.as_str()), edition)?;
+    if older.is_empty() {
+        return Ok(());
+    }
+    Err(format!(
+        "these hosts do not run a release that knows `edition = {edition}`: {}\n  remedy: upgrade \
+         them and restart their service, or leave the key out until then",
+        older.join(", ")
+    ))
+}
+
+/// A host that is away counts as it last reported, and one that has not joined does not count.
+fn older_hosts<'a>(
+    store: &Store,
+    names: impl Iterator<Item = &'a str>,
+    edition: u16,
+) -> Outcome<Vec<&'a str>> {
+    let mut older = Vec::new();
+    for name in names {
+        let state = State::get(store, name)?.unwrap_or_default();
+        if Member::get(store, name)?.is_some() && state.newest_edition < edition {
+            older.push(name);
+        }
+    }
+    Ok(older)
+}
+
+/// Fails if the file's edition refuses one of these users, who come as addresses with their rows.
+/// Without the edition, it returns a warning for each of them.
+pub(crate) fn check_users(users: &[(String, String)], hosts: &[Installed]) -> Outcome<Vec<String>> {
+    let mut configs = hosts.iter().flat_map(|host| host.configs.values());
+    let Some(config) = configs.find(|it| it.role.has_engine()) else { return Ok(Vec::new()) };
+    let numbers = CountryNumbers::of(config);
+    let domains = Domains::of(config);
+    let hidden: Vec<_> = users
+        .iter()
+        .filter_map(|(_, row)| account_of(row, &domains).ok())
+        .filter_map(|(address, account)| numbers.hidden_by_user(&address, &account))
+        .collect();
+    if config.follows(Rule::EmergencyNumbersAreReserved) && !hidden.is_empty() {
+        return Err(format!("{}\n  remedy: {}", hidden.join("\n"), emergency::REMEDY));
+    }
+    let warning = |what| format!("with `edition = {NEWEST}`, it would be a mistake that {what}");
+    Ok(hidden.iter().map(warning).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_host_is_older_until_its_service_reports_the_edition() {
+        let folder = test_support::scratch::Scratch::new("older-hosts");
+        let store = Store::open(folder.path()).unwrap();
+        for name in ["new", "old", "silent"] {
+            Member { ca: String::new(), token: String::new() }.put(&store, name).unwrap();
+        }
+        State { newest_edition: NEWEST, ..State::default() }.put(&store, "new").unwrap();
+        store.write(vec![("state/old".into(), Some(r#"{"runs":"1"}"#.into()))]).unwrap();
+        let names = ["new", "old", "silent", "invited"].into_iter();
+        assert_eq!(older_hosts(&store, names, NEWEST).unwrap(), ["old", "silent"]);
+    }
+}

@@ -1,0 +1,100 @@
+//! The key `edition`, by which a file chooses safer defaults than the first releases had.
+//!
+//! A file without it keeps its meaning, and a key that is written wins over the edition. To add a
+//! rule:
+//! 1. name it in [`Rule`] and in `RULES`, with the function that finds what it changes in a file;
+//! 2. ask [`Resolved::follows`] where the default is chosen, so that no core knows of editions;
+//! 3. give it a row in `docs/guide/upgrade.md`.
+
+use crate::Resolved;
+use crate::check::{Findings, Warning};
+use crate::sections::emergency;
+
+/// The newest edition that this release knows.
+pub const NEWEST: u16 = 2027;
+
+/// A choice that an edition makes otherwise than a file without it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Rule {
+    /// An emergency call skips each application that has not asked for it.
+    EmergencySkipsApplications,
+    /// A stranger's emergency call is challenged like any other call.
+    EmergencyNeedsKnownCaller,
+    /// No extension may have an emergency number of the country.
+    EmergencyNumbersAreReserved,
+}
+
+/// What a rule would change at one place of a file.
+pub(crate) struct Change {
+    /// The words of the key, with dots between them.
+    pub(crate) key: String,
+    /// It continues the sentence "With this edition, ...".
+    pub(crate) what: String,
+}
+
+struct Entry {
+    rule: Rule,
+    /// The first edition that has the rule.
+    since: u16,
+    /// Finds what the rule would change in a file that does not follow it.
+    changes: fn(&Resolved) -> Vec<Change>,
+}
+
+const RULES: &[Entry] = &[
+    Entry {
+        rule: Rule::EmergencySkipsApplications,
+        since: 2027,
+        changes: emergency::changes_for_applications,
+    },
+    Entry {
+        rule: Rule::EmergencyNeedsKnownCaller,
+        since: 2027,
+        changes: emergency::changes_for_strangers,
+    },
+    Entry {
+        rule: Rule::EmergencyNumbersAreReserved,
+        since: 2027,
+        changes: emergency::changes_for_extensions,
+    },
+];
+
+impl Resolved {
+    /// Whether the file's edition has this rule.
+    #[must_use]
+    pub fn follows(&self, rule: Rule) -> bool {
+        let Some(edition) = self.edition else { return false };
+        RULES.iter().any(|entry| entry.rule == rule && entry.since <= edition)
+    }
+}
+
+pub(crate) fn check(config: &Resolved, findings: &mut Findings<'_>) {
+    let Some(edition) = config.edition else { return };
+    if RULES.iter().all(|entry| entry.since != edition) {
+        let what = format!("this release knows no edition {edition}");
+        findings.mistake(&["edition"], what, &format!("write `edition = {NEWEST}`"));
+    }
+}
+
+/// What newer editions would change in this file, for `rehome check`.
+#[must_use]
+pub fn preview(config: &Resolved) -> Vec<Warning> {
+    if !config.role.has_engine() {
+        return Vec::new();
+    }
+    let file = config.source.name();
+    let lines = config.source.lines(&file);
+    let mut warnings = Vec::new();
+    for entry in RULES.iter().filter(|entry| !config.follows(entry.rule)) {
+        for Change { key, what } in (entry.changes)(config) {
+            warnings.push(Warning {
+                line: lines.of(&key.split('.').collect::<Vec<_>>()),
+                what: format!("with `edition = {}`, {what}", entry.since),
+                remedy: None,
+            });
+        }
+    }
+    warnings
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,271 @@
+//! What a file comes to for emergency calls: the numbers that follow from `country`, the extensions
+//! that are in their way, and the applications that get such calls.
+
+use std::collections::BTreeSet;
+
+use interface::EventKind;
+use telephone::Number;
+
+use super::applications::Entry;
+use super::users::Users;
+use super::users::account::Account;
+use super::users::domains::Domains;
+use crate::Resolved;
+use crate::check::Findings;
+use crate::sections::edition::{Change, Rule};
+
+/// What an operator can do about an extension that has an emergency number.
+pub const REMEDY: &str =
+    "give it another number, or list your emergency numbers in `admission.emergency`";
+
+/// The emergency numbers that `country` adds to the default ones, and where they count.
+#[derive(Clone, Debug, Default)]
+pub struct CountryNumbers {
+    numbers: Vec<String>,
+    /// The domains of the tenants that list their own numbers.
+    exempt: BTreeSet<String>,
+    are_reserved: bool,
+}
+
+impl CountryNumbers {
+    /// Those of a configuration. It has none if it lists its numbers itself.
+    pub fn of(config: &Resolved) -> Self {
+        let exempt = config.tenant.iter().filter(|tenant| tenant.emergency.is_some());
+        Self {
+            numbers: of_country(config),
+            exempt: exempt.map(|tenant| tenant.domain.clone()).collect(),
+            are_reserved: config.follows(Rule::EmergencyNumbersAreReserved),
+        }
+    }
+
+    /// The numbers, as they are dialled.
+    pub fn all(&self) -> &[String] {
+        &self.numbers
+    }
+
+    /// Says what is wrong if `alias`, an address by which `owner` is dialled, hides a number.
+    pub fn hidden_by_alias(&self, alias: &str, owner: &str) -> Option<String> {
+        let (name, domain) = alias.rsplit_once('@')?;
+        let hides = self.numbers.iter().any(|it| it == name) && !self.exempt.contains(domain);
+        hides.then(|| hidden(name, &format!("the user {owner}")))
+    }
+
+    /// Says what is wrong if the name, the login name or an extension of a user hides a number.
+    pub fn hidden_by_user(&self, address: &str, account: &Account) -> Option<String> {
+        let mut aliases = account.aliases(address).chain([address.to_owned()]);
+        aliases.find_map(|alias| self.hidden_by_alias(&alias, address))
+    }
+
+    /// Why the edition refuses this user, with the remedy.
+    pub fn refusal(&self, address: &str, account: &Account) -> Option<String> {
+        if !self.are_reserved {
+            return None;
+        }
+        Some(format!("{}: {REMEDY}", self.hidden_by_user(address, account)?))
+    }
+}
+
+fn hidden(number: &str, owner: &str) -> String {
+    format!("{number} reaches {owner}, and not the emergency service")
+}
+
+fn listed(config: &Resolved) -> Option<&Vec<String>> {
+    config.admission.as_ref()?.emergency.as_ref()
+}
+
+fn all_of_country(config: &Resolved) -> impl Iterator<Item = String> {
+    config.country.iter().flat_map(|it| telephone::emergency_numbers(it)).map(String::from)
+}
+
+/// The numbers that count beside 112 and 911, unless the file has its own list.
+pub(super) fn of_country(config: &Resolved) -> Vec<String> {
+    if listed(config).is_some() {
+        return Vec::new();
+    }
+    let usual = admission::Config::default().emergency;
+    all_of_country(config).filter(|number| !usual.contains(number)).collect()
+}
+
+/// An extension that has an emergency number of the country.
+pub struct Collision {
+    /// Where the file has the extension, with dots between the words.
+    key: String,
+    /// What is wrong.
+    pub what: String,
+}
+
+/// The collisions of menus, rooms, queues and other numbers that are no users.
+pub fn collisions_of_applications(config: &Resolved) -> Vec<Collision> {
+    let numbers = of_country(config);
+    let mut found = Vec::new();
+    let mut look = |key: &str, owner: &str, extension: &str| {
+        if let Some(number) = numbers.iter().find(|it| Number::is_same(it, extension, config.plan))
+        {
+            found.push(Collision { key: key.into(), what: hidden(number, owner) });
+        }
+    };
+    for (key, extension) in super::admission::internal_numbers(config) {
+        look(key, &format!("an entry of `{key}`"), extension);
+    }
+    for (index, tenant) in config.tenant.iter().enumerate() {
+        if tenant.emergency.is_some() {
+            continue;
+        }
+        for (key, extension) in tenant.internal_numbers() {
+            let owner = format!("a `{key}` of {}", tenant.domain);
+            look(&format!("tenant.{index}.{key}"), &owner, extension);
+        }
+    }
+    found
+}
+
+/// The collisions of all that the file itself names.
+fn collisions(config: &Resolved) -> Vec<Collision> {
+    let numbers = CountryNumbers::of(config);
+    if numbers.all().is_empty() {
+        return Vec::new();
+    }
+    let domains = Domains::of(config);
+    let mut found = collisions_of_applications(config);
+    for (index, user) in config.user.iter().enumerate() {
+        if let Ok((address, account)) = user.clone().account(&domains)
+            && let Some(what) = numbers.hidden_by_user(&address, &account)
+        {
+            found.push(Collision { key: format!("user.{index}"), what });
+        }
+    }
+    found
+}
+
+fn collisions_in_file_of_users(config: &Resolved) -> Vec<Collision> {
+    let numbers = CountryNumbers::of(config);
+    let Some(file) = config.users.as_ref().and_then(Users::own_file) else { return Vec::new() };
+    if numbers.all().is_empty() || !config.role.has_engine() {
+        return Vec::new();
+    }
+    // The check of the users tells why a file cannot be read.
+    let accounts = file.read(&Domains::of(config)).unwrap_or_default();
+    let sorted: BTreeSet<_> = accounts
+        .iter()
+        .filter_map(|(address, account)| numbers.hidden_by_user(address, account))
+        .collect();
+    sorted.into_iter().map(|what| Collision { key: "users.file".into(), what }).collect()
+}
+
+pub(crate) fn check(config: &Resolved, findings: &mut Findings<'_>) {
+    if !config.role.has_engine() {
+        return;
+    }
+    for Collision { key, what } in collisions(config) {
+        let path: Vec<_> = key.split('.').collect();
+        if config.follows(Rule::EmergencyNumbersAreReserved) {
+            findings.mistake(&path, what, REMEDY);
+        } else {
+            findings.warning(&path, &format!("{what}: {REMEDY}"));
+        }
+    }
+    warn_of_omissions(config, listed(config), &["admission", "emergency"], findings);
+    for (index, tenant) in config.tenant.iter().enumerate() {
+        let own = tenant.emergency.as_ref();
+        if own != listed(config) {
+            warn_of_omissions(config, own, &["tenant", &index.to_string(), "emergency"], findings);
+        }
+    }
+}
+
+fn warn_of_omissions(
+    config: &Resolved,
+    list: Option<&Vec<String>>,
+    path: &[&str],
+    findings: &mut Findings<'_>,
+) {
+    let Some(list) = list else { return };
+    let omitted: Vec<_> = all_of_country(config).filter(|it| !list.contains(it)).collect();
+    if !omitted.is_empty() {
+        let what = format!("`emergency` lacks numbers of the country: add {}", omitted.join(", "));
+        findings.warning(path, &what);
+    }
+}
+
+/// Finds what only `rehome check` tells, and what keeps no process from starting.
+pub(crate) fn examine(config: &Resolved, findings: &mut Findings<'_>) {
+    if config.follows(Rule::EmergencyNumbersAreReserved) {
+        for Collision { what, .. } in collisions_in_file_of_users(config) {
+            findings.flaw(&["users", "file"], what, REMEDY);
+        }
+    }
+    for entry in takers_of_calls(config) {
+        let why = if entry.common.takes_emergency_calls == Some(true) {
+            continue;
+        } else if entry.kind.deployed().is_none() {
+            "a servlet takes the place of the routes"
+        } else if !super::admission::is_configured(config) {
+            "only a file with [admission] tells them from other calls"
+        } else {
+            continue;
+        };
+        let what = format!(
+            "`{}` can swallow emergency calls, because {why}: if it handles them, say so with \
+             `takes_emergency_calls = true`",
+            entry.name
+        );
+        findings.warning(&["application", &entry.name], &what);
+    }
+}
+
+/// The operator's applications that hear a call begin.
+fn takers_of_calls(config: &Resolved) -> impl Iterator<Item = &Entry> {
+    config.installed.0.iter().filter(|entry| {
+        let hears_calls = entry.kind.deployed().is_none_or(|deployed| {
+            deployed.events.contains(&EventKind::Begin)
+                && deployed.methods.iter().any(|method| method == "INVITE")
+        });
+        hears_calls && !entry.is_retired
+    })
+}
+
+/// The names of the applications that emergency calls pass by.
+pub(crate) fn skipped_applications(config: &Resolved) -> BTreeSet<String> {
+    let by_default = !config.follows(Rule::EmergencySkipsApplications);
+    takers_of_calls(config)
+        .filter(|entry| !entry.common.takes_emergency_calls.unwrap_or(by_default))
+        .map(|entry| entry.name.clone())
+        .collect()
+}
+
+pub(crate) fn changes_for_applications(config: &Resolved) -> Vec<Change> {
+    if !super::admission::is_configured(config) {
+        return Vec::new();
+    }
+    let change = |Entry { name, .. }: &Entry| Change {
+        key: format!("application.{name}"),
+        what: format!(
+            "emergency calls would skip `{name}`, which can swallow them now; \
+             `takes_emergency_calls` in its section decides that too"
+        ),
+    };
+    takers_of_calls(config)
+        .filter(|it| it.kind.deployed().is_some() && it.common.takes_emergency_calls.is_none())
+        .map(change)
+        .collect()
+}
+
+pub(crate) fn changes_for_strangers(config: &Resolved) -> Vec<Change> {
+    let section = config.admission.clone().unwrap_or_default();
+    let tells_strangers_apart = config.users.is_some() || section.peers_only;
+    if !tells_strangers_apart || section.emergency_strangers_per_minute.is_some() {
+        return Vec::new();
+    }
+    let key = "admission.emergency_strangers_per_minute";
+    let what = format!("no stranger could make an emergency call: `{key}` would be 0");
+    vec![Change { key: key.into(), what }]
+}
+
+pub(crate) fn changes_for_extensions(config: &Resolved) -> Vec<Change> {
+    let all = collisions(config).into_iter().chain(collisions_in_file_of_users(config));
+    all.map(|it| Change { key: it.key, what: format!("it would be a mistake that {}", it.what) })
+        .collect()
+}
+
+#[cfg(test)]
+mod tests;
