@@ -6,7 +6,9 @@
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Stdio};
+
+use serde_json::Value;
 
 use crate::{install, run};
 
@@ -59,10 +61,10 @@ pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
     install::ensure(install::PACKAGE)?;
     let target = std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
     let target = root.join(target);
-    if options.program.is_none() {
-        run::cargo(root, &["build", "--profile=dist", "--locked", "-p", "rehome"], &[])?;
-    }
-    let program = options.program.clone().unwrap_or_else(|| target.join("release/rehome"));
+    let program = match &options.program {
+        Some(program) => program.clone(),
+        None => build(run::cargo_command(), root)?,
+    };
     let out = options.out.clone().unwrap_or_else(|| target.join("package"));
     let out = std::path::absolute(&out).map_err(at(&out))?;
     let tree = out.join(format!(".tree-{}", std::process::id()));
@@ -70,6 +72,18 @@ pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
     drop(fs::remove_dir_all(&tree));
     println!("{}", out.join(packed?).display());
     Ok(())
+}
+
+/// Builds the program, and returns the file that cargo names. Its folder depends on the profile
+/// and on the user's configuration of cargo, and a guess could find an older build.
+fn build(mut cargo: Command, root: &Path) -> Result<PathBuf, String> {
+    cargo.args(["build", "--profile=dist", "--locked", "-p", "rehome", "--bin", "rehome"]);
+    cargo.arg("--message-format=json-render-diagnostics");
+    cargo.current_dir(root).stderr(Stdio::inherit());
+    let printed = run::capture(cargo)?;
+    let mut messages = printed.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
+    let program = messages.find_map(|message| message["executable"].as_str().map(PathBuf::from));
+    program.ok_or_else(|| "cargo has built no program `rehome`".into())
 }
 
 /// Returns the name of the package's file.
@@ -100,7 +114,8 @@ fn pack(
     let control = format!(
         "Package: rehome\nVersion: {version}\nArchitecture: {architecture}\nMaintainer: {}\n\
          Installed-Size: {}\nDepends: adduser, {}\nRecommends: ca-certificates, tzdata\n\
-         Suggests: snmpd\nSection: comm\nPriority: optional\nDescription: {DESCRIPTION}\n",
+         Suggests: bird2, rtpengine-daemon, snmpd\nSection: comm\nPriority: optional\n\
+         Description: {DESCRIPTION}\n",
         options.maintainer,
         bytes_of(&files(tree)?).div_ceil(1024),
         libraries(&needs)?,

@@ -1,6 +1,32 @@
-//! The version of a package, and what it depends on.
+//! The program of a package, its version, and what it depends on.
 
-use super::{libraries, version};
+use std::process::Command;
+
+use super::{build, libraries, version, write};
+use crate::run;
+
+#[test]
+fn the_program_to_pack_is_the_one_that_was_just_built() {
+    let root = std::env::temp_dir().join(format!("rehome-packed-{}", std::process::id()));
+    // In a target folder that is shared with the real workspace, this build must replace nothing.
+    let mut cargo = run::cargo_command();
+    cargo.env("CARGO_TARGET_DIR", root.join("elsewhere"));
+    let package = "name = \"rehome\"\nversion = \"0.0.0\"\n";
+    let rest = "edition = '2024'\n[workspace]\n[profile.dist]\ninherits = 'release'\n";
+    for (file, text) in [
+        ("Cargo.toml", format!("[package]\n{package}{rest}").as_str()),
+        ("Cargo.lock", &format!("version = 4\n\n[[package]]\n{package}")),
+        ("build.rs", "fn main() {}"),
+        ("src/main.rs", "fn main() { print!(\"new\") }"),
+        ("target/release/rehome", "an older build"),
+    ] {
+        write(&root.join(file), text.as_bytes()).unwrap();
+    }
+    let program = build(cargo, &root).unwrap();
+    assert!(program.ends_with("dist/rehome"), "{program:?}");
+    assert_eq!(run::capture(Command::new(program)).unwrap(), "new");
+    std::fs::remove_dir_all(root).unwrap();
+}
 
 #[test]
 fn a_tag_must_name_the_version_of_the_program() {
