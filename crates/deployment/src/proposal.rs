@@ -2,7 +2,7 @@
 //! host would check it.
 
 use std::collections::BTreeSet;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
 use node_config::Config;
@@ -118,6 +118,12 @@ impl Proposal {
         }
         if domains(hosts.iter().flat_map(|it| it.configs.values())).own.is_empty() {
             all.insert("no drill can pass without [users] and [registrar]".into());
+        }
+        let addresses = || self.settings.addresses.values();
+        if addresses().any(IpAddr::is_ipv4) && addresses().any(IpAddr::is_ipv6) {
+            all.insert(
+                "hosts cannot probe each other across IPv4 and IPv6: use one of them".into(),
+            );
         }
         if hosts.iter().all(|it| it.host.site != 0) {
             all.insert("failover needs a witness: add a third host, without `site`".into());

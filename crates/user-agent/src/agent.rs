@@ -147,8 +147,9 @@ impl UserAgent {
     /// A session description, of the size that real ones have.
     pub(crate) fn session(&self, version: u32) -> Bytes {
         let (ip, port, direction) = (self.local.ip(), self.media_port, self.direction);
+        let family = if ip.is_ipv4() { "IP4" } else { "IP6" };
         format!(
-            "v=0\r\no=- {port} {version} IN IP4 {ip}\r\ns=-\r\nc=IN IP4 {ip}\r\nt=0 0\r\n\
+            "v=0\r\no=- {port} {version} IN {family} {ip}\r\ns=-\r\nc=IN {family} {ip}\r\nt=0 0\r\n\
              m=audio {port} RTP/AVP 8 101\r\na=rtpmap:101 telephone-event/8000\r\na={direction}\r\n"
         )
         .into()

@@ -1,6 +1,6 @@
 //! The two test phones of a drill, on real sockets. They say yes to every request.
 
-use std::net::{IpAddr, SocketAddr, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::time::{Duration, Instant};
 
 use sip_message::{HeaderName, Method, Request, Response, StatusCode};
@@ -11,7 +11,13 @@ use crate::{About as _, Outcome, identity};
 
 /// The phones claim a private address, so that they are served as most real ones are: on the flow
 /// of their REGISTER, and through a relay.
-const BEHIND_NAT: [u8; 4] = [192, 168, 255, 254];
+fn behind_nat(family_of: IpAddr) -> IpAddr {
+    match family_of {
+        IpAddr::V4(_) => Ipv4Addr::new(192, 168, 255, 254).into(),
+        IpAddr::V6(_) => Ipv6Addr::new(0xfdff, 0, 0, 0, 0, 0, 0, 0xfffe).into(),
+    }
+}
+
 const ANSWER_WITHIN: Duration = Duration::from_secs(6);
 const PACKET_EVERY: Duration = Duration::from_millis(20);
 
@@ -36,7 +42,10 @@ fn media_address(sdp: &[u8]) -> Option<SocketAddr> {
         str::from_utf8(sdp).ok()?.lines().rfind(|it| it.starts_with(start))?.split(' ').nth(index)
     };
     let ip: IpAddr = word("c=", 2)?.parse().ok()?;
-    Some((ip, word("m=", 1)?.parse().ok()?).into()).filter(|_| ip != IpAddr::from(BEHIND_NAT))
+    if ip == behind_nat(ip) {
+        return None;
+    }
+    Some((ip, word("m=", 1)?.parse().ok()?).into())
 }
 
 impl<'a> Phones<'a> {
@@ -48,7 +57,7 @@ impl<'a> Phones<'a> {
         };
         let phone = |name: &str| -> Outcome<Phone> {
             let ((port, sip), (media_port, rtp)) = (bind().about(ip)?, bind().about(ip)?);
-            let mut agent = UserAgent::new(name, (BEHIND_NAT, port).into(), order.edge);
+            let mut agent = UserAgent::new(name, (behind_nat(ip), port).into(), order.edge);
             (agent.seed, agent.media_port) = (format!("{:.8}", identity::random()?), media_port);
             Ok(Phone { agent, sip, rtp, relay: None })
         };

@@ -102,6 +102,7 @@ pub(super) const SIMULATED: &[(&str, &str)] = &[
 pub(super) const LONG: &[(&str, &str)] = &[
     ("deployment::moving_address_", "deployment::the_page"),
     ("deployment::hangs::", "deployment::the_page"),
+    ("deployment::ipv6::hosts", "deployment::ipv6::the_check"),
     ("deployment::dns_", "deployment::the_page"),
     ("deployment::upkeep::a_drill", "deployment::the_page"),
     ("deployment::upkeep::a_change", "deployment::the_page"),
