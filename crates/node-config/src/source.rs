@@ -17,7 +17,7 @@ use crate::sections::applications::Compiled;
 use crate::{Config, site_file};
 
 /// Bytes of a configuration file; a larger one is refused.
-pub(super) const FILE_BYTES_MAX: u64 = 1024 * 1024;
+pub const FILE_BYTES_MAX: u64 = 1024 * 1024;
 
 /// A configuration file as it was read.
 #[derive(Clone, Default)]

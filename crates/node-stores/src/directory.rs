@@ -14,7 +14,7 @@ use directory::{Entry, Log, Message, Weight};
 use node_base::clock::wall_time;
 use rusqlite::{Connection, OptionalExtension as _, Row, TransactionBehavior};
 
-pub use settings::{Contents, Settings};
+pub use settings::{Contents, PublishError, Settings};
 
 /// The name of the file.
 pub const FILE: &str = "directory.sqlite";

@@ -10,6 +10,7 @@
 //! configuration between two messages.
 
 mod dial_plan;
+mod stored;
 mod trunks;
 
 use std::collections::BTreeSet;

@@ -19,7 +19,7 @@ use crate::install::Installed;
 use crate::layout::Layout;
 use crate::link::Link;
 use crate::proposal::{self, Proposal, Trial};
-use crate::{Outcome, edition, within};
+use crate::{About as _, Outcome, edition, within};
 
 /// Checks a file as each of its hosts would.
 #[must_use]
@@ -56,7 +56,7 @@ pub fn apply(arguments: &cli::apply::Arguments, compiled: &Compiled) -> ExitCode
         let known = Proposal::in_force(&store)?;
         let mut proposal = Proposal::read(file, text, &known)?;
         keep_newer_files(&home, file, &known, &mut proposal)?;
-        propose(&home, &proposal, (!dry_run).then_some(*wait_s), compiled)
+        propose(&home, &known, &proposal, (!dry_run).then_some(*wait_s), compiled)
     });
     print(report, *json)
 }
@@ -78,23 +78,25 @@ fn keep_newer_files(home: &Home, file: &Path, known: &Proposal, new: &mut Propos
     Ok(())
 }
 
-/// Without `wait_s`, it only says what would change.
+/// Replaces `old`, unless another change comes between. Without `wait_s`,
+/// it only says what would change.
 pub(super) fn propose(
     home: &Home,
+    old: &Proposal,
     new: &Proposal,
     wait_s: Option<u64>,
     compiled: &Compiled,
 ) -> Outcome<Report> {
     let (store, trial) = (home.store_of_member()?, Trial::new()?);
-    let (old, after) = (Proposal::in_force(&store)?, trial.check(new, compiled)?);
+    let after = trial.check(new, compiled)?;
     let layout = Layout::of(&new.settings)?;
     layout.host(&home.name()?).map_err(|why| format!("{why}: remove it at another host"))?;
     refuse_harm_to_hosts(home, &store, &Layout::of(&old.settings)?, &layout)?;
     refuse_harm_to_users(&store, &after)?;
-    let before = trial.check(&old, compiled).unwrap_or_default();
+    let before = trial.check(old, compiled).unwrap_or_default();
     edition::refuse_older_hosts(&store, &before, &after)?;
     edition::check_users(&store.list(USER)?, &after)?;
-    let differences = differences((&old, &before), (new, &after));
+    let differences = differences((old, &before), (new, &after));
     let (known, mut text) = (old.warnings(&before), String::new());
     new.warnings(&after).difference(&known).for_each(|warning| eprintln!("warning: {warning}"));
     for ConfigDifference { key, before, after, needs_restart, .. } in &differences {
@@ -106,7 +108,7 @@ pub(super) fn propose(
         let json = json!({ "outcome": "dry_run", "differences": differences });
         return Ok(Report { text: text + "Nothing was changed.", json, status: 0 });
     };
-    store.publish(&new.settings, &new.contents)?;
+    store.publish(&old.settings, &new.settings, &new.contents).about(&new.name)?;
     for (name, gone) in Member::all(&store)?.iter().filter(|(it, _)| layout.host(it).is_err()) {
         store.write(vec![Retired(name.clone()).entry(&gone.token), Member::removal(name)])?;
     }

@@ -76,8 +76,9 @@ pub(super) fn restore(
             compiled,
         );
     }
-    let (mut report, count) =
-        (apply::propose(home, &proposal, Some(WAIT_S), compiled)?, users.len());
+    let old = Proposal::in_force(&home.store()?)?;
+    let mut report = apply::propose(home, &old, &proposal, Some(WAIT_S), compiled)?;
+    let count = users.len();
     home.store()?
         .write(users.into_iter().map(|(it, row)| (format!("{USER}{it}"), Some(row))).collect())?;
     report.text +=

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use node_config::sections::applications::Compiled;
-use node_stores::directory::{FILE, Store, USER};
+use node_stores::directory::{FILE, Settings, Store, USER};
 use serde_json::json;
 
 use super::office::{Office, copy_recordings};
@@ -58,7 +58,9 @@ pub(super) fn found(
     };
     let rows = office.users.into_iter().map(|(user, row)| (format!("{USER}{user}"), Some(row)));
     store.write(rows.chain([secret.entry(""), member.entry(&own.name)]).collect())?;
-    store.publish(&proposal.settings, &proposal.contents)?;
+    store
+        .publish(&Settings::default(), &proposal.settings, &proposal.contents)
+        .about(&proposal.name)?;
     let copy = |from: &Path| copy_recordings(from, &home.path("recordings")).about(from.display());
     let recordings = office.recordings.as_deref().map_or(Ok(0), copy)?;
 

@@ -1,8 +1,10 @@
 //! The entries that hold a deployment's file, and the files that it names.
 
 use std::collections::BTreeMap;
+use std::fmt;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
+use directory::{Log as _, Weight};
 use node_config::source::applied::digest;
 use serde::{Deserialize, Serialize};
 
@@ -74,17 +76,81 @@ impl Store {
         Ok(self.get(&format!("{CONTENT}{digest}"))?.is_some())
     }
 
-    /// Replaces the settings. Earlier contents stay: a change behind a cut may still name them.
-    pub fn publish(&self, settings: &Settings, contents: &Contents) -> Result<(), String> {
-        let mut changes = Vec::new();
-        for (digest, content) in contents {
-            let key = format!("{CONTENT}{digest}");
-            changes.extend(self.get(&key)?.is_none().then(|| (key, Some(content.clone()))));
+    /// Replaces the settings, if they are still `base`, from which the writer made the new ones.
+    /// Earlier contents stay: a change behind a cut may still name them.
+    pub fn publish(
+        &self,
+        base: &Settings,
+        settings: &Settings,
+        contents: &Contents,
+    ) -> Result<(), PublishError> {
+        let published = self.change(|log| {
+            let entry = log.get(SETTINGS)?.and_then(|entry| entry.value);
+            let present = entry.and_then(|json| serde_json::from_str::<Settings>(&json).ok());
+            let mut after = Vec::new();
+            if let Some(present) = present {
+                let edition = present.edition();
+                if edition != base.edition() && edition != settings.edition() {
+                    return Ok(Err(PublishError::Outdated));
+                }
+                after.push(edition);
+                after.extend(present.after.into_iter().take(HISTORY_MAX - 1));
+            }
+            for (digest, content) in contents {
+                let key = format!("{CONTENT}{digest}");
+                if log.get(&key)?.is_none_or(|entry| entry.value.is_none()) {
+                    log.write(&key, Some(content.clone()), Weight::Plain)?;
+                }
+            }
+            let json = serde_json::json!(Settings { after, ..settings.clone() }).to_string();
+            log.write(SETTINGS, Some(json), Weight::Plain).map(Ok)
+        });
+        published.map_err(PublishError::Store)?
+    }
+}
+
+/// Why new settings were not stored.
+#[derive(Debug, PartialEq, Eq)]
+pub enum PublishError {
+    /// Another change was stored after the writer had read the settings.
+    Outdated,
+    /// The directory cannot be read or written.
+    Store(String),
+}
+
+impl fmt::Display for PublishError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Outdated => f.write_str(
+                "another change was stored while this one was checked, so this one is not made\n  \
+                 remedy: look at the deployment's file as it is now, and make your change again",
+            ),
+            Self::Store(why) => f.write_str(why),
         }
-        let earlier =
-            self.settings().into_iter().flat_map(|it| [it.edition()].into_iter().chain(it.after));
-        let settings = Settings { after: earlier.take(HISTORY_MAX).collect(), ..settings.clone() };
-        changes.push((SETTINGS.into(), Some(serde_json::json!(settings).to_string())));
-        self.write(changes)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn of_two_changes_with_one_base_the_second_is_refused_whole() {
+        let folder = test_support::scratch::Scratch::new("one-base");
+        let store = Store::open(folder.path()).unwrap();
+        let [base, first, mut second] = ["base", "first", "second"]
+            .map(|text| Settings { text: text.into(), ..Settings::default() });
+        let mut contents = Contents::new();
+        store.publish(&Settings::default(), &base, &contents).unwrap();
+        store.publish(&base, &first, &contents).unwrap();
+        second.attach("password", b"secret", &mut contents);
+
+        assert_eq!(store.publish(&base, &second, &contents), Err(PublishError::Outdated));
+        assert_eq!(store.settings().unwrap().text, "first");
+        assert!(!store.has_had(&second.files["password"]).unwrap());
+
+        store.publish(&first, &second, &contents).unwrap();
+        assert_eq!(store.settings().unwrap().after, [first.edition(), base.edition()]);
+        assert_eq!(store.contents(&second).unwrap(), contents);
     }
 }

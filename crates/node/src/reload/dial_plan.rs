@@ -120,19 +120,23 @@ async fn replace(
     let Query(whose) = whose.map_err(|error| Refusal::bad(error.body_text()))?;
     let new: DialPlan = given(body)?;
     let changed = with(changer, move |changer| {
-        let file = trunks::open(changer)?;
-        trunks::may_change(changer)?;
-        let DialPlanReply { plan: old, read_only, .. } = whose.in_force(&file)?;
-        read_only.map_or(Ok(()), |why| Err(Refusal::conflict(why)))?;
-        let mut plan = file.plan_text(whose.edited(file.source.whole(), &new)?)?;
-        plan.change.changes = changes(&old, &new);
         let key = whose.tenant.as_ref().map_or("b2bua".into(), |it| format!("tenant.{it}.b2bua"));
-        trunks::carry_out(changer, (file, plan), &key.to_lowercase(), whose.preview, |home| {
-            let store = node_stores::directory::Store::open(home).map_err(Refusal::conflict)?;
-            let mut settings = store.settings().map_err(Refusal::conflict)?;
-            settings.text = whose.edited(&settings.text, &new)?;
-            store.publish(&settings, &Default::default()).map_err(Refusal::conflict)
-        })
+        let edit = trunks::Edit {
+            prefix: key.to_lowercase(),
+            preview: whose.preview,
+            plan: &|file| {
+                let DialPlanReply { plan: old, read_only, .. } = whose.in_force(file)?;
+                read_only.map_or(Ok(()), |why| Err(Refusal::conflict(why)))?;
+                let mut plan = file.plan_text(whose.edited(file.source.whole(), &new)?)?;
+                plan.change.changes = changes(&old, &new);
+                Ok(plan)
+            },
+            in_settings: &|settings, _| {
+                settings.text = whose.edited(&settings.text, &new)?;
+                Ok(())
+            },
+        };
+        trunks::carry_out(changer, &edit)
     });
     changed.await?.map(Json)
 }

@@ -12,14 +12,20 @@ use axum::Router;
 use axum::extract::rejection::{JsonRejection, QueryRejection};
 use axum::extract::{Json, Path, Query, State};
 use axum::routing::{get, put};
+use node_stores::directory::{Contents, PublishError, Settings};
 use serde::Deserialize;
 
+use super::stored::Stored;
 use super::{Changer, RESERVED_FOR, Shared, with};
 use crate::admin::Refusal;
 use file::{Plan, TrunkFile};
 
 const READ_ONLY: &str =
     "trunks and routes are changed here only when this process has `admin.token`";
+const NOT_IN_FORCE: &str =
+    "the change is stored, but not in force at this host yet: `rehome hosts` shows when it is";
+/// How often a change is checked while others come between. Then it gets 409.
+const ATTEMPTS_MAX: usize = 3;
 
 pub(super) fn routes<S>(changer: &Shared) -> Router<S> {
     Router::new()
@@ -69,11 +75,18 @@ fn is_guarded(changer: &Changer) -> bool {
     changer.running.admin.as_ref().is_some_and(|admin| admin.token.is_some())
 }
 
+/// The newest file, to be shown.
 pub(super) fn open(changer: &Changer) -> Result<TrunkFile, Refusal> {
-    match changer.running.role.has_engine() {
-        true => TrunkFile::open(&changer.running.source),
-        false => Err(Refusal::wrong_role("only an engine has trunks and routes")),
+    must_be_engine(changer)?;
+    let stored = changer.running.member.as_ref().map(|it| Stored::read(&it.home)).transpose()?;
+    TrunkFile::open(&changer.running.source, stored.as_ref())
+}
+
+fn must_be_engine(changer: &Changer) -> Result<(), Refusal> {
+    if !changer.running.role.has_engine() {
+        return Err(Refusal::wrong_role("only an engine has trunks and routes"));
     }
+    Ok(())
 }
 
 fn change(
@@ -83,10 +96,15 @@ fn change(
     how: Asked,
 ) -> Result<TrunkChange, Refusal> {
     let Query(How { preview }) = how.map_err(|error| Refusal::bad(error.body_text()))?;
-    let file = open(changer)?;
-    may_change(changer)?;
-    let (plan, key) = (file.plan(name, order)?, format!("trunk.{name}."));
-    carry_out(changer, (file, plan), &key, preview, |home| TrunkFile::publish(home, name, order))
+    let edit = Edit {
+        prefix: format!("trunk.{name}."),
+        preview,
+        plan: &|file| file.plan(name, order),
+        in_settings: &|settings, contents| {
+            TrunkFile::edit_settings(settings, contents, name, order)
+        },
+    };
+    carry_out(changer, &edit)
 }
 
 pub(super) fn may_change(changer: &Changer) -> Result<(), Refusal> {
@@ -99,18 +117,80 @@ pub(super) fn may_change(changer: &Changer) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// Makes a change of the keys that begin with `prefix`. In a deployment, `publish` does that.
-pub(super) fn carry_out(
+/// A change of the file, which can be made again on a newer text.
+pub(super) struct Edit<'a> {
+    /// The keys that it changes begin with this.
+    pub(super) prefix: String,
+    pub(super) preview: bool,
+    /// Checks it against the whole file.
+    pub(super) plan: &'a dyn Fn(&TrunkFile) -> Result<Plan, Refusal>,
+    /// Makes it in the settings of a deployment.
+    pub(super) in_settings: &'a dyn Fn(&mut Settings, &mut Contents) -> Result<(), Refusal>,
+}
+
+/// Checks a change, writes it onto the very text that was checked, and puts it in force.
+pub(super) fn carry_out(changer: &mut Changer, edit: &Edit<'_>) -> Result<TrunkChange, Refusal> {
+    must_be_engine(changer)?;
+    may_change(changer)?;
+    if let Some(home) = changer.running.member.as_ref().map(|member| member.home.clone()) {
+        return carry_out_in_directory(changer, &home, edit);
+    }
+    let file = TrunkFile::open(&changer.running.source, None)?;
+    let plan = checked(changer, &file, edit)?;
+    if edit.preview {
+        return Ok(plan.change);
+    }
+    let change = file.write(plan)?;
+    let keys = &edit.prefix;
+    tracing::info!(keys, file = change.file, "the file was changed through the admin API");
+    changer.read_again();
+    Ok(change)
+}
+
+/// The check can take seconds, so it holds no lock of the directory. It is repeated if
+/// `rehome apply` or another host has changed the settings meanwhile.
+fn carry_out_in_directory(
     changer: &mut Changer,
-    (file, mut plan): (TrunkFile, Plan),
-    prefix: &str,
-    preview: bool,
-    publish: impl FnOnce(&std::path::Path) -> Result<(), Refusal>,
+    home: &std::path::Path,
+    edit: &Edit<'_>,
 ) -> Result<TrunkChange, Refusal> {
+    for _ in 0..ATTEMPTS_MAX {
+        let stored = Stored::read(home)?;
+        // The check reads the files that the text names. But settings that the service refuses
+        // are never installed, and this change may be their repair.
+        stored.await_files(&stored.base);
+        let file = TrunkFile::open(&changer.running.source, Some(&stored))?;
+        let mut change = checked(changer, &file, edit)?.change;
+        drop(file);
+        change.file = "the directory".into();
+        if edit.preview {
+            return Ok(change);
+        }
+        let mut settings = stored.base.clone();
+        let mut contents = Contents::new();
+        (edit.in_settings)(&mut settings, &mut contents)?;
+        match stored.publish(&settings, &contents) {
+            Ok(()) => change.written = true,
+            Err(PublishError::Outdated) => continue,
+            Err(PublishError::Store(why)) => return Err(Refusal::conflict(why)),
+        }
+        if stored.await_files(&settings) {
+            changer.read_again();
+        } else {
+            change.warnings.push(NOT_IN_FORCE.into());
+        }
+        return Ok(change);
+    }
+    Err(Refusal::conflict(PublishError::Outdated.to_string()))
+}
+
+/// Plans a change, and warns of what else in the file differs from the running process.
+fn checked(changer: &Changer, file: &TrunkFile, edit: &Edit<'_>) -> Result<Plan, Refusal> {
+    let mut plan = (edit.plan)(file)?;
     changer.is_the_same_process(&plan.config).map_err(Refusal::conflict)?;
     let (differences, _) = changer.compare(&plan.config);
     let (own, others): (Vec<_>, Vec<_>) =
-        differences.iter().partition(|it| it.key == "trunk" || it.key.starts_with(prefix));
+        differences.iter().partition(|it| it.key == "trunk" || it.key.starts_with(&edit.prefix));
     if own.iter().any(|it| it.needs_restart) {
         let what = "the file has a change that needs a restart, and this one waits for that";
         plan.change.warnings.push(what.into());
@@ -121,17 +201,5 @@ pub(super) fn carry_out(
             other.key
         ));
     }
-    if let Some(member) = &changer.running.member {
-        if !preview {
-            publish(&member.home)?;
-        }
-        return Ok(TrunkChange { file: "the directory".into(), written: !preview, ..plan.change });
-    }
-    if preview {
-        return Ok(plan.change);
-    }
-    let change = file.write(plan)?;
-    tracing::info!(keys = prefix, file = change.file, "the file was changed through the admin API");
-    changer.read_again();
-    Ok(change)
+    Ok(plan)
 }

@@ -1,6 +1,8 @@
 //! The deployment of the manual's page, with real phones, a registering trunk, rtpengine and BIRD.
 
 mod hangs;
+mod changes;
+mod ipv6;
 mod machine;
 mod outage;
 mod upkeep;

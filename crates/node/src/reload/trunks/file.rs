@@ -15,14 +15,15 @@ use std::path::{Path, PathBuf};
 
 use admin_api::{KeyChange, TrunkChange, TrunkEntry, TrunkOrder};
 use node_config::secrets::Secret;
-use node_config::source::Source;
 use node_config::source::applied::Applied;
+use node_config::source::{FILE_BYTES_MAX, Source};
 use node_config::{Checked, Config, Mistake};
-use node_stores::directory::{Contents, Store};
+use node_stores::directory::{Contents, Settings};
 use serde_json::Value;
 
 use super::text::{self, Keys};
 use crate::admin::Refusal;
+use crate::reload::stored::Stored;
 
 /// With its line end, it fits what is read of a password file.
 const PASSWORD_BYTES_MAX: usize = 1_023;
@@ -53,7 +54,7 @@ pub(crate) struct Plan {
 }
 
 impl TrunkFile {
-    pub(super) fn open(running: &Source) -> Result<Self, Refusal> {
+    pub(super) fn open(running: &Source, stored: Option<&Stored>) -> Result<Self, Refusal> {
         let own = running.own.display();
         let Some(path) = running.own.canonicalize().ok().filter(|path| path.is_file()) else {
             return Err(Refusal::conflict(format!(
@@ -64,7 +65,10 @@ impl TrunkFile {
         let locked = folder.and_then(|folder| folder.lock().map(|()| folder));
         let _locked = locked.map_err(|error| Refusal::conflict(format!("{own}: {error}")))?;
         let source = running.own_again().and_then(Applied::or_own);
-        let source = source.map_err(|mistake| Refusal::conflict(mistake.to_string()))?;
+        let mut source = source.map_err(|mistake| Refusal::conflict(mistake.to_string()))?;
+        if let Some(stored) = stored {
+            source.text = Secret(stored.site_file(source.whole()));
+        }
         let trunks = source.values().and_then(text::trunks).ok_or_else(|| {
             Refusal::conflict(told(
                 &node_config::examine_running(source.clone()).err().unwrap_or_default(),
@@ -139,6 +143,12 @@ impl TrunkFile {
         (path, new_copy): (PathBuf, Option<Applied>),
         text: String,
     ) -> Result<Plan, Refusal> {
+        if text.len() as u64 > FILE_BYTES_MAX {
+            return Err(Refusal::bad(format!(
+                "the file would have more than {FILE_BYTES_MAX} bytes, and no process could read \
+                 it: remove routes or trunks first"
+            )));
+        }
         let (config, mut warnings) =
             self.check(text.clone()).map_err(|mistakes| Refusal::bad(told(&mistakes)))?;
         if !warnings.is_empty()
@@ -181,26 +191,24 @@ impl TrunkFile {
         Ok(TrunkChange { written: true, ..plan.change })
     }
 
-    /// Makes a checked change in the directory of a deployment, whose services write the files.
-    pub(super) fn publish(
-        home: &Path,
+    /// Makes a checked change in the settings of a deployment, whose services write the files.
+    pub(super) fn edit_settings(
+        settings: &mut Settings,
+        contents: &mut Contents,
         name: &str,
         order: Option<&TrunkOrder>,
     ) -> Result<(), Refusal> {
-        let store = Store::open(home).map_err(Refusal::conflict)?;
-        let (mut settings, mut contents) =
-            (store.settings().map_err(Refusal::conflict)?, Contents::new());
         let trunks = settings.text.parse().ok().and_then(text::trunks).unwrap_or_default();
         let found = trunks.iter().enumerate().find(|(_, it)| it.get("name") == Some(&name.into()));
         let mut keys = order.map(|order| order.settings.clone());
         if let Some((keys, password)) = keys.as_mut().zip(order.and_then(|it| it.password.as_ref()))
         {
             let file = format!("trunks/{name}.password");
-            settings.attach(&file, password.as_bytes(), &mut contents);
+            settings.attach(&file, password.as_bytes(), contents);
             keys.insert(PASSWORD_FILE.into(), file.into());
         }
         settings.text = edit(&settings.text, name, found, keys.as_ref())?;
-        store.publish(&settings, &contents).map_err(Refusal::conflict)
+        Ok(())
     }
 
     fn check(&self, text: String) -> Checked {

@@ -83,6 +83,15 @@ impl Machine {
         Self { name, home, host, folder, program, is_cut, service: None, _netns: netns }
     }
 
+    /// Gives a connected host the address `2001:db8:NUMBER::1`.
+    pub(super) fn add_ipv6(&self, number: u8) {
+        let own = format!("2001:db8:{number}::1/128 dev line{number}");
+        ip(&format!("route add {own}\n"));
+        netns::on(Some(&self.host), || {
+            ip(&format!("addr add {own} nodad\nroute add 2001:db8::/32 dev line{number}\n"));
+        });
+    }
+
     /// One with the address `127.0.NUMBER.1` in the network of this thread.
     pub(super) fn on_loopback(stage: &Stage, name: &'static str, number: u8) -> Self {
         let _netns = File::open("/proc/thread-self/ns/net").expect("a thread has a namespace");

@@ -15,12 +15,12 @@ use crate::harness::servers::nats::Nats;
 use crate::harness::{netns, wait_until};
 use crate::office;
 
-fn read(machine: &Machine, file: &str) -> String {
+pub(super) fn read(machine: &Machine, file: &str) -> String {
     fs::read_to_string(machine.home.join(file)).expect("a host has this file")
 }
 
 /// Asks the site process of a host.
-fn ask(
+pub(super) fn ask(
     at: &Machine,
     token: &str,
     (method, path): (&str, &str),

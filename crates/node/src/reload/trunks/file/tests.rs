@@ -48,7 +48,7 @@ impl Office {
     }
 
     fn open(&self) -> TrunkFile {
-        TrunkFile::open(&self.1).unwrap()
+        TrunkFile::open(&self.1, None).unwrap()
     }
 
     /// A null removes the trunk.
@@ -146,7 +146,7 @@ fn a_mistake_is_refused_in_the_words_of_the_check_and_changes_nothing() {
     assert_eq!((office.text(), office.files()), (text, 1));
 
     fs::write(&office.1.path, "secret = hush\n").unwrap();
-    let broken = TrunkFile::open(&office.1).err().unwrap().error;
+    let broken = TrunkFile::open(&office.1, None).err().unwrap().error;
     assert!(broken.contains("office.toml:1:") && !broken.contains("hush"), "{broken}");
 }
 
