@@ -28,4 +28,6 @@ pub struct RelayStatus {
     pub failures: u64,
     /// Sessions that it has ended by itself since it started.
     pub timeouts: u64,
+    /// Calls that have moved there and are without sound now, as far as this engine checks them.
+    pub silent_calls: u64,
 }

@@ -2,8 +2,8 @@
 //! step, which knows nothing of relays.
 //!
 //! `incoming_sdp` notes what phones say, `outgoing_sdp` has the relay rewrite what they are sent,
-//! `sessions` moves phones that are at the wrong place, and `verbs` does what applications have
-//! asked for.
+//! `sessions` moves phones that are at the wrong place, `verbs` does what applications have asked
+//! for, and `source` fills the pauses between them. `sound_check` follows each move.
 
 pub(crate) mod dtmf;
 pub(crate) mod incoming_sdp;
@@ -13,6 +13,8 @@ mod outgoing_sdp;
 pub(crate) mod profiles;
 mod refusals;
 mod sessions;
+mod sound_check;
+mod source;
 mod tapped;
 mod verbs;
 
@@ -101,6 +103,7 @@ impl Media<'_> {
     /// Gives up the orders that are late, and ends the pauses that are over.
     pub(crate) fn expire(&mut self) {
         self.give_up_late_orders();
+        self.order_sound_checks();
         let now = self.env.now;
         self.sound.without_until.take_if(|until| *until <= now);
         for phone in &mut self.sound.phones {

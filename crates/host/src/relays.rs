@@ -419,6 +419,7 @@ impl Relays {
             losses: it.losses,
             failures: it.failures,
             timeouts: it.timeouts,
+            silent_calls: 0,
         };
         self.all.iter().map(one).collect()
     }

@@ -4,6 +4,7 @@
 //! What a call wants of them is decided in `call`, and which relay lives in `host::relays`.
 
 mod ng;
+mod reception;
 pub mod relays;
 pub mod tap;
 mod tap_protocol;

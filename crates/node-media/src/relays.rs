@@ -13,18 +13,20 @@ pub mod beside;
 mod client;
 mod guard;
 mod lone;
+mod own_keys;
 mod pool;
 mod prompts;
 mod session;
+mod sound_check;
 mod speech;
 pub mod trial;
 mod watch;
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use admin_api::{PortStatus, StatusReply};
-use call::media::order::{Order, Task};
+use call::media::order::{Order, SILENCE, Task};
 use call::{Question, Replied, Whom};
 use host::relays::{COUNT_EVERY, Found, PAUSE};
 use node_base::clock::Clock;
@@ -44,8 +46,14 @@ use watch::Watch;
 
 /// The kinds of orders, and how many of each may be on their way. Callers who are waited for to
 /// press a key, and slow downloads, must not keep a new call from its session.
-const LANES: [(&str, usize); 5] =
-    [("sessions", 256), ("ends", 256), ("sounds", 64), ("taps", 256), ("digits", 4_096)];
+const LANES: [(&str, usize); 6] = [
+    ("sessions", 256),
+    ("ends", 256),
+    ("sounds", 64),
+    ("taps", 256),
+    ("digits", 4_096),
+    ("checks", 256),
+];
 /// An order is dropped after this, so that the call's repetition gets a new attempt.
 const WAIT_MAX: Duration = Duration::from_secs(30);
 
@@ -150,7 +158,10 @@ impl Media {
             Ok(order) => order,
             Err(error) => return self.log(&question, "", &Failure::Silent(error.to_string())),
         };
-        let Ok(flight) = self.lane(&order.task).admit(question.id, false) else { return };
+        if let Some(relay) = self.relays.all.iter().find(|it| it.config.name == order.relay) {
+            relay.silent_calls.note(Instant::now(), &order);
+        }
+        let Ok(flight) = self.lane(&order).admit(question.id, false) else { return };
         let media = self.clone();
         self.runtime.spawn(async move {
             let carried = tokio::time::timeout(WAIT_MAX, media.relays.carry(question.id, &order));
@@ -172,9 +183,10 @@ impl Media {
         });
     }
 
-    fn lane(&self, task: &Task) -> &Arc<InFlight> {
-        let [sessions, ends, sounds, taps, digits] = &self.lanes;
-        match task {
+    fn lane(&self, order: &Order) -> &Arc<InFlight> {
+        let [sessions, ends, sounds, taps, digits, checks] = &self.lanes;
+        match &order.task {
+            Task::Check if order.sound_check.is_some() => checks,
             Task::Offer { .. }
             | Task::Answer { .. }
             | Task::Meet { .. }
@@ -182,6 +194,7 @@ impl Media {
             | Task::Check
             | Task::Hide { .. }
             | Task::Hush => sessions,
+            Task::Play { sound, .. } if sound == SILENCE => sessions,
             Task::Play { .. } => sounds,
             Task::Delete => ends,
             Task::Record { .. }
@@ -209,6 +222,9 @@ impl Media {
     /// Adds the relays, and what became of orders.
     pub fn report(&self, status: &mut StatusReply) {
         status.relays = self.relays.health().status(self.relays.clock.now());
+        for (shown, relay) in status.relays.iter_mut().zip(&self.relays.all) {
+            shown.silent_calls = relay.silent_calls.count(Instant::now());
+        }
         status.counters.extend(self.relays.guard.counters());
         for ((name, _), lane) in LANES.into_iter().zip(&self.lanes) {
             status.ports.push(PortStatus {

@@ -90,6 +90,11 @@ impl Endpoint {
         lock(&self.state).heard.clear();
     }
 
+    /// How many packets it has heard, silent ones too.
+    pub fn packets(&self) -> usize {
+        lock(&self.state).heard.len()
+    }
+
     /// The packets with this tone, also in a mix of several.
     pub fn heard(&self, hertz: u32) -> Heard {
         let all = lock(&self.state).heard.clone();

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use call::media::order::{Done, Order, Party, Task};
+use call::media::order::{Done, Order, Party, SILENCE, Task};
 use call::{Question, QuestionId};
 use vocab::{Label, LabelKind};
 
@@ -139,6 +139,7 @@ impl Relay {
                 seat.plays_until = now + Duration::from_millis(done.ms);
             }
             Task::Delete => [at, other].iter().for_each(|at| self.seats[*at].ended_at = Some(now)),
+            Task::Play { sound, .. } if sound == SILENCE => seat.plays_until = now,
             Task::Play { sound, .. } => {
                 let Some(length) = length_of(&sound, &self.sounds, &self.stored) else {
                     return Some(Err(format!("there is no sound {sound:?}")));

@@ -51,7 +51,8 @@ message! {
         cursor: u64 = 16,
         is_routed: bool = 17,
         is_untrusted: bool = 18,
-        newer: Bytes = 19 as Rest,
+        is_holding: bool = 19,
+        newer: Bytes = 20 as Rest,
     }
 }
 
@@ -62,7 +63,15 @@ message! {
         a: u16 = 3,
         b: Option<u16> = 4,
         answer: Bytes = 5,
-        newer: Bytes = 6 as Rest,
+        silence_at: Option<Instant> = 6,
+        may_play_silence: bool = 7,
+        is_moved: bool = 8,
+        key_seed: String = 9,
+        checked_since: Option<Instant> = 10,
+        check_at: Option<Instant> = 11,
+        is_silent: bool = 12,
+        refreshes: u8 = 13,
+        newer: Bytes = 14 as Rest,
     }
 }
 
@@ -119,7 +128,7 @@ message! {
 
 choice! { impl Carries { Nothing = 0, Offer = 1, Answer = 2 } }
 choice! {
-    impl Aim { Held = 0, Check = 1, Delete = 2, Verb = 3, Digits = 4, Keep = 5, Silence = 6 }
+    impl Aim { Held = 0, Check = 1, Delete = 2, Verb = 3, Listen = 4, Keep = 5, Silence = 6 }
 }
 choice! { impl Kind { Play = 0, Collect = 1, Record = 2, Copy = 3, Join = 4 } }
 

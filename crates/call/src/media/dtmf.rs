@@ -72,7 +72,7 @@ impl Media<'_> {
 
     fn ask_for_dtmf(&mut self, doing: u32, about: (&Session, u16), back: Duration) {
         let task = Task::Digits { after: self.sound.phone(about.1).cursor, back_ms: ms(back) };
-        self.order(Aim::Digits, doing, about, task);
+        self.order(Aim::Listen, doing, about, task);
     }
 
     pub(super) fn on_dtmf(&mut self, at: usize, done: &Done) -> Option<()> {

@@ -78,6 +78,9 @@ impl Media<'_> {
                 !phone.is_routed && setting.has_users() && !setting.is_trusted(source.addr);
         }
         phone.streams = u8::try_from(sdp::streams(&said)).unwrap_or(u8::MAX);
+        if !phone.sent.is_empty() {
+            phone.is_holding = !is_offer && !Sdp(&said).takes_audio();
+        }
         if is_offer {
             phone.offer = said;
         } else {

@@ -16,6 +16,10 @@ pub use crate::state::media::Flow;
 /// that SDP, and the session is as it was.
 pub const BAD_SDP: &str = "the SDP is not acceptable: ";
 
+/// The sound that a phone is played while it has no other. To an older engine it is a tone like any
+/// other; its two parts set it apart from the pauses that applications play.
+pub const SILENCE: &str = "tone:0/20000+0/10000";
+
 /// One order.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Order {
@@ -32,12 +36,41 @@ pub struct Order {
     /// fingerprint of DTLS. It begins a new handshake only for another one (RFC 8842 §3.1).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub renews_dtls: bool,
+    /// A [`Task::Check`] also asks for [`Done::reception`]. An older engine ignores it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sound_check: Option<SoundCheck>,
     /// What is known of the phones, for a task with SDP. An older engine ignores it.
     #[serde(flatten)]
     pub ends: Ends,
     /// What a tap needs beside the task. An older engine or tap ignores it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verb: Option<Box<Verb>>,
+}
+
+/// How the check of a session's sound stands.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum SoundCheck {
+    /// The relay has just had an offer or an answer, so its SRTP may be brought in step.
+    Fresh,
+    /// The relay is only looked at.
+    Open,
+    /// The call has stayed silent, and is to be counted.
+    Silent,
+}
+
+/// What a relay receives of a party.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Reception {
+    /// No packet has come.
+    Nothing,
+    /// Packets such as RTCP have come, but no audio.
+    Quiet,
+    /// Audio comes, and cannot be decrypted.
+    Rejected,
+    /// Audio has come.
+    Heard,
 }
 
 /// How a recording or a copy is to be now.
@@ -81,6 +114,9 @@ pub struct Ends {
     /// right after the offer.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub answer: Option<(String, bool)>,
+    /// The hearer gets keys of SRTP that are derived from this secret, not those of the phone.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub key_seed: Option<String>,
 }
 
 impl Order {
@@ -172,4 +208,7 @@ pub struct Done {
     pub url: String,
     /// The server has closed the copy, or the tap had no room for the end of the recording.
     pub has_ended: bool,
+    /// What the relay receives of the parties A and B.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reception: Option<[Reception; 2]>,
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use sip_message::Host;
 
-use super::order::{BAD_SDP, Done, Ends, Order, Party, Task};
+use super::order::{BAD_SDP, Done, Ends, Order, Party, Profile, SoundCheck, Task};
 use super::{Media, SERVICE, refusals};
 use crate::io::input_output::Effect;
 use crate::io::outside::{Question, QuestionId, Replied, Whom};
@@ -22,8 +22,8 @@ impl Aim {
             Self::Held | Self::Check | Self::Delete | Self::Silence => (3, 250),
             Self::Verb => (15, 500),
             Self::Keep => (120, 1_000),
-            // It ends with its verb.
-            Self::Digits => (u32::MAX.into(), 1_000),
+            // It ends with its verb or its session.
+            Self::Listen => (u32::MAX.into(), 1_000),
         };
         (Duration::from_secs(within_s), Duration::from_millis(pause_ms))
     }
@@ -34,8 +34,13 @@ fn printed(order: &Order) -> Bytes {
 }
 
 /// An order for keys or for a pause looks back to the same moment, however late it is repeated.
+/// A check of sound that is repeated is no longer fresh.
 fn aged(body: &Bytes, age: Duration) -> Option<Bytes> {
     let mut order: Order = serde_json::from_slice(body).ok()?;
+    if order.sound_check == Some(SoundCheck::Fresh) && !age.is_zero() {
+        order.sound_check = Some(SoundCheck::Open);
+        return Some(printed(&order));
+    }
     let back_ms = if let Task::Digits { back_ms, .. } = &mut order.task {
         back_ms
     } else {
@@ -66,7 +71,11 @@ impl Media<'_> {
         let (relay, party) = (session.relay.clone(), session.party(leg));
         let renews_dtls = aim == Aim::Held && self.renews_dtls(session, leg);
         let verb = self.verb_for_tap(doing, session);
-        let body = printed(&Order { relay, session: name, party, task, renews_dtls, ends, verb });
+        let standing = session.sound_check(self.env.now);
+        let sound_check = (aim == Aim::Listen && task == Task::Check).then_some(standing);
+        let order =
+            Order { relay, session: name, party, task, renews_dtls, sound_check, ends, verb };
+        let body = printed(&order);
         let (session, since, again_at) = (session.id, None, None);
         self.sound.orders.push(Ordered { id, aim, session, doing, body, since, again_at });
     }
@@ -86,7 +95,10 @@ impl Media<'_> {
         let known = Sdp(&phone.sent).address().filter(|ip| !ip.is_unspecified()).or(hearer);
         let is_own_ipv6 = matches!(self.env.setting.edge.host, Host::Ip(IpAddr::V6(_)));
         let hears_ipv6 = Some(known.map_or(is_own_ipv6, |ip| ip.is_ipv6()));
-        Ends { is_confined: self.is_confined(speaker), hearer, hears_ipv6, answer: None }
+        let may_hear_srtp = phone.profile.is_none_or(|profile| profile == Profile::Srtp);
+        let has_own_keys = may_hear_srtp && !session.key_seed.is_empty();
+        let key_seed = has_own_keys.then(|| session.key_seed.clone());
+        Ends { is_confined: self.is_confined(speaker), hearer, hears_ipv6, answer: None, key_seed }
     }
 
     /// Carriers have media gateways apart from their SIP servers. A phone has no such reason.
@@ -135,7 +147,7 @@ impl Media<'_> {
             order.again_at = Some(now + pause);
             // An order may have waited for an earlier one, so a pause counts from its own moment.
             let doing = self.sound.doings.iter().find(|doing| doing.id == order.doing);
-            let (back, within) = match order.aim == Aim::Digits {
+            let (back, within) = match order.aim == Aim::Listen {
                 true => (Some(age), pause * 3),
                 false => (
                     doing.and_then(|it| Some(now.since(it.erase_from?))),
@@ -204,7 +216,10 @@ impl Media<'_> {
             }
             (Aim::Check, Ok(_)) => self.repeat_lasting_verbs(order.session),
             (Aim::Check, Err(_)) => drop(self.end_session(order.session)),
-            (Aim::Verb | Aim::Digits | Aim::Keep, result) => self.on_verb_done(order, result),
+            (Aim::Listen, Ok(done)) if order.is_sound_check() => {
+                self.on_sound_checked(order.session, &done);
+            }
+            (Aim::Verb | Aim::Listen | Aim::Keep, result) => self.on_verb_done(order, result),
         }
     }
 }

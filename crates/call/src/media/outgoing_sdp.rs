@@ -18,7 +18,7 @@ use crate::query::prack::is_answering;
 use crate::setting::media::Profile;
 use crate::state::client_transaction::{ClientMachine, Purpose};
 use crate::state::local::Local;
-use crate::state::media::{Aim, Carries, Held, Session};
+use crate::state::media::{Aim, Carries, Held};
 use crate::state::server_transaction::ServerMachine;
 use crate::transaction::{invite_server, server};
 
@@ -277,11 +277,8 @@ impl Media<'_> {
     }
 
     fn order_for_held(&mut self, a: u16, b: Option<u16>, task: Task) {
-        let session = self.sound.between(a, b).cloned().unwrap_or_else(|| {
-            let session = Session { id: self.sound.fresh(), a, b, ..Session::default() };
-            self.sound.sessions.push(session.clone());
-            session
-        });
+        let session =
+            self.sound.between(a, b).cloned().unwrap_or_else(|| self.add_session(a, b, &task));
         self.order(Aim::Held, 0, (&session, a), task);
     }
 
@@ -293,6 +290,7 @@ impl Media<'_> {
             session.relay = done.relay;
         }
         session.answer = if has_come { described.clone() } else { Bytes::new() };
+        self.begin_sound_check(id);
         self.release(id, Some(described));
         Some(())
     }

@@ -12,20 +12,29 @@ use sip_message::{Method, StatusCode};
 
 use super::Media;
 use super::order::Task;
-use crate::dialog::leg::LegState;
+use crate::dialog::leg::{Leg, LegState};
 use crate::io::outside::NoticeKind;
+use crate::message::sdp::reader::Sdp;
 use crate::setting::SCHEMA_SOUND;
 use crate::setting::media::Profile;
 use crate::state::media::{Aim, Kind, Session};
 
 /// How often a phone is offered its session before it is left as it is.
 const TRIES_MAX: u8 = 5;
-/// In place of the session that a phone has agreed to: it has refused what the relay has heard.
-const DISAGREED: u32 = u32::MAX;
+/// In place of the session that a phone has agreed to: it has refused what the relay has heard,
+/// or the relay rejects what it sends.
+pub(super) const DISAGREED: u32 = u32::MAX;
 
 /// 1 s, 2 s, 4 s and so on, up to about four minutes.
 fn pause(tries: u8) -> Duration {
     Duration::from_secs(1 << tries.min(8))
+}
+
+/// Whether this describes a phone that decrypts with the first key of a call for ever, as baresip
+/// 1.0 of Debian 12 does. Its partner's key serves it at least until a sequence number wraps.
+fn ignores_new_keys(described: &[u8]) -> bool {
+    let mut tools = Sdp(described).attributes("tool");
+    tools.any(|tool| tool.starts_with("baresip 0.") || tool.starts_with("baresip 1."))
 }
 
 impl Media<'_> {
@@ -66,6 +75,34 @@ impl Media<'_> {
                 && phone.profile == Some(Profile::Rtp)
         });
         must_encrypt || when == Some(Relay::Always) || when == Some(Relay::Nat) && cannot_meet
+    }
+
+    /// Adds a session, which a relay will make by the task `first`.
+    pub(super) fn add_session(&mut self, a: u16, b: Option<u16>, first: &Task) -> Session {
+        let mut session = Session { id: self.sound.fresh(), a, b, ..Session::default() };
+        let crossing = self.crossing;
+        let legs = || std::iter::once(a).chain(b).filter_map(|leg| crossing.leg(leg));
+        session.is_moved = legs().any(|leg| self.is_in_mid_call(leg));
+        if let Task::Offer { sdp, to: Profile::Srtp, .. } = first
+            && session.is_moved
+            && self.sound.phone(a).profile == Some(Profile::Srtp)
+            && !legs().any(|leg| ignores_new_keys(&leg.sdp))
+        {
+            // The offer holds the phone's key, so the site's secret alone does not give the seed.
+            let id = session.id.to_be_bytes();
+            let parts = [&b"srtp"[..], &self.env.key.0, &id, sdp.as_bytes()];
+            session.key_seed = self.env.setting.secret.call_key(&parts).to_string();
+        }
+        self.sound.sessions.push(session.clone());
+        session
+    }
+
+    /// Whether a leg is answered, and its first INVITE is over.
+    fn is_in_mid_call(&self, leg: &Leg) -> bool {
+        let local = &self.local;
+        leg.state == LegState::Confirmed
+            && local.open_invite_from(leg.id).is_none_or(|invite| !invite.is_initial)
+            && local.open_invite_to(leg.id).is_none_or(|at| local.client_txs[at].is_in_dialog)
     }
 
     /// The session that carries the sound of a leg, once its phones have agreed to it.
@@ -109,9 +146,11 @@ impl Media<'_> {
     /// It comes before the offer of another address to the phone. PJSIP sends to where the first
     /// packet after a re-INVITE came from, and behind NAT no other packet would ever reach it.
     pub(super) fn silence_lone_session(&mut self, leg: u16) -> bool {
-        let Some(id) = self.sound.between(leg, None).map(|it| it.id) else { return false };
+        let Some(session) = self.sound.between(leg, None) else { return false };
+        let id = session.id;
         let mut doings = self.sound.doings.iter().filter(|it| it.leg == Some(leg));
-        let may_sound = doings.any(|it| matches!(it.kind, Kind::Play | Kind::Join | Kind::Copy))
+        let may_sound = session.may_play_silence
+            || doings.any(|it| matches!(it.kind, Kind::Play | Kind::Join | Kind::Copy))
             || self.sound.orders.iter().any(|it| (it.aim, it.session) == (Aim::Verb, id));
         may_sound && self.end_session_for(Aim::Silence, id).is_some()
     }

@@ -23,6 +23,7 @@ impl Media<'_> {
     pub(crate) fn work_verbs(&mut self) {
         // One verb that ends lets others begin, also those that stand before it.
         loop {
+            self.match_sources();
             let before = self.sound.doings.clone();
             for doing in &before {
                 if let Some(at) = self.sound.doings.iter().position(|it| it.id == doing.id) {
@@ -211,7 +212,7 @@ impl Media<'_> {
         let Some(at) = self.sound.doings.iter().position(|it| it.id == order.doing) else { return };
         let done = match result {
             Ok(done) => done,
-            Err(why) if order.aim == Aim::Digits => {
+            Err(why) if order.aim == Aim::Listen => {
                 return self.notice(NoticeKind::Refused, format!("only keys by INFO count: {why}"));
             }
             Err(why) => return self.fail(at, &why),

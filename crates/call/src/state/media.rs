@@ -69,6 +69,8 @@ pub(crate) struct Phone {
     pub(crate) keys_at: Option<Instant>,
     /// Stands for the last key that the relay of its session has reported.
     pub(crate) cursor: u64,
+    /// It has answered a relay's offer with a hold. A hold that it has offered shows in `sent`.
+    pub(crate) is_holding: bool,
     pub(crate) newer: Bytes,
 }
 
@@ -82,6 +84,21 @@ pub(crate) struct Session {
     pub(crate) b: Option<u16>,
     /// What the relay made of an answer, until that is passed on.
     pub(crate) answer: Bytes,
+    /// When silence is ordered next for a phone that is alone.
+    pub(crate) silence_at: Option<Instant>,
+    /// Silence was ordered and not stopped. A sound has replaced it, unless that sound failed.
+    pub(crate) may_play_silence: bool,
+    /// A phone has come to it in the middle of its call.
+    pub(crate) is_moved: bool,
+    /// What its own keys of SRTP are derived from; empty if the relay passes on the phones' keys.
+    pub(crate) key_seed: String,
+    /// When the check of its sound began, and when the relay is asked next.
+    pub(crate) checked_since: Option<Instant>,
+    pub(crate) check_at: Option<Instant>,
+    /// That check has found no sound for too long.
+    pub(crate) is_silent: bool,
+    /// The re-INVITEs that the check has caused since it last found sound.
+    pub(crate) refreshes: u8,
     pub(crate) newer: Bytes,
 }
 
@@ -133,7 +150,8 @@ pub(crate) enum Aim {
     Silence,
     /// Begins a verb, or stops one.
     Verb,
-    Digits,
+    /// Asks what a phone sends: its keys for a verb, and without a verb whether it is heard.
+    Listen,
     Keep,
 }
 
@@ -190,6 +208,12 @@ pub enum Flow {
     On,
 }
 
+impl Ordered {
+    pub(crate) fn is_sound_check(&self) -> bool {
+        self.aim == Aim::Listen && self.doing == 0
+    }
+}
+
 impl Doing {
     /// Whether it is a sound that has an end.
     pub(crate) fn is_prompt(&self) -> bool {
@@ -230,6 +254,11 @@ impl Kind {
 }
 
 impl Phone {
+    /// Whether it has agreed that a relay sends it audio.
+    pub(crate) fn takes_audio(&self) -> bool {
+        !self.is_holding && sdp::reader::Sdp(&self.sent).sends_audio()
+    }
+
     /// Whether it would take the answer of a new session for the old DTLS association. A relay has
     /// one certificate, and can show it by another hash only in an offer.
     pub(crate) fn knows_usual_fingerprint(&self) -> bool {
@@ -312,7 +341,8 @@ impl MediaState {
         let orders = self.orders.iter().filter_map(|order| order.again_at);
         let phones = self.phones.iter().filter_map(|phone| phone.again_at);
         let doings = self.doings.iter().filter_map(|doing| doing.until);
-        orders.chain(phones).chain(doings).chain(self.without_until).min()
+        let sessions = self.sessions.iter().flat_map(|it| [it.silence_at, it.check_at]).flatten();
+        orders.chain(phones).chain(doings).chain(sessions).chain(self.without_until).min()
     }
 
     /// Leaves out the names and versions that a dead site may have used after this state.

@@ -22,6 +22,7 @@ fn order(relay: &str) -> Order {
         task: Task::Check,
         verb: None,
         renews_dtls: false,
+        sound_check: None,
         ends: Default::default(),
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use call::QuestionId;
 use call::media::order::Order;
 use http_body_util::Full;
 use hyper::Request;
@@ -14,10 +15,14 @@ use node_config::sections::services::HttpUrl;
 use serde_bencode::value::Value as Bencoded;
 use tokio::sync::watch::Sender;
 
+use super::sound_check::SilentCalls;
 use crate::ng::{Error, Ng};
 
 /// Bytes of a command beside its sound, at most.
 const COMMAND_MAX: usize = 256;
+/// A piece of silence that fits one packet, and how often it is played to fill 30 s.
+const SILENT_TONE: &str = "0/60";
+const SILENT_REPEATS: i64 = 500;
 
 pub(super) struct Relay {
     pub(super) config: media::Relay,
@@ -25,6 +30,7 @@ pub(super) struct Relay {
     http: Option<Connections>,
     /// Changes with each probe that has found something.
     pub(super) probes: Sender<()>,
+    pub(super) silent_calls: SilentCalls,
 }
 
 impl Relay {
@@ -35,6 +41,7 @@ impl Relay {
             ng: Ng::new(config.control),
             http: config.http.map(http).transpose()?,
             probes: Sender::new(()),
+            silent_calls: SilentCalls::default(),
         })
     }
 
@@ -51,12 +58,7 @@ impl Relay {
         // An MP3 may fit a datagram where its samples do not, and most versions play it.
         let is_too_long = self.http.is_none() && file.len() + COMMAND_MAX > crate::ng::DATAGRAM_MAX;
         let file = mp3.filter(|_| is_too_long).map_or(file, Vec::from);
-        let command = BTreeMap::from([
-            ("command", Bencoded::from("play media")),
-            ("call-id", order.session.as_str().into()),
-            ("from-tag", crate::ng::tag(order.party).into()),
-            ("blob", Bencoded::Bytes(file)),
-        ]);
+        let command = play_command(order, file);
         let message = crate::ng::encode(cookie, &command)?;
         drop(command);
         if message.len() <= crate::ng::DATAGRAM_MAX {
@@ -74,6 +76,14 @@ impl Relay {
         crate::ng::decode(&post(http, message).await.map_err(Error::Silent)?).map(|_| ms)
     }
 
+    /// Plays [`SILENCE`](call::media::order::SILENCE), without sending all its samples.
+    pub(super) async fn play_silence(&self, id: QuestionId, order: &Order) -> Result<(), Error> {
+        let piece = node_base::audio_file::tone(SILENT_TONE).map_err(Error::Refused)?;
+        let mut command = play_command(order, piece.into());
+        command.insert("repeat-times", Bencoded::Int(SILENT_REPEATS));
+        self.ng.send(&crate::ng::encode(&id.to_string(), &command)?).await.map(drop)
+    }
+
     /// How many sessions the relay has ended by itself, or at the command of its own operator.
     pub(super) async fn timeouts(&self) -> Result<u64, Error> {
         let reply = self.ng.ask(&serde_json::json!({ "command": "statistics" })).await?;
@@ -83,6 +93,15 @@ impl Relay {
         let counts = kinds.iter().map(|kind| totals[format!("{kind}sessions")].as_u64());
         counts.sum::<Option<u64>>().ok_or_else(|| Error::Refused("its statistics lack them".into()))
     }
+}
+
+fn play_command(order: &Order, file: Vec<u8>) -> BTreeMap<&'static str, Bencoded> {
+    BTreeMap::from([
+        ("command", Bencoded::from("play media")),
+        ("call-id", order.session.as_str().into()),
+        ("from-tag", crate::ng::tag(order.party).into()),
+        ("blob", Bencoded::Bytes(file)),
+    ])
 }
 
 async fn post(http: &Connections, message: Vec<u8>) -> Result<Bytes, String> {

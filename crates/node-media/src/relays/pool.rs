@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use std::sync::{Mutex, MutexGuard};
 
 use call::QuestionId;
-use call::media::order::{Done, Order, Task};
+use call::media::order::{Done, Order, SILENCE, Task};
 use host::relays::{Outcome, PAUSE, Patience, gone};
 use node_base::clock::Clock;
 use node_clients::failure::Failure;
@@ -16,6 +16,7 @@ use super::guard::{Guard, Sender};
 use super::lone;
 use super::prompts::Sounds;
 use super::session::{Said, Session, other};
+use super::sound_check;
 use crate::ng::Error;
 use crate::tap_protocol::Client;
 
@@ -111,12 +112,17 @@ impl Relays {
             Task::Answer { sdp, from } => done.sdp = session.answer(said(sdp, from)).await?,
             Task::Meet { sdp, from } => done.sdp = lone::meet(&session, said(sdp, from)).await?,
             Task::Greet { to } => done.sdp = lone::greet(&session, *to).await?,
+            Task::Check if order.sound_check.is_some() => {
+                let tap = self.taps.get(&relay.config.name);
+                done = sound_check::carry(&relay.ng, tap, order).await?;
+            }
             Task::Check => drop(session.query().await?),
             Task::Delete => {
                 // The session ends also when its tap is away.
                 let (deleted, _) = tokio::join!(session.delete(), self.at_tap(relay, order));
                 deleted?;
             }
+            Task::Play { sound, .. } if sound == SILENCE => relay.play_silence(id, order).await?,
             Task::Play { sound, is_linked } => {
                 let file = self.sounds.fetch(sound).await?;
                 done.ms = relay.play(&id.to_string(), order, file).await?;

@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 
 use super::client::Relay;
 use super::guard::{Guard, Sender, family};
+use super::own_keys::{OwnKeys, without_keys_of};
 use crate::ng::{Error, tag};
 
 /// Of the twelve suites that rtpengine offers, two do not encrypt, and all of them together make an
@@ -84,12 +85,28 @@ impl Session<'_> {
             command["direction"] =
                 json!([speaker, ends.hearer].map(|it| self.relay.config.interface(it)));
         }
-        self.describe(command, said.by, said).await
+        let Some(keys) = self.own_keys(&said) else {
+            return self.describe(command, said.by, said).await;
+        };
+        let sdp = &keys.added_to(said.sdp);
+        let relayed = self.describe(command, said.by, Said { sdp, ..said }).await?;
+        Ok(without_keys_of(said.sdp, &relayed))
     }
 
     /// Gives the answer for the party that offered.
     pub(super) async fn answer(&self, said: Said<'_>) -> Result<String, Error> {
-        self.describe(json!({ "command": "answer", "SDES": ["pad"] }), other(said.by), said).await
+        let command = json!({ "command": "answer", "SDES": ["pad"] });
+        if let Some(keys) = self.own_keys(&said) {
+            let sdp = &keys.put_into(said.sdp);
+            self.describe(command.clone(), other(said.by), Said { sdp, ..said }).await?;
+        }
+        self.describe(command, other(said.by), said).await
+    }
+
+    fn own_keys(&self, said: &Said<'_>) -> Option<OwnKeys<'_>> {
+        let seed = self.order.ends.key_seed.as_ref()?;
+        let keys = OwnKeys { seed, relay: &self.relay.config.name, speaker: said.by };
+        Sdp::of(said.sdp).has("crypto").then_some(keys)
     }
 
     async fn describe(

@@ -1,15 +1,15 @@
 //! Orders as an engine gives them, with real relays and real sound.
 
+mod moving;
 mod sessions;
 mod sounds;
 mod watching;
 
 use std::collections::BTreeSet;
-use std::time::Instant;
 
 use admin_api::RelayStatus;
 use call::QuestionId;
-use call::media::order::{BAD_SDP, Done, Ends, Party, Profile};
+use call::media::order::{BAD_SDP, Done, Ends, Party, Profile, SoundCheck};
 use node_config::fixtures::node_config;
 use test_support::rtp::Endpoint;
 use test_support::scratch::Scratch;
@@ -31,6 +31,7 @@ struct Desk {
     nudged: BTreeSet<Label>,
     /// What the next orders say of the phones.
     ends: Ends,
+    sound_check: Option<SoundCheck>,
 }
 
 impl Desk {
@@ -39,7 +40,7 @@ impl Desk {
         let (sender, events) = mpsc::channel(4_096);
         let sender = Reports::to(sender);
         let media = Media::open(&config, &sender).unwrap().unwrap();
-        Self { media, events, nudged: BTreeSet::new(), ends: Ends::default() }
+        Self { media, events, nudged: BTreeSet::new(), ends: Ends::default(), sound_check: None }
     }
 
     /// Repeats an order for `RELAY/SESSION` until it has a reply, as a call does.
@@ -52,6 +53,7 @@ impl Desk {
             task,
             verb: None,
             renews_dtls: false,
+            sound_check: self.sound_check,
             ends: self.ends.clone(),
         };
         let key = vocab::CallKey(crate::ng::cookie().as_bytes().try_into().unwrap());

@@ -23,6 +23,7 @@ use super::streams::Streams;
 use super::task::{Outcome, Report, Running, lock};
 use super::{counters, dtmf_sender, participant};
 use crate::ng::Ng;
+use crate::reception::Receiver;
 
 pub(super) struct Orders {
     pub(super) keys: Keys,
@@ -121,6 +122,9 @@ impl Orders {
                     Ok(conference.fill(room, join).outcome())
                 };
                 self.hear(&order, begin).await
+            }
+            Task::Check if order.sound_check.is_some() => {
+                Ok(Receiver { ng: &self.ng, order: &order }.mend().await?)
             }
             Task::Uncopy => {
                 self.streams.end(&order);

@@ -88,6 +88,7 @@ impl Tapped {
             task,
             verb: None,
             renews_dtls: false,
+            sound_check: None,
             ends: Default::default(),
         };
         until(&format!("{order:?}"), async || match self.client.carry(&order).await {

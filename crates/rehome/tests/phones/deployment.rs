@@ -1,7 +1,7 @@
 //! The deployment of the manual's page, with real phones, a registering trunk, rtpengine and BIRD.
 
-mod hangs;
 mod changes;
+mod hangs;
 mod ipv6;
 mod machine;
 mod outage;

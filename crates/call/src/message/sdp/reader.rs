@@ -83,6 +83,29 @@ impl<'a> Sdp<'a> {
         self.attributes(name).next().is_some()
     }
 
+    /// Whether its author sends audio (§6.7).
+    #[must_use]
+    pub fn sends_audio(self) -> bool {
+        matches!(self.audio_direction(), Some("sendrecv" | "sendonly"))
+    }
+
+    /// Whether its author wants to be sent audio (§6.7).
+    #[must_use]
+    pub fn takes_audio(self) -> bool {
+        matches!(self.audio_direction(), Some("sendrecv" | "recvonly"))
+    }
+
+    /// The first stream of audio that is not rejected.
+    #[must_use]
+    pub fn audio(self) -> Option<Self> {
+        self.streams().find(|it| it.media().is_some_and(|it| it.kind == "audio" && it.port != 0))
+    }
+
+    fn audio_direction(self) -> Option<&'static str> {
+        let mut lines = self.audio()?.lines().chain(self.with_streams(0).lines());
+        Some(lines.find_map(Line::direction).unwrap_or("sendrecv"))
+    }
+
     /// The payload type and the encoding of each `a=rtpmap` (§6.6).
     pub fn rtpmaps(self) -> impl Iterator<Item = (&'a str, &'a str)> {
         self.attributes("rtpmap").map(first_word)

@@ -54,6 +54,28 @@ async fn files_urls_recordings_and_tones_are_played_however_long() {
 }
 
 #[tokio::test]
+async fn silence_needs_no_http_and_a_prompt_replaces_it() {
+    let scratch = Scratch::new("media-silence");
+    let relay = Rtpengine::start(scratch.path(), "r");
+    let without_http = relay.section().replace("http =", "# http =");
+    let mut desk = Desk::new(&format!("{PATIENT}{without_http}"));
+    let phone = Endpoint::new(400);
+    phone.send_to(desk.meet("/s", &phone.sdp()).await.unwrap().sdp);
+    desk.play("r/s", SILENCE).await.unwrap();
+    desk.until("half a second of silence", |_| phone.packets() >= 25).await;
+    desk.play("r/s", "tone:600/400").await.unwrap();
+    phone.wait(600, 15);
+    let mut counts = Vec::new();
+    desk.until("the end of all packets", |_| {
+        counts.push(phone.packets());
+        matches!(counts[..], [.., before, _, _, now] if before == now)
+    })
+    .await;
+    assert!(phone.heard(600).packets <= 21, "the prompt is repeated as the silence was");
+    assert!(phone.packets() < 1_000, "the silence has gone on to its end");
+}
+
+#[tokio::test]
 async fn what_cannot_be_played_is_rejected_with_the_reason() {
     let scratch = Scratch::new("media-unplayed");
     let [folder, private] = ["sounds", "private.wav"].map(|name| scratch.path().join(name));

@@ -33,4 +33,8 @@ pub(super) fn print(page: &mut Page, relays: &[RelayStatus]) {
     for relay in relays {
         page.sample("relay_timeouts_total", &labels(relay), relay.timeouts);
     }
+    page.family("relay_silent_calls", "gauge", "Calls that have moved there and have no sound.");
+    for relay in relays {
+        page.sample("relay_silent_calls", &labels(relay), relay.silent_calls);
+    }
 }

@@ -133,6 +133,7 @@ fn a_pause_reaches_back_to_its_event_and_is_acknowledged_when_the_tap_has_it() {
     stage.relay("Record A", &json!({ "instance": 1 }));
     stage.tell_call("1");
     stage.after(4);
+    stage.plays_silence();
     stage.hears("a", "told", &[json!({ "type": "pause", "leg": "caller" })]);
     let verb = stage.ordered("record")["verb"].take();
     assert_eq!((&verb["flow"], &verb["erase_ms"]), (&json!("off"), &json!(4_000)));

@@ -67,6 +67,11 @@ impl Stage {
         assert!(self.text("bob").contains("m=audio 40000"));
         self.responds("bob", Method::Invite, 200);
         assert_eq!(self.relay("Answer B", &port(40_002)), "ACK>bob");
+        self.moves_alice();
+    }
+
+    #[track_caller]
+    pub(super) fn moves_alice(&mut self) {
         assert_eq!(self.relay("Offer B", &port(40_002)), "INVITE>alice");
         assert!(self.text("alice").contains("m=audio 40002"));
         let mut answer = response_to(self.last("alice", Method::Invite), "alice", 200);
@@ -82,6 +87,14 @@ pub(super) fn port(port: u16) -> Value {
          m=audio {port} RTP/AVP 0\r\n"
     );
     json!({ "relay": "r", "sdp": sdp })
+}
+
+/// The relay's answer to an offer of this direction.
+pub(super) fn answer_to(direction: &str, number: u16) -> Value {
+    let mut done = port(number);
+    let direction = direction.replace("sendonly", "recvonly");
+    done["sdp"] = format!("{}a={direction}\r\n", done["sdp"].as_str().expect("text")).into();
+    done
 }
 
 pub(super) fn gone() -> Value {

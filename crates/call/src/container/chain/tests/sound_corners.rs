@@ -7,7 +7,7 @@ use super::*;
 use crate::media::order::{BAD_SDP, Ends, Order};
 use crate::tests::{ANSWER, OFFER};
 
-fn secure(described: &str) -> String {
+pub(super) fn secure(described: &str) -> String {
     described.replace("RTP/AVP", "RTP/SAVP")
 }
 
@@ -20,7 +20,7 @@ fn in_profile(profile: &str, number: u16) -> Value {
 }
 
 impl Stage {
-    fn calling(change: impl FnOnce(&mut Request)) -> Self {
+    pub(super) fn calling(change: impl FnOnce(&mut Request)) -> Self {
         let mut stage = Self::with_relay(Relay::Always, &[]);
         let mut invite = stage.world.invite();
         change(&mut invite);
@@ -29,21 +29,21 @@ impl Stage {
     }
 
     /// Bob answers in plain RTP, and Alice gets the answer in her profile.
-    fn connects(&mut self, profile: &str) {
+    pub(super) fn connects(&mut self, profile: &str) {
         self.relay("Offer A", &port(30_000));
         self.responds("bob", Method::Invite, 200);
         self.relay("Answer B", &in_profile(profile, 30_002));
         assert_eq!(self.sends("alice", Method::Ack), "ACK>bob");
     }
 
-    fn offers(&mut self, phone: &str, method: Method, described: &str) -> String {
+    pub(super) fn offers(&mut self, phone: &str, method: Method, described: &str) -> String {
         let mut request = self.within(phone, method).expect("a dialog");
         request.headers.set(HeaderName::ContentType, "application/sdp");
         request.body = described.to_owned().into();
         self.request(phone, &request)
     }
 
-    fn loses_relay(&mut self) {
+    pub(super) fn loses_relay(&mut self) {
         self.input(Input::Nudged);
         self.relay("Check A", &gone());
         self.relay("Delete A", &gone());
@@ -338,7 +338,7 @@ fn a_seat_in_a_conference_waits_15_s_for_a_relay() {
 }
 
 impl Stage {
-    fn ordered_ends(&self) -> Ends {
+    pub(super) fn ordered_ends(&self) -> Ends {
         let sound = self.world.call.crossing.sound.as_ref().expect("sound");
         let body = &sound.orders.last().expect("an order").body;
         serde_json::from_slice::<Order>(body).expect("an order").ends
@@ -404,7 +404,10 @@ fn the_relay_is_told_who_is_no_peer_and_which_family_the_callee_has() {
     invite.body = OFFER.replace("IP4 192.0.2.1", "IP6 2001:db8::1").into();
     stage.request("alice", &invite);
     let (hearer, hears_ipv6) = (Some(address("bob").ip()), Some(false));
-    assert_eq!(stage.ordered_ends(), Ends { is_confined: true, hearer, hears_ipv6, answer: None });
+    assert_eq!(
+        stage.ordered_ends(),
+        Ends { is_confined: true, hearer, hears_ipv6, ..Ends::default() }
+    );
     stage.relay("Offer A", &port(30_000));
     stage.responds("bob", Method::Invite, 200);
     assert!(!stage.ordered_ends().is_confined);

@@ -1,0 +1,107 @@
+//! Says what each phone at a relay hears, and has the relay play silence where nothing else sends.
+//! Phones and carriers end a call that has had no RTP for 20 to 30 s.
+//!
+//! The other sources are begun by their verbs (`verbs`).
+
+use std::time::Duration;
+
+use super::Media;
+use super::order::{SILENCE, Task};
+use crate::state::media::{Aim, Doing, Kind, MediaState, Session};
+
+/// Silence waits for this long, so that it neither cuts the end of a prompt nor costs an order
+/// between two prompts.
+const SILENCE_AFTER: Duration = Duration::from_millis(200);
+/// Silence is ordered again after this, well before [`SILENCE`] ends.
+const SILENCE_ROUND: Duration = Duration::from_secs(20);
+
+/// Where the RTP comes from that a phone gets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Source {
+    /// The relay plays a sound that has an end.
+    Prompt,
+    /// The tap sends DTMF.
+    Keys,
+    /// The relay passes on what another phone says.
+    Partner,
+    /// The relay plays a sound that repeats.
+    Music,
+    /// The tap passes on a conference.
+    Room,
+    /// The tap sends what the bot of a copy says, and silence in between.
+    Copy,
+    /// The relay plays silence.
+    Silence,
+    /// The phone holds the call, and must be sent nothing (RFC 3264 §6.1).
+    Nothing,
+}
+
+impl MediaState {
+    /// What a phone of this session hears.
+    fn source(&self, leg: u16, session: &Session) -> Source {
+        let has = |kind| self.verbs(leg).any(|verb| verb.kind == kind);
+        let prompt = self.verbs(leg).find(|verb| verb.is_prompt());
+        if prompt.and_then(Doing::keys).is_some() {
+            Source::Keys
+        } else if prompt.is_some() {
+            Source::Prompt
+        } else if session.b.is_some() {
+            Source::Partner
+        } else if has(Kind::Play) {
+            Source::Music
+        } else if has(Kind::Join) {
+            Source::Room
+        } else if has(Kind::Copy) {
+            Source::Copy
+        } else if self.phones.iter().any(|phone| phone.leg == leg && phone.takes_audio()) {
+            Source::Silence
+        } else {
+            Source::Nothing
+        }
+    }
+}
+
+impl Media<'_> {
+    /// Begins, renews or stops the silence of each phone that is alone.
+    pub(super) fn match_sources(&mut self) {
+        for at in 0..self.sound.sessions.len() {
+            let session = &self.sound.sessions[at];
+            match self.sound.source(session.a, session) {
+                Source::Partner => {}
+                // The relay has one player for a phone, so a sound replaces the silence.
+                Source::Prompt | Source::Music => self.sound.sessions[at].silence_at = None,
+                Source::Keys | Source::Room | Source::Copy | Source::Nothing => {
+                    self.stop_silence(at);
+                }
+                Source::Silence => self.keep_silence(at),
+            }
+        }
+    }
+
+    fn keep_silence(&mut self, at: usize) {
+        let now = self.env.now;
+        let settled = self.settled_session(self.sound.sessions[at].a);
+        let session = &mut self.sound.sessions[at];
+        // An offer may change the codec, so silence begins anew after each one.
+        let Some(settled) = settled.filter(|settled| settled.id == session.id) else {
+            session.silence_at = None;
+            return;
+        };
+        if *session.silence_at.get_or_insert(now + SILENCE_AFTER) > now {
+            return;
+        }
+        session.silence_at = Some(now + SILENCE_ROUND);
+        session.may_play_silence = true;
+        let task = Task::Play { sound: SILENCE.into(), is_linked: false };
+        self.order(Aim::Verb, 0, (&settled, settled.a), task);
+    }
+
+    fn stop_silence(&mut self, at: usize) {
+        let session = &mut self.sound.sessions[at];
+        session.silence_at = None;
+        if std::mem::take(&mut session.may_play_silence) {
+            let session = session.clone();
+            self.order(Aim::Verb, 0, (&session, session.a), Task::Hush);
+        }
+    }
+}
