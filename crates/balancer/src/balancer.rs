@@ -665,7 +665,7 @@ impl Balancer {
                 peers,
                 report,
             } => {
-                let is_stuck = report.as_ref().is_some_and(|report| report.cannot_commit)
+                let is_stuck = report.as_ref().is_some_and(|report| report.is_stuck)
                     && self.planted != Some(Planted::StuckEngineServes);
                 let serving = serving && !(is_stuck && self.has_fitter_engine(from));
                 let pong = Pong { engine, serving, is_stuck, knows_flows, reads_verdicts };

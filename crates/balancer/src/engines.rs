@@ -47,7 +47,7 @@ struct Engine {
     id: Option<EngineId>,
     knows_flows: bool,
     reads_verdicts: bool,
-    /// The engine says that it cannot commit in some partition.
+    /// The engine says that it cannot commit in some partition, or reaches no relay.
     is_stuck: bool,
     /// It is down because its pongs have ceased, and not because its port is closed.
     is_silent: bool,

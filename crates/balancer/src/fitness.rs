@@ -154,6 +154,10 @@ pub struct Fitness {
     parted_at: Instant,
     /// When this edge last had a reason to yield.
     unfit_at: Option<Instant>,
+    /// Since when SIP for the moving address should have been arriving at this edge.
+    expects_sip_since: Instant,
+    /// When this edge last waited for that SIP in vain.
+    missed_sip_at: Option<Instant>,
     tick_at: Instant,
     refused: u64,
     outputs: VecDeque<Output>,
@@ -180,6 +184,8 @@ impl Fitness {
             apart_at: now,
             parted_at: now,
             unfit_at: None,
+            expects_sip_since: now,
+            missed_sip_at: None,
             tick_at: now,
             refused: 0,
             outputs: VecDeque::new(),
@@ -299,6 +305,10 @@ impl Fitness {
 
     fn others(&self) -> impl Iterator<Item = usize> + use<> {
         self.others_than(self.config.me)
+    }
+
+    fn witnesses(&self) -> std::ops::Range<usize> {
+        EDGES.len()..self.neighbours.len()
     }
 
     fn others_than(&self, member: usize) -> impl Iterator<Item = usize> + use<> {

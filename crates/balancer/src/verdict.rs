@@ -19,7 +19,7 @@ const LIST_MAX: usize = 64;
 const WHOLE: u8 = 1;
 const PAUSED: u8 = 2;
 const MISSES_BALANCER: u8 = 4;
-const CANNOT_COMMIT: u8 = 8;
+const STUCK: u8 = 8;
 
 /// What a balancer tells an engine with each ping.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -52,8 +52,8 @@ pub struct SiteReport {
     pub is_return_paused: bool,
     /// Another balancer of its configuration does not ping it.
     pub misses_balancer: bool,
-    /// The engine lacks replicas of a partition, so it cannot commit the records there.
-    pub cannot_commit: bool,
+    /// The engine lacks the replicas to commit in some partition, or the way to a relay.
+    pub is_stuck: bool,
     /// The sites that other balancers hear.
     pub heard_by_others: Vec<SiteId>,
     /// The fences, by [`Fence::id`], whose site has merged.
@@ -102,7 +102,7 @@ impl SiteReport {
             (u8::from(self.is_whole) * WHOLE)
                 | (u8::from(self.is_return_paused) * PAUSED)
                 | (u8::from(self.misses_balancer) * MISSES_BALANCER)
-                | (u8::from(self.cannot_commit) * CANNOT_COMMIT),
+                | (u8::from(self.is_stuck) * STUCK),
         );
         put_list(&self.heard_by_others, out, |site, out| out.put_u16(site.0));
         put_list(&self.merged, out, |id, out| out.put_u64(*id));
@@ -115,7 +115,7 @@ impl SiteReport {
             is_whole: flags & WHOLE != 0,
             is_return_paused: flags & PAUSED != 0,
             misses_balancer: flags & MISSES_BALANCER != 0,
-            cannot_commit: flags & CANNOT_COMMIT != 0,
+            is_stuck: flags & STUCK != 0,
             heard_by_others: list(&mut from, site)?,
             merged: list(&mut from, |from| from.try_get_u64().ok())?,
             returned: list(&mut from, site).unwrap_or_default(),

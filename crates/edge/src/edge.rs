@@ -97,6 +97,16 @@ impl Edge {
         self.repeats.hurry(now);
     }
 
+    /// Closes up to `count` accepted connections, because their address has moved to another edge.
+    /// Their phones would otherwise notice that only when they next send.
+    pub fn send_away(&mut self, now: Instant, count: usize) {
+        let mut ids: Vec<Connection> = self.links.ids().collect();
+        ids.retain(|id| self.links.get(*id).is_some_and(|link| link.listener.is_some()));
+        for id in ids.into_iter().take(count) {
+            self.close(now, id, Closing::Leaving);
+        }
+    }
+
     /// Whether all connections are closed after [`Input::Leave`].
     #[must_use]
     pub fn has_left(&self) -> bool {

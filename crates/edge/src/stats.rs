@@ -29,7 +29,7 @@ pub enum Closing {
     Framing,
     /// The peer does not read.
     SlowReader,
-    /// The edge ends.
+    /// The edge ends, or has given its address up.
     Leaving,
 }
 

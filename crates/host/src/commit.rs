@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use vocab::{Instant, ReplicaId};
 
-/// A view has changed within this time, even if etcd had to elect a leader first.
-const VIEW_CHANGES_WITHIN: Duration = Duration::from_secs(4);
+/// A view has mostly changed within this time. A second later, waiting callers would get 503.
+const VIEW_CHANGES_WITHIN: Duration = Duration::from_secs(2);
 
 /// How many members of a view answer, the worst first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -60,7 +60,7 @@ mod tests {
         let members = [1, 2, 3].map(ReplicaId);
         let mut gap = Gap::default();
         for (second, answering, is_stuck) in
-            [(0, 2, false), (3, 2, false), (4, 2, true), (5, 3, false), (6, 2, false), (7, 1, true)]
+            [(0, 2, false), (1, 2, false), (2, 2, true), (5, 3, false), (6, 2, false), (7, 1, true)]
         {
             let now = Instant(0) + Duration::from_secs(second);
             let reach = Reach::of(&members, |member| member.0 <= answering);

@@ -71,6 +71,8 @@ pub(crate) struct EngineSide<E> {
     /// The gate said that this site serves, and the tier can be reached.
     pub(crate) is_serving: bool,
     pub(crate) is_draining: bool,
+    /// The engine reaches no relay that works, although there is one.
+    pub(crate) lacks_relay: bool,
     /// It had an input, and not all of its outputs are taken.
     pub(crate) is_busy: bool,
     /// The other sites of the configuration.
@@ -115,6 +117,7 @@ impl<E: EngineCore> EngineSide<E> {
             balancers: edge.map(|edge| Balancers::new(now, edge)),
             is_serving: false,
             is_draining: false,
+            lacks_relay: false,
             is_busy: false,
             configured: site.peers.keys().copied().collect(),
             peers: Vec::new(),

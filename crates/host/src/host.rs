@@ -306,6 +306,13 @@ impl<E: EngineCore> Host<E> {
         self.engine.as_mut()?.balancers.as_mut()?.changed_advice(now)
     }
 
+    /// Takes [`Relays::is_stranded`](crate::relays::Relays::is_stranded), which the pongs pass on.
+    pub fn note_relays(&mut self, is_stranded: bool) {
+        if let Some(side) = &mut self.engine {
+            side.lacks_relay = is_stranded;
+        }
+    }
+
     /// Replica and gate.
     #[must_use]
     pub fn tier(&self) -> Option<&Tier> {

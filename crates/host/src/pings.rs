@@ -110,14 +110,14 @@ impl<E> EngineSide<E> {
         pending: &mut Pending,
     ) {
         let Some(balancers) = &self.balancers else { return };
-        let cannot_commit = self.uplinks.as_mut().is_some_and(|uplinks| uplinks.is_stuck(now));
+        let lacks_replicas = self.uplinks.as_mut().is_some_and(|uplinks| uplinks.is_stuck(now));
         let report = self.condition.as_ref().filter(|_| reads_reports).map(|condition| {
             let (misses_balancer, heard_by_others) = balancers.others(now, to);
             SiteReport {
                 is_whole: !self.is_refilling && !condition.evacuates,
                 is_return_paused: condition.is_return_paused,
                 misses_balancer,
-                cannot_commit,
+                is_stuck: lacks_replicas || self.lacks_relay,
                 heard_by_others,
                 merged: condition.merged.clone(),
                 returned: condition.returned.clone(),

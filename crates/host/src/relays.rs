@@ -280,8 +280,17 @@ impl Relays {
 
     /// Whether a relay is proven to fail while another one can take its calls.
     fn is_outdone(&self, relay: usize) -> bool {
-        self.all[relay].proof == RelayProof::Fails
-            && self.all.iter().any(|other| other.proof != RelayProof::Fails && !other.is_dead())
+        self.all[relay].proof == RelayProof::Fails && self.has_usable()
+    }
+
+    fn has_usable(&self) -> bool {
+        self.all.iter().any(|watched| watched.proof != RelayProof::Fails && !watched.is_dead())
+    }
+
+    /// Whether this engine reaches no relay that works, although the edges know of one.
+    #[must_use]
+    pub fn is_stranded(&self) -> bool {
+        !self.has_usable() && self.all.iter().any(|watched| watched.proof == RelayProof::Carries)
     }
 
     /// Whether an order is to hear that its relay is gone, upon which its call moves.
@@ -302,7 +311,7 @@ impl Relays {
             }
             _ => now.since(watched.since) >= HICCUP_MAX,
         };
-        must_move && self.is_given_up(now, relay)
+        must_move && watched.is_dead() && self.has_usable()
     }
 
     /// Takes a relay's count of the sessions that it has ended by itself. It does not say which

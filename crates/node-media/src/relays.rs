@@ -151,6 +151,11 @@ impl Media {
         labels
     }
 
+    /// Whether this engine reaches no relay that works, although the edges know of one.
+    pub fn is_stranded(&self) -> bool {
+        self.relays.health().is_stranded()
+    }
+
     /// Sends an order on its way, or drops it. It never waits.
     pub fn ask(self: &Arc<Self>, question: Box<Question>) {
         // An order of a later version waits for an engine that knows it.

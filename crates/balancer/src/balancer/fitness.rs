@@ -9,6 +9,9 @@ use super::{Balancer, Input};
 use crate::fitness::{Advice, EdgeUse, Fitness, RelayChoice, RelayProof, Traffic};
 use crate::{Planted, health};
 
+/// Connections that one consultation closes, so that the handshakes at the other edge are spread.
+const SENT_AWAY_AT_ONCE: usize = 500;
+
 /// What a balancer keeps from one consultation to the next.
 #[derive(Debug, Default)]
 pub(super) struct Consulted {
@@ -56,12 +59,16 @@ impl Balancer {
         if let Some(policy) = rival.and_then(|rival| rival.policy.clone()) {
             self.handle_input(now, Input::Peer(policy));
         }
+        if fitness.has_handed_over() {
+            self.edge.send_away(now, SENT_AWAY_AT_ONCE);
+        }
         self.drain_edge(now);
     }
 
     fn observe_traffic(&mut self, now: Instant) {
         let traffic = &mut self.consulted.traffic;
         traffic.reached = self.engines.sites().filter(|site| self.engines.commits(*site)).collect();
+        traffic.was_probed = self.probes > 0;
         traffic.policy = Some(self.policy.clone());
         if !traffic.serving().is_empty() {
             traffic.served_at = Some(now);

@@ -30,7 +30,7 @@ fn frames() -> Vec<EdgeFrame> {
     let (name, ours) = (Some("a.example".into()), "us.example:5060".into());
     let missed = Verdict { is_missed: true, sites: None };
     let report = SiteReport {
-        cannot_commit: false,
+        is_stuck: false,
         is_whole: true,
         is_return_paused: false,
         misses_balancer: true,

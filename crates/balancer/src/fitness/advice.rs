@@ -126,7 +126,10 @@ impl Fitness {
     }
 
     fn relay_proof(&self, edge: usize) -> RelayProof {
-        let answers = self.heard(edge).and_then(|report| report.parts.relay);
+        // A host that is cut off must not move calls to itself: its re-INVITEs would wait in the
+        // buffers of connections, and reach the phones when the other site has taken over.
+        let report = if self.seems_cut_off() { self.report(edge) } else { self.heard(edge) };
+        let answers = report.and_then(|report| report.parts.relay);
         match (self.lines[edge].state, answers) {
             (State::Down | State::Lossy, _) | (_, Some(false)) => RelayProof::Fails,
             (State::Unproven, _) | (_, None) => RelayProof::None,

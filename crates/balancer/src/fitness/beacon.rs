@@ -118,6 +118,8 @@ pub(super) struct Parts {
     pub(super) leads: bool,
     /// The edge has had no reason to yield for the time of probation.
     pub(super) is_steady: bool,
+    /// No SIP has arrived since the edge last claimed the address in vain.
+    pub(super) misses_sip: bool,
 }
 
 message! {
@@ -127,6 +129,7 @@ message! {
         bgp: Option<bool> = 3,
         leads: bool = 4,
         is_steady: bool = 5,
+        misses_sip: bool = 6,
     }
 }
 
@@ -147,6 +150,8 @@ pub(crate) struct Traffic {
     pub(crate) has_connections: bool,
     /// The routing policy, so that a fence also passes a link that is cut.
     pub(crate) policy: Option<Policy>,
+    /// The SIP probes of a witness have reached this edge at some time.
+    pub(crate) was_probed: bool,
 }
 
 message! {
@@ -158,6 +163,7 @@ message! {
         response_at: Option<Instant> = 5,
         has_connections: bool = 6,
         policy: Option<Policy> = 7,
+        was_probed: bool = 8,
     }
 }
 

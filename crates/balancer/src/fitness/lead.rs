@@ -18,6 +18,12 @@ const NO_ENGINE_FOR: Duration = Duration::from_secs(2);
 /// While the other edge is silent, SIP of this age shows that the address is here. An edge that is
 /// cut off has no such SIP by the time that it finds the other site dead.
 const HOLDS_FOR: Duration = Duration::from_millis(500);
+/// BFD and the host's service report a cut line within this time.
+const BGP_FAILS_WITHIN: Duration = Duration::from_secs(2);
+/// A witness probes the moving address each second at least, so this silence is a fault.
+const NO_SIP_FOR: Duration = Duration::from_millis(2_500);
+/// Only the address itself can show that SIP arrives again, and each try may cost such a silence.
+const NO_SIP_REMEMBERED_FOR: Duration = Duration::from_secs(600);
 
 /// What an edge's host is to tell its router.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,6 +41,8 @@ pub enum Announce {
 pub enum Shortfall {
     /// Its public line loses packets.
     Loss,
+    /// No SIP arrived while it had the address, although beacons did.
+    NoSip,
     /// Its host has no BGP session.
     NoBgp,
     /// It reaches no site that can serve.
@@ -75,6 +83,8 @@ impl Fitness {
             Some(Shortfall::NoSite)
         } else if report.parts.bgp == Some(false) {
             Some(Shortfall::NoBgp)
+        } else if report.parts.misses_sip {
+            Some(Shortfall::NoSip)
         } else if line == State::Lossy {
             Some(Shortfall::Loss)
         } else {
@@ -85,6 +95,7 @@ impl Fitness {
     pub(super) fn judge_lead(&mut self) {
         let me = self.config.me;
         let led = self.own.parts.leads;
+        self.judge_sip();
         self.own.parts.leads = match self.heard(rival_of(me)) {
             Some(rival) => self.leads_beside(rival),
             None if self.is_within(Some(self.awake_at), SILENT_AFTER) => led,
@@ -97,6 +108,32 @@ impl Fitness {
             self.unfit_at = Some(self.own.at);
         }
         self.own.parts.is_steady = !self.is_within(self.unfit_at, self.config.probation);
+    }
+
+    /// Notices a closed SIP port, or a route that ends elsewhere: the witness's beacons arrive, but
+    /// its probes of the moving address have ceased, and so has all other SIP.
+    fn judge_sip(&mut self) {
+        let now = self.own.at;
+        let me = self.config.me;
+        let is_well = |edge| self.heard(edge).is_some() && self.shortfall(edge).is_none();
+        let is_probing = |it| self.is_within(self.exchange(me, it, Path::Public), LATE_AFTER);
+        // Beside SIP from phones alone, a silence would mean nothing.
+        let expects_sip = self.config.shares_address
+            && self.own.traffic.was_probed
+            && self.own.parts.leads
+            && EDGES.into_iter().all(is_well)
+            && self.witnesses().any(is_probing);
+        if !expects_sip || self.awake_at == now {
+            self.expects_sip_since = now;
+        }
+        let own_at = self.own.traffic.sip_at;
+        let anywhere_at = own_at.max(self.rival_traffic().and_then(|rival| rival.sip_at));
+        let is_silent = !self.is_within(anywhere_at.max(Some(self.expects_sip_since)), NO_SIP_FOR);
+        if is_silent && anywhere_at > self.missed_sip_at {
+            self.missed_sip_at = Some(now);
+        }
+        self.own.parts.misses_sip = self.missed_sip_at > own_at
+            && self.is_within(self.missed_sip_at, NO_SIP_REMEMBERED_FOR);
     }
 
     /// Both edges come to opposite results from the same two reports.
@@ -142,6 +179,28 @@ impl Fitness {
             None if self.is_within(Some(self.awake_at), SILENT_AFTER) => None,
             None if self.is_within(own_at, HOLDS_FOR) => Some(me),
             Some(_) | None => None,
+        }
+    }
+
+    /// Whether this edge has given the address up, and SIP arrives at the other one.
+    pub(crate) fn has_handed_over(&self) -> bool {
+        !self.own.parts.leads
+            && !self.own.parts.is_steady
+            && self.holder() == Some(rival_of(self.config.me))
+    }
+
+    /// Whether this host has more likely lost all its paths than the other edge's host its life.
+    pub(super) fn seems_cut_off(&self) -> bool {
+        let Some(rival) = self.report(rival_of(self.config.me)) else { return false };
+        if self.others().any(|other| self.heard(other).is_some()) || self.has_outlived_rival() {
+            return false;
+        }
+        let witness_at = self.witnesses().filter_map(|it| self.report(it)).map(|it| it.at).max();
+        let has_lost_all_at_once = !lags(witness_at, Some(rival.at), SILENT_AFTER);
+        match self.own.parts.bgp {
+            Some(false) => true,
+            Some(true) => has_lost_all_at_once && self.is_within(Some(rival.at), BGP_FAILS_WITHIN),
+            None => has_lost_all_at_once,
         }
     }
 

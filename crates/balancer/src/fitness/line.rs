@@ -98,8 +98,7 @@ impl Fitness {
     fn proof(&self, edge: usize) -> Option<Instant> {
         let exchanges = self.others_than(edge).map(|it| self.exchange(edge, it, Path::Public));
         let by_beacon = exchanges.max().flatten();
-        let mut witnesses = EDGES.len()..self.neighbours.len();
-        let has_witness = witnesses.any(|witness| {
+        let has_witness = self.witnesses().any(|witness| {
             let exchanges = EDGES.map(|edge| self.exchange(edge, witness, Path::Public));
             exchanges.into_iter().any(|at| self.is_within(at, SILENT_AFTER))
         });

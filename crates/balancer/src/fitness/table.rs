@@ -86,6 +86,9 @@ impl Fitness {
             && !self.is_within(line.proven_at, CUT_AFTER);
         match line.state {
             _ if self.heard(member).is_none() => Grade::Unknown,
+            State::Fit if self.report(member).is_some_and(|it| it.parts.misses_sip) => {
+                Grade::Suspect
+            }
             State::Unproven => Grade::Unknown,
             State::Fit if !is_tied => Grade::Fit,
             State::Fit | State::Late | State::Lossy | State::Recovering { .. } => Grade::Suspect,

@@ -295,3 +295,29 @@ fn neither_a_replay_nor_a_forgery_revives_a_host() {
     assert!(hosts.cores[A].table()[B..].iter().all(|row| !row.is_heard));
     assert_eq!(hosts.cores[A].refused(), bytes.len() as u64);
 }
+
+#[test]
+fn a_host_that_loses_everybody_at_once_takes_no_call_from_the_other_relay() {
+    let mut hosts = Hosts { stopped: vec![B, W], ..Hosts::well() };
+    hosts.pass(10_000);
+    assert_eq!(hosts.relays(A)[B], RelayProof::Carries);
+    hosts.traffic[A].sip_at = Some(hosts.now);
+    hosts.pass(100);
+    assert_eq!(hosts.relays(A)[B], RelayProof::None, "a phone shows that it is not cut off");
+}
+
+#[test]
+fn an_edge_yields_when_the_probes_of_a_living_witness_cease() {
+    for (was_probed, stopped, yields) in
+        [(true, vec![], true), (false, vec![], false), (true, vec![W], false)]
+    {
+        let mut hosts = Hosts { stopped, ..Hosts::well() };
+        hosts.traffic[A].was_probed = was_probed;
+        hosts.traffic[A].sip_at = Some(hosts.now);
+        hosts.pass_calmly(3_000);
+        assert_eq!(hosts.announced() == [Announce::Last, Announce::Usual], yields);
+        hosts.traffic[B].sip_at = Some(hosts.now);
+        hosts.pass(200);
+        assert_eq!(hosts.cores[A].has_handed_over(), yields);
+    }
+}

@@ -152,3 +152,13 @@ fn a_silent_link_moves_only_the_calls_that_need_their_relay_to_act() {
     assert_eq!(relays.advise(later, &Advice::default()), [Label::new(LabelKind::Relay, "r2")]);
     assert!(relays.gives_up(later, 1, &order("r2")));
 }
+
+#[test]
+fn an_engine_that_alone_misses_the_relays_takes_no_call_off_them() {
+    let mut relays = relays(&[1]);
+    relays.note(NOW, 0, Found::Closed);
+    assert!(!relays.is_stranded());
+    relays.advise(NOW, &advice(&[RelayProof::Carries]));
+    assert!(relays.is_stranded());
+    assert!(!relays.gives_up(NOW + HICCUP_MAX, 0, &Order { task: Task::Hush, ..order("r1") }));
+}

@@ -114,6 +114,7 @@ impl FitnessShell {
     pub(crate) fn why_unready(&self) -> Option<String> {
         let why = match self.core.yields()? {
             Shortfall::Loss => "loses packets on its public line",
+            Shortfall::NoSip => "got no SIP at the moving address: check its firewall and route",
             Shortfall::NoBgp => "has no BGP session",
             Shortfall::NoSite => "reaches no site that can serve",
             Shortfall::NoLine => "has lost its public line",
@@ -154,7 +155,7 @@ impl Port {
                 Err(error) => {
                     self.has_warned = true;
                     let address = self.address;
-                    tracing::warn!(%address, %error, "no beacons pass until this port can be bound");
+                    tracing::warn!(%address, %error, "no beacons pass until this port is bound");
                 }
             }
         }

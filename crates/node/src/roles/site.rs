@@ -320,9 +320,10 @@ impl Site {
     }
 
     fn advise_relays(&mut self, now: Instant) {
-        if let Some(media) = self.engine.as_ref().and_then(|shell| shell.responders.media.as_ref())
-            && let Some(advice) = self.host.relay_advice(now)
-        {
+        let media = self.engine.as_ref().and_then(|shell| shell.responders.media.as_ref());
+        let Some(media) = media else { return };
+        self.host.note_relays(media.is_stranded());
+        if let Some(advice) = self.host.relay_advice(now) {
             give(&mut self.host, now, media.advise(&advice).into_iter().map(engine::Input::Nudge));
         }
     }

@@ -14,13 +14,16 @@ use hyper::Method;
 use node_config::sections::balancer::Balancer;
 use serde::de::DeserializeOwned;
 use tokio::sync::{mpsc, oneshot};
+use tokio::task::JoinSet;
 use vocab::SiteId;
 
 use crate::event::Event;
 
 /// Bytes of an answer.
 const ANSWER_BYTES_MAX: usize = 64 * 1024;
-/// A process answers within this, or the next one is asked.
+/// The next process is asked as well after this time, so that a silent one delays no failover.
+const ASK_NEXT_AFTER: Duration = Duration::from_millis(250);
+/// A process answers within this time, or counts as silent.
 const ANSWER_WITHIN: Duration = Duration::from_secs(3);
 
 /// The admin address of a site's gatekeeper, and what it keeps for another site.
@@ -89,19 +92,31 @@ impl Whom {
     }
 
     /// The answer of the first process that does not refuse, with its address.
-    pub(crate) async fn ask<T: DeserializeOwned>(
+    pub(crate) async fn ask<T: DeserializeOwned + Send + 'static>(
         &self,
         method: Method,
-        path: &str,
+        path: &'static str,
         body: Bytes,
     ) -> Result<(SocketAddr, T), String> {
+        let mut waiting = self.addresses.iter().copied();
+        let mut asked = JoinSet::new();
         let mut refusals = Vec::new();
-        for address in &self.addresses {
-            let (token, what) = (self.token.as_deref(), (method.clone(), path, body.clone()));
-            match tokio::time::timeout(ANSWER_WITHIN, exchange(*address, token, what)).await {
-                Ok(Ok(reply)) => return Ok((*address, reply)),
-                Ok(Err(why)) => refusals.push(format!("{address}: {why}")),
-                Err(_) => refusals.push(format!("{address}: no answer")),
+        loop {
+            if let Some(address) = waiting.next() {
+                let token = self.token.clone();
+                let what = (method.clone(), path, body.clone());
+                asked.spawn(async move {
+                    let answer = exchange(address, token.as_deref(), what);
+                    let answer = tokio::time::timeout(ANSWER_WITHIN, answer).await;
+                    (address, answer.unwrap_or_else(|_| Err("no answer".into())))
+                });
+            }
+            match tokio::time::timeout(ASK_NEXT_AFTER, asked.join_next()).await {
+                Ok(Some(Ok((address, Ok(reply))))) => return Ok((address, reply)),
+                Ok(Some(Ok((address, Err(why))))) => refusals.push(format!("{address}: {why}")),
+                Ok(Some(Err(panic))) => refusals.push(panic.to_string()),
+                Ok(None) => break,
+                Err(_still_waiting) => {}
             }
         }
         Err(refusals.join("; "))
