@@ -13,7 +13,7 @@ use super::beacon::{Report, Traffic};
 use super::line::{LATE_AFTER, State};
 use super::{EDGES, Fitness, Path, SILENT_AFTER, lags, rival_of};
 
-/// An edge that no engine has served for so long announces nothing.
+/// An edge that no engine has served for so long yields even to one that it does not hear.
 const NO_ENGINE_FOR: Duration = Duration::from_secs(2);
 /// While the other edge is silent, SIP of this age shows that the address is here. An edge that is
 /// cut off has no such SIP by the time that it finds the other site dead.
@@ -32,7 +32,7 @@ pub enum Announce {
     Usual,
     /// The moving address, with an AS path that is longer than any usual one.
     Last,
-    /// No route.
+    /// No route, because no engine has served this edge yet.
     Nothing,
 }
 
@@ -55,9 +55,14 @@ impl Fitness {
     /// What this host is to tell its router.
     #[must_use]
     pub fn announcement(&self) -> Announce {
-        if !self.is_within(self.own.traffic.engine_at, NO_ENGINE_FOR) {
+        let engine_at = self.own.traffic.engine_at;
+        // An edge that is not heard may be fitter. Of two that miss all engines, as in an overload,
+        // the one that has the address keeps it.
+        let may_be_worse =
+            !self.is_within(engine_at, NO_ENGINE_FOR) && self.rival_traffic().is_none();
+        if engine_at.is_none() {
             Announce::Nothing
-        } else if self.own.parts.leads {
+        } else if self.own.parts.leads && !may_be_worse {
             Announce::Usual
         } else {
             Announce::Last

@@ -10,6 +10,7 @@ struct Hosts {
     now: Instant,
     cores: Vec<Fitness>,
     traffic: [Traffic; 3],
+    engines_answer: bool,
     /// The members whose process does not run.
     stopped: Vec<usize>,
     /// The ways, from and to, on which nothing passes.
@@ -47,6 +48,7 @@ impl Hosts {
             now,
             cores: [A, B, W].map(|me| Fitness::new(now, config(me, 100))).into(),
             traffic: Default::default(),
+            engines_answer: true,
             stopped: Vec::new(),
             cuts: Vec::new(),
             lossy: Vec::new(),
@@ -81,8 +83,10 @@ impl Hosts {
 
     fn tick(&mut self, member: usize) {
         let now = self.now;
-        self.traffic[member].engine_at = Some(now);
-        self.traffic[member].served_at = Some(now);
+        if self.engines_answer {
+            self.traffic[member].engine_at = Some(now);
+            self.traffic[member].served_at = Some(now);
+        }
         self.cores[member].handle_input(now, Input::Relay(true));
         self.cores[member].tick(now, self.traffic[member].clone());
         while let Output::Send { path, to, bytes } = self.cores[member].poll_output() {
@@ -320,4 +324,15 @@ fn an_edge_yields_when_the_probes_of_a_living_witness_cease() {
         hosts.pass(200);
         assert_eq!(hosts.cores[A].has_handed_over(), yields);
     }
+}
+
+#[test]
+fn the_address_stays_when_both_edges_miss_all_engines() {
+    assert_eq!(Hosts::starting().announced(), [Announce::Nothing; 2]);
+    let mut hosts = Hosts { engines_answer: false, ..Hosts::well() };
+    hosts.pass(5_000);
+    assert_eq!(hosts.announced(), [Announce::Usual, Announce::Last]);
+    hosts.stopped = vec![B];
+    hosts.pass(2_000);
+    assert_eq!(hosts.announced()[A], Announce::Last);
 }
