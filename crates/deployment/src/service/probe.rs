@@ -3,11 +3,12 @@
 use std::io::{self, BufRead as _, BufReader, ErrorKind, Write as _};
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::os::unix::net::UnixStream;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use admin_api::{Announce, BgpOrder, BgpReply, BgpSession};
 use cli::ClientError;
-use serde_json::{Value, json};
+use serde_json::json;
 use supervision::{Answer, Bgp, PROBE_WITHIN, Program, Route};
 
 use crate::Outcome;
@@ -15,8 +16,12 @@ use crate::home::Home;
 use crate::install::Installed;
 use crate::layout::is_local;
 
-/// Relative to the working directory, because the path of a socket is short.
-pub(super) const BIRD_SOCKET: &str = "../bird.ctl";
+/// BIRD cannot start without making this socket, so the unit names a folder that is on no disk.
+/// The default is relative to the working directory, because the path of a socket is short.
+pub(super) fn bird_socket() -> PathBuf {
+    let folder = std::env::var_os("REHOME_RUN").unwrap_or_else(|| "..".into());
+    Path::new(&folder).join("bird.ctl")
+}
 
 #[derive(Clone)]
 pub(super) enum Probe {
@@ -107,20 +112,20 @@ impl Admin {
 
     fn ask_edge(&self, bgp: Option<Bgp>) -> Result<Answer, ClientError> {
         let session = match bgp {
-            Some(Bgp::Up) => "up",
-            Some(Bgp::Down) => "down",
-            None => "unknown",
+            Some(Bgp::Up) => BgpSession::Up,
+            Some(Bgp::Down) => BgpSession::Down,
+            None => BgpSession::Unknown,
         };
-        let order = json!({ "session": session }).to_string();
+        let order = json!(BgpOrder { session }).to_string();
         let reply = match self.client.text("PUT", "/v1/bgp", &order) {
             // The edge is of an older release if it has restarted after a downgrade.
             Err(ClientError::Refused { .. }) => return self.ask("/v1/ready"),
-            reply => serde_json::from_str::<Value>(&reply?).unwrap_or_default(),
+            reply => serde_json::from_str::<BgpReply>(&reply?).unwrap_or_default(),
         };
-        Ok(match reply["announce"].as_str() {
-            Some("usual") => Answer::Ready,
-            Some("last") => Answer::Yields,
-            _ => Answer::Unready("no engine serves".into()),
+        Ok(match reply.announce {
+            Announce::Usual => Answer::Ready,
+            Announce::Last => Answer::Yields,
+            Announce::Nothing => Answer::Unready("no engine serves".into()),
         })
     }
 }
@@ -182,7 +187,7 @@ fn connect_to_bird() -> io::Result<UnixStream> {
     let socket = socket(AddressFamily::Unix, SockType::Stream, SockFlag::SOCK_CLOEXEC, None)?;
     let stream = UnixStream::from(socket);
     stream.set_write_timeout(Some(PROBE_WITHIN))?;
-    connect(stream.as_raw_fd(), &UnixAddr::new(BIRD_SOCKET)?)?;
+    connect(stream.as_raw_fd(), &UnixAddr::new(&bird_socket())?)?;
     Ok(stream)
 }
 

@@ -16,7 +16,7 @@ use node_stores::directory::unstored::Outbox;
 use supervision::{Input, Output, Problem, Program};
 
 use super::child::Child;
-use super::probe::{self, BIRD_SOCKET, Probe};
+use super::probe::{self, Probe};
 use crate::entries::Crash;
 use crate::home::{Home, PROCESSES};
 use crate::install::{BIRD, Installed, RTPENGINE};
@@ -127,9 +127,11 @@ impl Supervisor {
             Program::Relay => command
                 .args(["rtpengine", "--foreground", "--log-stderr", "--config-file"])
                 .arg(self.home.path(RTPENGINE)),
-            Program::Bird => {
-                command.args(["bird", "-f", "-s", BIRD_SOCKET, "-c"]).arg(self.home.path(BIRD))
-            }
+            Program::Bird => command
+                .args(["bird", "-f", "-s"])
+                .arg(probe::bird_socket())
+                .arg("-c")
+                .arg(self.home.path(BIRD)),
             Program::Edge | Program::Engine | Program::Site | Program::Witness => command
                 .arg(&self.own)
                 .args(["serve", "--name", program.name(), "--config"])
