@@ -104,6 +104,11 @@ impl Disk {
         self.put(SYNC_DELAY_MS, u64::try_from(delay.as_millis()).expect("short"));
     }
 
+    /// No sync returns until the next [`Self::slow_down`].
+    pub fn hang(&self) {
+        self.put(SYNC_DELAY_MS, u64::MAX);
+    }
+
     /// The `number`th sync from now on fails, and none after it. 0: none does.
     pub fn fail_sync_in(&self, number: u64) {
         self.put(SYNC_FAIL_IN, number);

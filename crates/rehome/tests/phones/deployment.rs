@@ -5,6 +5,7 @@ mod hangs;
 mod ipv6;
 mod machine;
 mod outage;
+mod soak;
 mod upkeep;
 mod world;
 

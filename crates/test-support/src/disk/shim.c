@@ -23,7 +23,7 @@
 #include <unistd.h>
 
 struct control {
-    volatile uint64_t sync_delay_ms; /* of each sync */
+    volatile uint64_t sync_delay_ms; /* of each sync; the highest value: until it is another */
     volatile uint64_t sync_fail_in;  /* the n-th sync from now on fails, once; 0: none */
     volatile int64_t room;           /* bytes by which files may still grow; below 0: no bound */
     volatile uint64_t read_fail;     /* 1: reads fail; above: those of the file of this inode do */
@@ -106,7 +106,8 @@ static void copy_names(void) {
 static int synced_by(int (*real)(int), int fd) {
     if (!is_ours(fd)) return real(fd);
     __atomic_add_fetch(&control->syncs, 1, __ATOMIC_SEQ_CST);
-    uint64_t delay = control->sync_delay_ms;
+    uint64_t delay;
+    while ((delay = control->sync_delay_ms) == UINT64_MAX) usleep(50000);
     struct timespec time = {delay / 1000, delay % 1000 * 1000000};
     if (delay) nanosleep(&time, NULL);
     if (control->sync_fail_in && !--control->sync_fail_in) {

@@ -106,6 +106,7 @@ pub(super) const LONG: &[(&str, &str)] = &[
     ("deployment::dns_", "deployment::the_page"),
     ("deployment::upkeep::a_drill", "deployment::the_page"),
     ("deployment::upkeep::a_change", "deployment::the_page"),
+    ("deployment::soak::", "deployment::the_page"),
     ("deployment::upkeep::mistakes", "deployment::upkeep::a_call"),
     ("deployment::upkeep::the_file_grows", "deployment::upkeep::a_call"),
 ];

@@ -1,7 +1,9 @@
 //! A host of a deployment: a network namespace 10 ms from the router, so 40 ms there and back from
 //! any other host.
 
-use std::fs::File;
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::fs::{self, File};
 use std::os::fd::AsRawFd as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
@@ -34,6 +36,8 @@ pub(super) struct Machine {
     pub(super) name: &'static str,
     pub(super) home: PathBuf,
     pub(super) host: Host,
+    /// Further variables for its commands and its service.
+    pub(super) environment: BTreeMap<OsString, OsString>,
     folder: PathBuf,
     program: PathBuf,
     is_cut: Arc<AtomicBool>,
@@ -80,7 +84,18 @@ impl Machine {
         carry(inner, outer, is_cut.clone());
         let (home, folder, program) =
             (stage.path(name), stage.folder().into(), stage.program(name));
-        Self { name, home, host, folder, program, is_cut, service: None, _netns: netns }
+        let environment = BTreeMap::new();
+        Self {
+            name,
+            home,
+            host,
+            environment,
+            folder,
+            program,
+            is_cut,
+            service: None,
+            _netns: netns,
+        }
     }
 
     /// Gives a connected host the address `2001:db8:NUMBER::1`.
@@ -99,7 +114,17 @@ impl Machine {
         let (home, folder, program) =
             (stage.path(name), stage.folder().into(), stage.program(name));
         stage.write("resolv.conf", "");
-        Self { name, home, host, folder, program, is_cut: Arc::default(), service: None, _netns }
+        Self {
+            name,
+            home,
+            host,
+            environment: BTreeMap::new(),
+            folder,
+            program,
+            is_cut: Arc::default(),
+            service: None,
+            _netns,
+        }
     }
 
     fn command(&self, line: &str) -> Command {
@@ -109,7 +134,7 @@ impl Machine {
             .args(["--mount", "sh", "-c", mount])
             .arg(&self.program)
             .args(line.split_whitespace());
-        command.env("REHOME_HOME", &self.home).current_dir(&self.folder);
+        command.env("REHOME_HOME", &self.home).envs(&self.environment).current_dir(&self.folder);
         command
     }
 
@@ -127,9 +152,21 @@ impl Machine {
         netns::on(Some(&self.host), || feed(Command::new("nft").args(["-f", "-"]), &text));
     }
 
+    /// The id of the service's child that has this word in its command line.
+    pub(super) fn child(&self, word: &str) -> Option<String> {
+        let service = fs::read_to_string(self.home.join("service.pid")).expect("the service runs");
+        fs::read_dir("/proc").expect("it is mounted").flatten().find_map(|process| {
+            let status = fs::read_to_string(process.path().join("status")).ok()?;
+            let words = fs::read_to_string(process.path().join("cmdline")).ok()?;
+            let is_child = status.contains(&format!("PPid:\t{service}"));
+            let is_meant = is_child && words.split('\0').any(|it| it == word);
+            is_meant.then(|| process.file_name().to_string_lossy().into_owned())
+        })
+    }
+
     /// Signals the service and all that it runs.
     fn signal(&self, signal: &str) {
-        if let Ok(pid) = std::fs::read_to_string(self.home.join("service.pid")) {
+        if let Ok(pid) = fs::read_to_string(self.home.join("service.pid")) {
             program::run(Command::new("kill").args([signal, "--", &format!("-{}", pid.trim())]));
         }
     }
@@ -137,7 +174,7 @@ impl Machine {
     fn kill(&mut self) {
         self.signal("-KILL");
         self.service = None;
-        drop(std::fs::remove_file(self.home.join("service.pid")));
+        drop(fs::remove_file(self.home.join("service.pid")));
     }
 
     pub(super) fn suffer(&mut self, fault: Fault) {
@@ -167,7 +204,7 @@ impl Machine {
         let bind = || std::net::TcpListener::bind((self.host.ip, 7400)).is_ok();
         wait_until("its end", super::SOON, || netns::on(Some(&self.host), bind));
         let old = self.home.with_extension("old");
-        std::fs::rename(&self.home, &old).expect("the test's folder is writable");
+        fs::rename(&self.home, &old).expect("the test's folder is writable");
         old
     }
 }

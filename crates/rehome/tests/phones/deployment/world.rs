@@ -47,7 +47,7 @@ pub(super) struct World<'a> {
     pub(super) hosts: [Machine; 3],
     pub(super) recipe: Recipe,
     pub(super) stage: &'a Stage,
-    ca: PathBuf,
+    pub(super) ca: PathBuf,
     _servers: ([Script; 2], Kamailio),
 }
 
@@ -122,20 +122,26 @@ impl<'a> World<'a> {
         Self { hosts, recipe, stage, ca: files.ca_file, _servers }
     }
 
-    /// Runs the commands of the page.
+    /// The world after the commands of the page.
     pub(super) fn as_printed(stage: &'a Stage, recipe: Recipe) -> Self {
-        let (world, mut printed) = (Self::new(stage, recipe), String::new());
+        let world = Self::new(stage, recipe);
+        world.run_commands();
+        world
+    }
+
+    /// Runs the commands of the page.
+    pub(super) fn run_commands(&self) {
+        let mut printed = String::new();
         assert!(block("console").lines().count() <= 5);
         for line in block("console").lines() {
             let parts = line.strip_prefix("$ sudo rehome ").and_then(|it| it.split_once("# at "));
             let (command, name) = parts.expect("a command and its host");
             let invitation = printed.lines().find(|it| it.starts_with(&format!("  at {name}:")));
             let token = invitation.and_then(|line| line.rsplit(' ').next()).unwrap_or_default();
-            let host = world.hosts.iter().find(|it| it.name == name).expect("one of the three");
+            let host = self.hosts.iter().find(|it| it.name == name).expect("one of the three");
             printed += &host.rehome(&command.replace("TOKEN", token)).succeeded();
         }
-        stage.write("printed.log", &printed);
-        world
+        self.stage.write("printed.log", &printed);
     }
 
     /// Gives a user a new password at a host, and returns it.
