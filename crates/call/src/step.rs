@@ -66,6 +66,7 @@ impl Call {
                 let Stepper { call, env, effects, .. } = stepper;
                 if call.local.on_flow_reply(replied, env, effects).is_none()
                     && call.local.on_binding_reply(replied, env, effects).is_none()
+                    && call.local.on_inviter_reply(replied, env, effects).is_none()
                 {
                     stepper.news.push_back(News::Replied(replied.clone()));
                 }

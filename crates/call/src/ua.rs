@@ -1,6 +1,7 @@
 //! The user agent core that all roles share (RFC 3261 §8, §13 to §15): ACK, CANCEL, BYE, refreshes,
 //! PRACK, and requests that are sent once more. Nothing here asks an application.
 
+pub(crate) mod answer_recovery;
 pub(crate) mod bye_retry;
 pub(crate) mod cdr;
 pub(crate) mod ending;

@@ -45,6 +45,9 @@ impl Stepper<'_> {
         self.effects.carry_out(&outcome);
         if let Some(repeated) = repeated {
             self.effects.carry_out(&repeated);
+            if repeated.send.is_some() {
+                self.call.look_for_inviter(id, &self.env, &mut self.effects);
+            }
             if repeated.event == Some(Event::NoAck) {
                 self.on_no_ack(id, leg);
             }

@@ -6,7 +6,8 @@
 //! the same phone, or to the Contact of a peer that is not a user. If no destination turns up in
 //! time, the request fails with 480.
 //!
-//! Deliberately absent: responses. The edge finds their way by their Via (RFC 3261 §18.2.2).
+//! Deliberately absent: responses. The edge finds their way by their Via (RFC 3261 §18.2.2), and
+//! `answer_recovery` helps a 2xx to an INVITE.
 
 use std::net::SocketAddr;
 

@@ -188,8 +188,11 @@ impl Stepper<'_> {
             is_its.then_some((leg.id, dialog.fork))
         });
         match held {
-            // The state does not change: it is the same ACK for each repetition.
+            // It is the same ACK for each repetition, but the phone may have a new connection.
             Some((leg, fork)) => {
+                if let Some(source) = self.heard.filter(|source| source.connection().is_some()) {
+                    self.call.crossing.hear(leg, fork, source, None, self.env.setting);
+                }
                 if let Some(ack) = self.known().ack_within(leg, fork, cseq.number, aside(branch)) {
                     outgoing::ack(self, None, ack);
                 }

@@ -97,6 +97,30 @@ fn a_silent_connection_is_left_only_when_its_phone_has_replaced_it() {
 }
 
 #[test]
+fn the_answer_to_an_invite_follows_its_phone_to_a_new_connection() {
+    for is_reinvite in [false, true] {
+        let mut office = Office::new();
+        let bob = Phone::on_udp("bob", BOB);
+        let [mut old, mut new, mut desk] = [1, 2, 3].map(|number| Phone::on("ann", Tls, number));
+        office.register(&mut old, FIRST);
+        let mut dialog = old.dialog(OUTSIDE);
+        if is_reinvite {
+            [dialog, _] = office.call(&mut old, OUTSIDE, &bob);
+        }
+        office.send(&mut old, &mut dialog, Invite);
+        office.accept(&bob, Invite);
+        office.register(&mut desk, OTHER_PHONE);
+        office.after(2);
+        office.register(&mut new, FIRST);
+        office.after(2);
+        dialog.confirm(&office.response(&new));
+        office.send(&mut new, &mut dialog, Method::Ack);
+        office.after(40);
+        assert_eq!([office.heard(&bob), office.heard(&desk)], ["ACK", ""]);
+    }
+}
+
+#[test]
 fn a_dialog_follows_the_connection_on_which_its_peer_speaks() {
     let (mut office, mut bob) = (Office::new(), Phone::on_udp("bob", BOB));
     let [mut old, mut new] = [1, 2].map(|number| Phone::on("guest", Wss, number));
