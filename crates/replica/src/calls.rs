@@ -67,6 +67,8 @@ pub(crate) struct Calls {
     engines: BTreeSet<EngineId>,
     /// The engine that was handed a call last.
     last_engine: Option<EngineId>,
+    /// The engines that have missed a ping. Each call handed to one would wait for a whole lease.
+    overdue: Vec<EngineId>,
     tokens: u64,
     handed: Handed,
     waiters: usize,
@@ -95,6 +97,7 @@ impl Calls {
             leases: BTreeSet::new(),
             engines: BTreeSet::new(),
             last_engine: None,
+            overdue: Vec::new(),
             tokens: 0,
             handed: Handed::default(),
             waiters: 0,

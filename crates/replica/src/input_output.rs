@@ -24,6 +24,8 @@ pub enum Input {
         /// The engine.
         engine: EngineId,
     },
+    /// These engines have missed a ping. They are handed no calls while another engine is up.
+    Overdue(Vec<EngineId>),
     /// As [`Self::EngineDown`], of an engine that had fallen silent before. No call that it was
     /// given after that can be the cause.
     EngineSilent {

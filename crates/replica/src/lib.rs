@@ -159,6 +159,7 @@ impl Replica {
                 self.view.forget_deferred(engine);
                 self.partition.engine_down(engine, since);
             }
+            Input::Overdue(engines) => return self.partition.pass_over(engines),
             Input::Routed { engine, homes } => self.partition.cx_mut().note_routed(engine, &homes),
             Input::Heard { engine, homes } => self.partition.cx_mut().note_heard(engine, &homes),
             Input::Hold { until } => self.partition.cx_mut().hold(until),

@@ -48,6 +48,7 @@ impl Tier {
         match (*from, frame) {
             (Some(_), TierFrame::Ping) => {
                 self.pinged_at.insert(link, now);
+                pending.for_replica(replica::Input::Overdue(self.overdue_engines(now)));
                 pending.say(Output::Tier(LinkId::Engine(link), TierFrame::Pong))
             }
             (None, TierFrame::Replica { replica, version, name, .. })
@@ -108,6 +109,14 @@ impl Tier {
                 self.close(now, link, pending);
             }
         }
+    }
+
+    /// The kernel of a hung engine keeps its link open, so only the missing pings show the hang.
+    fn overdue_engines(&self, now: Instant) -> Vec<EngineId> {
+        let is_overdue =
+            |link: u64| self.pinged_at.get(&link).is_some_and(|at| now.since(*at) > OVERDUE_AFTER);
+        let overdue = self.engine_links.iter().filter(|(_, link)| is_overdue(**link));
+        overdue.map(|(engine, _)| *engine).collect()
     }
 
     fn admit_engine(

@@ -139,11 +139,17 @@ impl Calls {
         self.handed
     }
 
+    pub(crate) fn pass_over(&mut self, engines: Vec<EngineId>) {
+        self.overdue = engines;
+    }
+
     /// The engine whose turn it is.
     pub(crate) fn next_engine(&mut self) -> Option<EngineId> {
         let after = self.last_engine.map_or(Bound::Unbounded, Bound::Excluded);
-        let next = self.engines.range((after, Bound::Unbounded)).next();
-        let engine = next.or_else(|| self.engines.first()).copied();
+        let mut in_turn =
+            self.engines.range((after, Bound::Unbounded)).chain(&self.engines).copied();
+        let timely = in_turn.clone().find(|engine| !self.overdue.contains(engine));
+        let engine = timely.or_else(|| in_turn.next());
         self.last_engine = engine;
         engine
     }
