@@ -1,12 +1,14 @@
 //! The world `hosts` on the command line: lists of scenarios, drawn ones, and one again.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-use sim::mixed::Report;
 use sim::mixed::hosts::{BadName, Bug, Excuse, List, Scenario, run};
+use sim::mixed::{Complaint, Report};
 
+use crate::known::{KnownFaults, has_all};
 use crate::sweep::{bounds_excuses, run_all};
 use crate::{Cli, SEEDS, fresh};
 
@@ -21,6 +23,35 @@ struct Sums {
     report: Report,
     runs: u64,
     violations: u64,
+    /// How many runs have shown each known fault.
+    known: BTreeMap<String, u64>,
+}
+
+impl Sums {
+    /// Counts the known faults among the complaints of a run, and describes the first other one.
+    fn sift(
+        &mut self,
+        (scenario, seed): &Trial,
+        complaints: &[Complaint],
+        known: Option<&KnownFaults>,
+    ) -> Option<String> {
+        let name = scenario.to_string();
+        let mut causes = BTreeSet::new();
+        let mut others = Vec::new();
+        for complaint in complaints {
+            if let Some(cause) = known.and_then(|known| known.cause(&name, &complaint.to_string()))
+            {
+                causes.insert(cause);
+            } else {
+                others.push(complaint);
+            }
+        }
+        for cause in causes {
+            println!("{name}, seed {seed}: KNOWN FAULT: {cause}");
+            *self.known.entry(cause.to_owned()).or_default() += 1;
+        }
+        others.first().map(|first| format!("(1 of {}) {first}", others.len()))
+    }
 }
 
 /// Does what the command line says, and tells whether all was well.
@@ -48,8 +79,7 @@ pub(crate) fn play(cli: &Cli) -> bool {
         }
     };
     let only = cli.only.as_deref().unwrap_or_default();
-    let is_meant =
-        |(scenario, _): &Trial| only.split(' ').all(|word| scenario.to_string().contains(word));
+    let is_meant = |(scenario, _): &Trial| has_all(&scenario.to_string(), only);
     let chosen: Vec<Trial> = all.into_iter().filter(is_meant).step_by(cli.every.get()).collect();
     match &chosen[..] {
         [] => {
@@ -61,7 +91,7 @@ pub(crate) fn play(cli: &Cli) -> bool {
         [trial] if cli.replay.is_some() => {
             replay(trial, bug, cli.inputs.clone().unwrap_or_default())
         }
-        _ => search(&chosen, from, bug, cli.excused_max),
+        _ => search(&chosen, from, bug, cli),
     }
 }
 
@@ -96,18 +126,18 @@ fn replay((scenario, seed): &Trial, bug: Option<Bug>, inputs: Range<Duration>) -
     outcome.complaints.is_empty()
 }
 
-fn search(trials: &[Trial], from: u64, bug: Option<Bug>, excused_max: Option<u64>) -> bool {
+fn search(trials: &[Trial], from: u64, bug: Option<Bug>, cli: &Cli) -> bool {
     let started = Instant::now();
     let sums = Mutex::new(Sums::default());
     run_all(0..trials.len() as u64, |index| {
-        let (scenario, seed) = &trials[index as usize];
+        let trial = &trials[index as usize];
+        let (scenario, seed) = trial;
         let outcome = std::panic::catch_unwind(|| run(scenario, *seed, bug, None));
         let mut sums = sums.lock().expect("nothing panics while this is held");
         let violation = match outcome {
             Ok(outcome) => {
                 sums.report += outcome.report;
-                let count = outcome.complaints.len();
-                outcome.complaints.first().map(|first| format!("(1 of {count}) {first}"))
+                sums.sift(trial, &outcome.complaints, cli.known.as_ref())
             }
             Err(_) => Some("a panic".into()),
         };
@@ -129,7 +159,10 @@ fn search(trials: &[Trial], from: u64, bug: Option<Bug>, excused_max: Option<u64
         }
         true
     });
-    let Sums { report, runs, violations } = sums.into_inner().expect("every worker is done");
+    let Sums { report, runs, violations, known } = sums.into_inner().expect("every worker is done");
+    for (cause, count) in known {
+        println!("{count:>9}  runs with a known fault: {cause}");
+    }
     println!(
         "{report}sim hosts: {runs} runs from seed {from}, {violations} violations; {:.1} h of \
          virtual time in {:.1} s",
@@ -137,7 +170,7 @@ fn search(trials: &[Trial], from: u64, bug: Option<Bug>, excused_max: Option<u64
         started.elapsed().as_secs_f64()
     );
     let excused = Excuse::ALL.iter().map(|excuse| report.counted(excuse.counter())).sum();
-    bounds_excuses(excused, excused_max) && violations == 0
+    bounds_excuses(excused, cli.excused_max) && violations == 0
 }
 
 /// Takes each mend out in turn, and says whether each was missed.

@@ -12,6 +12,7 @@ use sim::mixed::{Bug, Weather};
 use sim::{Planted, Size, run};
 
 mod deployments;
+mod known;
 mod scenes;
 mod sweep;
 mod tally;
@@ -31,7 +32,8 @@ const PROOF_SEEDS: u64 = 10_000;
 const FOUND_BY: &[(Planted, Size, u64)] = &[
     (Planted::NotHereBelieved, Size::Tier, 25),
     (Planted::OldViewAccepted, Size::Tier, 99),
-    (Planted::DueForgotten, Size::Tier, 3),
+    (Planted::DueForgotten, Size::Tier, 39),
+    (Planted::DueForgotten, Size::Sites, 51),
     (Planted::SweepSkipsAbsent, Size::Sites, 21),
     (Planted::AcknowledgedBeforeStored, Size::Wide, 44),
     (Planted::KeysetOfOnePartition, Size::Wide, 26),
@@ -77,6 +79,9 @@ struct Cli {
     /// In the world `hosts`: runs only every Nth scenario.
     #[arg(long, value_name = "N", default_value = "1")]
     every: NonZeroUsize,
+    /// In the world `hosts`: the faults that this file lists are counted, and fail no search.
+    #[arg(long, value_name = "FILE", value_parser = known::KnownFaults::read)]
+    known: Option<known::KnownFaults>,
     /// Fails if more than N complaints of the mixed world, or calls of `hosts`, were excused.
     #[arg(long, value_name = "N")]
     excused_max: Option<u64>,

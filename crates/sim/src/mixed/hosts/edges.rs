@@ -21,6 +21,8 @@ use crate::mixed::net::Datagram;
 
 /// An edge asks the other one for its policy this often.
 const ASK_EVERY: Duration = Duration::from_millis(500);
+/// An edge takes its order to the next process when one has been silent for so long.
+const ASK_NEXT_AFTER: Duration = Duration::from_millis(250);
 /// An edge misses the hung relay of its host after this time.
 const RELAY_SILENCE_MAX: Duration = Duration::from_secs(1);
 
@@ -259,7 +261,9 @@ impl Edge {
         } else if is_linked && !net.exists(process) {
             net.give(2 * delay, self.unit, Mail::AskNext(order));
         } else {
-            net.give(ORDER_WITHIN, self.unit, Mail::AskNext(order));
+            let is_last = site.is_none_or(|site| order.asked == site.admin.0.len());
+            let patience = if is_last { ORDER_WITHIN } else { ASK_NEXT_AFTER };
+            net.give(patience, self.unit, Mail::AskNext(order));
         }
     }
 }

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use call::Cdr;
+use supervision::TICK;
 use vocab::Epoch;
 
 use super::damage::Damage;
@@ -24,6 +25,8 @@ const RECOVERS_WITHIN: Duration = Duration::from_secs(5);
 const RETURN_WAIT: Duration = Duration::from_secs(30);
 /// A message that leaves so soon after the link has failed has waited for its copy.
 const PROTECTED_FOR: Duration = Duration::from_millis(250);
+/// A bill that lacks no more than this is wrong too, but its complaint says "a little".
+const A_LITTLE: Duration = Duration::from_secs(5);
 /// A request fails at most so long after it was sent.
 const REQUEST_LASTS: Duration = Duration::from_secs(40);
 
@@ -31,7 +34,7 @@ const REQUEST_LASTS: Duration = Duration::from_secs(40);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Excuse {
     /// A phone's connection ended at a host that had a fault, and the phone had not made a new one.
-    /// This excuses no BYE of Rehome's, and no bill.
+    /// This excuses no BYE of Rehome's, and a bill only if the phone's own BYE was lost there.
     DeadConnection,
     /// Each site lacked something that a call needs: line, address, edge, relay or its processes.
     NoWholeHost,
@@ -83,6 +86,8 @@ pub(super) struct Case {
     /// When a fault last kept the phone's connection dead.
     unreachable_at: Option<Duration>,
     is_unreachable: bool,
+    /// The phone has sent its BYE over a connection, and the other phone never got one.
+    pub(super) has_lost_its_bye: bool,
     pub(super) excuses: BTreeSet<Excuse>,
 }
 
@@ -160,7 +165,7 @@ impl Judge {
         case.is_unreachable =
             dead_end.is_some_and(|host| case.is_unreachable || now < self.troubled_until[host]);
         if case.is_unreachable {
-            case.unreachable_at = Some(now);
+            case.unreachable_at = Some(now + TICK);
         }
         if self.copies_from <= now
             && let Some(copies) = &mut case.copies
@@ -172,7 +177,7 @@ impl Judge {
         }
         let is_whole = self.whole_from.map(|from| from <= now);
         if is_whole == [false; 2] {
-            case.dark_at = Some(now);
+            case.dark_at = Some(now + TICK);
         }
         if let Some(copies) = case.copies
             && copies != [true; 2]
@@ -200,7 +205,8 @@ impl Case {
         let is_unserved =
             matches!(rule, Rule::NoService | Rule::NoSound | Rule::CallIsDeaf | Rule::NotRefreshed);
         let is_said_twice = matches!(rule, Rule::ConnectedTwice | Rule::OutOfOrder);
-        if is_unserved && self.unreachable_at >= Some(since) {
+        let is_unbilled = rule == Rule::WrongBill && self.has_lost_its_bye;
+        if (is_unserved || is_unbilled) && self.unreachable_at >= Some(since) {
             Some(Excuse::DeadConnection)
         } else if !is_said_twice && self.dark_at >= Some(since) {
             Some(Excuse::NoWholeHost)
@@ -248,5 +254,6 @@ pub(super) fn wrong_bill(cdrs: &[(Cdr, Epoch)], call: &Billable) -> Option<Strin
     if (least..=most).contains(&billed) {
         return None;
     }
-    Some(format!("its bill has {billed:.1?} ({:?}), not {least:.1?} to {most:.1?}", cdr.why))
+    let how = if billed < least && least <= billed + A_LITTLE { "a little short" } else { "wrong" };
+    Some(format!("its bill is {how}: {billed:.1?} ({:?}), not {least:.1?} to {most:.1?}", cdr.why))
 }

@@ -65,6 +65,8 @@ pub(super) enum Event {
     /// A phone learns that its connection is gone.
     Reset(SocketAddr),
     WakeCall(usize),
+    /// A process that its service has started begins to work.
+    Start(Unit),
     Begin(Fault),
     End(Fault),
     /// Services, routers, stores and the judge look around.

@@ -22,6 +22,9 @@ use crate::mixed::world::gist;
 use crate::mixed::{Complaint, Rule};
 use crate::rng::Rng;
 
+/// After a 491, a re-INVITE is sent again within 4 s (RFC 3261 §14.1), and soon answered.
+const BACK_OFF_MAX: Duration = Duration::from_millis(4_500);
+
 struct Followed {
     call: Call,
     case: Case,
@@ -29,6 +32,8 @@ struct Followed {
     /// Since when the call has been silent, and when it last complained of that.
     silent_since: Option<Duration>,
     complained_at: Duration,
+    /// When a phone last sent or got a 491.
+    glared_at: Option<Duration>,
     bill: Option<Billable>,
 }
 
@@ -41,6 +46,14 @@ pub(super) struct Phones {
     violations: Vec<Complaint>,
 }
 
+impl Followed {
+    fn note_glare(&mut self, now: Duration, message: &[u8]) {
+        if message.starts_with(b"SIP/2.0 491") {
+            self.glared_at = Some(now);
+        }
+    }
+}
+
 impl Phones {
     pub(super) fn new(net: &mut Net, calls: Vec<Call>) -> Self {
         let follow = |call| Followed {
@@ -49,6 +62,7 @@ impl Phones {
             wake_at: None,
             silent_since: None,
             complained_at: Duration::ZERO,
+            glared_at: None,
             bill: None,
         };
         let mut phones = Self {
@@ -73,6 +87,7 @@ impl Phones {
         let Some((number, phone)) = phone_at(to) else { return };
         let site = speaker.map_or(0, |site| site + 1);
         net.note(format_args!("#{number}.{phone} < site {site}: {}", gist(&bytes)));
+        self.calls[number].note_glare(net.now, &bytes);
         // What a site says cannot excuse itself, so it is judged before it counts as a change.
         self.play(net, number, speaker, |call, stage| call.hear(stage, phone, &bytes));
         if let Some(site) = speaker
@@ -117,7 +132,11 @@ impl Phones {
             let since = *it.silent_since.get_or_insert(now);
             if now > since.max(it.complained_at) + SILENCE_MAX {
                 it.complained_at = now;
-                let what = format!("call {number}: silent since {since:.1?}: {why}");
+                let mut what = format!("call {number}: silent since {since:.1?}: {why}");
+                let is_backing_off = it.glared_at.is_some_and(|at| now < at + BACK_OFF_MAX);
+                if is_backing_off && now < since + 3 * SILENCE_MAX {
+                    what += ", after a 491";
+                }
                 self.complain(net, number, Complaint { at: now, rule: Rule::NoSound, what }, since);
             }
         }
@@ -178,6 +197,7 @@ impl Phones {
                 Deed::Send { from, to, bytes, is_stream } => {
                     let phone = phone_at(from).map_or(0, |(_, phone)| phone);
                     net.note(format_args!("#{number}.{phone} > {}", gist(&bytes)));
+                    it.note_glare(net.now, &bytes);
                     let datagram = Datagram { from, to, bytes, speaker: None };
                     if is_stream {
                         self.flows.write_to_edge(net, datagram);
@@ -185,7 +205,11 @@ impl Phones {
                         net.send_from_phone(datagram);
                     }
                 }
-                Deed::Billable(bill) => it.bill = Some(bill),
+                Deed::Billable(bill) => {
+                    it.case.has_lost_its_bye = it.call.connected == Some(bill.hung_up_by)
+                        && it.call.talk.phase == Phase::Broken;
+                    it.bill = Some(bill);
+                }
                 other => unreachable!("no phone does {other:?}"),
             }
         }

@@ -22,7 +22,7 @@ impl Bug {
         },
         Self {
             name: "edge-without-line",
-            found_by: "plain/a.line.cut",
+            found_by: "listener/a.line.cut",
             planted: Planted::EdgeWithoutLine,
         },
         Self {

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use call::media::order::{Done, Order};
+use call::media::order::{Done, Order, Reception};
 use call::{Question, Replied};
 use host::Host;
 use host::relays::{self, Errand, Found, Outcome, Patience, Relays};
@@ -65,6 +65,7 @@ impl Desk {
     /// Probes each relay. It is called each [`relays::PAUSE`] while the engine runs.
     pub(super) fn probe(&mut self, net: &mut Net, farm: &mut Farm, host: &mut Host) {
         let now = net.clock(self.engine);
+        host.note_relays(self.health.is_stranded());
         if let Some(advice) = host.relay_advice(now) {
             let stances =
                 advice.hosts.iter().map(|it| (it.edge_use, it.relay_choice, it.relay_proof));
@@ -147,7 +148,10 @@ impl Desk {
             };
             let outcome = if done.is_some() { Outcome::Done } else { Outcome::Gone };
             if !self.health.judge(now, &mut errand, outcome).goes_on {
-                break done.map(|done| Done { relay: HOSTS[relay].into(), ..done });
+                let has_line = net.damage.is_open(Part::Line.at(relay));
+                let received = if has_line { Reception::Heard } else { Reception::Nothing };
+                let reception = order.sound_check.is_some().then_some([received; 2]);
+                break done.map(|done| Done { relay: HOSTS[relay].into(), reception, ..done });
             }
         };
         let done = done.unwrap_or_else(|| relays::gone(&order));

@@ -50,3 +50,8 @@ fn calls_that_nobody_could_serve_are_counted_and_followed_to_their_end() {
     assert!(report.counted(Excuse::NoWholeHost.counter()) >= 3, "{report}");
     assert!(report.counted("calls hung up at both phones, after an excuse") >= 3, "{report}");
 }
+
+#[test]
+fn calls_move_to_another_relay_in_time_while_one_of_three_engines_hangs() {
+    assert_eq!(play("large/c.engine.hangs@0+12,b.relay.dies@6+6", 0).complaints, []);
+}

@@ -71,6 +71,7 @@ impl World {
                 Event::AtPhone(datagram) => self.phones.hear(&mut self.net, datagram),
                 Event::Reset(phone) => self.phones.reset(&mut self.net, phone),
                 Event::WakeCall(number) => self.phones.wake(&mut self.net, number),
+                Event::Start(process) => self.start(process),
                 Event::Begin(fault) => self.begin(fault),
                 Event::End(fault) => self.end(fault),
                 Event::Tick => {
@@ -110,7 +111,12 @@ impl World {
         });
         for order in orders {
             match order {
-                Order::Start(process) => self.start(process),
+                Order::Start(process) if process.part == Part::Service => self.start(process),
+                Order::Start(process) => {
+                    // A start takes a part of a tick, so that no two processes keep step.
+                    let at = self.net.now + self.net.rng.between_us(0, 99_000);
+                    self.net.at(at, Event::Start(process));
+                }
                 Order::Stop(process) if self.net.runs(process) => self.kill(process),
                 Order::Stop(_) => {}
                 Order::Kill(process) => {
@@ -160,7 +166,9 @@ impl World {
         // A site's process has to count its start on the disk.
         let lacks_disk =
             process.part == Part::Site && !net.damage.is_sound(Part::Disk.at(process.host));
-        if lacks_disk || net.damage.has(process, Harm::Dies) {
+        let service = Part::Service.at(process.host);
+        let is_orphan = process != service && !net.exists(service);
+        if lacks_disk || is_orphan || net.damage.has(process, Harm::Dies) {
             return;
         }
         net.note(format_args!("{process} starts"));
