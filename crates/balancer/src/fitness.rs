@@ -152,6 +152,8 @@ pub struct Fitness {
     apart_at: Instant,
     /// When the public path between the edges was last silent in both directions.
     parted_at: Instant,
+    /// When neither edge last reached a site. The second gets its time to follow the first.
+    unserved_at: Instant,
     /// When this edge last had a reason to yield.
     unfit_at: Option<Instant>,
     /// Since when SIP for the moving address should have been arriving at this edge.
@@ -183,6 +185,7 @@ impl Fitness {
             awake_at: now,
             apart_at: now,
             parted_at: now,
+            unserved_at: now,
             unfit_at: None,
             expects_sip_since: now,
             missed_sip_at: None,

@@ -81,7 +81,8 @@ impl Fitness {
         let report = self.heard(edge)?;
         let line = self.lines.get(edge)?.state;
         let rival_served_at = self.heard(rival_of(edge)).and_then(|it| it.traffic.served_at);
-        let served_at = report.traffic.served_at.map(|at| at.max(self.apart_at));
+        let served_at =
+            report.traffic.served_at.map(|at| at.max(self.apart_at).max(self.unserved_at));
         if line == State::Down {
             Some(Shortfall::NoLine)
         } else if lags(served_at, rival_served_at.min(Some(report.at)), LATE_AFTER) {
@@ -100,6 +101,10 @@ impl Fitness {
     pub(super) fn judge_lead(&mut self) {
         let me = self.config.me;
         let led = self.own.parts.leads;
+        let mut reports = EDGES.into_iter().filter_map(|edge| self.heard(edge));
+        if !reports.any(|report| report.traffic.served_at == Some(report.at)) {
+            self.unserved_at = self.own.at;
+        }
         self.judge_sip();
         self.own.parts.leads = match self.heard(rival_of(me)) {
             Some(rival) => self.leads_beside(rival),

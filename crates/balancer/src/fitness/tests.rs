@@ -10,7 +10,8 @@ struct Hosts {
     now: Instant,
     cores: Vec<Fitness>,
     traffic: [Traffic; 3],
-    engines_answer: bool,
+    /// Whether engines answer each member.
+    engines_answer: [bool; 3],
     /// The members whose process does not run.
     stopped: Vec<usize>,
     /// The ways, from and to, on which nothing passes.
@@ -48,7 +49,7 @@ impl Hosts {
             now,
             cores: [A, B, W].map(|me| Fitness::new(now, config(me, 100))).into(),
             traffic: Default::default(),
-            engines_answer: true,
+            engines_answer: [true; 3],
             stopped: Vec::new(),
             cuts: Vec::new(),
             lossy: Vec::new(),
@@ -83,7 +84,7 @@ impl Hosts {
 
     fn tick(&mut self, member: usize) {
         let now = self.now;
-        if self.engines_answer {
+        if self.engines_answer[member] {
             self.traffic[member].engine_at = Some(now);
             self.traffic[member].served_at = Some(now);
         }
@@ -329,10 +330,22 @@ fn an_edge_yields_when_the_probes_of_a_living_witness_cease() {
 #[test]
 fn the_address_stays_when_both_edges_miss_all_engines() {
     assert_eq!(Hosts::starting().announced(), [Announce::Nothing; 2]);
-    let mut hosts = Hosts { engines_answer: false, ..Hosts::well() };
+    let mut hosts = Hosts { engines_answer: [false; 3], ..Hosts::well() };
     hosts.pass(5_000);
     assert_eq!(hosts.announced(), [Announce::Usual, Announce::Last]);
     hosts.stopped = vec![B];
     hosts.pass(2_000);
     assert_eq!(hosts.announced()[A], Announce::Last);
+}
+
+#[test]
+fn an_edge_without_a_site_yields_only_when_the_other_has_had_one_for_a_while() {
+    let mut hosts = Hosts { engines_answer: [false; 3], ..Hosts::well() };
+    hosts.pass(5_000);
+    hosts.engines_answer[B] = true;
+    hosts.pass(400);
+    assert_eq!(hosts.announced(), [Announce::Usual, Announce::Last]);
+    hosts.pass(500);
+    assert_eq!(hosts.cores[A].yields(), Some(Shortfall::NoSite));
+    assert_eq!(hosts.announced(), [Announce::Last, Announce::Usual]);
 }
