@@ -12,7 +12,8 @@ mod cdr;
 pub mod conference;
 mod config;
 pub mod connections;
-pub mod dial_plan;
+pub mod deployment;
+mod dial_plan;
 mod directory;
 mod end;
 mod fitness;
@@ -52,6 +53,7 @@ pub use config::{
     ConfigDifference, ConfigNote, ConfigOrder, ConfigReply, ConfigTicket, SettingsReply,
 };
 pub use connections::{ConnectionsStatus, ListenerStatus};
+pub use deployment::{DeploymentOverview, Fault, HostOverview, HostPart, MachineStatus};
 pub use dial_plan::{DialPlan, DialPlanReply};
 pub use directory::DirectoryStatus;
 pub use end::{EndKind, EndOrder, EndReply};

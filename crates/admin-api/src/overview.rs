@@ -34,6 +34,10 @@ pub struct Overview {
     pub route: Option<RouteReply>,
     /// Of a balancer: itself, and then its `peers`.
     pub balancers: Vec<ProcessOverview>,
+    /// Of an edge of a deployment: the witnesses.
+    pub witnesses: Vec<ProcessOverview>,
+    /// Of an edge of a deployment: the hosts, and the findings by their causes.
+    pub deployment: Option<crate::DeploymentOverview>,
     /// By rising number.
     pub sites: Vec<SiteOverview>,
 }
@@ -61,6 +65,8 @@ pub struct Finding {
     pub level: Level,
     /// The site that it is about; 0 for a balancer or a witness.
     pub site: u16,
+    /// The host of a deployment that it is about, where that is known.
+    pub host: Option<String>,
     /// What it is, in a few words.
     pub title: String,
     /// What it means, in sentences.
@@ -143,6 +149,8 @@ pub struct ProcessOverview {
     pub keeps_gate: bool,
     /// Its status without `counters`; absent if it did not answer.
     pub status: Option<StatusReply>,
-    /// Why it did not.
+    /// In a deployment: how far its clock is ahead of that of the process that answers.
+    pub clock_ahead_ms: Option<i64>,
+    /// Why it did not answer.
     pub error: Option<String>,
 }

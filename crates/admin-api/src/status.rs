@@ -38,6 +38,8 @@ pub struct StatusReply {
     pub uptime_ms: u64,
     /// What the operating system says of the process.
     pub process: Option<Process>,
+    /// In a deployment: the clock and the disk of its host.
+    pub machine: Option<crate::MachineStatus>,
     /// Of a process that keeps calls: the records that live here, by what they are. They are 0
     /// unless it is a primary, so that they add up over a site.
     pub census: Option<Census>,

@@ -112,6 +112,15 @@ fn the_schemas_have_the_fields_of_the_types() {
 }
 
 #[test]
+fn the_schemas_of_a_deployment_have_the_fields_of_the_types() {
+    check("DeploymentOverview", &DeploymentOverview::default());
+    check("HostOverview", &HostOverview::default());
+    check("HostPart", &HostPart::default());
+    check("Fault", &Fault::default());
+    check("MachineStatus", &MachineStatus::default());
+}
+
+#[test]
 fn the_schemas_of_orders_have_the_fields_of_the_types() {
     check("ActivateOrder", &ActivateOrder::default());
     check("EndOrder", &EndOrder::default());

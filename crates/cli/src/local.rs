@@ -13,6 +13,9 @@ static LOCAL: OnceLock<Local> = OnceLock::new();
 pub struct Local {
     /// Their admin addresses; the first is the default. The token goes to no other address.
     pub addresses: Vec<SocketAddr>,
+    /// Those of the edges, the nearest first.
+    #[serde(default)]
+    pub edges: Vec<SocketAddr>,
     /// The CAs of the hosts.
     pub ca_file: PathBuf,
     /// This host's token.
@@ -27,6 +30,15 @@ impl Local {
 
     pub(crate) fn url() -> Option<String> {
         Some(format!("https://{}", LOCAL.get()?.addresses.first()?))
+    }
+
+    /// The URLs of the edges, if `url` is this host's default.
+    pub(crate) fn edges_in_place_of(url: &str) -> Vec<String> {
+        if Self::url().as_deref() != Some(url) {
+            return Vec::new();
+        }
+        let edges = LOCAL.get().into_iter().flat_map(|local| &local.edges);
+        edges.map(|edge| format!("https://{edge}")).collect()
     }
 
     pub(crate) fn of(host: &str) -> Option<&'static Self> {

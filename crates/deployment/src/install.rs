@@ -10,7 +10,7 @@ use node_config::sections::applications::Compiled;
 pub(crate) use node_config::sections::member::INSTALLED;
 use node_config::sections::member::TOKEN_DIGESTS;
 use node_config::source::Source;
-use node_config::{Config, Mistake, Warning};
+use node_config::{Config, Mistake, Role, Warning};
 use node_stores::directory::{Contents, Settings, Store};
 
 use crate::entries::{Kind as _, Member, Secret};
@@ -84,8 +84,10 @@ pub(crate) fn settings(
     }
     let (rtpengine, bird) = (expansion.rtpengine(), expansion.bird());
     let moving = layout.address.as_ref().filter(|_| layout.has_edge(&host));
+    let edges = layout.processes_near(&host).into_iter().filter(|it| it.role == Role::Balancer);
     let local = cli::Local {
         addresses: layout.processes_near(&host).iter().map(|it| it.admin).collect(),
+        edges: edges.map(|it| it.admin).collect(),
         ca_file: home.path(home::CAS),
         token: home.read(home::TOKEN)?,
     };

@@ -1,7 +1,8 @@
-// The balancers and witnesses, and the engines, processes, partitions and relays of each site.
+// The hosts, balancers and witnesses, and each site's engines, processes, partitions and relays.
 
 /** @import { Overview, Page, Process, Replica, Site } from "./types.js" */
 import { badge, card, count, h, note, show, span, table } from "./dom.js";
+import { hostsTable } from "./hosts.js";
 
 const PROCESS_COLUMNS = ["Admin address", "State", "Role", "Up for", "Memory", "Version"];
 
@@ -100,5 +101,10 @@ function edgeCard({ balancers, route }) {
 }
 
 /** @type {Page} */
-export const machines = (root) => (overview) =>
-  show(root, overview.balancers.length > 0 && edgeCard(overview), overview.sites.map(siteCard));
+export const machines = (root) => (overview) => {
+  const { balancers, sites, deployment } = overview;
+  const processes = [balancers.length > 0 && edgeCard(overview), ...sites.map(siteCard)];
+  if (!deployment) return show(root, processes);
+  const folded = [h("summary", {}, "Processes"), h("div", { class: "stack" }, processes)];
+  show(root, hostsTable(overview, deployment), h("details", {}, folded));
+};

@@ -60,6 +60,7 @@ function frame() {
   }
   show(part("#notice"), notice);
   const role = latest?.route ? "balancer" : `site ${latest?.sites[0]?.site}`;
+  const who = latest?.deployment ? `host ${latest.deployment.seen_from}` : role;
   const leave = () => {
     forgetToken();
     location.reload();
@@ -67,7 +68,7 @@ function frame() {
   show(
     part("#where"),
     latest && [
-      h("span", {}, `${role} · ${latest.address}`),
+      h("span", {}, `${who} · ${latest.address}`),
       hasToken() && h("span", {}, `role: ${latest.token_role}`),
       hasToken() && button("Sign out", leave, "quiet"),
     ],
@@ -91,7 +92,11 @@ function signIn() {
     const submit = () => resolve(setToken(input.value.trim()));
     const content = card(
       "Sign in",
-      note("Give a token that ", h("code", {}, "[admin]"), " of this process names."),
+      note(
+        ["At a host of ", h("code", {}, "rehome init"), ", the token is in "],
+        [h("code", {}, "/var/lib/rehome/host/admin.token"), ". Elsewhere, "],
+        [h("code", {}, "[admin]"), " in the file of this process names it."],
+      ),
       field("Token", input),
       wasWrong && h("p", { class: "strip alarm", role: "alert" }, "That token is wrong."),
       h("button", { class: "primary" }, "Sign in"),

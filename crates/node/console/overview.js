@@ -4,6 +4,7 @@
 import { may } from "./api.js";
 import { charts } from "./charts.js";
 import { badge, button, card, count, counted, h, note, show, span, table } from "./dom.js";
+import { explanation, findingLine, furtherFault, hostCard } from "./hosts.js";
 import { editRoute, orders, propose, share } from "./orders.js";
 
 /** Work that is done stays on the page for so long, since most is over between two looks. */
@@ -26,16 +27,14 @@ function verdict(overview) {
       h("p", {}, step.effect),
     ),
   );
-  const more = others.map((it) =>
-    h("li", { class: it.level }, h("b", {}, `${it.title}. `), it.detail),
-  );
+  const fault = overview.deployment?.faults[0];
   return h(
     "section",
     { class: `verdict ${overview.level}`, "aria-label": "Verdict" },
     h("div", { "aria-live": "assertive" }, h("h1", {}, overview.headline)),
-    h("p", {}, worst ? worst.detail : allWell(overview)),
+    fault ? explanation(fault) : h("p", {}, worst ? worst.detail : allWell(overview)),
     h("ol", { class: "steps" }, steps),
-    h("ul", { class: "findings" }, more),
+    !fault && h("ul", { class: "findings" }, others.map(findingLine)),
   );
 }
 
@@ -97,7 +96,7 @@ function risk({ numbers }) {
   if (!numbers) return undefined;
   const all = numbers.at_risk + numbers.in_set_up;
   if (all === 0) return "none";
-  const parts = [counted(all, "call")];
+  const parts = [counted(all, "call or registration", "calls and registrations")];
   if (numbers.at_risk) parts.push(`oldest ${span(numbers.at_risk_oldest_ms)}`);
   if (numbers.in_set_up) parts.push(`${count(numbers.in_set_up)} in set-up`);
   return h("a", { href: "#calls/at-risk" }, parts.join(", "));
@@ -188,11 +187,13 @@ function regions(all) {
 
 /** @type {Page} */
 export const overview = (root) => (seen) => {
-  const { route } = seen;
+  const { route, deployment } = seen;
   show(
     root,
     verdict(seen),
+    h("div", { class: "stack" }, deployment?.faults.slice(1).map(furtherFault)),
     progress(seen),
+    deployment && h("div", { class: "sites" }, deployment.hosts.map(hostCard)),
     h(
       "div",
       { class: "sites" },

@@ -12,13 +12,48 @@ export interface Overview {
   now_ms: number;
   level: Level;
   headline: string;
-  findings: { level: Level; site: number; title: string; detail: string }[];
+  findings: Finding[];
+  deployment: Deployment | null;
   steps: Step[];
   work: { title: string; left: number }[];
   auto_failover: boolean | null;
   route: Route | null;
   balancers: Process[];
   sites: Site[];
+}
+
+export interface Finding {
+  condition: string;
+  level: Level;
+  site: number;
+  host: string | null;
+  title: string;
+  detail: string;
+}
+
+export interface Deployment {
+  seen_from: string;
+  address: string | null;
+  drilled_at_s: number | null;
+  hosts: Host[];
+  faults: Fault[];
+}
+
+export interface Host {
+  name: string;
+  site: number;
+  address: string;
+  public: string | null;
+  level: Level;
+  parts: { name: string; level: Level; state: string }[];
+}
+
+export interface Fault {
+  level: Level;
+  cause: Finding;
+  cost: string | null;
+  next_step: string | null;
+  consequences: Finding[];
 }
 
 export interface Step {

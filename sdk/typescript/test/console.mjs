@@ -68,7 +68,7 @@ async function signIn() {
 async function aCallIsAtRisk() {
   await order(1, "Stop sending copies to site 2");
   await please("place a call");
-  await region("Site 1").getByRole("link", { name: "1 call, oldest" }).click();
+  await region("Site 1").getByRole("link", { name: "1 call or registration, oldest" }).click();
   await rows("at risk").waitFor();
   await rows("at risk").getByRole("link").click();
   await page.getByRole("img", { name: "Site 1 to Site 2: no copy yet" }).waitFor();
@@ -103,7 +103,7 @@ async function theSiteDies() {
   await see(region("Regions"), "the calls of site 1 are routed away");
   await shoot("regions");
 
-  await region("Site 2").getByRole("link", { name: "4 calls, oldest" }).click();
+  await region("Site 2").getByRole("link", { name: "4 calls and registrations, oldest" }).click();
   await rows("site 2, from site 1").nth(3).getByRole("link").click();
   await page.getByRole("img", { name: "Site 1 to Site 2: moved" }).waitFor();
   await go("machines");

@@ -1,5 +1,7 @@
 //! Prints the first screen of the console: the verdict, the sites, and what to do next.
 
+mod hosts;
+
 use admin_api::{Health, Level, Overview, SiteOverview};
 
 use super::span;
@@ -32,15 +34,22 @@ pub(crate) fn screen(overview: &Overview, has_colour: bool) -> String {
     let seconds = overview.now_ms / 1_000;
     let (hour, minute) = (seconds / 3_600 % 24, seconds / 60 % 60);
     let Overview { role, address, .. } = overview;
-    let head = format!("{address} (role {role}) at {hour:02}:{minute:02}:{:02} UTC", seconds % 60);
+    let who = match &overview.deployment {
+        Some(deployment) => format!("seen from host {} ({address})", deployment.seen_from),
+        None => format!("{address} (role {role})"),
+    };
+    let head = format!("{who} at {hour:02}:{minute:02}:{:02} UTC", seconds % 60);
     let mut lines = vec![plain(&head), String::new()];
     if overview.findings.is_empty() {
         lines.push(paint(overview.level, &overview.headline));
     }
-    for finding in &overview.findings {
-        let word = if finding.level == Level::Alarm { "ALARM" } else { "warning" };
-        lines.push(paint(finding.level, &format!("{word:<8} {}", finding.title)));
-        lines.push(plain(&format!("{:<8} {}", "", finding.detail)));
+    if let Some(deployment) = &overview.deployment {
+        lines.extend(hosts::lines(deployment, &paint));
+    } else {
+        for finding in &overview.findings {
+            lines.push(paint(finding.level, &headed(finding.level, &finding.title)));
+            lines.push(plain(&format!("{:<8} {}", "", finding.detail)));
+        }
     }
     lines.push(String::new());
     let rows = overview.sites.iter().map(row);
@@ -63,6 +72,11 @@ pub(crate) fn screen(overview: &Overview, has_colour: bool) -> String {
         lines.push(plain(&format!("{:<8} {}", "", step.command)));
     }
     lines.join("\n") + "\n"
+}
+
+fn headed(level: Level, title: &str) -> String {
+    let word = if level == Level::Alarm { "ALARM" } else { "warning" };
+    format!("{word:<8} {title}")
 }
 
 fn row(site: &SiteOverview) -> [String; COLUMNS.len()] {
@@ -90,10 +104,12 @@ fn row(site: &SiteOverview) -> [String; COLUMNS.len()] {
     ]
 }
 
-fn aligned(rows: Vec<[String; COLUMNS.len()]>) -> Vec<String> {
-    let width = |column: usize| rows.iter().map(|row| row[column].len()).max().unwrap_or(0);
-    let line = |row: &[String; COLUMNS.len()]| {
-        let cells = row.iter().enumerate().map(|(at, cell)| format!("{cell:<0$}", width(at)));
+fn aligned<Row: AsRef<[String]>>(rows: Vec<Row>) -> Vec<String> {
+    let width =
+        |column: usize| rows.iter().map(|row| row.as_ref()[column].len()).max().unwrap_or(0);
+    let line = |row: &Row| {
+        let cells =
+            row.as_ref().iter().enumerate().map(|(at, cell)| format!("{cell:<0$}", width(at)));
         cells.collect::<Vec<_>>().join("  ").trim_end().to_owned()
     };
     rows.iter().map(line).collect()

@@ -2,14 +2,17 @@
 
 use std::collections::BTreeMap;
 
-use admin_api::{Finding, Level};
-use node_config::sections::member::CONDITIONS;
+use admin_api::{DeploymentOverview, Finding, HostOverview, Level};
+use node_config::sections::member::{CONDITIONS, HOSTS};
 use node_stores::directory::Store;
 
-use crate::entries::{Drilled, Kind as _, Member, State};
+use crate::entries::{Crash, Drilled, Kind as _, Member, State};
 use crate::home::Home;
 use crate::install::Installed;
 use crate::{Outcome, link};
+
+/// So many crashes of a host's programs are an alarm, and fewer are a warning.
+const CRASHES_ALARM: u32 = 3;
 
 pub(super) fn write(
     home: &Home,
@@ -18,28 +21,85 @@ pub(super) fn write(
     away: &BTreeMap<String, String>,
 ) -> Outcome {
     let mut all = Vec::new();
-    let mut say = |condition: &str, level, title, detail| {
-        all.push(Finding { condition: condition.into(), level, site: 0, title, detail });
-    };
     for name in own.layout.hosts().map(|host| &host.name) {
-        let State { problems, waits, .. } = State::get(store, name)?.unwrap_or_default();
-        if let Some(why) = away.get(name).filter(|why| still_holds(store, name, why)) {
-            let title = format!("Host {} cannot reach host {name}", own.host.name);
-            let detail = format!("The reason: {why}. Changes reach it later, or by a third host.");
-            say("HostAway", Level::Warning, title, detail);
-        } else if !problems.is_empty() {
-            say("HostFails", Level::Alarm, format!("Host {name} has a fault"), problems.join("; "));
-        } else if let Some(why) = waits {
-            let title = format!("Host {name} has yet to restart for a change");
-            say("HostFails", Level::Warning, title, format!("The reason: {why}."));
-        }
+        let state = State::get(store, name)?.unwrap_or_default();
+        let why_away = away.get(name).filter(|why| still_holds(store, name, why));
+        all.extend(of_host(&own.host.name, name, why_away, &state));
     }
-    let Drilled { failures, .. } = Drilled::get(store, "")?.unwrap_or_default();
-    if !failures.is_empty() {
-        let detail = format!("{}. This stands until `rehome drill` passes.", failures.join("; "));
-        say("DrillFails", Level::Alarm, "The last drill has failed".into(), detail);
+    let drilled = Drilled::get(store, "")?;
+    if let Some(Drilled { failures, .. }) = &drilled
+        && !failures.is_empty()
+    {
+        all.push(Finding {
+            condition: "DrillFails".into(),
+            level: Level::Alarm,
+            title: "The last drill has failed".into(),
+            detail: format!("{}. This stands until `rehome drill` passes.", failures.join("; ")),
+            ..Finding::default()
+        });
     }
+    let deployment = DeploymentOverview {
+        seen_from: own.host.name.clone(),
+        address: own.layout.address.clone(),
+        drilled_at_s: drilled.map(|it| it.at_s),
+        hosts: hosts(store, own)?,
+        faults: Vec::new(),
+    };
+    home.write(HOSTS, serde_json::json!(deployment).to_string())?;
     home.write(CONDITIONS, serde_json::json!(all).to_string()).map(drop)
+}
+
+fn of_host(own: &str, name: &str, why_away: Option<&String>, state: &State) -> Vec<Finding> {
+    let finding = |condition: &str, level, title, detail| Finding {
+        condition: condition.into(),
+        level,
+        site: 0,
+        host: Some(name.into()),
+        title,
+        detail,
+    };
+    if let Some(why) = why_away {
+        let title = format!("Host {own} cannot reach host {name}");
+        let detail = format!("The reason: {why}. Changes reach it later, or by a third host.");
+        return vec![finding("HostAway", Level::Warning, title, detail)];
+    }
+    let mut all = Vec::new();
+    if !state.problems.is_empty() {
+        let title = format!("Host {name} has a fault");
+        all.push(finding("HostFails", Level::Alarm, title, state.problems.join("; ")));
+    } else if let Some(why) = &state.waits {
+        let title = format!("Host {name} has yet to restart for a change");
+        all.push(finding("HostFails", Level::Warning, title, format!("The reason: {why}.")));
+    }
+    if !state.crashes.is_empty() {
+        let count: u32 = state.crashes.iter().map(|crash| crash.count).sum();
+        let level = if count >= CRASHES_ALARM { Level::Alarm } else { Level::Warning };
+        let each: Vec<_> = state.crashes.iter().map(told).collect();
+        let title = format!("Host {name} has had to restart a program");
+        all.push(finding("Crashes", level, title, each.join(" ")));
+    }
+    all
+}
+
+fn told(Crash { program, count, cause }: &Crash) -> String {
+    match count {
+        1 => format!("`{program}` {cause}."),
+        _ => format!("`{program}` has failed {count} times. The last time, it {cause}."),
+    }
+}
+
+/// What the file and the directory say of the hosts. The edge adds how they do.
+fn hosts(store: &Store, Installed { layout, .. }: &Installed) -> Outcome<Vec<HostOverview>> {
+    let members = Member::all(store)?;
+    let all = layout.hosts().map(|host| HostOverview {
+        name: host.name.clone(),
+        site: host.site,
+        address: layout.ip(&host.address).to_string(),
+        public: layout.has_edge(host).then(|| host.public().into()),
+        has_joined: members.contains_key(&host.name),
+        ..HostOverview::default()
+    });
+    Ok(all.collect())
 }
 
 /// The reason is that of the last attempt to reach a host, which may have joined since.
@@ -50,6 +110,17 @@ fn still_holds(store: &Store, name: &str, why: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn crashes_are_told_while_the_program_runs_again_and_the_third_is_an_alarm() {
+        for (count, level) in [(1, Level::Warning), (2, Level::Warning), (3, Level::Alarm)] {
+            let crash = Crash { program: "site".into(), count, cause: "has hung".into() };
+            let found =
+                of_host("b", "a", None, &State { crashes: vec![crash], ..State::default() });
+            let found: Vec<_> = found.iter().map(|it| (it.condition.as_str(), it.level)).collect();
+            assert_eq!(found, [("Crashes", level)]);
+        }
+    }
 
     #[test]
     fn a_host_that_has_just_joined_is_not_said_to_need_an_invitation() {

@@ -12,6 +12,8 @@ use crate::file::Role;
 pub const TOKEN_DIGESTS: &str = "token-digests";
 /// In the home: the findings of the service, as JSON.
 pub const CONDITIONS: &str = "conditions.json";
+/// In the home: the hosts of the deployment, as JSON.
+pub const HOSTS: &str = "hosts.json";
 /// In the home: the settings that the host's files were last written from, as JSON.
 pub const INSTALLED: &str = "installed.json";
 /// In the site file, this stands between the operator's text and what the service derives from it.

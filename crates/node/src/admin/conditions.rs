@@ -2,9 +2,14 @@
 //!
 //! `list` names them. A process finds its own in its status (`process`), in how that has changed
 //! (`trends`), and by probing (`probes`). Whoever makes an overview adds those of whole sites
-//! (`site`), of the balancers (`edge`), and of engines that differ (`settings`).
+//! (`site`), of the balancers (`edge`), and of engines that differ (`settings`). In a deployment it
+//! also adds those of `hosts`, folds all under their `causes`, and gives `advice` for each cause.
 
+mod advice;
+mod causes;
+mod disk;
 mod edge;
+mod hosts;
 mod list;
 mod monitor;
 mod probes;
@@ -15,15 +20,17 @@ mod trends;
 
 use std::cmp::Reverse;
 
-use admin_api::{Finding, Level, Overview, StatusReply};
+use admin_api::{DeploymentOverview, Finding, Level, Overview, StatusReply};
 
-use super::overview::Last;
+use super::overview::{Last, Phones};
 pub(super) use list::Condition;
 pub(super) use monitor::Monitor;
 
 /// The findings about one site or one process. Each says what is wrong, and then what that means.
 struct Found {
     site: u16,
+    /// The host of a deployment that the next findings are about.
+    host: Option<String>,
     /// With which each title begins.
     subject: String,
     all: Vec<Finding>,
@@ -31,7 +38,7 @@ struct Found {
 
 impl Found {
     fn of_site(site: u16) -> Self {
-        Self { site, subject: format!("Site {site}"), all: Vec::new() }
+        Self { site, host: None, subject: format!("Site {site}"), all: Vec::new() }
     }
 
     /// A process of a site speaks for its site, and any other for itself.
@@ -46,7 +53,7 @@ impl Found {
     fn say(&mut self, condition: Condition, level: Level, what: &str, detail: impl Into<String>) {
         let (site, title) = (self.site, format!("{} {what}", self.subject));
         let (condition, detail) = (condition.name().into(), detail.into());
-        self.add(Finding { condition, level, site, title, detail });
+        self.add(Finding { condition, level, site, host: self.host.clone(), title, detail });
     }
 
     fn warn(&mut self, condition: Condition, what: &str, detail: impl Into<String>) {
@@ -87,13 +94,15 @@ fn alarm_if(is_grave: bool) -> Level {
 }
 
 /// Adds to the findings of an overview, and sets the levels and the headline that follow from them.
-pub(super) fn add(overview: &mut Overview, last: &Last) {
+pub(super) fn add(overview: &mut Overview, last: &Last, phones: Option<Phones>) {
     let dead = overview.sites.iter().filter(|site| site.state == "dead");
     let dead: Vec<u16> = dead.map(|site| site.site).collect();
     let of_sites = overview.sites.iter().flat_map(|it| site::look(overview, it, &dead, last));
     let mut all: Vec<Finding> = of_sites.collect();
     all.append(&mut overview.findings);
     all.extend(edge::look(overview));
+    let seen = hosts::Seen::all(overview);
+    all.extend(hosts::look(&seen));
     all.sort_by_key(|finding| (Reverse(finding.level), !dead.contains(&finding.site)));
     for site in &mut overview.sites {
         let worst = all.iter().find(|finding| finding.site == site.site);
@@ -104,6 +113,24 @@ pub(super) fn add(overview: &mut Overview, last: &Last) {
         None => (Level::Good, "All is well".into()),
     };
     overview.findings = all;
+    add_faults(overview, &seen, phones);
+}
+
+/// In a deployment, the worst cause is the headline, and each host has the level of its faults.
+fn add_faults(overview: &mut Overview, seen: &[hosts::Seen], phones: Option<Phones>) {
+    let Some(mut deployment) = overview.deployment.take() else { return };
+    let mut faults = causes::fold(&overview.findings, &deployment);
+    let situation = advice::Situation { overview, deployment: &deployment, phones };
+    faults.iter_mut().for_each(|fault| situation.advise(fault));
+    for (host, seen) in deployment.hosts.iter_mut().zip(seen) {
+        let worst = faults.iter().find(|fault| fault.cause.host.as_ref() == Some(&host.name));
+        host.level = worst.map_or(Level::Good, |fault| fault.level);
+        host.parts = hosts::parts(seen, &overview.findings);
+    }
+    if let Some(worst) = faults.first() {
+        overview.headline.clone_from(&worst.cause.title);
+    }
+    overview.deployment = Some(DeploymentOverview { faults, ..deployment });
 }
 
 #[cfg(test)]

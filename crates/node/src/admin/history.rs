@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
-use admin_api::{CdrLine, CdrsReply, ErrorReply, HistoryReply, SipLine};
+use admin_api::{Attempt, CdrLine, CdrsReply, ErrorReply, HistoryReply, SipLine};
 use axum::Router;
 use axum::extract::{Json, Query, State};
 use axum::http::{Method, StatusCode, Uri};
@@ -203,11 +203,21 @@ async fn answer(
         };
         reply.attempts.extend(apart(calls).await?);
     }
+    if wanted.number.as_deref().is_none_or(str::is_empty) {
+        reply.attempts.retain(|attempt| !is_finished_drill(attempt));
+    }
     let limit = wanted.limit.unwrap_or(PAGE).clamp(1, PAGE_MAX);
     reply.attempts.sort_by_key(|it| std::cmp::Reverse(it.began_ms));
     reply.is_cut |= reply.attempts.len() > limit;
     reply.attempts.truncate(limit);
     Ok(Json(reply))
+}
+
+/// Test calls would crowd the real ones out of the list. A stranger can claim the name of a test
+/// user, but a call to one is refused, and so stays in the list.
+fn is_finished_drill(attempt: &Attempt) -> bool {
+    let is_test_user = |user: &str| user.starts_with("rehome-drill-");
+    attempt.state == "ended" && is_test_user(&attempt.from) && is_test_user(&attempt.to)
 }
 
 async fn apart<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, Refusal> {

@@ -5,6 +5,7 @@
 
 pub(super) mod inside;
 mod numbers;
+mod phones;
 mod work;
 
 use std::collections::BTreeMap;
@@ -30,6 +31,7 @@ use super::roles::Access;
 use super::{Ask, Owner, Refusal, answer_to};
 use numbers::sum;
 pub(super) use numbers::{Last, least_protection, primaries};
+pub(super) use phones::Phones;
 
 /// A process that takes longer for an answer is shown without numbers.
 const GATHER_WITHIN: Duration = Duration::from_millis(1_500);
@@ -43,12 +45,15 @@ struct Gatherer {
     remotes: Arc<Remotes>,
     /// The other balancers.
     peers: Vec<Remote>,
+    /// The witnesses of a deployment.
+    witnesses: Vec<Remote>,
     /// Without a token of its own, a balancer shows nothing for which it has used one.
     is_guarded: bool,
     monitor: Arc<Monitor>,
     /// The findings of the last scrape.
     scraped: Mutex<Vec<Finding>>,
     gathered: Mutex<Gathered>,
+    counted: Mutex<phones::Counted>,
 }
 
 #[derive(Default)]
@@ -67,9 +72,11 @@ async fn overview(
     let away = |error| Refusal { status: 503, error };
     let own = Source::Own(&gatherer);
     // The sites come first, since they may take their time and the judgement should be new.
-    let (Overview { mut sites, mut balancers, findings, .. }, last) = gatherer.others().await;
+    let (Overview { mut sites, mut balancers, witnesses, findings, .. }, last) =
+        gatherer.others().await;
     let status = own.status().await.map_err(away)?;
     let mut route = None;
+    let mut deployment = None;
     match (status.role.as_str(), &status.balancer) {
         ("witness" | "tap", _) => {
             return Err(Refusal::wrong_role("this process knows no calls: ask a balancer"));
@@ -82,8 +89,13 @@ async fn overview(
                 site.engines.retain(|engine| engine.site == site.site);
             }
             route = Some(policy);
+            deployment = gatherer.monitor.deployment();
+            let clock_ahead_ms = clock_ahead_ms(&status);
             let (address, status) = (gatherer.address.to_string(), Some(status.clone()));
-            balancers.insert(0, ProcessOverview { address, status, ..Default::default() });
+            balancers.insert(
+                0,
+                ProcessOverview { address, status, clock_ahead_ms, ..Default::default() },
+            );
         }
         (_, None) => {
             let site = gather(status.site, &[own]).await;
@@ -99,15 +111,24 @@ async fn overview(
         auto_failover: status.balancer.map(|balancer| balancer.auto_failover),
         route,
         balancers,
+        witnesses,
+        deployment,
         sites,
         findings,
         ..Overview::default()
     };
-    conditions::add(&mut overview, &last);
     let judged = overview.route.iter().flat_map(|route| route.health.values());
     overview.steps = judged.flat_map(|health| health.steps.clone()).collect();
     overview.work = overview.sites.iter().flat_map(work::of).collect();
+    let phones = gatherer.phones(&overview).await;
+    conditions::add(&mut overview, &last, phones);
     Ok(Json(overview))
+}
+
+/// Compares the clock in a status that has just arrived with the own one.
+fn clock_ahead_ms(status: &StatusReply) -> Option<i64> {
+    let theirs = status.machine.as_ref()?.clock_ms;
+    Some(theirs.wrapping_sub(node_base::clock::wall_time().0).cast_signed())
 }
 
 fn word(state: Option<HealthState>) -> &'static str {
@@ -137,14 +158,17 @@ impl Gatherer {
                 asked.push(async move { gather(*site, &sources).await });
             }
             let peers: Vec<_> = self.peers.iter().map(|peer| self.peer(peer)).collect();
-            let (sites, balancers) = tokio::join!(join_all(asked), join_all(peers));
+            let witnesses: Vec<_> = self.witnesses.iter().map(|it| self.peer(it)).collect();
+            let (sites, balancers, witnesses) =
+                tokio::join!(join_all(asked), join_all(peers), join_all(witnesses));
             let ask = |(site, place): settings::Place, path: String| async move {
                 fetch(&self.remotes[&site][place], &path).await
             };
             let (findings, now) = (settings::compare(&sites, ask).await, Instant::now());
             gathered.last.extend(sites.iter().filter_map(|it| Some((it.site, (it.numbers?, now)))));
             gathered.at = Some(now);
-            gathered.seen = Overview { sites, balancers, findings, ..Overview::default() };
+            gathered.seen =
+                Overview { sites, balancers, witnesses, findings, ..Overview::default() };
         }
         let last = gathered.last.iter().map(|(site, (it, at))| (*site, (*it, at.elapsed())));
         (gathered.seen.clone(), last.collect())
@@ -204,7 +228,8 @@ impl Source<'_> {
             }
         };
         let keeps_gate = status.as_ref().is_some_and(|status| !status.return_state.is_empty());
-        ProcessOverview { address, prefix, keeps_gate, status, error }
+        let clock_ahead_ms = status.as_ref().and_then(clock_ahead_ms);
+        ProcessOverview { address, prefix, keeps_gate, status, clock_ahead_ms, error }
     }
 }
 

@@ -81,6 +81,15 @@ pub(super) fn peers(config: &File) -> Vec<Remote> {
     balancer.peers.0.iter().map(|&address| Remote { address, token: token.cloned() }).collect()
 }
 
+/// The witnesses of a deployment, which take the same token as its edges.
+pub(super) fn witnesses(config: &File) -> Vec<Remote> {
+    let Some(balancer) = &config.balancer else { return Vec::new() };
+    let token = balancer.peer_token.as_ref().map(|token| &token.0);
+    let all = config.member.iter().flat_map(|member| &member.processes);
+    let witnesses = all.filter(|process| process.role == node_config::Role::Witness);
+    witnesses.map(|process| Remote { address: process.admin, token: token.cloned() }).collect()
+}
+
 /// What stands before a route to reach a process through the balancer.
 pub(super) fn prefix(site: u16, process: usize) -> String {
     format!("/v1/sites/{site}/{process}")

@@ -21,8 +21,18 @@ use world::{OLD_MESSAGE, Recipe, World};
 /// Enough for a very busy machine.
 const SOON: Duration = Duration::from_secs(60);
 /// Conditions that tell of the last minutes, or of the machine that runs the tests.
-const PASSING: [&str; 6] =
-    ["ProtectionLapses", "CallsFail", "SetUpSlow", "ProcessBusy", "DiskShort", "Overload"];
+const PASSING: [&str; 10] = [
+    "LineInDoubt",
+    "Crashes",
+    "DiskSlow",
+    "PacketLoss",
+    "ProtectionLapses",
+    "CallsFail",
+    "SetUpSlow",
+    "ProcessBusy",
+    "DiskShort",
+    "Overload",
+];
 const MOMENTS: [Moment; 3] = [Moment::Talking, Moment::Ringing, Moment::Incoming];
 
 #[test]
@@ -56,6 +66,13 @@ fn the_page_gives_an_office_that_outlives_its_first_host() {
         // Only the host that was dead is left to answer.
         world.hosts[1].suffer(Fault::Killed);
         world.wait(0, "route show", |it| it["health"]["2"]["state"] == "dead");
+        // The edge of b is dead, so `watch` there has to ask that of a.
+        world.hosts[1].reconnect();
+        world.wait(1, "watch --once", |it| {
+            let folded = it["deployment"]["faults"][0]["consequences"].to_string();
+            it["headline"] == "Host b is down or cut off"
+                && ["SiteDead", "BalancerAway"].iter().all(|name| folded.contains(name))
+        });
         let logins = [
             ("erin", &new, Event::Registered),
             ("erin", &old[1], Event::Rejected),

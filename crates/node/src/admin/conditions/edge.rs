@@ -2,12 +2,13 @@
 
 use admin_api::{EdgeEngine, Finding, Health, Overview, StatusReply};
 
-use super::{Condition as C, Found, alarm_if};
+use super::{Condition as C, Found, alarm_if, hosts};
 
 pub(super) fn look(overview: &Overview) -> Vec<Finding> {
     let mut found = Found::of_site(0);
     for balancer in &overview.balancers {
         found.subject = format!("The balancer {}", balancer.address);
+        found.host = hosts::name_at(overview, &balancer.address);
         if let Some(why) = &balancer.error {
             let detail =
                 format!("The reason: {why}. If it is dead, whoever uses only it is cut off.");
@@ -23,6 +24,7 @@ pub(super) fn look(overview: &Overview) -> Vec<Finding> {
             found.warn(C::FailoverOff, "does not fail over by itself", detail);
         }
     }
+    found.host = None;
     let judged = overview.route.iter().flat_map(|route| route.health.values());
     let observers = judged.flat_map(|health| &health.observers);
     let witnesses: Vec<_> = observers.filter(|it| it.kind == "witness").collect();
@@ -34,6 +36,7 @@ pub(super) fn look(overview: &Overview) -> Vec<Finding> {
     }
     for witness in witnesses.into_iter().filter(|it| it.silent) {
         found.subject = format!("The witness {}", witness.name);
+        found.host = overview.deployment.is_some().then(|| witness.name.clone());
         found.warn(C::WitnessAway, "is silent", "Sites are judged without it.");
     }
     found.all

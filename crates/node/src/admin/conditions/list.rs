@@ -6,7 +6,7 @@ macro_rules! conditions {
     ) => {
         /// One kind of finding.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        pub(crate) enum Condition { $($own,)* $($other,)* }
+        pub(crate) enum Condition { $($own,)* $($other,)* $($host,)* }
 
         impl Condition {
             /// Those that Prometheus finds in the raw metrics, by a rule of the same name. The
@@ -14,6 +14,12 @@ macro_rules! conditions {
             pub(crate) const WITH_OWN_RULE: &[&str] = &[$(stringify!($own)),*];
             pub(super) const NAMES: &[&str] =
                 &[$(stringify!($own),)* $(stringify!($other),)* $(stringify!($host),)*];
+
+            /// `None` for a name that only a newer release has.
+            pub(super) fn named(name: &str) -> Option<Self> {
+                let all = [$(Self::$own,)* $(Self::$other,)* $(Self::$host,)*];
+                all.into_iter().find(|condition| condition.name() == name)
+            }
 
             pub(crate) fn name(self) -> &'static str {
                 Self::NAMES[self as usize]
@@ -37,7 +43,9 @@ conditions! {
         SiteRecovering TrafficElsewhere NotSeenInFull OrderInForce NoBackup EngineWithoutState
         NoNextHop NoRelay MixerDown DiskShort SettingsDiffer BalancerAway WitnessAway FailoverOff
         SecretDiffers TrunkRefuses
+        SilentCalls HostDown LinkDown LineDown EdgeDown SiteUnfit RelayUnfit DiskFails DiskSlow
+        PacketLoss ClockWrong ProbeNeverWorked LineInDoubt Blackout
     }
     // The crate `deployment` finds these.
-    of_hosts { HostAway HostFails DrillFails }
+    of_hosts { HostAway HostFails DrillFails Crashes }
 }

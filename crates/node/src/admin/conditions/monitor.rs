@@ -2,15 +2,18 @@
 //!
 //! Each kind of probe has its own task, so a disk or a mixer that hangs delays no answer.
 
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use admin_api::{Finding, MixerStatus, StatusReply};
+use admin_api::{DeploymentOverview, Finding, MachineStatus, MixerStatus, StatusReply};
 use node_config::Config;
-use node_config::sections::member::CONDITIONS;
+use node_config::sections::member::{CONDITIONS, HOSTS};
 use node_media::tap::Mixers;
+use serde::de::DeserializeOwned;
 use tokio::task::spawn_blocking;
 
+use super::disk::DiskProbe;
 use super::settings::Own;
 use super::trends::Trends;
 use super::{Found, probes, process};
@@ -36,6 +39,13 @@ struct Seen {
     settings: Option<String>,
     /// What the service of the host has found.
     of_service: Vec<Finding>,
+    /// The hosts, as that service knows them.
+    deployment: Option<DeploymentOverview>,
+    disk: Option<DiskProbe>,
+}
+
+async fn read_json<T: DeserializeOwned + Send + 'static>(file: PathBuf) -> Option<T> {
+    spawn_blocking(|| serde_json::from_slice(&std::fs::read(file).ok()?).ok()).await.ok()?
 }
 
 impl Monitor {
@@ -62,10 +72,17 @@ impl Monitor {
         }
         if let Some(member) = config.member.as_ref().filter(|_| !config.role.is_of_site()) {
             self.repeat(SERVICE_EVERY, member.home.join(CONDITIONS), |monitor, file| async move {
-                let read =
-                    spawn_blocking(|| serde_json::from_slice(&std::fs::read(file).ok()?).ok());
-                let findings = read.await.ok().flatten();
+                let findings = read_json(file).await;
                 monitor.seen().of_service = findings.unwrap_or_default();
+            });
+        }
+        if let Some(member) = &config.member {
+            let file = member.home.join(format!("{}.disk-probe", config.role.as_str()));
+            self.seen().disk = Some(DiskProbe::start(file, LOOK_EVERY));
+            self.repeat(SERVICE_EVERY, member.home.join(HOSTS), |monitor, file| async move {
+                if let Some(deployment) = read_json(file).await {
+                    monitor.seen().deployment = Some(deployment);
+                }
             });
         }
         // Only a balancer compares the settings of engines.
@@ -96,13 +113,29 @@ impl Monitor {
         self.seen.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    pub(crate) fn deployment(&self) -> Option<DeploymentOverview> {
+        self.seen().deployment.clone()
+    }
+
     pub(crate) async fn status(&self) -> Result<StatusReply, Refusal> {
         let status: StatusReply = answer_to(&self.owner, Ask::Status).await?.read()?;
         let (mut found, seen) = (Found::of_process(&status, &self.address), self.seen());
+        found.host = seen.deployment.as_ref().map(|deployment| deployment.seen_from.clone());
         process::look(&mut found, &status);
         seen.trends.look(&mut found, &status);
+        seen.trends.look_at_lines(&mut found, &status);
         probes::look(&mut found, &seen.disks, &seen.mixers, &self.address);
         seen.of_service.iter().for_each(|finding| found.add(finding.clone()));
-        Ok(StatusReply { conditions: Some(found.all), settings: seen.settings.clone(), ..status })
+        let machine = seen.disk.as_ref().map(|disk| MachineStatus {
+            clock_ms: node_base::clock::wall_time().0,
+            has_restored: status.counters.get("replica_disk_restored").is_some_and(|it| *it > 0),
+            ..disk.status()
+        });
+        Ok(StatusReply {
+            machine,
+            conditions: Some(found.all),
+            settings: seen.settings.clone(),
+            ..status
+        })
     }
 }

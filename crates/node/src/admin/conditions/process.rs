@@ -14,6 +14,7 @@ pub(super) fn look(found: &mut Found, status: &StatusReply) {
     stores(found, status);
     carriers(found, status);
     relays(found, status);
+    silent_calls(found, status);
     certificates(found, status);
     if status.quarantined > 0 {
         let detail = "They broke their engines and were ended. See `rehome quarantine`.";
@@ -121,9 +122,32 @@ fn relays(found: &mut Found, status: &StatusReply) {
         return found.alarm(C::NoRelay, "has no working relay", detail);
     }
     for relay in down {
-        let detail = format!("It is at {}. Its calls have moved to the others.", relay.control);
-        found.warn(C::RelayDown, &format!("cannot use the relay {}", relay.name), detail);
+        let detail = format!("It is at {}. Calls use the others.", relay.control);
+        let what = format!("cannot use the relay {}", relay.name);
+        about_relay(found, &relay.name, |found| found.warn(C::RelayDown, &what, detail));
     }
+}
+
+fn silent_calls(found: &mut Found, status: &StatusReply) {
+    for relay in status.relays.iter().filter(|relay| relay.silent_calls > 0) {
+        let what = format!("has calls without sound at the relay {}", relay.name);
+        let detail = format!(
+            "Silent since their move to it: {}. Check that its RTP ports are open from outside. \
+             The log names each call.",
+            relay.silent_calls
+        );
+        about_relay(found, &relay.name, |found| found.alarm(C::SilentCalls, &what, detail));
+    }
+}
+
+/// In a deployment, a relay has the name of its host.
+fn about_relay(found: &mut Found, name: &str, say: impl FnOnce(&mut Found)) {
+    let own = found.host.take();
+    if own.is_some() {
+        found.host = Some(name.into());
+    }
+    say(found);
+    found.host = own;
 }
 
 fn certificates(found: &mut Found, status: &StatusReply) {

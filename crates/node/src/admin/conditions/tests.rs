@@ -35,6 +35,14 @@ fn the_alert_rules_and_the_manual_have_the_conditions_of_the_list() {
 }
 
 #[test]
+fn calls_that_stay_silent_are_an_alarm() {
+    for (calls, expected) in [(0, ""), (1, "SilentCalls!")] {
+        let status = status(json!({ "relays": [{ "state": "alive", "silent_calls": calls }] }));
+        assert_eq!(raised(|found| process::look(found, &status)), expected);
+    }
+}
+
+#[test]
 fn a_part_that_is_down_is_a_warning_and_the_last_of_its_kind_an_alarm() {
     use admin_api::HopState::{Alive, NotFound, Silent, Unknown};
     for (states, expected) in [
@@ -175,5 +183,22 @@ fn a_trunk_that_is_not_registered_has_a_reason_before_its_first_failure() {
         let mut found = Found::of_site(1);
         process::look(&mut found, &status(json!({ "trunks": [trunk] })));
         assert_eq!(found.all[0].detail, reason);
+    }
+}
+
+#[test]
+fn a_line_in_doubt_is_told_once_that_outlasts_a_probation() {
+    let mut trends = Trends::default();
+    for (at_s, line, expected) in [
+        (100, "suspect", ""),
+        (135, "suspect", ""),
+        (145, "suspect", "LineInDoubt"),
+        (150, "fit", ""),
+        (155, "suspect", ""),
+    ] {
+        let fitness = json!([{ "name": "a", "site": 1, "line": line }]);
+        let now = status(json!({ "uptime_ms": at_s * 1_000, "balancer": { "fitness": fitness } }));
+        trends.note(&now);
+        assert_eq!(raised(|found| trends.look_at_lines(found, &now)), expected, "{at_s}");
     }
 }

@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use admin_api::{Level, StatusReply};
+use admin_api::{Finding, Grade, Level, StatusReply};
 
+use super::hosts::LOSS_PERCENT;
 use super::{Condition as C, Found};
 
 /// Each condition looks back so far, and so ends that long after its cause.
@@ -13,6 +14,8 @@ const LATELY: &str = "in the last 5 minutes";
 const CALLS_MIN: u64 = 20;
 const SET_UP_MS: u64 = 5_000;
 const LAPSES_MAX: u64 = 3;
+/// A line that has failed is in doubt for 30 s afterwards, which is no fault.
+const DOUBT_MS: u64 = 45_000;
 const INBOX_BATCHES_MAX: u64 = 100;
 
 /// Counters that must not rise, with the title and the remedy.
@@ -113,6 +116,15 @@ struct Sample {
     inbox: u64,
     unsaved: u64,
     saved: u64,
+    /// The hosts whose edge is avoided, although their line loses no packets.
+    doubted: Vec<String>,
+}
+
+fn doubted(status: &StatusReply) -> Vec<String> {
+    let edges = status.balancer.iter().flat_map(|it| &it.fitness).filter(|host| host.site != 0);
+    let doubted =
+        edges.filter(|it| it.line == Grade::Suspect && it.line_loss_percent < LOSS_PERCENT);
+    doubted.map(|host| host.name.clone()).collect()
 }
 
 impl Sample {
@@ -149,6 +161,7 @@ impl Sample {
                 .or(status.process.map(|it| (it.cpu_seconds * 1e3) as u64))
                 .unwrap_or(0),
             inbox: status.inbox_batches,
+            doubted: doubted(status),
             unsaved: status.unsaved,
             saved: counter("replica_disk_saved").unwrap_or(0),
         }
@@ -173,6 +186,25 @@ impl Trends {
         self.0.push_back(Sample::of(status));
         while self.0.get(1).is_some_and(|next| next.uptime_ms + WINDOW_MS <= status.uptime_ms) {
             self.0.pop_front();
+        }
+    }
+
+    /// Finds the lines that have been in doubt for longer than a probation takes.
+    pub(super) fn look_at_lines(&self, found: &mut Found, status: &StatusReply) {
+        for name in doubted(status) {
+            let since = self.0.iter().rev().take_while(|it| it.doubted.contains(&name)).last();
+            if since.is_some_and(|since| since.uptime_ms + DOUBT_MS <= status.uptime_ms) {
+                found.add(Finding {
+                    condition: C::LineInDoubt.name().into(),
+                    level: Level::Warning,
+                    site: 0,
+                    title: format!("Host {name} may not be reachable from outside"),
+                    detail: "No SIP arrived while it had the moving address, or the edges miss \
+                        each other at their public addresses."
+                        .into(),
+                    host: Some(name),
+                });
+            }
         }
     }
 

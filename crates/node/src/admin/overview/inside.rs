@@ -38,6 +38,8 @@ impl Inside {
             ca_file: config.admin_ca_file(),
             remotes: Arc::new(remotes),
             peers,
+            witnesses: remote::witnesses(config),
+            counted: Mutex::default(),
             is_guarded: config.admin.as_ref().is_some_and(|admin| admin.token.is_some()),
             monitor: Monitor::new(config, address.to_string(), owner),
             scraped: Mutex::default(),

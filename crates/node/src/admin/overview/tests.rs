@@ -20,7 +20,7 @@ fn judged(processes: Vec<ProcessOverview>, partitions: u64) -> Overview {
     let mut site = SiteOverview { site: 1, processes, sites, ..Default::default() };
     site.numbers = sum(&primaries(&site));
     let mut overview = Overview { sites: vec![site], ..Default::default() };
-    conditions::add(&mut overview, &Last::new());
+    conditions::add(&mut overview, &Last::new(), None);
     overview
 }
 

@@ -186,6 +186,11 @@ impl Machine {
         }
     }
 
+    /// Mends its network, and starts nothing.
+    pub(super) fn reconnect(&self) {
+        self.is_cut.store(false, Ordering::Relaxed);
+    }
+
     pub(super) fn recover(&mut self, fault: Fault) {
         self.is_cut.store(false, Ordering::Relaxed);
         self.signal("-CONT");
