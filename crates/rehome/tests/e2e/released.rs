@@ -1,9 +1,11 @@
-//! Today's program is given what release 93111ba has really stored and sent.
+//! Today's program is given what releases have really stored and sent.
 //!
-//! `released/record.py` has let that release work, and `released/93111ba` is what it left: never
-//! change a file there. Each process gets the wall clock of that day, so nothing expires. The other
-//! direction needs the older program, and is in `upgrade.rs`.
+//! The scripts in `released` have let each release work, and the folder with the name of its commit
+//! is what it left: never change a file there. Each process gets the wall clock of that day, so
+//! nothing expires. The other direction needs the older program, and is in `upgrade.rs`.
 
+mod blackout;
+mod host;
 mod office;
 mod sites;
 
@@ -17,7 +19,9 @@ use crate::harness::process::Node;
 use crate::harness::stage::Stage;
 use crate::harness::{program, wait_for};
 
-const RECORDED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/e2e/released/93111ba/.");
+const RECORDED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/e2e/released");
+const RELEASE_0_2: &str = "93111ba";
+const RELEASE_0_3: &str = "90254af";
 const SOON: Duration = Duration::from_secs(30);
 
 /// The hosts of the recording, which its calls and configurations name.
@@ -25,10 +29,11 @@ const SERVER: Ipv4Addr = Ipv4Addr::new(127, 0, 93, 1);
 const CALLER: Ipv4Addr = Ipv4Addr::new(127, 0, 93, 2);
 const CALLEE: Ipv4Addr = Ipv4Addr::new(127, 0, 93, 3);
 
-/// A stage whose folder is a copy of the recording.
-fn recorded(name: &'static str) -> Stage {
+/// A stage whose folder is a copy of the recording of a release.
+fn recorded(release: &str, name: &'static str) -> Stage {
+    let files = format!("{RECORDED}/{release}/.");
     let mut stage = Stage::new(name);
-    program::run(Command::new("cp").args(["-R", RECORDED]).arg(stage.folder())).succeeded();
+    program::run(Command::new("cp").args(["-R", &files]).arg(stage.folder())).succeeded();
     // Git keeps no modes but the executable one.
     program::run(Command::new("chmod").args(["-R", "go="]).arg(stage.folder())).succeeded();
     stage.give_clocks(&[""]);
@@ -40,6 +45,12 @@ fn facts(stage: &Stage) -> Value {
     serde_json::from_str(&stage.read("facts.json")).expect("the recorder writes JSON")
 }
 
+/// The offset that turns a wall clock back to the end of the recording.
+fn clock_offset_s(stage: &Stage) -> f64 {
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("it is after 1970");
+    facts(stage)["ended_s"].as_f64().expect("a time") - now.as_secs_f64()
+}
+
 /// Starts today's program with a recorded configuration, at the time when the recording ended.
 fn serve(stage: &Stage, name: &str, admin_port: u16) -> Node {
     let text = stage.read(&format!("{name}.toml"));
@@ -47,8 +58,7 @@ fn serve(stage: &Stage, name: &str, admin_port: u16) -> Node {
     // The harness sends no token to an address of loopback.
     let text = text.replace(", token = \"the-token-of-the-recording\"", "");
     let mut node = Node::new(None, stage, name, &text, (SERVER, admin_port).into());
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("it is after 1970");
-    node.clock().set(facts(stage)["ended_s"].as_f64().expect("a time") - now.as_secs_f64());
+    node.clock().set(clock_offset_s(stage));
     node.start_again();
     node.serving()
 }

@@ -5,24 +5,27 @@ use std::process::{Command, Stdio};
 
 use super::process::PROGRAM;
 
-/// The commits that users may run, the oldest first, and the variables that name their programs.
-const RELEASED: [(&str, &str); 2] = [("29182a7", "REHOME_OLDEST"), ("93111ba", "REHOME_OLDER")];
+/// The commits that users may run, the oldest first.
+const RELEASED: [&str; 3] = ["29182a7", "93111ba", "90254af"];
+/// The variable that names the program of the first release.
+const OLDEST: &str = "REHOME_OLDEST";
+/// The variable that names the program of any release.
+const OLDER: &str = "REHOME_OLDER";
 
 /// The released programs and what to call them: those that the variables name, or else all, which
 /// are built here. That takes minutes.
 pub(crate) fn released() -> Vec<(PathBuf, String)> {
-    let named = RELEASED.iter().filter_map(|(_, variable)| named(variable));
+    let named = [OLDEST, OLDER].into_iter().filter_map(named);
     let named: Vec<_> = named.map(|it| (it.clone(), it.display().to_string())).collect();
     if named.is_empty() {
-        return RELEASED.map(|(commit, _)| (build(commit), format!("commit {commit}"))).into();
+        return RELEASED.map(|commit| (build(commit), format!("commit {commit}"))).into();
     }
     named
 }
 
 /// The program of the first release.
 pub(crate) fn oldest() -> PathBuf {
-    let (commit, variable) = RELEASED[0];
-    named(variable).unwrap_or_else(|| build(commit))
+    named(OLDEST).unwrap_or_else(|| build(RELEASED[0]))
 }
 
 fn named(variable: &str) -> Option<PathBuf> {
@@ -37,7 +40,7 @@ fn named(variable: &str) -> Option<PathBuf> {
 fn build(commit: &str) -> PathBuf {
     let ours = Path::new(PROGRAM).parent().expect("cargo puts programs into folders");
     let profile = ours.file_name().and_then(|name| name.to_str()).expect("cargo's own name");
-    // The released commits have no profile `dist`; `release` is their fully optimised one.
+    // The first releases have no profile `dist`, and all have `release`.
     let profile = if profile == "dist" { "release" } else { profile };
     let target = ours.parent().expect("the target directory").join("older").join(&commit[..7]);
     let source = target.join("source");

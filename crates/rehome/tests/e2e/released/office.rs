@@ -1,9 +1,11 @@
-//! What a lone server of the release has left: a user, a registration, a voicemail, a CDR and a
+//! What a lone server of release 0.2 has left: a user, a registration, a voicemail, a CDR and a
 //! trunk.
 
 use serde_json::Value;
 
-use super::{CALLEE, CALLER, SERVER, SOON, facts, hear, phone, recorded, respond, serve, sip_at};
+use super::{
+    CALLEE, CALLER, RELEASE_0_2, SERVER, SOON, facts, hear, phone, recorded, respond, serve, sip_at,
+};
 use crate::harness::stage::Stage;
 use crate::harness::{wait_for, wait_until};
 use crate::registrar::{self, phone::Phone};
@@ -18,7 +20,7 @@ fn log_in(stage: &Stage) -> Vec<String> {
 
 #[test]
 fn a_user_of_its_file_logs_in_and_is_still_registered() {
-    let stage = recorded("released_users");
+    let stage = recorded(RELEASE_0_2, "released_users");
     let office = serve(&stage, "office", 8080);
     let kept = wait_for("the registration", SOON, || registrar::listed(&office).pop());
     assert_eq!(kept.source, Some(sip_at(CALLER).to_string()));
@@ -27,7 +29,7 @@ fn a_user_of_its_file_logs_in_and_is_still_registered() {
 
 #[test]
 fn a_user_of_its_table_logs_in() {
-    let stage = recorded("released_table");
+    let stage = recorded(RELEASE_0_2, "released_table");
     let mut office = serve(&stage, "table", 8080);
     office.wait_until("knows al", SOON, |it| it.directory.iter().any(|source| source.users == 1));
     assert_eq!(log_in(&stage), ["new@10.0.0.1"]);
@@ -35,7 +37,7 @@ fn a_user_of_its_table_logs_in() {
 
 #[test]
 fn its_voicemail_is_listed_and_served() {
-    let stage = recorded("released_voicemail");
+    let stage = recorded(RELEASE_0_2, "released_voicemail");
     let office = serve(&stage, "office", 8080);
     let listed: Value = wait_for("the box", SOON, || office.admin().get("/v1/voicemail/al").ok());
     let left = &facts(&stage)["voicemail"][0];
@@ -50,7 +52,7 @@ fn its_voicemail_is_listed_and_served() {
 
 #[test]
 fn its_trunk_logs_in_and_its_cdrs_are_continued_with_all_their_fields() {
-    let stage = recorded("released_trunk");
+    let stage = recorded(RELEASE_0_2, "released_trunk");
     let (before, carrier) = (stage.read("accounting.jsonl"), phone(CALLEE));
     let _office = serve(&stage, "office", 8080);
     let challenge = r#"Digest realm="carrier", nonce="1""#;

@@ -143,11 +143,11 @@ class Phone:
         self.send(self.text(["SIP/2.0 200 OK", *lines, to], method == "INVITE"))
         return request
 
-    def log_in(self, method, uri, to):
+    def log_in(self, method, uri, to, call=None):
         def md5(text):
             return hashlib.md5(text.encode()).hexdigest()
 
-        self.send(self.request(method, uri, to, method, 1))
+        self.send(self.request(method, uri, to, call or method, 1))
         challenge = self.hear("SIP/2.0 40")
         realm, nonce = (re.search(f'{it}="(.*?)"', challenge)[1] for it in ("realm", "nonce"))
         who, what = md5(f"al:{realm}:{PASSWORD}"), md5(f"{method}:{uri}")
@@ -156,7 +156,7 @@ class Phone:
             f'qop=auth, nc=00000001, cnonce="c", response="'
             f'{md5(f"{who}:{nonce}:00000001:c:auth:{what}")}"'
         )
-        self.send(self.request(method, uri, to, method, 2, proof))
+        self.send(self.request(method, uri, to, call or method, 2, proof))
         return self.hear("SIP/2.0 200")
 
 
@@ -251,18 +251,29 @@ def balancer():
     admin(8080, "route", "POST", {"serves": {"1": 2}, "weights": {"1": 0, "2": 7}})
 
 
-with tempfile.TemporaryDirectory() as folder:
-    os.chdir(folder)
-    with cleanup:
-        options = f"""--config-file=none --table=-1 --foreground --log-stderr --log-level=3
-            --num-threads=2 --interface={HOST} --listen-ng={HOST}:2223 --listen-http={HOST}:2223"""
-        start("rtpengine", *options.split())
-        wait("rtpengine", lambda: socket.create_connection((HOST, 2223))).close()
-        phones = Phone(CALLER), Phone(CALLEE)
-        facts = {"calls": two_sites(*phones), "voicemail": office(phones[0])}
-        balancer()
-    invite = phones[1].request("INVITE", "sip:al@home.test", "<sip:al@home.test>", "in", 1)
-    facts["invite"] = invite.replace("From: <sip:al@home.test>", f"From: <sip:+441@{CALLEE}>")
-    Path("facts.json").write_text(json.dumps({**facts, "ended_s": time.time()}, indent=2) + "\n")
-    # SQLite makes its shared memory anew from the log.
-    shutil.copytree(folder, OUT, ignore=shutil.ignore_patterns("*-shm"))
+def start_relay() -> None:
+    options = f"""--config-file=none --table=-1 --foreground --log-stderr --log-level=3
+        --num-threads=2 --interface={HOST} --listen-ng={HOST}:2223 --listen-http={HOST}:2223"""
+    start("rtpengine", *options.split())
+    wait("rtpengine", lambda: socket.create_connection((HOST, 2223))).close()
+
+
+def main() -> None:
+    with tempfile.TemporaryDirectory() as folder:
+        os.chdir(folder)
+        with cleanup:
+            start_relay()
+            phones = Phone(CALLER), Phone(CALLEE)
+            facts = {"calls": two_sites(*phones), "voicemail": office(phones[0])}
+            balancer()
+        invite = phones[1].request("INVITE", "sip:al@home.test", "<sip:al@home.test>", "in", 1)
+        outsider = f"From: <sip:+441@{CALLEE}>"
+        facts["invite"] = invite.replace("From: <sip:al@home.test>", outsider)
+        facts["ended_s"] = time.time()
+        Path("facts.json").write_text(json.dumps(facts, indent=2) + "\n")
+        # SQLite makes its shared memory anew from the log.
+        shutil.copytree(folder, OUT, ignore=shutil.ignore_patterns("*-shm"))
+
+
+if __name__ == "__main__":
+    main()

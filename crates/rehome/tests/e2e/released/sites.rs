@@ -1,4 +1,4 @@
-//! What two sites and a balancer of the release have left: calls of schemas 1 to 3 and a
+//! What two sites and a balancer of release 0.2 have left: calls of schemas 1 to 3 and a
 //! subscription of schema 4, on a queue, in a database, and in the frames of their links.
 
 use std::collections::BTreeSet;
@@ -12,7 +12,9 @@ use tier_protocol::frame::{Decoder, Frame, SiteFrame, TierFrame};
 use tier_protocol::{Command, Record};
 use vocab::{Instant, TokenSecret};
 
-use super::{CALLEE, CALLER, SERVER, SOON, facts, hear, phone, recorded, respond, serve, sip_at};
+use super::{
+    CALLEE, CALLER, RELEASE_0_2, SERVER, SOON, facts, hear, phone, recorded, respond, serve, sip_at,
+};
 use crate::harness::process::Node;
 use crate::harness::stage::Stage;
 use crate::harness::{program, wait_until};
@@ -23,7 +25,7 @@ const HANDSHAKE: usize = CHALLENGE + 8;
 
 #[test]
 fn calls_on_its_queue_go_on() {
-    let stage = recorded("released_queue");
+    let stage = recorded(RELEASE_0_2, "released_queue");
     let mut site = serve(&stage, "all2", 8082);
     assert_eq!(site.wait_serving().start, 2, "the release has counted the first start");
     wait_copies(&site);
@@ -32,7 +34,7 @@ fn calls_on_its_queue_go_on() {
 
 #[test]
 fn calls_that_it_has_sent_to_the_other_site_go_on() {
-    let stage = recorded("released_frames");
+    let stage = recorded(RELEASE_0_2, "released_frames");
     fs::remove_dir_all(stage.path("site2")).expect("it is recorded");
     let mut site = serve(&stage, "all2", 8082);
     let [sent, heard] = ["site1.dials", "site1.listens"].map(|file| bytes(&stage, file));
@@ -124,7 +126,7 @@ fn read(Record { header, crossing, local }: &Record) -> u32 {
 
 #[test]
 fn all_its_frames_are_read_whole_and_so_is_each_record_that_it_has_put() {
-    let stage = recorded("released_links");
+    let stage = recorded(RELEASE_0_2, "released_links");
     let mut schemas = BTreeSet::new();
     for end in ["dials", "listens"] {
         frames(&stage, &format!("site1.{end}"), SiteFrame::encode_into);
@@ -142,7 +144,7 @@ fn all_its_frames_are_read_whole_and_so_is_each_record_that_it_has_put() {
 /// A process that starts uses no rows of its earlier life, so the test reads them itself.
 #[test]
 fn its_database_opens_and_its_rows_are_read() {
-    let stage = recorded("released_database");
+    let stage = recorded(RELEASE_0_2, "released_database");
     let database = rusqlite::Connection::open(stage.path("site1/calls.sqlite")).expect("a file");
     let mut query = database.prepare("SELECT body FROM record").expect("it has the table");
     let rows = query.query_map([], |row| row.get::<_, Vec<u8>>(0)).expect("it is read");
@@ -158,7 +160,7 @@ fn its_database_opens_and_its_rows_are_read() {
 
 #[test]
 fn its_route_stays_in_force() {
-    let stage = recorded("released_route");
+    let stage = recorded(RELEASE_0_2, "released_route");
     let route: Value = serve(&stage, "balancer", 8080).admin().get("/v1/route").expect("a route");
     assert_eq!(json!([route["serves"]["1"], route["weights"]["2"]]), json!([2, 7]));
 }

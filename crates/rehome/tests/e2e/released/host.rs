@@ -1,0 +1,92 @@
+//! What a deployment of release 0.3 has left: an export, and the folder of host a, whose directory
+//! has the entries of three hosts.
+
+use std::fs::{self, File};
+use std::process::Command;
+
+use serde_json::{Value, json};
+
+use super::{RELEASE_0_3, SOON, clock_offset_s, recorded};
+use crate::harness::child::Owned;
+use crate::harness::process::PROGRAM;
+use crate::harness::stage::Stage;
+use crate::harness::wall_clock::WallClock;
+use crate::harness::{program, try_wait_for, wait_until};
+
+/// Host a on the day of the recording, when its certificates were valid.
+struct Host {
+    clock: WallClock,
+    stage: Stage,
+}
+
+impl Host {
+    fn new(name: &'static str) -> Self {
+        let stage = recorded(RELEASE_0_3, name);
+        let folder = format!("{}/", stage.folder().display());
+        for file in ["a/processes.toml", "a/cli.json"] {
+            stage.write(file, &stage.read(file).replace("./", &folder));
+        }
+        let clock = stage.clock("a").expect("each process of a recording has a clock");
+        clock.set(clock_offset_s(&stage));
+        Self { clock, stage }
+    }
+
+    fn command(&self, arguments: &[&str]) -> Command {
+        let mut command = Command::new(PROGRAM);
+        command.args(arguments).current_dir(self.stage.folder());
+        command.env("REHOME_HOME", self.stage.path("a"));
+        self.clock.give(&mut command);
+        command
+    }
+
+    fn assert_exports_what_the_release_did(&self) {
+        program::run(&mut self.command(&["export", "again.json"])).succeeded();
+        let [old, new] = ["export.json", "again.json"]
+            .map(|file| serde_json::from_str::<Value>(&self.stage.read(file)).expect(file));
+        for part in ["/settings/text", "/settings/files", "/contents", "/users"] {
+            assert_eq!(new.pointer(part), Some(old.pointer(part).expect(part)), "{part}");
+        }
+    }
+}
+
+/// A host's service. It gets time to end its programs, since the next test needs their addresses.
+struct Service(Owned);
+
+impl Drop for Service {
+    fn drop(&mut self) {
+        self.0.signal("-TERM");
+        let _ended = try_wait_for(SOON, || self.0.try_wait().ok().flatten());
+    }
+}
+
+#[test]
+fn its_host_starts_with_the_same_settings_files_and_users() {
+    let host = Host::new("released_host");
+    let log = File::create(host.stage.path("a.log")).expect("the test's folder is writable");
+    let child = host.command(&["serve"]).stderr(log).spawn().expect("cargo built the program");
+    let _service = Service(Owned(child));
+    wait_until("the site knows al", SOON, || {
+        let words = ["status", "--json", "--admin", "https://127.0.93.1:8081"];
+        let told = program::run(&mut host.command(&words));
+        let status = serde_json::from_str::<admin_api::StatusReply>(&told.out);
+        status.is_ok_and(|it| it.start > 1 && it.directory.iter().any(|source| source.users > 0))
+    });
+    // This command reads what each host has written about itself. The other two are away.
+    let told = program::run(&mut host.command(&["hosts", "--json"]));
+    let listed: Value = serde_json::from_str(&told.out).expect(&told.err);
+    for other in [1, 2] {
+        let other = &listed["hosts"][other];
+        assert_eq!(other["crashes"], json!([]), "{listed}");
+        program::assert_has(&other["problem"].to_string(), &["Connection refused"]);
+    }
+    host.assert_exports_what_the_release_did();
+}
+
+#[test]
+fn its_export_is_restored_on_a_new_machine() {
+    let host = Host::new("released_export");
+    fs::remove_dir_all(host.stage.path("a")).expect("it is recorded");
+    let restore = ["restore", "export.json", "--host", "a", "--no-start"];
+    program::run(&mut host.command(&restore)).succeeded();
+    host.assert_exports_what_the_release_did();
+}
