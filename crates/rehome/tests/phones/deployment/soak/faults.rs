@@ -4,7 +4,7 @@ use Damage::{Cut, CutBehindRouter, DropsLargePackets, Lossy};
 use Path::{Link, Uplink};
 use Step::{
     Apply, Break, FillDisk, Freeze, FreezeHost, HangDisk, Kill, KillService, PowerOff, PowerOn,
-    RestartService, Settle, StepClock, TakeDescriptors, Wait,
+    RestartService, Settle, ShiftClock, TakeDescriptors, Wait,
 };
 
 /// The hosts, by their places in the world: the active one, the standby and the witness.
@@ -49,7 +49,7 @@ pub(super) enum Step {
     /// No `fsync` returns.
     HangDisk(usize),
     /// The wall clock jumps an hour ahead, until the host boots.
-    StepClock(usize),
+    ShiftClock(usize),
     /// A change that restarts both sites is applied at this host.
     Apply(usize),
 }
@@ -114,7 +114,7 @@ pub(super) const FAULTS: &[Fault] = &[
         "a-boots-without-link",
         &[PowerOff(A), Wait(5), Break(A, Link, Cut), PowerOn(A), Wait(50)],
     ),
-    fault("a-clock-steps-then-a-dies", &[StepClock(A), Wait(5), PowerOff(A), OUTAGE]),
+    fault("a-clock-steps-then-a-dies", &[ShiftClock(A), Wait(5), PowerOff(A), OUTAGE]),
     fault("a-disk-full", &[FillDisk(A), OUTAGE]),
     fault("b-disk-full-then-a-dies", &[FillDisk(B), Wait(5), PowerOff(A), OUTAGE]),
     fault("a-disk-hangs-then-b-dies", &[HangDisk(A), Wait(5), PowerOff(B), OUTAGE]),

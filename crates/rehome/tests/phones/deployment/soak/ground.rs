@@ -122,7 +122,7 @@ impl<'a> Ground<'a> {
             Step::Break(host, path, damage) => self.filter(host, &rules(path, damage)),
             Step::FillDisk(host) => self.hardware[host].disk.leave_room(Some(0)),
             Step::HangDisk(host) => self.hardware[host].disk.hang(),
-            Step::StepClock(host) => self.hardware[host].clock.set(3_600.0),
+            Step::ShiftClock(host) => self.hardware[host].clock.set(3_600.0),
             Step::Apply(host) => self.apply(host),
         }
     }
@@ -147,7 +147,7 @@ impl<'a> Ground<'a> {
             | Step::Kill(..)
             | Step::KillService(_)
             | Step::RestartService(_)
-            | Step::StepClock(_)
+            | Step::ShiftClock(_)
             | Step::Apply(_) => {}
         }
     }
