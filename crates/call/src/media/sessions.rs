@@ -21,6 +21,11 @@ use crate::state::media::{Aim, Kind, Session};
 
 /// How often a phone is offered its session before it is left as it is.
 const TRIES_MAX: u8 = 5;
+/// A move that got 491 is repeated after this time for each try so far. RFC 3261 §14.1 recommends
+/// up to 4 s, but the call may be silent meanwhile.
+const AFTER_GLARE: Duration = Duration::from_millis(200);
+/// The other tries keep their long pauses, for a phone that stays busy.
+const HURRIED_TRIES: std::ops::RangeInclusive<u8> = 1..=3;
 /// In place of the session that a phone has agreed to: it has refused what the relay has heard,
 /// or the relay rejects what it sends.
 pub(super) const DISAGREED: u32 = u32::MAX;
@@ -194,6 +199,8 @@ impl Media<'_> {
             };
             let phone = self.sound.phone(leg);
             (phone.agreed, phone.again_at) = (DISAGREED, Some(self.env.now + wait));
+        } else if status == StatusCode::REQUEST_PENDING && HURRIED_TRIES.contains(&phone.tries) {
+            phone.again_at = Some(self.env.now + AFTER_GLARE * u32::from(phone.tries));
         }
     }
 

@@ -55,3 +55,8 @@ fn calls_that_nobody_could_serve_are_counted_and_followed_to_their_end() {
 fn calls_move_to_another_relay_in_time_while_one_of_three_engines_hangs() {
     assert_eq!(play("large/c.engine.hangs@0+12,b.relay.dies@6+6", 0).complaints, []);
 }
+
+#[test]
+fn a_move_that_meets_a_phones_own_offer_is_repeated_in_time() {
+    assert_eq!(play("plain/a.line.blackhole", 0).complaints, []);
+}
