@@ -14,6 +14,8 @@ pub struct HostFitness {
     pub heard: bool,
     /// SIP for the moving address arrives at this host.
     pub holds_address: bool,
+    /// No SIP arrived when this host last claimed the moving address.
+    pub misses_sip: bool,
     /// The public line.
     pub line: Grade,
     /// The private link.

@@ -34,6 +34,8 @@ pub struct Row {
     pub is_heard: bool,
     /// SIP for the moving address arrives at this host.
     pub holds_address: bool,
+    /// No SIP arrived when this host last claimed the moving address.
+    pub misses_sip: bool,
     /// The public line.
     pub line: Grade,
     /// The private link.
@@ -65,6 +67,7 @@ impl Fitness {
             site,
             is_heard: report.is_some(),
             holds_address: self.holder() == Some(member),
+            misses_sip: report.is_some_and(|report| report.parts.misses_sip),
             line: self.line_grade(member),
             link: self.path_grade(member, Path::Private),
             calls: self.site_grade(member, site),
@@ -77,7 +80,9 @@ impl Fitness {
 
     fn line_grade(&self, member: usize) -> Grade {
         let Some(line) = self.lines.get(member) else {
-            return self.path_grade(member, Path::Public);
+            // Beacons to a witness may take the link, so one edge is proof enough of its line.
+            let grade = self.path_grade(member, Path::Public);
+            return if grade == Grade::Suspect { Grade::Fit } else { grade };
         };
         // Without a third host, two edges that are parted may not know whose line has failed.
         let rival = rival_of(member);

@@ -175,6 +175,7 @@ fn host_fitness(row: Row) -> HostFitness {
         site: row.site.0,
         heard: row.is_heard,
         holds_address: row.holds_address,
+        misses_sip: row.misses_sip,
         line: grade(row.line),
         link: grade(row.link),
         calls: grade(row.calls),

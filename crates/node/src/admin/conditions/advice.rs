@@ -50,7 +50,8 @@ impl Situation<'_> {
             C::LineDown | C::EdgeDown => return vec![self.without_edge(host)],
             C::LinkDown => {
                 "No call is copied to or from it, so a further fault can lose calls. Phones that \
-                 use different edges may not reach each other."
+                 use different edges may not reach each other, and a message that is being left \
+                 can lose its beginning."
             }
             C::RelayUnfit if self.stand_in(host, C::RelayUnfit).is_some() => {
                 "Its calls move to the other relay, with a gap in their sound."

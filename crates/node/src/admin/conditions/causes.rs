@@ -92,11 +92,18 @@ fn effects(cause: C, level: Level) -> Effects {
             at_its_site: &[SITE_IS_MISSED, SITE_RETURNS, &[C::NotServing]],
             anywhere: &[PARTNER_IS_MISSED, COPIES_LAG, COPIES_LAGGED, CALLS_SUFFER],
         },
-        // The answers of carriers go to the moving address, which may be beyond the cut.
+        // Carriers and the witness speak to the moving address, which one of the sites has lost.
         C::LinkDown => Effects {
             at_its_host: &[HOST_IS_MISSED, &[C::LineInDoubt]],
-            at_its_site: &[SITE_IS_MISSED, SITE_RETURNS, CARRIERS_ARE_MISSED, &[C::NotServing]],
-            ..effects(C::HostDown, level)
+            at_its_site: &[SITE_IS_MISSED, SITE_RETURNS, &[C::NotServing]],
+            anywhere: &[
+                PARTNER_IS_MISSED,
+                COPIES_LAG,
+                COPIES_LAGGED,
+                CALLS_SUFFER,
+                CARRIERS_ARE_MISSED,
+                SITE_RETURNS,
+            ],
         },
         C::LineDown => Effects {
             at_its_host: &[&[C::HostFails, C::RelayUnfit, C::RelayDown, C::WitnessAway]],

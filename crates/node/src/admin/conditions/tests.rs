@@ -202,3 +202,10 @@ fn a_line_in_doubt_is_told_once_that_outlasts_a_probation() {
         assert_eq!(raised(|found| trends.look_at_lines(found, &now)), expected, "{at_s}");
     }
 }
+
+#[test]
+fn a_closed_sip_port_is_told_at_once() {
+    let fitness = json!([{ "name": "a", "site": 1, "line": "suspect", "misses_sip": true }]);
+    let now = status(json!({ "balancer": { "fitness": fitness } }));
+    assert_eq!(raised(|found| Trends::default().look_at_lines(found, &now)), "LineInDoubt");
+}

@@ -189,19 +189,27 @@ impl Trends {
         }
     }
 
-    /// Finds the lines that have been in doubt for longer than a probation takes.
+    /// Finds the lines that got no SIP, or have been in doubt for longer than a probation takes.
     pub(super) fn look_at_lines(&self, found: &mut Found, status: &StatusReply) {
         for name in doubted(status) {
             let since = self.0.iter().rev().take_while(|it| it.doubted.contains(&name)).last();
-            if since.is_some_and(|since| since.uptime_ms + DOUBT_MS <= status.uptime_ms) {
+            let mut hosts = status.balancer.iter().flat_map(|balancer| &balancer.fitness);
+            let misses_sip = hosts.any(|host| host.name == name && host.misses_sip);
+            let detail = if misses_sip {
+                "No SIP arrived while it had the moving address. It is tried again ten minutes \
+                 after that, or when its service is restarted."
+            } else {
+                "The edges miss each other at their public addresses."
+            };
+            if misses_sip
+                || since.is_some_and(|since| since.uptime_ms + DOUBT_MS <= status.uptime_ms)
+            {
                 found.add(Finding {
                     condition: C::LineInDoubt.name().into(),
                     level: Level::Warning,
                     site: 0,
                     title: format!("Host {name} may not be reachable from outside"),
-                    detail: "No SIP arrived while it had the moving address, or the edges miss \
-                        each other at their public addresses."
-                        .into(),
+                    detail: detail.into(),
                     host: Some(name),
                 });
             }

@@ -67,6 +67,11 @@ const TABLE: &[(&str, &str, &str)] = &[
         "HostFails:0b! NoNextHop:2b! RelayDown:1b RelayUnfit:2b LineDown:2b!",
         "LineDown:2b!",
     ),
+    (
+        "b loses its link while it has the address",
+        "LinkDown:2b! SiteDead:2! NoNextHop:1a! SiteSuspected:1",
+        "LinkDown:2b!",
+    ),
     ("the carrier is down too", "LineDown:2b! NoNextHop:1a!", "LineDown:2b! NoNextHop:1a!"),
     (
         "b's disk is full",

@@ -41,7 +41,11 @@ pub(in crate::admin::conditions) fn parts(seen: &Seen, findings: &[Finding]) -> 
         add("relay", fitness.relay == Grade::Fit, found(&[(C::RelayUnfit, "down")]));
     }
     if !seen.is_witness() {
-        add("calls", !seen.is_silent, found(&[(C::SiteUnfit, "down")]));
+        let is_its_death =
+            |it: &Finding| it.site == host.site && it.condition == C::SiteDead.name();
+        let has_dead_site = !seen.is_silent && findings.iter().any(is_its_death);
+        let dead = has_dead_site.then_some((Level::Alarm, "down"));
+        add("calls", !seen.is_silent, found(&[(C::SiteUnfit, "down")]).or(dead));
     }
     let of_disk = [(C::DiskShort, "short"), (C::DiskFails, "fails"), (C::DiskSlow, "slow")];
     add("disk", machine.is_some(), found(&of_disk));
