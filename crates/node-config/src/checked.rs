@@ -13,7 +13,7 @@ use crate::{Checked, Resolved, Role, check, mistake};
 
 /// A configuration that has passed every check. Other crates can neither make nor change one.
 ///
-/// ```compile_fail,E0594
+/// ```compile_fail,E0596
 /// let mut config = node_config::fixtures::node_config("");
 /// config.site.id = 0;
 /// ```

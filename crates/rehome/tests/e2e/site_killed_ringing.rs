@@ -27,6 +27,11 @@ fn site_killed_while_ringing() {
     let calls = sized(40, 200);
     let callee_at = stage.address();
     let mut sites = TwoSites::start(&stage, callee_at);
+    // Until its second ping, site 2 does not know that the balancer hears it, and doubts a death.
+    sites.balancer.wait_until("finds site 2 healthy", SOON, |status| {
+        let health = status.balancer.as_ref().and_then(|balancer| balancer.health.get(&2));
+        health.is_some_and(|site| site.state == admin_api::HealthState::Healthy)
+    });
     let mut pair = Pair::new(&stage, callee_at, sites.edge, T1);
     let invites: Vec<Request> = (0..calls).map(|_| pair.caller.invite().1).collect();
     let ringing = ring(&mut pair, calls);
