@@ -223,7 +223,10 @@ impl Fitness {
     /// edge must not give such a site up.
     pub(crate) fn served_elsewhere(&self) -> Option<Vec<SiteId>> {
         let me = self.config.me;
-        if self.holder() == Some(me) && self.yields().is_none() {
+        // The address cannot go to a fitter edge whose host has no BGP session.
+        let keeps_address =
+            self.yields().is_none() || self.shortfall(rival_of(me)) == Some(Shortfall::NoBgp);
+        if self.holder() == Some(me) && keeps_address {
             return Some(Vec::new());
         }
         self.rival_traffic().map(Traffic::serving)

@@ -60,3 +60,8 @@ fn calls_move_to_another_relay_in_time_while_one_of_three_engines_hangs() {
 fn a_move_that_meets_a_phones_own_offer_is_repeated_in_time() {
     assert_eq!(play("plain/a.line.blackhole", 0).complaints, []);
 }
+
+#[test]
+fn a_fenced_site_serves_when_only_its_host_can_have_the_address() {
+    assert_eq!(play("listener/b.link.cut@0+40,a.bird.hangs@10+35", 0).complaints, []);
+}
