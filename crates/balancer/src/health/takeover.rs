@@ -51,7 +51,7 @@ enum Phase {
     SentAway,
     /// Its call traffic is dropped until it has merged with the site that has its calls.
     Fenced(Fence),
-    /// Its backup serves its calls, and gives them back as they become steady.
+    /// The backup serves the site's calls, and gives them back as they become steady.
     TakenOver,
     /// The site runs its own calls again, but new calls still go to its backup.
     Returned,

@@ -21,7 +21,7 @@ use crate::state::media::{Aim, Session};
 const FIRST_AFTER: Duration = Duration::from_millis(300);
 /// The pause while the relay is brought in step with a phone's SRTP.
 const MEND_EVERY: Duration = Duration::from_millis(100);
-/// That is begun only so soon after an offer or an answer, because it must be over within 3 s.
+/// SRTP is brought in step only so soon after an offer or an answer, as that must end within 3 s.
 const FRESH_FOR: Duration = Duration::from_millis(1_500);
 /// So many re-INVITEs give it more time. Each is enough for about ten hours of a call.
 const REFRESHES_MAX: u8 = 5;

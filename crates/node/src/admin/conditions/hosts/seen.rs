@@ -21,9 +21,9 @@ pub(in crate::admin::conditions) struct Seen {
     pub(super) clock_ahead_ms: Option<i64>,
     /// That of its youngest process.
     pub(super) uptime_ms: u64,
-    /// That of the oldest process of its site.
+    /// The uptime of the oldest process of the host's site.
     pub(super) site_uptime_ms: u64,
-    /// That of the listener whose certificate ends first.
+    /// The time until the first certificate of a listener ends.
     pub(super) certificate_ends_in_s: Option<u64>,
 }
 
