@@ -26,11 +26,14 @@ impl Engine {
     /// Puts the state that explains what is held.
     pub(crate) fn store(&mut self, now: Instant, mut storing: Storing, refusals: u32) {
         let key = storing.what.key();
+        storing.put_at = now;
         if self.config.setting.accounts && (self.config.backup.is_some() || self.sites.hears_any())
         {
             storing.cdrs = storing.held.pack_cdrs(now, &self.config.setting);
         }
-        self.tier.tell_everybody(key, |view| storing.what.command(view, storing.cdrs.clone()));
+        self.tier.tell_everybody(key, |view| {
+            storing.what.command(view, Duration::ZERO, storing.cdrs.clone())
+        });
         if self.planted == Some(Planted::SendBeforeStored) {
             let early = storing.held.leak();
             self.transmit(early, storing.what.epoch());
@@ -223,7 +226,8 @@ impl Engine {
                 }
                 // One of several may have had no room for it while its view was in doubt.
                 if repeats || !self.tier.map.is_alone(key) {
-                    let command = |view| storing.what.command(view, storing.cdrs.clone());
+                    let waited = now.since(storing.put_at);
+                    let command = |view| storing.what.command(view, waited, storing.cdrs.clone());
                     self.tier.tell_lacking(key, &storing.stored_by, command);
                 }
                 turn.wake_at = turn.until.min(now + self.renew_after());

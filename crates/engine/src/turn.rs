@@ -149,6 +149,8 @@ pub(crate) struct Storing {
     pub(crate) held: Held,
     pub(crate) token: LockToken,
     pub(crate) what: What,
+    /// When it was first sent.
+    pub(crate) put_at: Instant,
     /// The CDRs among the held effects, which go to the backup site.
     pub(crate) cdrs: Option<Bytes>,
     /// The call as it will be, to be kept when it is stored.
@@ -178,6 +180,7 @@ impl Storing {
             held,
             token,
             what,
+            put_at: Instant::NEVER,
             cdrs: None,
             call,
             became,
@@ -273,11 +276,18 @@ impl Seek {
 }
 
 impl What {
-    /// The command, written for `view`.
-    pub(crate) fn command(&self, view: ViewNumber, cdrs: Option<Bytes>) -> Command {
+    /// The command, written for `view`, so long after the first time.
+    pub(crate) fn command(
+        &self,
+        view: ViewNumber,
+        waited: Duration,
+        cdrs: Option<Bytes>,
+    ) -> Command {
         match self {
             Self::Put { record, base, flags } => {
-                Command::Put { view, record: record.clone(), base: *base, flags: *flags, cdrs }
+                let mut record = record.clone();
+                record.header.age = record.header.age.saturating_add(waited);
+                Command::Put { view, record, base: *base, flags: *flags, cdrs }
             }
             Self::Delete { tombstone, base } => {
                 Command::Delete { view, tombstone: *tombstone, base: *base, cdrs }

@@ -20,6 +20,7 @@ use crate::input_output::{LinkEvent, Output};
 use crate::pause::Hold;
 use crate::pending::Pending;
 use crate::planted::Planted;
+use crate::transit;
 use crate::trunks::Trunks;
 use crate::uplinks::{News, Uplinks};
 
@@ -278,7 +279,11 @@ impl<E: EngineCore> EngineSide<E> {
         let engine = self.id.nth(self.core.speaker());
         match output {
             engine::Output::Command { to, partition, command } => match &self.uplinks {
-                Some(uplinks) => return uplinks.to(to, TierFrame::Command { partition, command }),
+                Some(uplinks) => {
+                    let mut frame = TierFrame::Command { partition, command, sent_us: 0 };
+                    transit::stamp(now, &mut frame);
+                    return uplinks.to(to, frame);
+                }
                 None => pending.for_replica(replica::Input::Command { engine, command }),
             },
             engine::Output::Gate(message) => match &self.uplinks {
@@ -334,7 +339,7 @@ impl<E: EngineCore> EngineSide<E> {
                 self.is_serving &= uplinks.any_up();
                 engine::Input::TierDown { replica }
             }
-            News::Message(from, TierFrame::Reply { partition: _, view, reply }) => {
+            News::Message(from, TierFrame::Reply { view, reply, .. }) => {
                 engine::Input::Reply { from, view, reply }
             }
             News::Message(from, TierFrame::Gate(message)) => {
@@ -364,8 +369,8 @@ impl<E: EngineCore> EngineSide<E> {
                 | TierFrame::Routed { .. }
                 | TierFrame::Verdict { .. }
                 | TierFrame::Load { .. }
-                | TierFrame::Ping
-                | TierFrame::Pong
+                | TierFrame::Ping { .. }
+                | TierFrame::Pong { .. }
                 | TierFrame::ToPartition(_)
                 | TierFrame::ToGate { .. },
             ) => {

@@ -18,6 +18,7 @@ use crate::input_output::{Input, LinkEvent, LinkId, Output};
 use crate::pending::{CoreInput, Pending};
 use crate::planted::Planted;
 use crate::tier::Tier;
+use crate::transit;
 
 /// The cores of one process, and what it knows of its links.
 pub struct Host<E = Engine> {
@@ -190,7 +191,10 @@ impl<E: EngineCore> Host<E> {
     pub fn poll_output_seen(&mut self, mut see: impl FnMut(&CoreInput)) -> Output {
         let (now, pending) = (self.now, &mut self.pending);
         loop {
-            if let Some(output) = pending.outputs.pop_front() {
+            if let Some(mut output) = pending.outputs.pop_front() {
+                if let Output::Tier(_, frame) = &mut output {
+                    transit::stamp(now, frame);
+                }
                 return output;
             }
             if let Some(side) = self.engine.as_mut().filter(|side| side.is_busy) {

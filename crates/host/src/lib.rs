@@ -41,6 +41,7 @@ mod progress;
 pub mod relays;
 mod site_links;
 mod tier;
+mod transit;
 mod trunks;
 mod uplinks;
 

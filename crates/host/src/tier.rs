@@ -23,7 +23,7 @@ use crate::pause::GRACE;
 use crate::peers::Peers;
 use crate::pending::{CoreInput, Pending};
 use crate::site_links::SiteLinks;
-use accepted::Dialler;
+use accepted::Accepted;
 
 /// A gatekeeper waits so long for its view to drop members whose processes have ended.
 const MINORITY_FOR: std::time::Duration = std::time::Duration::from_millis(500);
@@ -55,10 +55,8 @@ pub struct Tier {
     is_expelled: bool,
     /// The first engine of this very process, to which messages go by function call.
     own_engine: Option<EngineId>,
-    /// The links that others dialled, and who that was, once they said Hello.
-    accepted: BTreeMap<u64, Option<Dialler>>,
-    /// When the last ping came on each accepted link.
-    pinged_at: BTreeMap<u64, Instant>,
+    /// The links that others dialled.
+    accepted: BTreeMap<u64, Accepted>,
     engine_links: BTreeMap<EngineId, u64>,
     pub(crate) sites: SiteLinks,
     gap: Gap,
@@ -97,7 +95,6 @@ impl Tier {
             is_expelled: false,
             own_engine,
             accepted: BTreeMap::new(),
-            pinged_at: BTreeMap::new(),
             engine_links: BTreeMap::new(),
             sites: SiteLinks::new(site, is_shared),
             loads: Loads::default(),
@@ -274,7 +271,7 @@ impl Tier {
                     pending.for_own(engine, input);
                 }
                 replica::Output::Reply { engine, view, reply } => {
-                    let frame = TierFrame::Reply { partition: PARTITION, view, reply };
+                    let frame = TierFrame::Reply { partition: PARTITION, view, reply, sent_us: 0 };
                     self.tell_engine(engine, frame, pending);
                 }
                 replica::Output::Peer { replica, message } => {
@@ -461,7 +458,6 @@ impl Tier {
         );
         self.replica = self.replica.reborn(now, replica);
         self.replica_wake_at = now;
-        self.pinged_at.clear();
         for link in std::mem::take(&mut self.accepted).into_keys() {
             pending.say(Output::Close(LinkId::Engine(link)));
         }

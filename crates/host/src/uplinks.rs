@@ -17,6 +17,7 @@ use crate::LOG;
 use crate::commit::{Gap, Reach};
 use crate::input_output::{LinkEvent, LinkId, Output};
 use crate::pending::Pending;
+use crate::transit::Transit;
 
 /// Time between two signs of life.
 const PING_EVERY: Duration = Duration::from_millis(250);
@@ -43,6 +44,7 @@ struct Uplink {
     /// Known once it said who it is.
     replica: Option<ReplicaId>,
     heard_at: Instant,
+    transit: Transit,
     /// Where replicas are, as it last told.
     seats: BTreeSet<SocketAddr>,
 }
@@ -183,8 +185,13 @@ impl Uplinks {
                 let hello =
                     TierFrame::Hello { role, name, version, dictionary, schema: call::SCHEMA };
                 pending.say(Output::Tier(LinkId::State(link), hello));
-                let (replica, seats) = (None, BTreeSet::new());
-                self.up.insert(link, Uplink { replica, heard_at: now, seats });
+                let uplink = Uplink {
+                    replica: None,
+                    heard_at: now,
+                    transit: Transit::default(),
+                    seats: BTreeSet::new(),
+                };
+                self.up.insert(link, uplink);
                 None
             }
             LinkEvent::Frame(frame) => self.take_frame(now, link, frame, pending),
@@ -197,11 +204,12 @@ impl Uplinks {
         &mut self,
         now: Instant,
         link: u64,
-        frame: TierFrame,
+        mut frame: TierFrame,
         pending: &mut Pending,
     ) -> Option<News> {
         let uplink = self.up.get_mut(&link)?;
         uplink.heard_at = now;
+        uplink.transit.age(now, &mut frame);
         match (uplink.replica, frame) {
             (None, TierFrame::Replica { replica, version, name, .. })
                 if version == PROTOCOL_VERSION =>
@@ -219,7 +227,7 @@ impl Uplinks {
                 );
                 self.close(link, pending)
             }
-            (Some(_), TierFrame::Pong) => None,
+            (Some(_), TierFrame::Pong { .. }) => None,
             (Some(replica), frame) => Some(News::Message(replica, frame)),
             (None, _) => {
                 tracing::warn!(
@@ -287,7 +295,7 @@ impl Uplinks {
             if now.since(uplink.heard_at) >= SILENT_AFTER {
                 silent.push(*link);
             } else if uplink.replica.is_some() {
-                pending.say(Output::Tier(LinkId::State(*link), TierFrame::Ping));
+                pending.say(Output::Tier(LinkId::State(*link), TierFrame::Ping { sent_us: 0 }));
             }
         }
         silent.into_iter().filter_map(|link| self.close(link, pending)).collect()

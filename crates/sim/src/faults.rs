@@ -88,6 +88,7 @@ impl World {
         (link, engine): (LinkId, EngineId),
         partition: PartitionId,
         command: Command,
+        sent_us: u64,
     ) {
         let Some(process) = &self.places[place].process else { return };
         let (site, me) = (self.places[place].site, process.replica().id());
@@ -104,7 +105,7 @@ impl World {
         for at in before.copied().collect::<Vec<_>>() {
             self.at_put(place, engine, at);
         }
-        let frame = LinkEvent::Frame(TierFrame::Command { partition, command });
+        let frame = LinkEvent::Frame(TierFrame::Command { partition, command, sent_us });
         self.give(Node::State(place), Input::Tier(link, frame));
         let is_after =
             |at: &&AtPut| matches!(at, AtPut::After(_) | AtPut::EngineAfter | AtPut::Site(_));

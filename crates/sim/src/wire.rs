@@ -159,8 +159,17 @@ impl World {
                 }
                 self.tell_link(node, me.name, LinkEvent::Up { named: None });
             }
-            (Message::Tier(TierFrame::Command { partition, command }), Node::State(place)) => {
-                self.command_arrives(place, (me.name, EngineId(other.process)), partition, command);
+            (
+                Message::Tier(TierFrame::Command { partition, command, sent_us }),
+                Node::State(place),
+            ) => {
+                self.command_arrives(
+                    place,
+                    (me.name, EngineId(other.process)),
+                    partition,
+                    command,
+                    sent_us,
+                );
             }
             (Message::Tier(frame), node) => {
                 self.give(node, Input::Tier(me.name, LinkEvent::Frame(frame)));

@@ -59,6 +59,8 @@ message! {
             partition: PartitionId = 1,
             /// What is asked.
             command: Command = 2,
+            /// The sender's clock in microseconds; 0 if it does not say.
+            sent_us: u64 = 9,
         },
         /// From a replica.
         Reply = 3 {
@@ -68,6 +70,8 @@ message! {
             reply: Reply = 3,
             /// The view in which it was said.
             view: ViewNumber = 4,
+            /// The sender's clock in microseconds; 0 if it does not say.
+            sent_us: u64 = 9,
         },
         /// To the gate.
         Engine(message: EngineMessage = 1 as Parts) = 4,
@@ -113,9 +117,15 @@ message! {
             load: Load = 4,
         },
         /// Are you there? Answered by `Pong`, by the process and not by the replica in it.
-        Ping = 10,
+        Ping = 10 {
+            /// The sender's clock in microseconds; 0 if it does not say.
+            sent_us: u64 = 9,
+        },
         /// I am.
-        Pong = 11,
+        Pong = 11 {
+            /// The sender's clock in microseconds; 0 if it does not say.
+            sent_us: u64 = 9,
+        },
         /// From the gate to a replica of another process.
         ToPartition(message: SiteInput = 1 as Parts) = 12,
         /// From a replica to the gate of another process.
@@ -264,7 +274,9 @@ impl Frame for TierFrame {
         }
         match Self::read_variant(kind.into(), &Reader::new(&body.into())) {
             // Older replicas tell an engine that its ask waits: a sign of life, and no more.
-            Err(DecodeError::Unknown { what: Reply::NAME, value: 3 }) => Ok(Self::Pong),
+            Err(DecodeError::Unknown { what: Reply::NAME, value: 3 }) => {
+                Ok(Self::Pong { sent_us: 0 })
+            }
             read => Ok(read?),
         }
     }

@@ -140,7 +140,7 @@ impl Client {
 
     /// Says a command to one replica; nothing while it cannot be reached.
     pub(crate) fn command(&mut self, to: ReplicaId, partition: PartitionId, command: Command) {
-        self.tell(to, &TierFrame::Command { partition, command });
+        self.tell(to, &TierFrame::Command { partition, command, sent_us: 0 });
     }
 
     fn tell(&mut self, to: ReplicaId, frame: &TierFrame) {
@@ -258,7 +258,7 @@ impl Client {
             if now.duration_since(link.heard_at) >= SILENT_AFTER {
                 silent.push(*address);
             } else if link.replica.is_some() {
-                link.tell(&TierFrame::Ping);
+                link.tell(&TierFrame::Ping { sent_us: 0 });
             }
         }
         for address in silent {
@@ -304,7 +304,7 @@ impl Client {
             (Some(replica), TierFrame::Gate(GateMessage::Batch { id, .. })) => {
                 self.tell(replica, &TierFrame::Engine(EngineMessage::BatchDeferred { id }));
             }
-            (Some(_), TierFrame::Gate(_) | TierFrame::Pong) => {}
+            (Some(_), TierFrame::Gate(_) | TierFrame::Pong { .. }) => {}
             (Some(_), _) => return Err("it sent a message that is not for engines".to_owned()),
         }
         Ok(())

@@ -13,13 +13,22 @@ use super::{Tier, map_frames};
 use crate::LOG;
 use crate::input_output::{LinkEvent, LinkId, Output};
 use crate::pending::Pending;
+use crate::transit::Transit;
 
 /// An engine has missed a ping when it has sent none for so long.
 const OVERDUE_AFTER: Duration = Duration::from_millis(500);
 
+/// One link.
+pub(super) struct Accepted {
+    /// Who dialled, once it has said Hello.
+    dialler: Option<Dialler>,
+    pinged_at: Instant,
+    transit: Transit,
+}
+
 /// Who dialled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Dialler {
+enum Dialler {
     Engine(EngineId),
     Replica(ReplicaId),
 }
@@ -34,8 +43,8 @@ impl Tier {
     ) {
         match event {
             LinkEvent::Up { .. } => {
-                self.accepted.insert(link, None);
-                self.pinged_at.insert(link, now);
+                let transit = Transit::default();
+                self.accepted.insert(link, Accepted { dialler: None, pinged_at: now, transit });
             }
             LinkEvent::Frame(frame) => self.take_frame(now, link, frame, pending),
             LinkEvent::Down => self.lose(now, link, pending),
@@ -43,16 +52,17 @@ impl Tier {
         }
     }
 
-    fn take_frame(&mut self, now: Instant, link: u64, frame: TierFrame, pending: &mut Pending) {
-        let Some(from) = self.accepted.get(&link) else { return };
-        match (*from, frame) {
-            (Some(_), TierFrame::Ping) => {
-                self.pinged_at.insert(link, now);
+    fn take_frame(&mut self, now: Instant, link: u64, mut frame: TierFrame, pending: &mut Pending) {
+        let Some(accepted) = self.accepted.get_mut(&link) else { return };
+        accepted.transit.age(now, &mut frame);
+        match (accepted.dialler, frame) {
+            (Some(_), TierFrame::Ping { .. }) => {
+                accepted.pinged_at = now;
                 pending.for_replica(replica::Input::Overdue(self.overdue_engines(now)));
-                pending.say(Output::Tier(LinkId::Engine(link), TierFrame::Pong))
+                pending.say(Output::Tier(LinkId::Engine(link), TierFrame::Pong { sent_us: 0 }))
             }
             (None, TierFrame::Replica { replica, version, name, .. })
-                if version == PROTOCOL_VERSION && self.is_shared() =>
+                if version == PROTOCOL_VERSION && self.peers.is_some() =>
             {
                 if self.name == name && self.replica.id() != replica {
                     tracing::error!(
@@ -62,7 +72,7 @@ impl Tier {
                         "another state process has this one's name"
                     );
                 }
-                self.accepted.insert(link, Some(Dialler::Replica(replica)));
+                accepted.dialler = Some(Dialler::Replica(replica));
                 pending.say(Output::Tier(LinkId::Engine(link), self.hello()));
             }
             (Some(Dialler::Replica(replica)), TierFrame::Peer(message)) => {
@@ -78,9 +88,10 @@ impl Tier {
             (None, TierFrame::Hello { role, name, version, dictionary, schema })
                 if version == PROTOCOL_VERSION =>
             {
+                accepted.dialler = Some(Dialler::Engine(role));
                 self.admit_engine(now, link, (role, dictionary, schema), &name, pending);
             }
-            (Some(Dialler::Engine(engine)), TierFrame::Command { partition: _, command }) => {
+            (Some(Dialler::Engine(engine)), TierFrame::Command { command, .. }) => {
                 pending.for_replica(replica::Input::Command { engine, command });
             }
             (Some(Dialler::Engine(engine)), TierFrame::Load { load }) => {
@@ -113,8 +124,9 @@ impl Tier {
 
     /// The kernel of a hung engine keeps its link open, so only the missing pings show the hang.
     fn overdue_engines(&self, now: Instant) -> Vec<EngineId> {
-        let is_overdue =
-            |link: u64| self.pinged_at.get(&link).is_some_and(|at| now.since(*at) > OVERDUE_AFTER);
+        let is_overdue = |link: u64| {
+            self.accepted.get(&link).is_some_and(|it| now.since(it.pinged_at) > OVERDUE_AFTER)
+        };
         let overdue = self.engine_links.iter().filter(|(_, link)| is_overdue(**link));
         overdue.map(|(engine, _)| *engine).collect()
     }
@@ -130,7 +142,6 @@ impl Tier {
         if let Some(before) = self.engine_links.get(&engine).copied() {
             self.close(now, before, pending);
         }
-        self.accepted.insert(link, Some(Dialler::Engine(engine)));
         let mut tell = |frame| pending.say(Output::Tier(LinkId::Engine(link), frame));
         tell(self.hello());
         // Its picture of the site comes before any message that depends on it.
@@ -150,8 +161,9 @@ impl Tier {
     }
 
     fn lose(&mut self, now: Instant, link: u64, pending: &mut Pending) {
-        let since = self.pinged_at.remove(&link).unwrap_or(now) + OVERDUE_AFTER;
-        let Some(Some(Dialler::Engine(engine))) = self.accepted.remove(&link) else { return };
+        let Some(accepted) = self.accepted.remove(&link) else { return };
+        let Some(Dialler::Engine(engine)) = accepted.dialler else { return };
+        let since = accepted.pinged_at + OVERDUE_AFTER;
         self.engine_links.remove(&engine);
         tracing::warn!(target: LOG, %engine, "an engine is lost");
         pending.for_replica(if since < now {

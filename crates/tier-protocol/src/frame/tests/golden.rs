@@ -100,14 +100,14 @@ pub(super) fn put() -> TierFrame {
     };
     let command =
         Command::Put { view: VIEW, record: record(), base: Some(BASE), flags, cdrs: None };
-    TierFrame::Command { partition: PARTITION, command }
+    TierFrame::Command { partition: PARTITION, command, sent_us: 0 }
 }
 
 fn put_ended() -> TierFrame {
     let flags = PutFlags { ended: true, ..PutFlags::default() };
     let command =
         Command::Put { view: VIEW, record: record(), base: Some(BASE), flags, cdrs: None };
-    TierFrame::Command { partition: PARTITION, command }
+    TierFrame::Command { partition: PARTITION, command, sent_us: 0 }
 }
 
 /// One name for each of `Veto::ALL`.
@@ -126,7 +126,7 @@ fn put_vetoed(veto: Veto) -> TierFrame {
     let flags = PutFlags { veto: Some(veto), ..PutFlags::default() };
     let command =
         Command::Put { view: VIEW, record: record(), base: Some(BASE), flags, cdrs: None };
-    TierFrame::Command { partition: PARTITION, command }
+    TierFrame::Command { partition: PARTITION, command, sent_us: 0 }
 }
 
 fn commands() -> Vec<(&'static str, TierFrame)> {
@@ -163,7 +163,7 @@ fn commands() -> Vec<(&'static str, TierFrame)> {
         ("poisoned", Command::Poisoned { view, key, strike: strike(StrikeKind::Panicked) }),
     ]
     .into_iter()
-    .map(|(name, command)| (name, TierFrame::Command { partition: PARTITION, command }))
+    .map(|(name, command)| (name, TierFrame::Command { partition: PARTITION, command, sent_us: 0 }))
     .chain([("put", put()), ("put_ended", put_ended())])
     .chain(VETOED.into_iter().zip(Veto::ALL.map(put_vetoed)))
     .collect()
@@ -235,14 +235,16 @@ fn replies() -> Vec<(&'static str, TierFrame)> {
         ("dormant_full", dormant(DormantOutcome::Full)),
     ]
     .into_iter()
-    .map(|(name, reply)| (name, TierFrame::Reply { partition: PARTITION, view: NO_VIEW, reply }))
+    .map(|(name, reply)| {
+        (name, TierFrame::Reply { partition: PARTITION, view: NO_VIEW, reply, sent_us: 0 })
+    })
     .chain([("stored_in_view", stored_in_view())])
     .collect()
 }
 
 fn stored_in_view() -> TierFrame {
     let reply = Reply::Stored { key: KEY, stamp: STAMP };
-    TierFrame::Reply { partition: PARTITION, view: VIEW, reply }
+    TierFrame::Reply { partition: PARTITION, view: VIEW, reply, sent_us: 0 }
 }
 
 fn telling(telling: crate::Telling) -> SiteMessage {
@@ -339,10 +341,10 @@ fn links() -> Vec<(&'static str, TierFrame)> {
         ("replica", replica()),
         ("seats", TierFrame::Seats(vec![seat()])),
         ("seats_told", TierFrame::Seats(vec![Seat { partitions: 2, replicas: 3, ..seat() }])),
-        ("ping", TierFrame::Ping),
+        ("ping", TierFrame::Ping { sent_us: 0 }),
         ("verdict", verdict()),
         ("routed", TierFrame::Routed { homes: vec![SiteId(1), SiteId(3)] }),
-        ("pong", TierFrame::Pong),
+        ("pong", TierFrame::Pong { sent_us: 0 }),
     ]
 }
 
@@ -747,7 +749,7 @@ fn site_messages_keep_their_bytes() {
 /// Older builds say more in some messages, and one that nobody needs any more.
 #[test]
 fn what_older_builds_say_is_read() {
-    let queued = [("queued", TierFrame::Pong)];
+    let queued = [("queued", TierFrame::Pong { sent_us: 0 })];
     let messages = [replies(), partitions(), links()].into_iter().flatten().chain(queued);
     let messages: BTreeMap<_, _> = messages.collect();
     let between_sites: BTreeMap<_, _> = sites().into_iter().collect();
