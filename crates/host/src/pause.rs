@@ -25,6 +25,9 @@ use state::{Event, Reasons, State};
 const LATE: Duration = Duration::from_millis(100);
 /// For so long after a pause, sockets still hold what is old, and fresh pings may not have come.
 pub(crate) const GRACE: Duration = Duration::from_millis(300);
+/// Brief pauses renew the grace so often. A process that is short of CPU time is late in each turn,
+/// and would otherwise never serve again.
+const RENEWALS_MAX: u8 = 3;
 /// While an engine has a reason to hold deadlines back, it says so to the replicas this often.
 const HOLD_EVERY: Duration = Duration::from_millis(100);
 /// A 2xx of this age is still being retransmitted, so it is no staler than its next copy.
@@ -41,6 +44,8 @@ pub(crate) struct Hold {
     /// retransmission. They are dropped if the hold lasts beyond this time, as a fence may.
     keeps_answers_until: Option<Instant>,
     state: State,
+    /// The brief pauses since the last long one.
+    renewals: u8,
     /// The reasons that the last review found.
     reasons: Reasons,
     tell_at: Instant,
@@ -194,7 +199,9 @@ impl<E> EngineSide<E> {
         if is_stale {
             pending.for_engine(engine::Input::StoodStill);
         }
-        if is_stale || pause >= silent_after || self.hold.is_stale() {
+        self.hold.renewals = if is_stale { 0 } else { self.hold.renewals.saturating_add(1) };
+        let renews = self.hold.is_stale() && self.hold.renewals <= RENEWALS_MAX;
+        if is_stale || pause >= silent_after || renews {
             let pause_ms = pause.as_millis();
             tracing::warn!(target: LOG, pause_ms, "this process stood still, and asks first");
             let event = if is_stale { Event::LongPause } else { Event::ShortPause };

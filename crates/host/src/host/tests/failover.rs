@@ -91,7 +91,10 @@ impl Rig {
         let mut said = Vec::new();
         for _ in 0..ms / 50 {
             self.now = self.now + Duration::from_millis(50);
-            self.give(Input::Tier(LinkId::State(1), LinkEvent::Frame(TierFrame::Pong)));
+            self.give(Input::Tier(
+                LinkId::State(1),
+                LinkEvent::Frame(TierFrame::Pong { sent_us: 0 }),
+            ));
             said.extend(self.give(Input::Wake));
         }
         said.iter().any(|it| matches!(it, Output::Tier(_, TierFrame::Verdict { holds: true, .. })))
@@ -141,6 +144,18 @@ fn after_a_pause_only_what_may_have_gone_to_another_site_is_dropped() {
         rig.offer();
         assert_eq!(rig.got(), later, "{pause_ms} ms");
     }
+}
+
+#[test]
+fn a_process_that_is_late_in_every_turn_serves_again_after_a_pause() {
+    let mut rig = Rig::new();
+    rig.stand_still(DEAD_AFTER_MS);
+    for _ in 0..8 {
+        rig.run(50);
+        rig.stand_still(200);
+    }
+    rig.offer();
+    assert_eq!(rig.got(), (1, 1));
 }
 
 #[test]
