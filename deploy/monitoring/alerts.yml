@@ -109,7 +109,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: The queue of {{ $labels.instance }} cannot be used
-          description: Calls of other sites are not protected there. See queue.md.
+          description: Copies of other sites are kept in memory only, or refused. See queue.md.
       - alert: RehomeQueueDamaged
         expr: increase(rehome_queue_damaged_total[1h]) > 0
         labels: {severity: warning}

@@ -212,8 +212,8 @@ fn lag_line(lines: &mut Lines, site: u16, lag: &CrossingLag) {
 
 fn queue(queue: &QueueStatus) -> String {
     let mut words = match &queue.why {
-        Some(why) => format!("AWAY: calls of other sites are not protected here: {why}"),
-        None if queue.away => "AWAY: calls of other sites are not protected here".to_owned(),
+        Some(why) => format!("AWAY: calls of other sites may be unprotected here: {why}"),
+        None if queue.away => "AWAY: calls of other sites may be unprotected here".to_owned(),
         None => "there".to_owned(),
     };
     if let Some(damage) = &queue.damage {
@@ -513,7 +513,7 @@ mod tests {
         assert!(told(sound.clone()).contains("queue              there\n"));
         let why = Some("the disk is full".into());
         let away = told(QueueStatus { away: true, why, ..sound.clone() });
-        assert!(away.contains("AWAY: calls of other sites are not protected here: the disk is"));
+        assert!(away.contains("AWAY: calls of other sites may be unprotected here: the disk is"));
         for (damaged, words) in [(1, "there; DAMAGED: cut\n"), (3, "DAMAGED 3 times, last: cut\n")]
         {
             let damage = Some("cut".into());

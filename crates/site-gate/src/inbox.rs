@@ -3,16 +3,21 @@
 //!
 //! ```text
 //!   Batch ─► Writing ──on disk, acknowledged──► Waiting ──offered──► WithEngine ──done──► gone
-//!               │                                  ▲                    │  │
-//!               └──disk failed: refused            └──deferred, link ───┘  └──poison──► aside
+//!               │                                ▲ ▲                    │  │
+//!               └──the disk fails or stalls──────┘ └──deferred, link ───┘  └──poison──► aside
 //!                                                     down, lease over
 //! ```
+//! The disk only bridges the time until the replicas have a batch. So a batch that the disk does
+//! not take is offered from memory, and acknowledged when it is applied.
+//!
 //! The node writes the disk; this file keeps the order and the state of the batches. Applying a
 //! batch twice is harmless, so a batch that was offered again is done when the first engine reports
 //! it done.
 //!
 //! A batch with CDRs is *applied* before it is done. It then holds up neither its engine nor a call
 //! that waits for the queue, and is offered again if it is not done within a lease.
+
+mod writes;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -24,6 +29,7 @@ use vocab::{EngineId, Instant, PartitionId, SiteId, ViewNumber};
 use crate::Planted;
 use crate::confirm::{Held, To};
 use crate::{Gate, GateConfig, GateOutput, QueuedBatch};
+use writes::Writes;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
@@ -41,6 +47,8 @@ struct Item {
     waited: Duration,
     bytes: Bytes,
     stage: Stage,
+    is_written: bool,
+    is_acknowledged: bool,
 }
 
 /// The rows of the queue and where each stands.
@@ -60,6 +68,7 @@ pub(super) struct Inbox {
     views: BTreeMap<(SiteId, PartitionId), ViewNumber>,
     bytes: usize,
     next_row: u64,
+    writes: Writes,
 }
 
 impl Inbox {
@@ -76,6 +85,7 @@ impl Inbox {
             bytes: 0,
             // Above every row of an earlier start.
             next_row: config.start << 32,
+            writes: Writes::default(),
         }
     }
 
@@ -126,7 +136,7 @@ impl Inbox {
             self.next_row = self.next_row.max(batch.row + 1);
             let row = batch.row;
             self.note_view(&batch);
-            self.add(now, batch);
+            self.add(now, batch, true);
             self.set_stage(row, Stage::Waiting { from: now });
         }
     }
@@ -139,10 +149,20 @@ impl Inbox {
         batch.view == *highest
     }
 
-    fn add(&mut self, now: Instant, batch: QueuedBatch) {
+    fn add(&mut self, now: Instant, batch: QueuedBatch, is_written: bool) {
         let QueuedBatch { row, from, partition, id, view: _, waited, bytes } = batch;
-        let stage = Stage::Writing;
-        self.insert(row, Item { from, partition, id, came_at: now, waited, bytes, stage });
+        let item = Item {
+            from,
+            partition,
+            id,
+            came_at: now,
+            waited,
+            bytes,
+            stage: Stage::Writing,
+            is_written,
+            is_acknowledged: is_written,
+        };
+        self.insert(row, item);
     }
 
     fn insert(&mut self, row: u64, item: Item) {
@@ -152,10 +172,15 @@ impl Inbox {
         self.items.insert(row, item);
     }
 
-    /// The entries of the batch are stored, and its CDRs are being written.
-    pub(super) fn note_applied(&mut self, row: u64, until: Instant) {
-        if let Some(item) = self.remove(row) {
-            self.applied.push_back((until, row, item));
+    fn get_mut(&mut self, row: u64) -> Option<&mut Item> {
+        let mut applied = self.applied.iter_mut().filter(|(_, applied, _)| *applied == row);
+        self.items.get_mut(&row).or_else(|| applied.next().map(|(.., item)| item))
+    }
+
+    /// Lets a batch be offered that has waited for the disk.
+    fn release(&mut self, now: Instant, row: u64) {
+        if self.items.get(&row).is_some_and(|item| item.stage == Stage::Writing) {
+            self.set_stage(row, Stage::Waiting { from: now });
         }
     }
 
@@ -214,7 +239,7 @@ impl Inbox {
     }
 
     /// The engine cannot apply it yet. False when the batch is not with that engine.
-    pub(super) fn put_off(&mut self, row: u64, engine: EngineId, until: Instant) -> bool {
+    fn put_off(&mut self, row: u64, engine: EngineId, until: Instant) -> bool {
         let is_his = self.with_engines.get(&engine) == Some(&row);
         if is_his {
             self.set_stage(row, Stage::Waiting { from: until });
@@ -244,17 +269,17 @@ impl Inbox {
         // What may be offered already waits for an engine, not for time.
         let offer = self.waiting.first().map(|(at, _)| *at).filter(|at| *at > now);
         let applied = self.applied.front().map(|(until, ..)| *until);
-        [offer, applied, self.leases.first().map(|(at, _)| *at)].into_iter().flatten().min()
+        let lease = self.leases.first().map(|(at, _)| *at);
+        [offer, applied, lease, self.writes.wake_at()].into_iter().flatten().min()
     }
 }
 
 impl Gate {
-    /// A batch from another site: it is answered when it is on disk, or refused.
+    /// A batch from another site: it is answered when it is on disk, applied or refused.
     pub(super) fn batch(&mut self, mut queued: QueuedBatch) {
         let (site, partition, id) = (queued.from, queued.partition, queued.id);
         if let Some(row) = self.inbox.known.get(&(site, partition, id)) {
-            let stage = self.inbox.items.get(row).map(|item| item.stage);
-            if stage.is_some_and(|stage| stage != Stage::Writing) {
+            if self.inbox.items.get(row).is_some_and(|item| item.is_acknowledged) {
                 self.say_as_gatekeeper(To::Site(site), Held::Stored { id, partition });
             }
             return;
@@ -270,33 +295,67 @@ impl Gate {
         }
         queued.row = self.inbox.next_row;
         self.inbox.next_row += 1;
-        self.inbox.add(self.now, queued.clone());
+        self.inbox.add(self.now, queued.clone(), false);
         if self.planted == Some(Planted::AcknowledgedBeforeStored) {
             self.tell_site(site, SiteMessage::BatchStored { id, partition });
         }
+        // Further writes would pile up behind a stalled one, without a bound.
+        if self.inbox.writes.is_stalled() && !self.engines.is_empty() {
+            return self.inbox.release(self.now, queued.row);
+        }
+        self.inbox.writes.begin(self.now, queued.row);
         self.out.push_back(GateOutput::QueueAppend { batch: queued });
     }
 
     pub(super) fn appended(&mut self, now: Instant, row: u64) {
-        let Some(item) = self.inbox.items.get(&row).filter(|item| item.stage == Stage::Writing)
-        else {
-            return;
-        };
-        let (site, id, partition) = (item.from, item.id, item.partition);
-        self.stats.batches_stored += 1;
-        self.stats.senders.entry(site).or_default().stored += 1;
-        self.inbox.set_stage(row, Stage::Waiting { from: now });
-        if self.peers.is_linked(site) {
-            self.say_as_gatekeeper(To::Site(site), Held::Stored { id, partition });
-        }
+        self.out.extend(self.inbox.writes.end(row));
+        let Some(item) = self.inbox.get_mut(row) else { return };
+        item.is_written = true;
+        self.inbox.release(now, row);
+        self.acknowledge(row);
     }
 
     pub(super) fn append_failed(&mut self, row: u64) {
-        let is_writing =
-            self.inbox.items.get(&row).is_some_and(|item| item.stage == Stage::Writing);
-        let Some(item) = is_writing.then(|| self.inbox.remove(row)).flatten() else {
+        self.inbox.writes.end(row);
+        if self.engines.is_empty() {
+            self.refuse(row);
+        } else {
+            self.inbox.release(self.now, row);
+        }
+    }
+
+    /// Tells the sender that a batch is safe, unless that is done.
+    fn acknowledge(&mut self, row: u64) {
+        let Some(item) = self.inbox.items.get_mut(&row) else { return };
+        if std::mem::replace(&mut item.is_acknowledged, true) {
             return;
-        };
+        }
+        let Item { from, id, partition, is_written, .. } = *item;
+        self.stats.batches_stored += 1;
+        self.stats.batches_from_memory += u64::from(!is_written);
+        self.stats.senders.entry(from).or_default().stored += 1;
+        if self.peers.is_linked(from) {
+            self.say_as_gatekeeper(To::Site(from), Held::Stored { id, partition });
+        }
+    }
+
+    /// Takes a batch off the queue. `order` does so on the disk, if the batch gets there.
+    fn dispose(&mut self, row: u64, order: GateOutput) -> Option<Item> {
+        let item = self.inbox.remove(row)?;
+        if item.is_written {
+            self.out.push_back(order);
+        } else {
+            self.inbox.writes.afterwards(row, order);
+        }
+        Some(item)
+    }
+
+    /// Leaves a batch to its sender, unless it is acknowledged.
+    fn refuse(&mut self, row: u64) {
+        if self.inbox.items.get(&row).is_none_or(|item| item.is_acknowledged) {
+            return;
+        }
+        let Some(item) = self.dispose(row, GateOutput::QueueRemove { row }) else { return };
         self.count_refused(item.from);
         if self.peers.is_linked(item.from) {
             let (id, partition) = (item.id, item.partition);
@@ -310,6 +369,9 @@ impl Gate {
     }
 
     pub(super) fn offer_batches(&mut self, now: Instant) {
+        while let Some(row) = self.inbox.writes.next_overdue(now) {
+            self.inbox.release(now, row);
+        }
         while let Some((_, row, item)) = self.inbox.applied.pop_front_if(|(at, ..)| *at <= now) {
             self.stats.batches_again += 1;
             self.inbox.insert(row, item);
@@ -347,12 +409,26 @@ impl Gate {
         }
     }
 
+    /// The entries of the batch are stored, and its CDRs are being written.
+    pub(super) fn batch_applied(&mut self, now: Instant, row: u64) {
+        self.acknowledge(row);
+        if let Some(item) = self.inbox.remove(row) {
+            self.inbox.applied.push_back((now + self.config.batch_lease, row, item));
+        }
+    }
+
+    /// A batch that is only in memory is not kept, because its sender would repeat its calls.
+    pub(super) fn batch_deferred(&mut self, now: Instant, engine: EngineId, row: u64) {
+        if self.inbox.put_off(row, engine, now + self.config.retry_after) {
+            self.stats.batches_again += 1;
+            self.refuse(row);
+        }
+    }
+
     pub(super) fn batch_done(&mut self, row: u64, superseded: Vec<Superseded>) {
-        let Some(item) = self.inbox.remove(row) else {
-            return;
-        };
+        self.acknowledge(row);
+        let Some(item) = self.dispose(row, GateOutput::QueueRemove { row }) else { return };
         self.stats.batches_done += 1;
-        self.out.push_back(GateOutput::QueueRemove { row });
         self.tell_superseded(item.from, superseded);
     }
 
@@ -363,10 +439,10 @@ impl Gate {
     }
 
     pub(super) fn batch_poison(&mut self, row: u64, superseded: Vec<Superseded>) {
-        if let Some(item) = self.inbox.remove(row) {
+        self.acknowledge(row);
+        if let Some(item) = self.dispose(row, GateOutput::QueueSetAside { row }) {
             self.stats.batches_poison += 1;
             self.stats.senders.entry(item.from).or_default().set_aside += 1;
-            self.out.push_back(GateOutput::QueueSetAside { row });
             self.tell_superseded(item.from, superseded);
         }
     }

@@ -317,6 +317,8 @@ pub struct GateStats {
     pub inbox_bytes: u64,
     /// Batches taken from other sites.
     pub batches_stored: u64,
+    /// Of those, batches that were applied without the disk, which failed or stalled.
+    pub batches_from_memory: u64,
     /// Batches refused: no room, an old view, damaged, or a disk that failed.
     pub batches_refused: u64,
     /// Of those, batches whose checksum was wrong.

@@ -376,13 +376,8 @@ impl Gate {
                 self.ask_sites(now, pulls::Asker::Reader { engine, turn, for_twin }, key);
             }
             EngineMessage::BatchDone { id, superseded } => self.batch_done(id, superseded),
-            EngineMessage::BatchApplied { id } => {
-                self.inbox.note_applied(id, now + self.config.batch_lease);
-            }
-            EngineMessage::BatchDeferred { id } => {
-                let at = now + self.config.retry_after;
-                self.stats.batches_again += u64::from(self.inbox.put_off(id, engine, at));
-            }
+            EngineMessage::BatchApplied { id } => self.batch_applied(now, id),
+            EngineMessage::BatchDeferred { id } => self.batch_deferred(now, engine, id),
             EngineMessage::BatchPoison { id, superseded } => self.batch_poison(id, superseded),
         }
     }

@@ -28,6 +28,10 @@ impl Roster {
         self.engines.remove(&engine);
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.engines.is_empty()
+    }
+
     pub(super) fn all(&self) -> Vec<EngineId> {
         self.engines.keys().copied().collect()
     }

@@ -114,8 +114,8 @@ pub(crate) fn check(config: &Resolved, findings: &mut Findings<'_>) {
     } else if queue.replicas == 1 {
         findings.warning(
             &["queue", "replicas"],
-            "one server keeps each batch: while it is down, calls of other sites are not \
-             protected here, and what only its disk had is lost with the disk",
+            "one server keeps each batch: while it is down, batches of other sites are only \
+             in memory, and what only its disk had is lost with the disk",
         );
     }
     if !(TIMEOUT_MS_MIN..=TIMEOUT_MS_MAX).contains(&queue.timeout_ms) {

@@ -420,6 +420,7 @@ fn gate_counters(gate: &site_gate::GateStats, map: &mut BTreeMap<String, u64>) {
         "gate",
         gate,
         batches_stored,
+        batches_from_memory,
         batches_refused,
         batches_damaged,
         batches_done,

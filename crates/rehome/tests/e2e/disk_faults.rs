@@ -10,17 +10,25 @@ use crate::harness::disk::Disk;
 use crate::harness::held::HeldCalls;
 use crate::harness::process::Node;
 use crate::harness::sipp::Load;
+use crate::harness::sized;
 use crate::harness::stage::Stage;
 use crate::harness::two_sites::{Addresses, TwoSites};
-use crate::harness::{let_pass, sized};
 
 const SOON: Duration = Duration::from_secs(30);
 /// A call that has ended is not at risk any more: this is longer than any is to be.
 const HOLD: Duration = Duration::from_secs(10);
 
-/// Calls of site 1 that its loss would cost now, and for how long the oldest has been one.
-fn at_risk(status: &StatusReply) -> (u64, u64) {
-    status.at_risk.get(&2).map_or((0, 0), |risk| (risk.calls, risk.oldest_ms))
+/// For how long the oldest call of site 1 has lacked its copy.
+fn oldest_risk_ms(status: &StatusReply) -> u64 {
+    status.at_risk.get(&2).map_or(0, |risk| risk.oldest_ms)
+}
+
+/// Waits until so many batches have passed the disk that a call which waited for it would be old.
+fn wait_crossing_from_memory(sites: &mut TwoSites) {
+    let passed = |status: &StatusReply| status.counters["gate_batches_from_memory"];
+    let before = passed(&sites.two.wait_serving());
+    sites.two.wait_until("applies batches from memory", SOON, |it| passed(it) > before + 20);
+    sites.one.wait_until("has no old call at risk", SOON, |status| oldest_risk_ms(status) < 500);
 }
 
 #[test]
@@ -45,42 +53,27 @@ fn d15_d16_a_slow_disk_and_a_full_one_at_the_queue_harm_no_call() {
     let mut sipp = HeldCalls::place(&stage, callee_at, sites.edge, &load);
 
     sites.two.disk().slow_down(Duration::from_secs(5));
-    let slow =
-        sites.one.wait_until("waits for a slow disk", SOON, |status| at_risk(status).1 > 2_500);
+    wait_crossing_from_memory(&mut sites);
     assert!(sites.two.try_status().is_some_and(|two| two.queue.is_some_and(|queue| !queue.away)));
-    sites.two.disk().slow_down(Duration::from_millis(100));
-    let drained = sites.one.wait_until("has caught up", SOON, |status| at_risk(status).1 < 1_500);
+    sites.two.disk().slow_down(Duration::ZERO);
 
     sites.two.disk().leave_room(Some(0));
-    let full = sites.two.wait_until("says that its disk is full", SOON, |status| {
+    sites.two.wait_until("says that its disk is full", SOON, |status| {
         let why = status.queue.as_ref().and_then(|queue| queue.why.as_deref());
-        why.is_some_and(|why| why.contains("full")) && status.counters["gate_batches_refused"] > 0
+        why.is_some_and(|why| why.contains("full"))
     });
-    let kept = sites.one.wait_until("keeps its marks", SOON, |status| at_risk(status).1 > 2_000);
-    // Calls go on while nothing crosses.
-    let before = sipp.caller.figures().map_or(0, |figures| figures.successful);
-    let_pass(Duration::from_secs(1));
-    sites.two.disk().slow_down(Duration::ZERO);
+    wait_crossing_from_memory(&mut sites);
     sites.two.disk().leave_room(None);
     sites.two.wait_until("has its queue again", SOON, |status| {
         status.queue.as_ref().is_some_and(|queue| !queue.away)
     });
-    sites.one.wait_until("has caught up again", SOON, |status| at_risk(status).1 < 1_500);
+    sites.one.wait_until("has caught up again", SOON, |status| oldest_risk_ms(status) < 1_500);
     let [heard, reached] = sipp.finish(HOLD + Duration::from_secs(u64::from(seconds) + 30));
     let counts = sites.two.disk().counts();
     stage.say(&format!(
-        "{calls} calls at two sites, 30 a second. Syncs of 5 s at site 2: {} calls of site 1 at \
-         risk, the oldest for {} ms; of 100 ms: {} ms. Disk full: {} batches refused, {} calls at \
-         risk for {} ms, {before} calls over by then. {} calls ended well, {} \
-         messages repeated. {counts:?}",
-        at_risk(&slow).0,
-        at_risk(&slow).1,
-        at_risk(&drained).1,
-        full.counters["gate_batches_refused"],
-        at_risk(&kept).0,
-        at_risk(&kept).1,
-        heard.successful,
-        heard.repeated,
+        "{calls} calls at two sites, 30 a second. Syncs took 5 s at site 2, and then its disk was \
+         full. {} calls ended well, {} messages repeated. {counts:?}",
+        heard.successful, heard.repeated,
     ));
     assert!(counts.writes_refused > 0 && counts.syncs > 10, "the shim is not there: {counts:?}");
     assert_eq!(heard.successful, u64::from(calls), "a call was harmed by a disk");

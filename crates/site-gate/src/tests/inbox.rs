@@ -36,13 +36,51 @@ fn a_batch_is_acknowledged_only_when_it_is_on_disk() {
     assert!(bench.engine(A, message).is_empty(), "done once");
 }
 
+fn stored(id: u64) -> SiteMessage {
+    SiteMessage::BatchStored { id, partition: ONLY }
+}
+
+fn finish(bench: &mut Bench, (engine, id): (EngineId, u64)) -> Vec<GateOutput> {
+    bench.engine(engine, EngineMessage::BatchDone { id, superseded: Vec::new() })
+}
+
 #[test]
-fn a_disk_that_fails_refuses_the_batch() {
+fn a_batch_that_the_disk_refuses_is_acknowledged_when_it_is_applied() {
     let mut bench = Bench::linked();
-    let said = bench.message(THERE, batch(1));
-    let said = bench.input(GateInput::QueueRefused { row: appended(&said)[0] });
+    let row = appended(&bench.message(THERE, batch(1)))[0];
+    let said = bench.input(GateInput::QueueRefused { row });
+    assert_eq!(to_site(&said, THERE), []);
+    assert_eq!(to_site(&bench.message(THERE, batch(1)), THERE), [], "nor is its repetition");
+    let said = finish(&mut bench, offered(&said)[0]);
+    assert_eq!(to_site(&said, THERE), [stored(1)]);
+    assert!(!said.contains(&GateOutput::QueueRemove { row }));
+    assert_eq!(bench.stats().batches_from_memory, 1);
+}
+
+#[test]
+fn a_batch_that_neither_disk_nor_engine_takes_is_refused() {
+    let mut bench = Bench::linked();
+    let row = appended(&bench.message(THERE, batch(1)))[0];
+    bench.input(GateInput::QueueRefused { row });
+    let said = bench.engine(A, EngineMessage::BatchDeferred { id: row });
     assert_eq!(to_site(&said, THERE), [SiteMessage::BatchRefused { id: 1, partition: ONLY }]);
     assert_eq!(bench.stats().inbox_bytes, 0);
+}
+
+#[test]
+fn batches_pass_a_stalled_disk_until_it_answers() {
+    let mut bench = Bench::linked();
+    let row = appended(&bench.message(THERE, batch(1)))[0];
+    assert_eq!(offered(&bench.pass(ms(99))), []);
+    assert_eq!(offered(&bench.pass(ms(1))), [(A, row)]);
+    assert_eq!(to_site(&finish(&mut bench, (A, row)), THERE), [stored(1)]);
+
+    let said = bench.message(THERE, batch(2));
+    assert!(appended(&said).is_empty());
+    assert_eq!(to_site(&finish(&mut bench, offered(&said)[0]), THERE), [stored(2)]);
+
+    assert_eq!(bench.input(GateInput::QueueAppended { row }), [GateOutput::QueueRemove { row }]);
+    assert_eq!(appended(&bench.message(THERE, batch(3))).len(), 1);
 }
 
 /// Of a batch that its site takes.

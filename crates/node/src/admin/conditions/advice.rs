@@ -62,7 +62,7 @@ impl Situation<'_> {
                 "Calls go on. But this host may lose CDRs, messages and copies of calls, and \
                  miss changes such as a new password."
             }
-            C::DiskSlow => "Calls of the other site are set up more slowly, or go unprotected.",
+            C::DiskSlow => "Calls of the other site are set up more slowly.",
             C::PacketLoss => {
                 "Calls are set up more slowly. On a public line, their sound is choppy too."
             }

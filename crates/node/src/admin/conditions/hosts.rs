@@ -10,7 +10,7 @@ pub(super) use parts::parts;
 pub(super) use seen::{Seen, name_at};
 
 const DISK_HANGS_MS: u64 = 10_000;
-/// A backup site whose queue takes longer protects no call at the level `acknowledged`.
+/// A disk that takes longer is of no use to the queue, whose batches wait a third of that.
 const DISK_SLOW_MS: u64 = 300;
 /// A status may be 1.5 s under way, so a smaller difference could be an error of measurement.
 const CLOCK_OFF_MS: u64 = 5_000;

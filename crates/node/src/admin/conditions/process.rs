@@ -39,7 +39,10 @@ pub(super) fn look(found: &mut Found, status: &StatusReply) {
 fn stores(found: &mut Found, status: &StatusReply) {
     if let Some(queue) = status.queue.as_ref().filter(|queue| queue.away) {
         let why = queue.why.as_deref().unwrap_or("no reason is known");
-        let detail = format!("Calls of other sites are not protected here: {why}.");
+        let detail = format!(
+            "Copies of other sites are kept in memory only, \
+             and refused if it has failed since the start: {why}."
+        );
         found.alarm(C::QueueAway, "cannot use its queue", detail);
     }
     if status.database.as_ref().is_some_and(|database| database.away) {

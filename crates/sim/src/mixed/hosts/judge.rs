@@ -25,8 +25,6 @@ const RECOVERS_WITHIN: Duration = Duration::from_secs(5);
 const RETURN_WAIT: Duration = Duration::from_secs(30);
 /// A message that leaves so soon after the link has failed has waited for its copy.
 const PROTECTED_FOR: Duration = Duration::from_millis(250);
-/// A bill that lacks no more than this is wrong too, but its complaint says "a little".
-const A_LITTLE: Duration = Duration::from_secs(5);
 /// A request fails at most so long after it was sent.
 const REQUEST_LASTS: Duration = Duration::from_secs(40);
 
@@ -95,8 +93,7 @@ impl Judge {
     pub(super) fn note_fault(&mut self, net: &Net, fault: Fault) {
         self.faults += 1;
         let Unit { host, part } = fault.unit;
-        let may_keep_gate =
-            matches!(part, Part::Host | Part::Link | Part::Disk | Part::Service | Part::Site);
+        let may_keep_gate = matches!(part, Part::Host | Part::Link | Part::Service | Part::Site);
         if may_keep_gate && net.plan.hosts[host].site != 0 {
             self.note_apart(net.now);
         }
@@ -237,7 +234,7 @@ fn keeps_calls(plan: &Plan, damage: &Damage, site: usize) -> bool {
 /// Whether a site can exchange copies without delay.
 fn can_copy(plan: &Plan, damage: &Damage, site: usize) -> bool {
     keeps_calls(plan, damage, site)
-        && plan.hosts_of(site).any(|host| damage.can_vote(host))
+        && plan.hosts_of(site).any(|host| damage.is_open(Part::Link.at(host)))
         && plan.hosts_of(site).all(|host| !damage.has(Part::Link.at(host), Harm::Lossy))
 }
 
@@ -254,6 +251,5 @@ pub(super) fn wrong_bill(cdrs: &[(Cdr, Epoch)], call: &Billable) -> Option<Strin
     if (least..=most).contains(&billed) {
         return None;
     }
-    let how = if billed < least && least <= billed + A_LITTLE { "a little short" } else { "wrong" };
-    Some(format!("its bill is {how}: {billed:.1?} ({:?}), not {least:.1?} to {most:.1?}", cdr.why))
+    Some(format!("its bill is {billed:.1?} ({:?}), not {least:.1?} to {most:.1?}", cdr.why))
 }
