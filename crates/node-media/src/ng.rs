@@ -3,10 +3,11 @@
 //!
 //! For half a minute, rtpengine answers a cookie that it has seen with the reply that it gave then.
 //! So a command can be repeated. Each command has a socket of its own, on which a host says at once
-//! that nothing listens.
+//! that nothing listens. A process that is out of file descriptors uses a spare one in turn.
 
 use std::hash::{BuildHasher, RandomState};
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 use std::{fmt, io};
 
@@ -17,7 +18,10 @@ use serde_bencode::value::Value as Bencoded;
 use serde_json::Value;
 use tokio::io::Interest;
 use tokio::net::UdpSocket;
+use tokio::sync::{Mutex, OnceCell};
 use tokio::time::timeout;
+
+use crate::tap_protocol::socket_to;
 
 /// What one datagram holds.
 pub(crate) const DATAGRAM_MAX: usize = 65_507;
@@ -28,6 +32,7 @@ const WAITS_MS: [u64; 5] = [100, 200, 400, 600, 700];
 #[derive(Clone, Debug)]
 pub(crate) struct Ng {
     control: SocketAddr,
+    spare: Arc<OnceCell<Mutex<UdpSocket>>>,
 }
 
 /// Why a command was not done.
@@ -41,7 +46,7 @@ pub(crate) enum Error {
 
 impl Ng {
     pub(crate) fn new(control: SocketAddr) -> Self {
-        Self { control }
+        Self { control, spare: Arc::default() }
     }
 
     /// Sends a command of texts, numbers, lists and objects, and repeats it for up to 2 s.
@@ -65,24 +70,41 @@ impl Ng {
         message: &[u8],
         waits: impl IntoIterator<Item = Duration>,
     ) -> io::Result<Vec<u8>> {
-        let any = if self.control.is_ipv4() { "0.0.0.0:0" } else { "[::]:0" };
-        let socket = UdpSocket::bind(any).await?;
-        socket.connect(self.control).await?;
-        let cookie = message.split_inclusive(|byte| *byte == b' ').next().unwrap_or_default();
-        for wait in waits {
-            socket.send(message).await?;
-            if let Ok(reply) = timeout(wait, reply_to(cookie, &socket)).await {
-                return reply;
-            }
+        let open_spare = || async { socket_to(self.control).await.map(Mutex::new) };
+        let spare = self.spare.get_or_try_init(open_spare).await?;
+        if let Ok(socket) = socket_to(self.control).await {
+            return exchange_on(&socket, message, waits).await;
         }
-        Err(io::ErrorKind::TimedOut.into())
+        let socket = spare.lock().await;
+        // Probes reuse their cookie, so a late reply must not pass for this one.
+        while socket.try_recv(&mut [0]).is_ok() {}
+        exchange_on(&socket, message, waits).await
     }
+}
+
+async fn exchange_on(
+    socket: &UdpSocket,
+    message: &[u8],
+    waits: impl IntoIterator<Item = Duration>,
+) -> io::Result<Vec<u8>> {
+    let cookie = message.split_inclusive(|byte| *byte == b' ').next().unwrap_or_default();
+    for wait in waits {
+        socket.send(message).await?;
+        if let Ok(reply) = timeout(wait, reply_to(cookie, socket)).await {
+            return reply;
+        }
+    }
+    Err(io::ErrorKind::TimedOut.into())
 }
 
 async fn reply_to(cookie: &[u8], socket: &UdpSocket) -> io::Result<Vec<u8>> {
     loop {
         if socket.ready(Interest::READABLE | Interest::ERROR).await?.is_error() {
-            return Err(socket.take_error()?.unwrap_or(io::ErrorKind::ConnectionRefused.into()));
+            // Without an error to take, this clears the readiness that an earlier one has left.
+            let take = || socket.take_error()?.ok_or(io::ErrorKind::WouldBlock.into());
+            if let Ok(error) = socket.try_io(Interest::ERROR, take) {
+                return Err(error);
+            }
         }
         let mut reply = Vec::with_capacity(DATAGRAM_MAX);
         match socket.try_recv_buf(&mut reply) {
