@@ -155,7 +155,7 @@ impl Call {
         changed
     }
 
-    /// The wait for an answer begins when a request leaves, not while its name is looked up.
+    /// The wait for an answer begins when a request leaves, after its name and its relay.
     fn time_fallback(
         &mut self,
         now: Instant,
@@ -164,6 +164,7 @@ impl Call {
         setting: &Setting,
     ) -> Changed {
         let (client_tx, timers) = (&mut self.local.client_txs[index], &setting.timers);
+        let is_invite = client_tx.is_invite();
         let registration = self.crossing.registration.as_mut();
         let (at, wait, changed) = match (&mut client_tx.fallback, registration) {
             (Some(fallback), _) => (&mut fallback.at, timers.t1 * FALLBACK_T1, Changed::Local),
@@ -174,7 +175,7 @@ impl Call {
         };
         *at = match chosen {
             Chosen::Later if *at <= now + wait => now + timers.patience(),
-            Chosen::At { .. } if *at > now + wait => now + wait,
+            Chosen::At { .. } if *at > now + wait || is_invite => now + wait,
             Chosen::At { .. } | Chosen::Later | Chosen::Nowhere => return Changed::Nothing,
         };
         changed

@@ -68,7 +68,12 @@ impl Stepper<'_> {
         if client_tx.fallback.as_ref().is_none_or(|fallback| fallback.at > self.env.now) {
             return;
         }
-        if let Some(fallback) = client_tx.fallback.take() {
+        let mut held = self.call.crossing.sound.iter().flat_map(|sound| &sound.held);
+        let has_left = held.all(|message| message.bytes != client_tx.request().bytes);
+        if !has_left && let Some(fallback) = &mut client_tx.fallback {
+            // The INVITE still waits for its relay. The wait for an answer begins when it leaves.
+            fallback.at = self.env.now + self.env.setting.timers.patience();
+        } else if let Some(fallback) = client_tx.fallback.take() {
             self.call_next_hop(index, fallback);
         }
     }

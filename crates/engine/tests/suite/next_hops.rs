@@ -5,13 +5,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use applications::b2bua::{self, B2bua};
+use call::media::MediaSetting;
+use call::media::order::Done;
 use engine::Input;
 use engine::next_hops::{Group, Hop, Query};
 use servlet::NextHop;
 use sip_message::{Bytes, Host, Method, Request};
 use vocab::EngineId;
 
-use crate::ua::{Ua, names, new_invite, requests, responses};
+use crate::ua::{Ua, names, new_invite, replaced, requests, responses};
 use crate::world::{ALICE, World};
 
 pub(crate) const A: SocketAddr = server(101);
@@ -241,4 +243,34 @@ fn a_slow_look_up_does_not_count_as_the_silence_of_the_first_server() {
     assert!(world.take(B).is_empty());
     world.advance(T1 * 2);
     only(&mut world, B);
+}
+
+#[test]
+fn a_slow_relay_does_not_count_as_the_silence_of_the_first_server() {
+    const SDP: &str = "v=0\r\no=- 1 1 IN IP4 192.0.2.9\r\ns=-\r\nc=IN IP4 192.0.2.9\r\nt=0 0\r\n\
+                       m=audio 4000 RTP/AVP 0\r\n";
+    for delay in [T1 * 3 / 2, T1 * 5] {
+        let mut world = world("carrier", &["192.0.2.101:5060", "192.0.2.102:5060"], |world| {
+            let media = MediaSetting { relay: interface::Relay::Always, ..MediaSetting::default() };
+            world.config.setting.media = Some(media);
+        });
+        world.sites(&[], &[], 0);
+        world.kill(2);
+        let body =
+            format!("Content-Type: application/sdp\r\nContent-Length: {}\r\n\r\n{SDP}", SDP.len());
+        world.deliver(1, ALICE, replaced(&new_invite("slow"), "Content-Length: 0\r\n\r\n", &body));
+        world.advance(delay);
+        let offer = world.questions.pop().expect("the relay is asked");
+        world.questions.clear();
+        let done = Done { relay: "r".into(), sdp: SDP.replace("4000", "6000"), ..Done::default() };
+        let result = Ok(serde_json::to_vec(&done).unwrap().into());
+        let replied = call::Replied { id: offer.id, result, affinity: None };
+        world.input(1, Input::Replied { key: offer.key, replied });
+        only(&mut world, A);
+        world.advance(T1);
+        assert!(world.take(B).is_empty());
+        world.advance(T1);
+        only(&mut world, B);
+        assert!(world.questions.is_empty(), "a second offer would get other ports");
+    }
 }
