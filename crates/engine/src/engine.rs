@@ -393,6 +393,9 @@ impl Engine {
     /// Lets a message wait for its call, within the bounds.
     pub(crate) fn admit(&mut self, now: Instant, key: CallKey, mut arrival: Arrival) {
         if !self.tier.map.is_up(key, now) {
+            if self.tier.map.may_heal(key, now) {
+                return self.drop_closed(&arrival);
+            }
             return self.refuse_closed(&arrival);
         }
         if !self.turns.has_room(&self.config.limits, key, &arrival) {
@@ -638,9 +641,13 @@ impl Engine {
             self.stats.refused_closed += 1;
             self.refuse(arrival, StatusCode::SERVICE_UNAVAILABLE);
         } else {
-            self.stats.dropped_tier += 1;
-            self.turn_away([arrival], &Heard::NotNow);
+            self.drop_closed(arrival);
         }
+    }
+
+    fn drop_closed(&mut self, arrival: &Arrival) {
+        self.stats.dropped_tier += 1;
+        self.turn_away([arrival], &Heard::NotNow);
     }
 
     /// Answers without a state, if the message is one that is answered.

@@ -10,6 +10,10 @@ use std::time::Duration;
 use tier_protocol::PartitionView;
 use vocab::{CallKey, Instant, PartitionId, ReplicaId, ViewNumber};
 
+/// Within this time a view has changed, even across an election of etcd, or else the balancers have
+/// given the site up.
+const HEALS_WITHIN: Duration = Duration::from_secs(5);
+
 /// The site's partitions as the engine believes them to be.
 #[derive(Clone)]
 pub(crate) struct PartitionMap {
@@ -55,10 +59,19 @@ impl PartitionMap {
 
     /// Whether the partition of `key` can be reached, or is likely to be soon.
     pub(crate) fn is_up(&self, key: CallKey, now: Instant) -> bool {
+        self.was_up_within(key, now, self.patience)
+    }
+
+    /// Whether a caller's next retransmission may well be served, here or at another site.
+    pub(crate) fn may_heal(&self, key: CallKey, now: Instant) -> bool {
+        self.was_up_within(key, now, HEALS_WITHIN)
+    }
+
+    fn was_up_within(&self, key: CallKey, now: Instant, patience: Duration) -> bool {
         let Some(view) = self.view(key).filter(|view| !view.members.is_empty()) else {
             return false;
         };
-        let patience = if is_alone(view) { Duration::ZERO } else { self.patience };
+        let patience = if is_alone(view) { Duration::ZERO } else { patience };
         let down_for = |replica| self.down.get(&replica).map(|since| now.since(*since));
         !view.everybody().any(|replica| down_for(replica).is_some_and(|down| down >= patience))
     }
@@ -184,6 +197,8 @@ mod tests {
         map.set_up(now, ReplicaId(3), false);
         assert!(map.is_up(low(), now) && !map.is_up(high(), now));
         assert!(!map.is_up(low(), now + PATIENCE));
+        assert!(map.may_heal(low(), now + PATIENCE) && !map.may_heal(high(), now));
+        assert!(!map.may_heal(low(), now + HEALS_WITHIN));
         map.adopt(half(0, 2, &[1]));
         assert!(map.is_up(low(), now + PATIENCE), "the view does not name it any more");
     }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use vocab::{Instant, ReplicaId};
 
-/// A view has mostly changed within this time. A second later, waiting callers would get 503.
+/// A view has mostly changed within this time.
 const VIEW_CHANGES_WITHIN: Duration = Duration::from_secs(2);
 
 /// How many members of a view answer, the worst first.
