@@ -124,10 +124,11 @@ impl Balancers {
         (all.count(), self.all.len())
     }
 
-    /// Whether the connection of `peer` ends at a balancer that does not hear this engine.
+    /// Whether only one balancer may send to `peer`, and that one does not hear this engine.
     pub(crate) fn misses_edge_of(&self, now: Instant, peer: Peer) -> bool {
-        let Some(flow) = peer.flow.filter(|flow| flow.connection.is_some()) else { return false };
-        let its = self.all.iter().find(|seen| seen.address == flow.edge);
+        let connected_at = peer.flow.filter(|flow| flow.connection.is_some()).map(|flow| flow.edge);
+        let Some(edge) = connected_at.or_else(|| self.holder_for(now, peer)) else { return false };
+        let its = self.all.iter().find(|seen| seen.address == edge);
         its.is_some_and(|seen| !is_within(seen.in_touch_at, HEARD_WITHIN, now))
     }
 
@@ -202,15 +203,27 @@ impl Balancers {
         Some(self.told.clone())
     }
 
+    /// The edge that has the moving address, if `peer` gets datagrams from that address.
+    ///
+    /// No other edge may send them. The holder gives up a site that it does not hear, and whatever
+    /// that site said meanwhile would contradict its backup.
+    fn holder_for(&self, now: Instant, peer: Peer) -> Option<SocketAddr> {
+        let hosts = self.advice(now);
+        let other = hosts.iter().find(|host| host.edge_use == EdgeUse::Connections)?;
+        if peer.transport.is_stream() || peer.addr.ip() == other.public.ip() {
+            return None;
+        }
+        hosts.iter().find(|host| host.edge_use < EdgeUse::Connections).map(|host| host.edge)
+    }
+
     /// The edge through which a message for `peer` should leave in place of its usual one.
     fn fitter_edge(&self, now: Instant, peer: Peer) -> Option<SocketAddr> {
         let hosts = self.advice(now);
         let usual = peer.flow.map(|flow| flow.edge).or(self.near)?;
         let usual = hosts.iter().find(|host| host.edge == usual)?;
         let stays = match usual.edge_use {
-            EdgeUse::All => true,
+            EdgeUse::All | EdgeUse::Connections => true,
             EdgeUse::Flows => peer.flow.is_some(),
-            EdgeUse::Connections => peer.transport.is_stream(),
             EdgeUse::Nothing => false,
         };
         if stays || peer.addr.ip() == usual.public.ip() {
@@ -241,6 +254,9 @@ impl Balancers {
         } else {
             EdgeFrame::Outbound { to: to.addr, bytes }
         };
+        if let Some(holder) = self.holder_for(now, to) {
+            return Some((holder, frame.encode(&self.secret)));
+        }
         self.address(now, to, self.fitter_edge(now, to), &frame)
     }
 

@@ -16,8 +16,8 @@ use crate::pending::Pending;
 
 impl<E> EngineSide<E> {
     /// Gives the other sites a copy of a message that leaves, if no balancer may get the original.
-    /// A message for a connection at a balancer that is out of touch goes that way only, because
-    /// any other balancer would report its flow as failed. Returns whether it did.
+    /// A message that only one balancer may send goes that way alone while that one is out of
+    /// touch. Returns whether it did.
     pub(crate) fn send_by_detour(
         &mut self,
         now: Instant,
