@@ -131,6 +131,7 @@ impl Fitness {
         let report = if self.seems_cut_off() { self.report(edge) } else { self.heard(edge) };
         let answers = report.and_then(|report| report.parts.relay);
         match (self.lines[edge].state, answers) {
+            (State::Lossy, Some(true)) if !self.can_be_relieved(edge) => RelayProof::Carries,
             (State::Down | State::Lossy, _) | (_, Some(false)) => RelayProof::Fails,
             (State::Unproven, _) | (_, None) => RelayProof::None,
             (State::Fit | State::Late | State::Recovering { .. }, Some(true)) => {

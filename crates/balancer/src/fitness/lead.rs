@@ -91,11 +91,20 @@ impl Fitness {
             Some(Shortfall::NoBgp)
         } else if report.parts.misses_sip {
             Some(Shortfall::NoSip)
-        } else if line == State::Lossy {
+        } else if line == State::Lossy && self.can_be_relieved(edge) {
             Some(Shortfall::Loss)
         } else {
             None
         }
+    }
+
+    /// Whether the other edge reaches the sites that `edge` serves. Otherwise a move would give
+    /// those sites up with their uncopied calls, which is worse than choppy sound.
+    pub(super) fn can_be_relieved(&self, edge: usize) -> bool {
+        let Some((own, rival)) = self.heard(edge).zip(self.heard(rival_of(edge))) else {
+            return false;
+        };
+        own.traffic.serving().iter().all(|site| rival.traffic.reached.contains(site))
     }
 
     pub(super) fn judge_lead(&mut self) {
