@@ -225,6 +225,11 @@ impl Line {
             }
         }
         if let Some(pending) = self.pending.take_if(|_| is_silent) {
+            // The user agent would wait for ever for an INVITE that has had its 100.
+            self.agent.give_up(|message| {
+                message.is_request()
+                    && message.headers().cseq().is_ok_and(|it| it.number == pending.cseq)
+            });
             self.news.push(News::Answered(pending.method, 408, pending.since));
         }
         if self.pending.as_ref().is_some_and(|it| it.again_at.is_some_and(|at| at <= now)) {

@@ -156,6 +156,10 @@ impl Phones {
                 }
             }
             let Followed { call, case, .. } = &self.calls[number];
+            if !call.talk.is_over() {
+                let what = format!("call {number}: it never ends, and is {:?}", call.talk.phase);
+                self.violations.push(Complaint { at: net.now, rule: Rule::NoService, what });
+            }
             case.excuses.iter().for_each(|excuse| net.report.count(excuse.counter()));
             if !case.excuses.is_empty() && call.talk.phase == Phase::Ended {
                 net.report.count("calls hung up at both phones, after an excuse");

@@ -65,3 +65,27 @@ fn a_move_that_meets_a_phones_own_offer_is_repeated_in_time() {
 fn a_fenced_site_serves_when_only_its_host_can_have_the_address() {
     assert_eq!(play("listener/b.link.cut@0+40,a.bird.hangs@10+35", 0).complaints, []);
 }
+
+#[test]
+fn packet_loss_within_a_site_shortens_no_bill() {
+    assert_eq!(play("large/c.link.lossy", 0).complaints, []);
+}
+
+#[test]
+fn the_address_does_not_leave_a_lossy_line_across_a_cut_link() {
+    assert_eq!(play("plain/a.line.lossy,a.link.cut@1.7+35", 0).complaints, []);
+}
+
+#[test]
+fn no_call_is_refused_while_a_view_waits_for_an_election() {
+    assert_eq!(play("large/a.service.dies@0+0.846,a.host.dies@4.454+0.267", 0).complaints, []);
+}
+
+#[test]
+fn a_backup_with_a_bad_disk_has_every_call() {
+    for name in ["plain/b.disk.hangs,a.host.dies@6+10", "plain/b.disk.full,a.host.dies@6+10"] {
+        let Outcome { complaints, report, .. } = play(name, 0);
+        assert_eq!(complaints, []);
+        assert_eq!(report.counted(Excuse::SoleCopy.counter()), 0, "{report}");
+    }
+}

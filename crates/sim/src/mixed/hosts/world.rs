@@ -24,6 +24,9 @@ const BUFFER: usize = 4_096;
 /// The run goes on for so long after its last call, so that the bills are written.
 const BILLED_WITHIN: Duration = Duration::from_secs(1);
 
+/// A call that is not over so long after the last fault never will be.
+const OVER_WITHIN: Duration = Duration::from_mins(10);
+
 pub(super) struct World {
     net: Net,
     phones: Phones,
@@ -34,6 +37,7 @@ pub(super) struct World {
     services: Vec<Service>,
     /// What waits for each hung process.
     waiting: BTreeMap<Unit, Vec<Mail>>,
+    gives_up_at: Duration,
 }
 
 impl World {
@@ -57,13 +61,14 @@ impl World {
             witness: None,
             routers: Routers::new(),
             waiting: BTreeMap::new(),
+            gives_up_at: scenario.mended_at() + OVER_WITHIN,
             net,
         }
     }
 
     pub(super) fn run(mut self) -> Outcome {
         let mut ends_at = BILLED_WITHIN;
-        while self.net.now < ends_at
+        while self.net.now < ends_at.min(self.gives_up_at)
             && let Some(event) = self.net.next()
         {
             match event {
