@@ -146,6 +146,7 @@ pub struct Fitness {
     neighbours: Vec<Neighbour>,
     /// The public line of each edge.
     lines: [Line; 2],
+    started_at: Instant,
     /// When this process started or last went on after a pause.
     awake_at: Instant,
     /// When either edge was last silent. No line could be proven against the other before.
@@ -182,6 +183,7 @@ impl Fitness {
             own,
             neighbours: config.members.iter().map(Neighbour::new).collect(),
             lines: Default::default(),
+            started_at: now,
             awake_at: now,
             apart_at: now,
             parted_at: now,

@@ -114,6 +114,8 @@ pub(super) struct Parts {
     pub(super) relay: Option<bool>,
     pub(super) tap: Option<bool>,
     pub(super) bgp: Option<bool>,
+    /// Both lines have worked at some time. An edge that starts learns this from the other one.
+    pub(super) knows_lines: bool,
     /// The edge claims the moving address.
     pub(super) leads: bool,
     /// The edge has had no reason to yield for the time of probation.
@@ -130,6 +132,7 @@ message! {
         leads: bool = 4,
         is_steady: bool = 5,
         misses_sip: bool = 6,
+        knows_lines: bool = 15,
     }
 }
 

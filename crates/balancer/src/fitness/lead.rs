@@ -204,7 +204,7 @@ impl Fitness {
     /// Whether this edge has given the address up, and SIP arrives at the other one.
     pub(crate) fn has_handed_over(&self) -> bool {
         !self.own.parts.leads
-            && !self.own.parts.is_steady
+            && (!self.own.parts.is_steady || self.yields().is_some())
             && self.holder() == Some(rival_of(self.config.me))
     }
 

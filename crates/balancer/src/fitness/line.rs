@@ -58,6 +58,13 @@ impl Fitness {
         if !arrivals.into_iter().any(|at| self.is_within(at, LATE_AFTER)) {
             self.parted_at = self.own.at;
         }
+        // A line that failed before this process started must not pass for one that never worked.
+        let rival = self.report(rival_of(self.config.me));
+        if rival.is_some_and(|report| report.parts.knows_lines) {
+            for line in &mut self.lines {
+                line.proven_at.get_or_insert(self.started_at - DOWN_AFTER);
+            }
+        }
         for edge in EDGES {
             let proof = self.proof(edge);
             let line = &mut self.lines[edge];
@@ -69,6 +76,7 @@ impl Fitness {
         for edge in EDGES {
             self.lines[edge].state = self.next_state(edge);
         }
+        self.own.parts.knows_lines = self.lines.iter().all(|line| line.proven_at.is_some());
     }
 
     fn next_state(&self, edge: usize) -> State {
@@ -89,6 +97,7 @@ impl Fitness {
             State::Lossy => State::Recovering { since: now },
             State::Recovering { since } if now.since(since) < self.config.probation => state,
             State::Unproven if proven_at.is_none() => State::Unproven,
+            State::Unproven | State::Late if proven_at < Some(self.started_at) => State::Late,
             _ if lag >= LATE_AFTER => State::Late,
             State::Unproven | State::Fit | State::Late | State::Recovering { .. } => State::Fit,
         }

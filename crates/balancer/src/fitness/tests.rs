@@ -189,6 +189,17 @@ fn a_probe_that_never_worked_is_only_shown() {
 }
 
 #[test]
+fn a_restart_does_not_make_a_failed_line_one_that_never_worked() {
+    let mut hosts = Hosts::well();
+    hosts.cut(A, Path::Public);
+    hosts.pass(3_000);
+    hosts.cores[A] = Fitness::new(hosts.now, config(A, 5));
+    hosts.pass(2_000);
+    assert_eq!(hosts.announced(), [Announce::Last, Announce::Usual]);
+    assert_eq!(hosts.relays(A), [RelayProof::Fails, RelayProof::Carries]);
+}
+
+#[test]
 fn a_relay_is_vouched_for_over_the_public_path_and_through_the_witness() {
     let mut hosts = Hosts::well();
     hosts.cut(B, Path::Private);
