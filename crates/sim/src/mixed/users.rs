@@ -213,7 +213,7 @@ impl Binding {
                 (self.is_bound, self.tries) = (true, 0);
                 self.next_at = Some(stage.now + self.expires / 2);
             }
-            401 if self.tries < TRIES_MAX => self.register(stage.now, Some(&response)),
+            401 if self.tries <= TRIES_MAX => self.register(stage.now, Some(&response)),
             503 if self.tries < TRIES_MAX => self.next_at = Some(stage.now + AGAIN_AFTER),
             code => self.fail(stage, code),
         }

@@ -21,6 +21,7 @@ const FULL: &[&str] = &[
     "--world hosts --scenario flaps",
     "--world hosts --scenario twins",
     "--world hosts --scenario pairs",
+    "--world hosts --scenario reboots",
     "--world hosts --seeds 10000",
 ];
 /// Each `--excused-max` may only fall.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::plan::Shape;
+use super::plan::{Part, Shape};
 use super::scenario::{Episode, Fault, Harm, LONG, Scenario};
 use crate::rng::Rng;
 
@@ -14,6 +14,8 @@ const OFFSETS_MS: [u64; 8] = [0, 300, 900, 1_400, 1_700, 3_200, 6_000, 10_000];
 /// For how long a flapping part is down, and then up.
 const FLAPS_MS: [(u64, u64); 2] = [(700, 1_300), (3_000, 5_000)];
 const FLAPS: u32 = 4;
+/// The hosts have dealt with a fault by this time.
+const REBOOT_AFTER: Duration = Duration::from_secs(8);
 
 /// An enumeration of scenarios, for each deployment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,15 +28,18 @@ pub enum List {
     Twins,
     /// Each two faults of different parts.
     Pairs,
+    /// Each fault, while a host with an edge reboots and forgets what it has observed.
+    Reboots,
 }
 
 impl List {
     /// Each list with its name on the command line.
-    pub const ALL: [(Self, &str); 4] = [
+    pub const ALL: [(Self, &str); 5] = [
         (Self::Singles, "singles"),
         (Self::Flaps, "flaps"),
         (Self::Twins, "twins"),
         (Self::Pairs, "pairs"),
+        (Self::Reboots, "reboots"),
     ];
 
     /// The scenarios. Each pair has another order or offset in each of 16 successive seeds.
@@ -50,6 +55,7 @@ impl List {
                 Self::Flaps => faults.iter().flat_map(|fault| flapping(*fault)).collect(),
                 Self::Twins => twins(&faults),
                 Self::Pairs => pairs(&faults, seed),
+                Self::Reboots => faults.iter().flat_map(|fault| reboots(*fault)).collect(),
             };
             all.extend(stories.into_iter().map(|episodes| Scenario { shape, episodes }));
         }
@@ -67,6 +73,13 @@ fn flapping(fault: Fault) -> [Vec<Episode>; 2] {
     FLAPS_MS.map(|(down_ms, up_ms)| {
         let period = Duration::from_millis(down_ms + up_ms);
         (0..FLAPS).map(|nth| fault.during(nth * period, Duration::from_millis(down_ms))).collect()
+    })
+}
+
+fn reboots(fault: Fault) -> [Vec<Episode>; 2] {
+    [0, 1].map(|host| {
+        let power = Fault { unit: Part::Host.at(host), harm: Harm::Dies };
+        vec![fault.during(Duration::ZERO, LONG), power.during(REBOOT_AFTER, HICCUP)]
     })
 }
 

@@ -129,6 +129,12 @@ impl Links {
         {
             end.unsent.push(Segment::Down);
             end.flush(net, at, number);
+            // The far end must get its reset even if the cut ends before the next tick.
+            if !end.unsent.is_empty()
+                && let Some(far) = self.ends.get_mut(&(end.far, number))
+            {
+                far.stalled_since.get_or_insert(net.now);
+            }
             net.give(BACK_OFF[0], at, Mail::Dial(name));
         }
     }
