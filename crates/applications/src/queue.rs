@@ -27,9 +27,9 @@ pub struct Queue {
     pub number: String,
     /// Up to 50 users of the first domain, or numbers. 12 ring at a time.
     pub agents: Vec<String>,
-    /// A prompt that is played first.
+    /// A prompt that is played first. Default: words, or without a language none.
     pub welcome: Option<String>,
-    /// The music on hold, which repeats. Default: three tones.
+    /// The music on hold, which repeats. Default: that of `media.music`, or else three tones.
     pub music: Option<String>,
     /// How long an agent rings. One who has refused or missed the call rings again within 10 s.
     /// Default: `20`.
@@ -58,6 +58,10 @@ pub struct Queues {
     pub plan: Plan,
     /// The domain of the agents.
     pub domain: String,
+    /// The music of a queue that names none.
+    pub music: Option<String>,
+    /// The language in which callers are asked to wait; `None` for not at all.
+    pub language: Option<String>,
 }
 
 /// A caller, or else a line.
@@ -102,13 +106,13 @@ impl Application for Queues {
     type State = State;
 
     fn new((domain, queues): Self::Settings) -> Result<Self, String> {
-        Ok(Self { queues, plan: Plan::default(), domain })
+        Ok(Self { queues, plan: Plan::default(), domain, music: None, language: None })
     }
 
     fn on_begin(&self, call: &mut Call, request: &Request) -> Result<Begin, Refused> {
         let is_dialled = |it: &&Queue| Number::is_same(&request.callee, &it.number, self.plan);
         match self.queues.iter().find(is_dialled).filter(|_| !request.emergency) {
-            Some(queue) => caller::begin(call, queue, &self.domain).map(|()| Begin::Hold),
+            Some(queue) => caller::begin(call, self, queue).map(|()| Begin::Hold),
             None => Ok(Begin::Pass),
         }
     }

@@ -20,6 +20,7 @@ use telephone::{Number, Plan};
 
 use crate::ring::{Address, is_voicemail};
 use mailbox::Contents;
+use sounds::Sound;
 pub use sounds::Sounds;
 
 /// The largest `messages_max`. A list of that many fits into a reply and into the state of a call.
@@ -47,6 +48,9 @@ pub struct Voicemail {
     pub wait_s: u32,
     /// What is played.
     pub sounds: Sounds,
+    /// The language in which it speaks; `None` for tones.
+    #[serde(skip)]
+    pub language: Option<String>,
     /// The domains of the users, in lower case.
     #[serde(skip)]
     pub domains: Vec<String>,
@@ -67,6 +71,7 @@ impl Default for Voicemail {
             message_min_ms: 1_000,
             wait_s: 4,
             sounds: Sounds::default(),
+            language: None,
             domains: Vec::new(),
             has_lamps: false,
             plan: Plan::default(),
@@ -175,13 +180,13 @@ impl Application for Voicemail {
             (_, Event::Replied(name, _)) if name.starts_with(lamp::QUESTION) => Ok(()),
             (_, Event::Recorded(_, key, ms)) if ms < self.message_min_ms.into() => {
                 tell(call, json!({ "delete": key }))?;
-                self.conclude(call, &self.sounds.failed)
+                self.conclude(call, Sound::Failed)
             }
             (_, Event::Recorded(_, key, _)) if is_owner => self.replace_greeting(call, Some(key)),
             _ if call.leg(CALLER).is_none() => Ok(()),
-            (_, Event::Recorded(..)) => self.conclude(call, &self.sounds.saved),
+            (_, Event::Recorded(..)) => self.conclude(call, Sound::Saved),
             (_, Event::Replied(name, reply)) => self.on_reply(call, name, reply.ok()),
-            (_, Event::SoundFailed(_, Verb::Record, _)) => self.conclude(call, &self.sounds.failed),
+            (_, Event::SoundFailed(_, Verb::Record, _)) => self.conclude(call, Sound::Failed),
             (_, Event::SoundFailed(_, Verb::Collect, _))
             | (Stage::Parting, Event::Played(_) | Event::SoundFailed(..)) => call.end(),
             (Stage::Greeting, Event::Collected(..)) => self.take_message(call),
@@ -211,31 +216,40 @@ impl Voicemail {
                 }
             }
             ("delete", Some(_)) => self.on_deleted(call),
-            ("delete", None) => self.conclude(call, &self.sounds.failed),
+            ("delete", None) => self.conclude(call, Sound::Failed),
             _ => call.answer(CALLER, Reply::new(480)),
         }
+    }
+
+    fn name_of(&self, sound: Sound) -> String {
+        self.sounds.get(sound, self.language.as_deref())
+    }
+
+    fn play(&self, call: &mut Call, sound: Sound) -> Result<(), Refused> {
+        let name = self.name_of(sound);
+        if name.is_empty() { Ok(()) } else { call.play(CALLER, &name) }
     }
 
     /// Records after the beep, until a key is pressed.
     fn record(&self, call: &mut Call, name: &str) -> Result<(), Refused> {
         let (key, max) = (call.state().key(name), Duration::from_secs(self.message_max_s.into()));
         call.state().stage = Stage::Recording;
-        play(call, &self.sounds.beep)?;
+        self.play(call, Sound::Beep)?;
         call.record(CALLER, &key, max)?;
         call.collect(CALLER, 1, "", 2 * max)
     }
 
     /// Tells by a sound how something went. Then the owner goes on, and any other caller is done.
-    fn conclude(&self, call: &mut Call, sound: &str) -> Result<(), Refused> {
+    fn conclude(&self, call: &mut Call, sound: Sound) -> Result<(), Refused> {
         if call.leg(CALLER).is_none() {
             return Ok(());
         }
-        play(call, sound)?;
+        self.play(call, sound)?;
         if call.state().from.is_none() {
             return self.present(call);
         }
         call.state().stage = Stage::Parting;
-        if sound.is_empty() { call.end() } else { call.stop(CALLER, Verb::Collect) }
+        if self.name_of(sound).is_empty() { call.end() } else { call.stop(CALLER, Verb::Collect) }
     }
 }
 
@@ -243,11 +257,6 @@ impl Visit {
     fn key(&self, name: &str) -> String {
         format!("{}{name}", self.prefix)
     }
-}
-
-/// An empty name stands for no sound.
-fn play(call: &mut Call, sound: &str) -> Result<(), Refused> {
-    if sound.is_empty() { Ok(()) } else { call.play(CALLER, sound) }
 }
 
 fn play_stored(call: &mut Call, name: &str) -> Result<(), Refused> {

@@ -3,10 +3,16 @@
 //!
 //! `incoming_sdp` notes what phones say, `outgoing_sdp` has the relay rewrite what they are sent,
 //! `sessions` moves phones that are at the wrong place, `verbs` does what applications have asked
-//! for, and `source` fills the pauses between them. `sound_check` follows each move.
+//! for, and `source` says which of them a phone hears. `hold` and `early_media` add verbs of the
+//! call's own. `codecs` and `dtmf` fit two parties to each other. `sound_check` follows each move,
+//! and `missing_rtp` watches from then on.
 
+pub(crate) mod codecs;
 pub(crate) mod dtmf;
+mod early_media;
+mod hold;
 pub(crate) mod incoming_sdp;
+mod missing_rtp;
 pub mod order;
 mod ordering;
 mod outgoing_sdp;
@@ -77,6 +83,7 @@ impl Media<'_> {
 
     /// Nobody asked the relay or listened for keys while the call slept: that time does not count.
     fn on_taken_over(&mut self) {
+        self.sound.watch = None;
         for order in &mut self.sound.orders {
             (order.since, order.again_at) = (None, None);
         }
@@ -89,6 +96,10 @@ impl Media<'_> {
             (phone.again_at, phone.tries) = (None, phone.tries.min(1));
         }
         self.check_sessions();
+    }
+
+    fn is_emergency(&self) -> bool {
+        self.crossing.legs.iter().filter_map(|leg| leg.identity()).any(|it| it.is_emergency)
     }
 
     fn call_id(&self) -> String {

@@ -200,7 +200,7 @@ impl<'a> Expansion<'a> {
             lay_over(it, json!({ "listen": listen, "advertise": self.own_name(at.port()) }));
         }
         let others = layout.processes_near(host).into_iter().filter(|it| it.role == Role::Balancer);
-        let Relay { control, tap, .. } = layout.relay(host, host.site);
+        let Relay { control, tap, http } = layout.relay(host, host.site);
         json!({
             "listener": listeners,
             "balancer": {
@@ -212,7 +212,9 @@ impl<'a> Expansion<'a> {
                 "peers": others.skip(1).map(|it| it.admin).collect::<Vec<_>>(),
                 "peer_token_file": home.path(TOKEN),
             },
-            "tap": layout.runs_relays.then(|| json!({ "listen": tap, "relay": control })),
+            "tap": layout.runs_relays.then(|| json!({
+                "listen": tap, "relay": control, "relay_http": http,
+            })),
             "storage": self.storage(false),
         })
     }

@@ -305,7 +305,7 @@ impl Relays {
         }
         // The sound goes on, so the call moves only for what a caller would wait for in vain.
         let must_move = match order.task {
-            Task::Check => false,
+            Task::Check | Task::Count => false,
             Task::Offer { .. } | Task::Answer { .. } | Task::Meet { .. } | Task::Greet { .. } => {
                 true
             }

@@ -70,7 +70,7 @@ pub enum RecordingEnd {
     Time,
     /// Its leg has ended.
     LegEnded,
-    /// It lacks its beginning or its end, because a relay or a tap has failed or was full.
+    /// It has a gap or lacks its end, because a relay or a tap has failed or was full.
     Cut,
 }
 

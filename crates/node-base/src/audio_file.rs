@@ -3,6 +3,7 @@
 use std::f64::consts::TAU;
 use std::io::{Cursor, Read};
 use std::path::{Component, Path};
+use std::sync::LazyLock;
 
 use bytes::Bytes;
 use hound::{SampleFormat, WavSpec, WavWriter};
@@ -40,8 +41,56 @@ pub fn file(folder: &Path, name: &Path) -> Result<Bytes, String> {
     Ok(bytes.into())
 }
 
+/// What follows `tone:` in the name of the built-in music.
+pub const MUSIC: &str = "music";
+
+/// 24 s of broken chords, each note of which fades like a plucked string.
+fn music() -> Result<Bytes, String> {
+    /// C, a, F, G, C, F, G and C, in semitones above 440 Hz. Telephones pass little below 300 Hz.
+    const CHORDS: [[i32; 3]; 8] = [
+        [-2, 3, 7],
+        [0, 3, 7],
+        [0, 3, 8],
+        [-2, 2, 5],
+        [3, 7, 10],
+        [3, 8, 12],
+        [2, 5, 10],
+        [-2, 3, 7],
+    ];
+    const FIGURE: [usize; 6] = [0, 1, 2, 1, 2, 1];
+    const BEAT: usize = RATE as usize / 2;
+    let mut samples = vec![0; CHORDS.len() * FIGURE.len() * BEAT];
+    let notes = CHORDS.iter().flat_map(|chord| FIGURE.map(|place| chord[place]));
+    // The last beat is a rest, in which the music fades before it repeats.
+    for (beat, note) in notes.take(samples.len() / BEAT - 1).enumerate() {
+        let step = TAU * 440.0 * (f64::from(note) / 12.0).exp2() / f64::from(RATE);
+        for (at, sample) in samples[beat * BEAT..][..2 * BEAT].iter_mut().enumerate() {
+            let attack = (at as f64 / 80.0).min(1.0);
+            let left = 1.0 - at as f64 / (2 * BEAT) as f64;
+            *sample += (5_000.0 * attack * left * left * (step * at as f64).sin()) as i16;
+        }
+    }
+    wav(1, RATE, samples.into_iter())
+}
+
+/// One WAV file of several that have 16 bits and one channel at 8 kHz.
+pub fn joined(files: &[Vec<u8>]) -> Option<Bytes> {
+    let is_plain =
+        |it: &Wav<'_>| (it.encoding, it.channels, it.rate, it.width) == (PCM, 1, RATE, 2);
+    let mut samples = Vec::new();
+    for file in files {
+        let (pairs, _) = Wav::read(file).filter(is_plain)?.data.as_chunks();
+        samples.extend(pairs.iter().copied().map(i16::from_le_bytes));
+    }
+    wav(1, RATE, samples.into_iter()).ok()
+}
+
 /// A WAV file of `HERTZ/MILLISECONDS`, or of several with `+` between them. At 0 Hz it is a pause.
 pub fn tone(which: &str) -> Result<Bytes, String> {
+    static MADE: LazyLock<Result<Bytes, String>> = LazyLock::new(music);
+    if which == MUSIC {
+        return MADE.clone();
+    }
     let wrong = "write a tone like `tone:440/500`: below 4000 Hz, for 20 to 60000 ms";
     let samples = tone_parts(which).ok_or(wrong)?.into_iter().flat_map(|(hertz, ms)| {
         let step = TAU * f64::from(hertz) / f64::from(RATE);

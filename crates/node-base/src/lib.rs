@@ -11,4 +11,5 @@ pub mod log;
 pub mod manager;
 pub mod mtu;
 pub mod usage;
+pub mod words;
 pub mod xml;

@@ -428,6 +428,8 @@ pub(crate) fn media(config: &Config) -> Option<MediaSetting> {
     Some(MediaSetting {
         relay: config.media.as_ref()?.relay,
         routes: routes.chain(default).collect(),
+        music: crate::sections::hearing::music(config),
+        transcodes: crate::sections::hearing::transcodes(config),
     })
 }
 

@@ -17,6 +17,7 @@ pub mod crossing;
 pub mod database;
 pub mod edition;
 pub mod emergency;
+pub(crate) mod hearing;
 pub mod limits;
 pub mod listeners;
 pub mod media;

@@ -4,6 +4,9 @@
 //! What a call wants of them is decided in `call`, and which relay lives in `host::relays`.
 
 mod ng;
+mod pieces;
+mod player;
+mod prompts;
 mod reception;
 pub mod relays;
 pub mod tap;

@@ -13,7 +13,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use call::media::order::{Done, Order, Party, Reception, SoundCheck};
+use call::media::order::{Done, Order, Packets, Party, Reception, SoundCheck};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
@@ -43,6 +43,8 @@ struct Counts {
     rejected: u64,
     /// Those that it has accepted at the port for RTCP.
     reports: u64,
+    /// It counts a packet from a wrong address as accepted too, as rtpengine 10.5 does.
+    counts_strangers: bool,
     /// The stream, if it has seen one whose keys are in the SDP.
     srtp: Option<Stream>,
 }
@@ -65,8 +67,17 @@ impl Counts {
             accepted: count(0, "packets").unwrap_or(0),
             rejected: count(0, "errors").unwrap_or(0),
             reports: count(1, "packets").unwrap_or(0),
+            counts_strangers: audio["streams"][0].get("stats_out").is_none(),
             srtp: Stream::of(audio),
         }
+    }
+
+    fn packets(self) -> Packets {
+        let Self { mut accepted, rejected, reports, .. } = self;
+        if self.counts_strangers {
+            accepted = accepted.saturating_sub(rejected);
+        }
+        Packets { accepted, rejected, reports }
     }
 
     fn reception(self) -> Reception {
@@ -120,6 +131,12 @@ impl Receiver<'_> {
     pub(crate) async fn so_far(&self) -> Result<[Reception; 2], Error> {
         let reply = self.query().await?;
         Ok([Party::A, Party::B].map(|party| Counts::of(&reply, party).reception()))
+    }
+
+    /// What the relay has counted since the session began.
+    pub(crate) async fn packets(&self) -> Result<[Packets; 2], Error> {
+        let reply = self.query().await?;
+        Ok([Party::A, Party::B].map(|party| Counts::of(&reply, party).packets()))
     }
 
     /// What the relay receives now. A fresh check first searches for the rollover counter of each

@@ -14,11 +14,10 @@ mod client;
 mod guard;
 mod lone;
 mod own_keys;
+mod playing;
 mod pool;
-mod prompts;
 mod session;
 mod sound_check;
-mod speech;
 pub mod trial;
 mod watch;
 
@@ -38,10 +37,10 @@ use node_config::Config;
 use node_stores::objects::Storage;
 use tokio::runtime::Handle;
 
+use crate::prompts::Sounds;
 use client::Relay;
 use guard::Guard;
 use pool::Relays;
-use prompts::Sounds;
 use watch::Watch;
 
 /// The kinds of orders, and how many of each may be on their way. Callers who are waited for to
@@ -77,17 +76,18 @@ impl Media {
     pub fn open(config: &Config, events: &Reports) -> Result<Option<Arc<Self>>, String> {
         let Some(section) = &config.media else { return Ok(None) };
         let all = section.relays.iter().map(Relay::new).collect::<Result<_, _>>()?;
-        let sounds = Sounds::new(section, Storage::of(config)?);
+        let sounds = Sounds::new(Some(section), Storage::of(config)?);
         let taps = crate::tap_protocol::open(config, events);
         let known = section.relays.iter().map(|it| host::relays::Relay {
             name: it.name.clone(),
             control: it.control,
             site: it.site,
         });
+        let own_tap = config.tap.as_ref().map(|tap| tap.listen);
         let clock = Clock::start();
         let health = host::relays::Relays::new(clock.now(), config.site.id, known.collect()).into();
         let media = Arc::new(Self {
-            relays: Relays { clock, health, all, guard: Guard::of(config), sounds, taps },
+            relays: Relays { clock, health, all, guard: Guard::of(config), sounds, taps, own_tap },
             lanes: LANES.map(|(_, max)| Arc::new(InFlight::new(max))),
             runtime: Handle::current(),
             events: events.clone(),
@@ -192,12 +192,14 @@ impl Media {
         let [sessions, ends, sounds, taps, digits, checks] = &self.lanes;
         match &order.task {
             Task::Check if order.sound_check.is_some() => checks,
+            Task::Count => checks,
             Task::Offer { .. }
             | Task::Answer { .. }
             | Task::Meet { .. }
             | Task::Greet { .. }
             | Task::Check
             | Task::Hide { .. }
+            | Task::Relearn
             | Task::Hush => sessions,
             Task::Play { sound, .. } if sound == SILENCE => sessions,
             Task::Play { .. } => sounds,
@@ -206,6 +208,8 @@ impl Media {
             | Task::Keep { .. }
             | Task::Copy { .. }
             | Task::Keys { .. }
+            | Task::Press { .. }
+            | Task::Overhear { .. }
             | Task::Uncopy
             | Task::Join { .. }
             | Task::Leave => taps,

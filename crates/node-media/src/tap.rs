@@ -12,11 +12,12 @@
 //!   └─────── the others' sound ────── └──► participant ◄──► a mixer (janus)
 //! ```
 //!
-//! Nothing is on a disk. Engines notice a restart (`tap_link`), and their calls repeat the orders.
+//! Only recordings outlast a restart. Engines notice one, and their calls repeat the orders.
 
 pub mod counters;
 mod dtmf;
 mod dtmf_sender;
+mod early_media;
 mod janus;
 mod mixers;
 mod orders;
@@ -27,6 +28,7 @@ mod relay;
 mod rtp;
 mod rtp_receiver;
 mod server;
+mod shelf;
 mod stream;
 mod stream_format;
 mod streams;

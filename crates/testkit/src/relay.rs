@@ -132,7 +132,9 @@ impl Relay {
                 done.sdp = format!("{sdp}{SEAT}{other}\r\n");
             }
             Task::Meet { .. } | Task::Greet { .. } => done.sdp = format!("{OWN}{SEAT}{at}\r\n"),
-            Task::Check | Task::Hide { .. } => {}
+            Task::Check | Task::Count | Task::Relearn | Task::Hide { .. } => {}
+            Task::Press { keys } => self.seats[other].played.push(format!("keys:{keys}")),
+            Task::Overhear { .. } => return Some(Err("the kit has no early media".into())),
             Task::Keys { keys } => {
                 seat.played.push(format!("keys:{keys}"));
                 done.ms = 220 * keys.len() as u64;

@@ -114,7 +114,8 @@ fn pack(
     let control = format!(
         "Package: rehome\nVersion: {version}\nArchitecture: {architecture}\nMaintainer: {}\n\
          Installed-Size: {}\nDepends: adduser, {}\nRecommends: ca-certificates, tzdata\n\
-         Suggests: bird2, rtpengine-daemon, snmpd\nSection: comm\nPriority: optional\n\
+         Suggests: bird2, rtpengine-daemon, asterisk-core-sounds-en, \
+         asterisk-core-sounds-en-wav, snmpd\nSection: comm\nPriority: optional\n\
          Description: {DESCRIPTION}\n",
         options.maintainer,
         bytes_of(&files(tree)?).div_ceil(1024),

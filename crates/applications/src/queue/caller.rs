@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use interface::{Begin, CALLER, CALLS, Event, Refused, json, user_resource};
+use interface::{Begin, CALLER, CALLS, Event, Refused, Verb, json, user_resource};
 use serde::{Deserialize, Serialize};
 
 use super::{ASK_WITHIN, Call, Offer, Queue, Queues, Report, now_ms};
@@ -12,6 +12,8 @@ const REPORT_EVERY: Duration = Duration::from_secs(10);
 /// Agents that ring at one time. The others get their turn when these have failed.
 const RINGING_MAX: usize = 12;
 const MUSIC: &str = "tone:523/300+659/300+784/400+0/2500";
+/// A caller is told so often that all agents are busy.
+const ANNOUNCE_EVERY: Duration = Duration::from_secs(60);
 const AGENT: &str = "agent:";
 
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -29,10 +31,10 @@ pub(super) struct Caller {
     silences: u8,
 }
 
-pub(super) fn begin(call: &mut Call, queue: &Queue, domain: &str) -> Result<(), Refused> {
+pub(super) fn begin(call: &mut Call, all: &Queues, queue: &Queue) -> Result<(), Refused> {
     let mut caller = Caller {
         number: queue.number.clone(),
-        domain: domain.into(),
+        domain: all.domain.clone(),
         since_ms: now_ms(call),
         wrap_up_s: queue.wrap_up_s,
         ..Caller::default()
@@ -44,12 +46,25 @@ pub(super) fn begin(call: &mut Call, queue: &Queue, domain: &str) -> Result<(), 
     };
     call.state().caller = Some(caller);
     begun?;
-    play_music(call, Some(queue))?;
+    if all.language.is_some() {
+        call.timer("busy", ANNOUNCE_EVERY)?;
+    }
+    if queue.welcome.is_none() {
+        say(call, all, "hold")?;
+    }
+    play_music(call, all, Some(queue))?;
     call.timer("wait", Duration::from_secs(queue.wait_s.into()))
 }
 
-fn play_music(call: &mut Call, queue: Option<&Queue>) -> Result<(), Refused> {
-    call.play_repeating(CALLER, queue.and_then(|it| it.music.as_deref()).unwrap_or(MUSIC))
+fn play_music(call: &mut Call, all: &Queues, queue: Option<&Queue>) -> Result<(), Refused> {
+    let own = queue.and_then(|it| it.music.as_deref());
+    call.play_repeating(CALLER, own.or(all.music.as_deref()).unwrap_or(MUSIC))
+}
+
+/// Agents go on ringing meanwhile, and one who answers cuts it off.
+fn say(call: &mut Call, all: &Queues, word: &str) -> Result<(), Refused> {
+    let Some(language) = &all.language else { return Ok(()) };
+    call.play(CALLER, &format!("word:{language}/{word}"))
 }
 
 impl Caller {
@@ -71,11 +86,16 @@ impl Caller {
                 call.timer("music", Duration::from_secs(1 << self.silences.min(6)))?;
                 if self.sequence == 0 { self.report(call) } else { Ok(()) }
             }
-            Event::Timer("music") if waits => play_music(call, queue),
+            Event::Timer("music") if waits => play_music(call, all, queue),
+            Event::Timer("busy") if waits => {
+                say(call, all, "busy")?;
+                call.timer("busy", ANNOUNCE_EVERY)
+            }
             Event::Timer("report") | Event::TakenOver => self.report(call),
             Event::Answered(leg) => {
                 self.agent = leg.strip_prefix(AGENT).map(str::to_owned);
                 call.cancel_timer("wait")?;
+                call.stop(CALLER, Verb::Play)?;
                 self.report(call)
             }
             Event::Timer("wait") if waits => self.give_up(call, queue),
@@ -141,7 +161,9 @@ impl Caller {
             }
         }
         // With a timer, the music would keep the caller when that target fails.
-        ["report", "wait", "music"].into_iter().try_for_each(|name| call.cancel_timer(name))?;
+        ["report", "wait", "music", "busy"]
+            .into_iter()
+            .try_for_each(|name| call.cancel_timer(name))?;
         // A leg of its own also reaches menus and queues, which the caller has passed already.
         call.dial("otherwise", self.uri(otherwise), Duration::from_secs(180))?;
         call.link(CALLER, "otherwise")

@@ -5,7 +5,7 @@ use std::time::Duration;
 use interface::{CALLER, Refused, Request};
 
 use super::mailbox::{self, Contents, Message};
-use super::{Call, Stage, Voicemail, play, play_stored};
+use super::{Call, Sound, Stage, Voicemail, play_stored};
 
 /// Between the greeting and the beep.
 const PAUSE: Duration = Duration::from_millis(200);
@@ -28,12 +28,12 @@ impl Voicemail {
         has_more: bool,
     ) -> Result<(), Refused> {
         if has_more || contents.messages.len() >= self.messages_max {
-            return self.conclude(call, &self.sounds.full);
+            return self.conclude(call, Sound::Full);
         }
         call.state().stage = Stage::Greeting;
         match &contents.greeting {
             Some(own) => play_stored(call, own)?,
-            None => play(call, &self.sounds.greeting)?,
+            None => self.play(call, Sound::Greeting)?,
         }
         // It ends alike whether the greeting was played, could not be played, or was cut by a key.
         call.collect(CALLER, 1, "", PAUSE)

@@ -5,7 +5,7 @@ use std::time::Duration;
 use interface::{CALLER, Refused, STORAGE, json};
 
 use super::mailbox::{self, Contents};
-use super::{ASK_WITHIN, Call, MESSAGES_MAX, Stage, Voicemail, play, play_stored, tell};
+use super::{ASK_WITHIN, Call, MESSAGES_MAX, Sound, Stage, Voicemail, play_stored, tell};
 
 /// Leftovers that are deleted in one call.
 const LEFTOVERS_MAX: usize = 16;
@@ -31,12 +31,12 @@ impl Voicemail {
         let visit = call.state();
         if let Some(id) = visit.ahead.first().cloned() {
             visit.stage = Stage::Hearing;
-            let before = if visit.new > 0 { &self.sounds.new } else { &self.sounds.heard };
-            play(call, before)?;
+            let before = if visit.new > 0 { Sound::New } else { Sound::Heard };
+            self.play(call, before)?;
             play_stored(call, &mailbox::sound_of(&id))?;
         } else {
             visit.stage = Stage::Choosing;
-            play(call, &self.sounds.no_more)?;
+            self.play(call, Sound::NoMore)?;
         }
         call.collect(CALLER, 1, "", Duration::from_secs(self.wait_s.into()))
     }
@@ -50,7 +50,7 @@ impl Voicemail {
             tell(call, json!({ "put": mark, "text": "" }))?;
             super::lamp::count(call);
         }
-        play(call, &self.sounds.keys)
+        self.play(call, Sound::Keys)
     }
 
     /// `key` is empty if none was pressed.
@@ -72,7 +72,7 @@ impl Voicemail {
     }
 
     pub(super) fn on_deleted(&self, call: &mut Call) -> Result<(), Refused> {
-        play(call, &self.sounds.deleted)?;
+        self.play(call, Sound::Deleted)?;
         self.go_on(call)
     }
 
@@ -88,7 +88,7 @@ impl Voicemail {
             let old = visit.key(&old);
             tell(call, json!({ "delete": old }))?;
         }
-        self.conclude(call, if key.is_some() { &self.sounds.saved } else { &self.sounds.deleted })
+        self.conclude(call, if key.is_some() { Sound::Saved } else { Sound::Deleted })
     }
 
     fn go_on(&self, call: &mut Call) -> Result<(), Refused> {

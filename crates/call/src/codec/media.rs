@@ -13,7 +13,8 @@ use wire::{DecodeError, Form, Reader, Rest, Value, Writer, choice, message};
 use crate::message::destination::Destination;
 use crate::setting::media::Profile;
 use crate::state::media::{
-    Aim, Carries, Doing, Flow, Held, Kind, MediaState, Ordered, Phone, Session,
+    Aim, Carries, Doing, Flow, Held, Kind, MediaState, Ordered, Packets, Phone, Session, Watch,
+    Watched,
 };
 
 message! {
@@ -27,7 +28,34 @@ message! {
         counter: u32 = 7,
         without_until: Option<Instant> = 8,
         misses: u8 = 9,
-        newer: Bytes = 10 as Rest,
+        watch: Option<Watch> = 10,
+        newer: Bytes = 11 as Rest,
+    }
+}
+
+message! {
+    impl struct Watch {
+        at: Instant = 1,
+        phones: Vec<Watched> = 2,
+    }
+}
+
+message! {
+    impl struct Watched {
+        leg: u16 = 1,
+        session: u32 = 2,
+        is_asked: bool = 3,
+        packets: Packets = 4,
+        has_relearned: bool = 5,
+        refreshed_at: Option<Instant> = 6,
+    }
+}
+
+message! {
+    impl struct Packets {
+        accepted: u64 = 1,
+        rejected: u64 = 2,
+        reports: u64 = 3,
     }
 }
 
@@ -52,7 +80,18 @@ message! {
         is_routed: bool = 17,
         is_untrusted: bool = 18,
         is_holding: bool = 19,
-        newer: Bytes = 20 as Rest,
+        has_listened: bool = 20,
+        has_offered_hold: bool = 21,
+        music_failures: u8 = 22,
+        announcer: u32 = 23,
+        codecs: u8 = 24,
+        is_converted: bool = 25,
+        is_offer_fitted: bool = 26,
+        lacks_info: bool = 27,
+        sends_info: bool = 28,
+        keys_to_press: String = 29,
+        is_owed_offer: bool = 30,
+        newer: Bytes = 31 as Rest,
     }
 }
 
@@ -71,7 +110,9 @@ message! {
         check_at: Option<Instant> = 11,
         is_silent: bool = 12,
         refreshes: u8 = 13,
-        newer: Bytes = 14 as Rest,
+        presses_keys: bool = 14,
+        is_answered: bool = 15,
+        newer: Bytes = 16 as Rest,
     }
 }
 
@@ -122,7 +163,8 @@ message! {
         ordered: Option<Flow> = 21 as Word,
         instance: u64 = 22,
         end: Option<RecordingEnd> = 23 as Word,
-        newer: Bytes = 24 as Rest,
+        takes: u16 = 24,
+        newer: Bytes = 25 as Rest,
     }
 }
 

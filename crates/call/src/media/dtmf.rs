@@ -1,13 +1,20 @@
 //! The keys that a phone presses: reported by its relay (RFC 4733), or sent in INFO requests.
+//! The relay presses the latter for a partner that would miss them.
 
 use std::time::Duration;
 
+use interface::Relay;
 use interface::protocol::Happened;
-use sip_message::{HeaderName, Method, Request};
+use sip_message::{HeaderName, Headers, Method, Request};
 use vocab::Instant;
 
 use super::order::{Done, Task};
+use super::sessions::DISAGREED;
 use super::{Media, ms};
+use crate::dialog::leg::LegState;
+use crate::message::sdp::formats;
+use crate::setting::Setting;
+use crate::state::crossing::Crossing;
 use crate::state::media::{Aim, Doing, MediaState, Phone, Session};
 
 /// In the order of their event codes (RFC 4733 §3.2).
@@ -16,8 +23,16 @@ pub(crate) const DTMF_DIGITS: &str = "0123456789*#ABCD";
 const TYPE_AHEAD: Duration = Duration::from_secs(5);
 /// Keys of one phone that wait to be collected; further ones are dropped.
 const WAITING_MAX: usize = 256;
+/// Keys of one phone that wait to be pressed; the INFO of a further one is passed on.
+const PRESSES_MAX: usize = 32;
 
 impl Phone {
+    pub(super) fn note_allow(&mut self, headers: &Headers) {
+        if headers.contains(&HeaderName::Allow) {
+            self.lacks_info = !headers.has_option_tag(&HeaderName::Allow, "INFO");
+        }
+    }
+
     fn forget_old_dtmf(&mut self, now: Instant) {
         if self.keys_at.take_if(|at| now.since(*at) > TYPE_AHEAD).is_some() {
             self.keys.clear();
@@ -32,32 +47,94 @@ impl Phone {
     }
 }
 
+/// The key that an INFO carries.
+fn key_in(request: &Request) -> Option<char> {
+    if request.method != Method::Info {
+        return None;
+    }
+    let kind = request.headers.get(&HeaderName::ContentType)?.to_ascii_lowercase();
+    let body = String::from_utf8_lossy(&request.body).to_ascii_uppercase();
+    let signal = match kind.split(|byte| *byte == b';').next()?.trim_ascii() {
+        b"application/dtmf" => body.trim(),
+        b"application/dtmf-relay" => {
+            let mut fields = body.lines().filter_map(|line| line.split_once('='));
+            fields.find(|(name, _)| name.trim() == "SIGNAL")?.1.trim()
+        }
+        _ => return None,
+    };
+    // Some phones send the event code, which is 10 for `*`.
+    match signal.parse::<u8>() {
+        Ok(code) => DTMF_DIGITS.chars().nth(code.into()),
+        Err(_) => signal.parse().ok().filter(|key| DTMF_DIGITS.contains(*key)),
+    }
+}
+
+/// Takes the key of an INFO that is on its way to the leg `to`, if the relay is to press it.
+pub(crate) fn take_info(
+    crossing: &mut Crossing,
+    to: u16,
+    request: &Request,
+    setting: &Setting,
+) -> Option<()> {
+    let key = key_in(request)?;
+    let media = setting.media.as_ref()?;
+    // The call behind a hairpin knows its own party.
+    let hearer =
+        crossing.leg(to).filter(|it| it.state == LegState::Confirmed && !it.is_hairpin())?;
+    let from = hearer.peer?;
+    let has_events = !formats::events(&crossing.leg(from)?.sdp).is_empty();
+    let sound = crossing.sound.as_mut()?;
+    let lacks_info = sound.phone(to).lacks_info;
+    let is_pressed = if sound.between(from, Some(to)).is_some() {
+        lacks_info || media.transcodes && has_events
+    } else {
+        let has_relay =
+            sound.without_until.is_none() && sound.relaying([from, to], media) != Relay::Never;
+        lacks_info && media.transcodes && has_relay
+    };
+    let phone = sound.phone(from);
+    if !is_pressed || phone.keys_to_press.len() >= PRESSES_MAX {
+        return None;
+    }
+    phone.sends_info = true;
+    phone.keys_to_press.push(key);
+    Some(())
+}
+
 impl MediaState {
     /// Notes the key of an INFO, if the phone is at a relay or keys are collected from it.
     pub(crate) fn note_info(&mut self, leg: u16, request: &Request, now: Instant) -> Option<()> {
-        if request.method != Method::Info {
-            return None;
-        }
-        let kind = request.headers.get(&HeaderName::ContentType)?.to_ascii_lowercase();
-        let body = String::from_utf8_lossy(&request.body).to_ascii_uppercase();
-        let signal = match kind.split(|byte| *byte == b';').next()?.trim_ascii() {
-            b"application/dtmf" => body.trim(),
-            b"application/dtmf-relay" => {
-                let mut fields = body.lines().filter_map(|line| line.split_once('='));
-                fields.find(|(name, _)| name.trim() == "SIGNAL")?.1.trim()
-            }
-            _ => return None,
-        };
-        // Some phones send the event code, which is 10 for `*`.
-        let key = signal
-            .parse::<u8>()
-            .map_or(Some(signal), |code| DTMF_DIGITS.get(code.into()..=code.into()))?;
+        let key = key_in(request)?;
         let is_heard = self.has_verb(leg) || self.between(leg, None).is_some();
-        (is_heard && key.len() == 1).then(|| self.phone(leg).press(key, now))
+        is_heard.then(|| self.phone(leg).press(&key.to_string(), now))
     }
 }
 
 impl Media<'_> {
+    /// Has the relay press the keys that phones have sent by INFO. rtpengine can do that only after
+    /// an offer with a flag that makes it decode all audio, so the first key costs a re-INVITE.
+    pub(crate) fn press_keys(&mut self) {
+        let waiting = self.sound.phones.iter().filter(|phone| !phone.keys_to_press.is_empty());
+        for leg in waiting.map(|phone| phone.leg).collect::<Vec<_>>() {
+            let partner = self.crossing.leg(leg).and_then(|leg| leg.peer);
+            if partner.is_none() || self.lack().is_some() {
+                self.sound.phone(leg).keys_to_press.clear();
+                continue;
+            }
+            let Some((session, partner)) = self.settled_session(leg).zip(partner) else { continue };
+            let is_busy = self.sound.orders.iter().any(|order| order.aim == Aim::Verb);
+            if is_busy || !self.sound.is_settled(leg, partner) {
+                continue;
+            }
+            if session.presses_keys {
+                let keys = std::mem::take(&mut self.sound.phone(leg).keys_to_press);
+                self.order(Aim::Verb, 0, (&session, leg), Task::Press { keys });
+            } else {
+                self.sound.phone(partner).agreed = DISAGREED;
+            }
+        }
+    }
+
     /// A hidden `collect` has no type-ahead: an earlier key could end it before the secret.
     pub(super) fn begin_collect(&mut self, at: usize, about: (&Session, u16), is_first: bool) {
         let Doing { id, hides, .. } = self.sound.doings[at];
@@ -80,7 +157,10 @@ impl Media<'_> {
         let phone = self.sound.phone(doing.leg?);
         if done.cursor != phone.cursor {
             phone.cursor = done.cursor;
-            phone.press(&done.digits, self.env.now);
+            // The relay also reports the keys that it has pressed itself, which INFO has brought.
+            if !(phone.sends_info && doing.place.as_ref()?.b.is_some()) {
+                phone.press(&done.digits, self.env.now);
+            }
         }
         self.ask_for_dtmf(doing.id, (&doing.place?, doing.leg?), TYPE_AHEAD);
         Some(())

@@ -5,8 +5,8 @@ use std::net::IpAddr;
 use bytes::Bytes;
 use sip_message::Method;
 
-use super::Media;
 use super::profiles::profile_of;
+use super::{Media, codecs};
 use crate::io::input_output::Input;
 use crate::message::fields::is_flow_gone;
 use crate::message::routing::is_private;
@@ -45,11 +45,13 @@ impl Media<'_> {
                 self.on_refusal(leg, response.status);
                 return None;
             }
+            phone.note_allow(&response.headers);
             let to_invite = response.headers.cseq().ok()?.method == Method::Invite;
             (sdp::of(&response.headers, &response.body), to_invite && phone.is_offer_late, source)
         } else if let Input::Request { request, source } | Input::Aimed { request, source, .. } =
             input
         {
+            phone.note_allow(&request.headers);
             let said = sdp::of(&request.headers, &request.body);
             let is_answer = request.method == Method::Ack && phone.is_offer_late
                 || request.method == Method::Prack && is_answering(self.local);
@@ -81,8 +83,10 @@ impl Media<'_> {
         if !phone.sent.is_empty() {
             phone.is_holding = !is_offer && !Sdp(&said).takes_audio();
         }
+        phone.codecs |= codecs::named_in(&said);
+        self.note_hold(leg, &said, is_offer);
         if is_offer {
-            phone.offer = said;
+            self.sound.phone(leg).offer = said;
         } else {
             self.hold_answer(leg, said);
         }

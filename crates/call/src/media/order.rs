@@ -10,7 +10,7 @@ use interface::CopyOptions;
 use serde::{Deserialize, Serialize};
 
 pub use crate::setting::media::Profile;
-pub use crate::state::media::Flow;
+pub use crate::state::media::{Flow, Packets};
 
 /// What the reason begins with when an order is rejected for its SDP. No other relay would take
 /// that SDP, and the session is as it was.
@@ -73,7 +73,7 @@ pub enum Reception {
     Heard,
 }
 
-/// How a recording or a copy is to be now.
+/// How a recording, a copy or a place in a conference is to be now.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Verb {
@@ -95,6 +95,10 @@ pub struct Verb {
     pub erase_ms: Option<u64>,
     /// Those of a copy.
     pub options: CopyOptions,
+    /// How many takes of a recording taps have begun. Each move to another tap begins one.
+    pub takes: u16,
+    /// The call is about to give up a [`Task::Keep`], so what the storage has must do.
+    pub is_overdue: bool,
 }
 
 /// The phone whose SDP goes to the relay, and the *hearer*, which gets the SDP that comes out.
@@ -117,6 +121,21 @@ pub struct Ends {
     /// The hearer gets keys of SRTP that are derived from this secret, not those of the phone.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub key_seed: Option<String>,
+    /// The codecs that the relay adds to an offer, and converts.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub codecs: Vec<String>,
+    /// One of the two has DTMF only as tones, which the relay converts from and to RFC 4733.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub converts_tones: bool,
+    /// The session must be ready for [`Task::Press`].
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub presses_keys: bool,
+    /// The payload type of DTMF in the relay's own offer, in place of the usual one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub event_type: Option<u8>,
+    /// The offer as the relay should have heard it. The relay gets it right before the answer.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub offer: Option<Box<Order>>,
 }
 
 impl Order {
@@ -154,6 +173,15 @@ pub enum Task {
     Greet { to: Profile },
     /// Asks whether the relay still has the session.
     Check,
+    /// Asks for [`Done::packets`].
+    Count,
+    /// Lets the relay take the sender of the party's next packet for the party.
+    Relearn,
+    /// Puts DTMF into what the party says to the other one.
+    Press { keys: String },
+    /// Lets a party that is alone hear the phone of another `session`, and a ringing tone while
+    /// that sends nothing. `Leave` ends it.
+    Overhear { session: String },
     /// Ends the session, and its place in a conference. Its copies wait for the next session.
     Delete,
     /// Begins to play a sound. [`Done::ms`] is its length. A party that `is_linked` with a phone
@@ -211,4 +239,7 @@ pub struct Done {
     /// What the relay receives of the parties A and B.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reception: Option<[Reception; 2]>,
+    /// What the relay has counted of the parties A and B.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub packets: Option<[Packets; 2]>,
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use sip_message::Host;
+use vocab::CallKey;
 
 use super::order::{BAD_SDP, Done, Ends, Order, Party, Profile, SoundCheck, Task};
 use super::{Media, SERVICE, refusals};
@@ -29,7 +30,36 @@ impl Aim {
     }
 }
 
-fn printed(order: &Order) -> Bytes {
+/// For this last part of its time, a recording is made of what the storage has if its tap is away.
+const LAST_TRIES: Duration = Duration::from_secs(40);
+
+pub(super) fn question(
+    key: CallKey,
+    id: CallKey,
+    call: String,
+    body: Bytes,
+    within: Duration,
+) -> Effect {
+    Effect::Ask(Box::new(Question {
+        key,
+        id: QuestionId(id),
+        call,
+        application: SERVICE.into(),
+        whom: Whom::Service { service: SERVICE.into(), name: SERVICE.into(), is_tell: false },
+        body,
+        within,
+        is_repeated: false,
+        affinities: Vec::new(),
+    }))
+}
+
+fn overdue(body: &Bytes) -> Option<Bytes> {
+    let mut order: Order = serde_json::from_slice(body).ok()?;
+    order.verb.as_mut()?.is_overdue = true;
+    Some(printed(&order))
+}
+
+pub(super) fn printed(order: &Order) -> Bytes {
     serde_json::to_vec(order).expect("an order has only text as keys").into()
 }
 
@@ -52,7 +82,8 @@ fn aged(body: &Bytes, age: Duration) -> Option<Bytes> {
 
 impl Media<'_> {
     pub(super) fn order(&mut self, aim: Aim, doing: u32, about: (&Session, u16), task: Task) {
-        let ends = if aim == Aim::Held { self.ends(about.0, about.1) } else { Ends::default() };
+        let mut task = task;
+        let ends = if aim == Aim::Held { self.fit(about, &mut task) } else { Ends::default() };
         self.order_with(aim, doing, about, task, ends);
     }
 
@@ -64,20 +95,46 @@ impl Media<'_> {
         task: Task,
         ends: Ends,
     ) {
-        let (session, leg) = about;
-        let name = format!("{}-{:x}-{:x}", self.env.key, self.crossing.salt, session.id);
+        let order = self.make_order(aim, doing, about, task, ends);
         let number = self.sound.fresh().to_be_bytes();
-        let id = self.env.setting.secret.call_key(&[b"order", name.as_bytes(), &number]);
-        let (relay, party) = (session.relay.clone(), session.party(leg));
-        let renews_dtls = aim == Aim::Held && self.renews_dtls(session, leg);
-        let verb = self.verb_for_tap(doing, session);
-        let standing = session.sound_check(self.env.now);
-        let sound_check = (aim == Aim::Listen && task == Task::Check).then_some(standing);
-        let order =
-            Order { relay, session: name, party, task, renews_dtls, sound_check, ends, verb };
+        let id = self.env.setting.secret.call_key(&[b"order", order.session.as_bytes(), &number]);
         let body = printed(&order);
-        let (session, since, again_at) = (session.id, None, None);
-        self.sound.orders.push(Ordered { id, aim, session, doing, body, since, again_at });
+        let session = about.0.id;
+        self.sound.orders.push(Ordered {
+            id,
+            aim,
+            session,
+            doing,
+            body,
+            since: None,
+            again_at: None,
+        });
+    }
+
+    pub(super) fn make_order(
+        &self,
+        aim: Aim,
+        doing: u32,
+        (session, leg): (&Session, u16),
+        task: Task,
+        ends: Ends,
+    ) -> Order {
+        let is_sound_check = aim == Aim::Listen && task == Task::Check;
+        Order {
+            relay: session.relay.clone(),
+            session: self.name_of(session.id),
+            party: session.party(leg),
+            task,
+            renews_dtls: aim == Aim::Held && self.renews_dtls(session, leg),
+            sound_check: is_sound_check.then(|| session.sound_check(self.env.now)),
+            ends,
+            verb: self.verb_for_tap(doing, session),
+        }
+    }
+
+    /// What relays call a session.
+    pub(super) fn name_of(&self, session: u32) -> String {
+        format!("{}-{:x}-{session:x}", self.env.key, self.crossing.salt)
     }
 
     /// A phone keeps the address family that it knows. Its first one is that of its SIP address,
@@ -98,7 +155,13 @@ impl Media<'_> {
         let may_hear_srtp = phone.profile.is_none_or(|profile| profile == Profile::Srtp);
         let has_own_keys = may_hear_srtp && !session.key_seed.is_empty();
         let key_seed = has_own_keys.then(|| session.key_seed.clone());
-        Ends { is_confined: self.is_confined(speaker), hearer, hears_ipv6, answer: None, key_seed }
+        Ends {
+            is_confined: self.is_confined(speaker),
+            hearer,
+            hears_ipv6,
+            key_seed,
+            ..Ends::default()
+        }
     }
 
     /// Carriers have media gateways apart from their SIP servers. A phone has no such reason.
@@ -155,21 +218,12 @@ impl Media<'_> {
                 ),
             };
             let body = back.and_then(|it| aged(&order.body, it)).unwrap_or(order.body.clone());
-            let whom =
-                Whom::Service { service: SERVICE.into(), name: SERVICE.into(), is_tell: false };
-            let (id, call, application) = (QuestionId(order.id), call.clone(), SERVICE.into());
-            let question = Question {
-                key,
-                id,
-                call,
-                application,
-                whom,
-                body,
-                within,
-                is_repeated: false,
-                affinities: Vec::new(),
+            let body = if order.aim == Aim::Keep && within < LAST_TRIES {
+                overdue(&body).unwrap_or(body)
+            } else {
+                body
             };
-            self.out.push(Effect::Ask(Box::new(question)));
+            self.out.push(question(key, order.id, call.clone(), body, within));
         }
     }
 

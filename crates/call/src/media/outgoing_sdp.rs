@@ -7,8 +7,8 @@
 use bytes::Bytes;
 use sip_message::{Headers, Message};
 
-use super::Media;
 use super::order::{Done, Task};
+use super::{Media, codecs, hold};
 use crate::io::input_output::Effect;
 use crate::io::outbox::{Negotiation, Outbox, SdpRole};
 use crate::io::outside::NoticeKind;
@@ -18,7 +18,7 @@ use crate::query::prack::is_answering;
 use crate::setting::media::Profile;
 use crate::state::client_transaction::{ClientMachine, Purpose};
 use crate::state::local::Local;
-use crate::state::media::{Aim, Carries, Held};
+use crate::state::media::{Aim, Carries, Held, Phone};
 use crate::state::server_transaction::ServerMachine;
 use crate::transaction::{invite_server, server};
 
@@ -52,6 +52,12 @@ pub(super) fn with_description(bytes: &Bytes, described: &[u8]) -> Option<Bytes>
 fn without_refused_streams(sent: &Bytes, offered: u8) -> Bytes {
     let kept = reader::Sdp(sent).with_streams(offered.max(1).into()).0.len();
     sdp::raised(&sent.slice(..kept), 0..kept, (kept < sent.len()).into())
+}
+
+/// Takes back from the relay's answer what was changed in the phone's offer on its way there.
+fn as_answer_to(phone: &Phone, answer: Bytes) -> Bytes {
+    let answer = codecs::with_offered_events(&phone.offer, &answer).unwrap_or(answer);
+    hold::as_inactive_as_offered(phone, &answer).unwrap_or(answer)
 }
 
 /// Whether this is a request whose transaction has ended while it was held, as in a copy that woke
@@ -194,6 +200,7 @@ impl Media<'_> {
             return None;
         }
         let described = description_in(&held.bytes);
+        self.compare_codecs(held, &described);
         let to = self.sound.phone(held.leg).profile_for(&described);
         match held.of {
             Some(of) if self.has_or_wants_session(of, Some(held.leg)) => {
@@ -285,10 +292,12 @@ impl Media<'_> {
     /// The relay has done what the first held message waited for.
     pub(super) fn on_rewritten(&mut self, id: u32, done: Done) -> Option<()> {
         let has_come = self.sound.held.first()?.to.is_none();
+        let is_answer = self.sound.held.first()?.carries == Carries::Answer;
         let (session, described) = (self.sound.session(id)?, Bytes::from(done.sdp));
         if session.relay.is_empty() {
             session.relay = done.relay;
         }
+        session.is_answered |= is_answer;
         session.answer = if has_come { described.clone() } else { Bytes::new() };
         self.begin_sound_check(id);
         self.release(id, Some(described));
@@ -296,12 +305,13 @@ impl Media<'_> {
     }
 
     /// Sends the first held message, with the relay's description if it has made one.
-    pub(super) fn release(&mut self, session: u32, rewritten: Option<Bytes>) {
+    pub(super) fn release(&mut self, session: u32, mut rewritten: Option<Bytes>) {
         let Held { to, mut bytes, carries, leg, .. } = self.sound.held.remove(0);
         if carries != Carries::Nothing {
             let phone = self.sound.phone(leg);
             if carries == Carries::Offer {
                 phone.offered = session;
+                phone.is_offer_fitted = false;
             } else if std::mem::replace(&mut phone.agreed, session) != session {
                 // A new session has keys of its own, and the phone may be offered the next at once.
                 (phone.cursor, phone.again_at, phone.tries) = (0, None, 0);
@@ -311,6 +321,7 @@ impl Media<'_> {
                 let own = description_in(&bytes);
                 if carries == Carries::Answer {
                     phone.sent = without_refused_streams(&phone.sent, phone.streams);
+                    rewritten = rewritten.map(|answer| as_answer_to(phone, answer));
                 }
                 let last = if phone.sent.is_empty() { &own } else { &phone.sent };
                 phone.sent =

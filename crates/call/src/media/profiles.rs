@@ -78,7 +78,10 @@ pub(crate) fn offer_after_all(
     crossing: &mut Crossing,
     status: StatusCode,
 ) -> Option<()> {
-    let is_about_offer = matches!(status.code(), 400 | 406 | 415 | 488 | 606);
+    // FreeSWITCH refuses with 480, which a phone that has rung does not mean so.
+    let has_rung = crossing.leg(client_tx.leg)?.dialogs.iter().any(|it| it.remote_tag.is_some());
+    let is_about_offer = matches!(status.code(), 400 | 406 | 415 | 488 | 606)
+        || status == StatusCode::TEMPORARILY_UNAVAILABLE && !has_rung;
     crossing.sound.as_ref().filter(|_| is_about_offer && client_tx.purpose == Purpose::Own)?;
     let ClientMachine::Invite(machine) = &mut client_tx.machine else { return None };
     let mut invite = kept_request(&machine.request.bytes).filter(|it| it.body.is_empty())?;

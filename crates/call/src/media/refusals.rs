@@ -19,9 +19,10 @@ impl Media<'_> {
         };
         let (sdp, answer) = (sent_on(refuser)?, sent_on(offerer)?);
         let answer = Some((answer, self.is_confined(refuser)));
-        let ends = Ends { answer, ..self.ends(&session, offerer) };
+
         let from = self.sound.phone(offerer).from.parse().ok();
-        let task = Task::Offer { sdp, from, to: Profile::Rtp };
+        let mut task = Task::Offer { sdp, from, to: Profile::Rtp };
+        let ends = Ends { answer, ..self.fit((&session, offerer), &mut task) };
         self.order_with(Aim::Silence, 0, (&session, offerer), task, ends);
         Some(())
     }

@@ -30,6 +30,9 @@ const HURRIED_TRIES: std::ops::RangeInclusive<u8> = 1..=3;
 /// or the relay rejects what it sends.
 pub(super) const DISAGREED: u32 = u32::MAX;
 
+/// So many letters of an `a=crypto` hold its first key.
+const SEED_MAX: usize = 128;
+
 /// 1 s, 2 s, 4 s and so on, up to about four minutes.
 fn pause(tries: u8) -> Duration {
     Duration::from_secs(1 << tries.min(8))
@@ -65,8 +68,10 @@ impl Media<'_> {
         }
         let Some(other) = other else { return false };
         let [one, two] = [leg, other].map(|leg| self.sound.phone(leg).clone());
-        let usual = self.env.setting.media.as_ref().map(|media| media.relay);
-        let when = self.sound.when.or(one.when.max(two.when)).or(usual);
+        let media = self.env.setting.media.as_ref();
+        let when = media.map(|media| self.sound.relaying([leg, other], media));
+        let needs_work =
+            [&one, &two].iter().any(|it| it.is_converted || it.sends_info || self.holds(it.leg));
         let mut dialogs = legs().filter_map(|leg| crossing.leg(leg)).flat_map(|leg| &leg.dialogs);
         let cannot_meet = dialogs.any(|dialog| dialog.at.is_some())
             || [&one, &two]
@@ -79,7 +84,9 @@ impl Media<'_> {
                 && hop.when > Some(Relay::Never)
                 && phone.profile == Some(Profile::Rtp)
         });
-        must_encrypt || when == Some(Relay::Always) || when == Some(Relay::Nat) && cannot_meet
+        must_encrypt
+            || when == Some(Relay::Always)
+            || when == Some(Relay::Nat) && (cannot_meet || needs_work)
     }
 
     /// Adds a session, which a relay will make by the task `first`.
@@ -93,10 +100,12 @@ impl Media<'_> {
             && self.sound.phone(a).profile == Some(Profile::Srtp)
             && !legs().any(|leg| ignores_new_keys(&leg.sdp))
         {
-            // The offer holds the phone's key, so the site's secret alone does not give the seed.
+            // The phone's master key gives the seed its strength, and the salt sets it apart from
+            // that of any other session.
             let id = session.id.to_be_bytes();
-            let parts = [&b"srtp"[..], &self.env.key.0, &id, sdp.as_bytes()];
-            session.key_seed = self.env.setting.secret.call_key(&parts).to_string();
+            let salt = self.env.setting.secret.call_key(&[b"srtp", &self.env.key.0, &id]);
+            let master = Sdp::of(sdp).attributes("crypto").next().unwrap_or_default();
+            session.key_seed = format!("{salt} {master:.SEED_MAX$}");
         }
         self.sound.sessions.push(session.clone());
         session
@@ -226,6 +235,9 @@ impl Media<'_> {
             let phone = self.sound.phone(leg);
             if phone.agreed == session && !lacks_session {
                 (phone.again_at, phone.tries) = (None, 0);
+                if std::mem::take(&mut phone.is_owed_offer) {
+                    return Some(leg);
+                }
                 continue;
             }
 

@@ -1,13 +1,14 @@
 //! Says what each phone at a relay hears, and has the relay play silence where nothing else sends.
 //! Phones and carriers end a call that has had no RTP for 20 to 30 s.
 //!
-//! The other sources are begun by their verbs (`verbs`).
+//! The other sources are verbs, which send only while they are the source (`verbs`, `tapped`).
 
 use std::time::Duration;
 
 use super::Media;
 use super::order::{SILENCE, Task};
-use crate::state::media::{Aim, Doing, Kind, MediaState, Session};
+use crate::dialog::leg::LegState;
+use crate::state::media::{Aim, Doing, Kind, MediaState, OWN, Session};
 
 /// Silence waits for this long, so that it neither cuts the end of a prompt nor costs an order
 /// between two prompts.
@@ -17,7 +18,7 @@ const SILENCE_ROUND: Duration = Duration::from_secs(20);
 
 /// Where the RTP comes from that a phone gets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Source {
+pub(super) enum Source {
     /// The relay plays a sound that has an end.
     Prompt,
     /// The tap sends DTMF.
@@ -26,7 +27,7 @@ enum Source {
     Partner,
     /// The relay plays a sound that repeats.
     Music,
-    /// The tap passes on a conference.
+    /// The tap passes on a conference, or a callee's early media.
     Room,
     /// The tap sends what the bot of a copy says, and silence in between.
     Copy,
@@ -38,17 +39,18 @@ enum Source {
 
 impl MediaState {
     /// What a phone of this session hears.
-    fn source(&self, leg: u16, session: &Session) -> Source {
+    pub(super) fn source(&self, leg: u16, session: &Session) -> Source {
         let has = |kind| self.verbs(leg).any(|verb| verb.kind == kind);
         let prompt = self.verbs(leg).find(|verb| verb.is_prompt());
         if prompt.and_then(Doing::keys).is_some() {
             Source::Keys
         } else if prompt.is_some() {
             Source::Prompt
+        } else if has(Kind::Play) {
+            // Music ends when a partner, a room or a bot begins, so it is the newer wish.
+            Source::Music
         } else if session.b.is_some() {
             Source::Partner
-        } else if has(Kind::Play) {
-            Source::Music
         } else if has(Kind::Join) {
             Source::Room
         } else if has(Kind::Copy) {
@@ -62,8 +64,35 @@ impl MediaState {
 }
 
 impl Media<'_> {
-    /// Begins, renews or stops the silence of each phone that is alone.
+    /// Gives a phone a verb that no application has asked for.
+    pub(super) fn add_own(&mut self, leg: u16, verb: Doing) {
+        let id = self.sound.fresh();
+        self.sound.doings.push(Doing { id, member: OWN, leg: Some(leg), ..verb });
+    }
+
+    pub(super) fn stop_own(&mut self, leg: u16, kind: Kind) {
+        for doing in &mut self.sound.doings {
+            doing.is_stopped |= doing.member == OWN && doing.kind == kind && doing.leg == Some(leg);
+        }
+    }
+
+    /// Ends the music of a phone whose room or bot has begun.
+    pub(super) fn end_music(&mut self, leg: Option<u16>) {
+        for doing in &mut self.sound.doings {
+            doing.is_stopped |= doing.repeats && doing.member != OWN && doing.leg == leg;
+        }
+    }
+
+    /// Begins, renews or stops the sources that no application asks for.
     pub(super) fn match_sources(&mut self) {
+        let crossing = self.crossing;
+        for doing in self.sound.doings.iter_mut().filter(|doing| doing.member == OWN) {
+            doing.is_stopped |= doing.leg.and_then(|leg| crossing.confirmed_fork(leg)).is_none();
+        }
+        for leg in crossing.legs.iter().filter(|leg| leg.state == LegState::Confirmed) {
+            self.match_music(leg.id);
+            self.match_early_media(leg.id);
+        }
         for at in 0..self.sound.sessions.len() {
             let session = &self.sound.sessions[at];
             match self.sound.source(session.a, session) {

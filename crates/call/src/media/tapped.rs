@@ -6,11 +6,12 @@ use interface::protocol::Happened;
 
 use super::Media;
 use super::order::{Done, Order, Verb};
+use super::source::Source;
 use crate::setting::SCHEMA_STREAMS;
 use crate::state::media::{Aim, Doing, Flow, Kind, Ordered, Session};
 
 impl Media<'_> {
-    /// `None` for a verb that is neither a recording nor a copy.
+    /// `None` for a verb whose audio does not pass the tap.
     pub(super) fn flow(&self, doing: &Doing, session: &Session) -> Option<Flow> {
         let leg = doing.leg?;
         let has = |kind| self.sound.verbs(leg).any(|it| it.kind == kind);
@@ -20,9 +21,10 @@ impl Media<'_> {
         match doing.kind {
             Kind::Record if doing.is_paused || doing.erase_from.is_some() => Some(Flow::Off),
             Kind::Copy if !is_sender || session.b.is_some() || has(Kind::Join) => Some(Flow::Off),
-            Kind::Copy if has(Kind::Play) => Some(Flow::Held),
-            Kind::Record | Kind::Copy => Some(Flow::On),
-            Kind::Play | Kind::Collect | Kind::Join => None,
+            Kind::Copy if self.sound.source(leg, session) != Source::Copy => Some(Flow::Held),
+            Kind::Join if self.sound.source(leg, session) != Source::Room => Some(Flow::Off),
+            Kind::Record | Kind::Copy | Kind::Join => Some(Flow::On),
+            Kind::Play | Kind::Collect => None,
         }
     }
 
@@ -39,6 +41,8 @@ impl Media<'_> {
             is_stereo: doing.is_stereo,
             erase_ms: doing.erase_from.map(|_| 0),
             options: doing.options.clone().unwrap_or_default(),
+            takes: doing.takes,
+            is_overdue: false,
         }))
     }
 
@@ -56,6 +60,7 @@ impl Media<'_> {
     pub(super) fn on_recording(&mut self, at: usize, order: &Ordered, done: &Done) {
         let doing = &mut self.sound.doings[at];
         let (member, leg) = (doing.member, doing.name.clone());
+        doing.takes = doing.takes.saturating_add((doing.instance != done.instance).into());
         if doing.renew(done) || done.has_ended {
             doing.end = Some(RecordingEnd::Cut);
         }

@@ -10,7 +10,7 @@ use super::order::{Done, Task};
 use super::{Media, ms};
 use crate::dialog::leg;
 use crate::io::outside::NoticeKind;
-use crate::state::media::{Aim, Doing, Kind, Ordered, Session};
+use crate::state::media::{Aim, Doing, Kind, OWN, Ordered, Session};
 use crate::state::news::News;
 
 /// How often in a row a call finds no relay and still keeps its conference, recording and copies.
@@ -25,7 +25,10 @@ impl Media<'_> {
         loop {
             self.match_sources();
             let before = self.sound.doings.clone();
-            for doing in &before {
+            // A sound stops before the source that takes its place is told to send.
+            let (stopped, others): (Vec<_>, Vec<_>) =
+                before.iter().partition(|it| it.is_stopped && it.kind == Kind::Play);
+            for doing in stopped.into_iter().chain(others) {
                 if let Some(at) = self.sound.doings.iter().position(|it| it.id == doing.id) {
                     self.work(at);
                 }
@@ -141,6 +144,7 @@ impl Media<'_> {
             },
             Kind::Record => Task::Record { key: what, max_ms: ms(doing.time) },
             Kind::Copy => Task::Copy { to: what },
+            Kind::Join if doing.member == OWN => Task::Overhear { session: what },
             Kind::Join => {
                 let remote = self.crossing.leg(leg);
                 let remote = remote.map(|it| leg::withheld(it).unwrap_or(it.remote.clone()));
@@ -221,6 +225,11 @@ impl Media<'_> {
         let is_new = !std::mem::replace(&mut doing.has_begun, true);
         let (member, leg) = (doing.member, doing.name.clone());
         doing.mixer.clone_from(&done.mixer);
+        if is_new && (doing.kind == Kind::Join || doing.speaks()) {
+            let phone = doing.leg;
+            self.end_music(phone);
+        }
+        let doing = &mut self.sound.doings[at];
         match doing.kind {
             Kind::Play => {
                 let least = if doing.repeats { ROUND_MIN } else { Duration::ZERO };
@@ -235,6 +244,7 @@ impl Media<'_> {
     }
 
     pub(super) fn fail(&mut self, at: usize, why: &str) {
+        self.note_failed_music(at, why);
         let Doing { name, kind, .. } = &self.sound.doings[at];
         self.give_up(
             at,

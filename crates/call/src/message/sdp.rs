@@ -4,6 +4,7 @@
 //! that its version can be raised after a take-over (RFC 3264 §8). Descriptions that Rehome
 //! writes itself are in `own`.
 
+pub(crate) mod formats;
 mod own;
 pub mod reader;
 

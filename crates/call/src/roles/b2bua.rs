@@ -11,6 +11,7 @@ use sip_message::{HeaderName, Headers, Method, Request, Response, StatusCode};
 
 use crate::dialog::Dialog;
 use crate::dialog::leg::{Leg, withheld};
+use crate::media::dtmf;
 use crate::message::answer::Answer;
 use crate::message::contact::Described;
 use crate::message::fields::{has_credentials, is_unreached, remaining_forwards, untagged};
@@ -232,6 +233,9 @@ impl Stepper<'_> {
             // Nobody is there to hear it, or not yet.
             return self.respond(server_tx, not_yet());
         };
+        if dtmf::take_info(&mut self.call.crossing, peer, request, self.env.setting).is_some() {
+            return self.respond_to(server_tx, request, Answer::new(StatusCode::OK));
+        }
         let is_busy = request.method == Method::Invite
             && (self.call.local.open_invite_to(peer).is_some()
                 || self.call.local.open_invite_from(peer).is_some());

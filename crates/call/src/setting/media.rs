@@ -12,6 +12,10 @@ pub struct MediaSetting {
     pub relay: Relay,
     /// The routes of the B2BUA in their order, and last its default next hop.
     pub routes: Vec<RouteMedia>,
+    /// The sound that a party hears while a user holds it; `None` leaves that to the phones.
+    pub music: Option<String>,
+    /// Relays convert codecs and forms of DTMF between two parties that have none in common.
+    pub transcodes: bool,
 }
 
 /// What a route says about sound.

@@ -96,7 +96,8 @@ impl Call {
     /// When the call next wants [`Input::Due`](crate::Input::Due).
     #[must_use]
     pub fn next_deadline(&self) -> Option<Instant> {
-        let deadlines = [self.crossing.next_deadline(), self.local.next_wake()];
+        let watch = self.crossing.sound.as_ref().and_then(|sound| Some(sound.watch.as_ref()?.at));
+        let deadlines = [self.crossing.next_deadline(), self.local.next_wake(), watch];
         deadlines.into_iter().flatten().chain(self.crossing.next_ping()).min()
     }
 

@@ -214,6 +214,9 @@ impl Crossing {
         if let (Some(told), Some(newer)) = (&mut told.registration, &self.registration) {
             told.pings = newer.pings;
         }
+        if let (Some(told), Some(newer)) = (&mut told.sound, &self.sound) {
+            told.watch.clone_from(&newer.watch);
+        }
         told == *self
     }
 

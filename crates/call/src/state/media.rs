@@ -9,7 +9,7 @@ use vocab::{CallKey, Instant};
 
 use crate::message::destination::Destination;
 use crate::message::sdp;
-use crate::setting::media::Profile;
+use crate::setting::media::{MediaSetting, Profile};
 
 /// The sound of one record.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -29,7 +29,44 @@ pub(crate) struct MediaState {
     pub(crate) without_until: Option<Instant>,
     /// How often in a row no relay could be had.
     pub(crate) misses: u8,
+    /// `None` until a phone is at a relay.
+    pub(crate) watch: Option<Watch>,
     pub(crate) newer: Bytes,
+}
+
+/// The watch for missing RTP. Its changes alone are not copied to the backup site, which begins
+/// a watch of its own.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Watch {
+    /// When the relays are asked next.
+    pub(crate) at: Instant,
+    pub(crate) phones: Vec<Watched>,
+}
+
+/// What that watch knows of one phone in one session.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Watched {
+    pub(crate) leg: u16,
+    pub(crate) session: u32,
+    /// The relay was asked, and has not replied yet.
+    pub(crate) is_asked: bool,
+    /// What the relay has counted up to its last reply.
+    pub(crate) packets: Packets,
+    /// The relay has looked for the phone's new address since the phone was last heard.
+    pub(crate) has_relearned: bool,
+    /// When the leg was last refreshed since then.
+    pub(crate) refreshed_at: Option<Instant>,
+}
+
+/// What a relay has counted of one party's audio since their session began.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Packets {
+    /// The packets that it has accepted at the port for RTP.
+    pub accepted: u64,
+    /// Those that it has dropped there, as for coming from another address.
+    pub rejected: u64,
+    /// Those that it has accepted at the port for RTCP.
+    pub reports: u64,
 }
 
 /// The far end of a leg.
@@ -71,6 +108,28 @@ pub(crate) struct Phone {
     pub(crate) cursor: u64,
     /// It has answered a relay's offer with a hold. A hold that it has offered shows in `sent`.
     pub(crate) is_holding: bool,
+    /// It has wanted audio at some time, unlike a phone that makes a one-way announcement.
+    pub(crate) has_listened: bool,
+    /// It is a user's phone, and its last offer was a hold.
+    pub(crate) has_offered_hold: bool,
+    /// How many kinds of music could not be played to it in this hold.
+    pub(crate) music_failures: u8,
+    /// The session of the last callee whose early media it was to hear.
+    pub(crate) announcer: u32,
+    /// The codecs that it has ever named, as the bits that `media::codecs` gives them.
+    pub(crate) codecs: u8,
+    /// It has lacked the codecs of a partner, so the relay converts for it.
+    pub(crate) is_converted: bool,
+    /// The relay has heard the last offer to it once more, fitted to the DTMF of its answer.
+    pub(crate) is_offer_fitted: bool,
+    /// It is to be offered its partner's SDP, because the relay could not use that as an answer.
+    pub(crate) is_owed_offer: bool,
+    /// It has sent an Allow without INFO.
+    pub(crate) lacks_info: bool,
+    /// It has sent keys by INFO that the relay is to press for it.
+    pub(crate) sends_info: bool,
+    /// Those of them that wait for the relay.
+    pub(crate) keys_to_press: String,
     pub(crate) newer: Bytes,
 }
 
@@ -99,6 +158,10 @@ pub(crate) struct Session {
     pub(crate) is_silent: bool,
     /// The re-INVITEs that the check has caused since it last found sound.
     pub(crate) refreshes: u8,
+    /// An offer has prepared the relay for pressing keys.
+    pub(crate) presses_keys: bool,
+    /// The relay has heard an answer in it.
+    pub(crate) is_answered: bool,
     pub(crate) newer: Bytes,
 }
 
@@ -192,6 +255,8 @@ pub(crate) struct Doing {
     /// Names the tap's recording or connection, so that a new one is noticed.
     pub(crate) instance: u64,
     pub(crate) end: Option<RecordingEnd>,
+    /// How many instances of a recording taps have confirmed.
+    pub(crate) takes: u16,
     pub(crate) newer: Bytes,
 }
 
@@ -213,6 +278,13 @@ impl Ordered {
         self.aim == Aim::Listen && self.doing == 0
     }
 }
+
+/// Stands for the member of a verb that the call gives itself, such as music on hold. An older
+/// engine finds no such member, and stops the verb.
+pub(crate) const OWN: u64 = u64::MAX;
+
+/// The ringing tone that ITU-T E.180 recommends. With its pause it fits a datagram.
+pub(crate) const RINGBACK: &str = "tone:425/1000+0/2500";
 
 impl Doing {
     /// Whether it is a sound that has an end.
@@ -286,6 +358,17 @@ impl MediaState {
             self.phones.len() - 1
         });
         &mut self.phones[at]
+    }
+
+    /// What is known of a phone, without making an entry for it.
+    pub(crate) fn known(&self, leg: u16) -> Option<&Phone> {
+        self.phones.iter().find(|phone| phone.leg == leg)
+    }
+
+    /// When the sound between two legs is relayed: by an application, their routes, or as usual.
+    pub(crate) fn relaying(&self, legs: [u16; 2], setting: &MediaSetting) -> Relay {
+        let of_routes = legs.into_iter().filter_map(|leg| self.known(leg)?.when).max();
+        self.when.or(of_routes).unwrap_or(setting.relay)
     }
 
     /// The session of two legs, or of one alone.

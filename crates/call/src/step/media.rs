@@ -53,8 +53,17 @@ pub(crate) fn around(step: &mut Stepper<'_>, input: Input<'_>, sip: impl FnOnce(
         let has_failed = response::fail_here(stage.step, bad.client_tx, refusal).is_some();
         stage.media().on_bad_offer(&bad, has_failed);
     }
+    let is_in_doubt = stage.step.may_be_replaced;
+    if let Input::Replied(replied) = input
+        && !is_in_doubt
+    {
+        for leg in stage.media().on_counted(replied) {
+            stage.step.refresh(leg);
+        }
+    }
     stage.media().expire();
     stage.settle();
+    stage.media().watch_rtp(is_in_doubt);
     let Stage { step, sound, out, .. } = stage;
     let is_over = step.call.crossing.legs.is_empty() && !sound.is_relayed();
     step.call.crossing.sound = (!is_over).then_some(sound);
@@ -88,6 +97,7 @@ impl Stage<'_, '_> {
                 self.media().forget_unused();
             }
             self.media().work_verbs();
+            self.media().press_keys();
             // Links, `next` and `end` may have waited for a prompt, also for one without an event.
             let has_played = self.sound.prompts() < prompts;
             if self.sound.held.is_empty()

@@ -178,7 +178,7 @@ fn requests_within_the_dialog_are_answered_and_a_refer_keeps_its_number() {
 fn an_offer_that_is_challenged_passes_the_relay_once() {
     let mut world = world();
     let relay = interface::Relay::Always;
-    world.setting.media = Some(crate::setting::media::MediaSetting { relay, routes: Vec::new() });
+    world.setting.media = Some(crate::setting::media::MediaSetting { relay, ..Default::default() });
     let rewrite = |world: &mut World| {
         let order = &world.call.crossing.sound.as_ref().expect("it is relayed").orders[0];
         let done = interface::json!({ "relay": "r", "sdp": OFFER.replace("4000", "30000") });

@@ -2,7 +2,7 @@
 
 use sip_message::{HeaderName, Method, Response, StatusCode};
 
-use crate::media::profiles;
+use crate::media::{codecs, profiles};
 use crate::message::fields::{CSEQ_MAX, kept_request};
 use crate::message::routing::Outgoing;
 use crate::outgoing::Launch;
@@ -14,7 +14,8 @@ use crate::transaction::Packet;
 impl Stepper<'_> {
     /// RFC 4028 §7.4: after a 422, "the UAC … MAY retry the request" with the Min-SE of the
     /// response, which must be longer than what was refused: this ends. A relayed offer is made
-    /// once more in another profile, and a callee that demands reliable responses gets them.
+    /// again in another profile or with more codecs, and a callee that demands reliable responses
+    /// gets them.
     pub(crate) fn ask_again(&mut self, index: usize, response: &Response) -> bool {
         let client_tx = &self.call.local.client_txs[index];
         let (id, purpose, fork) = (client_tx.leg, client_tx.purpose, client_tx.fork);
@@ -26,8 +27,12 @@ impl Stepper<'_> {
                 false => {
                     let client_tx = &mut self.call.local.client_txs[index];
                     let crossing = &mut self.call.crossing;
+                    let setting = self.env.setting;
                     profiles::offer_after_all(client_tx, crossing, response.status)
                         .or_else(|| profiles::guess_again(client_tx, crossing, response.status))
+                        .or_else(|| {
+                            codecs::convert_after_all(client_tx, crossing, response.status, setting)
+                        })
                         .is_some()
                 }
             };

@@ -40,8 +40,10 @@ fn unplayed(sound: &str) -> String {
 
 /// The content of a sound that is a file.
 fn file(config: &Resolved, sound: &str) -> Option<Result<Bytes, String>> {
-    let is_file =
-        !matches!(sound.split_once(':'), Some(("say" | "tone" | "http" | "https" | "stored", _)));
+    let is_file = !matches!(
+        sound.split_once(':'),
+        Some(("word" | "say" | "tone" | "http" | "https" | "stored", _))
+    );
     let folder = config.media.as_ref()?.sounds.as_ref().filter(|_| is_file)?;
     Some(node_base::audio_file::file(folder, sound.as_ref()))
 }
@@ -49,7 +51,9 @@ fn file(config: &Resolved, sound: &str) -> Option<Result<Bytes, String>> {
 /// The remedy for a name that leads to no sound.
 fn lack(config: &Resolved, sound: &str) -> Option<&'static str> {
     let media = config.media.as_ref()?;
-    let is_tone = |which| node_base::audio_file::tone_parts(which).is_some();
+    let is_tone = |which| {
+        which == node_base::audio_file::MUSIC || node_base::audio_file::tone_parts(which).is_some()
+    };
     let is_below = !sound.starts_with('/') && sound.split('/').all(|part| part != "..");
     let (fits, remedy) = match sound.split_once(':') {
         _ if sound.len() > NAME_BYTES_MAX => (false, "use a name of at most 1024 bytes"),
@@ -57,6 +61,9 @@ fn lack(config: &Resolved, sound: &str) -> Option<&'static str> {
             (is_tone(which), "write a tone like \"tone:440/500\": below 4000 Hz, 20 to 60000 ms")
         }
         Some(("http" | "https", _)) => (HttpUrl::parse(sound).is_ok(), "mend the URL"),
+        Some(("word", which)) => {
+            (node_base::words::Word::parse(which).is_some(), "write it like \"word:en/hold\"")
+        }
         Some(("say", _)) => (media.speech.is_some(), "add [media.speech]"),
         Some(("stored", _)) => (config.storage.is_some(), "add [storage]"),
         Some(_) | None => (

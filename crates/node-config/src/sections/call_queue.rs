@@ -13,6 +13,8 @@ pub(crate) fn application(config: &Resolved) -> Option<Queues> {
     is_used.then(|| Queues {
         queues: config.call_queue.clone(),
         plan: config.plan,
+        music: super::hearing::music(config),
+        language: super::hearing::language(config),
         domain: domains.map(|domain| domain.to_ascii_lowercase()).next().unwrap_or_default(),
     })
 }

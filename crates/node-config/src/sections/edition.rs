@@ -16,6 +16,12 @@ pub const NEWEST: u16 = 2027;
 /// A choice that an edition makes otherwise than a file without it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Rule {
+    /// A party that a user holds hears music.
+    MusicOnHold,
+    /// Relays convert codecs and DTMF between parties that have no form in common.
+    Transcoding,
+    /// Voicemail and queues speak English in place of tones.
+    SpokenPrompts,
     /// An emergency call skips each application that has not asked for it.
     EmergencySkipsApplications,
     /// A stranger's emergency call is challenged like any other call.
@@ -41,6 +47,9 @@ struct Entry {
 }
 
 const RULES: &[Entry] = &[
+    Entry { rule: Rule::MusicOnHold, since: 2027, changes: super::hearing::changes_for_music },
+    Entry { rule: Rule::Transcoding, since: 2027, changes: super::hearing::changes_for_codecs },
+    Entry { rule: Rule::SpokenPrompts, since: 2027, changes: super::hearing::changes_for_words },
     Entry {
         rule: Rule::EmergencySkipsApplications,
         since: 2027,

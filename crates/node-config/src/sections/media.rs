@@ -29,6 +29,15 @@ pub struct Media {
     pub relay: interface::Relay,
     /// The folder of the files that applications play.
     pub sounds: Option<PathBuf>,
+    /// The prompt that a party hears while a user holds it, or `""` for none. Default: with
+    /// `edition = 2027` the built-in `"tone:music"`, otherwise none.
+    pub music: Option<String>,
+    /// The language of voicemail and queues, such as `"fr"`, or `""` for tones. Default: with
+    /// `edition = 2027` `"en"`, otherwise tones.
+    pub language: Option<String>,
+    /// Whether relays convert codecs and DTMF between parties that have no form in common. Default:
+    /// `true` with `edition = 2027`, otherwise `false`.
+    pub transcode: Option<bool>,
     /// The certificates that are trusted for prompts at `https` URLs. Default: those of the system.
     pub ca_file: Option<PathBuf>,
     /// The text-to-speech (TTS) server for `say:`.
@@ -95,6 +104,9 @@ pub(crate) fn check(config: &Resolved, findings: &mut Findings<'_>) {
     routes(config, findings);
     let Some(media) = &config.media else { return };
     media.speech.iter().for_each(|speech| speech.check(findings));
+    if config.role.has_engine() {
+        super::hearing::check(config, &["media"], [&media.music, &media.language], findings);
+    }
     // A tap needs only the mixers.
     if config.role.has_engine() && !(1..=RELAYS_MAX).contains(&media.relays.len()) {
         findings.mistake(

@@ -10,13 +10,16 @@ use crate::check::Findings;
 
 /// Stands for the text, in the URL or in the body.
 pub const TEXT: &str = "{text}";
+/// Stands for its language there.
+pub const LANGUAGE: &str = "{language}";
 
 /// `[media.speech]`.
 #[derive(Clone, Debug, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Speech {
-    /// A server that answers with WAV or MP3. `{text}` stands for the text.
+    /// A server that answers with WAV or MP3. `{text}` stands for the text, and `{language}` for
+    /// its language.
     pub url: String,
     /// What is posted as JSON, with `{text}` for the text. Default: `{"text":
     /// "..."}`, or a GET if `url` has `{text}`.
@@ -42,7 +45,10 @@ impl Speech {
 
     pub(super) fn check(&self, findings: &mut Findings<'_>) {
         let path = |key| ["media", "speech", key];
-        let host = |text| HttpUrl::parse(&self.url.replace(TEXT, text)).map(|url| url.host);
+        let host = |text| {
+            HttpUrl::parse(&self.url.replace(TEXT, text).replace(LANGUAGE, text))
+                .map(|url| url.host)
+        };
         let example = "write for example \"http://127.0.0.1:5000/\"";
         match host("a") {
             Err(why) => findings.mistake(&path("url"), format!("this is no URL: {why}"), example),

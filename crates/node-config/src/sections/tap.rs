@@ -29,6 +29,9 @@ pub struct Tap {
     pub listen: SocketAddr,
     /// The relay's `--listen-ng`.
     pub relay: SocketAddr,
+    /// The relay's `--listen-http`, with which the tap keeps prompts for it. Default: engines send
+    /// each prompt to the relay anew.
+    pub relay_http: Option<SocketAddr>,
     /// Phones that are recorded, copied or in a conference at one time; each takes up to four file
     /// descriptors.
     #[serde(default = "parties_max")]

@@ -43,6 +43,10 @@ pub struct Tenant {
     pub b2bua: Option<B2bua>,
     /// `ring_s`, `last` and `push`, as in `[ring]`. Default: their defaults, and your `push`.
     ring: Option<Ring>,
+    /// Its music on hold, or `""` for none. Default: `media.music`.
+    music: Option<String>,
+    /// The language of its voicemail and queues. Default: `media.language`.
+    language: Option<String>,
     /// Its voice menus (IVR), with the keys of `[[menu]]`.
     #[serde(default)]
     menu: Vec<menu::Section>,
@@ -89,6 +93,10 @@ impl Tenant {
         }
         if let Some(own) = self.emergency.clone() {
             office.admission.get_or_insert_default().emergency = Some(own);
+        }
+        if let Some(media) = &mut office.media {
+            media.music = self.music.clone().or(media.music.take());
+            media.language = self.language.clone().or(media.language.take());
         }
         let ring = office.ring.insert(self.ring.clone().unwrap_or_default());
         ring.push = ring.push.take().or_else(|| all.ring.as_ref()?.push.clone());

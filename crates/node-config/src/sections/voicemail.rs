@@ -14,6 +14,7 @@ pub fn application(config: &Resolved) -> Option<Voicemail> {
     let has_lamps = super::notifier::serves(config, applications::packages::message_summary::NAME);
     Some(Voicemail {
         domains: domains.collect(),
+        language: super::hearing::language(config),
         has_lamps,
         plan: config.plan,
         ..config.voicemail.clone()?

@@ -1,33 +1,16 @@
 //! The clients that send commands to one relay, over UDP and HTTP.
 
-use std::collections::BTreeMap;
-
-use bytes::Bytes;
-use call::QuestionId;
-use call::media::order::Order;
-use http_body_util::Full;
-use hyper::Request;
-use hyper::header::{CONTENT_TYPE, HOST};
-use node_base::audio_file::Playable;
-use node_clients::http::Connections;
 use node_config::sections::media;
-use node_config::sections::services::HttpUrl;
-use serde_bencode::value::Value as Bencoded;
 use tokio::sync::watch::Sender;
 
 use super::sound_check::SilentCalls;
 use crate::ng::{Error, Ng};
-
-/// Bytes of a command beside its sound, at most.
-const COMMAND_MAX: usize = 256;
-/// A piece of silence that fits one packet, and how often it is played to fill 30 s.
-const SILENT_TONE: &str = "0/60";
-const SILENT_REPEATS: i64 = 500;
+use crate::player::Player;
 
 pub(super) struct Relay {
     pub(super) config: media::Relay,
     pub(super) ng: Ng,
-    http: Option<Connections>,
+    pub(super) player: Player,
     /// Changes with each probe that has found something.
     pub(super) probes: Sender<()>,
     pub(super) silent_calls: SilentCalls,
@@ -35,53 +18,14 @@ pub(super) struct Relay {
 
 impl Relay {
     pub(super) fn new(config: &media::Relay) -> Result<Self, String> {
-        let http = |at| Connections::new(HttpUrl::parse(&format!("http://{at}/ng"))?, None);
+        let ng = Ng::new(config.control);
         Ok(Self {
             config: config.clone(),
-            ng: Ng::new(config.control),
-            http: config.http.map(http).transpose()?,
+            player: Player::new(ng.clone(), config.http)?,
+            ng,
             probes: Sender::new(()),
             silent_calls: SilentCalls::default(),
         })
-    }
-
-    /// Begins to play a sound file, and gives its length in milliseconds. With the same cookie, the
-    /// sound does not begin anew when another engine repeats the order.
-    pub(super) async fn play(
-        &self,
-        cookie: &str,
-        order: &Order,
-        Playable { wav, mp3 }: Playable,
-    ) -> Result<u64, Error> {
-        let voc = tokio::task::spawn_blocking(move || node_base::audio_file::as_voc(&wav)).await;
-        let (file, ms) = voc.ok().flatten().ok_or(Error::Refused("it has no samples".into()))?;
-        // An MP3 may fit a datagram where its samples do not, and most versions play it.
-        let is_too_long = self.http.is_none() && file.len() + COMMAND_MAX > crate::ng::DATAGRAM_MAX;
-        let file = mp3.filter(|_| is_too_long).map_or(file, Vec::from);
-        let command = play_command(order, file);
-        let message = crate::ng::encode(cookie, &command)?;
-        drop(command);
-        if message.len() <= crate::ng::DATAGRAM_MAX {
-            match self.ng.send(&message).await {
-                // Some networks drop the fragments of a long datagram.
-                Err(Error::Silent(_)) if self.http.is_some() => {}
-                reply => return reply.map(|_| ms),
-            }
-        }
-        let Some(http) = &self.http else {
-            let name = &self.config.name;
-            let why = format!("the prompt is too long for a datagram: give `{name}` its `http`");
-            return Err(Error::Refused(why));
-        };
-        crate::ng::decode(&post(http, message).await.map_err(Error::Silent)?).map(|_| ms)
-    }
-
-    /// Plays [`SILENCE`](call::media::order::SILENCE), without sending all its samples.
-    pub(super) async fn play_silence(&self, id: QuestionId, order: &Order) -> Result<(), Error> {
-        let piece = node_base::audio_file::tone(SILENT_TONE).map_err(Error::Refused)?;
-        let mut command = play_command(order, piece.into());
-        command.insert("repeat-times", Bencoded::Int(SILENT_REPEATS));
-        self.ng.send(&crate::ng::encode(&id.to_string(), &command)?).await.map(drop)
     }
 
     /// How many sessions the relay has ended by itself, or at the command of its own operator.
@@ -93,22 +37,4 @@ impl Relay {
         let counts = kinds.iter().map(|kind| totals[format!("{kind}sessions")].as_u64());
         counts.sum::<Option<u64>>().ok_or_else(|| Error::Refused("its statistics lack them".into()))
     }
-}
-
-fn play_command(order: &Order, file: Vec<u8>) -> BTreeMap<&'static str, Bencoded> {
-    BTreeMap::from([
-        ("command", Bencoded::from("play media")),
-        ("call-id", order.session.as_str().into()),
-        ("from-tag", crate::ng::tag(order.party).into()),
-        ("blob", Bencoded::Bytes(file)),
-    ])
-}
-
-async fn post(http: &Connections, message: Vec<u8>) -> Result<Bytes, String> {
-    let request = Request::post(http.url.target.clone())
-        .header(HOST, &http.url.host_header)
-        .header(CONTENT_TYPE, "application/x-rtpengine-ng")
-        .body(Full::new(message.into()));
-    let response = http.exchange(request.map_err(|error| error.to_string())?).await;
-    Ok(response.map_err(|why| format!("{}: {why}", http.url))?.into_body().unwrap_or_default())
 }

@@ -48,7 +48,8 @@ pub(super) async fn meet(session: &Session<'_>, said: Said<'_>) -> Result<String
 /// Makes an offer to a phone.
 pub(super) async fn greet(session: &Session<'_>, to: Profile) -> Result<String, Error> {
     let is_ipv6 = session.order.ends.hears_ipv6 == Some(true);
-    let sdp = head(nowhere(is_ipv6)) + &sound(DISCARD, Some("101"));
+    let event_type = session.order.ends.event_type.unwrap_or(101).to_string();
+    let sdp = head(nowhere(is_ipv6)) + &sound(DISCARD, Some(&event_type));
     // A codec without a fixed number might get one that the phone knows for another.
     session.offer(far_side(&sdp), to, &["PCMA", "G722"]).await
 }

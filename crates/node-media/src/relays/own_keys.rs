@@ -5,7 +5,8 @@
 //! session counts from 0: the phone would hear nothing, and key streams would be used twice.
 //!
 //! So the relay is shown other keys to pass on. They are derived from the session's seed, because
-//! each later offer has to give a phone the same key again.
+//! each later offer has to give a phone the same key again. The derivation is HKDF (RFC 5869), and
+//! the seed holds the master key of a phone.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +14,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use call::media::order::Party;
 use call::sdp::{Line, Sdp};
-use ring::hmac;
+use ring::hkdf;
 
 /// The keys with which one relay encrypts what one party says.
 pub(super) struct OwnKeys<'a> {
@@ -45,7 +46,7 @@ impl<'a> Crypto<'a> {
 }
 
 impl OwnKeys<'_> {
-    /// An offer in which each key is followed by one of ours, under a free tag. The relay decrypts
+    /// A first offer with each key followed by one of ours, under a free tag. The relay decrypts
     /// with the first key of a suite, and encrypts with the one whose tag the answer names.
     pub(super) fn added_to(&self, offer: &str) -> String {
         let offered = Sdp::of(offer).lines().filter_map(Crypto::of);
@@ -57,7 +58,7 @@ impl OwnKeys<'_> {
         })
     }
 
-    /// An answer with our keys in place of the phone's. The relay passes on those of the first
+    /// An SDP with our keys in place of the phone's. The relay passes on those of the first
     /// answer to an offer, and decrypts with those of the last.
     pub(super) fn put_into(&self, answer: &str) -> String {
         rewritten(answer, |_, crypto, stream| self.line(&crypto, stream))
@@ -66,8 +67,12 @@ impl OwnKeys<'_> {
     fn line(&self, crypto: &Crypto<'_>, stream: usize) -> String {
         let Crypto { tag, suite, key, parameters } = crypto;
         let purpose = format!("{} {stream} {suite} {}", crate::ng::tag(self.speaker), self.relay);
-        let seed = hmac::Key::new(hmac::HMAC_SHA512, self.seed.as_bytes());
-        let mut own = hmac::sign(&seed, purpose.as_bytes()).as_ref().to_vec();
+        let secret =
+            hkdf::Salt::new(hkdf::HKDF_SHA512, b"rehome srtp").extract(self.seed.as_bytes());
+        let mut own = vec![0; ring::digest::SHA512_OUTPUT_LEN];
+        let purpose = [purpose.as_bytes()];
+        let expanded = secret.expand(&purpose, hkdf::HKDF_SHA512).and_then(|it| it.fill(&mut own));
+        expanded.expect("the key has the length of the hash");
         // The phone's key has the length that the suite needs.
         own.truncate(key.len() * 3 / 4);
         format!("a=crypto:{tag} {suite} inline:{}{parameters}\r\n", STANDARD.encode(own))

@@ -2,7 +2,7 @@
 //! tap.
 
 use std::collections::BTreeMap;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::{Mutex, MutexGuard};
 
 use call::QuestionId;
@@ -14,10 +14,13 @@ use node_clients::failure::Failure;
 use super::client::Relay;
 use super::guard::{Guard, Sender};
 use super::lone;
-use super::prompts::Sounds;
+use super::playing::Playing;
 use super::session::{Said, Session, other};
 use super::sound_check;
 use crate::ng::Error;
+use crate::pieces::Pieces;
+use crate::prompts::Sounds;
+use crate::reception::Receiver;
 use crate::tap_protocol::Client;
 
 pub(super) struct Relays {
@@ -28,6 +31,8 @@ pub(super) struct Relays {
     pub(super) sounds: Sounds,
     /// By the names of their relays.
     pub(super) taps: BTreeMap<String, Client>,
+    /// The tap of this process, whose relay is no nearer to it than to the engine.
+    pub(super) own_tap: Option<SocketAddr>,
 }
 
 impl Relays {
@@ -65,7 +70,12 @@ impl Relays {
         let mut probes = relay.probes.subscribe();
         let is_given_up = || self.health().gives_up(self.clock.now(), index, order);
         let patience = self.health().patience(index, &order.task);
-        let work = self.work(relay, id, order);
+        let work = async {
+            if let Some(offer) = &order.ends.offer {
+                self.work(index, id, offer).await?;
+            }
+            self.work(index, id, order).await
+        };
         let result = match patience {
             Patience::Brief => match tokio::time::timeout(PAUSE, work).await {
                 Ok(result) => result,
@@ -93,7 +103,8 @@ impl Relays {
         }
     }
 
-    async fn work(&self, relay: &Relay, id: QuestionId, order: &Order) -> Result<Done, Error> {
+    async fn work(&self, index: usize, id: QuestionId, order: &Order) -> Result<Done, Error> {
+        let relay = &self.all[index];
         let (session, ends) = (Session { relay, guard: &self.guard, order }, &order.ends);
         let phone = |from: Option<IpAddr>, is_confined| {
             Some(Sender { from: from.map(|ip| ip.to_canonical()), is_confined })
@@ -122,19 +133,29 @@ impl Relays {
                 let (deleted, _) = tokio::join!(session.delete(), self.at_tap(relay, order));
                 deleted?;
             }
-            Task::Play { sound, .. } if sound == SILENCE => relay.play_silence(id, order).await?,
+            Task::Play { sound, .. } if sound == SILENCE => {
+                relay.player.play_silence(id, order).await?
+            }
             Task::Play { sound, is_linked } => {
-                let file = self.sounds.fetch(sound).await?;
-                done.ms = relay.play(&id.to_string(), order, file).await?;
+                let tap = self
+                    .taps
+                    .get(&relay.config.name)
+                    .filter(|tap| Some(tap.address) != self.own_tap);
+                done.ms =
+                    Playing { sounds: &self.sounds, id, order, sound }.begin(relay, tap).await?;
                 if *is_linked {
                     session.interrupt(order.party).await?;
                 }
             }
             Task::Hide { is_hidden } => session.hide_dtmf(order.party, *is_hidden).await?,
+            Task::Count => done.packets = Some(Receiver { ng: &relay.ng, order }.packets().await?),
+            Task::Relearn => session.relearn(order.party).await?,
+            Task::Press { keys } => session.press(id, keys).await?,
+            Task::Keep { key } => done = Box::pin(self.keep(index, order, key)).await?,
             Task::Hush => session.hush(order.party).await?,
             Task::Digits { .. }
             | Task::Record { .. }
-            | Task::Keep { .. }
+            | Task::Overhear { .. }
             | Task::Copy { .. }
             | Task::Keys { .. }
             | Task::Uncopy
@@ -142,6 +163,23 @@ impl Relays {
             | Task::Leave => done = self.at_tap(relay, order).await?,
         }
         Ok(done)
+    }
+
+    /// A recording whose tap has died with its relay is made of its pieces here. A tap that is only
+    /// cut off has more of it, and is waited for as long as the call can.
+    async fn keep(&self, index: usize, order: &Order, key: &str) -> Result<Done, Failure> {
+        let relay = &self.all[index];
+        let check = Order { task: Task::Check, ..order.clone() };
+        let is_given_up = self.health().gives_up(self.clock.now(), index, &check);
+        let is_overdue = order.verb.as_ref().is_some_and(|verb| verb.is_overdue);
+        if (is_given_up || is_overdue)
+            && let Some(storage) = &self.sounds.storage
+            && let Some(tap) = self.taps.get(&relay.config.name)
+            && tap.pulse().await.is_err()
+        {
+            return Pieces::of(storage.clone(), order, key).salvage(order).await;
+        }
+        self.at_tap(relay, order).await
     }
 
     async fn at_tap(&self, relay: &Relay, order: &Order) -> Result<Done, Failure> {

@@ -1,8 +1,11 @@
 //! The commands that make, change and end one session at an rtpengine (RFC 3264).
 //!
 //! The relay sends to where a phone's packets come from, whatever its description says (latching,
-//! RFC 7362). Between two phones it changes the profile, but no codec.
+//! RFC 7362). Between two phones it changes the profile, and the codecs that the call names.
 
+use std::time::Duration;
+
+use call::QuestionId;
 use call::media::order::{Order, Party, Profile, Task};
 use call::sdp::Sdp;
 use serde_json::{Value, json};
@@ -25,6 +28,26 @@ const SDES: [&str; 9] = [
     "no-AES_256_CM_HMAC_SHA1_32",
     "pad",
 ];
+
+/// What a browser says of its audio, and no phone needs. With these lines, its INVITE is too long
+/// for one packet.
+const OF_BROWSERS: [&str; 10] = [
+    "extmap",
+    "extmap-allow-mixed",
+    "group",
+    "mid",
+    "msid",
+    "msid-semantic",
+    "rtcp-fb",
+    "rtcp-rsize",
+    "ssrc",
+    "ssrc-group",
+];
+const EVENTS: &str = "telephone-event";
+/// The length of a key that the relay presses, and the wait before each try. The relay puts keys
+/// into the party's stream, of which it must have had a packet since the last offer.
+const PRESS_MS: u64 = 120;
+const PRESS_TRIES: usize = 8;
 
 pub(super) struct Session<'a> {
     pub(super) relay: &'a Relay,
@@ -72,9 +95,7 @@ impl Session<'_> {
             (false, true) => command["ICE-lite"] = "forward".into(),
             (false, false) => {}
         }
-        if !codecs.is_empty() {
-            command["codec"] = json!({ "transcode": codecs });
-        }
+        self.ask_for_codecs(&mut command, &said, codecs);
         let ends = &self.order.ends;
         // A lone phone and its far side have one family, since a tap reaches both by one socket.
         if let (Some(is_ipv6), Task::Offer { .. }) = (ends.hears_ipv6, &self.order.task) {
@@ -85,12 +106,51 @@ impl Session<'_> {
             command["direction"] =
                 json!([speaker, ends.hearer].map(|it| self.relay.config.interface(it)));
         }
-        let Some(keys) = self.own_keys(&said) else {
-            return self.describe(command, said.by, said).await;
+        let leaves_browser = to != Profile::WebRtc && Sdp::of(said.sdp).has("fingerprint");
+        let relayed = match self.own_keys(&said) {
+            Some(keys) => self.offer_own_keys(command, said, &keys).await?,
+            None => self.describe(command, said.by, said).await?,
         };
-        let sdp = &keys.added_to(said.sdp);
+        Ok(if leaves_browser { without_lines_of_browsers(&relayed) } else { relayed })
+    }
+
+    fn ask_for_codecs(&self, command: &mut Value, said: &Said<'_>, usual: &[&str]) {
+        let ends = &self.order.ends;
+        let mut added = usual.to_vec();
+        added.extend(ends.codecs.iter().map(String::as_str));
+        if !ends.codecs.is_empty() && self.own_keys(said).is_some() {
+            // Only the first codec of the offer outlasts the command that brings the phone's keys.
+            added.truncate(1);
+            command["codec"]["mask"] = json!(["all"]);
+            command["codec"]["except"] = json!([EVENTS]);
+        }
+        if ends.converts_tones {
+            added.push(EVENTS);
+            command["codec"]["accept"] = json!([EVENTS]);
+        }
+        if !added.is_empty() {
+            command["codec"]["transcode"] = json!(added);
+        }
+    }
+
+    /// Until an offer is answered, the relay encrypts with its first key. In a session that carries
+    /// sound, that must not be the phone's, whose key stream would be used a second time. So the
+    /// offer has only our keys, and the phone's follow as an answer, which is not passed on.
+    async fn offer_own_keys(
+        &self,
+        command: Value,
+        said: Said<'_>,
+        keys: &OwnKeys<'_>,
+    ) -> Result<String, Error> {
+        if self.order.relay.is_empty() {
+            let sdp = &keys.added_to(said.sdp);
+            let relayed = self.describe(command, said.by, Said { sdp, ..said }).await?;
+            return Ok(without_keys_of(said.sdp, &relayed));
+        }
+        let sdp = &keys.put_into(said.sdp);
         let relayed = self.describe(command, said.by, Said { sdp, ..said }).await?;
-        Ok(without_keys_of(said.sdp, &relayed))
+        self.describe(json!({ "command": "answer", "SDES": SDES }), other(said.by), said).await?;
+        Ok(relayed)
     }
 
     /// Gives the answer for the party that offered.
@@ -131,7 +191,9 @@ impl Session<'_> {
         // Of a far side it learns nothing, or whoever sent a packet there would hear the phone.
         let source = if said.phone.is_some() { "strict-source" } else { "asymmetric" };
         // A party keeps its port at the relay when the other one moves, as after a forked INVITE.
-        command["flags"] = json!([source, "port-latching"]);
+        let mut flags = vec![source, "port-latching"];
+        flags.extend(self.order.ends.presses_keys.then_some("inject-DTMF"));
+        command["flags"] = json!(flags);
         if let Some(from) = said.phone.and_then(|phone| phone.from) {
             command["received-from"] = json!([family(from.is_ipv6()), from.to_string()]);
         }
@@ -176,9 +238,39 @@ impl Session<'_> {
         if !is_hidden {
             // The relay reports a key at its first end packet, which the phone sends twice more
             // (RFC 4733 §2.5.1.4).
-            tokio::time::sleep(std::time::Duration::from_millis(200)).await;
+            tokio::time::sleep(Duration::from_millis(200)).await;
         }
         self.tell(if is_hidden { "block DTMF" } else { "unblock DTMF" }, party).await
+    }
+
+    /// Makes the relay learn a party's address anew. It has no command for that, but does it after
+    /// this one, which otherwise changes nothing.
+    pub(super) async fn relearn(&self, party: Party) -> Result<(), Error> {
+        self.tell("unsilence media", party).await
+    }
+
+    /// Puts keys into the stream of the order's party. The cookies keep a repeated order from
+    /// pressing them twice.
+    pub(super) async fn press(&self, id: QuestionId, keys: &str) -> Result<(), Error> {
+        for (place, key) in keys.chars().enumerate() {
+            let command = json!({
+                "command": "play DTMF", "call-id": self.order.session, "code": key.to_string(),
+                "from-tag": tag(self.order.party), "duration": PRESS_MS, "volume": 10,
+            });
+            for attempt in 1..=PRESS_TRIES {
+                tokio::time::sleep(Duration::from_millis(PRESS_MS)).await;
+                let message = crate::ng::encode(&format!("{id}-{place}-{attempt}"), &command)?;
+                match self.relay.ng.send(&message).await {
+                    Err(Error::Refused(why))
+                        if why.starts_with("No SSRC") && attempt < PRESS_TRIES => {}
+                    Err(error) => return Err(error),
+                    Ok(_) => break,
+                }
+            }
+            // The pause sets this key apart from the next one.
+            tokio::time::sleep(Duration::from_millis(PRESS_MS)).await;
+        }
+        Ok(())
     }
 
     async fn tell(&self, command: &str, party: Party) -> Result<(), Error> {
@@ -186,6 +278,19 @@ impl Session<'_> {
             json!({ "command": command, "call-id": self.order.session, "from-tag": tag(party) });
         self.relay.ng.ask(&command).await.map(drop)
     }
+}
+
+fn without_lines_of_browsers(sdp: &str) -> String {
+    let mut is_video = false;
+    let mut out = String::new();
+    for line in Sdp::of(sdp).lines() {
+        is_video = line.media().map_or(is_video, |media| media.kind == "video");
+        if is_video || OF_BROWSERS.iter().all(|name| line.attribute(name).is_none()) {
+            out += &String::from_utf8_lossy(line.0);
+            out += "\r\n";
+        }
+    }
+    out
 }
 
 pub(super) fn other(party: Party) -> Party {

@@ -46,7 +46,11 @@ async fn play(session: &Session<'_>) -> Result<&'static str, Error> {
     let tone =
         node_base::audio_file::tone(if config.http.is_some() { "440/5000" } else { "440/500" });
     let tone = tone.and_then(node_base::audio_file::playable);
-    session.relay.play(&crate::ng::cookie(), session.order, tone.map_err(Error::Refused)?).await?;
+    session
+        .relay
+        .player
+        .play(&crate::ng::cookie(), session.order, tone.map_err(Error::Refused)?)
+        .await?;
     session.relay.timeouts().await?;
     Ok(match timeout(HEARD_WITHIN, ear.recv(&mut [0; 12])).await {
         Ok(Ok(_)) => "makes a session, and its tone arrives here",

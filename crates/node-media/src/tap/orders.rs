@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use call::media::order::{Done, Order, Party, Task};
+use call::media::order::{Done, Flow, Order, Party, Task};
 use futures_util::FutureExt;
 use node_clients::failure::Failure;
 use node_config::Config;
@@ -19,16 +19,21 @@ use super::mixers::Mixers;
 use super::recording::Recordings;
 use super::relay::AtRelay;
 use super::rtp_receiver::RtpReceiver;
+use super::shelf::Shelf;
 use super::streams::Streams;
 use super::task::{Outcome, Report, Running, lock};
-use super::{counters, dtmf_sender, participant};
+use super::{counters, dtmf_sender, early_media, participant};
 use crate::ng::Ng;
+use crate::player::Player;
+use crate::prompts::Sounds;
 use crate::reception::Receiver;
 
 pub(super) struct Orders {
     pub(super) keys: Keys,
     pub(super) mixers: Arc<Mixers>,
     pub(super) streams: Streams,
+    /// `None` without `tap.relay_http`.
+    pub(super) shelf: Option<Arc<Shelf>>,
     section: Tap,
     ng: Ng,
     recordings: Recordings,
@@ -44,6 +49,18 @@ struct Heard {
 }
 
 impl Heard {
+    /// Takes the party into a room, unless it is there. An older engine names no flow.
+    fn enter<F: FnOnce(&RtpReceiver) -> Running>(
+        &mut self,
+        order: &Order,
+        room: &str,
+        start: F,
+    ) -> impl Future<Output = Outcome> + use<F> {
+        let hears_room = order.verb.as_ref().is_none_or(|verb| verb.flow == Flow::On);
+        self.ear.mouth.hears_room.send_replace(hears_room);
+        self.conference.fill(room, || start(&self.ear)).outcome()
+    }
+
     fn send_keys(&mut self, order: &Order, keys: &str) -> impl Future<Output = Outcome> + use<> {
         let (id, keys) = (order.verb.as_ref().map_or(0, |verb| verb.id), keys.to_owned());
         let (ready, mouth, ear) =
@@ -78,12 +95,16 @@ impl Orders {
     ) -> Result<Self, String> {
         let mixers = Mixers::of(config)?;
         mixers.watch();
+        let ng = Ng::new(section.relay);
+        let player = Player::new(ng.clone(), section.relay_http)?;
+        let sounds = Sounds::new(config.media.as_ref(), storage.clone());
         Ok(Self {
             keys: Keys::default(),
             mixers,
             streams: Streams::new(section.ca_file.clone()),
             section: section.clone(),
-            ng: Ng::new(section.relay),
+            shelf: section.relay_http.is_some().then(|| Shelf::new(player, sounds)),
+            ng,
             recordings: Recordings::new(storage),
             parties: Mutex::default(),
         })
@@ -97,11 +118,7 @@ impl Orders {
                 Ok(self.keys.wait(&session, crate::ng::tag(order.party), *after, back).await)
             }
             Task::Record { key, max_ms } => self.record(&order, key, *max_ms).await,
-            Task::Keep { key } => {
-                self.recordings
-                    .keep((order.call().into(), key.clone()), order.verb.as_deref())
-                    .await
-            }
+            Task::Keep { key } => self.recordings.keep(&order, key).await,
             Task::Copy { to } => {
                 let begin = |heard: &mut Heard| {
                     let begun = self.streams.order(&order, to, &heard.ear);
@@ -116,12 +133,16 @@ impl Orders {
                 "add [[media.mixers]] to the configuration of the tap".into(),
             )),
             Task::Join { room, who } => {
-                let begin = |Heard { ear, conference, .. }: &mut Heard| {
-                    let join =
-                        || participant::join(self.mixers.clone(), room.clone(), who.clone(), ear);
-                    Ok(conference.fill(room, join).outcome())
+                let join = |ear: &RtpReceiver| {
+                    participant::join(self.mixers.clone(), room.clone(), who.clone(), ear)
                 };
-                self.hear(&order, begin).await
+                self.hear(&order, |heard| Ok(heard.enter(&order, room, join))).await
+            }
+            Task::Overhear { session } => {
+                let of_callee = Order { session: session.clone(), ..order.clone() };
+                let callee = self.with(&of_callee, Party::A, |heard| heard.ear.listen())?;
+                let pass = |ear: &RtpReceiver| early_media::pass(callee, ear);
+                self.hear(&order, |heard| Ok(heard.enter(&order, session, pass))).await
             }
             Task::Check if order.sound_check.is_some() => {
                 Ok(Receiver { ng: &self.ng, order: &order }.mend().await?)
@@ -151,8 +172,8 @@ impl Orders {
             Some(false) => ears.push(self.with(order, order.party, |it| it.ear.mouth.listen())?),
             None => {}
         }
-        let done = self.recordings.begin((order.call().into(), key.into()), max_ms, verb, ears)?;
-        self.hear(order, |_| Ok(std::future::ready(Ok(done)))).await
+        let done = self.recordings.begin(order, key, max_ms, ears)?;
+        self.hear(order, |_| Ok(done)).await
     }
 
     /// Begins work that needs the party's sound, and waits for both.

@@ -108,7 +108,7 @@ impl Participant {
                     let frame = read.ok().and_then(|read| Frame::parse(&area[..read]));
                     is_heard |= frame.is_some();
                     if let Some(frame) = frame {
-                        self.mouth.say(frame, &mut self.to_party).await;
+                        self.mouth.pass(frame, &mut self.to_party).await;
                     }
                 }
                 _ = knock.tick(), if !is_heard => {

@@ -1,122 +1,143 @@
-//! Recordings: in memory while they run, and a WAV file in the storage once the call keeps them.
+//! Recordings: pieces in the storage while they run, and one WAV file once the call keeps them.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use call::media::order::{Done, Flow, Verb};
+use bytes::Bytes;
+use call::media::order::{Done, Flow, Order};
 use node_clients::failure::Failure;
 use node_stores::objects::Storage;
 use tokio::sync::Semaphore;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 
 use super::counters;
 use super::rtp::{self, SAMPLES_PER_MS};
 use super::rtp_receiver::Listener;
 use super::tape::Tape;
 use super::task::{Outcome, Running, lock};
+use crate::pieces::{self, Ending, MS_MAX, Pieces};
 
-/// An hour fits into an object of the storage.
-const MS_MAX: u64 = 3_600_000;
-/// Of all recordings together: 512 MiB, or nine hours.
-const SAMPLES_MAX: usize = 256 << 20;
+/// The pieces of one channel that are in memory, as while the storage is away: 512 MiB.
+const PIECES_MAX: usize = 3_355;
 /// Those that run, wait to be kept, or are remembered as stored.
 const RECORDINGS_MAX: usize = 16_384;
+/// The death of the tap costs at most this much, and the time that the storage takes.
+const STORE_EVERY: Duration = Duration::from_secs(2);
 /// After its end a recording waits this long for its call, which may be changing sites.
 const KEPT_FOR: Duration = Duration::from_secs(600);
 /// A pause begins this much earlier, for the way of its order.
 const TRAVEL_MS: u64 = 100;
+/// A pause waits so long for the storage. One that is away gets the erased pieces when it is back.
+const ERASE_WITHIN: Duration = Duration::from_secs(1);
 /// Sound that is on its way when the time is over is still taken for this long.
 const LATE_MAX: Duration = Duration::from_secs(1);
-
-/// Call and key. The phone gets another session whenever it is linked with somebody else.
-type Name = (String, String);
 
 pub(super) struct Recordings {
     storage: Option<Storage>,
     room: Arc<Semaphore>,
-    all: Mutex<BTreeMap<Name, Recording>>,
+    /// By the prefix of their pieces, which stays when the phone gets another session.
+    all: Mutex<BTreeMap<String, Recording>>,
 }
 
 struct Recording {
-    tape: Arc<Mutex<Tape>>,
-    /// It listens, and after `Keep` it stores.
+    /// `None` if this tap only joins the pieces of others, or of its last life.
+    take: Option<Arc<Take>>,
+    /// It listens, and after `Keep` it joins.
     work: Running,
-    instance: u64,
     is_kept: bool,
     busy_at: Instant,
 }
 
+/// This tap's part of a recording.
+struct Take {
+    pieces: Pieces,
+    /// How many takes came before it.
+    number: u16,
+    name: String,
+    instance: u64,
+    began: Instant,
+    max_ms: u64,
+    tape: Mutex<Tape>,
+    /// The first piece that was stored. It is locked during each use of the storage, so that no
+    /// piece arrives there after a newer form of it, or after the recording was joined.
+    stored: tokio::sync::Mutex<Option<String>>,
+}
+
 impl Recordings {
     pub(super) fn new(storage: Option<Storage>) -> Self {
-        Self { storage, room: Arc::new(Semaphore::new(SAMPLES_MAX)), all: Mutex::default() }
+        if let Some(storage) = &storage {
+            tokio::spawn(pieces::sweep(storage.clone()));
+        }
+        Self { storage, room: Arc::new(Semaphore::new(PIECES_MAX)), all: Mutex::default() }
     }
 
-    fn storage(&self) -> Result<&Storage, Failure> {
+    fn pieces(&self, order: &Order, key: &str) -> Result<Pieces, Failure> {
         let lacking = || Failure::Rejected("add [storage] to the configuration of the tap".into());
-        self.storage.as_ref().ok_or_else(lacking)
+        Ok(Pieces::of(self.storage.clone().ok_or_else(lacking)?, order, key))
     }
 
-    /// `ears` has one for each channel.
+    /// `ears` has one for each channel. The result is ready when a pause holds in the storage too.
     pub(super) fn begin(
         &self,
-        name: Name,
+        order: &Order,
+        key: &str,
         max_ms: u64,
-        verb: Option<&Verb>,
         ears: Vec<Listener>,
-    ) -> Outcome {
-        self.storage()?;
+    ) -> Result<impl Future<Output = Outcome> + use<>, Failure> {
+        let pieces = self.pieces(order, key)?;
+        let number = order.verb.as_ref().map_or(0, |verb| verb.takes);
         let mut all = lock(&self.all);
-        // One whose ear has failed goes on with the new ear; one that was kept is begun anew.
-        let (tape, instance) = match all.get(&name).filter(|known| !known.is_kept) {
-            Some(known) => (known.tape.clone(), known.instance),
-            None if all.len() < RECORDINGS_MAX && self.room.available_permits() > 8_000 => {
-                (Arc::default(), rtp::random().max(1))
+        // A take goes on with new ears, unless it was kept or another tap has had the call since.
+        let known = all.get(&pieces.prefix).filter(|it| !it.is_kept).and_then(|it| it.take.clone());
+        let take = match known.filter(|take| number <= take.number.saturating_add(1)) {
+            Some(take) => take,
+            None if all.len() < RECORDINGS_MAX && self.room.available_permits() >= ears.len() => {
+                Take::start(pieces, number, max_ms.min(MS_MAX), self.room.clone())
             }
             None => {
                 counters::RECORDINGS_REFUSED.count();
                 return Err(Failure::Rejected("the tap has no room for another recording".into()));
             }
         };
-        adjust(&tape, verb);
-        let (max_ms, room, written) = (max_ms.min(MS_MAX), self.room.clone(), tape.clone());
-        let listen = async move {
-            let (written, room, max) = (&written, &room, max_ms as usize * SAMPLES_PER_MS);
-            let each = ears.into_iter().enumerate().map(|(channel, mut ear)| async move {
-                while let Some(frame) = ear.next().await
-                    && lock(written).add(channel, &frame, max, room)
-                {}
-            });
-            futures_util::future::join_all(each).await;
-        };
-        let within = Duration::from_millis(max_ms) + LATE_MAX;
-        let work = Running::start(|_| async move { timeout(within, listen).await.unwrap_or(()) });
-        all.insert(
-            name,
-            Recording { tape, work, instance, is_kept: false, busy_at: Instant::now() },
-        );
-        Ok(Done { instance, ..Done::default() })
-    }
-
-    pub(super) async fn keep(&self, name: Name, verb: Option<&Verb>) -> Outcome {
-        let stored = {
-            let (storage, mut all) = (self.storage()?.clone(), lock(&self.all));
-            let lost = || Failure::Rejected("the tap has lost the recording".into());
-            let recording = all.get_mut(&name).ok_or_else(lost)?;
-            if !std::mem::replace(&mut recording.is_kept, true) || recording.work.has_failed() {
-                let (tape, instance) = (recording.tape.clone(), recording.instance);
-                adjust(&tape, verb);
-                recording.busy_at = Instant::now();
-                recording.work = Running::start(|report| async move {
-                    report.send_replace(Some(store(&storage, &name.1, tape, instance).await));
-                });
+        let erasure = take.adjust(order);
+        let erases = order.verb.as_ref().is_some_and(|verb| verb.erase_ms.is_some());
+        let work = Running::start(|_| take.clone().listen(ears));
+        let recording =
+            Recording { take: Some(take.clone()), work, is_kept: false, busy_at: Instant::now() };
+        all.insert(take.pieces.prefix.clone(), recording);
+        Ok(async move {
+            if let Some(name) = erasure {
+                take.pieces.put(&name, Bytes::new()).await?;
             }
-            recording.work.outcome()
-        };
-        stored.await
+            if erases {
+                let take = take.clone();
+                drop(timeout(ERASE_WITHIN, tokio::spawn(async move { take.store().await })).await);
+            }
+            Ok(Done { instance: take.instance, ..Done::default() })
+        })
     }
 
-    /// What nobody keeps is not stored: its call may have recorded under that key elsewhere since.
+    pub(super) async fn keep(&self, order: &Order, key: &str) -> Outcome {
+        let joined = {
+            let pieces = self.pieces(order, key)?;
+            let prefix = pieces.prefix.clone();
+            let mut all = lock(&self.all);
+            if all.get(&prefix).is_none_or(|known| !known.is_kept || known.work.has_failed()) {
+                let take = all.remove(&prefix).and_then(|known| known.take);
+                let join = join(pieces, take.clone(), order.clone());
+                let work = Running::start(|report| async move {
+                    report.send_replace(Some(join.await));
+                });
+                let recording = Recording { take, work, is_kept: true, busy_at: Instant::now() };
+                all.insert(prefix.clone(), recording);
+            }
+            all[&prefix].work.outcome()
+        };
+        joined.await
+    }
+
+    /// What nobody keeps is not joined: its call may have gone on at another tap.
     pub(super) fn prune(&self) {
         lock(&self.all).retain(|_, recording| {
             if !recording.work.is_over() {
@@ -131,26 +152,92 @@ impl Recordings {
     }
 }
 
-fn adjust(tape: &Mutex<Tape>, verb: Option<&Verb>) {
-    let (Some(verb), mut tape) = (verb, lock(tape)) else { return };
-    (tape.is_stereo, tape.is_paused) = (verb.is_stereo, verb.flow != Flow::On);
-    if let Some(ms) = verb.erase_ms {
-        tape.erase(ms.saturating_add(TRAVEL_MS));
-    }
+async fn join(pieces: Pieces, take: Option<Arc<Take>>, order: Order) -> Outcome {
+    let done = match take {
+        Some(take) => take.join(&order).await?,
+        None => pieces.salvage(&order).await?,
+    };
+    counters::RECORDINGS_STORED.count();
+    Ok(done)
 }
 
-async fn store(storage: &Storage, key: &str, tape: Arc<Mutex<Tape>>, instance: u64) -> Outcome {
-    let read = tape.clone();
-    let Ok(Ok(wav)) = tokio::task::spawn_blocking(move || lock(&read).wav()).await else {
-        return Err(Failure::Rejected("the recording cannot be written as WAV".into()));
-    };
-    storage.put(key, wav.into()).await?;
-    counters::RECORDINGS_STORED.count();
-    let tape = std::mem::take(&mut *lock(&tape));
-    Ok(Done {
-        ms: (tape.samples() / SAMPLES_PER_MS) as u64,
-        instance,
-        has_ended: tape.is_cut,
-        ..Done::default()
-    })
+impl Take {
+    /// A take that stores its pieces for as long as it exists.
+    fn start(pieces: Pieces, number: u16, max_ms: u64, room: Arc<Semaphore>) -> Arc<Self> {
+        let take = Arc::new(Self {
+            tape: Tape::new(pieces.channels, max_ms as usize * SAMPLES_PER_MS, room).into(),
+            pieces,
+            number,
+            name: pieces::new_take(number),
+            instance: rtp::random().max(1),
+            began: Instant::now(),
+            max_ms,
+            stored: tokio::sync::Mutex::default(),
+        });
+        let weak = Arc::downgrade(&take);
+        tokio::spawn(async move {
+            let mut tick = interval(STORE_EVERY);
+            tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
+            loop {
+                tick.tick().await;
+                let Some(take) = weak.upgrade() else { return };
+                if take.store().await.is_err() {
+                    counters::PIECES_DELAYED.count();
+                }
+            }
+        });
+        take
+    }
+
+    async fn listen(self: Arc<Self>, ears: Vec<Listener>) {
+        let tape = &self.tape;
+        let each = ears.into_iter().enumerate().map(|(channel, mut ear)| async move {
+            while let Some(frame) = ear.next().await
+                && lock(tape).add(channel, &frame)
+            {}
+        });
+        let within = Duration::from_millis(self.max_ms) + LATE_MAX;
+        drop(timeout(within, futures_util::future::join_all(each)).await);
+    }
+
+    /// Pauses or resumes. Gives the name of an erasure if the pause has begun in an earlier take.
+    fn adjust(&self, order: &Order) -> Option<String> {
+        let verb = order.verb.as_ref()?;
+        let mut tape = lock(&self.tape);
+        tape.is_paused = verb.flow != Flow::On;
+        let ms = verb.erase_ms?.saturating_add(TRAVEL_MS);
+        tape.erase(ms);
+        let earlier_ms = ms.checked_sub(self.began.elapsed().as_millis() as u64)?;
+        (self.number > 0).then(|| pieces::name_of_erasure(&self.name, earlier_ms))
+    }
+
+    async fn store(&self) -> Result<(), Failure> {
+        let mut stored = self.stored.lock().await;
+        let unstored = lock(&self.tape).unstored();
+        for (number, state) in unstored {
+            let name = pieces::name_of_piece(&self.name, number);
+            let wav = lock(&self.tape).wav(number);
+            self.pieces.put(&name, wav).await?;
+            lock(&self.tape).note_stored(number, state);
+            stored.get_or_insert(name);
+        }
+        Ok(())
+    }
+
+    async fn join(&self, order: &Order) -> Outcome {
+        let mut unstored = BTreeMap::from_iter(self.adjust(order).map(|name| (name, Bytes::new())));
+        let stored = self.stored.lock().await;
+        let numbers = lock(&self.tape).unstored().into_keys();
+        for number in numbers {
+            unstored
+                .insert(pieces::name_of_piece(&self.name, number), lock(&self.tape).wav(number));
+        }
+        let ms = self
+            .pieces
+            .join(Ending { unstored, stored: stored.clone(), max_ms: self.max_ms })
+            .await?;
+        let mut tape = lock(&self.tape);
+        tape.clear();
+        Ok(Done { ms, instance: self.instance, has_ended: tape.is_cut, ..Done::default() })
+    }
 }

@@ -35,9 +35,18 @@ pub(super) struct Mouth {
     sent: broadcast::Sender<Frame>,
     /// The payload type of RFC 4733, if the party has one.
     pub(super) dtmf: watch::Receiver<Option<u8>>,
+    /// Whether the party hears its room now, and not a sound that the relay plays.
+    pub(super) hears_room: watch::Sender<bool>,
 }
 
 impl Mouth {
+    /// Says a frame of the party's room, or of the early media that stands for one.
+    pub(super) async fn pass(&self, frame: Frame, stream: &mut rtp::Stream) {
+        if *self.hears_room.borrow() {
+            self.say(frame, stream).await;
+        }
+    }
+
     pub(super) async fn say(&self, frame: Frame, stream: &mut rtp::Stream) {
         for packet in stream.push(&frame) {
             self.send(&packet).await;
@@ -98,7 +107,12 @@ impl RtpReceiver {
         counters::PARTIES_BEGUN.count();
         let (frames, (way, mouth)) = (broadcast::Sender::new(FRAMES_MAX), watch::channel(None));
         let (keys, (dtmf, known)) = (broadcast::Sender::new(KEYS_MAX), watch::channel(None));
-        let mouth = Mouth { way: mouth, sent: broadcast::Sender::new(FRAMES_MAX), dtmf: known };
+        let mouth = Mouth {
+            way: mouth,
+            sent: broadcast::Sender::new(FRAMES_MAX),
+            dtmf: known,
+            hears_room: watch::Sender::new(true),
+        };
         let running = Running::start(|report| {
             Hearing {
                 relay,

@@ -6,7 +6,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use call::media::order::{Order, Task};
+use call::media::order::Task;
 use node_base::keyring::Keyring;
 use node_base::log::limiter::LogLimiter;
 use node_clients::failure::Failure;
@@ -15,7 +15,7 @@ use tokio::net::UdpSocket;
 use tokio::time::{Instant, interval, timeout};
 
 use super::orders::Orders;
-use super::task::lock;
+use super::task::{Outcome, lock};
 use super::{counters, rtp};
 use crate::tap_protocol::datagram::{self, BYTES_MAX, HOLD, Pulse, Reply, Request};
 
@@ -69,11 +69,22 @@ impl Server {
         let source = from.ip().to_canonical();
         let is_relay = source.is_loopback() || self.keys_from.contains(&source);
         match datagram::open(&self.secret.get(), bytes) {
-            Some((id, Request::Order(order))) => self.begin(id, order, from),
+            Some((id, Request::Order(order))) => {
+                let waits = matches!(order.task, Task::Digits { .. });
+                let server = self.clone();
+                self.begin(id, from, waits, async move { server.orders.carry(order).await });
+            }
+            Some((id, Request::Play(prompt))) => {
+                if let Some(shelf) = &self.orders.shelf {
+                    self.begin(id, from, false, shelf.clone().play(prompt));
+                }
+            }
             Some((id, Request::Ping)) => {
                 let (life, uptime_s) = (self.life, self.began.elapsed().as_secs());
                 let (mixers, news) = (self.orders.mixers.living(), self.orders.streams.news());
-                self.reply(id, Reply::Pulse(Pulse { life, uptime_s, mixers, news }), from).await;
+                let keeps_prompts = self.orders.shelf.is_some();
+                let pulse = Pulse { life, uptime_s, mixers, news, keeps_prompts };
+                self.reply(id, Reply::Pulse(pulse), from).await;
             }
             None if is_relay && self.orders.keys.note(bytes).is_some() => {}
             None => {
@@ -91,9 +102,14 @@ impl Server {
         }
     }
 
-    fn begin(self: &Arc<Self>, id: u64, order: Order, from: SocketAddr) {
+    fn begin(
+        self: &Arc<Self>,
+        id: u64,
+        from: SocketAddr,
+        waits: bool,
+        work: impl Future<Output = Outcome> + Send + 'static,
+    ) {
         let mut held = lock(&self.held);
-        let waits = matches!(order.task, Task::Digits { .. });
         if held.len() >= if waits { ORDERS_MAX / 2 } else { ORDERS_MAX } {
             return counters::ORDERS_DROPPED.count();
         }
@@ -102,7 +118,7 @@ impl Server {
         }
         let server = self.clone();
         tokio::spawn(async move {
-            let reply = match timeout(HOLD, server.orders.carry(order)).await {
+            let reply = match timeout(HOLD, work).await {
                 Ok(Ok(done)) => Reply::Done(done),
                 Ok(Err(Failure::Rejected(why))) => Reply::Rejected(why),
                 Ok(Err(Failure::Silent(why))) => Reply::Failed(why),

@@ -2,6 +2,7 @@
 
 mod conferences;
 mod parts;
+mod pieces;
 mod streams;
 mod verbs;
 

@@ -9,7 +9,7 @@ use node_base::keyring::Keyring;
 use node_clients::failure::Failure;
 use tokio::time::timeout;
 
-use super::datagram::{self, BYTES_MAX, HOLD, Pulse, Reply, Request};
+use super::datagram::{self, BYTES_MAX, HOLD, Prompt, Pulse, Reply, Request};
 use super::{random, socket_to};
 
 const REPEAT_AFTER: Duration = Duration::from_millis(450);
@@ -19,7 +19,7 @@ const TRAVEL_MAX: Duration = Duration::from_secs(1);
 /// The way to one tap.
 #[derive(Clone)]
 pub(crate) struct Client {
-    pub(super) address: SocketAddr,
+    pub(crate) address: SocketAddr,
     secret: Keyring,
 }
 
@@ -41,6 +41,18 @@ impl Client {
                     let why = "the tap still waits for a mixer, a server or the storage";
                     return Err(Failure::Silent(why.into()));
                 }
+            }
+        }
+    }
+
+    /// Has the tap play a prompt. It is asked again for as long as it reads the file.
+    pub(crate) async fn play(&self, prompt: &Prompt) -> Result<Done, Failure> {
+        loop {
+            match self.ask(&Request::Play(prompt.clone()), HOLD + TRAVEL_MAX).await? {
+                Reply::Done(done) => return Ok(done),
+                Reply::Rejected(why) => return Err(Failure::Rejected(why)),
+                Reply::Failed(why) => return Err(Failure::Silent(why)),
+                Reply::NotYet | Reply::Pulse(_) => {}
             }
         }
     }

@@ -22,6 +22,20 @@ const PURPOSE: &[u8] = b"rehome tap";
 pub(crate) enum Request {
     Ping,
     Order(Order),
+    /// It goes only to a tap that [keeps prompts](Pulse::keeps_prompts), and is rejected by one
+    /// that lacks the file.
+    Play(Prompt),
+}
+
+/// A sound that the tap is to have its relay play.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Prompt {
+    pub(crate) order: Order,
+    /// The cookie of the relay's command.
+    pub(crate) cookie: String,
+    /// Where the tap may find the file.
+    pub(crate) sound: String,
+    pub(crate) digest: String,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -46,6 +60,9 @@ pub(crate) struct Pulse {
     /// The keys of calls whose copy has a new connection, or has ended.
     #[serde(default)]
     pub(crate) news: Vec<String>,
+    /// It takes [`Request::Play`].
+    #[serde(default)]
+    pub(crate) keeps_prompts: bool,
 }
 
 /// A reply has the `id` of its request.

@@ -4,12 +4,12 @@
 //! Deliberately absent: packets. A session description passes with one more line, [`SEAT`].
 
 use std::cell::RefCell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::rc::Rc;
 use std::time::Duration;
 
-use call::media::order::{Done, Order, Task};
+use call::media::order::{Done, Order, Packets, Task};
 use call::{Question, Replied};
 use host::relays::{self, Errand, Found, Outcome, Patience, Relays};
 
@@ -46,6 +46,10 @@ pub(super) struct Farm {
     pub(super) deaths: Vec<Death>,
     /// The seat of each session that was made and not deleted.
     sessions: BTreeSet<String>,
+    /// Until when a sound is played at each seat.
+    pub(super) playing: BTreeMap<String, Duration>,
+    /// No phone sends RTP from this time on.
+    pub(super) mute_from: Option<Duration>,
 }
 
 impl Farm {
@@ -94,7 +98,15 @@ impl Farm {
             }
             _ if !self.sessions.contains(&seat) => return None,
             Task::Answer { sdp, .. } => done.sdp = format!("{sdp}{SEAT}{seat}\r\n"),
-            Task::Play { .. } => done.ms = 30_000,
+            Task::Play { .. } => {
+                done.ms = 30_000;
+                self.playing.insert(seat, now + Duration::from_millis(done.ms));
+            }
+            Task::Hush => drop(self.playing.remove(&seat)),
+            Task::Count => {
+                let accepted = self.mute_from.unwrap_or(now).min(now).as_millis() as u64 / 20;
+                done.packets = Some([Packets { accepted, ..Packets::default() }; 2]);
+            }
             Task::Delete => drop(self.sessions.remove(&seat)),
             _ => {}
         }

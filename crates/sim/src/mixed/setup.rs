@@ -61,6 +61,8 @@ pub(super) struct Setup {
     pub(super) hosts: BTreeMap<Bytes, Vec<SocketAddr>>,
     pub(super) trunks: Vec<call::trunk::Trunk>,
     pub(super) relays: Option<Rc<RefCell<Farm>>>,
+    /// `media.relay`, in place of `never`.
+    pub(super) relay: Option<Relay>,
     /// Each user, with the targets of the calls that none of the user's phones takes.
     pub(super) users: BTreeMap<String, Vec<String>>,
     /// The applications in front of the one that rings users.
@@ -167,7 +169,12 @@ impl Setup {
             relay: Some(Relay::Always),
             profile: None,
         });
-        MediaSetting { relay: Relay::Never, routes: routes.collect() }
+        MediaSetting {
+            relay: self.relay.unwrap_or(Relay::Never),
+            routes: routes.collect(),
+            music: Some("tone:music".into()),
+            transcodes: true,
+        }
     }
 
     /// What a process tells its host of the trunks.

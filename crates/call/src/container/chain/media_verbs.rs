@@ -17,7 +17,7 @@ use crate::media::dtmf::DTMF_DIGITS;
 use crate::setting::{Env, SCHEMA_SOUND, SCHEMA_STREAMS};
 use crate::state::chain::{Applications, Waiting};
 use crate::state::crossing::Crossing;
-use crate::state::media::{Doing, Kind, MediaState};
+use crate::state::media::{Doing, Kind, MediaState, OWN};
 
 /// Verbs that run or wait in one call.
 const VERBS_MAX: usize = 32;
@@ -204,6 +204,9 @@ impl Applications {
     pub(super) fn aim_verbs(&mut self, sound: &mut Option<Box<MediaState>>) {
         let sound = sound.iter_mut();
         for doing in sound.flat_map(|sound| &mut sound.doings).filter(|it| !it.is_stopped) {
+            if doing.member == OWN {
+                continue;
+            }
             let at = self.position(doing.member);
             let at = at.filter(|at| self.members[*at].end(&doing.name).is_some());
             let leg = at.and_then(|at| self.phones(at, &doing.name).first().copied());

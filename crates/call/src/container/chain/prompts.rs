@@ -10,10 +10,7 @@ use super::scope::Scope;
 use crate::roles::proxy::hang_up;
 use crate::setting::SCHEMA_STREAMS;
 use crate::state::chain::To;
-use crate::state::media::{Doing, Kind};
-
-/// The ringing tone that ITU-T E.180 recommends. With its pause it fits a datagram.
-const RINGBACK: &str = "tone:425/1000+0/2500";
+use crate::state::media::{Doing, Kind, RINGBACK};
 
 impl Scope<'_> {
     pub(super) fn has_prompted(&self, leg: &str) -> bool {

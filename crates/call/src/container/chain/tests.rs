@@ -6,6 +6,7 @@ mod asking;
 mod connected;
 mod corners;
 mod golden;
+mod hearing;
 mod hunting;
 mod identities;
 mod linking;

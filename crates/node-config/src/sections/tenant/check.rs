@@ -103,6 +103,7 @@ pub(crate) fn install(config: &mut Resolved, findings: &mut Findings<'_>) {
         next_hops::check(&office, findings);
         ring::check(&office, findings);
         tap::conferences(&office, findings);
+        crate::sections::hearing::check(&office, &[], [&tenant.music, &tenant.language], findings);
         crate::sections::call_queue::check(&office, findings);
         findings.tenant = None;
         let is_shared = |name: &String| office.trunk.iter().any(|it| it.shared && it.name == *name);

@@ -134,6 +134,16 @@ async fn two_srtp_phones_get_keys_of_their_session_which_later_offers_keep() {
 
     let again = desk.offer("r/s", Party::B, &of_ben, Profile::Srtp).await.sdp;
     assert_eq!(first_key(&again), first_key(&to_ann));
+    // While the offer is open, the relay goes on with the key that Ann knows, and not with Ben's.
+    ann.forget();
+    ann.wait(700, 10);
+    phones.offer("r/ann", Party::B, &again, Profile::Rtp).await;
+    let answer = phones.answer("r/ann", Party::A, &ann.sdp()).await.sdp;
+    assert_eq!(first_key(&desk.answer("r/s", Party::A, &answer).await.sdp), first_key(&to_ben));
+    for (phone, hertz) in [(&ann, 700), (&ben, 400)] {
+        phone.forget();
+        phone.wait(hertz, 10);
+    }
     desk.ends.key_seed = Some("two".into());
     let moved = desk.offer("/t", Party::A, &of_ann, Profile::Srtp).await.sdp;
     let keys = [&of_ann, &to_ben, &of_ben, &to_ann, &moved].map(|sdp| first_key(sdp));

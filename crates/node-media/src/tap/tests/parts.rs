@@ -9,30 +9,52 @@ use tokio::sync::Semaphore;
 use super::*;
 use crate::tap::dtmf::Keys;
 use crate::tap::rtp::{Frame, Stream};
-use crate::tap::tape::Tape;
+use crate::tap::tape::{PIECE, Tape};
 
 fn frame(timestamp: u32, sample: i16, count: usize) -> Frame {
     Frame { source: 1, timestamp, samples: vec![sample; count].into() }
 }
 
+fn samples(tape: &Tape, piece: usize) -> Vec<i16> {
+    hound::WavReader::new(&tape.wav(piece)[..])
+        .unwrap()
+        .into_samples()
+        .map(Result::unwrap)
+        .collect()
+}
+
 #[test]
 fn a_tape_sorts_packets_keeps_pauses_and_believes_no_leap() {
-    let (mut tape, room) = (Tape::default(), Arc::new(Semaphore::new(1 << 20)));
+    let mut tape = Tape::new(1, usize::MAX, Arc::new(Semaphore::new(1)));
     for (timestamp, sample) in [(u32::MAX - 1, 1), (2, 3), (0, 2), (6, 4), (1 << 30, 5)] {
-        assert!(tape.add(0, &frame(timestamp, sample, 2), usize::MAX, &room));
+        assert!(tape.add(0, &frame(timestamp, sample, 2)));
     }
-    assert!(tape.tracks[0].samples.starts_with(&[1, 1, 2, 2, 3, 3, 0, 0, 4, 4]));
-    assert!(tape.tracks[0].samples.ends_with(&[5, 5]));
+    assert!(samples(&tape, 0).starts_with(&[1, 1, 2, 2, 3, 3, 0, 0, 4, 4]));
+    assert!(samples(&tape, 0).ends_with(&[5, 5]));
 }
 
 #[test]
 fn a_tape_ends_at_its_length_or_with_the_memory_and_gives_that_back() {
-    let (mut tape, room) = (Tape::default(), Arc::new(Semaphore::new(200)));
-    assert!(!tape.add(0, &frame(0, 1, 160), 100, &room));
-    assert!(!Tape::default().add(0, &frame(0, 1, 160), 1_000, &room));
-    assert_eq!(tape.tracks[0].samples.len(), 100);
+    let room = Arc::new(Semaphore::new(1));
+    let mut tape = Tape::new(1, 100, room.clone());
+    assert!(!tape.add(0, &frame(0, 1, 160)));
+    assert!(!Tape::new(1, 1_000, room.clone()).add(0, &frame(0, 1, 160)));
+    assert_eq!(samples(&tape, 0).len(), 100);
     drop(tape);
-    assert_eq!(room.available_permits(), 200);
+    assert_eq!(room.available_permits(), 1);
+}
+
+#[test]
+fn a_long_tape_needs_four_pieces_of_memory_and_a_late_pause_erases_stored_ones() {
+    let mut tape = Tape::new(1, usize::MAX, Arc::new(Semaphore::new(4)));
+    for second in 0..600 {
+        assert!(tape.add(0, &frame(second * 8_000, 7, 160)));
+        tape.unstored().into_iter().for_each(|(piece, state)| tape.note_stored(piece, state));
+    }
+    tape.erase(45_000);
+    assert_eq!(Vec::from_iter(tape.unstored().into_keys()), [55, 56, 57, 58, 59]);
+    assert_eq!(samples(&tape, 55), [0; PIECE]);
+    assert!(!samples(&tape, 59).contains(&7));
 }
 
 #[test]

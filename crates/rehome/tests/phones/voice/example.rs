@@ -39,6 +39,7 @@ fn play(stage: &Stage) -> Outcome {
         ("\"data/", format!("\"{}/", stage.folder().display())),
         ("[[media.relays]]", "[media]\ndead_after_ms = 20000\n[[media.relays]]".into()),
         ("tone:700/600", "tone:700/60000".into()),
+        ("[voicemail]", "[voicemail]\nsounds.greeting = \"tone:600/1000\"".into()),
         ("keys = {", format!("keys = {{ 4 = \"+4940\", 5 = \"sip:+4940@{trunk}\",")),
     ];
     let text = changes.iter().fold(EXAMPLE.to_owned(), |text, (old, new)| text.replace(old, new));

@@ -44,6 +44,13 @@ fn with_sound() -> Stage {
     stage.relay("Play A", &json!({ "ms": 2_000 }));
     stage.sends("alice", Method::Invite);
     stage.hears("a", "request caller", &[]);
+    // That release knew nothing of codecs, and did not watch for missing RTP.
+    let sound = stage.world.call.crossing.sound.as_mut().expect("sound");
+    sound.watch = None;
+    sound.phones[0].codecs = 0;
+    sound.phones[0].lacks_info = false;
+    let places = sound.doings.iter_mut().flat_map(|doing| &mut doing.place);
+    places.chain(&mut sound.sessions).for_each(|session| session.is_answered = false);
     // The orders of that release say nothing of their ends.
     for ordered in &mut stage.world.call.crossing.sound.as_mut().expect("sound").orders {
         let order = serde_json::from_slice(&ordered.body).expect("an order");

@@ -130,7 +130,7 @@ fn whatever_servers_and_phones_do_the_caller_is_answered_once_and_the_record_end
         if seed % 2 == 1 {
             let relay = dice.pick(&[interface::Relay::Never, interface::Relay::Always]);
             stage.world.setting.media =
-                Some(crate::setting::media::MediaSetting { relay, routes: Vec::new() });
+                Some(crate::setting::media::MediaSetting { relay, ..Default::default() });
         }
         println!("seed {seed}");
         for _ in 0..200 {

@@ -9,7 +9,7 @@ use crate::setting::media::MediaSetting;
 impl Stage {
     pub(super) fn with_relay(relay: Relay, names: &[&str]) -> Self {
         let mut stage = Self::new(names);
-        stage.world.setting.media = Some(MediaSetting { relay, routes: Vec::new() });
+        stage.world.setting.media = Some(MediaSetting { relay, ..Default::default() });
         stage
     }
 

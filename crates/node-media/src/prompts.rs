@@ -1,7 +1,10 @@
-//! Finds the file that a sound names: in the folder, at a URL, in the storage, a tone or speech.
+//! Finds the file that a sound names: in the folder, at a URL, in the storage, a tone, speech or
+//! a word of the built-in applications.
 //!
 //! The relay gets the bytes, so it needs neither the folder nor a way to the web. Only speech is
 //! cached, and no redirection is followed.
+
+mod speech;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -12,15 +15,17 @@ use bytes::Bytes;
 use hyper::header::HOST;
 use hyper::http::request::Builder;
 use node_base::audio_file::{BYTES_MAX, Playable, file, playable, tone, too_long};
+use node_base::log::limiter::LogLimiter;
+use node_base::words::Word;
 use node_clients::failure::Failure;
 use node_clients::http::Connections;
 use node_config::sections::media::Media;
 use node_config::sections::services::HttpUrl;
 use node_config::sections::speech::Speech;
 use node_stores::objects::Storage;
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, OnceCell};
 
-use super::speech;
+pub(crate) use speech::Cache;
 
 /// A call waits 15 s for a sound.
 const SPEECH_MAX: Duration = Duration::from_secs(12);
@@ -31,29 +36,54 @@ const SERVERS_MAX: usize = 16;
 /// Whether it is `https`, host and port.
 type Origin = (bool, String, u16);
 
-pub(super) struct Sounds {
+pub(crate) struct Sounds {
     folder: Option<PathBuf>,
     ca_file: Option<PathBuf>,
     speech: Option<Speech>,
-    spoken: speech::Cache,
-    pub(super) storage: Option<Storage>,
+    /// The language of `say:`.
+    language: String,
+    spoken: Cache,
+    unspoken_log: LogLimiter,
+    pub(crate) storage: Option<Storage>,
     servers: Mutex<BTreeMap<Origin, Arc<Connections>>>,
 }
 
 impl Sounds {
-    pub(super) fn new(section: &Media, storage: Option<Storage>) -> Self {
-        let (folder, ca_file) = (section.sounds.clone(), section.ca_file.clone());
+    pub(crate) fn new(section: Option<&Media>, storage: Option<Storage>) -> Self {
+        let language = section.and_then(|it| it.language.clone()).filter(|it| !it.is_empty());
         Self {
-            folder,
-            ca_file,
+            folder: section.and_then(|it| it.sounds.clone()),
+            ca_file: section.and_then(|it| it.ca_file.clone()),
             storage,
-            speech: section.speech.clone(),
-            spoken: speech::Cache::default(),
+            speech: section.and_then(|it| it.speech.clone()),
+            language: language.unwrap_or_else(|| "en".into()),
+            spoken: Cache::default(),
+            unspoken_log: LogLimiter::default(),
             servers: Mutex::default(),
         }
     }
 
-    pub(super) async fn fetch(&self, sound: &str) -> Result<Playable, Failure> {
+    /// Whether a sound is a text that was not spoken before, and so may never be again.
+    pub(crate) fn is_new_speech(&self, sound: &str) -> bool {
+        sound
+            .strip_prefix("say:")
+            .is_some_and(|text| !self.spoken(&self.language, text).initialized())
+    }
+
+    fn spoken(&self, language: &str, text: &str) -> Arc<OnceCell<Bytes>> {
+        self.spoken.entry(&format!("{language} {text}"))
+    }
+
+    /// The file of a sound, if neither a web server nor a speech server has to be asked for it.
+    pub(crate) async fn fetch_nearby(&self, sound: &str) -> Option<Bytes> {
+        match sound.split_once(':') {
+            Some(("say" | "http" | "https", _)) => None,
+            Some(("word", which)) => self.recorded(Word::parse(which)?).await,
+            Some(_) | None => self.fetch(sound).await.ok(),
+        }
+    }
+
+    pub(crate) async fn fetch(&self, sound: &str) -> Result<Bytes, Failure> {
         let found = match sound.split_once(':') {
             Some(("tone", which)) => {
                 let which = which.to_owned();
@@ -61,7 +91,9 @@ impl Sounds {
             }
             Some(("say", text)) => {
                 let late = |_| Err(format!("it takes over {SPEECH_MAX:?}"));
-                let said = tokio::time::timeout(SPEECH_MAX, Box::pin(self.say(text))).await;
+                let said =
+                    tokio::time::timeout(SPEECH_MAX, Box::pin(self.say(&self.language, text)))
+                        .await;
                 // The text may be personal, so no error quotes it.
                 let failed = |why| Failure::Rejected(format!("[media.speech]: {why}"));
                 Ok(said.unwrap_or_else(late).map_err(failed)?)
@@ -73,6 +105,7 @@ impl Sounds {
                 );
                 download.await.unwrap_or_else(|_| Err(format!("it takes over {DOWNLOAD_MAX:?}")))
             }
+            Some(("word", which)) => Box::pin(self.word(which)).await,
             Some(("stored", key)) => match &self.storage {
                 Some(storage) => storage.get(key).await?.ok_or("the storage lacks it".into()),
                 None => Err("there is no [storage]".into()),
@@ -82,21 +115,41 @@ impl Sounds {
                 aside(move || file(&folder.ok_or("[media] names no `sounds`")?, &name)).await
             }
         };
-        // The query of a URL may hold a key.
-        let shown: String = sound.chars().take_while(|letter| *letter != '?').take(100).collect();
-        aside(|| playable(found?))
-            .await
-            .map_err(|why| Failure::Rejected(format!("`{shown}`: {why}")))
+        found.map_err(|why| rejected(sound, &why))
     }
 
-    async fn say(&self, text: &str) -> Result<Bytes, String> {
+    async fn recorded(&self, word: Word) -> Option<Bytes> {
+        let folder = self.folder.clone();
+        aside(move || Ok(word.recorded(folder.as_deref()))).await.ok()?
+    }
+
+    /// A word that nothing speaks is a tone, so that a caller still reaches the beep.
+    async fn word(&self, which: &str) -> Result<Bytes, String> {
+        let word = Word::parse(which).ok_or("write a word like `word:en/hold`")?;
+        let language = &word.language;
+        if let Some(file) = self.recorded(word.clone()).await {
+            return Ok(file);
+        }
+        if let Some(text) = word.text()
+            && let Ok(Ok(file)) = tokio::time::timeout(DOWNLOAD_MAX, self.say(language, text)).await
+        {
+            return Ok(file);
+        }
+        if let Some(left_out) = self.unspoken_log.admit() {
+            let remedy = "install the language's asterisk-core-sounds, or check [media.speech]";
+            tracing::warn!(language, left_out, "a tone stands for a word: {remedy}");
+        }
+        tone(word.tone())
+    }
+
+    async fn say(&self, language: &str, text: &str) -> Result<Bytes, String> {
         let section = self.speech.as_ref().ok_or("add this section with a `url`, for `say:`")?;
         let speak = || async {
-            let (url, head, body) = speech::request(section, text)?;
+            let (url, head, body) = speech::request(section, language, text)?;
             let file = self.download(&url, head, body).await?;
             aside(|| playable(file.clone()).map(move |_| file)).await
         };
-        self.spoken.entry(text).get_or_try_init(speak).await.cloned()
+        self.spoken(language, text).get_or_try_init(speak).await.cloned()
     }
 
     async fn download(&self, url: &str, head: Builder, body: Bytes) -> Result<Bytes, String> {
@@ -123,6 +176,24 @@ impl Sounds {
         }
         Ok(servers.entry(key).or_insert(Arc::new(new.reading(BYTES_MAX))).clone())
     }
+}
+
+fn rejected(sound: &str, why: &str) -> Failure {
+    // The query of a URL may hold a key.
+    let shown: String = sound.chars().take_while(|letter| *letter != '?').take(100).collect();
+    Failure::Rejected(format!("`{shown}`: {why}"))
+}
+
+/// The file of a sound in a form that relays play.
+pub(crate) async fn decoded(sound: &str, file: Bytes) -> Result<Playable, Failure> {
+    aside(|| playable(file)).await.map_err(|why| rejected(sound, &why))
+}
+
+/// What a tap knows a file by.
+pub(crate) async fn digest(file: Bytes) -> Option<String> {
+    let digest =
+        aside(move || Ok(ring::digest::digest(&ring::digest::SHA256, &file))).await.ok()?;
+    Some(crate::pieces::hex(digest.as_ref()))
 }
 
 /// Does on another thread what would hold up the calls on this one.

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use bytes::Bytes;
 use hyper::header::{AUTHORIZATION, CONTENT_TYPE};
 use hyper::http::request::Builder;
-use node_config::sections::speech::{Speech, TEXT};
+use node_config::sections::speech::{LANGUAGE, Speech, TEXT};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use tokio::sync::OnceCell;
 
@@ -16,11 +16,11 @@ const TEXTS_MAX: usize = 2_048;
 
 /// The most recent text is first.
 #[derive(Default)]
-pub(super) struct Cache(Mutex<VecDeque<(String, Arc<OnceCell<Bytes>>)>>);
+pub(crate) struct Cache(Mutex<VecDeque<(String, Arc<OnceCell<Bytes>>)>>);
 
 impl Cache {
     /// Calls that need one text at the same time share one request.
-    pub(super) fn entry(&self, text: &str) -> Arc<OnceCell<Bytes>> {
+    pub(crate) fn entry(&self, text: &str) -> Arc<OnceCell<Bytes>> {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let known = all.iter().position(|(its, _)| its == text).and_then(|at| all.remove(at));
         let mut bytes = 0;
@@ -35,15 +35,22 @@ impl Cache {
 }
 
 /// The URL, the head and the body. The token is read each time, so that it can be replaced.
-pub(super) fn request(speech: &Speech, text: &str) -> Result<(String, Builder, Bytes), String> {
-    let url = speech.url.replace(TEXT, &utf8_percent_encode(text, NON_ALPHANUMERIC).to_string());
+pub(super) fn request(
+    speech: &Speech,
+    language: &str,
+    text: &str,
+) -> Result<(String, Builder, Bytes), String> {
+    let url = speech
+        .url
+        .replace(LANGUAGE, language)
+        .replace(TEXT, &utf8_percent_encode(text, NON_ALPHANUMERIC).to_string());
     let mut head = Builder::new();
     if let Some(token) = speech.token()? {
         head = head.header(AUTHORIZATION, format!("Bearer {token}"));
     }
     let Some(body) = speech.body() else { return Ok((url, head, Bytes::new())) };
     let quoted = serde_json::Value::from(text).to_string();
-    let body = body.replace(TEXT, &quoted[1..quoted.len() - 1]);
+    let body = body.replace(LANGUAGE, language).replace(TEXT, &quoted[1..quoted.len() - 1]);
     Ok((url, head.method("POST").header(CONTENT_TYPE, "application/json"), body.into()))
 }
 
@@ -56,9 +63,9 @@ mod tests {
     #[test]
     fn text_stays_text_in_a_url_and_in_json() {
         let text = "\"a\" & {text}\n";
-        let ask = |section| request(&serde_json::from_value(section).unwrap(), text).unwrap();
-        let (url, _, body) = ask(json!({ "url": "http://s/?q={text}" }));
-        assert_eq!((&*url, body.len()), ("http://s/?q=%22a%22%20%26%20%7Btext%7D%0A", 0));
+        let ask = |section| request(&serde_json::from_value(section).unwrap(), "fr", text).unwrap();
+        let (url, _, body) = ask(json!({ "url": "http://s/{language}?q={text}" }));
+        assert_eq!((&*url, body.len()), ("http://s/fr?q=%22a%22%20%26%20%7Btext%7D%0A", 0));
         let (.., body) = ask(json!({ "url": "http://s/", "body": { "input": "{text}", "n": 1 } }));
         assert_eq!(
             serde_json::from_slice::<Value>(&body).unwrap(),

@@ -1,0 +1,210 @@
+//! Calls whose relay, phones and application answer by themselves, so that tests can ask what a
+//! phone hears.
+
+mod codecs;
+mod missing_rtp;
+mod relay;
+mod sources;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use interface::Relay;
+
+use super::*;
+use crate::media::order::Order;
+use crate::message::sdp::formats;
+use crate::message::sdp::reader::Sdp;
+use relay::Model;
+
+const TICK: Duration = Duration::from_millis(250);
+
+#[derive(Clone)]
+struct Handset {
+    codec: u8,
+    direction: &'static str,
+    /// How it answers its first INVITE.
+    status: u16,
+    is_dead: bool,
+    /// How many of its messages it has read.
+    read: usize,
+    /// The last SDP that it has accepted.
+    told: Bytes,
+}
+
+struct Scene {
+    stage: Stage,
+    relay: Model,
+    phones: BTreeMap<&'static str, Handset>,
+    /// What the application answers to its next event.
+    actions: Vec<Value>,
+    /// How many effects the relay has seen.
+    seen: usize,
+}
+
+impl Scene {
+    /// All phones are those of users.
+    fn new(relay: Relay) -> Self {
+        let mut stage = Stage::with_relay(relay, &["app"]);
+        let rules = admission::Config { domains: vec!["d.test".into()], ..Default::default() };
+        stage.world.setting.rules = Some(Arc::new(rules));
+        let media = stage.world.setting.media.as_mut().expect("it has a relay");
+        media.music = Some("hold.wav".into());
+        media.transcodes = true;
+        let handset = Handset {
+            codec: 0,
+            direction: "sendrecv",
+            status: 200,
+            is_dead: false,
+            read: 0,
+            told: Bytes::new(),
+        };
+        let phones = PHONES.map(|name| (name, handset.clone())).into();
+        Self { stage, relay: Model::default(), phones, actions: Vec::new(), seen: 0 }
+    }
+
+    /// Alice talks with the desk.
+    fn talking(relay: Relay) -> Self {
+        let mut scene = Self::new(relay);
+        scene.call(&[dial("desk"), link("caller", "desk")]);
+        scene
+    }
+
+    fn phone(&mut self, name: &str) -> &mut Handset {
+        self.phones.get_mut(name).expect("a phone")
+    }
+
+    /// The offer of a phone, or its answer to one.
+    fn sdp(&self, name: &str, offer: &[u8]) -> String {
+        let Handset { codec, direction, .. } = self.phones[name];
+        let sends = direction.contains("send") && (offer.is_empty() || Sdp(offer).takes_audio());
+        let takes = direction.contains("recv") && (offer.is_empty() || Sdp(offer).sends_audio());
+        let direction = [["inactive", "recvonly"], ["sendonly", "sendrecv"]][usize::from(sends)]
+            [usize::from(takes)];
+        let ip = address(name).ip();
+        format!(
+            "v=0\r\no=- 1 1 IN IP4 {ip}\r\ns=-\r\nc=IN IP4 {ip}\r\nt=0 0\r\n\
+             m=audio 5000 RTP/AVP {codec}\r\na={direction}\r\n"
+        )
+    }
+
+    fn call(&mut self, actions: &[Value]) {
+        let mut invite = self.stage.world.invite();
+        invite.body = self.sdp("alice", &[]).into();
+        self.actions = actions.into();
+        self.stage.request("alice", &invite);
+        self.run(1);
+    }
+
+    fn act(&mut self, actions: &[Value]) {
+        self.actions = actions.into();
+        self.stage.sends("alice", Method::Info);
+        self.run(1);
+    }
+
+    fn offer(&mut self, name: &str, direction: &'static str) {
+        self.phone(name).direction = direction;
+        self.stage.offers(name, Method::Invite, &self.sdp(name, &[]));
+        self.run(1);
+    }
+
+    fn kill_relay(&mut self) {
+        self.relay.die();
+        self.stage.input(Input::Nudged);
+        self.run(1);
+    }
+
+    fn hears(&self, name: &str) -> Vec<String> {
+        self.relay.sources_for(&self.phones[name].told, self.stage.world.now)
+    }
+
+    fn count(&self, name: &str, method: Method) -> usize {
+        self.stage.requests(name).filter(|request| request.method == method).count()
+    }
+
+    fn run(&mut self, seconds: u64) {
+        let end = self.stage.world.now + secs(seconds);
+        loop {
+            while self.answer_order()
+                || self.answer_event()
+                || PHONES.into_iter().any(|it| self.read(it))
+            {
+                for name in PHONES {
+                    assert!(self.hears(name).len() <= 1, "{name} hears {:?}", self.hears(name));
+                }
+            }
+            if self.stage.world.now >= end {
+                return;
+            }
+            self.relay.receive();
+            let sent = self.stage.world.after(TICK);
+            self.stage.note(sent);
+        }
+    }
+
+    fn answer_order(&mut self) -> bool {
+        let Some(effect) = self.stage.world.accounts.get(self.seen).cloned() else { return false };
+        self.seen += 1;
+        if let Effect::Ask(question) = effect
+            && let Ok(order) = serde_json::from_slice::<Order>(&question.body)
+            && let Some(result) = self.relay.carry_out(order, self.stage.world.now)
+        {
+            let result = result.map(|done| json!(done).to_string().into());
+            self.stage.input(Input::Replied(&Replied { id: question.id, result, affinity: None }));
+        }
+        true
+    }
+
+    fn answer_event(&mut self) -> bool {
+        let Some((id, _)) = self.stage.step("app") else { return false };
+        self.stage.replies(id, &json!({ "actions": std::mem::take(&mut self.actions) }));
+        true
+    }
+
+    /// A phone takes its next message.
+    fn read(&mut self, name: &'static str) -> bool {
+        let Handset { read, is_dead, .. } = self.phones[name];
+        let Some(message) = self.stage.got.get(name).and_then(|all| all.get(read)).cloned() else {
+            return false;
+        };
+        self.phone(name).read += 1;
+        let body = match message {
+            _ if is_dead => return true,
+            Message::Request(request) if request.method == Method::Ack => request.body,
+            Message::Request(request) => self.respond(name, &request),
+            Message::Response(response) => {
+                if response.status.is_success() && !response.body.is_empty() {
+                    self.stage.sends(name, Method::Ack);
+                }
+                response.body
+            }
+        };
+        if !body.is_empty() {
+            self.phone(name).told = body;
+        }
+        true
+    }
+
+    /// Gives the SDP that the phone has accepted. Its Allow lacks INFO.
+    fn respond(&mut self, name: &str, request: &Request) -> Bytes {
+        let Handset { codec, status, .. } = self.phones[name];
+        let offered = formats::of(&request.body);
+        let is_first = request.method == Method::Invite && request.headers.to_tag() == Ok(None);
+        let lacks_codec = !offered.is_empty() && offered.iter().all(|it| it.number != codec);
+        let status = match status {
+            _ if lacks_codec => 488,
+            183 if is_first && offered.is_empty() => 480,
+            _ if is_first => status,
+            _ => 200,
+        };
+        let mut response = response_to(request, name, status);
+        response.headers.set(HeaderName::Allow, "INVITE, ACK, CANCEL, BYE, UPDATE");
+        let is_described = request.method == Method::Invite && status < 300;
+        if is_described {
+            response.headers.set(HeaderName::ContentType, "application/sdp");
+            response.body = self.sdp(name, &request.body).into();
+        }
+        self.stage.response(name, &response);
+        if is_described { request.body.clone() } else { Bytes::new() }
+    }
+}

@@ -1,0 +1,63 @@
+//! The relay converts only between parties that differ.
+
+use super::super::sound::collect;
+use super::*;
+use crate::media::order::Task;
+
+#[test]
+fn any_two_codecs_talk_also_after_a_menu_and_a_move() {
+    let codecs = [0, 8, 9, 18];
+    for (one, other) in codecs.into_iter().flat_map(|one| codecs.map(|other| (one, other))) {
+        for has_menu in [false, true] {
+            let mut scene = Scene::new(if one == other { Relay::Always } else { Relay::Nat });
+            scene.phone("alice").codec = one;
+            scene.phone("desk").codec = other;
+            if has_menu {
+                scene.call(&[collect()]);
+                scene.kill_relay();
+                scene.relay.orders.clear();
+                scene.act(&[dial("desk"), link("caller", "desk")]);
+            } else {
+                scene.call(&[dial("desk"), link("caller", "desk")]);
+            }
+            scene.kill_relay();
+            let heard = [scene.hears("alice"), scene.hears("desk")];
+            assert_eq!(heard, [["partner"]; 2], "{one} with {other}, menu: {has_menu}");
+            let converts = scene.relay.orders.iter().any(|order| !order.ends.codecs.is_empty());
+            assert_eq!(converts, one != other);
+        }
+    }
+}
+
+#[test]
+fn a_callee_that_refuses_all_is_tried_in_both_profiles_with_and_without_more_codecs() {
+    for (relay, transcodes, invites) in
+        [(Relay::Always, true, 4), (Relay::Always, false, 2), (Relay::Never, true, 1)]
+    {
+        let mut scene = Scene::new(relay);
+        scene.stage.world.setting.media.as_mut().expect("media").transcodes = transcodes;
+        scene.phone("desk").codec = 3;
+        scene.call(&[dial("desk"), link("caller", "desk")]);
+        assert_eq!(scene.count("desk", Method::Invite), invites);
+        assert!(scene.stage.text("alice").starts_with("SIP/2.0 488"));
+    }
+}
+
+#[test]
+fn keys_by_info_are_pressed_for_a_party_without_info_after_one_re_invite() {
+    for relay in [Relay::Nat, Relay::Always] {
+        let mut scene = Scene::talking(relay);
+        for signal in ["1", "11", "1"] {
+            let mut info = scene.stage.within("alice", Method::Info).expect("a dialog");
+            info.headers.set(HeaderName::ContentType, "application/dtmf-relay");
+            info.body = format!("Signal={signal}\r\n").into();
+            scene.stage.request("alice", &info);
+            scene.run(0);
+        }
+        let pressed = scene.relay.orders.iter().filter_map(|order| {
+            if let Task::Press { keys } = &order.task { Some(keys.as_str()) } else { None }
+        });
+        assert_eq!(pressed.collect::<String>(), "1#1");
+        assert_eq!([Method::Invite, Method::Info].map(|it| scene.count("desk", it)), [2, 0]);
+    }
+}

@@ -1,0 +1,83 @@
+//! The RTP of the desk phone stops.
+
+use super::*;
+use crate::Changed;
+use crate::dialog::admitted::Admitted;
+use crate::media::order::{Packets, Task};
+
+const NOTHING: Packets = Packets { accepted: 0, rejected: 0, reports: 0 };
+const SPEECH: Packets = Packets { accepted: 12, ..NOTHING };
+const FROM_ELSEWHERE: Packets = Packets { rejected: 12, ..NOTHING };
+
+impl Scene {
+    /// Both have talked, and from now on this comes of the desk.
+    fn going_on_with(rate: Packets) -> Self {
+        let mut scene = Self::talking(Relay::Always);
+        scene.relay.rates = [SPEECH; 2];
+        scene.run(40);
+        scene.relay.rates[1] = rate;
+        scene
+    }
+
+    fn relearnings(&self) -> usize {
+        self.relay.orders.iter().filter(|order| order.task == Task::Relearn).count()
+    }
+}
+
+#[test]
+fn a_dead_phone_ends_its_call_within_90_s_also_on_mute_or_on_hold() {
+    for direction in ["sendrecv", "sendonly"] {
+        for quiet_s in (0..130).step_by(5) {
+            let mut scene = Scene::going_on_with(NOTHING);
+            scene.offer("desk", direction);
+            scene.run(quiet_s);
+            assert_eq!(scene.count("alice", Method::Bye), 0);
+            scene.phone("desk").is_dead = true;
+            scene.run(90);
+            assert_eq!(scene.count("alice", Method::Bye), 1, "after {quiet_s} s");
+        }
+    }
+}
+
+#[test]
+fn a_phone_that_talks_or_reports_is_left_alone_whatever_strangers_send() {
+    for rate in [SPEECH, Packets { reports: 1, ..NOTHING }, Packets { rejected: 12, ..SPEECH }] {
+        let mut scene = Scene::going_on_with(rate);
+        scene.run(200);
+        assert_eq!((scene.stage.requests("desk").count(), scene.relearnings()), (2, 0));
+    }
+}
+
+#[test]
+fn the_watch_gives_the_backup_site_nothing_to_copy() {
+    let World { mut call, setting, .. } = Scene::going_on_with(SPEECH).stage.world;
+    let step = call.step(call.next_deadline().expect("the watch"), Input::Due, &setting);
+    assert_eq!((step.effects.len(), step.changed), (1, Changed::Local));
+}
+
+#[test]
+fn a_new_port_is_looked_for_at_the_relay_and_then_by_one_re_invite() {
+    let mut scene = Scene::going_on_with(FROM_ELSEWHERE);
+    scene.run(12);
+    assert_eq!((scene.relearnings(), scene.count("desk", Method::Invite)), (1, 1));
+    scene.run(30);
+    assert_eq!((scene.relearnings(), scene.count("desk", Method::Invite)), (1, 2));
+}
+
+#[test]
+fn neither_an_emergency_call_nor_a_site_in_doubt_refreshes() {
+    let mut emergency = Scene::going_on_with(FROM_ELSEWHERE);
+    let mut headers = sip_message::Headers::default();
+    interface::identity::Identity { is_emergency: true, ..Default::default() }.write(&mut headers);
+    let stored = headers.get(&interface::identity::HEADER).expect("it is written").clone();
+    emergency.stage.world.call.crossing.legs[0].cdr.get_or_insert_default().identity =
+        Admitted::from_stored(stored);
+    let mut doubting = Scene::going_on_with(FROM_ELSEWHERE);
+    doubting.stage.world.setting.may_be_replaced = true;
+    for (mut scene, relearnings) in [(emergency, 1), (doubting, 0)] {
+        scene.run(100);
+        scene.relay.rates[1] = NOTHING;
+        scene.run(100);
+        assert_eq!((scene.stage.requests("desk").count(), scene.relearnings()), (2, relearnings));
+    }
+}

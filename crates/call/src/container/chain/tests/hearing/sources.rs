@@ -1,0 +1,147 @@
+//! Each phone has one source. [`Scene::run`] checks after each message that it never has two.
+
+use super::super::sound::{collect, play, record};
+use super::*;
+
+const ACTS: [&str; 12] = [
+    "prompt", "music", "keys", "collect", "record", "copy", "bot", "join", "hold", "held",
+    "transfer", "early",
+];
+
+impl Scene {
+    fn perform(&mut self, act: &str) {
+        let sound = |it, on| json!({ "type": "play", "leg": "caller", "sound": it, "repeat": on });
+        let copy = |to, speak| json!({ "type": "copy", "leg": "caller", "to": to, "speak": speak });
+        let is_called = |name: &&str| self.count(name, Method::Invite) > 0;
+        let partner = ["mobile", "bob", "desk"]
+            .into_iter()
+            .find(|it| is_called(it) && self.phones[it].status == 200);
+        let target = if is_called(&"bob") { "mobile" } else { "bob" };
+        match act {
+            "prompt" => self.act(&[play()]),
+            "music" => self.act(&[sound("music.wav", true)]),
+            "keys" => self.act(&[sound("keys:1", false)]),
+            "collect" => self.act(&[collect()]),
+            "record" => self.act(&[record()]),
+            "copy" => self.act(&[copy("ws://ear.test", false)]),
+            "bot" => self.act(&[copy("ws://bot.test", true)]),
+            "join" => self.act(&[json!({ "type": "join", "leg": "caller", "room": "r" })]),
+            "hold" => self.offer("alice", "sendonly"),
+            "held" => partner.into_iter().for_each(|partner| self.offer(partner, "inactive")),
+            _ => {
+                self.phone(target).status = if act == "early" { 183 } else { 200 };
+                let mut dial = dial(target);
+                dial["ring_ms"] = 60_000.into();
+                self.act(&[dial, link("caller", target)]);
+            }
+        }
+    }
+
+    /// Silence begins a moment after a prompt, so a phone may have no source at one look.
+    #[track_caller]
+    fn assert_one_source_each(&mut self, story: &str) {
+        for name in PHONES {
+            let Handset { direction, status, told, .. } = &self.phones[name];
+            // A phone that was never at a relay waits as `inactive`, and expects no RTP.
+            let is_served = Sdp(told).has("seat") || Sdp(told).sends_audio();
+            let listens = *direction == "sendrecv" && *status == 200 && is_served;
+            if listens && self.hears(name).is_empty() {
+                self.run(1);
+                assert_eq!(self.hears(name).len(), 1, "{name} after {story}");
+            }
+        }
+    }
+
+    fn alone() -> Self {
+        let mut scene = Self::new(Relay::Always);
+        scene.call(&[collect(), timer(600)]);
+        scene
+    }
+}
+
+fn play_pair(first: &str, second: &str, is_linked: bool, dies: bool) {
+    let mut scene = if is_linked { Scene::talking(Relay::Always) } else { Scene::alone() };
+    scene.perform(first);
+    scene.assert_one_source_each("the first act");
+    if dies {
+        scene.kill_relay();
+        scene.assert_one_source_each("the death");
+    }
+    scene.perform(second);
+    scene.assert_one_source_each("the second act");
+    scene.run(6);
+    scene.assert_one_source_each("its sound");
+}
+
+#[test]
+fn all_pairs_of_verbs_holds_and_transfers_leave_each_phone_one_source() {
+    let mut failed = Vec::new();
+    for (first, second) in ACTS.into_iter().flat_map(|first| ACTS.map(|second| (first, second))) {
+        for (is_linked, dies) in [(false, false), (false, true), (true, false), (true, true)] {
+            if std::panic::catch_unwind(|| play_pair(first, second, is_linked, dies)).is_err() {
+                failed.push(format!("{first} and {second}; linked: {is_linked}, death: {dies}"));
+            }
+        }
+    }
+    assert!(failed.is_empty(), "{failed:#?}");
+}
+
+#[test]
+fn a_prompt_interrupts_each_source_and_music_ends_for_a_room_or_a_bot() {
+    for (acts, source) in [
+        (&["record"][..], "silence"),
+        (&["music"], "music.wav"),
+        (&["music", "join"], "room"),
+        (&["music", "bot"], "copy"),
+        (&["bot", "music"], "music.wav"),
+        (&["music", "transfer"], "partner"),
+        (&["transfer", "held"], "hold.wav"),
+        (&["early"], "callee"),
+        (&["music", "early"], "music.wav"),
+    ] {
+        let mut scene = Scene::alone();
+        acts.iter().for_each(|act| scene.perform(act));
+        assert_eq!(scene.hears("alice"), [source], "{acts:?}");
+        scene.perform("prompt");
+        assert_eq!(scene.hears("alice"), ["hello.wav"], "{acts:?}");
+        scene.run(6);
+        assert_eq!(scene.hears("alice"), [source], "{acts:?}");
+    }
+}
+
+#[test]
+fn a_direct_call_gets_music_which_outlives_relay_and_site_and_ends_with_the_hold() {
+    for direction in ["sendonly", "inactive"] {
+        let mut scene = Scene::talking(Relay::Nat);
+        assert_eq!(scene.relay.orders, []);
+        scene.offer("desk", direction);
+        assert_eq!(scene.hears("alice"), ["hold.wav"]);
+        assert_eq!(Sdp(&scene.phones["desk"].told).has("inactive"), direction == "inactive");
+        scene.stage.take_over();
+        scene.kill_relay();
+        scene.run(100);
+        assert_eq!(scene.hears("alice"), ["hold.wav"]);
+        scene.offer("desk", "sendrecv");
+        assert_eq!([scene.hears("alice"), scene.hears("desk")], [["partner"]; 2]);
+    }
+}
+
+#[test]
+fn music_that_cannot_be_played_becomes_a_chime() {
+    let mut scene = Scene::talking(Relay::Nat);
+    scene.stage.world.setting.media.as_mut().expect("media").music = Some("missing.wav".into());
+    scene.offer("desk", "sendonly");
+    assert!(scene.hears("alice")[0].starts_with("tone:"));
+    assert_eq!(scene.stage.notices(NoticeKind::Refused).len(), 1);
+}
+
+#[test]
+fn there_is_no_music_for_an_announcement_nor_where_no_relay_is_wanted() {
+    let mut paging = Scene::new(Relay::Nat);
+    paging.phone("alice").direction = "sendonly";
+    paging.call(&[dial("desk"), link("caller", "desk")]);
+    for mut scene in [paging, Scene::talking(Relay::Never)] {
+        scene.offer("alice", "sendonly");
+        assert_eq!(scene.relay.orders, []);
+    }
+}

@@ -1,0 +1,79 @@
+//! The keys `music`, `language` and `transcode` of `[media]`, whose defaults the edition chooses.
+//! A tenant may have the first two of its own.
+
+use node_base::audio_file::MUSIC;
+use node_base::words::Word;
+
+use super::edition::{Change, Rule};
+use crate::Resolved;
+use crate::check::{Findings, prompts};
+
+/// The music on hold, if there is any.
+pub(crate) fn music(config: &Resolved) -> Option<String> {
+    let usual = config.follows(Rule::MusicOnHold).then(|| format!("tone:{MUSIC}"));
+    config.media.as_ref()?.music.clone().or(usual).filter(|music| !music.is_empty())
+}
+
+/// The language of the built-in applications; `None` for tones.
+pub(crate) fn language(config: &Resolved) -> Option<String> {
+    let usual = config.follows(Rule::SpokenPrompts).then(|| "en".to_owned());
+    config.media.as_ref()?.language.clone().or(usual).filter(|language| !language.is_empty())
+}
+
+pub(crate) fn transcodes(config: &Resolved) -> bool {
+    let written = config.media.as_ref().and_then(|media| media.transcode);
+    written.unwrap_or(config.follows(Rule::Transcoding))
+}
+
+/// Checks the keys that are written in the section at `path`.
+pub(super) fn check(
+    config: &Resolved,
+    path: &[&str],
+    [music, language]: [&Option<String>; 2],
+    findings: &mut Findings<'_>,
+) {
+    if let Some(music) = music.as_ref().filter(|music| !music.is_empty()) {
+        prompts::check(config, &[path, &["music"]].concat(), music, findings);
+    }
+    let Some(language) = language.as_ref().filter(|language| !language.is_empty()) else { return };
+    let path = [path, &["language"]].concat();
+    let Some(word) = Word::parse(&format!("{language}/greeting")) else {
+        let what = format!("{language:?} is no language");
+        return findings.mistake(&path, what, "write it like \"en\" or \"fr_CA\"");
+    };
+    let Some(media) = &config.media else { return };
+    let is_spoken = media.speech.is_some() && word.text().is_some();
+    if !is_spoken && word.recorded(media.sounds.as_deref()).is_none() {
+        let what = format!(
+            "nothing here speaks `{language}`, so callers hear tones: install its \
+             asterisk-core-sounds, add [media.speech], or put files into `media.sounds`"
+        );
+        findings.warning(&path, &what);
+    }
+}
+
+fn change(is_changed: bool, key: &str, what: &str) -> Vec<Change> {
+    let what = format!("{what}, unless `{key}` says otherwise");
+    Vec::from_iter(is_changed.then(|| Change { key: key.into(), what }))
+}
+
+pub(super) fn changes_for_music(config: &Resolved) -> Vec<Change> {
+    let is_unset = config.media.as_ref().is_some_and(|media| media.music.is_none());
+    change(is_unset && config.users.is_some(), "media.music", "a party on hold would hear music")
+}
+
+pub(super) fn changes_for_words(config: &Resolved) -> Vec<Change> {
+    let is_unset = config.media.as_ref().is_some_and(|media| media.language.is_none());
+    let has_queues =
+        !config.call_queue.is_empty() || config.tenant.iter().any(|it| !it.call_queue.is_empty());
+    let is_used = config.voicemail.is_some() || has_queues;
+    change(is_unset && is_used, "media.language", "voicemail and queues would speak English")
+}
+
+pub(super) fn changes_for_codecs(config: &Resolved) -> Vec<Change> {
+    let is_unset = config.media.as_ref().is_some_and(|media| media.transcode.is_none());
+    change(is_unset, "media.transcode", "relays would convert codecs and DTMF")
+}
+
+#[cfg(test)]
+mod tests;
