@@ -39,6 +39,8 @@ pub(crate) const TEST: &[Program] = &[
     Program { name: "openssl", package: "openssl", what_for: "a key as operators make it" },
     Program { name: "secsipidx", package: "secsipidx", what_for: "STIR/SHAKEN of another make" },
     RELAY,
+    Program { name: "en/vm-intro.wav", package: "asterisk-core-sounds-en-wav", what_for: "words" },
+    Program { name: "en/vm-intro.wav", package: "asterisk-core-sounds-en", what_for: "their link" },
     Program { name: "promtool", package: "prometheus", what_for: "metrics and alert rules" },
     Program { name: "freeDiameterd", package: "freediameterd", what_for: "a Diameter server" },
     Program { name: "dict_dcca.fdx", package: "freediameter-extensions", what_for: "its AVPs" },
@@ -369,7 +371,7 @@ fn is_here(program: &str) -> bool {
         .chain(["/usr/sbin", "/usr/lib/python3/dist-packages"].map(PathBuf::from))
         .chain([format!("/usr/lib/{}-linux-gnu/kamailio/modules", std::env::consts::ARCH).into()])
         .chain(["/usr/lib/freeDiameter", "/usr/include/freeDiameter"].map(PathBuf::from))
-        .chain([PathBuf::from("/usr/include/sofia-sip-1.12")])
+        .chain(["/usr/include/sofia-sip-1.12", "/usr/share/asterisk/sounds"].map(PathBuf::from))
         .chain(versions.map(|version| version.path().join("bin")))
         .any(|folder| folder.join(program).is_file())
 }

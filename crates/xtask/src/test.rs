@@ -324,10 +324,10 @@ fn count(run: &Run) -> Result<(), String> {
 
 /// Runs the tests that drive a relay again, with the rtpengine of Debian 13 and of Debian unstable.
 fn relays(root: &Path) -> Result<(), String> {
-    const OF_RELAYS: [&str; 2] = ["relays::tests::", "tap::tests::"];
+    const OF_RELAYS: [&str; 3] = ["relays::tests::", "tap::tests::", "voice::hearing::"];
     let mut tests = programs::build(root)?;
     let drives = |case: &Case| OF_RELAYS.iter().any(|entry| case.is(entry));
-    tests.retain(|test| test.package().starts_with("node"));
+    tests.retain(|test| test.package().starts_with("node") || test.package() == "rehome");
     tests.retain(|test| test.cases().is_ok_and(|cases| cases.iter().any(drives)));
     if tests.is_empty() {
         return Err(format!("no test begins with one of {OF_RELAYS:?}"));

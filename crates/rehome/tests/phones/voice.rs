@@ -4,8 +4,10 @@ mod agent;
 mod authors;
 mod dev;
 mod example;
+mod hearing;
 mod listener;
 mod menu;
+mod patience;
 mod voicemail;
 
 use std::net::SocketAddr;

@@ -1,6 +1,7 @@
 //! The mixed world is a function of its seed, and the seeds that found rare faults are clean.
 
 mod access;
+mod hearing;
 mod rotation;
 
 use super::every_message::{Blow, Flow, Trial, difference};

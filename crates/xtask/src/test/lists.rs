@@ -46,6 +46,7 @@ pub(super) const LATE: &[(&str, usize)] = &[
     ("voice::agent", 2),
     ("voice::authors", 2),
     ("voice::dev", 3),
+    ("voice::hearing::", 3),
 ];
 
 /// End-to-end tests that judge real time, and their places. They begin when the simulator has
@@ -101,6 +102,7 @@ pub(super) const SIMULATED: &[(&str, &str)] = &[
 /// in [`SIMULATED`].
 pub(super) const LONG: &[(&str, &str)] = &[
     ("deployment::moving_address_", "deployment::the_page"),
+    ("voice::patience::", "voice::hearing::each_party"),
     ("deployment::hangs::", "deployment::the_page"),
     ("deployment::ipv6::hosts", "deployment::ipv6::the_check"),
     ("deployment::dns_", "deployment::the_page"),

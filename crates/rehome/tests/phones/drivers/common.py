@@ -17,7 +17,8 @@ A phone with "friends" publishes its own presence, and tells `presence` when tha
 changes. The program baresip also tells `voicemail` with what its lamp is told.
 
 A phone whose settings say "register" tells `registered` or `rejected`, and `text` when a message
-arrives. One whose settings have a "tone" sends that tone, in hertz, in every call.
+arrives. One whose settings have a "tone" sends that tone, in hertz, in every call. A phone has only
+PCMU, unless its settings say "all_codecs".
 
 A phone speaks UDP with its "proxy", unless its settings have a "transport", the URIs of its "edges",
 and the "ca" that it trusts. The browser (sdk/typescript/test/phone.mjs) can also be told to "listen"

@@ -30,6 +30,9 @@ reg_expires=3600
 publish=0
 [video]
 enabled=0
+"""
+
+ONLY_PCMU = """\
 [misc]
 add_missing_audio_codecs=0
 [audio_codec_0]
@@ -74,6 +77,7 @@ class Phone:
         config = home / "linphonerc"
         registers = int(settings.get("register", False))
         text = CONFIG + (LOG_IN if registers else "")
+        text += "" if settings.get("all_codecs") else ONLY_PCMU
         # It takes one name, and finds the edges behind it in the DNS.
         [edge] = settings.get("edges") or [f"sip:{settings['proxy']}"]
         transports = CONNECTIONS.format(**settings) if "transport" in settings else UDP

@@ -227,7 +227,7 @@ def run(settings):
     endpoint.libStart()
     endpoint.audDevManager().setNullDev()
     # With one codec there is nothing to settle by a further offer after the answer.
-    for codec in endpoint.codecEnum2():
+    for codec in [] if settings.get("all_codecs") else endpoint.codecEnum2():
         endpoint.codecSetPriority(codec.codecId, 255 if codec.codecId.startswith("PCMU") else 0)
     phone = Phone(settings)
     tell("ready")
