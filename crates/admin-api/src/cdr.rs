@@ -46,6 +46,9 @@ pub struct CdrQuery {
     pub to_ms: Option<u64>,
     /// Only calls of the tenant with this domain.
     pub tenant: Option<String>,
+    /// Only what the token of that tenant would get. The process that is asked first sees to it.
+    #[serde(default)]
+    pub as_tenant: bool,
     /// Calls on the page.
     pub limit: Option<usize>,
     /// The `next` of the page before.

@@ -21,7 +21,8 @@ pub mod health;
 mod history;
 pub mod next_hop;
 mod numbers;
-pub mod overview;
+pub mod objects;
+mod overview;
 pub mod partitions;
 pub mod port;
 mod protection;
@@ -62,6 +63,10 @@ pub use health::{HealthState, Observation, ProbedSite, SiteHealth, Step, Witness
 pub use history::{Attempt, HistoryReply, SipLine, Tried};
 pub use next_hop::{HopState, NextHop};
 pub use numbers::{Census, Need, Process, Takeover};
+pub use objects::{
+    ObjectBatch, ObjectChange, ObjectChanges, ObjectEdit, ObjectMistake, ObjectSource, ObjectVerb,
+    ObjectsChanged, ObjectsPage, ObjectsRefused, OfficeObject,
+};
 pub use overview::{Finding, Level, Overview, ProcessOverview, SiteNumbers, SiteOverview, Work};
 pub use partitions::{
     CancelOrder, Move, MoveOrder, Partition, PartitionsReply, Replica, ViewStatus,
@@ -114,6 +119,20 @@ pub const ROUTES: &[(&str, &str)] = &[
     ("get", "/v1/trunks"),
     ("put", "/v1/trunks/{name}"),
     ("delete", "/v1/trunks/{name}"),
+    ("get", "/v1/tenants"),
+    ("get", "/v1/tenants/{tenant}"),
+    ("put", "/v1/tenants/{tenant}"),
+    ("patch", "/v1/tenants/{tenant}"),
+    ("delete", "/v1/tenants/{tenant}"),
+    ("get", "/v1/tenants/{tenant}/{kind}/{name}"),
+    ("put", "/v1/tenants/{tenant}/{kind}/{name}"),
+    ("patch", "/v1/tenants/{tenant}/{kind}/{name}"),
+    ("delete", "/v1/tenants/{tenant}/{kind}/{name}"),
+    ("get", "/v1/tenants/{tenant}/{kind}"),
+    ("get", "/v1/tenants/{tenant}/changes"),
+    ("get", "/v1/tenants/{tenant}/prompts/{name}/sound"),
+    ("put", "/v1/tenants/{tenant}/prompts/{name}/sound"),
+    ("post", "/v1/batch"),
     ("get", "/v1/dial-plan"),
     ("put", "/v1/dial-plan"),
     ("get", "/v1/calls"),

@@ -137,6 +137,8 @@ pub struct StatusReply {
     pub directory: Vec<DirectoryStatus>,
     /// A sentence for each extension that has an emergency number of the country; at most ten.
     pub emergency_numbers_taken: Vec<String>,
+    /// A sentence for each mistake that a merge has left in an object; at most ten.
+    pub broken_objects: Vec<String>,
     /// The relays of sound, as this engine sees them.
     pub relays: Vec<RelayStatus>,
     /// The applications of this engine.

@@ -220,3 +220,16 @@ fn a_quantile_is_the_end_of_its_range() {
     assert_eq!(told, [Some(20), Some(20), Some(20), Some(50), Some(50), None, None]);
     assert_eq!(CrossingLag::default().quantile_ms(500), None);
 }
+
+#[test]
+fn the_schemas_of_objects_have_the_fields_of_the_types() {
+    check("OfficeObject", &OfficeObject::default());
+    check("ObjectsPage", &ObjectsPage::default());
+    check("ObjectBatch", &ObjectBatch::default());
+    check("ObjectEdit", &ObjectEdit::default());
+    check("ObjectsChanged", &ObjectsChanged::default());
+    check("ObjectsRefused", &ObjectsRefused::default());
+    check("ObjectMistake", &ObjectMistake::default());
+    check("ObjectChanges", &ObjectChanges::default());
+    check("ObjectChange", &ObjectChange::default());
+}

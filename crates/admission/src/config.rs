@@ -13,6 +13,9 @@ use crate::ownership::Blocks;
 use crate::peers::Peers;
 use crate::user::{Bounds, Name};
 
+/// A shorter number may be an extension, or a short code such as 116117.
+const LOCAL_DIGITS_MIN: usize = 7;
+
 /// The rules of admission.
 #[derive(Clone, Debug)]
 pub struct Config {
@@ -70,6 +73,10 @@ pub struct Config {
     pub tenant: Option<String>,
     /// How many calls that tenant may have.
     pub tenant_bounds: Bounds,
+    /// The prefixes of that tenant's public numbers.
+    pub tenant_numbers: Vec<String>,
+    /// What stands before a local number of that tenant's town, such as `+4930`.
+    pub area_code: Option<String>,
     /// The rules of each tenant, by its domain. Only the operator's rules have any.
     pub tenants: BTreeMap<String, Arc<Self>>,
     /// The public numbers of those tenants.
@@ -114,6 +121,8 @@ impl Default for Config {
             source_bounds: Bounds::default(),
             tenant: None,
             tenant_bounds: Bounds::default(),
+            tenant_numbers: Vec::new(),
+            area_code: None,
             tenants: BTreeMap::new(),
             blocks: Blocks::default(),
         }
@@ -141,6 +150,20 @@ impl Config {
     pub(crate) fn is_internal(&self, number: &str) -> bool {
         let dialled = Number::dialled(number, self.plan);
         dialled.is_some_and(|dialled| self.internal.iter().any(|known| dialled.is_written(known)))
+    }
+
+    /// The URI with the area code before its number, if that is a local one.
+    pub(crate) fn with_area_code(&self, uri: &Uri) -> Option<Uri> {
+        let area_code = self.area_code.as_ref()?;
+        let number = Number::in_uri(uri, self.plan)?;
+        let keys = number.keys();
+        let is_local = !number.is_public()
+            && keys.len() >= LOCAL_DIGITS_MIN
+            && keys.bytes().all(|key| key.is_ascii_digit());
+        if !is_local || !self.is_ours(uri) || self.is_short(keys) || self.is_internal(keys) {
+            return None;
+        }
+        telephone::with_number(uri, &format!("{area_code}{keys}"))
     }
 
     /// The domain of ours that a URI is in.

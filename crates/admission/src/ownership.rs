@@ -39,6 +39,17 @@ impl Blocks {
         number.starts_with(prefix).then_some(owner)
     }
 
+    /// Replaces the blocks of a tenant without a check. A block that moves may come to its new
+    /// tenant before it leaves the old one.
+    pub fn replace(&mut self, tenant: &str, before: &[String], after: &[String]) {
+        for prefix in before {
+            if self.0.get(prefix).is_some_and(|owner| owner == tenant) {
+                self.0.remove(prefix);
+            }
+        }
+        self.0.extend(after.iter().map(|prefix| (prefix.clone(), tenant.to_owned())));
+    }
+
     /// Gives a tenant all numbers with this prefix.
     ///
     /// # Errors

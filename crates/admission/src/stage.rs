@@ -28,6 +28,9 @@ use crate::verdict::{Admitted, Arrived, Quota, Refusal, Stop, forbidden};
 /// For how many seconds at most a REGISTER is remembered. After that its record tells of it.
 const REGISTERED_S_MAX: u32 = 3_600;
 
+/// So many destinations of an office may hand one call on. More are taken for a loop.
+const HOPS_MAX: u8 = 10;
+
 /// The admission stage of one engine.
 pub struct Admission {
     /// While a request of a tenant is judged, these are the tenant's rules.
@@ -51,9 +54,24 @@ impl Admission {
     }
 
     /// Takes other rules, and remembers nonces, wrong passwords and phones. The life of a nonce and
-    /// the wait after wrong passwords must be as before.
-    pub fn change(&mut self, config: Config) {
-        self.go_by(Arc::new(config));
+    /// the wait after wrong passwords must be as before. The tenants stay as they are.
+    pub fn change(&mut self, mut config: Config) {
+        self.edit(|old| {
+            config.take_tenants_of(old);
+            *old = config;
+        });
+    }
+
+    /// As [`Config::set_tenant`].
+    pub fn set_tenant(&mut self, domain: &str, rules: Option<Arc<Config>>) {
+        self.edit(|all| all.set_tenant(domain, rules));
+    }
+
+    /// The login lets go of the rules first, so that they are changed without a copy.
+    fn edit(&mut self, edit: impl FnOnce(&mut Config)) {
+        self.login.change(Arc::default());
+        edit(Arc::make_mut(&mut self.config));
+        self.login.change(self.config.clone());
     }
 
     /// Takes a rotated secret, which has the naming key of the one before.
@@ -122,9 +140,14 @@ impl Admission {
         arrived: &Arrived,
         stats: &mut Stats,
     ) -> Result<Admitted, Stop> {
-        self.as_its_tenant(request, arrived, |stage, request| {
+        let admitted = self.as_its_tenant(request, arrived, |stage, request| {
             stage.judge_first(request, arrived, stats)
-        })
+        })?;
+        // A menu without a number is not for callers to choose.
+        if request.uri.has_param(identity::KIND) && !Peer::from(arrived.source).is_hairpin() {
+            request.uri = request.uri.without_param(identity::KIND);
+        }
+        Ok(admitted)
     }
 
     fn as_its_tenant<T>(
@@ -146,7 +169,12 @@ impl Admission {
             all.claimed_domain(request, arrived, &self.known).and_then(of)
         };
         let Some(rules) = rules else { return judge(self, request) };
-        self.go_by(rules.clone());
+        let mut rules = rules.clone();
+        // The tenants hear of other peers one after the other, but a removed one is out at once.
+        if !Arc::ptr_eq(&rules.peers.0, &all.peers.0) {
+            Arc::make_mut(&mut rules).peers = all.peers.clone();
+        }
+        self.go_by(rules);
         let verdict = judge(self, request);
         self.go_by(all);
         verdict
@@ -289,6 +317,10 @@ impl Admission {
         let mut identity = identity.ok_or_else(|| forbidden("Not From A Call"))?;
         identity.is_emergency = emergency::number(request, arrived, config, &self.known)?.is_some();
         identity.is_barred &= !identity.is_emergency && !arrived.is_for_a_dialog;
+        if identity.hops > HOPS_MAX && !identity.is_emergency {
+            let status = sip_message::StatusCode::LOOP_DETECTED;
+            return Err(Stop::Refused(crate::verdict::Refusal::new(status, "Forwarding Loop")));
+        }
         identity.has_entered = identity.tenant != config.tenant;
         identity.tenant.clone_from(&config.tenant);
         let mut admitted = Admitted::default();
@@ -369,9 +401,11 @@ impl Admission {
         arrived: &Arrived,
         stats: &mut Stats,
     ) -> Result<Admitted, Stop> {
+        let mut with_area = None;
         let target = match request.method {
             Method::Invite | Method::Message if !arrived.is_for_a_dialog => {
-                Some(request.uri.clone())
+                with_area = self.config.with_area_code(&request.uri);
+                Some(with_area.as_ref().unwrap_or(&request.uri).clone())
             }
             Method::Refer => Some(referred_to(request)?),
             _ => None,
@@ -386,7 +420,7 @@ impl Admission {
             }
         };
         let meant = self.owners(arrived).meant_by(request, &name.domain);
-        if let Some(uri) = meant.inspect_err(|_| *stats = before)? {
+        if let Some(uri) = meant.inspect_err(|_| *stats = before)?.or(with_area) {
             request.uri = uri;
         }
         let config = &*self.config;

@@ -18,8 +18,25 @@ impl Config {
     /// Tells the tenants of all peers, so that no phone passes for the carrier of another tenant.
     pub fn share_peers(&mut self) {
         for rules in self.tenants.values_mut() {
-            Arc::make_mut(rules).peers = self.peers.clone();
+            if !Arc::ptr_eq(&rules.peers.0, &self.peers.0) {
+                Arc::make_mut(rules).peers = self.peers.clone();
+            }
         }
+    }
+
+    /// Adds, replaces or removes one tenant with its numbers.
+    pub fn set_tenant(&mut self, domain: &str, rules: Option<Arc<Self>>) {
+        let old = self.tenants.remove(domain);
+        let before = old.as_ref().map_or(&[][..], |it| &it.tenant_numbers);
+        let after = rules.as_ref().map_or(&[][..], |it| &it.tenant_numbers);
+        self.blocks.replace(domain, before, after);
+        self.tenants.extend(rules.map(|rules| (domain.to_owned(), rules)));
+    }
+
+    /// Moves the tenants of `old` here, in place of any that these rules have.
+    pub fn take_tenants_of(&mut self, old: &mut Self) {
+        self.tenants = std::mem::take(&mut old.tenants);
+        self.blocks = std::mem::take(&mut old.blocks);
     }
 
     /// The rules of the tenant in whose domain a URI is.

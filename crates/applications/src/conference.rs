@@ -9,6 +9,8 @@ use std::time::Duration;
 use interface::{
     Application, Begin, CALLER, Call, Event, EventKind, LegState, Refused, Reply, Request, Verb,
 };
+use office::Kind;
+use office::destination::is_open_to;
 use serde::{Deserialize, Serialize};
 use telephone::{Number, Plan};
 
@@ -122,7 +124,10 @@ impl Application for Conference {
     }
 
     fn on_begin(&self, call: &mut Call<Visit>, request: &Request) -> Result<Begin, Refused> {
-        let Some(room) = self.room(&request.callee).filter(|_| !request.emergency) else {
+        if request.emergency || !is_open_to(Kind::Room, &request.uri) {
+            return Ok(Begin::Pass);
+        }
+        let Some(room) = self.room(&request.callee) else {
             return Ok(Begin::Pass);
         };
         call.state().number.clone_from(&room.number);

@@ -17,6 +17,14 @@ pub mod ring;
 pub mod transfer;
 pub mod voicemail;
 
+/// How long a call that was handed to another destination may ring there.
+const HANDED_OVER_RINGS: std::time::Duration = std::time::Duration::from_secs(180);
+
+/// The target for the URI of a destination. Its call passes all destinations of the office again.
+fn in_office(uri: &str) -> interface::Target {
+    interface::Target::from(uri).via(interface::identity::OFFICE)
+}
+
 /// A parameter or a header of a URI without its escapes.
 fn unescaped(text: &str) -> Option<String> {
     Some(percent_encoding::percent_decode_str(text).decode_utf8().ok()?.into())

@@ -11,10 +11,12 @@ use interface::{
     Application, Begin, CALLER, Event, EventKind, LegState, NoSettings, Refused, Reply, Request,
     Verb,
 };
+use office::Kind;
+use office::destination::kind_of;
 use serde::{Deserialize, Serialize};
 use telephone::{Number, Plan};
 
-use crate::ring::{Address, is_voicemail};
+use crate::ring::Address;
 use hours::Hours;
 
 /// Menus that one call may enter. Menus that lead to each other would else keep a line for ever.
@@ -28,7 +30,7 @@ type Call<'a> = interface::Call<'a, Walk>;
 /// The application.
 #[derive(Clone, Debug, Default)]
 pub struct Menus {
-    /// All menus, by name.
+    /// All menus, by their [`key`].
     pub menus: BTreeMap<String, Menu>,
     /// The domains of the users, in lower case.
     pub domains: Vec<String>,
@@ -36,6 +38,12 @@ pub struct Menus {
     pub host: String,
     /// How numbers are dialled.
     pub plan: Plan,
+}
+
+/// The name among all menus of an object. A schedule and a number are menus that say nothing.
+#[must_use]
+pub fn key(kind: Kind, name: &str) -> String {
+    if kind == Kind::Menu { name.into() } else { format!("{}:{name}", kind.word()) }
 }
 
 /// One menu.
@@ -116,6 +124,14 @@ impl Application for Menus {
     }
 
     fn on_begin(&self, call: &mut Call, request: &Request) -> Result<Begin, Refused> {
+        if let Some(kind) = kind_of(&request.uri) {
+            let key = key(kind, &request.callee);
+            return if self.menus.contains_key(&key) {
+                self.enter(call, &key)
+            } else {
+                Ok(Begin::Pass)
+            };
+        }
         match self.menus.iter().find(|(_, menu)| self.is_called(menu, request)) {
             Some((name, _)) => self.enter(call, name),
             None => Ok(Begin::Pass),
@@ -164,7 +180,6 @@ impl Menus {
     fn is_called(&self, menu: &Menu, request: &Request) -> bool {
         if !menu.numbers.iter().any(|number| Number::is_same(&request.callee, number, self.plan))
             || request.emergency
-            || is_voicemail(&request.uri)
         {
             return false;
         }

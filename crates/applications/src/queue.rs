@@ -10,6 +10,8 @@ mod line;
 use std::time::{Duration, SystemTime};
 
 use interface::{Application, Begin, CALLS, Event, Refused, Request};
+use office::Kind;
+use office::destination::is_open_to;
 use serde::{Deserialize, Serialize};
 use telephone::{Number, Plan};
 
@@ -41,7 +43,8 @@ pub struct Queue {
     /// How long a caller waits. Default: `3600`.
     #[serde(default = "seconds::<3_600>")]
     pub wait_s: u16,
-    /// The user who gets a caller after `wait_s`, or when 150 wait already. Default: the call ends.
+    /// The destination of a caller after `wait_s`, or when 150 wait already. Default: the call
+    /// ends.
     pub otherwise: Option<String>,
 }
 
@@ -110,8 +113,11 @@ impl Application for Queues {
     }
 
     fn on_begin(&self, call: &mut Call, request: &Request) -> Result<Begin, Refused> {
+        if request.emergency || !is_open_to(Kind::Queue, &request.uri) {
+            return Ok(Begin::Pass);
+        }
         let is_dialled = |it: &&Queue| Number::is_same(&request.callee, &it.number, self.plan);
-        match self.queues.iter().find(is_dialled).filter(|_| !request.emergency) {
+        match self.queues.iter().find(is_dialled) {
             Some(queue) => caller::begin(call, self, queue).map(|()| Begin::Hold),
             None => Ok(Begin::Pass),
         }

@@ -18,6 +18,8 @@ use interface::{
     Application, Begin, CALLER, Event, EventKind, Key, LegState, NEXT, REGISTRATIONS, Refused,
     Relay, Request, USERS, Value, json,
 };
+use office::Kind;
+use office::destination::{Resolver, kind_of};
 use serde::Deserialize;
 use telephone::Plan;
 
@@ -50,6 +52,9 @@ pub struct Ring {
     pub plan: Plan,
     /// The target of each of these numbers; see [`Ring::indexed`].
     pub numbers: BTreeMap<String, String>,
+    /// The menus, queues and rooms that calls can be forwarded to.
+    #[serde(skip)]
+    pub resolver: Resolver,
     /// The beginnings of the names that are no users, and are taken behind this application.
     pub routed: Vec<String>,
     /// Voicemail stands behind this application.
@@ -97,7 +102,13 @@ impl Application for Ring {
         if called.is_some() && request.header(phones::RINGING).is_some() {
             return Ok(Begin::Answer(Miss::Loop.reply()));
         }
+        let kind = kind_of(&request.uri);
+        // The applications of all other kinds stand before this one, and have not taken the call.
+        if kind.is_some_and(|kind| kind != Kind::User) {
+            return Ok(Begin::Answer(interface::Reply::new(404).reason("Destination Is Gone")));
+        }
         let mut hunt = Hunt::of(request);
+        hunt.is_for_user = kind.is_some() && !is_voicemail(&request.uri);
         if self.shown.is_some() && !hunt.is_message {
             let user = self.local(&request.caller.uri).filter(|_| request.caller.proven);
             hunt.lamp = Some(Lamp::of_callee(request, user.map(|user| user.resource())));
@@ -169,6 +180,8 @@ impl Turn<'_, '_> {
             Event::Replied("phones", Ok(found)) => self.on_phones(found),
             // A registration that cannot be read now is not the same as none.
             Event::Replied("phones", Err(_)) => self.missed(Miss::Unreadable),
+            Event::Failed(forward::INSIDE, 482) => self.refuse(Miss::Loop),
+            Event::Failed(forward::INSIDE, status) => self.refuse(Miss::of(status)),
             Event::Failed(NEXT | forward::OUTSIDE, status) => {
                 self.call.cancel_timer(NEXT)?;
                 self.missed(Miss::of(status))

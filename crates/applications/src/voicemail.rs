@@ -39,6 +39,9 @@ pub struct Voicemail {
     /// With this many messages a box is full; callers who are already speaking may finish. 1
     /// to 100. Default: `50`.
     pub messages_max: usize,
+    /// The life of the tenant whose boxes these are.
+    #[serde(skip)]
+    pub life: office::life::Life,
     /// A recording ends after this. 2 to 600. Default: `120`.
     pub message_max_s: u32,
     /// A shorter recording is deleted: somebody has hung up at the beep. From 100 to half of the
@@ -67,6 +70,7 @@ impl Default for Voicemail {
         Self {
             number: "*97".into(),
             messages_max: 50,
+            life: office::life::Life::default(),
             message_max_s: 120,
             message_min_ms: 1_000,
             wait_s: 4,
@@ -159,7 +163,7 @@ impl Application for Voicemail {
         } else {
             return Ok(Begin::Pass);
         };
-        let Some(prefix) = mailbox::prefix(&owner) else {
+        let Some(prefix) = mailbox::prefix(&owner, self.life) else {
             return Ok(Begin::Answer(Reply::new(404)));
         };
         call.state().prefix = prefix;

@@ -26,6 +26,8 @@ pub struct Client {
     tls: Option<Arc<ClientConfig>>,
     token: Option<String>,
     idempotency_key: Option<String>,
+    /// The person who makes a change, for its history.
+    pub(crate) from: Option<String>,
     wait: Duration,
 }
 
@@ -113,6 +115,7 @@ impl Client {
             tls,
             token,
             idempotency_key: None,
+            from: None,
             wait: Duration::from_secs(10),
         })
     }
@@ -164,6 +167,17 @@ impl Client {
     /// # Errors
     /// As [`Self::get`].
     pub fn text(&self, method: &str, path: &str, body: &str) -> Result<String, ClientError> {
+        let answer = self.bytes(method, path, body.as_bytes())?;
+        String::from_utf8(answer).map_err(|error| ClientError::Unreadable(error.to_string()))
+    }
+
+    /// The same for bodies that are no text.
+    pub(crate) fn bytes(
+        &self,
+        method: &str,
+        path: &str,
+        body: &[u8],
+    ) -> Result<Vec<u8>, ClientError> {
         let (status, body) = self
             .exchange(method, path, body)
             .map_err(|error| ClientError::Unreachable { host: self.host.clone(), error })?;
@@ -177,6 +191,7 @@ impl Client {
                 Err(ClientError::Refused { status, error: error.into() })
             }
             _ => {
+                let body = String::from_utf8_lossy(&body);
                 let said = serde_json::from_str::<admin_api::ErrorReply>(&body);
                 let error = said.map_or_else(|_| body.trim().to_owned(), |reply| reply.error);
                 Err(ClientError::Refused { status, error: self.completed(&error) })
@@ -192,7 +207,7 @@ impl Client {
     }
 
     /// The request has a thread of its own, because the caller may be inside another runtime.
-    fn exchange(&self, method: &str, path: &str, body: &str) -> io::Result<(u16, String)> {
+    fn exchange(&self, method: &str, path: &str, body: &[u8]) -> io::Result<(u16, Vec<u8>)> {
         let run = || {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
             let answer = runtime.block_on(self.ask(method, path, body));
@@ -204,11 +219,14 @@ impl Client {
         ended.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
     }
 
-    async fn ask(&self, method: &str, path: &str, body: &str) -> io::Result<(u16, String)> {
+    async fn ask(&self, method: &str, path: &str, body: &[u8]) -> io::Result<(u16, Vec<u8>)> {
         let mut head =
             http::admin_request(&self.host, self.token.as_deref()).method(method).uri(path);
         if let Some(key) = &self.idempotency_key {
             head = head.header("idempotency-key", key);
+        }
+        if let Some(person) = &self.from {
+            head = head.header("from", person);
         }
         let stream = timeout(self.wait, tcp::connect(&self.host)).await??;
         let answer = async {
@@ -223,7 +241,7 @@ impl Client {
             http::once(stream, head, body, ANSWER_BYTES_MAX).await
         };
         let (status, body) = timeout(self.wait, answer).await?.map_err(crate::tls::uncovered)?;
-        Ok((status.as_u16(), String::from_utf8(body.into()).map_err(io::Error::other)?))
+        Ok((status.as_u16(), body.into()))
     }
 }
 

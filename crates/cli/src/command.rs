@@ -4,6 +4,7 @@ mod applications;
 mod calls;
 pub(crate) mod cdrs;
 mod end;
+mod objects;
 pub(crate) mod partitions;
 pub(crate) mod quarantine;
 mod registered;
@@ -134,6 +135,16 @@ pub enum Command {
         rehome end --user alice --contact sip:alice@192.0.2.7:5060\n  \
         rehome end --user alice --resource dialog:bob@example.com")]
     End(EndArguments),
+    /// Shows and changes tenants and their objects: users, menus, queues, routes, trunks and more.
+    ///
+    /// A path is DOMAIN or DOMAIN/KIND/NAME. The kinds are users, numbers, menus, schedules,
+    /// queues, rooms, prompts, routes and trunks. Your own office has your own domain.
+    #[command(
+        subcommand,
+        after_help = "Examples:\n  rehome objects list\n  \
+        rehome objects put acme.example/queues/700 agents=[11,12]"
+    )]
+    Objects(objects::ObjectsCommand),
     /// The applications of an engine, with versions, calls and errors; where several differ.
     #[command(after_help = "Examples:\n  rehome applications\n  \
         rehome applications --admin http://10.0.0.5:8080,http://10.1.0.5:8080 --json")]
@@ -348,6 +359,7 @@ pub(crate) fn run(command: &Command) -> Result<String, ClientError> {
         Command::Applications(arguments) => applications::run(arguments),
         Command::Trace(arguments) => trace::run(arguments),
         Command::End(arguments) => end::run(arguments),
+        Command::Objects(command) => objects::run(command),
         Command::Tell(arguments) => tell::run(arguments),
         Command::Quarantine(command) => quarantine::run(command),
         Command::Backup(BackupCommand::Stats(target)) => {

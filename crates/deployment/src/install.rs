@@ -21,8 +21,6 @@ use crate::{About as _, Outcome, identity, told};
 
 pub(crate) const RTPENGINE: &str = "rtpengine.conf";
 pub(crate) const BIRD: &str = "bird.conf";
-/// The text of a change that a concurrent one has replaced.
-pub(crate) const OVERRULED: &str = "overruled.toml";
 
 /// What a host is to run.
 pub(crate) struct Installed {
@@ -96,25 +94,8 @@ pub(crate) fn settings(
     home.write("address", moving.map(|it| layout.ip(it).to_string()).unwrap_or_default())?;
     home.write(home::CLI, serde_json::json!(local).to_string())?;
     home.write(home::PROCESSES, text)?;
-    write_working_copy(home, settings)?;
+    crate::working_copy::write(home, settings)?;
     Ok(Installed { edition: settings.edition(), layout, host, configs, warnings, rtpengine, bird })
-}
-
-/// Sets aside what would be lost: an edit that is not applied yet, and a change that is overruled.
-fn write_working_copy(home: &Home, settings: &Settings) -> Outcome {
-    let last: Settings =
-        home.read(INSTALLED).ok().and_then(|it| serde_json::from_str(&it).ok()).unwrap_or_default();
-    if settings.overrules(&last) {
-        home.write(OVERRULED, &last.text)?;
-    }
-    let copy = home.read(home::WORKING_COPY).ok();
-    if last.text != settings.text || copy.is_none() {
-        if let Some(edited) = copy.filter(|it| *it != last.text && *it != settings.text) {
-            home.write("unapplied.toml", edited)?;
-        }
-        home.write(home::WORKING_COPY, &settings.text)?;
-    }
-    home.write(INSTALLED, serde_json::json!(settings).to_string()).map(drop)
 }
 
 fn write_files(home: &Home, settings: &Settings, contents: &Contents) -> Outcome {

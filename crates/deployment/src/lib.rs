@@ -20,9 +20,11 @@ mod identity;
 mod install;
 mod layout;
 mod link;
+mod merging;
 mod preview;
 mod proposal;
 pub mod service;
+mod working_copy;
 
 pub use home::Home;
 pub use layout::is_deployment;

@@ -9,7 +9,7 @@ use std::net::{SocketAddr, TcpStream};
 use std::sync::Arc;
 use std::time::Duration;
 
-use directory::Message;
+use directory::{Message, Pages};
 use node_config::source::applied::digest;
 use node_stores::directory::{MESSAGE_BYTES_MAX, Store};
 use rustls::pki_types::pem::PemObject as _;
@@ -121,6 +121,7 @@ pub(crate) struct Link {
     pub(crate) pin: String,
     pub(crate) token: String,
     heard: Option<Message>,
+    pages: Pages,
 }
 
 impl Link {
@@ -141,7 +142,14 @@ impl Link {
                 stream,
             ))
         };
-        Ok(Self { stream: connect().about(address)?, address, pin: pin.into(), token, heard: None })
+        Ok(Self {
+            stream: connect().about(address)?,
+            address,
+            pin: pin.into(),
+            token,
+            heard: None,
+            pages: Pages::default(),
+        })
     }
 
     /// Connects to a host of the deployment.
@@ -168,7 +176,9 @@ impl Link {
         let offer = store.offer(self.heard.as_ref())?;
         let end = offer.end;
         let heard: Message = self.ask(&Request::Sync(offer))?;
-        store.merge(&heard)?;
+        if let Some(whole) = self.pages.add(heard.clone()) {
+            store.merge(&whole)?;
+        }
         let heard = self.heard.insert(Message { entries: Vec::new(), ..heard });
         Ok((heard.is_last() && heard.has_read(end)).then_some(end))
     }

@@ -6,6 +6,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
 use node_config::Config;
+use node_config::offices::Catalog;
 use node_config::sections::applications::Compiled;
 use node_config::sections::users::domains::Domains;
 use node_stores::directory::{Contents, Settings, Store};
@@ -67,6 +68,16 @@ impl Drop for Trial {
 /// The domains of the users.
 pub(crate) fn domains<'a>(mut configs: impl Iterator<Item = &'a Config>) -> Domains {
     configs.find(|it| it.users.is_some()).map(|it| Domains::of(it)).unwrap_or_default()
+}
+
+/// The configuration by which users and objects are checked.
+pub(crate) fn engine(hosts: &[Installed]) -> Option<&Config> {
+    hosts.iter().flat_map(|host| host.configs.values()).find(|config| config.role.has_engine())
+}
+
+/// Makes the tenants that are objects known to that configuration.
+pub(crate) fn add_offices(hosts: &[Installed], offices: Vec<office::Office>) -> Option<Catalog> {
+    engine(hosts).map(|config| Catalog::new(config, offices))
 }
 
 impl Proposal {

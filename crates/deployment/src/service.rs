@@ -7,12 +7,14 @@ mod child;
 mod conditions;
 mod peers;
 mod probe;
+mod rebase;
 mod rollout;
 mod rotation;
 mod server;
 mod supervisor;
 mod tunnel;
 
+use std::collections::BTreeMap;
 use std::io::Write as _;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
@@ -23,7 +25,7 @@ use node_base::manager::Manager;
 use node_config::sections::applications::Compiled;
 use node_stores::directory::{LOOK_EVERY, Settings, Store};
 
-use crate::entries::{Kind as _, Retired, Secret, State};
+use crate::entries::{Kind as _, Member, Retired, Secret, State};
 use crate::home::{self, Home};
 use crate::install::{self, Installed};
 use crate::{About as _, Outcome, drill, identity, link};
@@ -98,8 +100,13 @@ fn keep_files(home: &Home, name: &str, compiled: &Compiled, supervisor: &Supervi
         tracing::warn!(%error, "{PID} cannot be written");
     }
     let last = serde_json::from_str(&home.read(install::INSTALLED)?).about(install::INSTALLED)?;
-    let installed = install_from(home, &store, &store.settings()?, compiled)
-        .or_else(|_| install_from(home, &store, &last, compiled))?;
+    let installed = install_from(
+        home,
+        &store,
+        &rebase::settings(&store, compiled).or_else(|_| store.settings())?,
+        compiled,
+    )
+    .or_else(|_| install_from(home, &store, &last, compiled))?;
     server::start(home, &installed, supervisor.unstored.clone())?;
     supervisor.reload(&installed)?;
     let peers = Peers::default();
@@ -144,6 +151,16 @@ fn install_from(
     install::settings(home, names, (settings, &store.contents(settings)?), compiled).map(Arc::new)
 }
 
+/// A host of release 0.3 would not bring back a content that it needs again.
+fn forget_old_files(store: &Store, edition: &str, states: &BTreeMap<String, State>) -> Outcome {
+    let runs_it = |name: &String| {
+        states
+            .get(name)
+            .is_some_and(|it| it.reads_objects && it.runs == edition && it.seen == edition)
+    };
+    if Member::all(store)?.keys().all(runs_it) { store.forget_before(edition) } else { Ok(()) }
+}
+
 impl Service<'_> {
     /// Brings the files up to the directory, and has the processes read them.
     fn follow(&mut self) -> Outcome {
@@ -152,7 +169,7 @@ impl Service<'_> {
         if install::trust(self.home, &self.store)? {
             self.supervisor.reload(&self.installed)?;
         }
-        let settings = self.store.settings()?;
+        let settings = rebase::settings(&self.store, self.compiled)?;
         self.state.seen = settings.edition();
         if self.state.seen != self.installed.edition {
             let installed = install_from(self.home, &self.store, &settings, self.compiled)?;
@@ -201,8 +218,9 @@ impl Service<'_> {
                 state.runs.clone_from(&installed.edition);
             }
         }
-        let overruled =
-            Some(home.path(install::OVERRULED)).filter(|file| file.exists()).map(|it| {
+        let overruled = Some(home.path(crate::working_copy::OVERRULED))
+            .filter(|file| file.exists())
+            .map(|it| {
                 let file = it.display();
                 format!(
                     "a concurrent change has replaced {file}: apply what you miss, and delete that"
@@ -217,8 +235,10 @@ impl Service<'_> {
         state.problems = problems;
         state.crashes = supervisor.crashes();
         state.newest_edition = node_config::edition::NEWEST;
+        state.reads_objects = true;
         state.put(store, &installed.host.name)?;
         rotation::advance(store, installed, &secret, &states)?;
-        conditions::write(home, store, installed, &away)
+        conditions::write(home, store, installed, &away)?;
+        forget_old_files(store, &installed.edition, &states)
     }
 }

@@ -13,6 +13,9 @@ use serde::{Deserialize, Serialize};
 /// Positions follow the wall clock, so that a log which is restored from a backup uses none twice.
 const POSITIONS_PER_MS: u64 = 1_000;
 
+/// Bytes of the entries that [`Pages`] holds back.
+pub const HELD_BYTES_MAX: usize = 4 << 20;
+
 /// One state of a key. Of two entries of a key, the greater one wins.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Entry {
@@ -86,6 +89,30 @@ impl Message {
     #[must_use]
     pub fn has_read(&self, end: u64) -> bool {
         self.cursor.is_some_and(|(_, position)| position >= end)
+    }
+}
+
+/// Holds the pages of one conversation back until the last has come. So a host stores only what
+/// another host has had as a whole, and never a part of one transaction.
+#[derive(Debug, Default)]
+pub struct Pages(Option<Message>);
+
+impl Pages {
+    /// Takes a page, and gives all pages as one message once they are to be merged. A host that is
+    /// behind by more than [`HELD_BYTES_MAX`] catches up in several parts.
+    pub fn add(&mut self, mut page: Message) -> Option<Message> {
+        if let Some(mut earlier) = self.0.take() {
+            page.after = page.after.min(earlier.after);
+            earlier.entries.append(&mut page.entries);
+            page.entries = earlier.entries;
+        }
+        let size = |it: &Entry| it.key.len() + it.value.as_ref().map_or(0, String::len);
+        let bytes: usize = page.entries.iter().map(size).sum();
+        if page.is_last() || bytes == 0 || bytes > HELD_BYTES_MAX {
+            return Some(page);
+        }
+        self.0 = Some(page);
+        None
     }
 }
 

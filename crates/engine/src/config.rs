@@ -1,6 +1,7 @@
 //! The configuration of an engine: its id, where the calls are kept, and every limit.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use tier_protocol::PartitionView;
@@ -32,7 +33,52 @@ pub struct Config {
     pub limits: Limits,
 }
 
+/// What an engine is told of one tenant.
+#[derive(Clone, Debug)]
+pub struct Tenant {
+    /// Its domain.
+    pub domain: String,
+    /// The setting of its calls and its rules of admission; `None` if the tenant is gone.
+    pub office: Option<(call::Setting, admission::Config)>,
+}
+
 impl Config {
+    /// Adds, replaces or removes one tenant, at a cost that the other tenants do not add to.
+    /// Returns its rules.
+    pub fn set_tenant(&mut self, tenant: Tenant) -> Option<Arc<admission::Config>> {
+        let Tenant { domain, office } = tenant;
+        let all = self.admission.as_mut()?;
+        self.setting.tenants.remove(&domain);
+        let mut shared = None;
+        if let Some((mut setting, mut rules)) = office {
+            rules.peers = all.peers.clone();
+            shared = Some(Arc::new(rules));
+            setting.rules.clone_from(&shared);
+            setting.learn_from(&self.setting);
+            self.setting.tenants.insert(domain.clone(), setting);
+        }
+        all.set_tenant(&domain, shared.clone());
+        if let Some(of_calls) = &mut self.setting.rules {
+            Arc::make_mut(of_calls).set_tenant(&domain, shared.clone());
+        }
+        shared
+    }
+
+    /// Moves the tenants of `old` here, with all that the engine has learnt while it ran.
+    pub(crate) fn succeed(&mut self, old: &mut Self) {
+        self.setting.learn_from(&old.setting);
+        self.setting.tenants = std::mem::take(&mut old.setting.tenants);
+        for setting in self.setting.tenants.values_mut() {
+            setting.secret.clone_from(&self.setting.secret);
+        }
+        if let Some((new, old)) = self.admission.as_mut().zip(old.admission.as_mut()) {
+            new.take_tenants_of(old);
+        }
+        if let Some((new, old)) = self.setting.rules.as_mut().zip(old.setting.rules.as_mut()) {
+            Arc::make_mut(new).take_tenants_of(Arc::make_mut(old));
+        }
+    }
+
     /// Lets the policy stage of calls go by the same rules as admission.
     pub(crate) fn share_rules(&mut self) {
         if let Some(all) = &mut self.admission {
@@ -42,7 +88,7 @@ impl Config {
             }
         }
         let rules = self.admission.as_ref().filter(|rules| rules.bars_anybody());
-        self.setting.rules = rules.cloned().map(std::sync::Arc::new);
+        self.setting.rules = rules.cloned().map(Arc::new);
     }
 }
 

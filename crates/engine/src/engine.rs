@@ -206,6 +206,7 @@ impl Engine {
             Input::Drain(true) => self.takes = Takes::Nothing,
             Input::Drain(false) => self.takes = Takes::All,
             Input::TakeOnlyEmergencies => self.takes = Takes::Emergencies,
+            Input::Tenants(tenants) => self.set_tenants(tenants),
             Input::Changed(config) => self.change(now, *config),
             Input::Wake => self.on_wake(now),
         }
@@ -267,18 +268,15 @@ impl Engine {
 
     fn change(&mut self, now: Instant, mut config: Config) {
         config.share_rules();
-        let Config { mut setting, admission, limits, next_hops, .. } = config;
+        let own_rules = config.admission.clone();
+        config.succeed(&mut self.config);
+        let Config { setting, admission, limits, next_hops, .. } = config;
         let old = &mut self.config;
         self.hops.set_secret(&setting.secret);
         self.entrance.iter_mut().for_each(|it| it.admission.set_secret(&setting.secret));
         self.hops.change(now, next_hops.clone());
         old.next_hops = next_hops;
-        // The engine has learnt these while it ran.
-        setting.update(|it| {
-            (it.wall, it.schema_max) = (old.setting.wall, old.setting.schema_max);
-            it.watch.clone_from(&old.setting.watch);
-        });
-        match (&mut self.entrance, admission.clone()) {
+        match (&mut self.entrance, own_rules) {
             (Some(entrance), Some(rules)) => entrance.admission.change(rules),
             (entrance, rules) => *entrance = rules.map(|it| Entrance::new(it, &setting.secret)),
         }
@@ -289,6 +287,16 @@ impl Engine {
             self.subscriptions = Registrations::new(limits.subscriptions_per_s);
         }
         (old.setting, old.admission, old.limits) = (setting, admission, limits);
+    }
+
+    fn set_tenants(&mut self, tenants: Vec<crate::Tenant>) {
+        for tenant in tenants {
+            let domain = tenant.domain.clone();
+            let rules = self.config.set_tenant(tenant);
+            if let Some(entrance) = &mut self.entrance {
+                entrance.admission.set_tenant(&domain, rules);
+            }
+        }
     }
 
     fn on_gate(&mut self, now: Instant, message: GateMessage) {

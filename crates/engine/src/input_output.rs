@@ -125,7 +125,11 @@ pub enum Input {
     TakeOnlyEmergencies,
     /// The setting, the admission and the limits of this configuration count from now on. It must
     /// have the secret and the applications that calls in progress know.
+    ///
+    /// The tenants stay as they are, and know the earlier peers until they are told again.
     Changed(Box<crate::config::Config>),
+    /// These tenants are new, have changed or are gone.
+    Tenants(Vec<crate::config::Tenant>),
     /// The instant of the last `WakeAt` has come.
     Wake,
 }

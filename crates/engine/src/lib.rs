@@ -69,7 +69,7 @@ mod unreachable;
 mod work;
 
 pub use admission::Name as UserName;
-pub use config::{Backlog, Config, Limits};
+pub use config::{Backlog, Config, Limits, Tenant};
 pub use engine::{Engine, OnStep};
 pub use input_output::{Input, Login, Output, Reason};
 pub use overload::Flood;

@@ -212,8 +212,9 @@ impl Hops {
 
     /// Takes other groups. What is known of addresses stays.
     pub(crate) fn change(&mut self, now: Instant, groups: Vec<Group>) {
+        let names: std::collections::BTreeSet<_> = groups.iter().map(|group| &group.name).collect();
         for (name, known) in &mut self.groups {
-            if groups.iter().all(|group| group.name != *name) {
+            if !names.contains(name) {
                 self.retired.entry(name.clone()).or_insert(now + RETIRED_FOR);
                 known.group.watch_every = None;
             }

@@ -38,6 +38,7 @@ impl Standby {
             | Input::Clock(_)
             | Input::MayBeReplaced(_)
             | Input::Changed(_)
+            | Input::Tenants(_)
             | Input::Drain(_)
             | Input::TakeOnlyEmergencies => true,
             Input::Gate(message) => matches!(message, GateMessage::Sites { .. }),

@@ -147,6 +147,7 @@ impl<E: EngineCore> EngineCore for Pool<E> {
             | Input::TierUp { .. }
             | Input::TierDown { .. }
             | Input::NewView(_)
+            | Input::Tenants(_)
             | Input::Revoked(..)
             | Input::Refused(_)
             | Input::Registered { .. }

@@ -4,6 +4,7 @@
 //! Deliberately absent: passwords and the addresses that a carrier may call from. The driver reads
 //! those, and says only that something has changed.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use admin_api::{TrunkState, TrunkStatus};
@@ -56,11 +57,11 @@ struct Watched {
 impl Trunks {
     /// Takes another list. A trunk that is new or has changed registers anew.
     pub(crate) fn change(&mut self, now: Instant, trunks: Vec<Trunk>, pending: &mut Pending) {
-        let mut before = std::mem::take(&mut self.all);
+        let mut before: BTreeMap<_, _> =
+            self.all.drain(..).map(|old| (old.trunk.name.clone(), old)).collect();
         self.tickets_used += before.len() as u64;
         for trunk in trunks {
-            let old = before.iter().position(|old| old.trunk.name == trunk.name);
-            self.all.push(match old.map(|index| before.swap_remove(index)) {
+            self.all.push(match before.remove(&trunk.name) {
                 Some(old) if old.trunk == trunk => old,
                 old => {
                     if !trunk.registers {

@@ -33,8 +33,12 @@ pub const TRANSFER: &str = "rehome.transfer";
 
 /// The application that sends MWI to phones which do not subscribe.
 pub const MWI: &str = "rehome.mwi";
-/// The name of the built-in call queue, which dials users as an operator's application does.
+/// The name of the built-in call queue.
 pub const QUEUE: &str = "rehome.queue";
+/// The `via` by which a built-in application dials a destination of the office.
+pub const OFFICE: &str = "rehome.office";
+/// The URI parameter that names the kind of such a destination. Admission removes it from requests.
+pub const KIND: &str = "rehome-to";
 
 /// The text of one word in the value of the header.
 #[must_use]
@@ -65,6 +69,8 @@ pub struct Identity {
     pub replaces_at: Option<String>,
     /// The application of another call that has dialled this one through the hairpin.
     pub dialled_by: Option<String>,
+    /// How many destinations of the office have handed this call on.
+    pub hops: u8,
     /// The address that it came from.
     pub source: Option<IpAddr>,
     /// The user gave a password. In an emergency, the address of the user's phone is enough.
@@ -100,6 +106,7 @@ impl Identity {
                 ("asserted", uri) => identity.asserted = Some(uri.into()),
                 ("replaces-at", uri) => identity.replaces_at = Some(uri.into()),
                 ("dialled-by", name) => identity.dialled_by = Some(name.into()),
+                ("hops", count) => identity.hops = count.parse().unwrap_or_default(),
                 ("source", address) => identity.source = address.parse().ok(),
                 ("proven", _) => identity.is_proven = true,
                 ("emergency", _) => identity.is_emergency = true,
@@ -116,6 +123,7 @@ impl Identity {
     /// Writes the header. A text with white space, which would be read as two words, is left out.
     pub fn write(&self, headers: &mut Headers) {
         let source = self.source.map(printed);
+        let hops = (self.hops > 0).then(|| self.hops.to_string());
         let words = [
             ("user=", self.user.as_deref()),
             ("tenant=", self.tenant.as_deref()),
@@ -123,6 +131,7 @@ impl Identity {
             ("asserted=", self.asserted.as_deref()),
             ("replaces-at=", self.replaces_at.as_deref()),
             ("dialled-by=", self.dialled_by.as_deref()),
+            ("hops=", hops.as_deref()),
             ("source=", source.as_deref()),
             ("proven", self.is_proven.then_some("")),
             ("emergency", self.is_emergency.then_some("")),

@@ -39,6 +39,22 @@ impl fmt::Display for Warning {
     }
 }
 
+/// A finding about an object, which has a path and no line.
+pub(crate) struct Note {
+    pub(crate) path: Vec<String>,
+    pub(crate) what: String,
+    /// `None` in a warning.
+    pub(crate) remedy: Option<String>,
+}
+
+/// Runs checks on values that come from no text, and returns what they find.
+pub(crate) fn notes_of(checks: impl FnOnce(&mut Findings<'_>)) -> Vec<Note> {
+    let lines = Lines::new("", "");
+    let mut findings = Findings { notes: Some(Vec::new()), ..Findings::new(&lines) };
+    checks(&mut findings);
+    findings.notes.unwrap_or_default()
+}
+
 /// Mistakes and warnings, gathered: all of them are told at once.
 pub struct Findings<'a> {
     lines: &'a Lines<'a>,
@@ -48,6 +64,8 @@ pub struct Findings<'a> {
     unsure: BTreeSet<String>,
     /// The index of the tenant whose office is being checked.
     pub(crate) tenant: Option<String>,
+    /// Only [`notes_of`] keeps these.
+    notes: Option<Vec<Note>>,
 }
 
 impl<'a> Findings<'a> {
@@ -58,6 +76,7 @@ impl<'a> Findings<'a> {
             warnings: Vec::new(),
             unsure: BTreeSet::new(),
             tenant: None,
+            notes: None,
         }
     }
 
@@ -75,12 +94,22 @@ impl<'a> Findings<'a> {
             ["b2bua" | "ring" | "menu" | "conference" | "call_queue", ..] | ["sip"] => {
                 Some(within(path))
             }
-            [_, "home_prefixes" | "emergency", ..] => Some(within(&path[1..])),
+            [_, "home_prefixes" | "emergency" | "music" | "language", ..] => {
+                Some(within(&path[1..]))
+            }
             _ => None,
         }
     }
 
+    fn note(&mut self, path: &[&str], what: &str, remedy: Option<&str>) {
+        if let Some(notes) = &mut self.notes {
+            let path = path.iter().map(|word| (*word).to_owned()).collect();
+            notes.push(Note { path, what: what.into(), remedy: remedy.map(Into::into) });
+        }
+    }
+
     pub(super) fn mistake(&mut self, path: &[&str], what: String, remedy: &str) {
+        self.note(path, &what, Some(remedy));
         if path.first().is_some_and(|section| self.unsure.contains(*section)) {
             return;
         }
@@ -104,6 +133,7 @@ impl<'a> Findings<'a> {
     }
 
     pub(super) fn warning(&mut self, path: &[&str], what: &str) {
+        self.note(path, what, None);
         self.warnings.extend(self.line_of(path).map(|line| Warning {
             line,
             what: what.into(),
@@ -113,6 +143,7 @@ impl<'a> Findings<'a> {
 
     /// A mistake for `rehome check`, and a warning for a process, whose other calls must go on.
     pub(super) fn flaw(&mut self, path: &[&str], what: String, remedy: &'static str) {
+        self.note(path, &what, Some(remedy));
         self.warnings.extend(self.line_of(path).map(|line| Warning {
             line,
             what,

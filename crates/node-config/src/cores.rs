@@ -32,6 +32,7 @@ use crate::sections::limits::Limits;
 use crate::sections::sites::Activation;
 use crate::sections::sites::Protection;
 use crate::sections::spill::{Never, Rest};
+use crate::sections::tenant::Tenant;
 use crate::sections::witness::{Target, Witness};
 
 /// Port of SIP over UDP where none is named (RFC 3261 §19.1.2).
@@ -205,18 +206,37 @@ pub fn engine(
     view: PartitionView,
     stir: StirShaken,
 ) -> engine::Config {
-    let mut setting = setting_of(config, &stir);
-    let mut admission = crate::sections::admission::resolved(config);
-    if let Some(all) = &mut admission {
-        all.blocks = config.blocks();
-        for (tenant, office) in config.offices() {
-            let mut rules = crate::sections::admission::resolved(&office).unwrap_or_default();
-            rules.tenant_bounds.calls_max = tenant.calls_max;
-            rules.tenant_bounds.calls_per_minute = tenant.calls_per_minute;
-            all.tenants.insert(tenant.domain.clone(), rules.into());
-            setting.tenants.insert(tenant.domain.clone(), setting_of(&office, &stir));
-        }
+    let mut engine = engine_without_tenants(config, id, start, view, &stir);
+    for (section, office) in config.offices() {
+        engine.set_tenant(tenant(section, &office, &stir));
     }
+    engine
+}
+
+/// What an engine is told of a tenant, whose configuration is `office`.
+pub(crate) fn tenant(tenant: &Tenant, office: &Config, stir: &StirShaken) -> engine::Tenant {
+    let mut rules = crate::sections::admission::resolved(office).unwrap_or_default();
+    rules.tenant_bounds.calls_max = if tenant.suspended { Some(0) } else { tenant.calls_max };
+    rules.tenant_bounds.calls_per_minute = tenant.calls_per_minute;
+    rules.tenant_numbers.clone_from(&tenant.numbers);
+    rules.area_code.clone_from(&tenant.area_code);
+    engine::Tenant {
+        domain: tenant.domain.clone(),
+        office: Some((setting_of(office, stir), rules)),
+    }
+}
+
+/// The part of [`engine()`] that is the operator's. A [`Catalog`](crate::offices::Catalog) gives
+/// the tenants one by one.
+pub fn engine_without_tenants(
+    config: &Config,
+    id: EngineId,
+    start: u64,
+    view: PartitionView,
+    stir: &StirShaken,
+) -> engine::Config {
+    let setting = setting_of(config, stir);
+    let admission = crate::sections::admission::resolved(config);
     let mut limits = engine::Limits::default();
     set(&mut limits.turns_max, config.limits.turns_max);
     limits.backlog = backlog(config);
@@ -256,7 +276,7 @@ pub fn hosted_engine<E>(config: &Config, id: EngineId, core: E) -> host::EngineC
     host::EngineConfig { core, id, name, connect, edge }
 }
 
-fn setting_of(config: &Config, stir: &StirShaken) -> Setting {
+pub(crate) fn setting_of(config: &Config, stir: &StirShaken) -> Setting {
     let edge = own_edge(config);
     let mut setting = Setting::new(here(config), secret(config), edge, applications(config));
     let is_early = config.b2bua.as_ref().is_some_and(|b2bua| b2bua.early);
@@ -481,11 +501,12 @@ pub(crate) fn hops(config: &Config) -> Vec<Group> {
 
 /// Whether a call may have more than one address to go to, so that it matters that one refuses.
 pub fn may_choose(config: &Config) -> bool {
-    config.routing_tables().map(b2bua_config).any(|b2bua| {
-        let routed = b2bua.routes.into_iter().map(|route| route.next_hop);
-        let mut all = b2bua.default_next_hop.into_iter().chain(routed);
-        all.any(|hop| matches!(hop, NextHop::Host { .. }))
-    })
+    !config.trunk.is_empty()
+        || config.routing_tables().map(b2bua_config).any(|b2bua| {
+            let routed = b2bua.routes.into_iter().map(|route| route.next_hop);
+            let mut all = b2bua.default_next_hop.into_iter().chain(routed);
+            all.any(|hop| matches!(hop, NextHop::Host { .. }))
+        })
 }
 
 /// The fitness core of an edge or a witness of a deployment. `life` differs at each start.

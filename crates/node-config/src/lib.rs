@@ -18,6 +18,7 @@ pub mod fixtures;
 mod foreign;
 pub mod live;
 pub mod mistake;
+pub mod offices;
 mod reading;
 mod resolved;
 pub mod secrets;

@@ -76,7 +76,13 @@ pub(crate) fn concerns(running: &Config, new: &Config, key: &[&str]) -> bool {
         ["limits", "history_mib"] => role.has_engine(),
         ["limits", "threads"] => role == Role::All,
         ["limits", "engines_max"] => role == Role::State,
-        ["timers", ..] | ["limits", "gather_ms"] => role.has_engine() || role == Role::Balancer,
+        ["timers", "t1_ms"] | ["limits", "gather_ms"] => {
+            role.has_engine() || role == Role::Balancer
+        }
+        // The tap of an edge reads these, and no other key of `[media]`.
+        ["media", "mixers" | "sounds" | "speech", ..] => true,
+        ["timers" | "media", ..] | ["storage", "keep_days"] => role.has_engine(),
+        ["storage"] | ["storage", "bytes_max" | "objects_max"] => role.is_of_site(),
         ["limits", name] if REPLICA_LIMITS.contains(name) => role.has_tier(),
         ["limits", name] if ENGINE_LIMITS.contains(name) => role.has_engine(),
         ["region", ..] => role == Role::Balancer,
@@ -102,9 +108,10 @@ fn has_every_home(running: &Config, new: &Config) -> bool {
     new.region.iter().all(|region| sites().any(|site| site.id == region.home))
 }
 
-/// Callers who wait need the application, which goes with the last queue.
-fn takes_queues(running: &Config, new: &Config) -> bool {
-    running.media.is_some() && !new.call_queue.is_empty()
+/// Menus, queues and rooms rely on relays, mixers and voicemail, which come only with a restart.
+fn takes_destinations(running: &Config, new: &Config) -> bool {
+    let has = |it: &Config| [it.media.is_some(), it.voicemail.is_some(), !it.mixers().is_empty()];
+    has(running).into_iter().zip(has(new)).all(|(is_there, is_wanted)| is_there || !is_wanted)
 }
 
 /// Whether the secret of `new` finds the records that the running one has named.
@@ -121,7 +128,7 @@ pub(crate) fn is_live(running: &Config, new: &Config, key: &[&str]) -> bool {
     let is_live = match key {
         // Calls in progress need the application, even if it has no routes.
         ["b2bua", ..] => new.b2bua.is_some(),
-        ["call_queue", ..] => takes_queues(running, new),
+        ["call_queue" | "conference" | "menu", ..] => takes_destinations(running, new),
         ["admission", "nonce_s" | "wrong_passwords_max" | "wait_s"] => false,
         ["admission" | "next_hops" | "peer" | "ring" | "tenant" | "trunk", ..] | ["limits"] => true,
         ["user", ..]
@@ -162,7 +169,10 @@ pub fn merged(running: &Config, new: &Config) -> Config {
     if has_every_home(running, new) {
         next.region.clone_from(&new.region);
     }
-    if takes_queues(running, new) {
+    if takes_destinations(running, new) {
+        next.conference.clone_from(&new.conference);
+        next.menu.clone_from(&new.menu);
+        next.menus.clone_from(&new.menus);
         next.call_queue.clone_from(&new.call_queue);
     }
     next.ring.clone_from(&new.ring);

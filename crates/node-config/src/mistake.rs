@@ -105,7 +105,7 @@ pub(super) fn meant_word(message: &str) -> Option<&str> {
     nearest(&quoted.next()?.to_lowercase(), &quoted.collect::<Vec<_>>())
 }
 
-fn remedy_of(message: &str, key: Option<&str>) -> String {
+pub(crate) fn remedy_of(message: &str, key: Option<&str>) -> String {
     let mut quoted = message.split('`').skip(1).step_by(2);
     if message.starts_with("unknown field") || message.starts_with("unknown variant") {
         let known: Vec<&str> = quoted.skip(1).collect();

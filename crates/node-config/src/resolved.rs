@@ -23,6 +23,8 @@ pub struct Resolved {
     pub menus: Option<applications::menu::Menus>,
     /// The domain of the tenant whose configuration this is.
     pub(crate) of_tenant: Option<String>,
+    /// The tenants that are objects. All copies of the configuration of a process share it.
+    pub roster: crate::offices::Roster,
     /// The file that all this was read from.
     pub source: crate::source::Source,
     /// Shared by all copies of the configuration of a process.
@@ -36,6 +38,7 @@ impl Resolved {
         Self {
             file,
             of_tenant: None,
+            roster: crate::offices::Roster::default(),
             plan,
             application_names,
             installed,

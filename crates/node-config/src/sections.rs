@@ -15,6 +15,7 @@ pub mod coordination;
 pub(crate) mod country;
 pub mod crossing;
 pub mod database;
+pub mod destinations;
 pub mod edition;
 pub mod emergency;
 pub(crate) mod hearing;

@@ -3,6 +3,8 @@
 //! The service, the engine and the commands of a host all open the same file, so a change needs no
 //! running process. Whoever follows the changes asks for those behind a position.
 
+pub(crate) mod offices;
+mod revisions;
 mod settings;
 pub mod unstored;
 
@@ -14,12 +16,12 @@ use directory::{Entry, Log, Message, Weight};
 use node_base::clock::wall_time;
 use rusqlite::{Connection, OptionalExtension as _, Row, TransactionBehavior};
 
+pub use office::USER;
+pub use revisions::Revision;
 pub use settings::{Contents, PublishError, Settings};
 
 /// The name of the file.
 pub const FILE: &str = "directory.sqlite";
-/// The key of a user is this and `name@domain`. Its value is the user's row, as JSON.
-pub const USER: &str = "user/";
 /// Bytes of one message between hosts: a page, and the largest value.
 pub const MESSAGE_BYTES_MAX: u32 = 16 << 20;
 /// How often those who follow the file look at it.
@@ -35,6 +37,11 @@ const CREATE: &str = "
         value TEXT);
     CREATE TABLE cursors (log INTEGER PRIMARY KEY, position INTEGER NOT NULL);
     CREATE TABLE own (id INTEGER NOT NULL);";
+/// Finds the users of a domain. SQLite keeps it up for release 0.3 too, so the schema stays.
+const BY_DOMAIN: &str = "CREATE INDEX IF NOT EXISTS by_domain
+    ON entries (substr(key, instr(key, '@') + 1), key) WHERE instr(key, '@') > 0";
+/// In place of another log, whose ids are odd: the cursor up to which another host has this log.
+const REPLICATED: u64 = 2;
 
 /// An open copy. Each error is a text that names the file.
 pub struct Store {
@@ -117,12 +124,41 @@ impl Store {
         self.read(|log| directory::offer(log, heard))
     }
 
-    /// See [`directory::merge`].
+    /// See [`office::merge`].
     pub fn merge(&self, message: &Message) -> Result<(), String> {
-        match message.after < message.until {
-            true => self.change(|log| directory::merge(log, wall_time().0, message)),
-            false => Ok(()),
+        if message.after >= message.until {
+            return Ok(());
         }
+        self.change(|log| {
+            let endangered = revisions::contents_removed_by(log, message)?;
+            office::merge(log, wall_time().0, message)?;
+            revisions::restore_if_named(log, endangered)
+        })
+    }
+
+    /// The position up to which another host has stored this log.
+    pub fn replicated(&self) -> Result<u64, String> {
+        self.read(|log| log.cursor(REPLICATED))
+    }
+
+    /// Notes that another host has stored this log up to a position.
+    pub fn note_replicated(&self, position: u64) -> Result<(), String> {
+        if self.replicated()? >= position {
+            return Ok(());
+        }
+        self.change(|log| log.set_cursor(REPLICATED, position.max(log.cursor(REPLICATED)?)))
+    }
+
+    /// The hosts that have joined, and whose service has not reported that it reads objects.
+    pub fn hosts_without_objects(&self) -> Result<Vec<String>, String> {
+        let mut older = Vec::new();
+        for (name, _) in self.list("member/")? {
+            let state = self.get(&format!("state/{name}"))?.unwrap_or_default();
+            if state.parse::<serde_json::Value>().unwrap_or_default()["reads_objects"] != true {
+                older.push(name);
+            }
+        }
+        Ok(older)
     }
 }
 
@@ -145,6 +181,8 @@ fn prepare(connection: &mut Connection) -> rusqlite::Result<i64> {
     let schema = |it: &Connection| it.query_row("PRAGMA user_version", [], |row| row.get(0));
     connection.busy_timeout(BUSY_MAX)?;
     connection.execute_batch("PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL")?;
+    // What was erased must not stay in the free pages of the file.
+    connection.execute_batch("PRAGMA secure_delete = ON")?;
     if schema(connection)? == 0 {
         let first = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
         if schema(&first)? == 0 {
@@ -154,6 +192,8 @@ fn prepare(connection: &mut Connection) -> rusqlite::Result<i64> {
         }
         first.commit()?;
     }
+    // A disk that is full or read-only does without the index, and is only slower.
+    drop(connection.execute_batch(BY_DOMAIN));
     schema(connection)
 }
 
@@ -174,6 +214,21 @@ impl Tables<'_> {
         weight: Weight,
     ) -> rusqlite::Result<()> {
         directory::write(self, wall_time().0, key, value, weight)
+    }
+}
+
+impl office::Ledger for Tables<'_> {
+    fn under(&self, prefix: &str) -> rusqlite::Result<Vec<Entry>> {
+        let sql = "SELECT * FROM entries
+            WHERE key >= ?1 AND key < ?1 || char(1114111) AND value IS NOT NULL ORDER BY key";
+        self.0.prepare_cached(sql)?.query_map([prefix], entry)?.collect()
+    }
+
+    fn users_of(&self, domain: &str) -> rusqlite::Result<Vec<Entry>> {
+        let sql = "SELECT * FROM entries
+            WHERE substr(key, instr(key, '@') + 1) = ? AND instr(key, '@') > 0
+            AND substr(key, 1, 5) = 'user/' AND value IS NOT NULL ORDER BY key";
+        self.0.prepare_cached(sql)?.query_map([domain], entry)?.collect()
     }
 }
 
@@ -229,5 +284,16 @@ impl Log for Tables<'_> {
     fn set_cursor(&mut self, log: u64, position: u64) -> rusqlite::Result<()> {
         let row = [log, position].map(u64::cast_signed);
         self.0.prepare_cached("REPLACE INTO cursors VALUES (?, ?)")?.execute(row).map(drop)
+    }
+}
+
+#[cfg(test)]
+impl Store {
+    /// Exchanges messages until both stores have all.
+    pub(crate) fn meet(&self, other: &Self) {
+        let mut heard = None;
+        for (from, to) in [(self, other), (other, self)].repeat(4) {
+            to.merge(heard.insert(from.offer(heard.clone().as_ref()).unwrap())).unwrap();
+        }
     }
 }

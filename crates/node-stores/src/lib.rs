@@ -10,6 +10,7 @@ pub mod directory;
 pub mod generated_secret;
 pub mod lasting;
 pub mod objects;
+pub mod offices;
 pub mod queue;
 mod quota;
 pub mod registration_file;

@@ -7,7 +7,7 @@
 //!          └─ remote ─── channel ─► server ─► the first volume that answers
 //! ```
 //!
-//! Doing anything twice has the effect of doing it once. Nothing is deleted by age.
+//! Doing anything twice has the effect of doing it once.
 
 mod channel;
 mod folder;

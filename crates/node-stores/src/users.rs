@@ -19,6 +19,7 @@ mod emergency;
 mod emptied;
 mod import;
 mod journal;
+pub(crate) mod judging;
 mod ldap;
 mod manage;
 mod postgres;
@@ -50,7 +51,7 @@ use emergency::Collisions;
 pub use import::{Imported, Sheet};
 pub use journal::Journal;
 pub use manage::{Listing, Manager, Password, Written, random_password};
-pub use replicated::account_of;
+pub use replicated::{Follower, account_of};
 
 /// The users of an engine. Its threads end soon after it is dropped.
 #[derive(Default)]
@@ -61,6 +62,10 @@ pub struct Directory {
     served: tokio::sync::watch::Sender<Arc<Domains>>,
     /// The first that has a user counts.
     sources: Vec<Arc<Cache>>,
+    /// It follows the users of the directory, if this process has one.
+    pub follower: Option<Arc<Follower>>,
+    /// The directory is that of a lone node, which most operators never use.
+    is_lone: bool,
     assigned: Assigned,
     collisions: Collisions,
     known: u64,
@@ -105,8 +110,11 @@ impl Directory {
         for file in section.files() {
             sources.push(watch::file(file, served.subscribe())?);
         }
-        if let Some(member) = &config.member {
-            sources.push(replicated::follow(&member.home, served.subscribe())?);
+        let mut follower = None;
+        if let Some(folder) = crate::directory::offices::folder(config) {
+            let (cache, following) = replicated::follow(&folder, served.clone())?;
+            sources.push(cache);
+            follower = Some(following);
         }
         if let Some(database) = Database::of(section)? {
             let is_remote = section.url.as_ref().is_none_or(|url| !url.starts_with("sqlite:"));
@@ -121,6 +129,8 @@ impl Directory {
             domains,
             served,
             sources,
+            follower,
+            is_lone: config.member.is_none(),
             assigned,
             collisions,
             ..Self::default()
@@ -181,7 +191,11 @@ impl Directory {
     }
 
     fn owner(&self, name: &str, domain: &str) -> Option<String> {
-        let keys = [Some(account::address(name, domain)), self.assigned.key(name, domain)];
+        let number = telephone::Number::dialled(name, self.domains.plan(domain));
+        let keys = [
+            Some(account::address(name, domain)),
+            number.map(|it| account::number_key(&it.canonical(), domain)),
+        ];
         let listed = |key: &String| self.sources.iter().find_map(|source| source.owner(key));
         let with_domain = name.split_once('@').filter(|(_, its)| *its == domain);
         let tenant = self.domains.tenant(domain);
@@ -283,7 +297,10 @@ impl Directory {
         // No thread reads the entries of a site file, which are as new as the configuration.
         let fixed = self.sources.first().filter(|_| self.section.configuration.is_none());
         fixed.into_iter().for_each(|source| source.confirm());
-        self.sources.iter().map(|source| source.status()).collect()
+        let is_unused = |it: &DirectoryStatus| {
+            self.is_lone && it.source == replicated::NAME && it.users == 0 && it.trouble.is_none()
+        };
+        self.sources.iter().map(|source| source.status()).filter(|it| !is_unused(it)).collect()
     }
 
     /// Tells of the first extensions that have an emergency number of the country.

@@ -12,6 +12,7 @@ pub(crate) mod end;
 mod forward;
 pub(crate) mod history;
 pub(crate) mod metrics;
+pub(crate) mod objects;
 mod origin;
 mod overview;
 mod page;

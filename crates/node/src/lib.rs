@@ -15,6 +15,7 @@
 mod admin;
 mod event;
 mod net;
+mod offices;
 pub mod probe;
 mod refusals;
 mod reload;

@@ -28,11 +28,10 @@ use node_config::source::Source;
 use node_config::source::applied::{Applied, digest};
 use node_config::{Config, Mistake, Warning};
 use serde::de::DeserializeOwned;
-use tokio::sync::{mpsc, oneshot};
 use tokio::task::spawn_blocking;
 
 use crate::admin::Refusal;
-use crate::event::Event;
+use crate::offices::Keeper;
 
 /// A prepared change keeps others out for so long, in case its command has died.
 const RESERVED_FOR: Duration = Duration::from_secs(60);
@@ -46,7 +45,7 @@ struct Changer {
     /// Those of `running`; until the first change they are those of its file.
     values: Option<Values>,
     prepared: Option<Prepared>,
-    owner: mpsc::Sender<Event>,
+    keeper: Keeper,
 }
 
 struct Prepared {
@@ -61,13 +60,14 @@ struct Prepared {
 type Shared = Arc<Mutex<Changer>>;
 
 /// Obeys [`node_base::files::reread::order`] from now on. Gives the routes of `rehome apply`.
-pub(crate) fn start<S>(config: &Config, owner: &mpsc::Sender<Event>) -> Router<S>
+pub(crate) fn start<S>(config: &Config, keeper: Keeper) -> Router<S>
 where
     S: Clone + Send + Sync + 'static,
 {
-    let (first, running, owner) = (config.source.clone(), config.clone(), owner.clone());
+    let first = config.source.clone();
+    let running = config.clone();
     forget_outdated(&first);
-    let changer = Changer { first, running, values: None, prepared: None, owner };
+    let changer = Changer { first, running, values: None, prepared: None, keeper };
     let changer = Arc::new(Mutex::new(changer));
     let at_order = changer.clone();
     tokio::spawn(async move {
@@ -235,6 +235,10 @@ impl Changer {
             }
         };
         self.is_the_same_process(&config).map_err(Refusal::conflict)?;
+        if let Some(what) = self.harm_to_objects(&config) {
+            let note = ConfigNote { line: 0, what, remedy: "change that object first".into() };
+            return Ok(ConfigReply { mistakes: vec![note], ..ConfigReply::default() });
+        }
         if let Some(user) = locked_out(&self.running, &config) {
             return Ok(ConfigReply { mistakes: vec![user], ..ConfigReply::default() });
         }
@@ -248,6 +252,12 @@ impl Changer {
         let at = Instant::now();
         self.hold(Prepared { ticket: ticket.clone(), at, config, copy, is_staged })?;
         Ok(ConfigReply { ticket: Some(ticket), ..reply })
+    }
+
+    /// Tells of an object that needs what a new file lacks.
+    fn harm_to_objects(&self, new: &Config) -> Option<String> {
+        let mistake = self.keeper.lock().offices.catalog.harm_of(new).into_iter().next()?;
+        Some(format!("this would break {}: {}", mistake.object, mistake.what))
     }
 
     /// The same file may be prepared again at once, so that a command that has died is repeated.
@@ -308,16 +318,7 @@ impl Changer {
         self.running.site_secret().into_iter().for_each(|it| self.running.keyring().set(it));
         self.first.publish(self.running.clone(), shared);
         self.running.listener.iter().for_each(node_config::sections::listeners::Listener::renew);
-        let (done, wait) = oneshot::channel();
-        // These fail only while the process ends, and its next start takes the same file.
-        if self.running.role != node_config::Role::Tap
-            && self
-                .owner
-                .blocking_send(Event::Changed(Box::new(self.running.clone()), done))
-                .is_ok()
-        {
-            let _ended = wait.blocking_recv();
-        }
+        self.keeper.lock().set_file(&self.running);
         node_base::files::reread::look_again();
         // Whole keys would put the names of users into the log.
         let sections = |needs_restart: bool| {

@@ -19,6 +19,7 @@ use node_config::{Config, Role};
 use node_stores::coordination::{Coordination, EtcdSetting};
 use node_stores::database::Database;
 use node_stores::lasting::{self, LastingFile};
+use node_stores::offices::Offices;
 use node_stores::registration_file::RegistrationFile;
 use node_stores::route_file::RouteFile;
 use node_stores::schema_file::SchemaFile;
@@ -36,6 +37,7 @@ use crate::net::sip_transport::SipTransport;
 use crate::net::streams::Sockets;
 use crate::net::tunnel::{End, Tunnels};
 use crate::net::udp::Udp;
+use crate::offices::Keeper;
 use crate::roles::balancer::BalancerShell;
 use crate::roles::balancer::runbook::Runbook;
 use crate::roles::balancer::site_client::Orders;
@@ -424,9 +426,16 @@ async fn serve_site(config: Config, life: Life) -> Result<(), StartError> {
     let id = engine_id(config.role, start);
     let storage = node_stores::objects::Storage::of(&config).map_err(io::Error::other);
     let _served = storage.named(|| "[storage] cannot be used".into())?;
-    let engine = config.role.has_engine().then(|| engine_shell(&config, &sender, clock, id, start));
+    let offices = open_offices(&config)?;
+    let file = config;
+    let config = offices.catalog.own();
+    let engine = config
+        .role
+        .has_engine()
+        .then(|| engine_shell(&config, &offices, &sender, clock, id, start));
     let (shell, engine) = engine.transpose()?.unzip();
-    start_admin(&config, &sender).await?;
+    let users = shell.as_ref().and_then(|shell| shell.responders.directory.follower.clone());
+    start_admin_with(&file, Keeper::start(offices, users, &sender), &sender).await?;
     // The listener stands before any other process can hear of this one.
     listen(&config, &links, &site_links).await?;
     let tier = disk.as_ref().map(|_| tier(&config, start, &sender));
@@ -493,6 +502,7 @@ fn engine_id(role: Role, start: u64) -> EngineId {
 
 fn engine_shell(
     config: &Config,
+    offices: &Offices,
     sender: &mpsc::Sender<Event>,
     clock: Clock,
     id: EngineId,
@@ -517,17 +527,9 @@ fn engine_shell(
     if node_config::cores::may_choose(config) {
         transport.hear_refusals().named(|| "`sip.listen`: refusals cannot be heard".into())?;
     }
-    let view = node_config::cores::view(config, start);
-    let (engine, callbacks) = (
-        node_config::cores::engine(
-            config,
-            id,
-            start,
-            view,
-            node_services::stir_shaken::of_engine(config),
-        ),
-        Callbacks::default(),
-    );
+    let engine =
+        offices.catalog.engine(config, id, start, &node_services::stir_shaken::of_engine(config));
+    let callbacks = Callbacks::default();
     let mut flood = engine::Flood::default();
     flood.configure(&engine);
     let callback_max = config.limits.callback_ms.map(|ms| Duration::from_millis(ms.get()));
@@ -617,8 +619,25 @@ async fn listen(config: &Config, links: &Links, site_links: &Links) -> Result<()
     Ok(())
 }
 
+fn open_offices(config: &Config) -> Result<Offices, StartError> {
+    Offices::open_to_serve(config)
+        .map_err(io::Error::other)
+        .named(|| "the directory cannot be used".into())
+}
+
+/// A role without an engine needs the offices for the tokens of the tenants.
 async fn start_admin(config: &Config, sender: &mpsc::Sender<Event>) -> Result<(), StartError> {
-    let changes = crate::reload::start(config, sender);
+    start_admin_with(config, Keeper::start(open_offices(config)?, None, sender), sender).await
+}
+
+async fn start_admin_with(
+    config: &Config,
+    keeper: Keeper,
+    sender: &mpsc::Sender<Event>,
+) -> Result<(), StartError> {
+    let changes = crate::reload::start(config, keeper.clone());
+    let objects = admin::objects::start(config, keeper, sender).map_err(io::Error::other);
+    let changes = changes.merge(objects.named(|| "[storage] cannot be used".into())?);
     if config.admin.is_none() && config.snmp.is_none() {
         return Ok(());
     }

@@ -5,7 +5,7 @@ mod dry_run;
 use std::io::Write as _;
 use std::path::PathBuf;
 
-use node_config::Config;
+use node_config::offices::Catalog;
 use node_config::sections::applications::Compiled;
 use node_config::sections::b2bua::B2bua;
 use node_config::sections::next_hops::NextHop;
@@ -38,15 +38,16 @@ pub(crate) fn run(arguments: &Arguments, compiled: &Compiled) -> Result<(), Stri
     let config = config.with_generated_secret(node_config::secrets::Secret("01".repeat(32)));
     let number = Number::typed(&arguments.number, config.plan);
     let dialled = number.as_ref().map_or(&arguments.number[..], Number::keys);
-    let way = dry_run::play(&config, &arguments.from, dialled)?;
+    let catalog = node_stores::offices::Offices::open(&config)?.catalog;
+    let way = dry_run::play(&catalog, &arguments.from, dialled)?;
     let text = match arguments.json {
         true => serde_json::json!(way).to_string(),
-        false => sentences(&way, &config).join("\n"),
+        false => sentences(&way, &catalog).join("\n"),
     };
     writeln!(std::io::stdout(), "{text}").map_err(|error| error.to_string())
 }
 
-fn sentences(way: &Way, config: &Config) -> Vec<String> {
+fn sentences(way: &Way, catalog: &Catalog) -> Vec<String> {
     let mut all = Vec::new();
     if !way.not_run.is_empty() {
         all.push(format!(
@@ -55,8 +56,12 @@ fn sentences(way: &Way, config: &Config) -> Vec<String> {
         ));
     }
     all.extend(way.rings.iter().map(|user| format!("It rings {user}. If no phone takes it:")));
-    let tenant = config.tenant.iter().find(|it| way.tenant.as_ref() == Some(&it.domain));
-    let b2bua = tenant.map_or(&config.b2bua, |it| &it.b2bua).as_ref();
+    let office = way
+        .tenant
+        .as_ref()
+        .and_then(|it| catalog.built(it).config)
+        .unwrap_or_else(|| catalog.own());
+    let b2bua = office.b2bua.as_ref();
     all.extend(way.route.map(|index| route(index, b2bua)));
     all.push(match &way.end {
         End::Sent { uri, from } => format!("It is sent to {uri}, from {from}."),

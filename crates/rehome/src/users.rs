@@ -57,6 +57,8 @@ pub(crate) fn load(file: Option<&std::path::Path>, compiled: &Compiled) -> Resul
 }
 
 fn carry_out(command: &Command, config: &Config) -> Result<Report, String> {
+    // This makes the tenants that are objects known to the configuration.
+    node_stores::offices::Offices::open(config)?;
     let mut report = carry_out_on(command, config)?;
     let file = config.users.as_ref().and_then(|users| users.configuration.as_ref());
     let file = file.map(|file| file.display().to_string()).unwrap_or_default();
@@ -71,7 +73,10 @@ fn carry_out_on(command: &Command, config: &Config) -> Result<Report, String> {
     match command {
         Command::Add(arguments) => add(arguments, users),
         Command::Remove { user, .. } => Ok(written(&users.remove(user)?, "removed from")),
-        Command::Import { file, dry_run, .. } => sheets::import(file, *dry_run, config, users),
+        Command::Import { file, dry_run, tenant, .. } => {
+            tenant.iter().try_for_each(|tenant| users.confine_to(tenant))?;
+            sheets::import(file, *dry_run, config, users)
+        }
         Command::Export(_) => Ok(sheets::export(users.list()?.users().collect())),
         Command::List(_) => {
             let listing = users.list()?;

@@ -4,6 +4,8 @@
 //! The judge knows no versions. It knows which changes each writer had seen, and finds a change
 //! that stands although a later one, or a removal of what it edited, has survived on some disk.
 
+pub mod offices;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 

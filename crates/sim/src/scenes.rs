@@ -10,14 +10,20 @@ const DELIVERIES: u64 = 1_000_000;
 /// The storm's name.
 const STORM: &str = "deliveries";
 
+/// Plays the directories with plain entries, and then with the objects of offices.
+fn play_directories(seeds: Range<u64>) -> bool {
+    let play =
+        |seed| sim::directories::run(seed, None).and(sim::directories::offices::run(seed, None));
+    let all: Vec<_> = seeds.clone().filter_map(|seed| Some((seed, play(seed).err()?))).collect();
+    all.iter().for_each(|(seed, why)| println!("directory, seed {seed}: VIOLATION {why}"));
+    println!("directory, seeds {seeds:?}: {} violations", all.len());
+    all.is_empty()
+}
+
 /// Plays a scene, or all; whether each went as it must.
 pub(crate) fn play(name: &str, seeds: Range<u64>, keep: bool) -> bool {
     if name == "directory" {
-        let failed = |seed| Some((seed, sim::directories::run(seed, None).err()?));
-        let all: Vec<_> = seeds.clone().filter_map(failed).collect();
-        all.iter().for_each(|(seed, why)| println!("{name}, seed {seed}: VIOLATION {why}"));
-        println!("{name}, seeds {seeds:?}: {} violations", all.len());
-        return all.is_empty();
+        return play_directories(seeds);
     }
     let scenes = SCENES.iter().filter(|(one, _)| name == "all" || *one == name);
     let scenes: Vec<_> = scenes.collect();

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use interface::{Begin, CALLER, CALLS, Event, Refused, Verb, json, user_resource};
+use interface::{Begin, CALLER, CALLS, Event, Refused, Verb, json};
+use office::destination::Destination;
 use serde::{Deserialize, Serialize};
 
 use super::{ASK_WITHIN, Call, Offer, Queue, Queues, Report, now_ms};
@@ -129,8 +130,9 @@ impl Caller {
         call.tell("left", CALLS, message)
     }
 
-    fn uri(&self, name: &str) -> String {
-        format!("sip:{}", user_resource(name, &self.domain))
+    fn target(&self, text: &str) -> interface::Target {
+        let destination = Destination::parse(text).unwrap_or(Destination::Dialled(text));
+        crate::in_office(&destination.uri(&self.domain))
     }
 
     fn ring(&mut self, call: &mut Call, queue: &Queue, busy: &[String]) -> Result<(), Refused> {
@@ -141,7 +143,8 @@ impl Caller {
         for (place, agent) in free.take(room).collect::<Vec<_>>() {
             let leg = format!("{AGENT}{agent}");
             // A call without room for another leg rings that agent with a later offer.
-            if call.dial(&leg, self.uri(agent), Duration::from_secs(queue.ring_s.into())).is_ok() {
+            if call.dial(&leg, self.target(agent), Duration::from_secs(queue.ring_s.into())).is_ok()
+            {
                 self.next_agent = place + 1;
                 call.header(&leg, "Reject-Contact", Some(r#"*;actor="msg-taker""#))?;
                 call.link(CALLER, &leg)?;
@@ -165,7 +168,7 @@ impl Caller {
             .into_iter()
             .try_for_each(|name| call.cancel_timer(name))?;
         // A leg of its own also reaches menus and queues, which the caller has passed already.
-        call.dial("otherwise", self.uri(otherwise), Duration::from_secs(180))?;
+        call.dial("otherwise", self.target(otherwise), crate::HANDED_OVER_RINGS)?;
         call.link(CALLER, "otherwise")
     }
 }

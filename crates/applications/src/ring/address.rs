@@ -1,13 +1,14 @@
 //! Whom a request asks for, and what the targets of `forward` stand for (RFC 3261 §19.1).
 
 use interface::Request;
+use office::Kind;
+pub use office::destination::VOICEMAIL;
+use office::destination::{Destination, kind_of};
 use sip_message::{NameAddr, Uri};
 use telephone::{Number, Plan};
 
 use super::Ring;
 
-/// The target that stands for a user's voicemail, and the URI parameter that asks for it.
-pub const VOICEMAIL: &str = "voicemail";
 /// Bytes of a target; the state of a call holds several.
 const BYTES_MAX: usize = 256;
 
@@ -148,8 +149,22 @@ impl Ring {
     #[must_use]
     pub fn forwarded_to(&self, text: &str, user: &Address) -> Option<String> {
         let uri = self.target(text, user)?;
-        let number = self.local(&uri).filter(|_| !is_voicemail(&uri));
-        number.and_then(|it| self.owner(&it)).or(Some(uri))
+        if kind_of(&uri).is_some() {
+            return Some(uri);
+        }
+        self.local(&uri).and_then(|it| self.owner(&it)).or(Some(uri))
+    }
+
+    /// The URI of the menu, queue or room that a target stands for.
+    pub(super) fn object_at(&self, uri: &str) -> Option<String> {
+        let Address { name, domain } = self.local(uri)?;
+        let written = match kind_of(uri) {
+            Some(Kind::User) => return None,
+            Some(kind) => Destination::Object(kind, &name),
+            None => Destination::Dialled(&name),
+        };
+        let found = self.resolver.resolve(written, &domain)?;
+        matches!(found, Destination::Object(..)).then(|| found.uri(&domain))
     }
 
     /// Whether a request for this Contact could come back to be rung again.
@@ -167,14 +182,15 @@ impl Ring {
     /// The URI that a target of this user stands for; `None` if it stands for nothing.
     #[must_use]
     pub fn target(&self, text: &str, user: &Address) -> Option<String> {
-        let uri = match text.strip_prefix("tel:").unwrap_or(text) {
-            "" => return None,
-            VOICEMAIL => self.has_voicemail.then(|| format!("{};{VOICEMAIL}", user.uri()))?,
-            uri if uri.starts_with("sip:") => uri.to_owned(),
-            other if other.contains(char::is_whitespace) => return None,
-            other if other.split('@').next()?.contains(':') => return None,
-            address if address.contains('@') => format!("sip:{address}"),
-            name => Address { name: name.into(), domain: user.domain.clone() }.uri(),
+        let uri = match Destination::parse(text)? {
+            Destination::Dialled(VOICEMAIL) | Destination::Mailbox(_) if !self.has_voicemail => {
+                return None;
+            }
+            Destination::Dialled(VOICEMAIL) => Destination::Mailbox(&user.name).uri(&user.domain),
+            object @ Destination::Object(..) => {
+                return Some(object.uri(&user.domain)).filter(|uri| uri.len() <= BYTES_MAX);
+            }
+            other => other.uri(&user.domain),
         };
         let address = Address::of(&uri).filter(|_| uri.len() <= BYTES_MAX)?;
         // A user has one spelling, so that a loop is seen.

@@ -1,7 +1,9 @@
-//! Where a call goes that no phone of its user takes: to other users, out of the office, or to
-//! voicemail. A call that leaves the office says who has forwarded it (RFC 5806).
+//! Where a call goes that no phone of its user takes: to another destination of the office, or out
+//! of it. A call that leaves the office says who has forwarded it (RFC 5806).
 
 use interface::{Begin, CALLER, NEXT, Refused};
+use office::Kind;
+use office::destination::kind_of;
 
 use super::address::{Address, is_voicemail};
 use super::hunt::{Entry, Miss, Stop, TARGETS_MAX};
@@ -9,6 +11,8 @@ use super::{Turn, ask_user};
 
 /// The leg to a URI in another domain.
 pub(super) const OUTSIDE: &str = "outside";
+/// The leg to a menu, a queue or a room.
+pub(super) const INSIDE: &str = "inside";
 
 impl Turn<'_, '_> {
     /// The targets of this user come before the remaining ones of whoever forwarded to it.
@@ -45,7 +49,7 @@ impl Turn<'_, '_> {
             return self.refuse(self.hunt.miss);
         }
         let to = &self.hunt.at.to;
-        if self.ring.local(to).is_none() {
+        if self.ring.local(to).is_none() || kind_of(to).is_some_and(|kind| kind != Kind::User) {
             self.leave_office()
         } else if self.ring.has_voicemail && is_voicemail(to) {
             self.call.retarget(to)?;
@@ -69,11 +73,19 @@ impl Turn<'_, '_> {
     /// The present target is no user.
     pub(super) fn leave_office(&mut self) -> Result<(), Refused> {
         let Stop { to, is_dialled, by, is_barred, .. } = self.hunt.at.clone();
+        if !is_dialled
+            && !self.hunt.is_message
+            && let Some(object) = self.ring.object_at(&to)
+        {
+            return self.hand_over(&object);
+        }
         let local = self.ring.local(&to);
+        let names_object = local.is_some() && kind_of(&to).is_some() && !is_voicemail(&to);
+        let must_stay = names_object || is_dialled && self.hunt.is_for_user;
         let is_routed = local.as_ref().is_none_or(|it| {
             it.is_number() || self.ring.routed.iter().any(|prefix| it.name.starts_with(prefix))
         });
-        if self.hunt.is_message || !is_routed {
+        if self.hunt.is_message || !is_routed || must_stay {
             let miss = if self.hunt.is_unsure { Miss::Unreadable } else { Miss::NoSuchUser };
             return if by.is_some() { self.missed(miss) } else { self.refuse(miss) };
         } else if is_dialled {
@@ -93,6 +105,16 @@ impl Turn<'_, '_> {
         } else {
             self.missed(Miss::Unreachable)
         }
+    }
+
+    /// No further target is tried after a menu, a queue or a room. Each call that came back from
+    /// there would try them all again, and a loop would multiply.
+    fn hand_over(&mut self, object: &str) -> Result<(), Refused> {
+        if self.hunt.wants_person {
+            return self.missed(Miss::Unreachable);
+        }
+        self.call.dial(INSIDE, crate::in_office(object), crate::HANDED_OVER_RINGS)?;
+        self.call.link(CALLER, INSIDE)
     }
 
     fn divert(&mut self, leg: &str) -> Result<(), Refused> {

@@ -34,6 +34,12 @@ pub struct Hunt {
     pub(super) is_message: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) is_sips: bool,
+    /// The call is for a user, and must not go to the routes if there is none.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_for_user: bool,
+    /// The caller, such as a queue, wants a person to answer (RFC 3841).
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) wants_person: bool,
     /// The caller is a phone that has logged in, and was not transferred.
     pub(super) is_from_user: bool,
     /// The caller's address and Contact, by [`mark`].
@@ -89,6 +95,9 @@ impl Hunt {
             is_message: request.method == "MESSAGE",
             is_sips: request.uri.get(..5).is_some_and(|it| it.eq_ignore_ascii_case("sips:")),
             is_from_user: request.caller.proven && request.header("Referred-By").is_none(),
+            wants_person: request
+                .header("Reject-Contact")
+                .is_some_and(|it| it.contains("msg-taker")),
             caller: mark(&request.caller.uri),
             contact: NameAddr::parse(&contact.into()).ok().and_then(|it| mark(&it.uri.to_string())),
             ..Self::default()

@@ -9,6 +9,8 @@
 use std::collections::BTreeSet;
 use std::time::SystemTime;
 
+use office::life::Life;
+
 use crate::ring::Address;
 
 /// Bytes of the caller's name in an id.
@@ -21,10 +23,27 @@ const MARK: &str = ".wav.heard";
 const GREETING: &str = "greeting-";
 
 /// What the keys of a user's box begin with; `None` if the address is too long to have one.
+/// `life` is that of the user's tenant.
 #[must_use]
-pub fn prefix(owner: &Address) -> Option<String> {
+pub fn prefix(owner: &Address, life: Life) -> Option<String> {
     let [name, domain] = [&owner.name, &owner.domain].map(|it| escaped(it, usize::MAX));
-    Some(format!("voicemail/{name}@{domain}/")).filter(|prefix| prefix.len() <= PREFIX_BYTES_MAX)
+    Some(format!("voicemail/{name}@{domain}{}/", life.suffix()))
+        .filter(|prefix| prefix.len() <= PREFIX_BYTES_MAX)
+}
+
+/// The owner of an object in a box, the number of the tenant's life, and the object's name.
+#[must_use]
+pub fn owner_of(key: &str) -> Option<(Address, u32, &str)> {
+    let (owner, object) = key.strip_prefix("voicemail/")?.split_once('/')?;
+    let (name, tenant) = owner.split_once('@')?;
+    let (domain, life) = office::life::of_id(tenant)?;
+    Some((Address { name: unescaped(name)?, domain: unescaped(domain)? }, life, object))
+}
+
+/// When the message was left that an object of a box is the recording or the mark of.
+#[must_use]
+pub fn left_ms(name: &str) -> Option<u64> {
+    name.split_once('-')?.0.parse().ok()
 }
 
 /// The name of the recording of a message.

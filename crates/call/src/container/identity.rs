@@ -2,7 +2,7 @@
 //! from the routes, and withholds the address of a caller who asks for privacy (RFC 3323 §5.3).
 
 use bytes::Bytes;
-use interface::identity::Identity;
+use interface::identity::{Identity, KIND};
 use servlet::Reply;
 use sip_message::{HeaderName, Method, Request, StatusCode, Uri};
 use telephone::Number;
@@ -84,13 +84,14 @@ fn is_respelled(dialled: &str, chosen: &str) -> bool {
 }
 
 /// The refusal of a call that has come to the routes although its caller may not dial it, or
-/// although its tenant is gone.
+/// although its tenant is gone, or the object of the office that it is for.
 pub(crate) fn barred(servlet: u16, request: &Request, setting: &Setting) -> Option<Reply> {
     let is_routed = servlet == number_of("b2bua") && request.method == Method::Invite;
     let tenant = setting.rules.as_ref().and_then(|rules| rules.tenant.as_ref());
+    let is_for_object = |it: &Identity| request.uri.has_param(KIND) && !it.is_emergency;
     (is_routed
         && Identity::of(&request.headers)
-            .is_some_and(|it| it.is_barred || it.tenant.as_ref() != tenant))
+            .is_some_and(|it| it.is_barred || is_for_object(&it) || it.tenant.as_ref() != tenant))
     .then(|| {
         let mut reply = Reply::new(StatusCode::NOT_FOUND);
         reply.reason = Some(Bytes::from_static(b"Not Found Here And Not Allowed Outside"));

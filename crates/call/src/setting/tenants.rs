@@ -22,6 +22,14 @@ impl Setting {
         self.of_tenant(tenant.unwrap_or_default())
     }
 
+    /// Takes what an engine has learnt while it ran with another setting.
+    pub fn learn_from(&mut self, running: &Self) {
+        self.wall = running.wall;
+        self.schema_max = running.schema_max;
+        self.watch.clone_from(&running.watch);
+        self.bye_challengers.clone_from(&running.bye_challengers);
+    }
+
     /// Changes what an engine learns while it runs, for all tenants.
     pub fn update(&mut self, change: impl Fn(&mut Self)) {
         change(self);

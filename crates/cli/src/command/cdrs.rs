@@ -139,6 +139,7 @@ fn list(arguments: &CdrsArguments, sources: &mut Sources, out: &mut impl Write) 
     }
     let mut query = CdrQuery { from_ms: from, to_ms: to, tenant, ..CdrQuery::default() };
     let (mut calls, mut talk_ms) = (0_u64, 0);
+    let mut has_any = false;
     loop {
         let page = sources.page(&query).ok_or_else(|| io::Error::other("no node lists CDRs"))?;
         if csv && query.cursor.is_none() {
@@ -156,10 +157,20 @@ fn list(arguments: &CdrsArguments, sources: &mut Sources, out: &mut impl Write) 
             calls += 1;
             talk_ms += duration_ms(cdr).unwrap_or(0);
         }
+        has_any |= !page.cdrs.is_empty();
         query.cursor = page.next;
         if query.cursor.is_none() {
             break;
         }
+    }
+    if let Some(tenant) = &query.tenant
+        && !has_any
+        && let Some((_, client)) = sources.clients.first()
+        && let Err(ClientError::Refused { status: 404, error }) =
+            client.text("GET", &format!("/v1/tenants/{tenant}"), "")
+        && error.starts_with("there is no tenant")
+    {
+        return Err(io::Error::other(format!("{error}: `rehome objects list` shows the tenants")));
     }
     if !json && !csv {
         writeln!(out, "calls: {calls}, seconds: {}", seconds(talk_ms))?;

@@ -19,7 +19,7 @@ use crate::install::Installed;
 use crate::layout::Layout;
 use crate::link::Link;
 use crate::proposal::{self, Proposal, Trial};
-use crate::{About as _, Outcome, edition, within};
+use crate::{About as _, Outcome, edition, within, working_copy};
 
 /// Checks a file as each of its hosts would.
 #[must_use]
@@ -54,6 +54,7 @@ pub fn apply(arguments: &cli::apply::Arguments, compiled: &Compiled) -> ExitCode
         }
         let text = Source::read(file).map_err(|mistake| mistake.to_string())?.text.0;
         let known = Proposal::in_force(&store)?;
+        let text = working_copy::meant_by(&home, file, &text, &known.settings.text)?;
         let mut proposal = Proposal::read(file, text, &known)?;
         keep_newer_files(&home, file, &known, &mut proposal)?;
         propose(&home, &known, &proposal, (!dry_run).then_some(*wait_s), compiled)
@@ -92,8 +93,10 @@ pub(super) fn propose(
     let layout = Layout::of(&new.settings)?;
     layout.host(&home.name()?).map_err(|why| format!("{why}: remove it at another host"))?;
     refuse_harm_to_hosts(home, &store, &Layout::of(&old.settings)?, &layout)?;
-    refuse_harm_to_users(&store, &after)?;
     let before = trial.check(old, compiled).unwrap_or_default();
+    refuse_harm_to_objects(&store, &before, &after)?;
+    refuse_harm_to_users(&store, &after)?;
+    warn_of_tenants_that_leave(old, new, &after);
     edition::refuse_older_hosts(&store, &before, &after)?;
     edition::check_users(&store.list(USER)?, &after)?;
     let differences = differences((old, &before), (new, &after));
@@ -159,8 +162,31 @@ fn refuse_harm_to_hosts(home: &Home, store: &Store, old: &Layout, new: &Layout) 
     Ok(())
 }
 
+/// It also makes the tenants that are objects known to the check of the users.
+fn refuse_harm_to_objects(store: &Store, old: &[Installed], new: &[Installed]) -> Outcome {
+    // A file in force that fails the check may be repaired by any other.
+    let catalog = proposal::add_offices(if old.is_empty() { new } else { old }, store.offices()?);
+    let Some((catalog, file)) = catalog.zip(proposal::engine(new)) else { return Ok(()) };
+    match catalog.harm_of(file).first() {
+        Some(office::Mistake { object, what, .. }) => Err(format!(
+            "this would break {object}: {what}\n  remedy: change that first, with `rehome objects`"
+        )),
+        None => Ok(()),
+    }
+}
+
+fn warn_of_tenants_that_leave(old: &Proposal, new: &Proposal, hosts: &[Installed]) {
+    for tenant in old.settings.tenants_missing_in(&new.settings) {
+        if proposal::engine(hosts).is_some_and(|config| config.roster.tenant(&tenant).is_none()) {
+            eprintln!(
+                "warning: {tenant} leaves: its voicemail is hidden at once, and deleted in 30 days"
+            );
+        }
+    }
+}
+
 fn refuse_harm_to_users(store: &Store, new: &[Installed]) -> Outcome {
-    let domains = proposal::domains(new.iter().flat_map(|it| it.configs.values()));
+    let domains = proposal::domains(proposal::engine(new).into_iter());
     let harmed = |(user, row): (String, String)| {
         Some((user, node_stores::users::account_of(&row, &domains).err()?))
     };

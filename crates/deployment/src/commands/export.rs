@@ -4,6 +4,7 @@ use std::path::Path;
 
 use node_config::sections::applications::Compiled;
 use node_stores::directory::{Contents, Settings, USER};
+use node_stores::offices::Backup;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -24,6 +25,9 @@ struct Export {
     settings: Settings,
     contents: Contents,
     users: Vec<Value>,
+    /// Release 0.3 reads an export that has none.
+    #[serde(default, skip_serializing_if = "Backup::is_empty")]
+    objects: Backup,
 }
 
 pub(super) fn export(home: &Home, file: &Path) -> Outcome<Report> {
@@ -36,8 +40,14 @@ pub(super) fn export(home: &Home, file: &Path) -> Outcome<Report> {
     if file.symlink_metadata().is_ok_and(|it| !it.is_file()) {
         return Err(format!("{name} is no plain file: name one"));
     }
-    let all =
-        serde_json::to_vec_pretty(&Export { rehome_export: FORMAT, settings, contents, users });
+    let objects = Backup::of(store.offices()?);
+    let all = serde_json::to_vec_pretty(&Export {
+        rehome_export: FORMAT,
+        settings,
+        contents,
+        users,
+        objects,
+    });
     node_base::files::atomic::write(file, all.about(&name)?).about(&name)?;
     let text = format!("{name} has the deployment's file, {files} other files and {count} users.");
     Ok(Report { text, json: json!({ "file": file, "files": files, "users": count }), status: 0 })
@@ -52,7 +62,7 @@ pub(super) fn restore(
     let name = file.display().to_string();
     let text = std::fs::read(file).and_then(|it| connector::text_file::text(&it)).about(&name)?;
     let read = serde_json::from_str(&text).about(format!("{name} is no export of Rehome"))?;
-    let Export { rehome_export: FORMAT, mut settings, contents, users } = read else {
+    let Export { rehome_export: FORMAT, mut settings, contents, users, objects } = read else {
         return Err(format!("{name} is of a newer release of Rehome"));
     };
     if let Ok(present) = home.store().and_then(|store| store.settings()) {
@@ -62,7 +72,8 @@ pub(super) fn restore(
     settings.addresses = Layout::resolve(&name, &settings.text, &settings)?.addresses().clone();
     let proposal = Proposal { name, settings, contents };
     let hosts = Trial::new()?.check(&proposal, compiled)?;
-    let domains = proposal::domains(hosts.iter().flat_map(|it| it.configs.values()));
+    proposal::add_offices(&hosts, objects.offices());
+    let domains = proposal::domains(proposal::engine(&hosts).into_iter());
     let users = users.iter().map(|user| {
         let account = node_stores::users::account_of(&user.to_string(), &domains);
         Ok((account.about(format!("the user {}", user["name"]))?.0, user.to_string()))
@@ -71,16 +82,24 @@ pub(super) fn restore(
     if home.name().is_err() {
         return init::found(
             home,
-            (&proposal, Office { users, ..Office::default() }),
+            (&proposal, Office { users, objects, ..Office::default() }),
             first,
             compiled,
         );
     }
+    if !objects.is_empty()
+        && let Some(host) = home.store()?.hosts_without_objects()?.first()
+    {
+        return Err(format!(
+            "host {host} cannot read the objects of this export: upgrade it first"
+        ));
+    }
     let old = Proposal::in_force(&home.store()?)?;
     let mut report = apply::propose(home, &old, &proposal, Some(WAIT_S), compiled)?;
     let count = users.len();
-    home.store()?
-        .write(users.into_iter().map(|(it, row)| (format!("{USER}{it}"), Some(row))).collect())?;
+    for tenant in objects.restore(&home.store()?, &users)? {
+        report.text += &format!("\n{tenant} was erased since, and is left out with its users.");
+    }
     report.text +=
         &format!("\n{count} users are as in the export. Those who were added since stay.");
     report.json["users"] = count.into();

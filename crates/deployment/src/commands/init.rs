@@ -56,6 +56,7 @@ pub(super) fn found(
         retired: 0,
         founded_s: now_s(),
     };
+    office.objects.restore(&store, &[])?;
     let rows = office.users.into_iter().map(|(user, row)| (format!("{USER}{user}"), Some(row)));
     store.write(rows.chain([secret.entry(""), member.entry(&own.name)]).collect())?;
     store

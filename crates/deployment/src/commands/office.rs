@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use node_config::sections::applications::Compiled;
 use node_config::source::Source;
+use node_stores::offices::{Backup, Offices};
 use node_stores::users::Manager;
 use toml_edit::{DocumentMut, Item};
 
@@ -21,6 +22,7 @@ pub(super) struct Office {
     pub(super) text: String,
     /// Each address with its row.
     pub(super) users: Vec<(String, String)>,
+    pub(super) objects: Backup,
     pub(super) recordings: Option<PathBuf>,
 }
 
@@ -44,7 +46,8 @@ impl Office {
                  registers again: restart the phones when `rehome drill` has passed"
             );
         }
-        let mut office = Self::default();
+        let objects = Backup::of(Offices::open(&config)?.catalog.stored().values().cloned());
+        let mut office = Self { objects, ..Self::default() };
         let mut gone = [&DERIVED[..], &OF_A_LONE_NODE].concat();
         if let Some(users) = config.users.as_ref().filter(|users| users.is_own()) {
             let listing = Manager::of(&config)?.list()?;

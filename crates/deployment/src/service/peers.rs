@@ -66,6 +66,8 @@ impl Peers {
             }
             let Some(told) = exchanged? else { continue };
             self.note(name, Ok(()));
+            // A host whose disk takes no note takes no change either.
+            drop(store.note_replicated(told));
             let since = Instant::now();
             while since.elapsed() < HEARTBEAT && store.end()? == told {
                 std::thread::sleep(LOOK_EVERY);

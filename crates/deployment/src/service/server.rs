@@ -5,6 +5,7 @@ use std::net::{Shutdown, TcpListener, TcpStream};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
+use directory::Pages;
 use node_base::log::limiter::LogLimiter;
 use node_config::source::applied::digest;
 use node_stores::directory::unstored::Outbox;
@@ -65,18 +66,20 @@ fn converse(
     mut as_stranger: Option<Arc<TcpStream>>,
 ) -> Result<(), Box<dyn std::error::Error>> {
     let (mut stream, store) = (link::accept(home, stream)?, home.store()?);
+    let mut pages = Pages::default();
     loop {
         let bytes_max =
             as_stranger.as_ref().map_or(MESSAGE_BYTES_MAX, |_| link::STRANGER_BYTES_MAX);
         let (token, request): (String, Request) = link::receive(&mut stream, bytes_max)?;
-        let reply = answer(home, &store, unstored, &token, &request);
+        let reply = answer(home, &store, unstored, &mut pages, &token, &request);
         link::send(&mut stream, &reply)?;
         reply?;
         as_stranger = None;
         if let Request::Tunnel { is_http } = request {
             let layout = Layout::of(&store.settings()?)?;
             let own = layout.host(&home.name()?)?;
-            let counts = || answer(home, &store, unstored, &token, &request).is_ok();
+            let counts =
+                || answer(home, &store, unstored, &mut Pages::default(), &token, &request).is_ok();
             return Ok(tunnel::far_end(
                 &mut stream,
                 layout.relay(own, own.site),
@@ -91,6 +94,7 @@ fn answer(
     home: &Home,
     store: &Store,
     unstored: &Outbox,
+    pages: &mut Pages,
     token: &str,
     request: &Request,
 ) -> Outcome<Value> {
@@ -106,7 +110,9 @@ fn answer(
             Err("it has not heard yet that this host has joined".into())
         }
         Request::Sync(heard) => {
-            store.merge(heard).inspect_err(|_| unstored.send(&heard.entries))?;
+            if let Some(whole) = pages.add(heard.clone()) {
+                store.merge(&whole).inspect_err(|_| unstored.send(&whole.entries))?;
+            }
             Ok(json!(store.offer(Some(heard))?))
         }
         Request::Tunnel { .. } => Ok(Value::Null),

@@ -118,6 +118,8 @@ impl Supervisor {
     fn command(&self, program: Program, installed: &Installed) -> Command {
         let mut command = Command::new(&self.own);
         command.args(["child", "--"]).stdin(Stdio::null());
+        // The service leaves that folder while it checks a merged file.
+        command.current_dir(self.home.path(crate::home::FILES));
         if installed.configs.get(program.name()).is_some_and(|it| it.role.has_engine())
             && let Err(error) = self.unstored.lead_to(&mut command)
         {

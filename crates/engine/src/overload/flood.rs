@@ -21,6 +21,8 @@ const PASSED_MIN: f64 = 0.02;
 pub struct Flood {
     /// `None` where an urgent call cannot be told by its Request-URI, so that none is dropped.
     emergency: Option<Vec<String>>,
+    /// The emergency numbers that any office has had since the start.
+    known: std::collections::BTreeSet<String>,
     dropped: f64,
     next_at: Instant,
     /// The last interval has refused INVITEs that had passed an earlier filter.
@@ -37,7 +39,17 @@ impl Flood {
         let peers = config.admission.iter().flat_map(|rules| rules.peers.0.iter());
         let is_blind = !config.limits.backlog.priority.is_empty()
             || peers.flat_map(|peer| &peer.trunk).any(|trunk| trunk.is_called_in_to);
-        self.emergency = (!is_blind).then(|| emergency_numbers(config));
+        self.known.extend(emergency_numbers(config));
+        self.emergency = (!is_blind).then(|| self.known.iter().cloned().collect());
+    }
+
+    /// Spares the emergency numbers of these tenants too.
+    pub fn add_tenants(&mut self, tenants: &[crate::Tenant]) {
+        let offices = tenants.iter().flat_map(|tenant| &tenant.office);
+        self.known.extend(offices.flat_map(|(_, rules)| rules.emergency_numbers().cloned()));
+        if let Some(numbers) = &mut self.emergency {
+            *numbers = self.known.iter().cloned().collect();
+        }
     }
 
     /// A filter must go also when nothing passes it.

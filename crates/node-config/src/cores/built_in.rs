@@ -21,12 +21,9 @@ fn chain(config: &Config) -> Vec<Deployed> {
         crate::sections::notifier::lines(config).map(Deployed::of),
         // A menu sends its callers on to any of the others.
         config.menus.clone().map(Deployed::of),
-        crate::sections::call_queue::application(config).map(Deployed::of),
+        (!config.call_queue.is_empty()).then(|| queues(config)),
         // The number of a conference is no user's.
-        (!config.conference.is_empty()).then(|| {
-            let suffix = config.of_tenant.iter().flat_map(|domain| ["@", domain]).collect();
-            Deployed::of(Conference { rooms: config.conference.clone(), plan: config.plan, suffix })
-        }),
+        (!config.conference.is_empty()).then(|| rooms(config)),
         // The phones of a user ring.
         crate::sections::ring::application(config).map(applications::ring::Ring::deployed),
         // Voicemail takes whom nobody has answered.
@@ -41,6 +38,26 @@ fn chain(config: &Config) -> Vec<Deployed> {
     all.into_iter().flatten().collect()
 }
 
+fn queues(config: &Config) -> Deployed {
+    Deployed::of(crate::sections::call_queue::application(config))
+}
+
+fn rooms(config: &Config) -> Deployed {
+    let suffix = config.of_tenant.iter().flat_map(|domain| ["@", domain]).collect();
+    Deployed::of(Conference { rooms: config.conference.clone(), plan: config.plan, suffix })
+}
+
+/// The applications that have no objects. They still serve the callers of the last one that was
+/// removed, and the operator's runs the lines of the tenants' queues.
+fn idle(config: &Config) -> impl Iterator<Item = Deployed> {
+    let all = [
+        config.menus.is_none().then(|| Deployed::of(applications::menu::Menus::default())),
+        config.call_queue.is_empty().then(|| queues(config)),
+        config.conference.is_empty().then(|| rooms(config)),
+    ];
+    all.into_iter().flatten()
+}
+
 /// Adds them to the end of the chain, and the verification of callers to its beginning.
 pub(crate) fn install(config: &Config, verification: Option<Deployed>, setting: &mut Setting) {
     let built_in = chain(config);
@@ -48,6 +65,9 @@ pub(crate) fn install(config: &Config, verification: Option<Deployed>, setting: 
         setting.early.extend(built_in.iter().map(|deployed| call::number_of(&deployed.name)));
     }
     setting.chain.extend(built_in);
+    if config.media.is_some() {
+        setting.retired.extend(idle(config));
+    }
     // All applications are to see what the verification has found, also those of the operator.
     if let Some(verification) = verification {
         if config.b2bua.as_ref().is_some_and(|b2bua| b2bua.early) {

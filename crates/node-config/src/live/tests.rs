@@ -103,16 +103,19 @@ fn the_pin_of_a_conference_is_not_shown() {
 }
 
 #[test]
-fn a_queue_changes_at_once_but_the_last_one_stays() {
+fn a_queue_changes_at_once_and_its_application_outlasts_the_last_one() {
     let office = "user = [{ name = 'ann' }, { name = 'bob' }]\n\
                   media.relays = [{ name = 'one', control = '127.0.0.1:2223', \
                   http = '127.0.0.1:2225' }]\n";
     let queue =
         |agent| config(&format!("{office}[[call_queue]]\nnumber = '7'\nagents = ['{agent}']"));
     let running = queue("ann");
-    for (new, agent) in [(queue("bob"), "bob"), (config(office), "ann")] {
+    for (new, agents) in [(queue("bob"), &["bob"][..]), (config(office), &[])] {
         let (differences, _) = Values::of(&running).compare(&running, &new);
-        assert_eq!(differences[0].needs_restart, agent == "ann");
-        assert_eq!(merged(&running, &new).call_queue[0].agents, [agent]);
+        assert!(!differences[0].needs_restart);
+        let next = merged(&running, &new);
+        assert!(next.call_queue.iter().flat_map(|it| &it.agents).eq(agents));
+        let setting = crate::cores::setting_of(&next, &Default::default());
+        assert!(setting.chain.iter().chain(&setting.retired).any(|it| it.name == "rehome.queue"));
     }
 }

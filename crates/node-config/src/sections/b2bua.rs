@@ -43,7 +43,7 @@ use super::next_hops::NextHop;
 /// `rehome check` looks names up too. It refuses a configuration whose `next_hop` is the process
 /// itself, because its calls would come back to it until Max-Forwards ends them. `rehome serve`
 /// warns if it can see this from the addresses in the file.
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, Debug, Default, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct B2bua {

@@ -1,22 +1,22 @@
 //! `[[call_queue]]`: the built-in call queues.
 
 use applications::queue::{AGENTS_MAX, Queue, Queues};
+use office::Kind;
+use office::destination::Destination;
 
+use super::destinations;
 use crate::Resolved;
 use crate::check::{Findings, prompts};
 
-/// The line of a tenant's queue is a record without a tenant, so the operator's chain runs it.
-pub(crate) fn application(config: &Resolved) -> Option<Queues> {
-    let is_used =
-        !config.call_queue.is_empty() || config.tenant.iter().any(|it| !it.call_queue.is_empty());
+pub(crate) fn application(config: &Resolved) -> Queues {
     let domains = config.registrar.iter().flat_map(|registrar| &registrar.domains);
-    is_used.then(|| Queues {
+    Queues {
         queues: config.call_queue.clone(),
         plan: config.plan,
         music: super::hearing::music(config),
         language: super::hearing::language(config),
         domain: domains.map(|domain| domain.to_ascii_lowercase()).next().unwrap_or_default(),
-    })
+    }
 }
 
 pub(super) fn check(config: &Resolved, findings: &mut Findings<'_>) {
@@ -25,11 +25,21 @@ pub(super) fn check(config: &Resolved, findings: &mut Findings<'_>) {
         let what = "a call queue needs a relay for its music, and users as its agents".into();
         findings.mistake(&["call_queue", "0"], what, "add [[media.relays]], and [users]");
     }
+    let resolver = destinations::resolver(config);
     for (index, queue) in all.iter().enumerate() {
         let place = index.to_string();
         let path = |key| ["call_queue", place.as_str(), key];
         if let Some((key, what, remedy)) = mistake(queue, &all[..index], all) {
             findings.mistake(&path(key), what, remedy);
+        }
+        if let Some(text) = &queue.otherwise
+            && let Some(remedy) = destinations::lack(config, &resolver, text)
+        {
+            findings.mistake(
+                &path("otherwise"),
+                format!("no caller can be sent to `{text}`"),
+                &remedy,
+            );
         }
         for (key, sound) in [("welcome", &queue.welcome), ("music", &queue.music)] {
             sound.iter().for_each(|sound| prompts::check(config, &path(key), sound, findings));
@@ -49,13 +59,19 @@ fn mistake(
     all: &[Queue],
 ) -> Option<(&'static str, String, &'static str)> {
     let Queue { number, agents, .. } = queue;
-    let is_name = |name: &String| {
+    let is_name = |name: &str| {
         (1..=64).contains(&name.len())
             && !name
                 .contains(|it: char| it.is_whitespace() || it.is_control() || "@:,;".contains(it))
     };
-    let mut names = targets(queue).chain([("number", number)]);
-    let next = |queue: &&Queue| all.iter().find(|it| Some(&it.number) == queue.otherwise.as_ref());
+    let users = agents.iter().map(|it| ("agents", it.strip_prefix("user:").unwrap_or(it)));
+    let mut names = users.chain([("number", number.as_str())]);
+    let next = |queue: &&Queue| match Destination::parse(queue.otherwise.as_ref()?)? {
+        Destination::Dialled(number) | Destination::Object(Kind::Queue, number) => {
+            all.iter().find(|it| it.number == number)
+        }
+        _ => None,
+    };
     let mut overflows = std::iter::successors(next(&queue), next).take(all.len());
     if let Some((key, name)) = names.find(|(_, name)| !is_name(name)) {
         Some((

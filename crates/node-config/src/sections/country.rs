@@ -42,7 +42,7 @@ fn plan(country: Option<&str>, findings: &mut Findings<'_>) -> Plan {
 
 /// Tidies a text that is a name, a URI or a number. `555-0100` may be the name of a user, so a
 /// number keeps its separators if hyphens and dots are all that it has.
-pub(super) fn tidy_target(text: &mut String) {
+pub(crate) fn tidy_target(text: &mut String) {
     let trimmed = telephone::trim(text);
     let is_plain = trimmed.bytes().all(|it| it.is_ascii_digit() || b"+*#-.".contains(&it));
     *text = match Number::typed(trimmed, Plan::default()) {

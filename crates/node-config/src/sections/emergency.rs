@@ -30,7 +30,9 @@ pub struct CountryNumbers {
 impl CountryNumbers {
     /// Those of a configuration. It has none if it lists its numbers itself.
     pub fn of(config: &Resolved) -> Self {
-        let exempt = config.tenant.iter().filter(|tenant| tenant.emergency.is_some());
+        let exempt = config.tenant.iter().filter(|tenant| {
+            tenant.emergency.is_some() || tenant.is_abroad(config.country.as_ref())
+        });
         Self {
             numbers: of_country(config),
             exempt: exempt.map(|tenant| tenant.domain.clone()).collect(),
@@ -108,7 +110,7 @@ pub fn collisions_of_applications(config: &Resolved) -> Vec<Collision> {
         look(key, &format!("an entry of `{key}`"), extension);
     }
     for (index, tenant) in config.tenant.iter().enumerate() {
-        if tenant.emergency.is_some() {
+        if tenant.emergency.is_some() || tenant.is_abroad(config.country.as_ref()) {
             continue;
         }
         for (key, extension) in tenant.internal_numbers() {
@@ -167,7 +169,7 @@ pub(crate) fn check(config: &Resolved, findings: &mut Findings<'_>) {
     warn_of_omissions(config, listed(config), &["admission", "emergency"], findings);
     for (index, tenant) in config.tenant.iter().enumerate() {
         let own = tenant.emergency.as_ref();
-        if own != listed(config) {
+        if own != listed(config) && !tenant.is_abroad(config.country.as_ref()) {
             warn_of_omissions(config, own, &["tenant", &index.to_string(), "emergency"], findings);
         }
     }

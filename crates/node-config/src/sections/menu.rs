@@ -6,16 +6,17 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use applications::menu::hours::{Holiday, Hours, Opening};
-use applications::menu::{Goal, Menu, Menus};
+use applications::menu::{Goal, Menu, Menus, key};
 use applications::ring::{Address, VOICEMAIL};
 use jiff::tz::TimeZone;
+use office::Kind;
+use office::destination::{Destination, Extension, Resolver};
 use serde::Deserialize;
-use telephone::Number;
 
+use super::destinations;
 use super::services::Texts;
 use crate::Resolved;
 use crate::check::Findings;
-use crate::mistake::nearest;
 
 /// Sounds under one key of a section.
 const SOUNDS_MAX: usize = 8;
@@ -30,7 +31,10 @@ const HANG_UP: &str = "hang_up";
 #[serde(deny_unknown_fields)]
 pub struct Section {
     /// What other menus call it.
-    name: String,
+    pub(crate) name: String,
+    /// Schedules and numbers are objects that come to menus without sound.
+    #[serde(skip, default = "menu")]
+    pub(crate) kind: Kind,
     /// What callers dial: one number or several. They come before users of the same name.
     #[serde(default)]
     pub(super) number: Texts,
@@ -56,7 +60,7 @@ pub struct Section {
     otherwise: Option<String>,
     /// A name from the system's `tzdata`, which is read at the start. `hours` and `holidays` need
     /// it.
-    time_zone: Option<String>,
+    pub(super) time_zone: Option<String>,
     /// Opening hours, each with days and one span, such as `"mon-wed,fri 09:00-17:00"`.
     /// Default: always open.
     hours: Option<Texts>,
@@ -70,7 +74,21 @@ pub struct Section {
     closed: Option<String>,
 }
 
+fn menu() -> Kind {
+    Kind::Menu
+}
+
 impl Section {
+    pub(super) fn extension(&self, config: &Resolved) -> Extension {
+        let first = config.registrar.as_ref().and_then(|registrar| registrar.domains.first());
+        Extension {
+            kind: self.kind,
+            name: self.name.clone(),
+            numbers: self.number.0.clone(),
+            domain: self.domain.as_ref().or(first).map(|domain| domain.to_ascii_lowercase()),
+        }
+    }
+
     /// Each text that says where a caller is sent.
     pub(super) fn targets(&mut self) -> impl Iterator<Item = &mut String> {
         self.keys.values_mut().chain(&mut self.otherwise).chain(&mut self.closed)
@@ -88,12 +106,14 @@ pub(crate) fn install(config: &Resolved, findings: &mut Findings<'_>) -> Option<
         domains: domains.map(|domain| domain.to_ascii_lowercase()).collect(),
         host: Address::of(&format!("sip:{}", sip.advertise))?.domain,
     };
+    let resolver = &destinations::resolver(config);
     for (index, section) in config.menu.iter().enumerate() {
-        let mut reader = Reader { config, all: &all, section, index: index.to_string(), findings };
+        let mut reader =
+            Reader { config, resolver, all: &all, section, index: index.to_string(), findings };
         let menu = reader.menu();
         reader.check_names(&menu);
         reader.check_relays(&menu);
-        all.menus.insert(section.name.clone(), menu);
+        all.menus.insert(key(section.kind, &section.name), menu);
     }
     Some(all)
 }
@@ -101,6 +121,7 @@ pub(crate) fn install(config: &Resolved, findings: &mut Findings<'_>) -> Option<
 /// Reads one section.
 struct Reader<'a, 'f> {
     config: &'a Resolved,
+    resolver: &'a Resolver,
     /// With the menus before this one.
     all: &'a Menus,
     section: &'a Section,
@@ -147,7 +168,7 @@ impl Reader<'_, '_> {
 
     fn check_names(&mut self, menu: &Menu) {
         let (all, name) = (self.all, &self.section.name);
-        if all.menus.contains_key(name) {
+        if all.menus.contains_key(&key(self.section.kind, name)) {
             self.mistake(&["name"], format!("two menus are called `{name}`"), "rename one");
         }
         if self.section.domain.is_some() && !all.domains.contains(&menu.domain) {
@@ -184,50 +205,40 @@ impl Reader<'_, '_> {
         let Some(target) = target else { return Goal::HangUp };
         self.goal_of(target).unwrap_or_else(|remedy| {
             self.mistake(path, format!("no caller can be sent to `{target}`"), &remedy);
-            Goal::HangUp
+            // A merge can leave an object with this mistake. Its callers then hear the reason.
+            match Destination::parse(target) {
+                Some(gone @ Destination::Object(..)) => {
+                    Goal::Onward(gone.uri(&self.domain_of(self.section)))
+                }
+                _ => Goal::HangUp,
+            }
         })
     }
 
     /// The error is a remedy.
     fn goal_of(&self, target: &str) -> Result<Goal, String> {
-        let forms = "write a user, a number, a `sip:` URI, \"voicemail:USER\", \
-                     \"menu:NAME\" or \"hang_up\"";
-        let address = |text: &str| match text.contains('@') {
-            true => Address::of(&format!("sip:{text}")).ok_or(forms),
-            false if !is_name(text) => Err(forms),
-            false => Ok(Address { name: text.into(), domain: self.domain_of(self.section) }),
+        let forms = || format!("{}; \"{HANG_UP}\" ends the call", office::destination::FORMS);
+        let written = Destination::parse(target).ok_or_else(forms)?;
+        if let Some(remedy) = destinations::lack(self.config, self.resolver, target) {
+            return Err(remedy);
+        }
+        let uri = written.uri(&self.domain_of(self.section));
+        let to = Address::of(&uri).filter(|to| !to.name.is_empty()).ok_or_else(forms)?;
+        let is_local = self.all.domains.contains(&to.domain);
+        let asked = match written {
+            Destination::Dialled(HANG_UP) => return Ok(Goal::HangUp),
+            Destination::Dialled(VOICEMAIL) => return Err(forms()),
+            Destination::Mailbox(_) if !is_local => return Err(forms()),
+            Destination::Address(_) if !is_local => return Ok(Goal::Outside(uri)),
+            Destination::Address(_) => Destination::Dialled(&to.name),
+            other => other,
         };
-        let is_local = |to: &Address| self.all.domains.contains(&to.domain);
-        let text = match target.split_once(':') {
-            None if target == HANG_UP => return Ok(Goal::HangUp),
-            None if target == VOICEMAIL => return Err(forms.into()),
-            Some(("menu", name)) => {
-                let names: Vec<_> = self.config.menu.iter().map(|menu| &*menu.name).collect();
-                return match nearest(name, &names) {
-                    _ if names.contains(&name) => Ok(Goal::Menu(name.into())),
-                    Some(near) => Err(format!("did you mean `menu:{near}`?")),
-                    None => Err(format!("add a [[menu]] with `name = \"{name}\"`")),
-                };
-            }
-            Some((VOICEMAIL, user)) => {
-                self.config.voicemail.as_ref().ok_or("add [voicemail]")?;
-                let user = Some(address(user)?).filter(is_local).ok_or(forms)?;
-                return Ok(Goal::Onward(format!("{};{VOICEMAIL}", user.uri())));
-            }
-            Some(("sip", rest)) if rest.contains('@') => rest,
-            Some(("tel", rest)) => rest,
-            Some((scheme, _)) if !scheme.contains('@') => return Err(forms.into()),
-            Some(_) | None => target,
-        };
-        let to = address(text)?;
-        let is_it = |number: &String| Number::is_same(&to.name, number, self.config.plan);
-        let has_it =
-            |it: &&Section| it.number.0.iter().any(is_it) && self.domain_of(it) == to.domain;
-        Ok(match self.config.menu.iter().find(has_it) {
-            _ if text.contains('@') && !is_local(&to) => Goal::Outside(format!("sip:{text}")),
-            Some(menu) => Goal::Menu(menu.name.clone()),
-            None if text.contains('@') => Goal::Onward(format!("sip:{text}")),
-            None => Goal::Onward(to.uri()),
+        Ok(match self.resolver.resolve(asked, &to.domain) {
+            Some(Destination::Object(
+                kind @ (Kind::Menu | Kind::Schedule | Kind::Number),
+                name,
+            )) => Goal::Menu(key(kind, name)),
+            _ => Goal::Onward(uri),
         })
     }
 

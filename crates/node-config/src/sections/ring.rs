@@ -22,7 +22,7 @@ const RING_S_MAX: u32 = 3_600;
 pub struct Ring {
     /// How long a target rings, unless the user has a `ring_s`. 1 to 3600.
     pub ring_s: u32,
-    /// Who gets a call that no target of the user has taken: a user, a number, a `sip:` URI,
+    /// Who gets a call that no target of the user has taken: any destination,
     /// `"voicemail"` or `"refuse"`. Default: `"voicemail"` if there is `[voicemail]`, else
     /// `"refuse"`.
     pub last: Option<String>,
@@ -60,6 +60,7 @@ pub fn application(config: &Resolved) -> Option<ring::Ring> {
         ring_s,
         last: last.or(Some(VOICEMAIL.into())).filter(|last| last != REFUSE),
         numbers,
+        resolver: super::destinations::resolver(config),
         push,
         has_voicemail: config.voicemail.is_some(),
         has_relays: config.media.is_some(),
@@ -100,10 +101,19 @@ pub(crate) fn check(config: &Resolved, findings: &mut Findings<'_>) {
             _ => "write a user, a number, a `sip:` URI, \"voicemail\" or \"refuse\"",
         };
         findings.mistake(&["ring", "last"], format!("no call can be sent to `{last}`"), remedy);
+    } else if let Some(last) = &section.last
+        && let Some(remedy) = super::destinations::lack(config, &ring.resolver, last)
+    {
+        findings.mistake(&["ring", "last"], format!("no call can be sent to `{last}`"), &remedy);
     }
     for (number, target) in &section.numbers {
-        let address = ring.target(target, &user).and_then(|uri| Address::of(&uri));
-        if target == VOICEMAIL || !address.is_some_and(|it| ring.domains.contains(&it.domain)) {
+        let uri = ring.target(target, &user).unwrap_or_default();
+        let address = Address::of(&uri);
+        if target == VOICEMAIL
+            || uri.contains(interface::identity::KIND)
+            || target.starts_with("voicemail:")
+            || !address.is_some_and(|it| ring.domains.contains(&it.domain))
+        {
             findings.mistake(
                 &["ring", "numbers", number],
                 format!("`{target}` cannot be a user of `registrar.domains`"),

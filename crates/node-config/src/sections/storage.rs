@@ -27,6 +27,9 @@ pub struct Section {
     pub bytes_max: Option<NonZeroU64>,
     /// Objects in the folder; a message that was heard is two. Default: `100000`.
     pub objects_max: Option<NonZeroU64>,
+    /// Voicemail, and objects below `recordings/`, are deleted after so many days, unless their
+    /// tenant has its own `keep_days`. Default: they stay.
+    pub keep_days: Option<std::num::NonZeroU16>,
     /// In place of `folder`: the processes that keep one, tried in this order. One is used until it
     /// fails.
     #[serde(default)]
@@ -118,7 +121,15 @@ impl S3 {
 
 /// Checks the section, and reads the secret of a bucket.
 pub(crate) fn check(config: &mut File, findings: &mut Findings<'_>) {
+    // All processes of a deployment read the operator's bounds, and a witness has no storage.
+    if config.member.is_some() && config.role == crate::Role::Witness {
+        config.storage.take_if(|section| section.s3.is_none());
+    }
     let Some(section) = &mut config.storage else { return };
+    if config.member.is_some() && !section.servers.is_empty() {
+        section.bytes_max = None;
+        section.objects_max = None;
+    }
     let places = [section.folder.is_some(), !section.servers.is_empty(), section.s3.is_some()];
     if places.into_iter().filter(|is_given| *is_given).count() != 1 {
         let what = "[storage] needs exactly one of `folder`, `servers` and [storage.s3]".into();

@@ -3,7 +3,7 @@
 
 pub(crate) mod check;
 
-use admission::{Blocks, Serves};
+use admission::Serves;
 use applications::conference::Room;
 use applications::menu::Menus;
 use serde::Deserialize;
@@ -25,6 +25,20 @@ pub struct Tenant {
     pub numbers: Vec<String>,
     /// What a trunk shows for users without a number, unless a trunk of its own has a `number`.
     pub number: Option<String>,
+    /// Its calls get 403, but for emergency calls. Its phones stay registered, and its data stays.
+    #[serde(default)]
+    pub suspended: bool,
+    /// Says how its users dial, and which emergency numbers they have. Another country than yours
+    /// needs its own `home_prefixes`. Default: `country`.
+    pub country: Option<String>,
+    /// Such as `"030"`. It is put before a local number of 7 digits or more that a phone dials.
+    pub area_code: Option<String>,
+    /// The time zone of its menus that name none.
+    pub time_zone: Option<String>,
+    /// Its share of the storage. Beyond it, its mailboxes are full and no prompt can be uploaded.
+    pub storage_bytes_max: Option<u64>,
+    /// Its voicemail and recordings are deleted after so many days. Default: `storage.keep_days`.
+    pub keep_days: Option<std::num::NonZeroU16>,
     /// Its calls at once: in, out and inside together. More get 403; emergency calls pass.
     pub calls_max: Option<u32>,
     /// Its calls that begin within a minute.
@@ -49,15 +63,15 @@ pub struct Tenant {
     language: Option<String>,
     /// Its voice menus (IVR), with the keys of `[[menu]]`.
     #[serde(default)]
-    menu: Vec<menu::Section>,
+    pub(crate) menu: Vec<menu::Section>,
     /// Its rooms, with the keys of `[[conference]]`. The admin API names one `NUMBER@DOMAIN`.
     #[serde(default)]
     #[cfg_attr(test, schemars(with = "Vec<crate::foreign::Room>"))]
-    conference: Vec<Room>,
+    pub(crate) conference: Vec<Room>,
     /// Its queues, with the keys of `[[call_queue]]`.
     #[serde(default)]
     #[cfg_attr(test, schemars(with = "Vec<crate::foreign::CallQueue>"))]
-    pub(super) call_queue: Vec<applications::queue::Queue>,
+    pub(crate) call_queue: Vec<applications::queue::Queue>,
     #[serde(skip)]
     menus: Option<Menus>,
 }
@@ -81,11 +95,33 @@ impl Tenant {
         super::admission::numbers_of_office(&self.conference, &self.call_queue, self.menus.as_ref())
     }
 
-    /// `common` is that of [`Resolved::common_to_tenants`].
-    fn office(&self, all: &Resolved, common: &Resolved) -> Resolved {
+    /// How its users dial, where the operator's dial by `usual`.
+    pub(crate) fn plan(&self, usual: telephone::Plan) -> telephone::Plan {
+        self.country.as_deref().and_then(telephone::Plan::of).unwrap_or(usual)
+    }
+
+    pub(super) fn is_abroad(&self, home: Option<&String>) -> bool {
+        self.country.as_ref().is_some_and(|own| home.is_none_or(|it| !it.eq_ignore_ascii_case(own)))
+    }
+
+    /// `common` is that of [`Resolved::common_to_tenants`]. `trunks` come on top of the file's.
+    pub(crate) fn office(
+        &self,
+        all: &Resolved,
+        common: &Resolved,
+        trunks: &[&trunk::Trunk],
+    ) -> Resolved {
         let mut office = common.clone();
+        if self.is_abroad(all.country.as_ref()) {
+            office.country.clone_from(&self.country);
+            office.plan = self.plan(all.plan);
+            office.admission.get_or_insert_default().emergency = None;
+        }
         (office.of_tenant, office.menus) = (Some(self.domain.clone()), self.menus.clone());
         (office.menu, office.conference) = (self.menu.clone(), self.conference.clone());
+        for menu in office.menu.iter_mut().filter(|menu| menu.time_zone.is_none()) {
+            menu.time_zone.clone_from(&self.time_zone);
+        }
         office.call_queue.clone_from(&self.call_queue);
         office.registrar.iter_mut().for_each(|it| it.domains = vec![self.domain.clone()]);
         if let Some((users, own)) = office.users.as_mut().zip(self.home_prefixes.clone()) {
@@ -102,7 +138,11 @@ impl Tenant {
         ring.push = ring.push.take().or_else(|| all.ring.as_ref()?.push.clone());
         let early = all.b2bua.as_ref().is_some_and(|it| it.early);
         office.b2bua = self.b2bua.clone().map(|it| B2bua { early, ..it });
-        let usable = all.trunk.iter().filter(|it| it.serves().has(Some(&self.domain)));
+        let usable = all
+            .trunk
+            .iter()
+            .chain(trunks.iter().copied())
+            .filter(|it| it.serves().has(Some(&self.domain)));
         for mut trunk in usable.cloned() {
             if trunk.shared {
                 (trunk.number, trunk.numbers) = Default::default();
@@ -117,10 +157,12 @@ impl Tenant {
 
 impl Resolved {
     /// This configuration without the operator's own office, and without what is large.
-    fn common_to_tenants(&self) -> Self {
+    pub(crate) fn common_to_tenants(&self) -> Self {
         let mut common = self.clone();
         (common.tenant, common.user, common.trunk, common.peer) = Default::default();
         (common.b2bua, common.ring, common.source) = Default::default();
+        common.menu.clear();
+        common.menus = None;
         common.next_hops.retain(|group| self.trunk.iter().all(|it| it.name != group.name));
         common
     }
@@ -129,23 +171,13 @@ impl Resolved {
     pub fn routing_tables(&self) -> impl Iterator<Item = &B2bua> {
         self.b2bua.iter().chain(self.tenant.iter().flat_map(|it| &it.b2bua))
     }
-
-    /// Whose the public numbers are.
-    pub fn blocks(&self) -> Blocks {
-        let mut blocks = Blocks::default();
-        for Tenant { domain, numbers, .. } in &self.tenant {
-            // The checks tell of a block that is given twice.
-            numbers.iter().for_each(|prefix| drop(blocks.give(prefix, domain)));
-        }
-        blocks
-    }
 }
 
 impl Config {
     /// Each tenant, with the configuration that it comes to.
     pub fn offices(&self) -> impl Iterator<Item = (&Tenant, Self)> {
         let common = std::cell::LazyCell::new(|| self.common_to_tenants());
-        self.tenant.iter().map(move |it| (it, Self(it.office(self, &common))))
+        self.tenant.iter().map(move |it| (it, Self(it.office(self, &common, &[]))))
     }
 }
 

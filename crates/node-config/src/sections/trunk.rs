@@ -51,6 +51,9 @@ pub struct Trunk {
     /// Holds the password alone, in one line; spaces count. It is read again each second.
     /// Default: challenges pass to the caller.
     pub password_file: Option<PathBuf>,
+    /// The password of a trunk that is an object.
+    #[serde(skip)]
+    pub(crate) password: Option<crate::secrets::Secret>,
     /// The only realm whose challenges are answered. Default: any.
     pub realm: Option<String>,
     /// Keep the account registered.
@@ -150,7 +153,7 @@ pub enum Called {
 }
 
 impl Trunk {
-    pub(super) fn serves(&self) -> admission::Serves {
+    pub(crate) fn serves(&self) -> admission::Serves {
         super::tenant::serves(self.tenant.as_deref(), self.shared)
     }
 
@@ -158,7 +161,11 @@ impl Trunk {
         self.from.iter().filter_map(|text| text.parse().ok()).collect()
     }
 
-    fn group(&self) -> Group {
+    fn has_password(&self) -> bool {
+        self.password_file.is_some() || self.password.is_some()
+    }
+
+    pub(crate) fn group(&self) -> Group {
         let transport = match self.transport {
             None => "",
             Some(Transport::Udp) => ";transport=udp",
@@ -203,7 +210,7 @@ impl Trunk {
         Some(call::trunk::Trunk {
             name: self.name.clone(),
             account: Uri::sip(self.user.as_deref(), domain.host()?.clone(), domain.port()),
-            has_password: self.password_file.is_some(),
+            has_password: self.has_password(),
             carrier: self.carrier.clone(),
             register: self.register.then(|| Register {
                 expires_s: self.expires_s.unwrap_or(EXPIRES_S),
@@ -247,7 +254,7 @@ pub(crate) fn install(config: &mut Resolved, findings: &mut Findings<'_>) {
 }
 
 /// Makes the domain of each trunk the `host` of its routes.
-pub(super) fn name_hosts(config: &mut crate::file::File) {
+pub(crate) fn name_hosts(config: &mut crate::file::File) {
     let Some(b2bua) = &mut config.b2bua else { return };
     let routes = b2bua.routes.iter_mut().map(|route| (&route.next_hop, &mut route.host));
     for (hop, host) in routes.chain(b2bua.next_hop.as_ref().zip(Some(&mut b2bua.host))) {

@@ -229,7 +229,7 @@ fn the_index_follows_the_files_and_gives_each_call_once() {
     let bye = |leg: u16| of(leg, leg.into(), EndReason::Bye);
     let ends = |from_ms, to_ms| {
         let mut query =
-            admin_api::CdrQuery { tenant: None, from_ms, to_ms, limit: Some(2), cursor: None };
+            admin_api::CdrQuery { from_ms, to_ms, limit: Some(2), ..Default::default() };
         let mut ends = Vec::new();
         loop {
             let page = CdrIndex::open(&path("calls")).unwrap().page(&query).unwrap();

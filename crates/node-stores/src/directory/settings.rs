@@ -1,18 +1,19 @@
 //! The entries that hold a deployment's file, and the files that it names.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use directory::{Log as _, Weight};
 use node_config::source::applied::digest;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
-use super::Store;
+use super::{Store, Tables, revisions};
 
 const SETTINGS: &str = "settings";
 /// The key of a file's content is this and its digest.
-const CONTENT: &str = "content/";
+pub(super) const CONTENT: &str = "content/";
 const HISTORY_MAX: usize = 100;
 
 /// One entry has all of it, so that no host combines the parts of two changes.
@@ -26,6 +27,12 @@ pub struct Settings {
     pub addresses: BTreeMap<String, std::net::IpAddr>,
     /// The editions that this one was made after, the newest first.
     pub after: Vec<String>,
+    /// The [revisions](super::Revision) that it has dealt with. Release 0.3 writes none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub includes: Vec<String>,
+    /// Those of them that could not be merged.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub overruled: Vec<String>,
 }
 
 /// The contents of files in Base64, by their digests.
@@ -39,13 +46,47 @@ impl Settings {
         contents.insert(digest(&content), content);
     }
 
-    /// Whether the writer of these had not seen `other`, whose change is lost then.
+    /// Whether a change of `other` has lost against a concurrent one of these.
     #[must_use]
     pub fn overrules(&self, other: &Self) -> bool {
+        if !self.includes.is_empty() && !other.includes.is_empty() {
+            let was_in_force = |id| other.includes.contains(id) && !other.overruled.contains(id);
+            return self.overruled.iter().any(was_in_force);
+        }
         let lost = other.edition();
         // A host that was away for longer than the history cannot tell.
         let is_related = other.after.iter().any(|edition| self.after.contains(edition));
         is_related && self.edition() != lost && !self.after.contains(&lost)
+    }
+
+    /// The same without its history.
+    pub(super) fn bare(&self) -> Self {
+        Self { after: Vec::new(), includes: Vec::new(), overruled: Vec::new(), ..self.clone() }
+    }
+
+    /// `next`, with the history of these settings behind it.
+    pub(super) fn followed_by(&self, next: &Self) -> Self {
+        let after = [self.edition()].into_iter().chain(self.after.clone());
+        Self {
+            after: after.take(HISTORY_MAX).collect(),
+            includes: self.includes.clone(),
+            overruled: self.overruled.clone(),
+            ..next.clone()
+        }
+    }
+
+    /// The tenants whose domains `next` does not serve any more.
+    #[must_use]
+    pub fn tenants_missing_in(&self, next: &Self) -> Vec<String> {
+        let [Ok(old), Ok(new)] = [self, next].map(|it| toml::from_str::<Value>(&it.text)) else {
+            return Vec::new();
+        };
+        let list = |value: &Value| value.as_array().cloned().unwrap_or_default().into_iter();
+        let lower = |domain: &Value| domain.as_str().map(str::to_ascii_lowercase);
+        let tenants = |file: &Value| list(&file["tenant"]).filter_map(|it| lower(&it["domain"]));
+        let own = list(&new["registrar"]["domains"]).filter_map(|it| lower(&it));
+        let served: BTreeSet<_> = tenants(&new).chain(own).collect();
+        tenants(&old).filter(|tenant| !served.contains(tenant)).collect()
     }
 
     /// A digest of all but its history.
@@ -73,11 +114,10 @@ impl Store {
 
     /// Whether a file has ever had the content with this digest.
     pub fn has_had(&self, digest: &str) -> Result<bool, String> {
-        Ok(self.get(&format!("{CONTENT}{digest}"))?.is_some())
+        self.read(|log| Ok(log.get(&format!("{CONTENT}{digest}"))?.is_some()))
     }
 
     /// Replaces the settings, if they are still `base`, from which the writer made the new ones.
-    /// Earlier contents stay: a change behind a cut may still name them.
     pub fn publish(
         &self,
         base: &Settings,
@@ -85,16 +125,12 @@ impl Store {
         contents: &Contents,
     ) -> Result<(), PublishError> {
         let published = self.change(|log| {
-            let entry = log.get(SETTINGS)?.and_then(|entry| entry.value);
-            let present = entry.and_then(|json| serde_json::from_str::<Settings>(&json).ok());
-            let mut after = Vec::new();
-            if let Some(present) = present {
-                let edition = present.edition();
-                if edition != base.edition() && edition != settings.edition() {
-                    return Ok(Err(PublishError::Outdated));
-                }
-                after.push(edition);
-                after.extend(present.after.into_iter().take(HISTORY_MAX - 1));
+            let present = read(log)?;
+            if let Some(edition) = present.as_ref().map(Settings::edition)
+                && edition != base.edition()
+                && edition != settings.edition()
+            {
+                return Ok(Err(PublishError::Outdated));
             }
             for (digest, content) in contents {
                 let key = format!("{CONTENT}{digest}");
@@ -102,11 +138,25 @@ impl Store {
                     log.write(&key, Some(content.clone()), Weight::Plain)?;
                 }
             }
-            let json = serde_json::json!(Settings { after, ..settings.clone() }).to_string();
-            log.write(SETTINGS, Some(json), Weight::Plain).map(Ok)
+            let Some(present) = present else { return write(log, &settings.bare()).map(Ok) };
+            let mut next = present.followed_by(settings);
+            revisions::add(log, &present, &mut next)?;
+            for tenant in present.tenants_missing_in(&next) {
+                crate::directory::offices::end_unless_stored(log, &tenant)?;
+            }
+            write(log, &next).map(Ok)
         });
         published.map_err(PublishError::Store)?
     }
+}
+
+pub(super) fn read(log: &Tables<'_>) -> rusqlite::Result<Option<Settings>> {
+    let entry = log.get(SETTINGS)?.and_then(|entry| entry.value);
+    Ok(entry.and_then(|json| serde_json::from_str(&json).ok()))
+}
+
+pub(super) fn write(log: &mut Tables<'_>, settings: &Settings) -> rusqlite::Result<()> {
+    log.write(SETTINGS, Some(serde_json::json!(settings).to_string()), Weight::Plain)
 }
 
 /// Why new settings were not stored.

@@ -150,6 +150,7 @@ impl Folder {
                 key: key.clone(),
                 bytes: version.bytes,
                 at_risk: index.at_risk.contains(key),
+                stored_ms: Some(version.ms),
             });
         Page { objects: found.by_ref().take(PAGE_MAX).collect(), has_more: found.next().is_some() }
     }

@@ -19,6 +19,9 @@ pub struct Object {
     pub bytes: u64,
     /// The folder has a mirror, which is not known to have this object.
     pub at_risk: bool,
+    /// When it was stored, in ms since 1970. The folder of release 0.3 does not say.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stored_ms: Option<u64>,
 }
 
 /// Objects in the order of their keys.

@@ -93,6 +93,9 @@ impl S3 {
                 key: object.key,
                 bytes: object.size.unwrap_or_default(),
                 at_risk: false,
+                stored_ms: object.last_modified.and_then(|time| {
+                    time.parse::<jiff::Timestamp>().ok()?.as_millisecond().try_into().ok()
+                }),
             }));
             token = part.next_continuation_token;
             if token.is_none() || objects.len() >= PAGE_MAX {

@@ -57,7 +57,7 @@ pub async fn answer(storage: &Storage, body: &[u8]) -> Result<Bytes, Failure> {
 
 /// As much of a page as fits into a reply.
 fn listed(prefix: &str, page: &Page) -> Value {
-    let line = |Object { key, bytes, at_risk }: &Object| {
+    let line = |Object { key, bytes, at_risk, .. }: &Object| {
         let name = key.strip_prefix(prefix);
         json!({ "name": name, "bytes": bytes, "at_risk": at_risk })
     };

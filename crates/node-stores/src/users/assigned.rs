@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 
 use applications::ring::{Address, Ring};
 use node_config::Config;
-use node_config::sections::users::account::{address, number_key};
-use telephone::Number;
+use node_config::sections::users::account::address;
 
 #[derive(Default)]
 pub(super) struct Assigned {
@@ -34,10 +33,5 @@ impl Assigned {
 
     pub(super) fn numbers_of(&self, address: &str) -> &[String] {
         self.of_users.get(address).map_or(&[], Vec::as_slice)
-    }
-
-    /// The alias that a number has in any spelling.
-    pub(super) fn key(&self, number: &str, domain: &str) -> Option<String> {
-        Some(number_key(&Number::dialled(number, self.ring.plan)?.canonical(), domain))
     }
 }

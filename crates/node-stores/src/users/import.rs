@@ -44,6 +44,7 @@ impl Manager {
             Err(why) if why.contains("\"rehome_users\" does not exist") => Listing::default(),
             known => known?,
         };
+        let plan = self.only.as_ref().map_or(plan, |tenant| self.domains.plan(tenant));
         let mut done = Imported { mistakes: sheet.mistakes.clone(), ..Imported::default() };
         let (mut changes, mut users, mut lines) = (Vec::new(), Vec::new(), BTreeMap::new());
         for (line, cells) in &sheet.rows {
@@ -55,6 +56,8 @@ impl Manager {
             if let Some(other) = lines.insert(address.clone(), *line) {
                 let remedy = "keep one, with all its numbers in one cell";
                 done.mistakes.push((*line, format!("{address} is also in line {other}: {remedy}")));
+            } else if let Some(tenant) = self.only.as_ref().filter(|it| **it != change.domain) {
+                done.mistakes.push((*line, format!("{address} is no user of {tenant}")));
             } else if known.has(&address, Some(&account)) {
                 done.unchanged += 1;
             } else if let Some(refusal) = self.emergency.refusal(&address, &account) {

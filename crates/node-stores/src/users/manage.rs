@@ -19,6 +19,7 @@ use serde_json::{Map, Value, json};
 
 use super::change::{Change, Verb, told};
 use super::database::Database;
+use super::replicated::Wanted;
 use super::{edit, journal, replicated, rows};
 use crate::directory::Store;
 
@@ -27,11 +28,17 @@ pub struct Manager {
     section: Users,
     pub(super) domains: Domains,
     pub(super) emergency: CountryNumbers,
-    database: Option<Database>,
+    pub(super) database: Option<Database>,
+    /// Who makes the changes, for the history of the directory.
+    pub by: String,
     /// The `[[user]]` entries of a configuration that is not changed from here.
     fixed: Accounts,
-    /// The directory of a deployment.
+    /// The directory of a deployment, or that of a lone node.
     replicated: Option<Store>,
+    /// At a lone node, only the users of these tenants go to the directory.
+    roster: Option<node_config::offices::Roster>,
+    /// See [`Self::confine_to`].
+    pub(super) only: Option<String>,
     /// The folder in which changes are noted for other sites.
     journal: Option<PathBuf>,
 }
@@ -84,6 +91,18 @@ impl Listing {
 
     pub(super) fn account(&self, address: &str) -> Option<&Account> {
         self.users.get(address).map(|(account, _)| account)
+    }
+
+    /// The users of a domain, each with its address and its source.
+    pub(super) fn accounts_of(
+        &self,
+        domain: &str,
+    ) -> impl Iterator<Item = (&String, &Account, &String)> {
+        let all = self
+            .users
+            .iter()
+            .filter(move |(address, _)| address.rsplit('@').next() == Some(domain));
+        all.map(|(address, (account, source))| (address, account, &self.sources[*source]))
     }
 
     /// Whether a user is as given, in all that is stored of it.
@@ -236,7 +255,8 @@ impl Manager {
         let (domains, database) = (Domains::of(config), Database::of(section)?);
         let fixed = section.configuration.is_none().then(|| config.user.clone());
         let fixed = entries::accounts(fixed.unwrap_or_default(), &domains).unwrap_or_default();
-        let replicated = config.member.as_ref().map(|it| Store::open(&it.home)).transpose()?;
+        let replicated =
+            crate::directory::offices::folder(config).map(|it| Store::open(&it)).transpose()?;
         let journal = config.journal_of_users().map(Into::into);
         let emergency = CountryNumbers::of(config);
         Ok(Self {
@@ -246,17 +266,32 @@ impl Manager {
             database,
             fixed,
             replicated,
+            roster: config.member.is_none().then(|| config.roster.clone()),
+            by: crate::directory::offices::by_command(),
+            only: None,
             journal,
         })
     }
 
     /// Reads all users as an engine does.
     pub fn list(&mut self) -> Result<Listing, String> {
-        self.read(None)
+        self.read(Wanted::All)
     }
 
-    /// With `only`, the listing may lack all other users.
-    fn read(&mut self, only: Option<&str>) -> Result<Listing, String> {
+    /// The same, but users of other domains may be missing.
+    pub fn list_of(&mut self, domain: &str) -> Result<Listing, String> {
+        self.read(Wanted::OfDomain(domain))
+    }
+
+    /// Makes a tenant's domain that of the users who are named without one, and refuses all others.
+    pub fn confine_to(&mut self, tenant: &str) -> Result<(), String> {
+        let found = self.domains.tenant(tenant);
+        self.only = Some(found.ok_or_else(|| format!("there is no tenant {tenant:?}"))?);
+        Ok(())
+    }
+
+    /// The listing may lack the users who are not wanted.
+    fn read(&mut self, wanted: Wanted<'_>) -> Result<Listing, String> {
         let mut listing = Listing::default();
         if !self.fixed.is_empty() {
             listing.extend("[[user]]".into(), self.fixed.clone());
@@ -266,7 +301,7 @@ impl Manager {
                 .extend(file.path.display().to_string(), file.read(&self.domains).map_err(told)?);
         }
         if let Some(store) = &self.replicated {
-            let rows = replicated::read(store, only, &self.domains)?;
+            let rows = replicated::read(store, wanted, &self.domains)?;
             listing.mistakes.extend(rows.mistakes);
             listing.extend(replicated::NAME.into(), rows.accounts);
         }
@@ -295,7 +330,7 @@ impl Manager {
     pub fn find(&mut self, user: &str) -> Result<Option<Value>, String> {
         let who = self.change_of(Verb::Update, user);
         let address = account::address(&who.name, &who.domain);
-        let mut listing = self.read(Some(&address))?;
+        let mut listing = self.read(Wanted::At(&address))?;
         let found = listing.users.remove_entry(&address);
         listing.users = found.into_iter().collect();
         Ok(listing.users().next())
@@ -331,8 +366,14 @@ impl Manager {
             return Err(refusal);
         }
         let has_aliases = new.1.aliases(&new.0).next().is_some();
+        let wanted = match self.domains.tenant(&change.domain) {
+            _ if !has_aliases => Wanted::At(&new.0),
+            // No user of another domain can have a tenant's numbers.
+            Some(_) => Wanted::OfDomain(&change.domain),
+            None => Wanted::All,
+        };
         // The first user makes the table, so a new one needs no listing.
-        let known = match self.read((!has_aliases).then_some(&new.0)) {
+        let known = match self.read(wanted) {
             Err(_) if !exists => Listing::default(),
             known => known?,
         };
@@ -386,7 +427,7 @@ impl Manager {
 
     pub(super) fn change_of(&self, verb: Verb, user: &str) -> Change {
         let user = user.strip_prefix("sip:").unwrap_or(user);
-        let first = self.domains.first().map_or("", String::as_str);
+        let first = self.only.as_ref().or(self.domains.first()).map_or("", String::as_str);
         let (name, domain) = user.split_once('@').unwrap_or((user, ""));
         let domain = if domain.trim().is_empty() { first } else { domain.trim() };
         let (name, domain) = (name.trim().into(), domain.to_ascii_lowercase());
@@ -405,11 +446,31 @@ impl Manager {
         let inline = file.read(&self.domains).map_err(told)?;
         let Some(first) = addresses().find(|it| inline.contains_key(it)) else { return Ok(false) };
         let has_store =
-            self.section.file.is_some() || self.database.is_some() || self.replicated.is_some();
+            self.section.file.is_some() || self.database.is_some() || self.roster.is_none();
         match has_store && !addresses().all(|it| inline.contains_key(&it)) {
             true => Err(format!("{first} is a [[user]], and others are not: change it by itself")),
             false => Ok(true),
         }
+    }
+
+    /// Whether the users belong into the directory, unless they are inline or there is a database.
+    fn are_replicated(&self, changes: &[Change]) -> Result<bool, String> {
+        let (Some(store), Some(roster)) = (&self.replicated, &self.roster) else {
+            return Ok(self.replicated.is_some());
+        };
+        let mut count = 0;
+        for change in changes {
+            let is_new_there = change.verb == Verb::Add && roster.tenant(&change.domain).is_some();
+            let key = format!("{}{}", office::USER, change.address());
+            count += usize::from(is_new_there || store.get(&key)?.is_some());
+        }
+        if (1..changes.len()).contains(&count) {
+            return Err(
+                "some of these users are objects, and others are in a file: change them apart"
+                    .into(),
+            );
+        }
+        Ok(count > 0)
     }
 
     fn write(&mut self, change: &Change) -> Result<Written, String> {
@@ -420,10 +481,11 @@ impl Manager {
     /// a file nor a database.
     pub(super) fn write_all(&mut self, changes: &[Change]) -> Result<Written, String> {
         let user = changes.first().map(Change::address).unwrap_or_default();
+        let are_replicated = self.database.is_none() && self.are_replicated(changes)?;
         let file = match (self.are_inline(changes)?, &mut self.database) {
             (true, _) => self.section.files().next(),
-            (false, None) if let Some(store) = &self.replicated => {
-                replicated::change(store, changes)?;
+            (false, None) if are_replicated && let Some(store) = &self.replicated => {
+                replicated::change(store, changes, &self.by)?;
                 return Ok(Written { user, source: replicated::NAME.into(), was_public: false });
             }
             (false, None) => self.section.files().last(),

@@ -3,11 +3,14 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 
 use directory::{Entry, Log as _};
 use node_config::sections::users::account::Account;
 use node_config::sections::users::domains::Domains;
+use office::destination::Destination;
+use office::history::{self, Author};
+use office::{Address, Kind, Ledger as _, Object};
 use serde_json::{Map, Value};
 
 use super::cache::Cache;
@@ -28,82 +31,148 @@ pub fn account_of(row: &str, domains: &Domains) -> Result<(String, Account), Str
     rows::account(fields(row), domains)
 }
 
-/// Reads all users, or only the one with this address.
-pub(super) fn read(store: &Store, only: Option<&str>, domains: &Domains) -> Result<Rows, String> {
+/// Which users are wanted.
+#[derive(Clone, Copy)]
+pub(super) enum Wanted<'a> {
+    All,
+    OfDomain(&'a str),
+    At(&'a str),
+}
+
+pub(super) fn read(store: &Store, wanted: Wanted<'_>, domains: &Domains) -> Result<Rows, String> {
+    let entries = store.read(|log| match wanted {
+        Wanted::All => log.under(USER),
+        Wanted::OfDomain(domain) => log.users_of(domain),
+        Wanted::At(address) => Ok(Vec::from_iter(log.get(&format!("{USER}{address}"))?)),
+    })?;
     let mut rows = Rows::default();
-    let push = |row: String| rows.push(fields(&row), domains);
-    match only {
-        Some(address) => store.get(&format!("{USER}{address}"))?.into_iter().for_each(push),
-        None => store.list(USER)?.into_iter().map(|(_, row)| row).for_each(push),
+    for row in entries.into_iter().filter_map(|entry| entry.value) {
+        rows.push(fields(&row), domains);
     }
     Ok(rows)
 }
 
 /// The users are read and written in one transaction, so that an edit undoes no removal.
-pub(super) fn change(store: &Store, changes: &[Change]) -> Result<(), String> {
+pub(super) fn change(store: &Store, changes: &[Change], by: &str) -> Result<(), String> {
+    let forwards = changes.iter().filter_map(|it| it.fields.get("forward")?.as_array()).flatten();
+    let names_kind = |text: &&str| {
+        matches!(Destination::parse(text), Some(Destination::Object(..) | Destination::Mailbox(_)))
+    };
+    if let Some(text) = forwards.filter_map(Value::as_str).find(names_kind)
+        && let Some(host) = store.hosts_without_objects()?.first()
+    {
+        return Err(format!("host {host} would lock out a user with `{text}`: upgrade it first"));
+    }
+    let author = Author { by: by.into(), at_ms: node_base::clock::wall_time().0 };
     store.change(|log| {
-        let mut entries = Vec::new();
+        let mut users = Vec::new();
         for change in changes {
-            let key = format!("{USER}{}", change.address());
-            let old = log.get(&key)?.and_then(|entry| entry.value);
+            let address = Address::new(&change.domain, Kind::User, &change.name);
+            let old = Object::read(log, &address)?;
             if old.is_some() == (change.verb == Verb::Add) {
                 return Ok(Err(change.refusal()));
             }
-            let row = Value::from(change.applied_to(fields(&old.unwrap_or_default())));
-            entries.push((
-                key,
-                (change.verb != Verb::Remove).then(|| row.to_string()),
-                change.weight(),
+            let mut fields = change.applied_to(old.unwrap_or_default().fields);
+            fields.remove("name");
+            fields.remove("domain");
+            users.push((
+                address,
+                (change.verb != Verb::Remove).then(|| Object { fields, ..Object::default() }),
             ));
         }
-        entries.into_iter().try_for_each(|(key, row, weight)| log.write(&key, row, weight)).map(Ok)
+        for (address, user) in users {
+            history::write(log, &author, &address, user.as_ref())?;
+        }
+        Ok(Ok(()))
     })?
+}
+
+/// Keeps an engine's copy of these users fresh. A thread calls it, and so does whoever must know
+/// that a change is in force.
+pub struct Follower {
+    cache: Weak<Cache>,
+    served: tokio::sync::watch::Sender<Arc<Domains>>,
+    reading: Mutex<Reading>,
+}
+
+struct Reading {
+    store: Store,
+    position: u64,
+    domains: Arc<Domains>,
+    /// The unstored entries that the cache has.
+    laid_over: BTreeSet<Entry>,
 }
 
 /// Reads all users, and follows their changes.
 pub(super) fn follow(
     folder: &Path,
-    mut served: super::watch::Served,
-) -> Result<Arc<Cache>, String> {
-    let (store, cache) = (Store::open(folder)?, Cache::new(NAME.into()));
-    let mut position = store.end()?;
-    let mut domains = served.borrow_and_update().clone();
-    let all = read(&store, None, &domains)?;
+    served: tokio::sync::watch::Sender<Arc<Domains>>,
+) -> Result<(Arc<Cache>, Arc<Follower>), String> {
+    let store = Store::open(folder)?;
+    let cache = Cache::new(NAME.into());
+    let position = store.end()?;
+    let domains = served.borrow().clone();
+    let all = read(&store, Wanted::All, &domains)?;
     cache.replace_by_rows(all.accounts, all.left_out, all.unusable);
-    // The unstored entries that the cache has.
-    let mut laid_over = BTreeSet::new();
-    super::watch::repeat(&cache, LOOK_EVERY, move |cache| {
-        // The users of a new tenant may have come before the tenant did.
-        let now = served.borrow().clone();
-        if !Arc::ptr_eq(&now, &domains) {
-            match read(&store, None, &now) {
-                Ok(all) => cache.replace_by_rows(all.accounts, all.left_out, all.unusable),
-                Err(why) => return cache.fail(why),
+    let reading = Mutex::new(Reading { store, position, domains, laid_over: BTreeSet::new() });
+    let follower = Arc::new(Follower { cache: Arc::downgrade(&cache), served, reading });
+    let of_thread = follower.clone();
+    super::watch::repeat(&cache, LOOK_EVERY, move |_| of_thread.catch_up(&BTreeSet::new()))?;
+    Ok((cache, follower))
+}
+
+impl Follower {
+    /// Takes all changes that are stored. The users of `tenants` are read again: they may have come
+    /// before their tenant did, or before its numbers.
+    pub fn catch_up(&self, tenants: &BTreeSet<String>) {
+        let Some(cache) = self.cache.upgrade() else { return };
+        if !tenants.is_empty() {
+            // This has the thread of a database read its users again.
+            self.served.send_modify(|_| {});
+        }
+        let mut reading = self.reading.lock().unwrap_or_else(PoisonError::into_inner);
+        let served = self.served.borrow().clone();
+        match reading.advance(&cache, served, tenants) {
+            Ok(()) => cache.recover(),
+            Err(why) => cache.fail(why),
+        }
+    }
+}
+
+impl Reading {
+    fn advance(
+        &mut self,
+        cache: &Cache,
+        served: Arc<Domains>,
+        tenants: &BTreeSet<String>,
+    ) -> Result<(), String> {
+        if !Arc::ptr_eq(&served, &self.domains) {
+            let all = read(&self.store, Wanted::All, &served)?;
+            cache.replace_by_rows(all.accounts, all.left_out, all.unusable);
+            self.domains = served;
+            self.laid_over.clear();
+        }
+        for tenant in tenants {
+            for entry in self.store.read(|log| log.users_of(tenant))? {
+                take(cache, &entry, &self.domains);
             }
-            domains = now;
-            laid_over.clear();
+            self.laid_over.clear();
         }
         loop {
-            let page = match store.read(|log| log.after(position)) {
-                Ok(page) if page.is_empty() => break,
-                Ok(page) => page,
-                Err(why) => return cache.fail(why),
-            };
-            for (at, entry) in page {
-                position = at;
-                take(cache, &entry, &domains);
-            }
-            laid_over.clear();
+            let page = self.store.read(|log| log.after(self.position))?;
+            let Some((last, _)) = page.last() else { break };
+            self.position = *last;
+            page.iter().for_each(|(_, entry)| take(cache, entry, &self.domains));
+            self.laid_over.clear();
         }
-        for entry in Inbox::of_process().into_iter().flat_map(|it| it.newer_than(&store)) {
-            if !laid_over.contains(&entry) {
-                take(cache, &entry, &domains);
-                laid_over.insert(entry);
+        for entry in Inbox::of_process().into_iter().flat_map(|it| it.newer_than(&self.store)) {
+            if !self.laid_over.contains(&entry) {
+                take(cache, &entry, &self.domains);
+                self.laid_over.insert(entry);
             }
         }
-        cache.recover();
-    })?;
-    Ok(cache)
+        Ok(())
+    }
 }
 
 fn take(cache: &Cache, entry: &Entry, domains: &Domains) {
@@ -127,24 +196,19 @@ mod tests {
             change(
                 at,
                 &[Change { verb, name: name.into(), domain: "x".into(), fields: fields(row) }],
+                "a test",
             )
             .unwrap();
         };
-        let meet = || {
-            let mut heard = None;
-            for (from, to) in [(a, b), (b, a)].repeat(2) {
-                to.merge(heard.insert(from.offer(heard.clone().as_ref()).unwrap())).unwrap();
-            }
-        };
         ["al", "bo"].iter().for_each(|name| make(a, Verb::Add, name, r#"{"md5": "old"}"#));
-        meet();
+        a.meet(b);
         make(a, Verb::Update, "al", r#"{"md5": "new"}"#);
         make(a, Verb::Remove, "bo", "{}");
         ["al", "bo"]
             .repeat(2)
             .iter()
             .for_each(|name| make(b, Verb::Update, name, r#"{"ring_s": 9}"#));
-        meet();
+        a.meet(b);
         for host in [a, b] {
             let [(_, only)] = &host.list(USER).unwrap()[..] else { panic!("bo is back") };
             assert_eq!(fields(only)["md5"], "new");

@@ -44,6 +44,7 @@ struct Sources {
     silent_at: Mutex<BTreeMap<SocketAddr, Instant>>,
     /// What to do about a site whose engines have no CDRs.
     remedy: &'static str,
+    roster: node_config::offices::Roster,
 }
 
 pub(super) fn routes<S>(config: &Config, remotes: Arc<Remotes>) -> Router<S> {
@@ -54,7 +55,14 @@ pub(super) fn routes<S>(config: &Config, remotes: Arc<Remotes>) -> Router<S> {
         Some(_) => "no CDRs are kept: set `accounting.file` in deployment.toml, and apply it",
         None => "each engine needs [accounting], and its address in `admin` of [[balancer.site]]",
     };
-    let sources = Sources { file, remotes, engines, silent_at: Mutex::default(), remedy };
+    let sources = Sources {
+        file,
+        remotes,
+        engines,
+        silent_at: Mutex::default(),
+        remedy,
+        roster: config.roster.clone(),
+    };
     Router::new()
         .route("/v1/cdrs", get(page))
         .route("/v1/cdrs/ranks", post(ranks))
@@ -74,11 +82,22 @@ async fn page(
     if query.cursor.is_none() {
         sources.silent_at.lock().await.clear();
     }
+    let is_for_tenant = scope.tenant().is_some() || query.as_tenant;
+    let since_ms = match &query.tenant {
+        Some(tenant) if is_for_tenant => sources.roster.life(tenant).since_ms,
+        Some(_) | None => 0,
+    };
+    if since_ms > 0 {
+        query.from_ms = query.from_ms.max(Some(since_ms));
+    }
     let mut page = sources.ask(Question::Page(query)).await?;
     if !sources.remotes.is_empty() {
         page.drop_outranked(sources.ask(Question::Ranks(page.ids())).await?);
     }
-    if scope.tenant().is_some() {
+    if is_for_tenant {
+        // A call of the domain's last customer may have outlasted that tenant.
+        let begun_ms = |cdr: &admin_api::CdrLine| cdr.rest.get("begun_ms")?.as_u64();
+        page.cdrs.retain(|cdr| begun_ms(cdr).unwrap_or(cdr.ended_ms) >= since_ms);
         page.cdrs.iter_mut().for_each(admin_api::CdrLine::honour_privacy);
     }
     Ok(Json(page))

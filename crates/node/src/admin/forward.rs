@@ -72,7 +72,7 @@ impl Forwarder {
             Some("resources") if route == "resources" => (Role::has_tier, false),
             Some("calls") if method == Method::DELETE => (Role::has_engine, false),
             Some("calls" | "registrations") => (Role::has_tier, false),
-            Some("dial-plan") => (Role::has_engine, false),
+            Some("dial-plan" | "tenants" | "batch") => (Role::has_engine, false),
             Some("users" | "trunks" | "end" | "applications" | "resources" | "voicemail") => {
                 (Role::has_engine, false)
             }
@@ -108,6 +108,8 @@ async fn pass(
     let body = axum::body::to_bytes(body, BODY_BYTES_MAX).await;
     let body = body.map_err(|error| Refusal::bad(format!("the body cannot be read: {error}")))?;
     let (mut refused, mut silent) = (None, Vec::new());
+    // Another host may not know yet why this one refuses a change of objects.
+    let is_final = ["/v1/tenants", "/v1/batch"].iter().any(|it| head.uri.path().starts_with(it));
     for remote in candidates {
         let Ok(Ok(stream)) = timeout(CONNECT_WITHIN, connect_admin(remote.address)).await else {
             silent.push(remote.address);
@@ -118,7 +120,8 @@ async fn pass(
         match timeout(within, ask(stream, remote, &head, body.clone())).await {
             // In a site of several processes, another one may hold the call or keep the gate.
             Ok(Some(it))
-                if [StatusCode::NOT_FOUND, StatusCode::CONFLICT].contains(&it.status()) =>
+                if !is_final
+                    && [StatusCode::NOT_FOUND, StatusCode::CONFLICT].contains(&it.status()) =>
             {
                 refused.get_or_insert(it);
             }

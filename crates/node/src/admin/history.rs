@@ -17,6 +17,7 @@ use engine::next_hops::Seen;
 use futures_util::future::join_all;
 use history::{Log, Logged};
 use node_config::Config;
+use node_config::sections::users::domains::Domains;
 use serde::Deserialize;
 use tokio::sync::{Mutex, oneshot};
 use tokio::task::spawn_blocking;
@@ -69,7 +70,7 @@ struct Snapshot {
     plan: telephone::Plan,
     secret: vocab::TokenSecret,
     peers: admission::Peers,
-    blocks: admission::Blocks,
+    domains: Domains,
     /// The names of trunks, by the users of their accounts.
     accounts: BTreeMap<String, String>,
     next_hops: BTreeMap<SocketAddr, String>,
@@ -96,7 +97,7 @@ impl Request {
             plan: config.plan,
             secret: node_config::cores::secret(config),
             peers: node_config::sections::admission::resolved(config).unwrap_or_default().peers,
-            blocks: config.blocks(),
+            domains: Domains::of(config),
             accounts: config
                 .trunk
                 .iter()
@@ -116,9 +117,13 @@ impl Snapshot {
         let user = ours.split('@').next().unwrap_or_default();
         let number = telephone::Number::dialled(user, self.plan);
         let tenant = number.and_then(|it| {
-            self.blocks.owner(&it.canonical()).or_else(|| self.blocks.owner(&format!("+{user}")))
+            self.domains.owner(&it.canonical()).or_else(|| self.domains.owner(&format!("+{user}")))
         });
-        self.peers.on_line(address, self.accounts.get(user).map(String::as_bytes), tenant)
+        self.peers.on_line(
+            address,
+            self.accounts.get(user).map(String::as_bytes),
+            tenant.as_deref(),
+        )
     }
 
     fn line(&self, logged: &Logged) -> SipLine {

@@ -45,6 +45,7 @@ const READ: &[&str] = &[
     "sites",
     "statistics",
     "status",
+    "tenants",
     "trunks",
     "users",
 ];

@@ -1,4 +1,4 @@
-//! What the token of a tenant opens: its users, their voicemail and its CDRs.
+//! What the token of a tenant opens: its objects, its users, their voicemail and its CDRs.
 //!
 //! A route that is not listed here is closed to tenants. Each listed one reads the [`Scope`].
 
@@ -23,17 +23,23 @@ impl Scope {
     /// The tenant whose token a request has.
     pub(super) fn of_tenant(config: &Config, headers: &HeaderMap) -> Option<Self> {
         let given = headers.get(header::AUTHORIZATION)?.to_str().ok()?.strip_prefix("Bearer ");
-        let hash = Some(digest(given.filter(|it| !it.is_empty())?));
+        let hash = digest(given.filter(|it| !it.is_empty())?);
         config.with_current(|config| {
-            let tenant = config.tenant.iter().find(|it| it.token_sha256 == hash)?;
+            let tenant = config.tenant_with_token(&hash)?;
             Some(Self::Tenant { domain: tenant.domain.clone(), users_max: tenant.users_max })
         })
     }
 
-    pub(super) fn admit_tenant(path: &str) -> Result<(), Refusal> {
+    pub(super) fn admit_tenant(&self, path: &str) -> Result<(), Refusal> {
         match path.split('/').collect::<Vec<_>>()[..] {
             ["", "v1", "users" | "voicemail", ..] | ["", "v1", "cdrs" | "openapi.json"] => Ok(()),
-            _ => Err(refusal("opens only /v1/users, /v1/voicemail and /v1/cdrs")),
+            ["", "v1", "tenants", named, ..]
+                if self.tenant() == Some(&*named.to_ascii_lowercase()) =>
+            {
+                Ok(())
+            }
+            ["", "v1", "batch"] => Ok(()),
+            _ => Err(refusal("opens only /v1/users, /v1/voicemail, /v1/cdrs and its own objects")),
         }
     }
 
@@ -42,6 +48,19 @@ impl Scope {
             Self::All => None,
             Self::Tenant { domain, .. } => Some(domain),
         }
+    }
+
+    /// What the history says of whoever makes a request. A portal adds the person in `From`
+    /// (RFC 9110 §10.1.2), which only the holder of the token vouches for.
+    pub(super) fn author(&self, headers: &HeaderMap) -> String {
+        let text =
+            |name| headers.get(name).and_then(|value: &header::HeaderValue| value.to_str().ok());
+        let mut author = match self {
+            Self::All => "the operator".to_owned(),
+            Self::Tenant { domain, .. } => format!("the token of {domain}"),
+        };
+        author.extend(text(header::FROM).map(|person| format!(", for {person:.100}")));
+        author
     }
 
     /// The user that a path names. A tenant may leave out its domain.

@@ -80,11 +80,22 @@ async fn every_route_of_the_document_is_served() {
     // Those of voicemail need messages, which real phones leave in their own test.
     // Those of users, trunks and other sites need all three, which the test of the console has.
     // Those of the configuration need a running process, which the test of the site file has.
+    // Those of objects need a directory, which their own tests have.
     // Those of CDRs need accounting files, which the tests of accounting have.
     let needs_more = |path: &str| {
-        ["voicemail", "users", "trunks", "dial-plan", "{site}", "/config/", "cdrs"]
-            .iter()
-            .any(|it| path.contains(it))
+        [
+            "voicemail",
+            "users",
+            "trunks",
+            "dial-plan",
+            "tenants",
+            "batch",
+            "{site}",
+            "/config/",
+            "cdrs",
+        ]
+        .iter()
+        .any(|it| path.contains(it))
     };
     for (method, path) in admin_api::ROUTES.iter().filter(|it| !needs_more(it.1)) {
         let success =

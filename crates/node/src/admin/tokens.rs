@@ -125,7 +125,7 @@ pub(super) fn check(tokens: &Tokens, request: &Request) -> Result<(Access, Scope
     let needed = roles::needed(request.method(), request.uri().path());
     let role = match tokens.config.as_ref().and_then(|it| Scope::of_tenant(it, request.headers())) {
         Some(tenant) => {
-            Scope::admit_tenant(request.uri().path()).inspect_err(|_| {
+            tenant.admit_tenant(request.uri().path()).inspect_err(|_| {
                 REFUSED_ROLE.fetch_add(1, Ordering::Relaxed);
             })?;
             (needed, tenant)

@@ -9,7 +9,7 @@ use admin_api::{UserLine, UserOrder, UserSettings, UsersReply};
 use axum::Router;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Extension, Json, Path, Query, State};
-use axum::http::StatusCode;
+use axum::http::{HeaderMap, StatusCode};
 use axum::routing::get;
 use node_config::Config;
 use node_stores::users::{Manager, Password};
@@ -90,7 +90,11 @@ async fn list(
     let limit = limit.unwrap_or(PAGE).clamp(1, PAGE_MAX);
     let read_only = (!users.may_change).then(|| READ_ONLY.to_owned());
     let listed = users.with(move |manager| {
-        let listing = manager.list().map_err(|why| scope.unreadable(why))?;
+        let listing = match scope.tenant() {
+            Some(domain) => manager.list_of(domain),
+            None => manager.list(),
+        };
+        let listing = listing.map_err(|why| scope.unreadable(why))?;
         let mut reply = UsersReply { read_only, ..UsersReply::default() };
         for user in listing
             .users_of(scope.tenant())
@@ -162,6 +166,7 @@ async fn set(
     Extension(scope): Extension<Scope>,
     users: Shared,
     Path(user): Path<String>,
+    headers: HeaderMap,
     body: Given,
 ) -> Result<StatusCode, Refusal> {
     let (users, UserOrder { settings, password }) = (writable(users)?, given(body)?);
@@ -169,13 +174,16 @@ async fn set(
         return Err(Refusal::bad(format!("give a password of 1 to {PASSWORD_BYTES_MAX} bytes")));
     }
     let user = scope.user(&user)?;
+    let by = scope.author(&headers);
+    let author = by.clone();
     let written = users.with(move |manager| {
+        manager.by = author;
         let mut put = || {
             let old = manager.find(&user).map_err(|why| scope.unreadable(why))?;
             let exists = old.is_some();
             keep_rights(&scope, old, &settings)?;
             if let (Scope::Tenant { domain, users_max }, false) = (&scope, exists) {
-                let all = manager.list().map_err(|why| scope.unreadable(why))?;
+                let all = manager.list_of(domain).map_err(|why| scope.unreadable(why))?;
                 if all.users_of(Some(domain)).count() >= *users_max {
                     return Err(scope::refusal(&format!("adds no user beyond {users_max}")));
                 }
@@ -187,7 +195,7 @@ async fn set(
         put().or_else(|_| put())
     });
     let source = written.await?.source;
-    tracing::info!(source, "a user was added or changed through the admin API");
+    tracing::info!(source, by, "a user was added or changed through the admin API");
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -196,13 +204,15 @@ async fn remove(
     Extension(scope): Extension<Scope>,
     users: Shared,
     Path(user): Path<String>,
+    headers: HeaderMap,
 ) -> Result<StatusCode, Refusal> {
     let (users, user) = (writable(users)?, scope.user(&user)?);
     let removed = users.with(move |manager| {
+        manager.by = scope.author(&headers);
         if let Some(old) = manager.find(&user).map_err(|why| scope.unreadable(why))? {
             keep_rights(&scope, Some(old), &UserSettings::default())?;
             let source = manager.remove(&user).map_err(|why| scope.unreadable(why))?.source;
-            tracing::info!(source, "a user was removed through the admin API");
+            tracing::info!(source, by = manager.by, "a user was removed through the admin API");
         }
         Ok(StatusCode::NO_CONTENT)
     });

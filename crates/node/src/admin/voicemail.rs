@@ -20,6 +20,7 @@ use node_clients::failure::Failure;
 use node_config::Config;
 use node_config::sections::users::domains::Domains;
 use node_stores::objects::{Object, Storage};
+use office::life::Life;
 
 use super::{Owner, Refusal, resources};
 
@@ -37,6 +38,23 @@ impl Boxes {
             return Ok(None);
         };
         Ok(Storage::of(config)?.map(|storage| Self { storage, voicemail, config: config.clone() }))
+    }
+
+    fn prefix(&self, user: &Address) -> Option<String> {
+        let is_own = self.voicemail.domains.contains(&user.domain);
+        let life = if is_own { Life::default() } else { self.config.roster.life(&user.domain) };
+        mailbox::prefix(user, life)
+    }
+
+    /// Sets the lamp of a box by what is in it.
+    pub(super) async fn show(&self, user: &Address, owner: &Owner) -> Result<(), Refusal> {
+        let (Some(prefix), true) = (self.prefix(user), self.voicemail.has_lamps) else {
+            return Ok(());
+        };
+        let objects = self.storage.list_all(&prefix).await?;
+        let contents = Contents::of(objects.iter().filter_map(|it| it.key.strip_prefix(&prefix)));
+        let (resource, part, body) = self.voicemail.lamp(user, &contents);
+        resources::set_part(owner, &resource, part, Some(body)).await.map(drop)
     }
 }
 
@@ -79,7 +97,8 @@ impl Opened {
         let first = boxes.voicemail.domains.first().map_or("", String::as_str);
         let (name, domain) = user.rsplit_once('@').unwrap_or((user, first));
         let owner = Address { name: name.into(), domain: domain.to_ascii_lowercase() };
-        let Some(prefix) = mailbox::prefix(&owner)
+        let Some(prefix) = boxes
+            .prefix(&owner)
             .filter(|_| boxes.config.with_current(|it| Domains::of(it).has(&owner.domain)))
         else {
             let error = format!("`{user}` has no box: write NAME, or NAME@{first}");
@@ -93,9 +112,8 @@ impl Opened {
 
     /// Moves the lamp. The change holds even if that fails, and the next one mends the lamp.
     async fn changed(&self) -> Result<StatusCode, Refusal> {
-        if self.shared.0.voicemail.has_lamps
-            && let Err(Refusal { error, .. }) = self.show().await
-        {
+        let (boxes, owner) = &*self.shared;
+        if let Err(Refusal { error, .. }) = boxes.show(&self.user, owner).await {
             tracing::debug!(user = self.user.resource(), error, "the MWI of this box is stale");
             tracing::warn!(
                 error = node_base::log::redaction::text(&error),
@@ -103,15 +121,6 @@ impl Opened {
             );
         }
         Ok(StatusCode::NO_CONTENT)
-    }
-
-    async fn show(&self) -> Result<(), Refusal> {
-        let (boxes, owner) = &*self.shared;
-        let objects = self.storage.list_all(&self.prefix).await?;
-        let contents =
-            Contents::of(objects.iter().filter_map(|it| it.key.strip_prefix(&self.prefix)));
-        let (resource, part, body) = boxes.voicemail.lamp(&self.user, &contents);
-        resources::set_part(owner, &resource, part, Some(body)).await.map(drop)
     }
 
     /// The keys of the recording of a message, and of its mark.

@@ -5,6 +5,8 @@ use admin_api::{DialPlan, DialPlanReply, KeyChange, TrunkChange};
 use axum::Router;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Json, Query, State};
+use axum::http::{HeaderMap, header};
+use axum::response::IntoResponse;
 use axum::routing::get;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -102,12 +104,17 @@ fn changes(old: &DialPlan, new: &DialPlan) -> Vec<KeyChange> {
         .collect()
 }
 
-async fn show(State(changer): State<Shared>, whose: Asked) -> Result<Json<DialPlanReply>, Refusal> {
+/// The ETag of a plan (RFC 9110 §8.8.3), without its quotes.
+fn version(plan: &DialPlan) -> String {
+    format!("{:.16}", node_config::source::applied::digest(&json!(plan).to_string()))
+}
+
+async fn show(State(changer): State<Shared>, whose: Asked) -> Result<impl IntoResponse, Refusal> {
     let Query(whose) = whose.map_err(|error| Refusal::bad(error.body_text()))?;
     let shown = with(changer, move |changer| {
         let mut reply = whose.in_force(&trunks::open(changer)?)?;
         reply.read_only = trunks::may_change(changer).err().map(|it| it.error).or(reply.read_only);
-        Ok(Json(reply))
+        Ok(([(header::ETAG, format!("\"{}\"", version(&reply.plan)))], Json(reply)))
     });
     shown.await?
 }
@@ -115,10 +122,12 @@ async fn show(State(changer): State<Shared>, whose: Asked) -> Result<Json<DialPl
 async fn replace(
     State(changer): State<Shared>,
     whose: Asked,
+    headers: HeaderMap,
     body: Given,
 ) -> Result<Json<TrunkChange>, Refusal> {
     let Query(whose) = whose.map_err(|error| Refusal::bad(error.body_text()))?;
     let new: DialPlan = given(body)?;
+    let seen = crate::admin::objects::if_match(&headers);
     let changed = with(changer, move |changer| {
         let key = whose.tenant.as_ref().map_or("b2bua".into(), |it| format!("tenant.{it}.b2bua"));
         let edit = trunks::Edit {
@@ -127,6 +136,10 @@ async fn replace(
             plan: &|file| {
                 let DialPlanReply { plan: old, read_only, .. } = whose.in_force(file)?;
                 read_only.map_or(Ok(()), |why| Err(Refusal::conflict(why)))?;
+                if seen.as_ref().is_some_and(|seen| seen != "*" && *seen != version(&old)) {
+                    let error = "the plan has changed since it was read: read it again".into();
+                    return Err(Refusal { status: 412, error });
+                }
                 let mut plan = file.plan_text(whose.edited(file.source.whole(), &new)?)?;
                 plan.change.changes = changes(&old, &new);
                 Ok(plan)

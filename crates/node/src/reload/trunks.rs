@@ -188,6 +188,9 @@ fn carry_out_in_directory(
 fn checked(changer: &Changer, file: &TrunkFile, edit: &Edit<'_>) -> Result<Plan, Refusal> {
     let mut plan = (edit.plan)(file)?;
     changer.is_the_same_process(&plan.config).map_err(Refusal::conflict)?;
+    if let Some(harm) = changer.harm_to_objects(&plan.config) {
+        return Err(Refusal::conflict(harm));
+    }
     let (differences, _) = changer.compare(&plan.config);
     let (own, others): (Vec<_>, Vec<_>) =
         differences.iter().partition(|it| it.key == "trunk" || it.key.starts_with(&edit.prefix));

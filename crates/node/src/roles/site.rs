@@ -473,6 +473,10 @@ impl Site {
                 // Nobody waits while the process ends.
                 let _ended = done.send(());
             }
+            Event::Tenants(tenants, done) => {
+                self.set_tenants(now, tenants);
+                let _ended = done.send(());
+            }
             Event::Users(answer) => {
                 let directory = self.engine.as_ref().map(|shell| &shell.responders.directory);
                 drop(answer.send(directory.and_then(|it| it.readings())));

@@ -11,7 +11,8 @@ use call::{NoticeKind, Peer, Question, Whom};
 use engine::next_hops::Server;
 use engine::{Engine, Input, Output};
 use joined_cores::Site;
-use node_config::{Config, cores};
+use node_config::cores;
+use node_config::offices::Catalog;
 use node_stores::users::Directory;
 use serde::Serialize;
 use serde_json::Value;
@@ -98,13 +99,14 @@ fn user(directory: &mut Directory, name: &Name) -> Result<Option<Arc<User>>, Str
     Err("the users cannot be read: see `rehome users check`".into())
 }
 
-pub(super) fn play(config: &Config, from: &str, dialled: &str) -> Result<Way, String> {
+pub(super) fn play(catalog: &Catalog, from: &str, dialled: &str) -> Result<Way, String> {
+    let config = &catalog.own();
     if !config.role.has_engine() {
         return Err("this process routes no calls: ask at a site, or name an engine's file".into());
     }
     let mut alone = cores::site(config);
     (alone.peers, alone.backup_to) = Default::default();
-    let mut core = cores::engine(config, ENGINE, 1, alone.lone_view(1), Default::default());
+    let mut core = catalog.engine(config, ENGINE, 1, &Default::default());
     (core.backup, core.views) = (None, vec![alone.lone_view(1)]);
     let is_built_in = |name: &str| name.starts_with("rehome.");
     let (setting, routed) = (&mut core.setting, Arc::new(OnceLock::new()));

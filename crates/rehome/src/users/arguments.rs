@@ -27,6 +27,9 @@ pub(crate) enum Command {
         // At a host of a deployment, the command changes its working directory.
         #[arg(value_parser = |path: &str| std::path::absolute(path))]
         file: PathBuf,
+        /// The sheet has the users of this tenant, and needs no domain.
+        #[arg(long, value_name = "DOMAIN")]
+        tenant: Option<String>,
         /// Says what would change, and changes nothing.
         #[arg(long)]
         dry_run: bool,

@@ -1,5 +1,6 @@
 //! Two tenants with equal extensions: each has a working office, and no way into the other's.
 
+mod objects;
 mod provider;
 
 use cli::ClientError;
@@ -141,12 +142,15 @@ fn no_admin_route_shows_or_changes_what_is_the_others() {
             for query in ["", "?tenant=a.test", "?search=a"] {
                 let path = route
                     .replace("{user}", user)
+                    .replace("{tenant}", "a.test")
+                    .replace("{kind}", "users")
                     .replace("{route}", "users")
                     .replace(['{', '}'], "")
                     + query;
-                let is_open = ["users", "voicemail", "cdrs", "health", "ready", "openapi.json"]
-                    .iter()
-                    .any(|it| route.split('/').nth(2) == Some(it));
+                let is_open =
+                    ["users", "voicemail", "cdrs", "batch", "health", "ready", "openapi.json"]
+                        .iter()
+                        .any(|it| route.split('/').nth(2) == Some(it));
                 let answer = b.text(&method.to_uppercase(), &path, "{}");
                 let is_refused =
                     matches!(answer, Err(ClientError::Refused { status: 401 | 403, .. }));

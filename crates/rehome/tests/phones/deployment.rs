@@ -4,6 +4,7 @@ mod changes;
 mod hangs;
 mod ipv6;
 mod machine;
+mod objects;
 mod outage;
 mod soak;
 mod upkeep;

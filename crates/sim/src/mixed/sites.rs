@@ -103,7 +103,17 @@ impl Sites {
             }
             Mail::Reload => {
                 let config = Box::new(self.setup.engine(net, site));
+                let rules = config.admission.iter().flat_map(|all| all.tenants.values());
+                let mut tenants = Vec::new();
+                for ((domain, setting), rules) in config.setting.tenants.iter().zip(rules) {
+                    let rules = admission::Config::clone(rules);
+                    tenants.push(engine::Tenant {
+                        domain: domain.clone(),
+                        office: Some((setting.clone(), rules)),
+                    });
+                }
                 host.handle_input(now, Input::Engine(engine::Input::Changed(config)));
+                host.handle_input(now, Input::Engine(engine::Input::Tenants(tenants)));
             }
             Mail::Wake => host.handle_input(now, Input::Wake),
             Mail::Dial(to) => return self.links.connect(net, site, to),

@@ -103,6 +103,7 @@ pub(super) const SIMULATED: &[(&str, &str)] = &[
 pub(super) const LONG: &[(&str, &str)] = &[
     ("deployment::moving_address_", "deployment::the_page"),
     ("voice::patience::", "voice::hearing::each_party"),
+    ("deployment::objects::", "deployment::changes::"),
     ("deployment::hangs::", "deployment::the_page"),
     ("deployment::ipv6::hosts", "deployment::ipv6::the_check"),
     ("deployment::dns_", "deployment::the_page"),

@@ -28,7 +28,8 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     ("diameter-client", &["vocab"]),
     ("edge", &["vocab", "sip-message"]),
     ("balancer", &["vocab", "wire", "sip-message", "telephone", "edge"]),
-    ("applications", &["servlet", "interface", "sip-message", "telephone"]),
+    ("office", &["directory", "interface", "sip-message", "telephone"]),
+    ("applications", &["office", "servlet", "interface", "sip-message", "telephone"]),
     ("admin-api", &[]),
     (
         "host",
@@ -52,6 +53,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     (
         "deployment",
         &[
+            "office",
             "admin-api",
             "admission",
             "cli",
@@ -87,6 +89,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     (
         "sim",
         &[
+            "office",
             "deployment",
             "node-config",
             "supervision",
@@ -115,6 +118,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     (
         "node-config",
         &[
+            "office",
             "vocab",
             "sip-message",
             "telephone",
@@ -141,6 +145,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     (
         "node-stores",
         &[
+            "office",
             "telephone",
             "directory",
             "vocab",
@@ -200,6 +205,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     (
         "node",
         &[
+            "office",
             "history",
             "directory",
             "vocab",
@@ -275,6 +281,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
 
 /// Crates without sockets, clocks, threads or randomness.
 pub(crate) const CORES: &[&str] = &[
+    "office",
     "admission",
     "history",
     "directory",

@@ -52,7 +52,7 @@ const CIRCLES: &[(&str, &[&str], &str)] = &[
     ),
     (
         "node",
-        &["admin", "event", "net"],
+        &["admin", "event", "net", "offices"],
         "`Event` names what each task sends to the main loop, and the tasks send events",
     ),
     (
@@ -60,7 +60,9 @@ const CIRCLES: &[(&str, &[&str], &str)] = &[
         &[
             "check",
             "checked",
+            "cores",
             "file",
+            "offices",
             "reading",
             "resolved",
             "secrets",

@@ -4,7 +4,9 @@ use super::*;
 
 #[test]
 fn no_name_leads_into_another_box() {
-    let of = |name: &str| prefix(&Address { name: name.into(), domain: "example.com".into() });
+    let of = |name: &str| {
+        prefix(&Address { name: name.into(), domain: "example.com".into() }, Life::default())
+    };
     assert_eq!(of("j.doe").unwrap(), "voicemail/j.doe@example.com/");
     assert_eq!(of("../a@b=").unwrap(), "voicemail/=2E.=2Fa=40b=3D@example.com/");
     assert_eq!(of(&"ü".repeat(40)), None);

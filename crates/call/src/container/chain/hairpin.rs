@@ -2,7 +2,7 @@
 //! rings, forwards and routes as for any caller (decision 50).
 
 use bytes::Bytes;
-use interface::identity::{Identity, MWI, QUEUE, TRANSFER};
+use interface::identity::{Identity, MWI, OFFICE, TRANSFER};
 use interface::{Refused, Target};
 use vocab::HAIRPIN;
 
@@ -15,21 +15,29 @@ use crate::state::chain::Member;
 
 /// The application that lights the lamp of a user who calls.
 const LINES: &str = "rehome.lines";
-const MENU: &str = "rehome.menu";
+/// The application that verifies callers.
+const VERIFICATION: &str = "rehome.stir_shaken";
+const BUILT_IN: &str = "rehome.";
 
 impl Member {
     /// Reads a target of this member. One in a domain of the users leads through the hairpin,
-    /// unless it names its way. Built-in applications dial Contacts, which phones have chosen.
+    /// unless it names its way. Built-in applications also dial Contacts, which phones have
+    /// chosen, so they say when they mean the office.
     pub(super) fn callee(&self, target: &Target, setting: &Setting) -> Result<Callee, Refused> {
         let Target { via, path, edge, replaces, .. } = target;
         let is_plain = via.is_none() && path.is_empty() && edge.is_none() && replaces.is_none();
         let is_own = || valid::uri(&target.uri).is_ok_and(|uri| setting.is_hairpinned(&uri));
-        if self.name == TRANSFER
-            || is_plain && (!self.is_built_in() || self.name == QUEUE) && is_own()
-        {
+        let means_office =
+            if self.is_built_in() { via.as_deref() == Some(OFFICE) } else { is_plain };
+        if self.name == TRANSFER || means_office && is_own() {
             // With a next hop, the URI need not name a host or a transport that can be dialled.
             let callee = valid::callee(&target.clone().via("hairpin"))?;
             return Ok(Callee { way: TargetRoute::hairpin(), ..callee });
+        }
+        if means_office && via.is_some() {
+            let mut direct = target.clone();
+            direct.via = None;
+            return valid::callee(&direct);
         }
         valid::callee(target)
     }
@@ -58,9 +66,10 @@ impl Member {
             return Some(Identity { user, is_proven, is_barred: !is_proven, ..nobody });
         }
         identity::retarget(&mut first, target.clone(), setting);
-        let Identity { user, peer, asserted, is_barred, .. } =
+        let Identity { user, peer, asserted, is_barred, hops, .. } =
             Identity::of(&first.headers).unwrap_or_default();
-        Some(Identity { user, peer, asserted, is_barred, ..nobody })
+        let hops = hops.saturating_add(self.is_built_in().into());
+        Some(Identity { user, peer, asserted, is_barred, hops, ..nobody })
     }
 }
 
@@ -72,9 +81,12 @@ pub(super) fn skip_applications(rest: &mut Vec<Bytes>, caller: &Identity, settin
         return rest.retain(|name| name != LINES || !caller.is_proven);
     } else if by == MWI {
         return *rest = vec![MWI.into()];
+    } else if by.starts_with(BUILT_IN) {
+        // Each destination of the office reaches every other one.
+        return rest.retain(|name| {
+            name.starts_with(BUILT_IN.as_bytes()) && name != LINES && name != VERIFICATION
+        });
     }
     let seen = setting.chain.iter().position(|it| it.name == by).map_or(0, |at| at + 1);
-    // A queue hands its callers on to menus and to other queues.
-    let is_open = |name: &Bytes| by == QUEUE && (name == MENU || name == QUEUE);
-    rest.retain(|name| is_open(name) || setting.chain[..seen].iter().all(|it| *name != it.name));
+    rest.retain(|name| setting.chain[..seen].iter().all(|it| *name != it.name));
 }

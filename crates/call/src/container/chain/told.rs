@@ -111,7 +111,10 @@ impl Applications {
         let Ok(body) = valid::json(&told.body) else { return Heard::Invalid };
         let found = self.meant_by(told, env);
         let hears = setting.deployed(name).is_some_and(|it| it.events.contains(&EventKind::Told));
-        let may_begin = told.may_begin() && setting.chain.iter().any(|it| it.name == *name);
+        // A record without a tenant, such as the line of a queue, serves the tenants' calls too.
+        let is_active =
+            name.starts_with("rehome.") || setting.chain.iter().any(|it| it.name == *name);
+        let may_begin = told.may_begin() && is_active;
         if !hears || found.is_none() && !may_begin {
             return Heard::Nobody;
         }

@@ -4,11 +4,14 @@ use std::net::IpAddr;
 
 use applications::queue::Queue;
 use applications::ring::{Address, Ring, VOICEMAIL};
+use office::Kind;
+use office::destination::Destination;
 use sip_message::Uri;
 use telephone::Number;
 
 use crate::Resolved;
 use crate::check::Findings;
+use crate::sections::destinations;
 
 /// How the passwords of the example files begin.
 const EXAMPLE_PASSWORD: &str = "change-me";
@@ -104,9 +107,10 @@ impl Office<'_> {
         for target in forward.iter().filter(|target| *target != VOICEMAIL) {
             let Some(uri) = self.ring.forwarded_to(target, user) else { continue };
             let Some(to) = Address::of(&uri) else { continue };
-            if let Some(what) = self.out_of_reach(target, &to) {
-                slips.push(("forward", what));
+            if let Some(remedy) = destinations::lack(self.config, &self.ring.resolver, target) {
+                slips.push(("forward", format!("no call is forwarded to `{target}`: {remedy}")));
             } else if (self.is_nobody)(&to)
+                && !self.is_object(target, &to)
                 && uri.parse().is_ok_and(|uri| !self.rules.may_dial(dial, &uri))
             {
                 let why = "it is no user, and neither `home_prefixes` nor `dial` allows it";
@@ -130,8 +134,8 @@ impl Office<'_> {
                     && ring.domains.contains(&to.domain)
                     && to.name.starts_with(char::is_alphabetic)
                     && !ring.routed.iter().any(|prefix| to.name.starts_with(prefix));
-                let nobody = || fails.then(|| format!("`{target}` is no user: its calls fail"));
-                Some((key, self.out_of_reach(target, &to).or_else(nobody)?))
+                (fails && !self.is_object(target, &to))
+                    .then(|| (key, format!("`{target}` is no user: its calls fail")))
             });
         slips.collect()
     }
@@ -143,7 +147,8 @@ impl Office<'_> {
             let to = Address { name: name.clone(), domain: domain.into() };
             name.starts_with(char::is_alphabetic)
                 && (self.is_nobody)(&to)
-                && self.out_of_reach(name, &to).is_none()
+                && !name.contains([':', '@'])
+                && !self.is_object(name, &to)
         };
         let nobodies = crate::sections::call_queue::targets(queue).filter(|it| is_nobody(it.1));
         let mut slips: Vec<_> =
@@ -159,16 +164,11 @@ impl Office<'_> {
         slips
     }
 
-    /// Menus and conferences stand before the ringing of users, and a call never goes back to them.
-    fn out_of_reach(&self, target: &str, to: &Address) -> Option<String> {
-        let mut menus = self.config.menus.iter().flat_map(|all| all.menus.values());
-        let is_it = |number: &String| Number::is_same(&to.name, number, self.config.plan);
-        let is_taken = menus.any(|menu| menu.domain == to.domain && menu.numbers.iter().any(is_it))
-            || self.config.conference.iter().any(|room| is_it(&room.number))
-            || self.config.call_queue.iter().any(|queue| is_it(&queue.number));
-        (is_taken && self.ring.domains.contains(&to.domain)).then(|| {
-            format!("a menu or a conference cannot be a target: name a user in place of `{target}`")
-        })
+    /// Whether a target with this address is a menu, a queue or a room.
+    fn is_object(&self, target: &str, to: &Address) -> bool {
+        let found =
+            Destination::parse(target).and_then(|it| self.ring.resolver.resolve(it, &to.domain));
+        matches!(found, Some(Destination::Object(kind, _)) if kind != Kind::User)
     }
 }
 

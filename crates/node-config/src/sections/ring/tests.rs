@@ -145,12 +145,17 @@ fn an_emergency_number_that_no_route_takes_is_warned_of() {
 }
 
 #[test]
-fn a_menu_is_no_target() {
+fn a_menu_is_a_target_if_it_exists() {
     let menu = "menu = [{ name = 'main', number = '100', otherwise = 'alice' }]\n";
     for new in [", forward = ['100'] }]", "}]\nring.last = '100'", "}]\nring.numbers.1 = '100'"] {
         let (_, all) = parse("office.toml", &(OFFICE.replace(" }]", new) + menu), None).unwrap();
-        assert!(all.iter().any(|warning| warning.what.contains("cannot be a target")), "{new}");
+        assert!(!all.iter().any(|warning| warning.what.contains("`100`")), "{new}");
     }
+    let mistyped = OFFICE.replace(" }]", "}]\nring.last = 'menu:mein'") + menu;
+    assert_eq!(
+        parse("office.toml", &mistyped, None).unwrap_err()[0].remedy,
+        "did you mean `menu:main`?"
+    );
 }
 
 #[test]

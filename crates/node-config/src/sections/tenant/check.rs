@@ -8,6 +8,7 @@ use telephone::{Number, Plan};
 use super::Tenant;
 use crate::Resolved;
 use crate::check::Findings;
+use crate::sections::trunk::{Format, Trunk};
 use crate::sections::{country, menu, next_hops, registrar, ring, tap};
 
 /// Reads the keys that tell tenants apart. The users are checked against these.
@@ -18,6 +19,7 @@ pub(crate) fn read(config: &mut Resolved, findings: &mut Findings<'_>) {
     let mut domains: BTreeSet<_> = taken.map(str::to_ascii_lowercase).collect();
     let is_open = config.admin.as_ref().is_some_and(|it| it.token.is_none());
     let (plan, mut blocks, mut tokens) = (config.plan, Blocks::default(), BTreeSet::new());
+    let home = config.country.clone();
     for (index, tenant) in config.tenant.iter_mut().enumerate() {
         let mut wrong = |key: &str, what: String, remedy: &str| {
             findings.mistake(&["tenant", &index.to_string(), key], what, remedy);
@@ -30,7 +32,8 @@ pub(crate) fn read(config: &mut Resolved, findings: &mut Findings<'_>) {
             let remedy = "use one that no other tenant, `registrar.domains` or `sip.advertise` has";
             wrong("domain", format!("the domain {domain} is taken"), remedy);
         }
-        tenant.read_numbers(plan, &mut blocks, &mut wrong);
+        tenant.read_place(home.as_ref(), plan, &mut wrong);
+        tenant.read_numbers(tenant.plan(plan), &mut blocks, &mut wrong);
         if tenant.ring.as_ref().is_some_and(|ring| !ring.numbers.is_empty()) {
             wrong("ring", "a tenant has no `ring.numbers`".into(), "give its users `numbers`");
         }
@@ -53,6 +56,46 @@ pub(crate) fn read(config: &mut Resolved, findings: &mut Findings<'_>) {
 }
 
 impl Tenant {
+    /// Checks its own music and language. `office` is the configuration that it comes to.
+    pub(crate) fn check_sounds(&self, office: &Resolved, findings: &mut Findings<'_>) {
+        crate::sections::hearing::check(
+            office,
+            &["media"],
+            [&self.music, &self.language],
+            findings,
+        );
+    }
+
+    fn read_place(
+        &mut self,
+        home: Option<&String>,
+        usual: Plan,
+        wrong: &mut impl FnMut(&str, String, &str),
+    ) {
+        if let Some(country) = self.country.as_ref().filter(|it| Plan::of(it).is_none()) {
+            let what = format!("the dialling plan of {country:?} is not known");
+            wrong("country", what, "write it like \"AT\", or a country code like \"+995\"");
+        } else if self.is_abroad(home) && self.home_prefixes.is_none() {
+            let what = "your `home_prefixes` would mean other numbers in this country".into();
+            wrong("country", what, "give the tenant `home_prefixes` of its own");
+        }
+        if let Some(name) =
+            self.time_zone.as_ref().filter(|it| jiff::tz::TimeZone::get(it).is_err())
+        {
+            let remedy = "write it like \"Europe/Berlin\", and install `tzdata`";
+            wrong("time_zone", format!("the time zone `{name}` is unknown"), remedy);
+        }
+        let plan = self.plan(usual);
+        let Some(text) = &mut self.area_code else { return };
+        match Number::prefix(text, plan).map(|it| it.canonical().into_owned()) {
+            Ok(code) if code.starts_with('+') && plan.has_country() => *text = code,
+            Ok(_) | Err(_) => {
+                let remedy = "write it like \"030\" or \"+4930\", and set `country`";
+                wrong("area_code", format!("{text:?} is no area code"), remedy);
+            }
+        }
+    }
+
     fn read_numbers(
         &mut self,
         plan: Plan,
@@ -94,17 +137,12 @@ pub(crate) fn install(config: &mut Resolved, findings: &mut Findings<'_>) {
     }
     let common = config.common_to_tenants();
     for index in 0..config.tenant.len() {
-        let mut office = config.tenant[index].office(config, &common);
+        let mut office = config.tenant[index].office(config, &common, &[]);
         findings.tenant = Some(index.to_string());
-        country::read(&mut office, findings);
+        check_office(&mut office, config.plan, findings);
         let tenant = &mut config.tenant[index];
-        tenant.menus = menu::install(&office, findings);
-        office.menus.clone_from(&tenant.menus);
-        next_hops::check(&office, findings);
-        ring::check(&office, findings);
-        tap::conferences(&office, findings);
-        crate::sections::hearing::check(&office, &[], [&tenant.music, &tenant.language], findings);
-        crate::sections::call_queue::check(&office, findings);
+        tenant.menus.clone_from(&office.menus);
+        tenant.check_sounds(&office, findings);
         findings.tenant = None;
         let is_shared = |name: &String| office.trunk.iter().any(|it| it.shared && it.name == *name);
         let hops = || office.b2bua.iter().flat_map(next_hops::hops);
@@ -117,6 +155,33 @@ pub(crate) fn install(config: &mut Resolved, findings: &mut Findings<'_>) {
         tenant.call_queue = read.call_queue;
         tenant.home_prefixes = read.users.map(|it| it.home_prefixes);
         tenant.emergency = read.admission.and_then(|it| it.emergency);
+    }
+}
+
+/// Reads and checks what each office has for itself. `usual` is the operator's dialling plan.
+pub(crate) fn check_office(office: &mut Resolved, usual: Plan, findings: &mut Findings<'_>) {
+    country::read(office, findings);
+    office.menus = menu::install(office, findings);
+    next_hops::check(office, findings);
+    ring::check(office, findings);
+    tap::conferences(office, findings);
+    crate::sections::call_queue::check(office, findings);
+    if office.plan == usual {
+        return;
+    }
+    let is_national =
+        |it: &&Trunk| it.shared && !matches!(it.format, Some(Format::E164 | Format::PlusE164));
+    for (path, hop, _) in office.b2bua.iter().flat_map(next_hops::hops) {
+        if let Some(trunk) =
+            office.trunk.iter().filter(is_national).find(|it| hop.texts().contains(&it.name))
+        {
+            let what = format!(
+                "`{}` would take this tenant's numbers for those of your country",
+                trunk.name
+            );
+            let path: Vec<_> = path.iter().map(String::as_str).collect();
+            findings.mistake(&path, what, "give that trunk the `format` \"+e164\" or \"e164\"");
+        }
     }
 }
 

@@ -55,13 +55,22 @@ impl Carrier {
             .map_err(|error| format!("cannot read {name}: {error}"))?;
         let password = text.trim_end_matches(['\r', '\n']);
         let is_long = bytes.len() as u64 > PASSWORD_BYTES_MAX;
-        if password.is_empty() || is_long || password.contains(char::is_control) {
+        if is_long || !self.set_password(password) {
             return Err(format!("{name} is not one line of 1 to {PASSWORD_BYTES_MAX} bytes"));
+        }
+        Ok(())
+    }
+
+    /// Takes a password, and says whether it is one.
+    pub(super) fn set_password(&self, password: &str) -> bool {
+        let is_long = password.len() as u64 > PASSWORD_BYTES_MAX;
+        if password.is_empty() || is_long || password.contains(char::is_control) {
+            return false;
         }
         let mut changing = self.changing();
         changing.passwords += u64::from(changing.password != password);
         changing.password = password.into();
-        Ok(())
+        true
     }
 
     /// Grows when the password changes.

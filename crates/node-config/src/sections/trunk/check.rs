@@ -75,7 +75,7 @@ pub(super) fn check(config: &Resolved, findings: &mut Findings<'_>) {
 
 fn check_account<'a>(trunk: &Trunk, wrong: &mut impl FnMut(&'a str, String, &'a str)) {
     let shows_account = matches!(trunk.caller, CallerProfile::Preferred | CallerProfile::Account);
-    let (has_user, has_password) = (trunk.user.is_some(), trunk.password_file.is_some());
+    let (has_user, has_password) = (trunk.user.is_some(), trunk.has_password());
     for (key, is_given, needed, is_there) in [
         ("register", trunk.register, "user", has_user),
         ("caller", shows_account, "user", has_user),
@@ -104,6 +104,9 @@ fn check_account<'a>(trunk: &Trunk, wrong: &mut impl FnMut(&'a str, String, &'a 
     if let Some(time) = trunk.expires_s.filter(|time| !(1..=EXPIRES_S_MAX).contains(time)) {
         let what = format!("expires_s = {time} is not from 1 to {EXPIRES_S_MAX}");
         wrong("expires_s", what, "600 is the default");
+    }
+    if trunk.password.as_ref().is_some_and(|it| !trunk.carrier.set_password(&it.0)) {
+        wrong("password", "this is no password".into(), "give one line of 1 to 1024 bytes");
     }
     if let Some(Err(what)) = trunk.password_file.as_ref().map(|it| trunk.carrier.read_password(it))
     {

@@ -5,6 +5,7 @@ use std::collections::{HashMap, HashSet};
 
 use interface::Relay;
 use md5::Md5;
+use office::destination::Destination;
 use serde::Serialize;
 use sha2::{Digest, Sha256};
 use sip_message::Uri;
@@ -101,7 +102,8 @@ pub fn conflicts<'a>(
 
 /// Why an entry cannot be used.
 pub struct Unfit {
-    pub(crate) key: &'static str,
+    /// The key that is wrong.
+    pub key: &'static str,
     /// What is wrong.
     pub what: String,
     /// What to do about it.
@@ -262,7 +264,7 @@ impl User {
             return unfit("dial", what, "write for example \"+44\", \"!0900\" or \"@example.org\"");
         }
         if let Some(target) = self.forward.iter().find(|target| !is_target(target)) {
-            let remedy = "write a user, a number, or \"sip:name@host\"";
+            let remedy = office::destination::FORMS;
             let cause = why_no_number(target).map(|it| format!(": {it}")).unwrap_or_default();
             return unfit(
                 "forward",
@@ -291,6 +293,9 @@ fn why_no_prefix(text: &str) -> Option<String> {
 }
 
 fn is_target(text: &str) -> bool {
+    if let Some(Destination::Mailbox(_) | Destination::Object(..)) = Destination::parse(text) {
+        return text.len() <= TARGET_BYTES_MAX;
+    }
     let uri = match (text.starts_with("sip:") || text.starts_with("tel:"), text.contains('@')) {
         (true, _) => text.to_owned(),
         (false, true) => format!("sip:{text}"),

@@ -39,7 +39,7 @@ conditions! {
         ProcessBusy FilesShort CaptureLoses
     }
     others {
-        EmergencyNumberTaken
+        EmergencyNumberTaken ObjectBroken
         SiteRecovering TrafficElsewhere NotSeenInFull OrderInForce NoBackup EngineWithoutState
         NoNextHop NoRelay MixerDown DiskShort SettingsDiffer BalancerAway WitnessAway FailoverOff
         SecretDiffers TrunkRefuses

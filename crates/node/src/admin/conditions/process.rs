@@ -81,6 +81,10 @@ fn stores(found: &mut Found, status: &StatusReply) {
 }
 
 fn carriers(found: &mut Found, status: &StatusReply) {
+    if !status.broken_objects.is_empty() {
+        let detail = format!("{}.", status.broken_objects.join(". "));
+        found.alarm(C::ObjectBroken, "has an object whose calls fail", detail);
+    }
     if !status.emergency_numbers_taken.is_empty() {
         let taken = status.emergency_numbers_taken.join("; ");
         let detail = format!("{taken}: {}.", node_config::sections::emergency::REMEDY);

@@ -6,6 +6,13 @@ use vocab::Instant;
 use super::{Site, give};
 
 impl Site {
+    pub(super) fn set_tenants(&mut self, now: Instant, tenants: Vec<engine::Tenant>) {
+        if let Some(shell) = &mut self.engine {
+            shell.flood.add_tenants(&tenants);
+            give(&mut self.host, now, [engine::Input::Tenants(tenants)]);
+        }
+    }
+
     /// `config` differs from the running one only in keys that can change.
     pub(super) fn change(&mut self, now: Instant, config: Config) {
         if let Some(tier) = self.host.tier_mut() {
@@ -28,12 +35,12 @@ impl Site {
                 .for_each(|it| it.set_secret(node_config::cores::secret(&config)));
             shell.trunks.change(&config);
             let view = node_config::cores::view(&config, self.start);
-            let engine = node_config::cores::engine(
+            let engine = node_config::cores::engine_without_tenants(
                 &config,
                 shell.id,
                 self.start,
                 view,
-                node_services::stir_shaken::of_engine(&config),
+                &node_services::stir_shaken::of_engine(&config),
             );
             shell.flood.configure(&engine);
             shell.has_admission = engine.admission.is_some();

@@ -1,6 +1,7 @@
 //! What a process knows of its trunks beside their registrations, which the host keeps: passes on
 //! their addresses from the DNS, has their passwords read again, and counts their challenges.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -45,11 +46,11 @@ impl Trunks {
 
     /// Takes the trunks of `config`.
     pub(crate) fn change(&mut self, config: &Config) {
-        let mut before = std::mem::take(&mut self.all);
+        let mut before: BTreeMap<_, _> =
+            self.all.drain(..).map(|old| (old.name.clone(), old)).collect();
         self.has_changed = true;
         for trunk in &config.trunk {
-            let old = before.iter().position(|old| old.name == trunk.name);
-            let old = old.map(|index| before.swap_remove(index)).unwrap_or_default();
+            let old = before.remove(&trunk.name).unwrap_or_default();
             if Arc::ptr_eq(&old.carrier, &trunk.carrier) {
                 self.all.push(old);
                 continue;
@@ -70,9 +71,12 @@ impl Trunks {
 
     /// Takes the addresses that the next hops of the trunks have now.
     pub(crate) fn note_addresses(&self, now: Instant, picture: &[Seen]) {
+        let mut found: BTreeMap<&str, Vec<_>> = BTreeMap::new();
+        for seen in picture {
+            found.entry(&seen.group).or_default().extend(seen.address.map(|address| address.ip()));
+        }
         for trunk in &self.all {
-            let its = picture.iter().filter(|seen| seen.group == trunk.name);
-            trunk.carrier.note(now, its.filter_map(|seen| Some(seen.address?.ip())));
+            trunk.carrier.note(now, found.remove(trunk.name.as_str()).into_iter().flatten());
         }
     }
 
@@ -119,8 +123,9 @@ impl Trunks {
 
     /// Adds addresses and counters to what the host says of the trunks.
     pub(crate) fn complete(&self, mut all: Vec<TrunkStatus>) -> Vec<TrunkStatus> {
+        let by_name: BTreeMap<_, _> = self.all.iter().map(|trunk| (&trunk.name, trunk)).collect();
         for status in &mut all {
-            if let Some(trunk) = self.all.iter().find(|trunk| trunk.name == status.name) {
+            if let Some(trunk) = by_name.get(&status.name) {
                 status.addresses = trunk.carrier.addresses();
                 (status.challenges, status.logins_refused) =
                     (trunk.challenges, trunk.logins_refused);

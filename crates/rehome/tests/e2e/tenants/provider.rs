@@ -49,6 +49,8 @@ pub(super) struct Provider {
     pub(super) edge: SocketAddr,
     sockets: [UdpSocket; ALL.len()],
     sent: u32,
+    /// The SDP of the INVITEs.
+    pub(super) offer: &'static str,
     /// How INVITEs are answered.
     pub(super) status: StatusCode,
     /// The requests that have come during the last one of ours, but for ACKs.
@@ -59,7 +61,11 @@ pub(super) struct Provider {
 impl Provider {
     /// With `are_tenants`, B is added while the server runs. Otherwise both are plain domains.
     pub(super) fn start(name: &'static str, are_tenants: bool) -> Self {
-        let stage = Stage::new(name);
+        Self::start_on(Stage::new(name), are_tenants, "")
+    }
+
+    /// The same with `more` sections.
+    pub(super) fn start_on(stage: Stage, are_tenants: bool, more: &str) -> Self {
         let [edge, admin] = stage.addresses();
         let bind = |it: Party| UdpSocket::bind(format!("127.0.44.{}:0", it as u8 + 1));
         let sockets = ALL.map(|it| bind(it).expect("it is loopback"));
@@ -92,12 +98,13 @@ impl Provider {
             stage.path("cdrs"),
             if are_tenants { "" } else { ", 'a.test', 'b.test'" },
             stage.path("users.toml"),
-        ) + &trunk("shared", Shared, "shared = true");
+        ) + &trunk("shared", Shared, "shared = true")
+            + more;
         text.extend(are_tenants.then(|| tenant("a", "+49301111", CarrierOfA)));
         let node = Node::start(&stage, "site", &text, admin);
         text.extend(are_tenants.then(|| tenant("b", "+49402222", CarrierOfB)));
         let (status, heard) = (StatusCode::BUSY_HERE, Vec::new());
-        let mut all = Self { node, edge, sockets, sent: 0, status, heard, stage };
+        let mut all = Self { node, edge, sockets, sent: 0, offer: "", status, heard, stage };
         let operator = all.client("operator");
         wait_until("the start", PATIENCE, || operator.get::<Value>("/v1/status").is_ok());
         all.stage.write("site.toml", &text);
@@ -129,6 +136,10 @@ impl Provider {
         Client::new(&self.node.admin().address.to_string(), Some(token.into())).expect("an address")
     }
 
+    pub(super) fn admin(&self) -> SocketAddr {
+        self.node.admin().address
+    }
+
     pub(super) fn at(&self, party: Party) -> SocketAddr {
         self.sockets[party as usize].local_addr().expect("it is bound")
     }
@@ -156,11 +167,14 @@ impl Provider {
         self.sent += 1;
         let (id, at, began) = (self.sent.to_string(), self.at(who), Instant::now());
         let (method, uri) = line.split_once(' ').expect("it has both");
+        let offer = self.offer;
         let compose = |method: &str, to: &str, branch: &str| {
+            let body = if method == "INVITE" { offer } else { "" };
+            let kind = if body.is_empty() { "" } else { "Content-Type: application/sdp\r\n" };
             format!(
                 "{method} {uri} SIP/2.0\r\nVia: SIP/2.0/UDP {at};branch=z9hG4bK{branch}{id}\r\n\
                  From: <sip:{from}>;tag=1\r\nTo: {to}\r\nCall-ID: {id}\r\nCSeq: 1 {method}\r\n\
-                 Contact: <sip:{at}>\r\n{more}\r\n"
+                 Contact: <sip:{at}>\r\n{more}{kind}\r\n{body}"
             )
         };
         self.send(who, compose(method, &format!("<{uri}>"), "").as_bytes());
@@ -174,6 +188,13 @@ impl Provider {
                 self.send(who, compose("ACK", header(&response, "To"), branch).as_bytes());
             }
             return response;
+        }
+    }
+
+    /// Answers what has come since the last request of ours.
+    pub(super) fn listen(&mut self) {
+        for party in ALL {
+            self.hear(party, false);
         }
     }
 

@@ -1,0 +1,143 @@
+//! The objects of offices: `/v1/tenants` and `/v1/batch`.
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+
+/// One object.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OfficeObject {
+    /// `TENANT`, or `TENANT/KINDS/NAME`.
+    pub path: String,
+    /// Its version, for `If-Match`. An entry of the file has none, nor has the result of a dry run.
+    pub etag: Option<String>,
+    /// Where it is kept.
+    pub source: ObjectSource,
+    /// Its fields, without the secret ones.
+    pub fields: Map<String, Value>,
+    /// The names of the secret fields that it has.
+    pub secrets: Vec<String>,
+}
+
+/// Where an object is kept.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ObjectSource {
+    /// It was made by this API.
+    #[default]
+    Directory,
+    /// It is an entry of the configuration file.
+    File,
+}
+
+/// A page of objects.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ObjectsPage {
+    /// The objects in the order of their names.
+    pub objects: Vec<OfficeObject>,
+    /// The `cursor` of the next page, if there is one.
+    pub next: Option<String>,
+}
+
+/// Edits that count together or not at all.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ObjectBatch {
+    /// Up to 1,000, and one for each object. Their order does not matter.
+    pub edits: Vec<ObjectEdit>,
+}
+
+/// One edit of a batch.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ObjectEdit {
+    /// What is done.
+    pub verb: ObjectVerb,
+    /// `TENANT`, or `TENANT/KINDS/NAME`.
+    pub path: String,
+    /// The fields of a put or a patch.
+    pub fields: Option<Map<String, Value>>,
+    /// The ETag that the object must have, or `*` if it only has to exist.
+    pub if_match: Option<String>,
+    /// The object must not exist yet.
+    #[serde(default)]
+    pub if_absent: bool,
+}
+
+/// What an edit does.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ObjectVerb {
+    /// Makes or replaces the object.
+    #[default]
+    Put,
+    /// Changes some of its fields (RFC 7396).
+    Patch,
+    /// Removes it.
+    Delete,
+}
+
+/// A change that is in force at this host, or that has passed a dry run.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ObjectsChanged {
+    /// The objects that were put or patched.
+    pub objects: Vec<OfficeObject>,
+    /// The paths of those that were removed.
+    pub removed: Vec<String>,
+    /// Nothing was stored.
+    pub dry_run: bool,
+    /// Whether a second host has stored it; null at a lone node, and in a dry run.
+    pub replicated: Option<bool>,
+    /// What works, and should be known.
+    pub warnings: Vec<String>,
+}
+
+/// A change of which nothing was made.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ObjectsRefused {
+    /// The reasons as a text.
+    pub error: String,
+    /// The first of them one by one, if they are about objects.
+    #[serde(default)]
+    pub mistakes: Vec<ObjectMistake>,
+}
+
+/// What is wrong with an object.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ObjectMistake {
+    /// The object, which may be one that needs an edited one.
+    pub path: String,
+    /// The field, such as `keys.1`; empty for the whole object.
+    pub field: String,
+    /// What is wrong.
+    pub what: String,
+    /// What to do about it.
+    pub remedy: String,
+}
+
+/// A page of an office's history.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ObjectChanges {
+    /// The changes, the newest first.
+    pub changes: Vec<ObjectChange>,
+    /// The `cursor` of the next page, if there is one.
+    pub next: Option<String>,
+}
+
+/// One change of one object.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ObjectChange {
+    /// The object.
+    pub path: String,
+    /// When it was made, in ms since 1970.
+    pub at_ms: u64,
+    /// The token or the account that made it.
+    pub by: String,
+    /// The version that it made.
+    pub etag: String,
+    /// The earlier fields; null if the object was new.
+    pub before: Option<Map<String, Value>>,
+    /// The new fields; null if the object was removed.
+    pub after: Option<Map<String, Value>>,
+    /// The names of the secret fields that it changed.
+    pub secrets: Vec<String>,
+    /// A concurrent change at another host has won against it.
+    pub overruled: bool,
+}

@@ -1,0 +1,146 @@
+//! `rehome objects export`: all that the admin API has of one tenant, as files.
+
+use std::collections::BTreeMap;
+use std::io::Write as _;
+use std::os::unix::fs::DirBuilderExt as _;
+use std::path::Path;
+
+use admin_api::{
+    CdrQuery, CdrsReply, ObjectBatch, ObjectEdit, OfficeObject, UsersReply, VoicemailReply,
+};
+
+use super::{Target, about, all_of, escaped, route};
+use crate::client::{Client, ClientError};
+
+struct Export<'a> {
+    client: Client,
+    tenant: &'a str,
+    folder: &'a Path,
+    /// How many things of each sort were written.
+    counts: BTreeMap<String, usize>,
+}
+
+pub(super) fn run(tenant: &str, folder: &Path, target: &Target) -> Result<String, ClientError> {
+    let client = target.client()?;
+    let own: OfficeObject = client.get(&route(tenant))?;
+    let mut objects = all_of(&client, tenant)?;
+    std::fs::DirBuilder::new().mode(0o700).create(folder).map_err(|error| about(folder, &error))?;
+    let mut export = Export { client, tenant: &own.path, folder, counts: BTreeMap::new() };
+    objects.insert(0, own.clone());
+    export.add_users_of_other_sources(&mut objects)?;
+    for object in &objects {
+        match object.path.split('/').collect::<Vec<_>>()[1..] {
+            ["prompts", name] => export.prompt(name)?,
+            ["users", name] => export.voicemail(name)?,
+            _ => {}
+        }
+    }
+    export.count("objects", objects.len());
+    let put = |it: OfficeObject| ObjectEdit {
+        path: it.path,
+        fields: Some(it.fields),
+        ..ObjectEdit::default()
+    };
+    let batch = serde_json::json!(ObjectBatch { edits: objects.into_iter().map(put).collect() });
+    export.append("objects.json", format!("{batch:#}\n").as_bytes())?;
+    export.cdrs()?;
+    target.print(&export.counts, |counts| {
+        counts.iter().map(|(sort, count)| format!("{sort}: {count}\n")).collect()
+    })
+}
+
+impl Export<'_> {
+    fn count(&mut self, sort: &str, more: usize) {
+        *self.counts.entry(sort.into()).or_default() += more;
+    }
+
+    fn append(&self, name: &str, content: &[u8]) -> Result<(), ClientError> {
+        let file = self.folder.join(name);
+        std::fs::create_dir_all(file.parent().unwrap_or(self.folder))
+            .and_then(|()| std::fs::File::options().create(true).append(true).open(&file))
+            .and_then(|mut opened| opened.write_all(content))
+            .map_err(|error| about(&file, &error))
+    }
+
+    /// Users in a file or a database are no objects, and have voicemail all the same.
+    fn add_users_of_other_sources(
+        &self,
+        objects: &mut Vec<OfficeObject>,
+    ) -> Result<(), ClientError> {
+        let suffix = format!("@{}", self.tenant);
+        let all: UsersReply =
+            self.client.get(&format!("/v1/users?limit=1000&search={}", escaped(&suffix)))?;
+        let is_cut_off = all.total > all.users.len() as u64;
+        for user in all.users {
+            let Some(name) = user.user.strip_suffix(&suffix) else { continue };
+            let path = format!("{}/users/{name}", self.tenant);
+            if objects.iter().any(|object| object.path == path) {
+                continue;
+            } else if is_cut_off {
+                return Err(ClientError::Declined(
+                    "only 1000 users of a file or a database can be listed".into(),
+                ));
+            }
+            let mut fields =
+                serde_json::json!(user.settings).as_object().cloned().unwrap_or_default();
+            fields.retain(|_, value| !value.is_null() && *value != "");
+            objects.push(OfficeObject { path, fields, ..OfficeObject::default() });
+        }
+        Ok(())
+    }
+
+    fn prompt(&mut self, name: &str) -> Result<(), ClientError> {
+        let sound = self.client.bytes(
+            "GET",
+            &route(&format!("{}/prompts/{name}/sound", self.tenant)),
+            &[],
+        )?;
+        let ending = if sound.starts_with(b"RIFF") { "wav" } else { "mp3" };
+        self.count("prompts", 1);
+        self.append(&format!("prompts/{name}.{ending}"), &sound)
+    }
+
+    fn voicemail(&mut self, name: &str) -> Result<(), ClientError> {
+        let user = format!("{name}@{}", self.tenant);
+        let route = format!("/v1/voicemail/{}", escaped(&user));
+        let messages = match self.client.get::<VoicemailReply>(&route) {
+            // The office has no voicemail.
+            Err(ClientError::Refused { status: 404, .. }) => return Ok(()),
+            listed => listed?.messages,
+        };
+        self.count("messages", messages.len());
+        for message in messages {
+            let sound =
+                self.client.bytes("GET", &format!("{route}/{}", escaped(&message.id)), &[])?;
+            self.append(&format!("voicemail/{user}/{}.wav", message.id.replace('/', "-")), &sound)?;
+        }
+        Ok(())
+    }
+
+    /// The export is for the customer, so it has what the tenant's own token would get.
+    fn cdrs(&mut self) -> Result<(), ClientError> {
+        let mut query = CdrQuery { tenant: Some(self.tenant.into()), ..CdrQuery::default() };
+        loop {
+            let page = match self.client.get::<CdrsReply>(&(query.path() + "&as_tenant=true")) {
+                Err(ClientError::Refused { status: 409 | 502, error })
+                    if query.cursor.is_none() =>
+                {
+                    eprintln!("warning: no CDRs are exported: {error}");
+                    return Ok(());
+                }
+                page => page?,
+            };
+            for (site, why) in &page.missing {
+                eprintln!("warning: CDRs of site {site} may be missing: {why}");
+            }
+            self.count("CDRs", page.cdrs.len());
+            let lines: String =
+                page.cdrs.iter().map(|cdr| format!("{}\n", serde_json::json!(cdr))).collect();
+            self.append("cdrs.jsonl", lines.as_bytes())?;
+            query.cursor = page.next;
+            if query.cursor.is_none() {
+                return Ok(());
+            }
+        }
+    }
+}

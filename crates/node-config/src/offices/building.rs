@@ -1,0 +1,343 @@
+//! Builds the configuration of one office from the file and its objects, and checks it with the
+//! checks of the file.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use applications::conference::Room;
+use applications::queue::Queue;
+use office::{Address, Claim, Kind, Mistake, OPERATOR, Office};
+use serde::de::DeserializeOwned;
+use telephone::{Number, Plan};
+
+use super::trunks::Trunks;
+use super::{Catalog, Prompt, fields};
+use crate::check::{Note, notes_of, split_host_port};
+use crate::sections::b2bua::{B2bua, Route};
+use crate::sections::next_hops::NextHop;
+use crate::sections::tenant::Tenant;
+use crate::sections::tenant::check::check_office;
+use crate::sections::{admission, destinations, menu, trunk};
+use crate::{Config, Resolved};
+
+/// A route whose trunk is gone leads here, and no DNS knows that name (RFC 6761 §6.4). Its own
+/// name may be that of another tenant's trunk by now.
+const NOWHERE: &str = "trunk-is-gone.invalid:5060";
+
+/// An office, ready for an engine.
+#[derive(Default)]
+pub struct Built {
+    /// Its settings; `None` for the operator's office, and if there is no such tenant.
+    pub tenant: Option<Tenant>,
+    /// The configuration that it comes to; `None` if there is no such tenant.
+    pub config: Option<Config>,
+    /// What fails the calls that meet it.
+    pub mistakes: Vec<Mistake>,
+    /// What works, and should be known.
+    pub warnings: Vec<Mistake>,
+}
+
+struct Builder<'a> {
+    office: &'a Office,
+    built: Built,
+    /// The names of the routes that are objects. They stand before all others.
+    routes: Vec<String>,
+}
+
+impl Catalog {
+    /// The tenant that is an object, without what an earlier claim has taken from it.
+    pub(super) fn stored_tenant(
+        &self,
+        office: &Office,
+        mistakes: &mut Vec<Mistake>,
+    ) -> Option<Tenant> {
+        let address = Address::new(&office.tenant, Kind::Tenant, "");
+        let given = office.get(Kind::Tenant, "")?.fields.clone();
+        if self.is_own(&office.tenant) {
+            let remedy = "take it out of there, or erase the tenant";
+            mistakes.push(Mistake::new(
+                &address,
+                "",
+                "`registrar.domains` has this domain",
+                remedy,
+            ));
+            return None;
+        }
+        let mut tenant: Tenant = fields::section(office, &address, given, mistakes)?;
+        let mut holds = |claim: Claim| {
+            let holder = self.claims.earlier(&claim, &office.tenant);
+            mistakes.extend(holder.map(|holder| claim.lost_to(holder, &address)));
+            holder.is_none()
+        };
+        tenant.numbers.retain(|prefix| holds(Claim::numbers(prefix)));
+        tenant.token_sha256.take_if(|hash| !holds(Claim::token(hash)));
+        tenant.number.take_if(|shown| !tenant.numbers.iter().any(|it| shown.starts_with(it)));
+        Some(tenant)
+    }
+
+    /// `own` are the trunks of the office, and `of_operator` those that it may share.
+    pub(super) fn build(
+        &self,
+        office: &Office,
+        own: Option<&Trunks>,
+        of_operator: Option<&Trunks>,
+    ) -> Built {
+        let mut builder = Builder { office, built: Built::default(), routes: Vec::new() };
+        builder.built.mistakes.extend(own.into_iter().flat_map(|trunks| trunks.mistakes.clone()));
+        let mut config = if office.tenant == OPERATOR {
+            let mut config = self.file.0.clone();
+            let file = &mut config.file;
+            builder.lay_over(&mut file.menu, &mut file.call_queue, &mut file.conference);
+            builder.add_routes(&mut file.b2bua, config.plan);
+            file.trunk.extend(own.into_iter().flat_map(Trunks::usable).cloned());
+            trunk::name_hosts(file);
+            config
+        } else if let Some(mut tenant) = self.tenant_of(office, &mut builder.built.mistakes) {
+            builder.lay_over(&mut tenant.menu, &mut tenant.call_queue, &mut tenant.conference);
+            let plan = tenant.plan(self.file.plan);
+            builder.add_routes(&mut tenant.b2bua, plan);
+            let trunks: Vec<_> =
+                own.into_iter().chain(of_operator).flat_map(Trunks::usable).collect();
+            builder.built.tenant.insert(tenant).office(&self.file, &self.common, &trunks)
+        } else {
+            return builder.built;
+        };
+        if let Some(voicemail) = &mut config.voicemail {
+            voicemail.life = office.life;
+            if self.is_full(&office.tenant) {
+                voicemail.messages_max = 0;
+            }
+        }
+        // What the file has alone was checked with the file.
+        if !office.objects.is_empty() {
+            builder.check(&mut config, self.file.plan);
+        }
+        Built { config: Some(Config(config)), ..builder.built }
+    }
+
+    /// An object counts in place of the file's entry, whose menus, queues and rooms stay.
+    fn tenant_of(&self, office: &Office, mistakes: &mut Vec<Mistake>) -> Option<Tenant> {
+        let address = Address::new(&office.tenant, Kind::Tenant, "");
+        let section = self.section(&office.tenant);
+        let Some(mut tenant) = self.stored_tenant(office, mistakes) else {
+            if section.is_none() && !office.objects.is_empty() && mistakes.is_empty() {
+                let remedy = "keep the tenant, or remove its objects first";
+                mistakes.push(Mistake::new(
+                    &address,
+                    "",
+                    "it has objects, and is no tenant",
+                    remedy,
+                ));
+            }
+            return section.cloned();
+        };
+        if self.file.users.is_none() {
+            mistakes.push(Mistake::new(
+                &address,
+                "",
+                "tenants need a place for users",
+                "add [users]",
+            ));
+            return None;
+        }
+        if let Some(section) = section {
+            tenant.menu.clone_from(&section.menu);
+            tenant.call_queue.clone_from(&section.call_queue);
+            tenant.conference.clone_from(&section.conference);
+        }
+        Some(tenant)
+    }
+}
+
+impl Builder<'_> {
+    fn address(&self, kind: Kind, name: &str) -> Address {
+        Address::new(&self.office.tenant, kind, name)
+    }
+
+    fn mistake(&mut self, kind: Kind, name: &str, field: &str, what: String, remedy: &str) {
+        self.built.mistakes.push(Mistake::new(&self.address(kind, name), field, what, remedy));
+    }
+
+    /// The objects of a kind that can be read, each behind its name.
+    fn sections<T: DeserializeOwned>(&mut self, kind: Kind) -> Vec<(String, T)> {
+        let mut all = Vec::new();
+        for (name, object) in self.office.of_kind(kind) {
+            let address = self.address(kind, name);
+            let read = fields::section(
+                self.office,
+                &address,
+                object.fields.clone(),
+                &mut self.built.mistakes,
+            );
+            all.extend(read.map(|section| (name.clone(), section)));
+        }
+        all
+    }
+
+    fn lay_over(
+        &mut self,
+        menus: &mut Vec<menu::Section>,
+        queues: &mut Vec<Queue>,
+        rooms: &mut Vec<Room>,
+    ) {
+        menus.retain(|menu| self.office.get(Kind::Menu, &menu.name).is_none());
+        queues.retain(|queue| self.office.get(Kind::Queue, &queue.number).is_none());
+        rooms.retain(|room| self.office.get(Kind::Room, &room.number).is_none());
+        for kind in [Kind::Menu, Kind::Schedule, Kind::Number] {
+            for (_, mut menu) in self.sections::<menu::Section>(kind) {
+                menu.kind = kind;
+                menus.push(menu);
+            }
+        }
+        queues.extend(self.sections::<Queue>(Kind::Queue).into_iter().map(|(_, queue)| queue));
+        rooms.extend(self.sections::<Room>(Kind::Room).into_iter().map(|(_, room)| room));
+    }
+
+    /// Objects have no order, so the longest prefix comes first.
+    fn add_routes(&mut self, table: &mut Option<B2bua>, plan: Plan) {
+        let mut routes = self.sections::<Route>(Kind::Route);
+        if routes.is_empty() {
+            return;
+        }
+        let length = |prefix: &String| {
+            Number::prefix(prefix, plan).map_or(prefix.len(), |it| it.canonical().len())
+        };
+        routes.sort_by_cached_key(|(_, it)| {
+            Reverse(it.user_prefix.as_ref().map_or(usize::MAX, length))
+        });
+        self.routes = routes.iter().map(|(name, _)| name.clone()).collect();
+        table
+            .get_or_insert_default()
+            .routes
+            .splice(..0, routes.into_iter().map(|(_, route)| route));
+    }
+
+    fn check(&mut self, config: &mut Resolved, usual: Plan) {
+        self.check_hops(config);
+        let notes = notes_of(|findings| {
+            check_office(config, usual, findings);
+            if let Some(tenant) = &self.built.tenant {
+                tenant.check_sounds(config, findings);
+            }
+        });
+        for note in notes {
+            let Some((object, field)) = self.place(config, &note) else { continue };
+            match note.remedy {
+                Some(remedy) => {
+                    self.built.mistakes.push(Mistake::new(&object, &field, note.what, &remedy))
+                }
+                None => self.built.warnings.push(Mistake::new(&object, &field, note.what, "")),
+            }
+        }
+        self.check_numbers(config);
+        for (name, _) in self.office.of_kind(Kind::Prompt) {
+            if Prompt::of(self.office, name).is_none() {
+                let what = "these are not the fields of a prompt".into();
+                self.mistake(Kind::Prompt, name, "", what, "upload its sound, which makes it");
+            }
+        }
+    }
+
+    /// The object and the field that a finding is about; `None` if it is about the file.
+    fn place(&self, config: &Resolved, note: &Note) -> Option<(Address, String)> {
+        let path: Vec<_> = note.path.iter().map(String::as_str).collect();
+        let at = |index: &str| index.parse::<usize>().ok();
+        let (kind, name, field) = match &path[..] {
+            ["menu", index, field @ ..] => {
+                let menu = config.menu.get(at(index)?)?;
+                let renamed = fields::of_silent_menu(menu.kind).get(..1);
+                let field = if field == ["otherwise"] { renamed.unwrap_or(field) } else { field };
+                (menu.kind, menu.name.as_str(), field)
+            }
+            ["call_queue", index, field @ ..] => {
+                (Kind::Queue, &*config.call_queue.get(at(index)?)?.number, field)
+            }
+            ["conference", index, field @ ..] => {
+                (Kind::Room, &*config.conference.get(at(index)?)?.number, field)
+            }
+            ["b2bua", "routes", index, field @ ..] if at(index)? < self.routes.len() => {
+                (Kind::Route, &*self.routes[at(index)?], field)
+            }
+            _ if self.office.tenant == OPERATOR => return None,
+            ["b2bua", "routes", ..] => (Kind::Tenant, "", &path[..2]),
+            ["b2bua" | "ring", ..] => (Kind::Tenant, "", &path[..]),
+            [_, "home_prefixes" | "emergency" | "music" | "language", ..] => {
+                (Kind::Tenant, "", &path[1..])
+            }
+            ["sip"] => (Kind::Tenant, "", &path[1..]),
+            _ => return None,
+        };
+        Some((self.address(kind, name), field.join(".")))
+    }
+
+    /// A list of hosts would need a group of next hops of its own, which is what a trunk is.
+    fn check_hops(&mut self, config: &mut Resolved) {
+        let file = &mut config.file;
+        let Some(table) = &mut file.b2bua else { return };
+        let is_usable = |name: &String| match file.trunk.iter().find(|trunk| trunk.name == *name) {
+            Some(trunk) => trunk.serves().has(config.of_tenant.as_deref()),
+            None => {
+                split_host_port(name).is_some() || file.next_hops.iter().any(|it| it.name == *name)
+            }
+        };
+        let is_all_stored = self.office.get(Kind::Tenant, "").is_some();
+        let stored = if is_all_stored { usize::MAX } else { self.routes.len() };
+        let hops = table.routes.iter_mut().map(|it| &mut it.next_hop).chain(&mut table.next_hop);
+        for (index, hop) in hops.take(stored).enumerate() {
+            if matches!(&*hop, NextHop::One(name) if is_usable(name)) {
+                continue;
+            }
+            let what = format!(
+                "it needs the trunk `{}`, which this office cannot use",
+                hop.texts().join(", ")
+            );
+            let remedy = "name a trunk of this office, a shared one, or one \"host:port\"";
+            match self.routes.get(index).cloned() {
+                Some(route) => self.mistake(Kind::Route, &route, "next_hop", what, remedy),
+                None => self.mistake(Kind::Tenant, "", "b2bua", what, remedy),
+            }
+            *hop = NextHop::One(NOWHERE.into());
+        }
+    }
+
+    /// Each number of an office has one owner, and none hides an emergency number.
+    fn check_numbers(&mut self, config: &Resolved) {
+        let rules = admission::resolved(config).unwrap_or_default();
+        let mut owners: BTreeMap<String, String> = BTreeMap::new();
+        owners.extend(
+            rules.emergency_numbers().map(|it| (it.clone(), "the emergency service".into())),
+        );
+        owners.extend(config.voicemail.iter().map(|it| (it.number.clone(), "voicemail".into())));
+        let mut all = destinations::resolver(config).extensions;
+        all.sort_by_cached_key(|it| self.office.get(it.kind, &it.name).is_some());
+        for extension in &all {
+            let office::destination::Extension { kind, name, numbers, .. } = extension;
+            for number in numbers {
+                let read = Number::typed(number, config.plan);
+                let number = read.map_or_else(|_| number.clone(), |it| it.canonical().into_owned());
+                let earlier =
+                    owners.insert(number.clone(), format!("the {} `{name}`", kind.word()));
+                if self.office.get(*kind, name).is_none() {
+                    continue;
+                }
+                let lacks_it =
+                    |it: &Tenant| !it.numbers.iter().any(|block| number.starts_with(block));
+                if let Some(owner) = earlier {
+                    let what = format!("{number} is the number of {owner}");
+                    self.mistake(*kind, name, "number", what, "give each its own number");
+                } else if number.starts_with('+')
+                    && self.built.tenant.as_ref().is_some_and(lacks_it)
+                {
+                    let what = format!("{number} is no number of this tenant");
+                    self.mistake(
+                        *kind,
+                        name,
+                        "number",
+                        what,
+                        "the tenant's `numbers` have to include it",
+                    );
+                }
+            }
+        }
+    }
+}

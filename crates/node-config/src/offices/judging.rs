@@ -1,0 +1,210 @@
+//! Checks a change of objects before it is stored. Users are checked where their sources are.
+
+use std::collections::BTreeMap;
+
+use office::destination::Destination;
+use office::{Address, Cause, Fields, Kind, Mistake, OPERATOR, Proposal, Refusal, Step};
+use serde_json::json;
+
+use super::fields::{self, DESTINATIONS, LISTS, SOUNDS};
+use super::{Built, Catalog};
+use crate::check::notes_of;
+use crate::sections::{admission, tenant};
+
+/// Trunks that are objects. Each message is compared with the addresses of all of them.
+const TRUNKS_MAX: usize = 1_000;
+
+impl Catalog {
+    /// Refuses the fields that only a file may have, and writes a tenant's numbers in one way.
+    pub fn complete(&self, address: &Address, given: &mut Fields) -> Result<(), Refusal> {
+        let kind = address.kind;
+        let all = fields::of_silent_menu(kind);
+        for field in given.keys() {
+            let remedy = match (kind, field.as_str()) {
+                _ if !all.is_empty() && !all.contains(&field.as_str()) => {
+                    format!("use one of: {}", all.join(", "))
+                }
+                (_, "password_file") => "give `password`".into(),
+                (Kind::Trunk, "shared") if address.tenant != OPERATOR => {
+                    format!("make a shared trunk in your own office, which is `{OPERATOR}`")
+                }
+                (Kind::Tenant, _) if LISTS.iter().any(|(list, _)| list == field) => {
+                    "make an object of each entry".into()
+                }
+                (Kind::User, "domain") | (Kind::Trunk, "tenant") => "the path says it".into(),
+                _ if fields::naming_key(kind) == Some(field) => "the path says it".into(),
+                _ => continue,
+            };
+            return Err(
+                Mistake::new(address, field, "this object has no such field", &remedy).into()
+            );
+        }
+        if let Some(needed) =
+            all.first().filter(|it| !given.get(**it).is_some_and(|it| it.is_string()))
+        {
+            let remedy = office::destination::FORMS;
+            return Err(
+                Mistake::new(address, needed, "a destination is needed here", remedy).into()
+            );
+        }
+        if kind == Kind::Tenant {
+            self.complete_tenant(address, given)?;
+        }
+        Ok(())
+    }
+
+    fn complete_tenant(&self, address: &Address, given: &mut Fields) -> Result<(), Refusal> {
+        if address.tenant == OPERATOR {
+            let remedy = "change the file, and `rehome apply` it";
+            return Err(Mistake::new(
+                address,
+                "",
+                "your own office has its settings in the file",
+                remedy,
+            )
+            .into());
+        }
+        let mut named = given.clone();
+        named.insert("domain".into(), json!(address.tenant));
+        let mut alone = self.common.clone();
+        alone.tenant.push(fields::typed(address, named)?);
+        let notes = notes_of(|findings| tenant::check::read(&mut alone, findings));
+        let mistakes = notes.into_iter().filter_map(|note| {
+            Some(Mistake::new(address, note.path.last()?, note.what, &note.remedy?))
+        });
+        refuse(Cause::Invalid, mistakes.collect())?;
+        let read = &alone.tenant[0];
+        for (field, value) in [
+            ("numbers", json!(read.numbers)),
+            ("number", json!(read.number)),
+            ("area_code", json!(read.area_code)),
+            ("token_sha256", json!(read.token_sha256)),
+        ] {
+            given.entry(field).and_modify(|written| *written = value);
+        }
+        Ok(())
+    }
+
+    /// Builds the offices of a proposal, and refuses it if one of them has a new mistake.
+    pub fn check(
+        &self,
+        proposal: &Proposal,
+        is_by_tenant: bool,
+    ) -> Result<BTreeMap<String, Built>, Refusal> {
+        proposal.steps.iter().try_for_each(|step| self.check_existence(step, proposal))?;
+        self.check_count_of_trunks(proposal)?;
+        let proposed = proposal.offices.get(OPERATOR).map(|office| self.trunks_of(office));
+        let of_operator = proposed.as_ref().or(self.trunks.get(OPERATOR));
+        let mut all = BTreeMap::new();
+        let mut mistakes = Vec::new();
+        for (tenant, office) in &proposal.offices {
+            let built = self.build(office, Some(&self.trunks_of(office)), of_operator);
+            mistakes.extend(self.new_mistakes(tenant, &built));
+            all.insert(tenant.clone(), built);
+        }
+        let was_shared =
+            |it: &Step| it.before.as_ref().is_some_and(|it| it.fields.contains_key("shared"));
+        if proposal.steps.iter().any(was_shared) {
+            for (tenant, office) in self.offices.iter().filter(|(it, _)| !all.contains_key(*it)) {
+                let built = self.build(office, self.trunks.get(tenant), of_operator);
+                mistakes.extend(self.new_mistakes(tenant, &built));
+            }
+        }
+        if is_by_tenant {
+            let beyond =
+                proposal.steps.iter().filter_map(|it| beyond_rights(it, &all[&it.address.tenant]));
+            refuse(Cause::Forbidden, beyond.collect())?;
+        }
+        refuse(Cause::Invalid, mistakes)?;
+        Ok(all)
+    }
+
+    /// Whether a domain is one of `registrar.domains`.
+    pub fn is_own(&self, domain: &str) -> bool {
+        self.file
+            .registrar
+            .iter()
+            .flat_map(|it| &it.domains)
+            .any(|it| it.eq_ignore_ascii_case(domain))
+    }
+
+    fn check_existence(&self, step: &Step, proposal: &Proposal) -> Result<(), Refusal> {
+        let address = &step.address;
+        let tenant = &address.tenant;
+        if step.after.is_none() {
+            if self.entries.contains_key(address) && (step.before.is_none() || step.is_erasure()) {
+                let remedy = "take it out of the file, and `rehome apply` that";
+                return Err(
+                    Mistake::new(address, "", "the file has it", remedy).refusal(Cause::Conflict)
+                );
+            }
+            return Ok(());
+        }
+        let is_own =
+            if address.kind == Kind::User { self.is_own(tenant) } else { tenant == OPERATOR };
+        if is_own
+            || self.section(tenant).is_some()
+            || proposal.offices[tenant].get(Kind::Tenant, "").is_some()
+        {
+            return Ok(());
+        }
+        let what = format!("there is no tenant {tenant}");
+        Err(Mistake::new(address, "", what, "make the tenant first").refusal(Cause::Missing))
+    }
+
+    fn check_count_of_trunks(&self, proposal: &Proposal) -> Result<(), Refusal> {
+        let new = || {
+            proposal.steps.iter().filter(|it| it.address.kind == Kind::Trunk && it.before.is_none())
+        };
+        let Some(first) = new().next() else { return Ok(()) };
+        let present: usize = self.trunks.values().map(|trunks| trunks.usable().len()).sum();
+        if present + new().count() <= TRUNKS_MAX {
+            return Ok(());
+        }
+        let what = format!("all offices together have at most {TRUNKS_MAX} trunks");
+        Err(Mistake::new(&first.address, "", what, "let tenants share one")
+            .refusal(Cause::Conflict))
+    }
+}
+
+fn refuse(cause: Cause, mistakes: Vec<Mistake>) -> Result<(), Refusal> {
+    if mistakes.is_empty() { Ok(()) } else { Err(Refusal { cause, mistakes }) }
+}
+
+/// What a tenant's token may not write. A menu calls without the bars of a user, and other sounds
+/// than prompts are the operator's files and servers, or the voicemail of other tenants.
+fn beyond_rights(step: &Step, built: &Built) -> Option<Mistake> {
+    let rules = admission::resolved(built.config.as_ref()?)?;
+    let is_own_sound = |sound: &str| {
+        sound.is_empty() || ["prompt:", "tone:"].iter().any(|it| sound.starts_with(it))
+    };
+    let may_reach = |text: &str| match Destination::parse(text) {
+        Some(Destination::Object(..)) => true,
+        Some(Destination::Mailbox(user)) => !user.contains('@'),
+        Some(Destination::Dialled("hang_up")) => step.address.kind != Kind::Queue,
+        Some(Destination::Dialled(_)) | None => {
+            let mut number = text.to_owned();
+            crate::sections::country::tidy_target(&mut number);
+            let uri = Destination::Dialled(&number).uri(&step.address.tenant);
+            uri.parse().is_ok_and(|uri| rules.may_dial(&[], &uri))
+        }
+        Some(Destination::Address(_)) => false,
+    };
+    for (field, mut value) in step.after.as_ref()?.fields.clone() {
+        let mut old =
+            step.before.as_ref().and_then(|it| it.fields.get(&field)).cloned().unwrap_or_default();
+        let known = fields::texts(&mut old);
+        for text in fields::texts(&mut value).into_iter().filter(|text| !known.contains(text)) {
+            let remedy = if SOUNDS.contains(&field.as_str()) && !is_own_sound(text) {
+                "upload a prompt, and write \"prompt:NAME\""
+            } else if DESTINATIONS.contains(&field.as_str()) && !may_reach(text) {
+                "name its kind, like \"user:11\", or a number that all users may dial"
+            } else {
+                continue;
+            };
+            let what = format!("the token of a tenant cannot write `{text}` here");
+            return Some(Mistake::new(&step.address, &field, what, remedy));
+        }
+    }
+    None
+}

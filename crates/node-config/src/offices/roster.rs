@@ -1,0 +1,120 @@
+//! The tenants that are objects, for all parts of a process that only look one up.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use admission::Blocks;
+use office::Mistake;
+use office::life::Life;
+
+use crate::Resolved;
+use crate::sections::tenant::Tenant;
+
+/// A handle that all its copies share. Its lock is held for one tenant at a time, because the
+/// thread that carries SIP takes it too.
+#[derive(Clone, Default)]
+pub struct Roster(Arc<Mutex<Lists>>);
+
+#[derive(Default)]
+struct Lists {
+    tenants: BTreeMap<String, Arc<Tenant>>,
+    /// The domains that are not in their first life.
+    lives: BTreeMap<String, Life>,
+    blocks: Blocks,
+    /// The domain of each token's hash.
+    tokens: BTreeMap<String, String>,
+    mistakes: BTreeMap<String, Vec<Mistake>>,
+    refuses_tokens: bool,
+}
+
+impl Roster {
+    fn lists(&self) -> MutexGuard<'_, Lists> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Replaces what is known of a domain. Says whether it is new, gone, or has other numbers.
+    pub(super) fn set(&self, domain: &str, life: Life, tenant: Option<Tenant>) -> bool {
+        let mut lists = self.lists();
+        let old = lists.tenants.remove(domain);
+        let before = old.as_ref().map(|it| &it.numbers[..]);
+        let after = tenant.as_ref().map(|it| &it.numbers[..]);
+        let has_changed = before != after;
+        lists.blocks.replace(domain, before.unwrap_or_default(), after.unwrap_or_default());
+        if let Some(hash) = old.as_ref().and_then(|it| it.token_sha256.as_ref())
+            && lists.tokens.get(hash).is_some_and(|owner| owner == domain)
+        {
+            lists.tokens.remove(hash);
+        }
+        if life.number > 0 {
+            lists.lives.insert(domain.into(), life);
+        }
+        if let Some(tenant) = tenant {
+            lists.tokens.extend(tenant.token_sha256.clone().map(|hash| (hash, domain.to_owned())));
+            lists.tenants.insert(domain.into(), Arc::new(tenant));
+        }
+        has_changed
+    }
+
+    pub(super) fn set_mistakes(&self, tenant: &str, mistakes: Vec<Mistake>) {
+        if mistakes.is_empty() {
+            self.lists().mistakes.remove(tenant);
+        } else {
+            self.lists().mistakes.insert(tenant.into(), mistakes);
+        }
+    }
+
+    /// Without its directory, a process cannot know whether a token of the file still counts.
+    pub fn refuse_tokens(&self) {
+        self.lists().refuses_tokens = true;
+    }
+
+    /// The first mistakes of the objects that are in force.
+    pub fn mistakes(&self, max: usize) -> Vec<String> {
+        self.lists().mistakes.values().flatten().take(max).map(Mistake::to_string).collect()
+    }
+
+    /// The tenant with this domain, if it is an object.
+    pub fn tenant(&self, domain: &str) -> Option<Arc<Tenant>> {
+        self.lists().tenants.get(domain).cloned()
+    }
+
+    /// The present life of a domain, also of a tenant of the file.
+    pub fn life(&self, domain: &str) -> Life {
+        self.lists().lives.get(domain).copied().unwrap_or_default()
+    }
+
+    pub(crate) fn owner(&self, number: &str) -> Option<String> {
+        self.lists().blocks.owner(number).map(Into::into)
+    }
+}
+
+/// A roster is no part of what a file says, so it makes no difference between two files.
+impl PartialEq for Roster {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
+
+impl Eq for Roster {}
+
+impl fmt::Debug for Roster {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Roster")
+    }
+}
+
+impl Resolved {
+    /// The tenant whose token has this hash. An object counts in place of the file's entry.
+    pub fn tenant_with_token(&self, hash: &str) -> Option<Arc<Tenant>> {
+        let lists = self.roster.lists();
+        if lists.refuses_tokens {
+            return None;
+        }
+        if let Some(domain) = lists.tokens.get(hash) {
+            return lists.tenants.get(domain).cloned();
+        }
+        let in_file = self.tenant.iter().find(|it| it.token_sha256.as_deref() == Some(hash))?;
+        (!lists.tenants.contains_key(&in_file.domain)).then(|| Arc::new(in_file.clone()))
+    }
+}

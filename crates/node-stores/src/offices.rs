@@ -1,0 +1,211 @@
+//! The offices of a process, kept level with its directory (decision 58). Every method blocks.
+
+mod backup;
+mod listing;
+pub mod retention;
+
+use directory::Log as _;
+use node_config::Config;
+use node_config::offices::Catalog;
+use office::{Address, Cause, Fields, Kind, Mistake, Office, Order, Proposal, Refusal, Step};
+
+use crate::directory::Store;
+use crate::directory::offices::{LONE, end_unless_stored, folder};
+use crate::users::judging;
+pub use backup::Backup;
+pub use listing::shown;
+
+/// Why an order was not carried out.
+#[derive(Debug)]
+pub enum ChangeError {
+    /// Something is wrong with it.
+    Refused(Refusal),
+    /// This process takes no objects as things stand.
+    Closed(String),
+    /// The directory cannot be read or written.
+    Store(String),
+}
+
+/// An order that was carried out, or that has passed a dry run.
+#[derive(Debug)]
+pub struct Changed {
+    /// What each edit came to.
+    pub steps: Vec<Step>,
+    /// What should be known of the edited objects.
+    pub warnings: Vec<Mistake>,
+    /// Another host has the change once [`Offices::replicated`] has come so far.
+    pub position: u64,
+}
+
+/// See the module.
+pub struct Offices {
+    /// The offices as they were last read.
+    pub catalog: Catalog,
+    store: Option<Store>,
+    position: u64,
+}
+
+impl Offices {
+    /// The offices of a file, with those of its directory. It fills the file's roster.
+    pub fn open(config: &Config) -> Result<Self, String> {
+        let store = folder(config).map(|folder| Store::open(&folder)).transpose()?;
+        let read = store.as_ref().map(|it| it.read(|log| Ok((Office::read_all(log)?, log.end()?))));
+        let (offices, position) = read.transpose()?.unwrap_or_default();
+        Ok(Self { catalog: Catalog::new(config, offices), store, position })
+    }
+
+    /// The same for a process that starts. A lone node that can take objects makes its directory.
+    pub fn open_to_serve(config: &Config) -> Result<Self, String> {
+        if let Some(data_dir) = &config.site.data_dir
+            && config.member.is_none()
+            && why_closed(config).is_none()
+        {
+            let folder = data_dir.join(LONE);
+            let made = node_base::files::private::create_folder(&folder);
+            made.map_err(|error| format!("{}: {error}", folder.display()))?;
+            Store::open(&folder)?;
+        }
+        match Self::open(config) {
+            // An edge carries calls without them, so a bad disk must not keep it from starting.
+            Err(why) if !config.role.has_engine() => {
+                tracing::error!(
+                    why,
+                    "this process refuses the tokens of tenants until it restarts"
+                );
+                config.roster.refuse_tokens();
+                Ok(Self { catalog: Catalog::new(config, Vec::new()), store: None, position: 0 })
+            }
+            opened => opened,
+        }
+    }
+
+    /// Whether there is a directory to follow.
+    pub fn has_directory(&self) -> bool {
+        self.store.is_some()
+    }
+
+    /// Takes what has been stored since the last time.
+    pub fn catch_up(&mut self) -> Result<(), String> {
+        let Some(store) = &self.store else { return Ok(()) };
+        let (offices, position) = store.read(|log| office::changed_offices(log, self.position))?;
+        self.catalog.take(offices);
+        self.position = position;
+        Ok(())
+    }
+
+    /// Takes a changed file, also if the directory fails.
+    pub fn set_file(&mut self, file: &Config) -> Result<(), String> {
+        let mut gone: Vec<_> =
+            self.catalog.file().tenant.iter().map(|it| it.domain.clone()).collect();
+        self.catalog.set_file(file);
+        gone.retain(|tenant| !self.catalog.has_tenant(tenant));
+        // In a deployment, this was done when the file was stored.
+        if let Some(store) = &self.store
+            && file.member.is_none()
+            && !gone.is_empty()
+        {
+            store
+                .change(|log| gone.iter().try_for_each(|tenant| end_unless_stored(log, tenant)))?;
+        }
+        self.catch_up()
+    }
+
+    /// The position up to which another host has this host's changes.
+    pub fn replicated(&self) -> u64 {
+        self.store.as_ref().and_then(|store| store.replicated().ok()).unwrap_or_default()
+    }
+
+    /// Checks and stores an order in one transaction. With `adopts`, an object may take the place
+    /// of an entry of the file.
+    pub fn change(&mut self, order: &Order, adopts: bool) -> Result<Changed, ChangeError> {
+        let Self { catalog, store, position } = self;
+        let store = match (why_closed(catalog.file()), store) {
+            (None, Some(store)) => store,
+            (why, _) => {
+                return Err(ChangeError::Closed(why.unwrap_or("restart this node first").into()));
+            }
+        };
+        let older = store.hosts_without_objects().map_err(ChangeError::Store)?;
+        if !older.is_empty() {
+            let hosts = older.join(", ");
+            return Err(ChangeError::Closed(format!(
+                "these hosts have not reported a release that reads objects: {hosts}; upgrade \
+                 them, and start their service"
+            )));
+        }
+        let changed = store.change(|log| {
+            let (offices, end) = office::changed_offices(log, *position)?;
+            catalog.take(offices);
+            *position = end;
+            let is_by_tenant = order.scope.is_some();
+            let mut judge = Judge { catalog, is_by_tenant, adopts, warnings: Vec::new() };
+            let steps = office::change(log, catalog.claims(), &mut judge, order)?;
+            let position = log.end()?;
+            Ok(steps.map(|steps| Changed { steps, warnings: judge.warnings, position }))
+        });
+        let changed = changed.map_err(ChangeError::Store)?.map_err(ChangeError::Refused)?;
+        self.catch_up().map_err(ChangeError::Store)?;
+        Ok(changed)
+    }
+}
+
+fn why_closed(config: &Config) -> Option<&'static str> {
+    if config.member.is_none() && !config.stands_alone() {
+        Some("sites with files of their own share no objects: change the files")
+    } else if config.users.is_none() || config.registrar.is_none() {
+        Some("objects need [users], and [registrar] with a domain of your own")
+    } else if config.admin.as_ref().is_none_or(|admin| admin.token.is_none()) {
+        Some("objects are changed only where the process has `admin.token`")
+    } else {
+        None
+    }
+}
+
+struct Judge<'a> {
+    catalog: &'a Catalog,
+    is_by_tenant: bool,
+    adopts: bool,
+    warnings: Vec<Mistake>,
+}
+
+impl office::Judge for Judge<'_> {
+    fn inherited(&self, address: &Address) -> Result<Option<Fields>, Refusal> {
+        let Some(fields) = self.catalog.entries_of_file().get(address) else { return Ok(None) };
+        let remedy = if self.is_by_tenant {
+            "ask the operator"
+        } else if address.kind == Kind::Trunk {
+            "change it there or by /v1/trunks, or make a trunk with another name"
+        } else if self.adopts {
+            return Ok(Some(fields.clone()));
+        } else {
+            "change it there, or add `adopt` to make an object that counts in its place"
+        };
+        Err(Mistake::new(address, "", "it is an entry of the file", remedy)
+            .refusal(Cause::Conflict))
+    }
+
+    fn complete(
+        &self,
+        address: &Address,
+        before: Option<&Fields>,
+        fields: &mut Fields,
+    ) -> Result<(), Refusal> {
+        if address.kind == Kind::User {
+            judging::hash_password(address, before, fields)?;
+        }
+        self.catalog.complete(address, fields)
+    }
+
+    fn check(&mut self, proposal: &Proposal) -> Result<(), Refusal> {
+        let built = self.catalog.check(proposal, self.is_by_tenant)?;
+        judging::check(self.catalog, proposal, &built)?;
+        let is_edited = |it: &Mistake| proposal.steps.iter().any(|step| step.address == it.object);
+        let all =
+            built.into_values().flat_map(|office| [office.mistakes, office.warnings]).flatten();
+        self.warnings = all.filter(is_edited).collect();
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,154 @@
+//! Decides which sounds leave the storage, and which tenants have used up their share of it.
+//!
+//! ```text
+//! voicemail/USER@ID/...      a mailbox; ID is the domain with the life of its tenant
+//! tenants/ID/prompts/DIGEST  an uploaded prompt
+//! recordings/DOMAIN/...      what an application has recorded for a tenant
+//! ```
+//!
+//! Each engine sweeps by itself, so a host that was away erases what it still has. No other key is
+//! ever deleted here, apart from old ones below `recordings/`.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZeroU16;
+
+use applications::ring::Address;
+use applications::voicemail::mailbox;
+use node_clients::failure::Failure;
+use node_config::offices::{Catalog, Prompt};
+use office::life::{self, Life};
+use office::{Kind, OPERATOR};
+
+use crate::objects::{Object, Storage};
+
+pub(super) const DAY_MS: u64 = 86_400_000;
+
+/// The rules of all offices.
+pub struct Retention {
+    tenants: BTreeMap<String, Rules>,
+    /// Those of the operator's domains.
+    usual: Rules,
+    /// The keys of the prompts that are in use.
+    prompts: BTreeSet<String>,
+}
+
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+struct Rules {
+    life: Life,
+    keep_days: Option<NonZeroU16>,
+    bytes_max: Option<u64>,
+}
+
+/// What a sweep has done and found.
+#[derive(Debug, Default)]
+pub struct Swept {
+    /// How many objects it has deleted.
+    pub deleted: u64,
+    /// The owners of the mailboxes among them, whose lamps are outdated.
+    pub boxes: Vec<Address>,
+    /// The tenants that have used up their share.
+    pub full: BTreeSet<String>,
+}
+
+impl Retention {
+    /// The rules as they are now; `None` if they leave nothing to do.
+    pub fn of(catalog: &Catalog) -> Option<Self> {
+        let file = catalog.file();
+        let usual = Rules { keep_days: file.storage.as_ref()?.keep_days, ..Rules::default() };
+        let in_file: BTreeMap<_, _> = file.tenant.iter().map(|it| (&it.domain, it)).collect();
+        let mut tenants = BTreeMap::new();
+        for domain in catalog.tenants().into_iter().filter(|domain| !catalog.is_own(domain)) {
+            let stored = file.roster.tenant(&domain);
+            let tenant = stored.as_deref().or(in_file.get(&domain).copied());
+            let rules = Rules {
+                life: file.roster.life(&domain),
+                keep_days: tenant.and_then(|it| it.keep_days).or(usual.keep_days),
+                bytes_max: tenant.and_then(|it| it.storage_bytes_max),
+            };
+            tenants.insert(domain, rules);
+        }
+        let mut prompts = BTreeSet::new();
+        for office in catalog.stored().values() {
+            let all = office.of_kind(Kind::Prompt).filter_map(|(name, _)| Prompt::of(office, name));
+            prompts.extend(all.map(|prompt| prompt.key(office)));
+        }
+        let has_rules = tenants.values().chain([&usual]).any(|rules| *rules != Rules::default());
+        (has_rules || !catalog.stored().is_empty()).then_some(Self { tenants, usual, prompts })
+    }
+
+    /// The domain that an object counts for, and whether the object is to be deleted.
+    pub(super) fn judge(&self, object: &Object, now_ms: u64) -> Option<(String, bool)> {
+        let is_older = |made_ms: Option<u64>, days: u16| {
+            made_ms.is_some_and(|it| it.saturating_add(u64::from(days) * DAY_MS) < now_ms)
+        };
+        let rules = |domain: &str| self.tenants.get(domain).unwrap_or(&self.usual);
+        let has_expired = |domain: &str, made_ms| {
+            rules(domain).keep_days.is_some_and(|days| is_older(made_ms, days.get()))
+        };
+        let (domain, is_of_ended_life, is_old) = match object.key.split('/').collect::<Vec<_>>()[..]
+        {
+            ["voicemail", ..] => {
+                let (Address { domain, .. }, number, name) = mailbox::owner_of(&object.key)?;
+                (
+                    domain.clone(),
+                    number < rules(&domain).life.number,
+                    has_expired(&domain, mailbox::left_ms(name)),
+                )
+            }
+            ["tenants", id, "prompts", digest] if digest.len() == 64 => {
+                let (domain, number) = life::of_id(id)?;
+                // A prompt is stored before its object, which may be at another host so far.
+                let is_unused =
+                    !self.prompts.contains(&object.key) && is_older(object.stored_ms, 1);
+                let is_known = domain == OPERATOR || self.tenants.contains_key(domain);
+                (domain.into(), number < rules(domain).life.number, is_unused && is_known)
+            }
+            ["recordings", domain, ..] => {
+                let is_earlier =
+                    object.stored_ms.is_some_and(|it| it < rules(domain).life.since_ms);
+                (domain.into(), is_earlier, has_expired(domain, object.stored_ms))
+            }
+            _ => return None,
+        };
+        if is_of_ended_life {
+            return (rules(&domain).life.purge_ms <= now_ms).then_some((domain, true));
+        }
+        Some((domain, is_old))
+    }
+
+    /// Goes through the storage once.
+    pub async fn sweep(&self, storage: &Storage, now_ms: u64) -> Result<Swept, Failure> {
+        let mut swept = Swept::default();
+        let mut used: BTreeMap<String, u64> = BTreeMap::new();
+        for prefix in ["voicemail/", "tenants/", "recordings/"] {
+            let mut after = String::new();
+            loop {
+                let page = storage.list(prefix, &after).await?;
+                for object in &page.objects {
+                    match self.judge(object, now_ms) {
+                        Some((_, true)) => {
+                            storage.delete(&object.key).await?;
+                            swept.deleted += 1;
+                            swept.boxes.extend(mailbox::owner_of(&object.key).map(|it| it.0));
+                        }
+                        Some((domain, false)) => *used.entry(domain).or_default() += object.bytes,
+                        None => {}
+                    }
+                }
+                match page.objects.last() {
+                    Some(last) if page.has_more => after.clone_from(&last.key),
+                    Some(_) | None => break,
+                }
+                // This may run on the thread that carries SIP.
+                tokio::task::yield_now().await;
+            }
+        }
+        swept.boxes.dedup();
+        for (domain, rules) in &self.tenants {
+            if rules.bytes_max.is_some_and(|max| used.get(domain).copied().unwrap_or(0) >= max) {
+                swept.full.insert(domain.clone());
+            }
+        }
+        Ok(swept)
+    }
+}

@@ -1,0 +1,237 @@
+//! Changes of objects against real directories and the real checks.
+
+use node_base::clock::wall_time;
+use node_config::fixtures::node_text;
+use node_config::sections::users::domains::Domains;
+use office::history::Author;
+use office::{Base, Edit, Verb};
+use serde_json::{Value, json};
+use test_support::scratch::Scratch;
+
+use super::retention::{DAY_MS, Retention};
+use super::*;
+
+const FILE: &str = "country = 'DE'
+admin = { listen = '127.0.0.1:8080', token = 'operator' }
+registrar.domains = ['own.test']
+users.home_prefixes = ['+49', '!0900']
+user = [{ name = 'boss', numbers = ['+4989100'] }]
+storage.folder = '/var/empty/sounds'
+media.relays = [{ name = 'one', control = '127.0.0.1:2223', http = '127.0.0.1:2225' }]
+trunk = [{ name = 'carrier', domain = 'carrier.test', shared = true }]
+tenant = [{ domain = 'filed.test', numbers = ['+4940'], menu = [{ name = 'main', tries = 2 }] }]
+";
+
+struct Host {
+    offices: Offices,
+    folder: Scratch,
+}
+
+fn config(folder: &Scratch, text: &str) -> Config {
+    let text = node_text(text).replace("'data'", &format!("{:?}", folder.path()));
+    node_config::load(&folder.write("office.toml", text), None, &Default::default()).unwrap().0
+}
+
+impl Host {
+    fn new(name: &'static str) -> Self {
+        let folder = Scratch::new(name);
+        Self { offices: Offices::open_to_serve(&config(&folder, FILE)).unwrap(), folder }
+    }
+
+    fn with_customer(name: &'static str) -> Self {
+        let mut host = Self::new(name);
+        host.make(json!({
+            "a.test": { "numbers": ["030 111"], "time_zone": "Europe/Berlin", "keep_days": 7 },
+            "a.test/users/11": {
+                "password": "sesame", "numbers": ["+493011111"], "forward": ["queue:700"],
+            },
+            "a.test/queues/700": { "agents": ["11"] },
+            "a.test/menus/main": { "number": "500", "otherwise": "11" },
+            "a.test/schedules/day": { "open": "menu:main", "hours": "mon 09:00-17:00" },
+            "a.test/routes/all": { "user_prefix": "+", "next_hop": "second" },
+            "a.test/routes/munich": { "user_prefix": "089", "next_hop": "carrier" },
+            "-/trunks/second": { "domain": "second.test", "shared": true },
+        }));
+        host
+    }
+
+    /// Each path is patched if it exists, and else put. A null deletes it.
+    fn ask(&mut self, scope: Option<&str>, edits: &Value) -> Result<Changed, ChangeError> {
+        let edit = |(path, fields): (&String, &Value)| {
+            let address = Address::parse(path).unwrap();
+            let verb = match fields.as_object().cloned() {
+                None => Verb::Delete,
+                Some(fields) if self.offices.get(&address).unwrap().is_some() => {
+                    Verb::Patch(fields)
+                }
+                Some(fields) => Verb::Put(fields),
+            };
+            Edit { address, verb, base: Base::Any }
+        };
+        let order = Order {
+            edits: edits.as_object().unwrap().iter().map(edit).collect(),
+            author: Author { by: "a test".into(), at_ms: wall_time().0 },
+            scope: scope.map(Into::into),
+            is_dry_run: false,
+        };
+        self.offices.change(&order, false)
+    }
+
+    #[track_caller]
+    fn make(&mut self, edits: Value) {
+        self.ask(None, &edits).unwrap();
+    }
+
+    /// The first mistake of a change, which must leave the directory as it was.
+    #[track_caller]
+    fn refusal(&mut self, scope: Option<&str>, edits: &Value) -> (Cause, String) {
+        let end = self.store().end();
+        let Err(ChangeError::Refused(refusal)) = self.ask(scope, edits) else {
+            panic!("{edits} passes")
+        };
+        assert_eq!(self.store().end(), end);
+        (refusal.cause, refusal.mistakes[0].to_string())
+    }
+
+    fn store(&self) -> &Store {
+        self.offices.store.as_ref().unwrap()
+    }
+
+    fn meet(&mut self, other: &mut Self) {
+        self.store().meet(other.store());
+        self.offices.catch_up().and(other.offices.catch_up()).unwrap();
+    }
+}
+
+#[test]
+fn a_refusal_names_the_object_and_its_field_and_stores_nothing() {
+    let mut host = Host::with_customer("objects-refused");
+    for (path, fields, told) in [
+        ("b.test", json!({ "numbers": ["+49301"] }), "overlaps with numbers of a.test"),
+        ("b.test", json!({ "numbers": ["+49401"] }), "overlaps with numbers of filed.test"),
+        ("b.test", json!({ "numbers": ["+4989"] }), "boss@own.test could no longer log in"),
+        ("b.test", json!({ "country": "AT" }), "`country`: your `home_prefixes`"),
+        ("b.test", json!({ "suspendd": true }), "did you mean `suspended`?"),
+        ("b.test/menus/main", json!({}), "there is no tenant b.test"),
+        ("a.test", json!({ "numbers": [] }), "11@a.test could no longer log in"),
+        ("a.test", Value::Null, "only a suspended tenant"),
+        ("a.test/menus/main", json!({ "keys": { "1": "queue:701" } }), "`keys.1`"),
+        ("a.test/menus/main", json!({ "prompt": "prompt:none" }), "`prompt`: the prompt `none`"),
+        ("a.test/menus/main", json!({ "number": "110" }), "of the emergency service"),
+        ("a.test/menus/main", json!({ "number": "03011111" }), "belongs to 11@a.test"),
+        ("a.test/menus/main", Value::Null, "a.test/schedules/day, `open`"),
+        ("a.test/numbers/700", json!({ "to": "11" }), "700 is the number of"),
+        ("a.test/numbers/+494012", json!({ "to": "11" }), "no number of this tenant"),
+        ("a.test/queues/700", Value::Null, "a.test/users/11, `forward`"),
+        ("a.test/queues/701", json!({}), "`agents`: it is missing"),
+        ("a.test/users/12", json!({ "numbers": ["+493011111"] }), "belongs to 11@a.test"),
+        ("a.test/users/500", json!({}), "the number of the menu `main`"),
+        ("a.test/users/11", json!({ "login": "x" }), "needs the password again"),
+        ("a.test/users/11", json!({ "password_file": "secret" }), "give `password`"),
+        ("own.test/users/boss", json!({}), "kept in a file"),
+        ("a.test/trunks/carrier", json!({ "domain": "x.test" }), "the file has the name"),
+        ("a.test/trunks/own", json!({ "domain": "x.test", "password": "p" }), "`password`"),
+        ("-/trunks/second", Value::Null, "a.test/routes/all, `next_hop`"),
+        ("filed.test/menus/main", json!({ "tries": 3 }), "it is an entry of the file"),
+    ] {
+        let (_, text) = host.refusal(None, &json!({ path: fields, "c.test": {} }));
+        assert!(text.contains(told), "{path}: {text}");
+    }
+    host.make(json!({ "a.test/queues/700": null, "a.test/users/11": { "forward": null } }));
+    let without_carrier = config(&host.folder, &FILE.replace("'carrier'", "'other'"));
+    assert_eq!(host.offices.catalog.harm_of(&without_carrier)[0].object.name, "munich");
+}
+
+#[test]
+fn a_tenants_token_gains_no_right_by_an_object() {
+    let mut host = Host::with_customer("objects-rights");
+    for edits in [
+        json!({ "a.test": { "keep_days": 9 } }),
+        json!({ "filed.test/menus/new": {} }),
+        json!({ "a.test/routes/all": null }),
+        json!({ "a.test/users/11": { "dial": ["*"] } }),
+        json!({ "a.test/numbers/12": { "to": "0900 123456" } }),
+        json!({ "a.test/numbers/12": { "to": "11880" } }),
+        json!({ "a.test/menus/main": { "keys": { "1": "sip:x@carrier.test" } } }),
+        json!({ "a.test/menus/main": { "prompt": "stored:voicemail/1@filed.test/1.wav" } }),
+        json!({ "a.test/queues/700": { "agents": ["11", "+88212345678"] } }),
+    ] {
+        assert_eq!(host.refusal(Some("a.test"), &edits).0, Cause::Forbidden, "{edits}");
+    }
+    let own = json!({
+        "a.test/schedules/day": { "hours": "tue 08:00-12:00", "closed": "0170 1234567" },
+        "a.test/queues/700": { "agents": ["11", "user:12"] },
+        "a.test/users/12": { "password": "another" },
+    });
+    host.ask(Some("a.test"), &own).unwrap();
+    let history = json!(host.offices.changes("a.test", |_| true, None, 100).unwrap()).to_string();
+    assert!(history.contains("mon 09:00") && history.contains("\"md5\""), "{history}");
+    assert!(!history.contains("sesame") && !history.contains("\"md5\":"), "{history}");
+}
+
+#[test]
+fn a_merge_breaks_only_the_object_that_has_lost_something() {
+    let mut a = Host::with_customer("objects-merge-a");
+    let mut b = Host::new("objects-merge-b");
+    a.make(json!({ "a.test/trunks/own": { "domain": "x.test" } }));
+    a.meet(&mut b);
+    a.make(json!({ "b.test": { "numbers": ["+4969"] }, "a.test/trunks/own": null }));
+    b.make(json!({ "c.test": { "numbers": ["+49691", "+4971"] } }));
+    b.make(json!({ "a.test/routes/all": { "next_hop": "own" } }));
+    a.meet(&mut b);
+    for host in [&mut a, &mut b] {
+        let catalog = &host.offices.catalog;
+        let owners = ["+496911", "+49711"].map(|it| Domains::of(catalog.file()).owner(it).unwrap());
+        assert_eq!(owners, ["b.test", "c.test"]);
+        assert_eq!(catalog.built("c.test").mistakes[0].field, "numbers");
+        let built = catalog.built("a.test");
+        assert_eq!(built.mistakes[0].object.name, "all");
+        let routes = built.config.unwrap().b2bua.clone().unwrap().routes;
+        let hops: Vec<_> = routes.iter().map(|it| it.next_hop.texts().concat()).collect();
+        assert_eq!(hops, ["carrier", "trunk-is-gone.invalid:5060"]);
+        host.make(json!({ "a.test": { "suspended": true }, "b.test": { "numbers": [] } }));
+        assert_eq!(Domains::of(host.offices.catalog.file()).owner("+496911").unwrap(), "c.test");
+    }
+}
+
+#[test]
+fn the_next_customer_with_a_domain_gets_nothing_of_the_last() {
+    let mut a = Host::with_customer("objects-erased-a");
+    let mut away = Host::new("objects-erased-b");
+    a.meet(&mut away);
+    let backup = Backup::of(a.store().offices().unwrap());
+    a.make(json!({ "a.test": { "suspended": true } }));
+    a.make(json!({ "a.test": null }));
+    a.make(json!({ "a.test": { "keep_days": 7 } }));
+    away.make(
+        json!({ "a.test/users/12": {}, "a.test/menus/late": {}, "a.test": { "calls_max": 1 } }),
+    );
+    a.meet(&mut away);
+    assert_eq!(backup.restore(a.store(), &[]).unwrap(), ["a.test"]);
+    for host in [&a, &away] {
+        for prefix in ["user/", "office/a.test/0/", "history/a.test/0/"] {
+            assert!(host.store().list(prefix).unwrap().is_empty(), "{prefix}");
+        }
+        assert_eq!(host.offices.catalog.office("a.test").objects.len(), 1);
+    }
+
+    away.offices.set_file(&config(&away.folder, &FILE.replace("filed.test", "new.test"))).unwrap();
+    let retention = Retention::of(&away.offices.catalog).unwrap();
+    let now_ms = wall_time().0;
+    for (key, goes_after_days) in [
+        (format!("voicemail/11@a.test/{now_ms}-1-x.wav"), Some(0)),
+        (format!("voicemail/11@a.test~1/{now_ms}-1-x.wav.heard"), Some(8)),
+        (format!("voicemail/11@a.test~1/greeting-{now_ms}.wav"), None),
+        (format!("voicemail/11@filed.test/{now_ms}-1-x.wav"), Some(30)),
+        (format!("voicemail/boss@own.test/{now_ms}-1-x.wav"), None),
+        (format!("tenants/a.test~1/prompts/{:064}", 0), Some(2)),
+        ("recordings/a.test/call.wav".into(), Some(8)),
+        ("notes/a.test/call.txt".into(), None),
+    ] {
+        let object =
+            crate::objects::Object { key, bytes: 1, at_risk: false, stored_ms: Some(now_ms) };
+        let goes =
+            |days: &u64| retention.judge(&object, now_ms + days * DAY_MS).is_some_and(|it| it.1);
+        assert_eq!((0..40_u64).find(goes), goes_after_days, "{}", object.key);
+    }
+}

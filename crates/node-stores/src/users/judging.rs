@@ -1,0 +1,297 @@
+//! Checks a change of objects against the users of all sources: those that it edits, and those that
+//! it would lock out, or leave with a forward to nothing.
+
+use std::collections::BTreeMap;
+
+use node_config::Config;
+use node_config::offices::{Built, Catalog, typed};
+use node_config::sections::destinations;
+use node_config::sections::emergency::{self, CountryNumbers};
+use node_config::sections::users::User;
+use node_config::sections::users::account::{self, Account};
+use node_config::sections::users::domains::Domains;
+use office::destination::Destination;
+use office::{Address, Cause, Fields, Kind, Mistake, OPERATOR, Proposal, Refusal, Step};
+use serde_json::{Value, json};
+
+use super::{Manager, replicated, rows};
+
+const PASSWORD_BYTES_MAX: usize = 256;
+
+/// Replaces a user's password by its hashes.
+pub(crate) fn hash_password(
+    address: &Address,
+    before: Option<&Fields>,
+    fields: &mut Fields,
+) -> Result<(), Mistake> {
+    let login =
+        |it: &Fields| it.get("login").and_then(Value::as_str).unwrap_or(&address.name).to_owned();
+    let Some(password) = fields.remove("password") else {
+        let keeps_hash = |old: &&Fields| {
+            ["md5", "sha256"]
+                .iter()
+                .any(|it| old.contains_key(*it) && old.get(*it) == fields.get(*it))
+        };
+        if before.filter(keeps_hash).is_some_and(|old| login(old) != login(fields)) {
+            return Err(Mistake::new(
+                address,
+                "login",
+                "another login name needs the password again",
+                "give both",
+            ));
+        }
+        return Ok(());
+    };
+    let Some(password) =
+        password.as_str().filter(|it| (1..=PASSWORD_BYTES_MAX).contains(&it.len()))
+    else {
+        return Err(Mistake::new(
+            address,
+            "password",
+            "this is no password",
+            "give a text of 1 to 256 bytes",
+        ));
+    };
+    let (md5, sha256) = account::hashes(&login(fields), &address.tenant, password);
+    fields.insert("md5".into(), json!(account::digits(md5)));
+    fields.insert("sha256".into(), json!(account::digits(sha256)));
+    Ok(())
+}
+
+/// Most changes are spared the reading of users.
+fn concerns_users(step: &Step) -> bool {
+    step.address.kind == Kind::User
+        || step.before.is_none()
+        || step.after.is_none()
+        || step
+            .changed_fields()
+            .any(|field| ["number", "numbers", "country"].contains(&field.as_str()))
+}
+
+/// `built` has the offices of the proposal.
+pub(crate) fn check(
+    catalog: &Catalog,
+    proposal: &Proposal,
+    built: &BTreeMap<String, Built>,
+) -> Result<(), Refusal> {
+    let mut by_office: BTreeMap<&str, Vec<&Step>> = BTreeMap::new();
+    for step in proposal.steps.iter().filter(|step| concerns_users(step)) {
+        let tenant = &step.address.tenant;
+        by_office
+            .entry(if catalog.is_own(tenant) { OPERATOR } else { tenant })
+            .or_default()
+            .push(step);
+    }
+    for (tenant, steps) in by_office {
+        let built = match built.get(tenant) {
+            Some(proposed) => proposed,
+            None => &catalog.built(tenant),
+        };
+        let mut office = Users::read(catalog.file(), built, tenant, &steps)?;
+        steps.iter().try_for_each(|step| office.take(step))?;
+        steps.iter().try_for_each(|step| office.check(step))?;
+    }
+    Ok(())
+}
+
+/// The users of one office, as they would be.
+struct Users<'a> {
+    /// The office; `None` if it is erased.
+    config: Option<&'a Config>,
+    domains: Domains,
+    accounts: BTreeMap<String, Account>,
+    /// The source of each user who is not in the directory.
+    elsewhere: BTreeMap<String, String>,
+    /// The operator's users, where a tenant's new numbers could be theirs.
+    neighbours: BTreeMap<String, Account>,
+    has_database: bool,
+}
+
+fn address_of(user: &str) -> Address {
+    let (name, domain) = user.rsplit_once('@').unwrap_or_default();
+    Address::new(domain, Kind::User, name)
+}
+
+impl<'a> Users<'a> {
+    fn read(
+        file: &Config,
+        built: &'a Built,
+        tenant: &str,
+        steps: &[&Step],
+    ) -> Result<Self, Refusal> {
+        let unreadable = |why: String| {
+            // The reason may quote the users of other tenants.
+            tracing::warn!(why = node_base::log::redaction::text(&why), "the users cannot be read");
+            let remedy = "the operator finds the reason with `rehome users check`";
+            Mistake::new(&steps[0].address, "", "the users cannot be read now", remedy)
+                .refusal(Cause::Conflict)
+        };
+        let mut manager = Manager::of(file).map_err(unreadable)?;
+        let mut office = Self {
+            config: built.config.as_ref(),
+            domains: match &built.tenant {
+                Some(tenant) => Domains::with_only(file, std::slice::from_ref(tenant)),
+                None => manager.domains.clone(),
+            },
+            accounts: BTreeMap::new(),
+            elsewhere: BTreeMap::new(),
+            neighbours: BTreeMap::new(),
+            has_database: manager.database.is_some(),
+        };
+        let mut domains = Vec::new();
+        if tenant == OPERATOR || steps.iter().any(|step| step.address.kind == Kind::Tenant) {
+            domains.extend(office.domains.own.iter().map(|domain| domain.to_ascii_lowercase()));
+        }
+        if tenant != OPERATOR {
+            domains.push(tenant.into());
+        }
+        for domain in domains {
+            for (user, account, source) in
+                manager.list_of(&domain).map_err(unreadable)?.accounts_of(&domain)
+            {
+                if tenant != OPERATOR && domain != tenant {
+                    office.neighbours.insert(user.clone(), account.clone());
+                    continue;
+                }
+                office.accounts.insert(user.clone(), account.clone());
+                if source != replicated::NAME {
+                    office.elsewhere.insert(user.clone(), source.clone());
+                }
+            }
+        }
+        Ok(office)
+    }
+
+    /// Reads the edit of a user.
+    fn take(&mut self, Step { address, after, .. }: &Step) -> Result<(), Refusal> {
+        if address.kind != Kind::User {
+            return Ok(());
+        }
+        let user = account::address(&address.name, &address.tenant);
+        self.accounts.remove(&user);
+        let Some(after) = after else { return Ok(()) };
+        if self.has_database || self.elsewhere.contains_key(&user) {
+            let what = "this user is kept in a file or a database, and is no object";
+            return Err(
+                Mistake::new(address, "", what, "change it by /v1/users").refusal(Cause::Conflict)
+            );
+        }
+        let mut fields = after.fields.clone();
+        fields.insert("name".into(), json!(address.name));
+        fields.insert("domain".into(), json!(address.tenant));
+        let read = typed::<User>(address, fields)?.account(&self.domains);
+        let (_, account) = read.map_err(|it| Mistake::new(address, it.key, it.what, &it.remedy))?;
+        self.accounts.insert(user, account);
+        Ok(())
+    }
+
+    fn check(&self, step: &Step) -> Result<(), Refusal> {
+        let address = &step.address;
+        let Some(config) = self.config else {
+            // The next customer with this domain would get that user.
+            let Some((user, source)) = self.elsewhere.first_key_value() else { return Ok(()) };
+            let what = format!("its user {user} is kept in {source}");
+            return Err(
+                Mistake::new(address, "", what, "remove such users first").refusal(Cause::Conflict)
+            );
+        };
+        let mistake = match (address.kind, &step.after) {
+            (Kind::Tenant, _) => self.locked_out(address),
+            (Kind::User, _) => self.of_user(config, step),
+            (_, Some(_)) => self.hidden_by(config, address),
+            (_, None) => self.forward_to(address),
+        };
+        mistake.map_or(Ok(()), |mistake| Err(mistake.into()))
+    }
+
+    fn locked_out(&self, tenant: &Address) -> Option<Mistake> {
+        self.accounts.iter().chain(&self.neighbours).find_map(|(user, account)| {
+            let row = rows::row(user, account).as_object()?.clone();
+            let why = typed::<User>(tenant, row).ok()?.account(&self.domains).err()?.what;
+            let what = format!("{user} could no longer log in, because {why}");
+            Some(Mistake::new(tenant, "numbers", what, "change that user first"))
+        })
+    }
+
+    fn of_user(&self, config: &Config, step: &Step) -> Option<Mistake> {
+        let address = &step.address;
+        let user = account::address(&address.name, &address.tenant);
+        let account = self.accounts.get(&user)?;
+        let resolver = destinations::resolver(config);
+        if step.changed_fields().any(|field| field == "forward") {
+            for text in &account.forward {
+                if let Some(remedy) = destinations::lack(config, &resolver, text) {
+                    return Some(Mistake::new(
+                        address,
+                        "forward",
+                        format!("no call can be forwarded to `{text}`"),
+                        &remedy,
+                    ));
+                }
+            }
+        }
+        // A user whose numbers are in the way must still be able to get a new password.
+        if step.before.is_some()
+            && !step.changed_fields().any(|it| it == "numbers" || it == "login")
+        {
+            return None;
+        }
+        if let Some(what) = CountryNumbers::of(config).hidden_by_user(&user, account) {
+            return Some(Mistake::new(address, "numbers", what, emergency::REMEDY));
+        }
+        let taken = |what| Some(Mistake::new(address, "numbers", what, "give each its own number"));
+        for number in account.numbers.iter().chain([&address.name]) {
+            if let Some(Destination::Object(kind, name)) =
+                resolver.resolve(Destination::Dialled(number), &address.tenant)
+            {
+                return taken(format!("{number} is the number of the {} `{name}`", kind.word()));
+            }
+        }
+        let own: Vec<_> = account.aliases(&user).chain([user.clone()]).collect();
+        for (other, account) in self.accounts.iter().filter(|(other, _)| **other != user) {
+            if let Some(alias) =
+                account.aliases(other).chain([other.clone()]).find(|it| own.contains(it))
+            {
+                return taken(format!("{alias} belongs to {other}"));
+            }
+        }
+        None
+    }
+
+    /// An object would take the calls of a user who has its number.
+    fn hidden_by(&self, config: &Config, object: &Address) -> Option<Mistake> {
+        let mut resolver = destinations::resolver(config);
+        resolver.extensions.retain(|it| it.kind == object.kind && it.name == object.name);
+        self.accounts.iter().find_map(|(user, account)| {
+            let Address { tenant, name, .. } = address_of(user);
+            let is_its = |number: &&String| {
+                matches!(
+                    resolver.resolve(Destination::Dialled(number), &tenant),
+                    Some(Destination::Object(..))
+                )
+            };
+            let number = account.numbers.iter().chain([&name]).find(is_its)?;
+            Some(Mistake::new(
+                object,
+                "number",
+                format!("{number} belongs to {user}"),
+                "give each its own number",
+            ))
+        })
+    }
+
+    fn forward_to(&self, removed: &Address) -> Option<Mistake> {
+        let is_it = |text: &String| match Destination::parse(text) {
+            Some(Destination::Object(kind, name)) => kind == removed.kind && name == removed.name,
+            Some(Destination::Dialled(number)) => {
+                matches!(removed.kind, Kind::Number | Kind::Queue | Kind::Room)
+                    && number == removed.name
+            }
+            Some(Destination::Address(_) | Destination::Mailbox(_)) | None => false,
+        };
+        let (user, _) =
+            self.accounts.iter().find(|(_, account)| account.forward.iter().any(is_it))?;
+        let remedy = "change that first, or in the same batch";
+        Some(Mistake::new(&address_of(user), "forward", format!("it leads to {removed}"), remedy))
+    }
+}

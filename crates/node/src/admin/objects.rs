@@ -1,0 +1,245 @@
+//! `/v1/tenants` and `/v1/batch`: one API for the objects of all kinds (decision 58).
+
+mod changing;
+mod prompts;
+mod sweeping;
+
+use admin_api::{ObjectChanges, ObjectMistake, ObjectsPage, ObjectsRefused};
+use axum::Router;
+use axum::extract::rejection::QueryRejection;
+use axum::extract::{DefaultBodyLimit, Extension, Json, Path, Query, State};
+use axum::http::{HeaderMap, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use axum::routing::{get, post};
+use node_config::Config;
+use node_stores::objects::Storage;
+use node_stores::offices::{ChangeError, Offices};
+use office::history::Change;
+use office::{Address, Cause, Kind};
+use serde::Deserialize;
+
+use super::scope::{self, Scope};
+use super::{Owner, PAGE, PAGE_MAX, Refusal};
+use crate::offices::Keeper;
+
+/// A batch with its history has to fit into what another host takes as a whole.
+const BATCH_BYTES_MAX: usize = 512 << 10;
+/// So many mistakes of one change are told.
+const MISTAKES_MAX: usize = 20;
+
+#[derive(Clone)]
+struct Objects {
+    keeper: Keeper,
+    storage: Option<Storage>,
+    has_other_hosts: bool,
+}
+
+/// Starts to sweep the storage, and gives the routes. Only an engine has either.
+pub(crate) fn start<S>(config: &Config, keeper: Keeper, owner: &Owner) -> Result<Router<S>, String>
+where
+    S: Clone + Send + Sync + 'static,
+{
+    if !config.role.has_engine() {
+        return Ok(Router::new());
+    }
+    let storage = Storage::of(config)?;
+    if let Some(storage) = storage.clone() {
+        tokio::spawn(sweeping::run(
+            keeper.clone(),
+            storage,
+            super::Boxes::of(config)?,
+            owner.clone(),
+        ));
+    }
+    let object = get(one).put(changing::one).patch(changing::one).delete(changing::one);
+    let sound = get(prompts::download).put(prompts::upload);
+    let routes = Router::new()
+        .route("/v1/tenants", get(tenants))
+        .route("/v1/tenants/{tenant}", object.clone())
+        .route("/v1/tenants/{tenant}/changes", get(changes))
+        .route("/v1/tenants/{tenant}/{kind}", get(list))
+        .route("/v1/tenants/{tenant}/{kind}/{name}", object)
+        .route(
+            "/v1/tenants/{tenant}/{kind}/{name}/sound",
+            sound.layer(DefaultBodyLimit::max(prompts::BYTES_MAX)),
+        )
+        .route("/v1/batch", post(changing::batch).layer(DefaultBodyLimit::max(BATCH_BYTES_MAX)));
+    Ok(routes.with_state(Objects { keeper, storage, has_other_hosts: config.member.is_some() }))
+}
+
+/// A refusal that can name fields.
+struct Refused(Refusal, Vec<ObjectMistake>);
+
+impl From<Refusal> for Refused {
+    fn from(refusal: Refusal) -> Self {
+        Self(refusal, Vec::new())
+    }
+}
+
+impl From<QueryRejection> for Refused {
+    fn from(rejection: QueryRejection) -> Self {
+        Refusal::bad(rejection.body_text()).into()
+    }
+}
+
+impl From<ChangeError> for Refused {
+    fn from(error: ChangeError) -> Self {
+        let office::Refusal { cause, mut mistakes } = match error {
+            ChangeError::Refused(refusal) => refusal,
+            ChangeError::Closed(why) => return Refusal::conflict(why).into(),
+            ChangeError::Store(why) => return unreadable(why).into(),
+        };
+        let status = match cause {
+            Cause::Invalid => 400,
+            Cause::Forbidden => 403,
+            Cause::Missing => 404,
+            Cause::Conflict => 409,
+            Cause::Outdated => 412,
+        };
+        mistakes.truncate(MISTAKES_MAX);
+        let lines: Vec<_> = mistakes.iter().map(ToString::to_string).collect();
+        let told = |office::Mistake { object, field, what, remedy }| ObjectMistake {
+            path: object.to_string(),
+            field,
+            what,
+            remedy,
+        };
+        Self(Refusal { status, error: lines.join("\n") }, mistakes.into_iter().map(told).collect())
+    }
+}
+
+impl IntoResponse for Refused {
+    fn into_response(self) -> Response {
+        let Self(Refusal { status, error }, mistakes) = self;
+        let status = StatusCode::from_u16(status).unwrap_or(StatusCode::BAD_REQUEST);
+        (status, Json(ObjectsRefused { error, mistakes })).into_response()
+    }
+}
+
+fn unreadable(why: String) -> Refusal {
+    Refusal { status: 503, error: format!("the directory of this host fails: {why}") }
+}
+
+/// The value of `If-Match`, without its quotes.
+pub(crate) fn if_match(headers: &HeaderMap) -> Option<String> {
+    Some(
+        String::from_utf8_lossy(headers.get(header::IF_MATCH)?.as_bytes()).trim_matches('"').into(),
+    )
+}
+
+fn with_etag(etag: Option<String>, body: impl serde::Serialize) -> Response {
+    (etag.map(|etag| [(header::ETAG, format!("\"{etag}\""))]), Json(body)).into_response()
+}
+
+/// Reads the path of an object that the token may see.
+fn address(path: &str, scope: &Scope) -> Result<Address, Refusal> {
+    let address = Address::parse(path).ok_or_else(|| {
+        let kinds: Vec<_> = Kind::ALL[1..].iter().map(|kind| format!("{}s", kind.word())).collect();
+        let error = format!(
+            "write DOMAIN or DOMAIN/KIND/NAME. The kinds are {}; a name has up to 64 letters, \
+             digits and + - _ . * #",
+            kinds.join(", ")
+        );
+        Refusal { status: 404, error }
+    })?;
+    match scope.tenant() {
+        Some(own) if own != address.tenant => {
+            Err(scope::refusal(&format!("is good for {own} alone")))
+        }
+        Some(_) if !address.kind.is_shown_to_tenant() => {
+            Err(scope::refusal("opens neither routes nor trunks"))
+        }
+        Some(_) | None => Ok(address),
+    }
+}
+
+/// The address under which an object of an existing office is kept.
+fn within_office(offices: &Offices, address: Address) -> Result<Address, Refusal> {
+    if !offices.has(&address.tenant) {
+        return Err(Refusal {
+            status: 404,
+            error: format!("there is no tenant {}", address.tenant),
+        });
+    }
+    Ok(offices.canonical(address))
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Page {
+    limit: Option<usize>,
+    cursor: Option<String>,
+    /// Of the history, only the changes that have lost.
+    #[serde(default)]
+    overruled: bool,
+}
+
+impl Page {
+    fn limit(&self) -> usize {
+        self.limit.unwrap_or(PAGE).clamp(1, PAGE_MAX)
+    }
+}
+
+type Asked<T> = Result<Query<T>, QueryRejection>;
+
+async fn tenants(
+    State(objects): State<Objects>,
+    page: Asked<Page>,
+) -> Result<Json<ObjectsPage>, Refused> {
+    let Query(page) = page?;
+    let listed = objects.keeper.with(move |offices| {
+        offices.tenants(page.cursor.as_deref().unwrap_or_default(), page.limit())
+    });
+    Ok(Json(listed.await?))
+}
+
+async fn list(
+    State(objects): State<Objects>,
+    Extension(scope): Extension<Scope>,
+    Path((tenant, kind)): Path<(String, String)>,
+    page: Asked<Page>,
+) -> Result<Json<ObjectsPage>, Refused> {
+    let Query(page) = page?;
+    let any = address(&format!("{tenant}/{kind}/any"), &scope)?;
+    let after = Address { name: page.cursor.clone().unwrap_or_default(), ..any };
+    let listed = objects.keeper.with(move |offices| {
+        offices.list(&within_office(offices, after)?, page.limit()).map_err(unreadable)
+    });
+    Ok(Json(listed.await??))
+}
+
+async fn one(
+    State(objects): State<Objects>,
+    Extension(scope): Extension<Scope>,
+    Path(parts): Path<Vec<String>>,
+) -> Result<Response, Refused> {
+    let address = address(&parts.join("/"), &scope)?;
+    let found = objects.keeper.with(move |offices| {
+        let address = within_office(offices, address)?;
+        let found = offices.get(&address).map_err(unreadable)?;
+        found.ok_or_else(|| Refusal { status: 404, error: format!("there is no object {address}") })
+    });
+    let object = found.await??;
+    Ok(with_etag(object.etag.clone(), object))
+}
+
+async fn changes(
+    State(objects): State<Objects>,
+    Extension(scope): Extension<Scope>,
+    Path(tenant): Path<String>,
+    page: Asked<Page>,
+) -> Result<Json<ObjectChanges>, Refused> {
+    let Query(page) = page?;
+    let address = address(&tenant, &scope)?;
+    let listed = objects.keeper.with(move |offices| {
+        let is_wanted = |change: &Change| {
+            let may_see = scope.tenant().is_none() || change.object.kind.is_shown_to_tenant();
+            may_see && (change.is_overruled || !page.overruled)
+        };
+        let tenant = within_office(offices, address)?.tenant;
+        offices
+            .changes(&tenant, is_wanted, page.cursor.as_deref(), page.limit())
+            .map_err(unreadable)
+    });
+    Ok(Json(listed.await??))
+}

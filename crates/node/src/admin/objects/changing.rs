@@ -1,0 +1,183 @@
+//! Turns requests into orders. The answer comes when the change is in force at this host and stored
+//! at a second one, or says that no second one was reached.
+
+use std::time::Duration;
+
+use admin_api::{ObjectBatch, ObjectEdit, ObjectVerb, ObjectsChanged};
+use axum::extract::{Extension, Json, Path, Query, State};
+use axum::http::{HeaderMap, Method, header};
+use axum::response::Response;
+use node_stores::offices::{Offices, shown};
+use office::history::Author;
+use office::{Address, Base, EDITS_MAX, Edit, Kind, Order, Verb};
+use serde::Deserialize;
+use tokio::time::Instant;
+
+use super::{Asked, Objects, Refused, address, if_match, unreadable, with_etag};
+use crate::admin::scope::{self, Scope};
+use crate::admin::{Given, Refusal, given};
+
+const REPLICATED_WITHIN: Duration = Duration::from_secs(2);
+const LOOK_EVERY: Duration = Duration::from_millis(20);
+const NOT_REPLICATED: &str = "no second host was reached: this host alone has the change so far";
+
+/// A mistyped `dry_run` must not make the change.
+#[derive(Clone, Copy, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(super) struct How {
+    pub(super) dry_run: bool,
+    pub(super) adopt: bool,
+}
+
+/// The edit of a request with the conditions of RFC 9110 §13.1.
+pub(super) fn conditional(edit: ObjectEdit, headers: &HeaderMap) -> Result<ObjectEdit, Refusal> {
+    let absent = headers.get(header::IF_NONE_MATCH);
+    if absent.is_some_and(|value| value != "*") {
+        return Err(Refusal::bad("a change takes `If-None-Match` only with `*`".into()));
+    }
+    Ok(ObjectEdit { if_match: if_match(headers), if_absent: absent.is_some(), ..edit })
+}
+
+pub(super) async fn one(
+    State(objects): State<Objects>,
+    Extension(scope): Extension<Scope>,
+    Path(parts): Path<Vec<String>>,
+    how: Asked<How>,
+    method: Method,
+    headers: HeaderMap,
+    body: Given,
+) -> Result<Response, Refused> {
+    let Query(how) = how?;
+    let (verb, fields) = match method {
+        Method::PUT => (ObjectVerb::Put, Some(given(body)?)),
+        Method::PATCH => (ObjectVerb::Patch, Some(given(body)?)),
+        _ => crate::admin::strict::without_fields(body).map(|()| (ObjectVerb::Delete, None))?,
+    };
+    let edit = conditional(
+        ObjectEdit { verb, path: parts.join("/"), fields, ..ObjectEdit::default() },
+        &headers,
+    )?;
+    let changed = objects.change(vec![edit], how, &scope, &headers).await?;
+    Ok(with_etag(changed.objects.first().and_then(|it| it.etag.clone()), changed))
+}
+
+pub(super) async fn batch(
+    State(objects): State<Objects>,
+    Extension(scope): Extension<Scope>,
+    how: Asked<How>,
+    headers: HeaderMap,
+    body: Given,
+) -> Result<Json<ObjectsChanged>, Refused> {
+    let Query(how) = how?;
+    let ObjectBatch { edits } = given(body)?;
+    if edits.len() > EDITS_MAX {
+        return Err(Refusal::bad(format!("a batch has at most {EDITS_MAX} edits")).into());
+    }
+    objects.change(edits, how, &scope, &headers).await.map(Json)
+}
+
+fn read(edit: ObjectEdit, scope: &Scope) -> Result<Edit, Refusal> {
+    let about =
+        |Refusal { status, error }| Refusal { status, error: format!("{}: {error}", edit.path) };
+    let address = address(&edit.path, scope).map_err(about)?;
+    let verb = match (edit.verb, edit.fields) {
+        (ObjectVerb::Put, Some(fields)) => Verb::Put(fields),
+        (ObjectVerb::Patch, Some(fields)) => Verb::Patch(fields),
+        (ObjectVerb::Delete, None) => Verb::Delete,
+        _ => {
+            return Err(about(Refusal::bad(
+                "put and patch need `fields`, and delete takes none".into(),
+            )));
+        }
+    };
+    let base = match (edit.if_match, edit.if_absent) {
+        (None, false) => Base::Any,
+        (None, true) => Base::Absent,
+        (Some(any), false) if any == "*" => Base::Present,
+        (Some(version), false) => Base::Version(version),
+        (Some(_), true) => {
+            return Err(about(Refusal::bad("it cannot both match and be absent".into())));
+        }
+    };
+    Ok(Edit { address, verb, base })
+}
+
+fn keep_to_users_max(offices: &Offices, order: &Order, scope: &Scope) -> Result<(), Refusal> {
+    let Scope::Tenant { domain, users_max } = scope else { return Ok(()) };
+    let mut new = 0;
+    for edit in order.edits.iter().filter(|edit| edit.address.kind == Kind::User) {
+        let is_put = matches!(edit.verb, Verb::Put(_));
+        new += usize::from(is_put && offices.get(&edit.address).map_err(unreadable)?.is_none());
+    }
+    let all = Address::new(domain, Kind::User, "");
+    if new > 0
+        && new + offices.list(&all, *users_max).map_err(unreadable)?.objects.len() > *users_max
+    {
+        return Err(scope::refusal(&format!("adds no user beyond {users_max}")));
+    }
+    Ok(())
+}
+
+impl Objects {
+    pub(super) async fn change(
+        &self,
+        edits: Vec<ObjectEdit>,
+        how: How,
+        scope: &Scope,
+        headers: &HeaderMap,
+    ) -> Result<ObjectsChanged, Refused> {
+        let by = scope.author(headers);
+        let mut order = Order {
+            edits: edits.into_iter().map(|edit| read(edit, scope)).collect::<Result<_, _>>()?,
+            author: Author { by: by.clone(), at_ms: 0 },
+            scope: scope.tenant().map(Into::into),
+            is_dry_run: how.dry_run,
+        };
+        let scope = scope.clone();
+        let changed = self.keeper.with(move |offices| -> Result<_, Refused> {
+            order.author.at_ms = node_base::clock::wall_time().0;
+            for edit in &mut order.edits {
+                edit.address = offices.canonical(edit.address.clone());
+            }
+            keep_to_users_max(offices, &order, &scope)?;
+            Ok(offices.change(&order, how.adopt)?)
+        });
+        let changed = changed.await??;
+        let mut reply = ObjectsChanged { dry_run: how.dry_run, ..ObjectsChanged::default() };
+        reply.warnings.extend(changed.warnings.iter().map(ToString::to_string));
+        for step in &changed.steps {
+            match &step.after {
+                Some(object) => reply.objects.push(shown(&step.address, object)),
+                None => reply.removed.push(step.address.to_string()),
+            }
+        }
+        if how.dry_run {
+            return Ok(reply);
+        }
+        tracing::info!(
+            by,
+            edits = changed.steps.len(),
+            "objects were changed through the admin API"
+        );
+        if self.has_other_hosts {
+            let is_replicated = self.await_second_host(changed.position).await;
+            reply.replicated = Some(is_replicated);
+            if !is_replicated {
+                reply.warnings.push(NOT_REPLICATED.into());
+            }
+        }
+        Ok(reply)
+    }
+
+    async fn await_second_host(&self, position: u64) -> bool {
+        let began = Instant::now();
+        while began.elapsed() < REPLICATED_WITHIN {
+            tokio::time::sleep(LOOK_EVERY).await;
+            if self.keeper.with(|offices| offices.replicated()).await.is_ok_and(|it| it >= position)
+            {
+                return true;
+            }
+        }
+        false
+    }
+}

@@ -1,0 +1,46 @@
+//! Sweeps the storage by the rules of the offices: each minute, and soon after a tenant's change.
+
+use std::time::Duration;
+
+use node_base::clock::wall_time;
+use node_stores::objects::Storage;
+use node_stores::offices::retention::{Retention, Swept};
+
+use crate::admin::{Boxes, Owner, Refusal};
+use crate::offices::Keeper;
+
+const PAUSE_MIN: Duration = Duration::from_secs(5);
+const PAUSE_MAX: Duration = Duration::from_secs(60);
+
+pub(super) async fn run(keeper: Keeper, storage: Storage, boxes: Option<Boxes>, owner: Owner) {
+    loop {
+        tokio::time::sleep(PAUSE_MIN).await;
+        if let Err(Refusal { error, .. }) = sweep(&keeper, &storage, boxes.as_ref(), &owner).await {
+            let error = node_base::log::redaction::text(&error);
+            tracing::warn!(error, "expired and erased sounds stay in the storage for now");
+        }
+        let _either = tokio::time::timeout(PAUSE_MAX - PAUSE_MIN, keeper.changed.notified()).await;
+    }
+}
+
+async fn sweep(
+    keeper: &Keeper,
+    storage: &Storage,
+    boxes: Option<&Boxes>,
+    owner: &Owner,
+) -> Result<(), Refusal> {
+    let swept = match keeper.with(|offices| Retention::of(&offices.catalog)).await? {
+        Some(retention) => retention.sweep(storage, wall_time().0).await?,
+        None => Swept::default(),
+    };
+    if swept.deleted > 0 {
+        tracing::info!(objects = swept.deleted, "expired and erased sounds were deleted");
+    }
+    keeper.with(move |offices| offices.catalog.set_full(swept.full)).await?;
+    let Some(boxes) = boxes else { return Ok(()) };
+    for user in &swept.boxes {
+        // The next message mends a lamp that cannot be set now.
+        drop(boxes.show(user, owner).await);
+    }
+    Ok(())
+}

@@ -1,0 +1,166 @@
+//! Puts the offices of a process in force: at a change of the file, at an order of the admin API,
+//! and when the directory has news from another host.
+//!
+//! Tenants are built here, on threads that hold no call up. The owner gets a few at a time.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use node_base::log::limiter::LogLimiter;
+use node_config::cores::StirShaken;
+use node_config::{Config, Role};
+use node_stores::directory::LOOK_EVERY;
+use node_stores::offices::Offices;
+use node_stores::users::Follower;
+use tokio::sync::{Notify, mpsc, oneshot};
+
+use crate::admin::Refusal;
+use crate::event::Event;
+
+/// The owner takes so many tenants between two messages.
+const TENANTS_AT_ONCE: usize = 100;
+
+/// A handle of the offices.
+#[derive(Clone)]
+pub(crate) struct Keeper {
+    kept: Arc<Mutex<Kept>>,
+    /// Requests wait here for their turn, and not on the threads that also look names up.
+    turn: Arc<tokio::sync::Mutex<()>>,
+    /// Tells that a tenant has changed.
+    pub(crate) changed: Arc<Notify>,
+}
+
+pub(crate) struct Kept {
+    pub(crate) offices: Offices,
+    owner: mpsc::Sender<Event>,
+    users: Option<Arc<Follower>>,
+    stir: StirShaken,
+    /// The tenants whose rules have an earlier list of peers.
+    behind: BTreeSet<String>,
+    changed: Arc<Notify>,
+}
+
+impl Keeper {
+    /// Follows the directory from now on. The owner has the offices as they are.
+    pub(crate) fn start(
+        offices: Offices,
+        users: Option<Arc<Follower>>,
+        owner: &mpsc::Sender<Event>,
+    ) -> Self {
+        let has_directory = offices.has_directory();
+        let changed = Arc::new(Notify::new());
+        let kept = Kept {
+            stir: node_services::stir_shaken::of_engine(&offices.catalog.own()),
+            offices,
+            owner: owner.clone(),
+            users,
+            behind: BTreeSet::new(),
+            changed: changed.clone(),
+        };
+        let keeper = Self { kept: Arc::new(Mutex::new(kept)), turn: Arc::default(), changed };
+        if has_directory {
+            let follower = keeper.clone();
+            let owner = owner.clone();
+            std::thread::spawn(move || {
+                let log = LogLimiter::default();
+                while !owner.is_closed() {
+                    std::thread::sleep(LOOK_EVERY);
+                    follower.lock().follow(&log);
+                }
+            });
+        }
+        keeper
+    }
+
+    /// Blocks, so the thread that carries SIP must not call it.
+    pub(crate) fn lock(&self) -> MutexGuard<'_, Kept> {
+        self.kept.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Runs a job on the newest offices, and puts what it changes in force. Once it has begun, it
+    /// goes on to its end even if its client goes away.
+    pub(crate) async fn with<T: Send + 'static>(
+        &self,
+        job: impl FnOnce(&mut Offices) -> T + Send + 'static,
+    ) -> Result<T, Refusal> {
+        let turn = self.turn.clone().lock_owned().await;
+        let keeper = self.clone();
+        let done = tokio::task::spawn_blocking(move || {
+            let _turn = turn;
+            let mut kept = keeper.lock();
+            // The follower tells of a directory that fails, and what was read before still holds.
+            drop(kept.offices.catch_up());
+            let result = job(&mut kept.offices);
+            kept.put_in_force();
+            kept.users.iter().for_each(|users| users.catch_up(&BTreeSet::new()));
+            result
+        });
+        done.await.map_err(|error| Refusal { status: 500, error: error.to_string() })
+    }
+}
+
+impl Kept {
+    /// Takes a changed file, and returns when the next message will meet it.
+    pub(crate) fn set_file(&mut self, file: &Config) {
+        if let Err(why) = self.offices.set_file(file) {
+            tracing::error!(why, "the directory fails, and the objects stay as they were");
+        }
+        if !file.role.has_engine() && file.role != Role::Tap {
+            self.tell(|done| Event::Changed(Box::new(file.clone()), done));
+        }
+        self.put_in_force();
+    }
+
+    fn follow(&mut self, log: &LogLimiter) {
+        if let Err(why) = self.offices.catch_up()
+            && log.admit().is_some()
+        {
+            tracing::error!(why, "the directory fails, and the objects stay as they were");
+        }
+        self.put_in_force();
+        let some: Vec<_> = self.behind.iter().take(TENANTS_AT_ONCE).cloned().collect();
+        self.send_tenants(&some);
+    }
+
+    fn put_in_force(&mut self) {
+        let outdated = self.offices.catalog.take_outdated();
+        if !self.offices.catalog.file().role.has_engine() {
+            return;
+        }
+        // The trunks come first, because the routes of tenants name them.
+        if outdated.has_own_changed {
+            let own = self.offices.catalog.own();
+            self.stir = node_services::stir_shaken::of_engine(&own);
+            self.tell(|done| Event::Changed(Box::new(own), done));
+            self.behind = self.offices.catalog.tenants();
+        }
+        if let Some(users) = &self.users
+            && !outdated.users.is_empty()
+        {
+            users.catch_up(&outdated.users);
+        }
+        if !outdated.tenants.is_empty() {
+            self.send_tenants(&Vec::from_iter(outdated.tenants));
+            self.changed.notify_one();
+        }
+    }
+
+    fn send_tenants(&mut self, domains: &[String]) {
+        for some in domains.chunks(TENANTS_AT_ONCE) {
+            let mut tenants = Vec::new();
+            for domain in some {
+                self.behind.remove(domain);
+                tenants.push(self.offices.catalog.for_engine(domain, &self.stir));
+            }
+            self.tell(|done| Event::Tenants(tenants, done));
+        }
+    }
+
+    /// This fails only while the process ends, and its next start reads the same offices.
+    fn tell(&self, event: impl FnOnce(oneshot::Sender<()>) -> Event) {
+        let (done, wait) = oneshot::channel();
+        if self.owner.blocking_send(event(done)).is_ok() {
+            let _ended = wait.blocking_recv();
+        }
+    }
+}

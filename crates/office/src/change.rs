@@ -1,0 +1,316 @@
+//! The one way to change objects: all edits of an order are checked together, and then all are
+//! written, or none. A patch is a JSON merge patch (RFC 7396).
+
+use std::collections::BTreeMap;
+
+use serde_json::Value;
+
+use crate::history::{self, Author};
+use crate::{
+    Address, Cause, Claim, Claims, Fields, Kind, Ledger, Mistake, Object, Office, Refusal, erase,
+};
+
+/// Edits of one order.
+pub const EDITS_MAX: usize = 1_000;
+/// Objects of one office, without its users. A change checks all of them.
+const OBJECTS_MAX: usize = 2_000;
+const OBJECT_BYTES_MAX: usize = 64 << 10;
+
+/// What is done to an object.
+#[derive(Clone, Debug)]
+pub enum Verb {
+    /// It gets these fields. Secrets cannot be read, so they stay unless they are named.
+    Put(Fields),
+    /// These fields change, and a null removes one.
+    Patch(Fields),
+    /// It is removed. A tenant is erased with all that it has.
+    Delete,
+}
+
+/// What the writer has seen of an object (RFC 9110 §13.1).
+#[derive(Clone, Debug)]
+pub enum Base {
+    /// The edit holds for whatever is there.
+    Any,
+    /// There must be no such object.
+    Absent,
+    /// There must be one.
+    Present,
+    /// It must be this version.
+    Version(String),
+}
+
+/// One edit.
+#[derive(Clone, Debug)]
+pub struct Edit {
+    /// The object.
+    pub address: Address,
+    /// What is done to it.
+    pub verb: Verb,
+    /// What the edit was made from.
+    pub base: Base,
+}
+
+/// Edits that count together or not at all.
+#[derive(Clone, Debug, Default)]
+pub struct Order {
+    /// At most one edit of each object.
+    pub edits: Vec<Edit>,
+    /// Who gives it.
+    pub author: Author,
+    /// The tenant whose token was used; `None` for the operator.
+    pub scope: Option<String>,
+    /// It is only checked.
+    pub is_dry_run: bool,
+}
+
+/// What an edit comes to.
+#[derive(Clone, Debug)]
+pub struct Step {
+    /// The object.
+    pub address: Address,
+    /// `None` if it is new.
+    pub before: Option<Object>,
+    /// `None` if it is removed.
+    pub after: Option<Object>,
+}
+
+impl Step {
+    /// Whether it erases a tenant.
+    #[must_use]
+    pub fn is_erasure(&self) -> bool {
+        self.address.kind == Kind::Tenant && self.after.is_none()
+    }
+
+    /// The fields that it adds, changes or removes.
+    pub fn changed_fields(&self) -> impl Iterator<Item = &String> {
+        let both = [&self.before, &self.after].map(|it| it.as_ref().map(|object| &object.fields));
+        let all = both.into_iter().flatten().flat_map(Fields::keys);
+        all.filter(move |field| {
+            both[0].and_then(|it| it.get(*field)) != both[1].and_then(|it| it.get(*field))
+        })
+    }
+}
+
+/// An order as the judge sees it.
+#[derive(Debug, Default)]
+pub struct Proposal {
+    /// What each edit comes to.
+    pub steps: Vec<Step>,
+    /// The offices that the order touches, as they would be afterwards.
+    pub offices: BTreeMap<String, Office>,
+}
+
+/// Knows what the fields of each kind mean.
+pub trait Judge {
+    /// The fields that a patch begins with where no object is stored: those of the file's entry.
+    fn inherited(&self, address: &Address) -> Result<Option<Fields>, Refusal>;
+    /// Brings the fields of an object into their stored form, as by hashing a password.
+    fn complete(
+        &self,
+        address: &Address,
+        before: Option<&Fields>,
+        fields: &mut Fields,
+    ) -> Result<(), Refusal>;
+    /// Refuses a proposal that would leave an office with a mistake that it did not have.
+    fn check(&mut self, proposal: &Proposal) -> Result<(), Refusal>;
+}
+
+/// Carries out an order. `claims` must be those of the ledger as it is. The outer error is the
+/// disk's, after which the caller rolls back.
+pub fn change<L: Ledger>(
+    ledger: &mut L,
+    claims: &Claims,
+    judge: &mut impl Judge,
+    order: &Order,
+) -> Result<Result<Vec<Step>, Refusal>, L::Error> {
+    let mut proposal = Proposal::default();
+    for edit in &order.edits {
+        let tenant = &edit.address.tenant;
+        if !proposal.offices.contains_key(tenant) {
+            proposal.offices.insert(tenant.clone(), Office::read(ledger, tenant)?);
+        }
+        let before = Object::read(ledger, &edit.address)?;
+        if let Err(refusal) = step(edit, before, order, judge).and_then(|it| proposal.add(it)) {
+            return Ok(Err(refusal));
+        }
+    }
+    if let Err(refusal) = proposal.check_claims(claims).and_then(|()| judge.check(&proposal)) {
+        return Ok(Err(refusal));
+    }
+    if order.is_dry_run {
+        return Ok(Ok(proposal.steps));
+    }
+    let author = &order.author;
+    for step in &mut proposal.steps {
+        if step.is_erasure() {
+            erase(ledger, author.at_ms, &step.address.tenant, 0)?;
+            history::note_erasure(ledger, author, &step.address)?;
+        } else if step.before != step.after {
+            let version = history::write(ledger, author, &step.address, step.after.as_ref())?;
+            if let Some(after) = &mut step.after {
+                after.version = version;
+            }
+        }
+    }
+    Ok(Ok(proposal.steps))
+}
+
+fn step(
+    edit: &Edit,
+    before: Option<Object>,
+    order: &Order,
+    judge: &impl Judge,
+) -> Result<Step, Refusal> {
+    let address = &edit.address;
+    let forbidden = |field: &str| {
+        let what = "the token of a tenant cannot change this";
+        Mistake::new(address, field, what, "ask the operator").refusal(Cause::Forbidden)
+    };
+    if let Some(own) = &order.scope
+        && (*own != address.tenant || !address.kind.is_shown_to_tenant())
+    {
+        return Err(forbidden(""));
+    }
+    check_base(edit, before.as_ref())?;
+    let old = match &before {
+        Some(object) => Some(object.fields.clone()),
+        None => judge.inherited(address)?,
+    };
+    let mut after = None;
+    if let Some(mut fields) = edited(edit, old.as_ref())? {
+        judge.complete(address, old.as_ref(), &mut fields)?;
+        after = Some(successor(address, before.as_ref(), fields, order.author.at_ms));
+    }
+    let step = Step { address: address.clone(), before, after };
+    if order.scope.is_some() {
+        if let Some(field) = step.changed_fields().find(|it| !address.kind.lets_tenant_change(it)) {
+            return Err(forbidden(field));
+        }
+        if step.is_erasure() {
+            return Err(forbidden(""));
+        }
+    }
+    Ok(step)
+}
+
+fn check_base(edit: &Edit, present: Option<&Object>) -> Result<(), Refusal> {
+    let what = match (&edit.base, present) {
+        (Base::Any, _) | (Base::Absent, None) | (Base::Present, Some(_)) => return Ok(()),
+        (Base::Version(seen), Some(object)) if *seen == object.version => return Ok(()),
+        (Base::Version(_), Some(_)) => "it has changed since it was read",
+        (Base::Absent, Some(_)) => "it exists already",
+        (Base::Present | Base::Version(_), None) => "it does not exist",
+    };
+    let remedy = "read it, and make your change again";
+    Err(Mistake::new(&edit.address, "", what, remedy).refusal(Cause::Outdated))
+}
+
+/// The fields after an edit; `None` after a removal.
+fn edited(edit: &Edit, old: Option<&Fields>) -> Result<Option<Fields>, Refusal> {
+    let address = &edit.address;
+    let mut fields = old.cloned().unwrap_or_default();
+    match &edit.verb {
+        Verb::Put(new) => {
+            fields.retain(|field, _| address.kind.secrets().contains(&field.as_str()));
+            patch(&mut fields, new);
+        }
+        Verb::Patch(_) | Verb::Delete if old.is_none() => {
+            let mistake = Mistake::new(address, "", "it does not exist", "check its name");
+            return Err(mistake.refusal(Cause::Missing));
+        }
+        Verb::Patch(new) => patch(&mut fields, new),
+        // A path that has lost its end must not erase a customer.
+        Verb::Delete
+            if address.kind == Kind::Tenant && fields.get("suspended") != Some(&true.into()) =>
+        {
+            let what = "only a suspended tenant can be erased, which cannot be undone";
+            let mistake = Mistake::new(address, "suspended", what, "set it to true first");
+            return Err(mistake.refusal(Cause::Conflict));
+        }
+        Verb::Delete => return Ok(None),
+    }
+    if serde_json::json!(fields).to_string().len() > OBJECT_BYTES_MAX {
+        return Err(
+            Mistake::new(address, "", "it has more than 64 KiB", "shorten its lists").into()
+        );
+    }
+    Ok(Some(fields))
+}
+
+fn patch(fields: &mut Fields, changes: &Fields) {
+    for (name, change) in changes {
+        let old = fields.remove(name);
+        if let Value::Object(inner_changes) = change {
+            let mut inner = old.and_then(|it| it.as_object().cloned()).unwrap_or_default();
+            patch(&mut inner, inner_changes);
+            fields.insert(name.clone(), inner.into());
+        } else if !change.is_null() {
+            fields.insert(name.clone(), change.clone());
+        }
+    }
+}
+
+/// An object that is written as it was keeps its version: a needless entry could overrule a real
+/// change at another host.
+fn successor(address: &Address, before: Option<&Object>, fields: Fields, now_ms: u64) -> Object {
+    if let Some(same) = before.filter(|object| object.fields == fields) {
+        return same.clone();
+    }
+    let dated = |claim| {
+        let since_ms = before.and_then(|object| object.claims.get(&claim).copied());
+        (claim, since_ms.unwrap_or(now_ms))
+    };
+    let claims = Claim::all_of(address, &fields).into_iter().map(dated).collect();
+    Object { fields, claims, version: String::new() }
+}
+
+impl Proposal {
+    fn add(&mut self, step: Step) -> Result<(), Refusal> {
+        let address = &step.address;
+        let collides = |other: &Step| {
+            let is_either_erasure = other.is_erasure() || step.is_erasure();
+            other.address == *address || is_either_erasure && other.address.tenant == address.tenant
+        };
+        if self.steps.iter().any(collides) {
+            let what = "another edit of the batch changes it too";
+            return Err(Mistake::new(address, "", what, "make one edit of the two").into());
+        }
+        let objects = &mut self.offices.entry(address.tenant.clone()).or_default().objects;
+        let place = (address.kind, address.name.clone());
+        match &step.after {
+            _ if address.kind == Kind::User => {}
+            Some(_) if step.before.is_none() && objects.len() >= OBJECTS_MAX => {
+                let what = format!("an office has at most {OBJECTS_MAX} objects beside its users");
+                return Err(Mistake::new(address, "", what, "remove some").refusal(Cause::Conflict));
+            }
+            Some(object) => drop(objects.insert(place, object.clone())),
+            None if step.is_erasure() => objects.clear(),
+            None => drop(objects.remove(&place)),
+        }
+        self.steps.push(step);
+        Ok(())
+    }
+
+    /// A batch may move a number from one tenant to another.
+    fn check_claims(&self, stored: &Claims) -> Result<(), Refusal> {
+        let mut proposed = Claims::default();
+        for (tenant, office) in &self.offices {
+            proposed.set(tenant, office.claims());
+        }
+        // The claims of the file have the time 0, and no batch changes them.
+        let stays =
+            |(since_ms, rival): &(u64, &str)| *since_ms == 0 || !self.offices.contains_key(*rival);
+        for Step { address, before, after } in &self.steps {
+            let is_new = |claim: &&Claim| before.iter().all(|it| !it.claims.contains_key(claim));
+            for claim in after.iter().flat_map(|object| object.claims.keys()).filter(is_new) {
+                let mut rivals =
+                    stored.rivals(claim).into_iter().filter(stays).chain(proposed.rivals(claim));
+                if let Some((_, holder)) = rivals.find(|(_, rival)| *rival != address.tenant) {
+                    return Err(claim.lost_to(holder, address).refusal(Cause::Conflict));
+                }
+            }
+        }
+        Ok(())
+    }
+}

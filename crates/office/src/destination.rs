@@ -1,0 +1,138 @@
+//! Where a call can be sent. Forwards, menus, schedules, queues and numbers all write it alike.
+//!
+//! A destination travels as a URI of the office. A parameter names its kind, so that only the
+//! application of that kind takes the call, and a call whose destination is gone fails and never
+//! leaves through a carrier.
+
+use interface::identity::KIND;
+use sip_message::Uri;
+use telephone::{Number, Plan};
+
+use crate::Kind;
+
+/// The URI parameter that asks for the mailbox of a user.
+pub const VOICEMAIL: &str = "voicemail";
+/// The remedy for a text that is no destination.
+pub const FORMS: &str = "write a user, a number, a `sip:` URI, \"voicemail:USER\", \
+                         \"menu:NAME\", \"queue:NUMBER\" or \"room:NUMBER\"";
+
+/// The kinds that can stand before the colon of a destination.
+const KINDS: [Kind; 6] =
+    [Kind::User, Kind::Number, Kind::Menu, Kind::Schedule, Kind::Queue, Kind::Room];
+
+/// A destination, as it is written.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Destination<'a> {
+    /// Whatever has this name or number; a number that nothing has goes to the routes.
+    Dialled(&'a str),
+    /// `NAME@HOST`, or whatever else follows `sip:`.
+    Address(&'a str),
+    /// The mailbox of a user, who may have a domain.
+    Mailbox(&'a str),
+    /// One object of the office, and nothing else.
+    Object(Kind, &'a str),
+}
+
+impl<'a> Destination<'a> {
+    /// Reads a text; `None` if it has none of the [`FORMS`].
+    #[must_use]
+    pub fn parse(text: &'a str) -> Option<Self> {
+        let text = text.strip_prefix("tel:").unwrap_or(text);
+        match text.split_once(':') {
+            Some(("sip", address)) => Some(Self::Address(address)),
+            Some((VOICEMAIL, user)) => is_word(user).then_some(Self::Mailbox(user)),
+            Some((word, name)) if !word.contains('@') => {
+                let kind = Kind::of_word(word).filter(|kind| KINDS.contains(kind))?;
+                (!name.is_empty()).then_some(Self::Object(kind, name))
+            }
+            _ if !is_word(text) => None,
+            _ if text.contains('@') => Some(Self::Address(text)),
+            _ => Some(Self::Dialled(text)),
+        }
+    }
+
+    /// The URI that reaches it from an office with this domain.
+    #[must_use]
+    pub fn uri(self, domain: &str) -> String {
+        let local = |name| interface::user_resource(name, domain);
+        match self {
+            Self::Dialled(name) => format!("sip:{}", local(name)),
+            Self::Address(address) => format!("sip:{address}"),
+            Self::Mailbox(user) if user.contains('@') => format!("sip:{user};{VOICEMAIL}"),
+            Self::Mailbox(user) => format!("sip:{};{VOICEMAIL}", local(user)),
+            Self::Object(kind, name) => format!("sip:{};{KIND}={}", local(name), kind.word()),
+        }
+    }
+}
+
+fn is_word(text: &str) -> bool {
+    !text.is_empty() && !text.contains(char::is_whitespace)
+}
+
+/// The kind of object that a URI asks for. A mailbox belongs to a user.
+#[must_use]
+pub fn kind_of(uri: &str) -> Option<Kind> {
+    // Most calls are spared the parsing.
+    if !uri.contains(';') {
+        return None;
+    }
+    let uri: Uri = uri.parse().ok()?;
+    if uri.has_param(VOICEMAIL) {
+        return Some(Kind::User);
+    }
+    Kind::of_word(str::from_utf8(uri.param(KIND)??).ok()?)
+}
+
+/// Whether an object of this kind may take a call to a URI.
+#[must_use]
+pub fn is_open_to(kind: Kind, uri: &str) -> bool {
+    kind_of(uri).is_none_or(|asked| asked == kind)
+}
+
+/// An object that takes calls, and is no user.
+#[derive(Clone, Debug)]
+pub struct Extension {
+    /// What it is.
+    pub kind: Kind,
+    /// Its name.
+    pub name: String,
+    /// What is dialled to reach it.
+    pub numbers: Vec<String>,
+    /// The domain of those numbers; `None` if they hold in all domains of the office.
+    pub domain: Option<String>,
+}
+
+/// Finds the objects of one office. Users change by themselves, and are looked up in the call.
+#[derive(Clone, Debug, Default)]
+pub struct Resolver {
+    /// How numbers are dialled.
+    pub plan: Plan,
+    /// Of two with one number, the first takes the call.
+    pub extensions: Vec<Extension>,
+}
+
+impl Resolver {
+    /// The object that a destination means in a domain, or else the destination as it is. `None`
+    /// if it names an object that the office lacks.
+    #[must_use]
+    pub fn resolve<'a>(&'a self, to: Destination<'a>, domain: &str) -> Option<Destination<'a>> {
+        let is_same =
+            |one: &str, other: &str| one == other || Number::is_same(one, other, self.plan);
+        let object = |it: &'a Extension| Destination::Object(it.kind, &it.name);
+        let mut all = self.extensions.iter();
+        match to {
+            Destination::Address(_) | Destination::Mailbox(_) => Some(to),
+            Destination::Object(Kind::User, _) => Some(to),
+            Destination::Object(kind, name) => {
+                all.find(|it| it.kind == kind && is_same(name, &it.name)).map(object)
+            }
+            Destination::Dialled(dialled) => {
+                let has_it = |it: &&Extension| {
+                    it.domain.as_ref().is_none_or(|own| own == domain)
+                        && it.numbers.iter().any(|number| is_same(dialled, number))
+                };
+                Some(all.find(has_it).map_or(to, object))
+            }
+        }
+    }
+}

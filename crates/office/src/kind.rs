@@ -1,0 +1,171 @@
+//! The kinds of objects, who may change which of their fields, and how an object is named.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+
+/// In place of a tenant's domain, this names the operator's own office.
+pub const OPERATOR: &str = "-";
+
+/// The fields of an object.
+pub type Fields = Map<String, Value>;
+
+const NAME_BYTES_MAX: usize = 64;
+
+/// A kind of object.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Kind {
+    /// The settings of a tenant. Its office has one such object, whose name is empty.
+    Tenant,
+    /// Somebody whose phones log in and ring.
+    User,
+    /// A number that leads to a destination.
+    Number,
+    /// A voice menu.
+    Menu,
+    /// Opening hours that choose between two destinations.
+    Schedule,
+    /// A call queue.
+    Queue,
+    /// A conference room.
+    Room,
+    /// A sound that was uploaded.
+    Prompt,
+    /// A way out of the office.
+    Route,
+    /// An account with a carrier.
+    Trunk,
+}
+
+impl Kind {
+    /// Every kind.
+    pub const ALL: [Self; 10] = [
+        Self::Tenant,
+        Self::User,
+        Self::Number,
+        Self::Menu,
+        Self::Schedule,
+        Self::Queue,
+        Self::Room,
+        Self::Prompt,
+        Self::Route,
+        Self::Trunk,
+    ];
+
+    /// The word for it in keys and destinations. A path of the API has the plural.
+    #[must_use]
+    pub fn word(self) -> &'static str {
+        match self {
+            Self::Tenant => "tenant",
+            Self::User => "user",
+            Self::Number => "number",
+            Self::Menu => "menu",
+            Self::Schedule => "schedule",
+            Self::Queue => "queue",
+            Self::Room => "room",
+            Self::Prompt => "prompt",
+            Self::Route => "route",
+            Self::Trunk => "trunk",
+        }
+    }
+
+    /// The kind with this [`Self::word`].
+    #[must_use]
+    pub fn of_word(word: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|kind| kind.word() == word)
+    }
+
+    /// The kind that a path names behind a tenant.
+    #[must_use]
+    pub fn of_plural(plural: &str) -> Option<Self> {
+        Self::of_word(plural.strip_suffix('s')?).filter(|kind| *kind != Self::Tenant)
+    }
+
+    /// The fields that can be written and never read.
+    #[must_use]
+    pub fn secrets(self) -> &'static [&'static str] {
+        match self {
+            Self::Tenant => &["token_sha256"],
+            Self::User => &["password", "md5", "sha256"],
+            Self::Room => &["pin"],
+            Self::Trunk => &["password"],
+            Self::Number | Self::Menu | Self::Schedule | Self::Queue => &[],
+            Self::Prompt | Self::Route => &[],
+        }
+    }
+
+    /// The fields as they are shown, which is without the secrets.
+    #[must_use]
+    pub fn shown(self, fields: &Fields) -> Fields {
+        let mut shown = fields.clone();
+        shown.retain(|field, _| !self.secrets().contains(&field.as_str()));
+        shown
+    }
+
+    /// Whether a tenant's token sees objects of this kind. The carriers are the operator's.
+    #[must_use]
+    pub fn is_shown_to_tenant(self) -> bool {
+        !matches!(self, Self::Route | Self::Trunk)
+    }
+
+    /// Whether a tenant's token may change this field.
+    pub(crate) fn lets_tenant_change(self, field: &str) -> bool {
+        match self {
+            Self::Tenant => ["time_zone", "language", "music"].contains(&field),
+            Self::User => !["dial", "calls_max", "calls_per_minute"].contains(&field),
+            Self::Number | Self::Menu | Self::Schedule | Self::Queue => true,
+            Self::Room | Self::Prompt => true,
+            Self::Route | Self::Trunk => false,
+        }
+    }
+}
+
+/// The name of an object among all objects.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Address {
+    /// A domain in lower case, or [`OPERATOR`]. A user always has a domain.
+    pub tenant: String,
+    /// What it is.
+    pub kind: Kind,
+    /// Its name among the tenant's objects of that kind.
+    pub name: String,
+}
+
+impl Address {
+    /// The address with these parts, which are not checked.
+    #[must_use]
+    pub fn new(tenant: &str, kind: Kind, name: &str) -> Self {
+        Self { tenant: tenant.into(), kind, name: name.into() }
+    }
+
+    /// Reads `TENANT` or `TENANT/KINDS/NAME`, which is how an address is printed.
+    #[must_use]
+    pub fn parse(path: &str) -> Option<Self> {
+        let address = match path.split('/').collect::<Vec<_>>()[..] {
+            [tenant] => Self::new(&tenant.to_ascii_lowercase(), Kind::Tenant, ""),
+            [tenant, kinds, name] if is_name(name) => {
+                Self::new(&tenant.to_ascii_lowercase(), Kind::of_plural(kinds)?, name)
+            }
+            _ => return None,
+        };
+        let is_of_host = |byte: u8| byte.is_ascii_alphanumeric() || b"-._[]:".contains(&byte);
+        let tenant = &address.tenant;
+        ((1..=253).contains(&tenant.len()) && tenant.bytes().all(is_of_host)).then_some(address)
+    }
+}
+
+fn is_name(text: &str) -> bool {
+    let is_plain = |it: char| it.is_alphanumeric() || "+-_.!~*#'()".contains(it);
+    (1..=NAME_BYTES_MAX).contains(&text.len()) && text.chars().all(is_plain)
+}
+
+impl fmt::Display for Address {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.kind == Kind::Tenant {
+            return f.write_str(&self.tenant);
+        }
+        write!(f, "{}/{}s/{}", self.tenant, self.kind.word(), self.name)
+    }
+}

@@ -1,0 +1,164 @@
+//! Reads objects and whole offices from a ledger.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use directory::Entry;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use siphasher::sip::SipHasher13;
+
+use crate::ledger::{OBJECT, USER};
+use crate::life::{self, Life};
+use crate::{Address, Claim, Fields, Kind, Ledger};
+
+/// An object as it is stored.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Object {
+    /// Its fields, with the secrets.
+    pub fields: Fields,
+    /// What no other tenant may have, each with the time at which this object first had it.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub claims: BTreeMap<Claim, u64>,
+    /// Its ETag, which is the same at all hosts.
+    #[serde(skip)]
+    pub version: String,
+}
+
+impl Object {
+    /// `None` for a tombstone.
+    pub(crate) fn of(kind: Kind, entry: &Entry) -> Option<Self> {
+        let value = entry.value.as_ref()?;
+        let mut object = Self::default();
+        if kind == Kind::User {
+            object.fields = serde_json::from_str(value).ok()?;
+            object.fields.remove("name");
+            object.fields.remove("domain");
+        } else {
+            object = serde_json::from_str(value).ok()?;
+        }
+        object.version = digest(entry, Some(kind.shown(&object.fields)));
+        Some(object)
+    }
+
+    pub(crate) fn value(&self, address: &Address) -> String {
+        if address.kind != Kind::User {
+            return json!(self).to_string();
+        }
+        let mut row = json!(self.fields);
+        row["name"] = json!(address.name);
+        row["domain"] = json!(address.tenant);
+        row.to_string()
+    }
+
+    /// The object at an address.
+    pub fn read<L: Ledger>(ledger: &L, address: &Address) -> Result<Option<Self>, L::Error> {
+        let life = Life::read(ledger, &address.tenant)?;
+        let entry = ledger.get(&key(address, life.number))?;
+        Ok(entry.and_then(|entry| Self::of(address.kind, &entry)))
+    }
+
+    /// The users of a domain, by their names.
+    pub fn users<L: Ledger>(ledger: &L, domain: &str) -> Result<BTreeMap<String, Self>, L::Error> {
+        let named = |entry: &Entry| {
+            let (name, _) = entry.key.strip_prefix(USER)?.split_once('@')?;
+            Some((name.to_owned(), Self::of(Kind::User, entry)?))
+        };
+        Ok(ledger.users_of(domain)?.iter().filter_map(named).collect())
+    }
+}
+
+/// Secrets are left out, because whoever reads a version could try guesses against it.
+fn digest(entry: &Entry, shown: Option<Fields>) -> String {
+    let text = json!([entry.generation, entry.heavy_ms, entry.time_ms, shown]).to_string();
+    format!("{:016x}", SipHasher13::new().hash(text.as_bytes()))
+}
+
+/// The version of an entry, which may be a tombstone.
+pub(crate) fn version(kind: Kind, entry: &Entry) -> String {
+    Object::of(kind, entry).map_or_else(|| digest(entry, None), |object| object.version)
+}
+
+pub(crate) fn key(Address { tenant, kind, name }: &Address, life: u32) -> String {
+    if *kind == Kind::User {
+        return format!("{USER}{name}@{tenant}");
+    }
+    format!("{OBJECT}{tenant}/{life}/{}/{name}", kind.word())
+}
+
+/// The tenant and the life of a key that begins with one of these prefixes.
+pub(crate) fn owner<'a>(key: &'a str, prefixes: &[&str]) -> Option<(&'a str, u32)> {
+    let mut parts = prefixes.iter().find_map(|prefix| key.strip_prefix(prefix))?.split('/');
+    Some((parts.next()?, parts.next()?.parse().ok()?))
+}
+
+/// The objects of one tenant, without its users.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Office {
+    /// Its domain, or [`OPERATOR`](crate::OPERATOR).
+    pub tenant: String,
+    /// Which of the customers with that domain it is.
+    pub life: Life,
+    /// The objects by kind and name.
+    pub objects: BTreeMap<(Kind, String), Object>,
+}
+
+impl Office {
+    /// Reads an office, which may be empty. Kinds of a newer release are left out.
+    pub fn read<L: Ledger>(ledger: &L, tenant: &str) -> Result<Self, L::Error> {
+        let life = Life::read(ledger, tenant)?;
+        let prefix = format!("{OBJECT}{tenant}/{}/", life.number);
+        let named = |entry: &Entry| {
+            let (word, name) = entry.key.strip_prefix(&prefix)?.split_once('/')?;
+            let kind = Kind::of_word(word)?;
+            Some(((kind, name.to_owned()), Object::of(kind, entry)?))
+        };
+        let objects = ledger.under(&prefix)?.iter().filter_map(named).collect();
+        Ok(Self { tenant: tenant.into(), life, objects })
+    }
+
+    /// Reads every office that has objects or has had an earlier life.
+    pub fn read_all<L: Ledger>(ledger: &L) -> Result<Vec<Self>, L::Error> {
+        let mut tenants = BTreeSet::new();
+        for prefix in [OBJECT, life::ENDED] {
+            for entry in ledger.under(prefix)? {
+                tenants.extend(owner(&entry.key, &[prefix]).map(|(tenant, _)| tenant.to_owned()));
+            }
+        }
+        tenants.iter().map(|tenant| Self::read(ledger, tenant)).collect()
+    }
+
+    /// One of its objects.
+    #[must_use]
+    pub fn get(&self, kind: Kind, name: &str) -> Option<&Object> {
+        self.objects.get(&(kind, name.to_owned()))
+    }
+
+    /// Its objects of one kind, each behind its name.
+    pub fn of_kind(&self, kind: Kind) -> impl Iterator<Item = (&String, &Object)> {
+        let from = self.objects.range((kind, String::new())..);
+        from.take_while(move |((its, _), _)| *its == kind).map(|((_, name), object)| (name, object))
+    }
+
+    /// The claims of all its objects.
+    #[must_use]
+    pub fn claims(&self) -> BTreeMap<Claim, u64> {
+        self.objects.values().flat_map(|object| object.claims.clone()).collect()
+    }
+}
+
+/// The offices that have changed behind `position`, and the position to ask with next time.
+pub fn changed_offices<L: Ledger>(
+    ledger: &L,
+    mut position: u64,
+) -> Result<(Vec<Office>, u64), L::Error> {
+    let mut tenants = BTreeSet::new();
+    loop {
+        let page = ledger.after(position)?;
+        let Some((last, _)) = page.last() else { break };
+        position = *last;
+        let owners = page.iter().filter_map(|(_, it)| owner(&it.key, &[OBJECT, life::ENDED]));
+        tenants.extend(owners.map(|(tenant, _)| tenant.to_owned()));
+    }
+    let offices: Result<_, _> = tenants.iter().map(|tenant| Office::read(ledger, tenant)).collect();
+    Ok((offices?, position))
+}

@@ -1,0 +1,186 @@
+//! Offices that are made of objects, by the commands and the API, and their calls.
+
+use serde_json::{Value, json};
+use test_support::servers::rtpengine::Rtpengine;
+
+use super::provider::Party::{A100, B100, B101, CarrierOfB, Shared};
+use super::provider::{PATIENCE, Provider};
+use crate::harness::program::{Ran, assert_has, rehome};
+use crate::harness::stage::Stage;
+use crate::harness::wait_until;
+
+const OFFER: &str = "v=0\r\no=- 1 1 IN IP4 127.0.44.6\r\ns=-\r\nc=IN IP4 127.0.44.6\r\nt=0 0\r\n\
+                     m=audio 20000 RTP/AVP 8\r\n";
+
+/// No call gets as far as the mixer, because the room asks for a pin.
+fn with_sound(name: &'static str) -> (Provider, Rtpengine) {
+    let stage = Stage::new(name);
+    let relay = Rtpengine::start(stage.folder(), "relay");
+    let [tap, mixer] = stage.addresses();
+    let more = format!(
+        "{}tap = '{tap}'\n[[media.mixers]]\nname = 'm'\nurl = 'ws://{mixer}'\n\
+         [tap]\nlisten = '{tap}'\nrelay = '{}'\n[voicemail]\n[storage]\nfolder = {:?}\n",
+        relay.section(),
+        relay.control,
+        stage.path("sounds")
+    );
+    let mut all = Provider::start_on(stage, true, &more);
+    all.offer = OFFER;
+    (all, relay)
+}
+
+impl Provider {
+    fn objects(&self, token: &str, line: &str) -> Ran {
+        let line = format!("objects {line} --token {token} --admin {}", self.admin());
+        rehome(&line.split(' ').collect::<Vec<_>>())
+    }
+
+    #[track_caller]
+    fn make(&self, line: &str) -> String {
+        self.objects("operator", line).succeeded()
+    }
+
+    fn explain(&self, number: &str) -> String {
+        let file = self.stage.path("site.toml").display().to_string();
+        rehome(&["explain", "-c", &file, "--from", "100@b.test", number]).succeeded()
+    }
+}
+
+#[test]
+fn every_kind_of_destination_reaches_every_other_and_loops_end() {
+    let (mut all, relay) = with_sound("objects_destinations");
+    all.make("patch b.test calls_max:=null --adopt");
+    for line in [
+        "users/away",
+        "menus/second otherwise=101",
+        "schedules/day open=101",
+        "numbers/600 to=101",
+        "queues/700 agents=[101]",
+        "rooms/800 pin=1234",
+    ] {
+        all.make(&format!("put b.test/{line}"));
+    }
+    let sources = [
+        "users/N forward=[TO]",
+        "numbers/N to=TO",
+        "menus/N number=N otherwise=TO",
+        "schedules/N number=N open=TO",
+        "queues/N agents=[away] wait_s:=1 otherwise=TO",
+    ];
+    let rings = "rings sip:101@b.test";
+    let destinations = [
+        ("user:101", Some(B101), rings),
+        ("menu:second", Some(B101), rings),
+        ("schedule:day", Some(B101), rings),
+        ("600", Some(B101), rings),
+        ("+4969123456", Some(CarrierOfB), "sent to sip:4969123456@"),
+        ("queue:700", Some(B101), "answered by rehome.queue"),
+        ("room:800", None, "answered by rehome.conference"),
+        ("voicemail:101", None, "answered by rehome.voicemail"),
+    ];
+    let pairs = sources.iter().flat_map(|source| destinations.map(|to| (source, to)));
+    for ((source, (to, party, told)), number) in pairs.zip(2_000_u32..) {
+        let line = source.replace('N', &number.to_string()).replace("TO", to);
+        all.make(&format!("put b.test/{line}"));
+        let is_queue = source.starts_with("queues");
+        assert_has(
+            &all.explain(&number.to_string()),
+            &[if is_queue { "rehome.queue" } else { told }],
+        );
+        let status = all.ask(B100, &format!("INVITE sip:{number}@b.test"), "");
+        assert!(party.is_some() || status == 200, "{line}: {status}");
+        // A queue has answered already, so only the relay shows who answers after it.
+        wait_until(&line, PATIENCE, || {
+            all.listen();
+            match party {
+                Some(party) => {
+                    all.heard.iter().any(|it| it.0 == party && it.1.starts_with("INVITE"))
+                }
+                None => !is_queue || relay.sessions().len() > 1,
+            }
+        });
+        let order = json!({ "user": "100@b.test", "only": "calls" });
+        all.client("operator").post::<Value>("/v1/end", &order).expect("the calls end");
+        wait_until("the end of the call", PATIENCE, || {
+            all.listen();
+            relay.sessions().is_empty()
+        });
+    }
+
+    all.make("put b.test/numbers/601 to=user:away");
+    all.make("put b.test/users/away forward=[601,menu:second]");
+    assert_eq!(all.ask(B100, "INVITE sip:601@b.test", ""), 482);
+    assert_has(&all.explain("601"), &["482 Forwarding Loop"]);
+    all.make("put b.test/numbers/602 to=user:069123456");
+    assert_eq!(all.ask(B100, "INVITE sip:602@b.test", ""), 404);
+    assert_eq!(all.ask(B100, "INVITE sip:second@b.test;rehome-to=menu", ""), 404);
+}
+
+/// A tenth of a second of silence.
+fn wav() -> Vec<u8> {
+    let head =
+        b"RIFF\x64\x06\0\0WAVEfmt \x10\0\0\0\x01\0\x01\0\x40\x1f\0\0\x80\x3e\0\0\x02\0\x10\0\
+                 data\x40\x06\0\0";
+    [&head[..], &[0; 1_600]].concat()
+}
+
+#[test]
+fn a_tenant_is_made_called_suspended_exported_and_erased() {
+    let (mut all, _relay) = with_sound("objects_life");
+    let token = node_config::source::applied::digest("c");
+    all.make(&format!("put c.test numbers=[0711333] number=07113330 token_sha256={token}"));
+    all.make(&format!("put c.test/trunks/of-c domain={} format=+e164 watch_s:=0", all.at(A100)));
+    all.make("put c.test/routes/mobile user_prefix=017 next_hop=of-c");
+    all.objects("c", "put c.test/numbers/+497113330 to=01701234567").succeeded();
+    all.objects("c", "put c.test/users/11 password=sesame numbers=[+497113331]").succeeded();
+    assert_eq!(all.ask(Shared, "INVITE sip:497113330@far.test", ""), 486);
+    assert_has(&all.heard[0].1, &["INVITE sip:+491701234567@"]);
+    assert_has(&all.objects("b", "delete c.test/users/11").err, &["403"]);
+    assert_has(&all.objects("c", "delete c.test/users/11 --if-match 0").err, &["412"]);
+    all.make("delete c.test/users/11 --dry-run");
+
+    let sound = all.stage.path("hello.wav");
+    std::fs::write(&sound, wav()).expect("the folder is writable");
+    let upload = format!("upload c.test/prompts/hello {}", sound.display());
+    all.objects("c", &upload).succeeded();
+    all.objects("c", "put c.test/menus/main number=07113332 prompt=prompt:hello").succeeded();
+    assert_eq!(all.ask(Shared, "INVITE sip:497113332@far.test", ""), 200);
+    all.make("patch c.test storage_bytes_max:=1000 suspended:=true");
+    assert_eq!(all.ask(Shared, "INVITE sip:497113330@far.test", ""), 403);
+    wait_until("the end of its share", PATIENCE, || all.objects("c", &upload).err.contains("507"));
+    assert_has(
+        &all.make("changes c.test"),
+        &["suspended: (none) -> true", "by the token of c.test"],
+    );
+
+    let folder = all.stage.path("export");
+    all.make(&format!("export c.test {}", folder.display()));
+    assert_eq!(std::fs::read(folder.join("prompts/hello.wav")).ok(), Some(wav()));
+    assert_has(&all.stage.read("export/cdrs.jsonl"), &["+497113330"]);
+    all.make("delete c.test");
+    assert_has(&all.objects("c", "get c.test").err, &["is wrong"]);
+    wait_until("the erasure of its sounds", PATIENCE, || {
+        all.stage.path("sounds/tenants/c.test/prompts").read_dir().into_iter().flatten().count()
+            == 0
+    });
+    all.make(&format!("put c.test token_sha256={token}"));
+    assert_eq!(all.make("list c.test"), "");
+    assert_eq!(all.client("c").get::<Value>("/v1/cdrs").expect("it may ask")["cdrs"], json!([]));
+    assert_has(
+        &all.make(&format!("batch {}", folder.join("objects.json").display())),
+        &["users/11"],
+    );
+}
+
+#[test]
+fn a_tenant_dials_as_in_its_own_town_and_country() {
+    let mut all = Provider::start("objects_abroad", true);
+    all.make("patch b.test country=AT area_code=01 home_prefixes=[+43] --adopt");
+    for (dialled, sent) in [("5123456", "4315123456"), ("0316123456", "43316123456")] {
+        assert_eq!(all.ask(B100, &format!("INVITE sip:{dialled}@b.test"), ""), 486);
+        assert_has(&all.heard[0].1, &[&format!("INVITE sip:{sent}@")]);
+    }
+    all.make("patch b.test suspended:=true");
+    assert_eq!(all.ask(B100, "INVITE sip:101@b.test", ""), 403);
+    assert_eq!((all.ask(B100, "INVITE sip:144@b.test", ""), all.heard[0].0), (486, CarrierOfB));
+}

@@ -1,0 +1,327 @@
+//! Eight clients change objects at three hosts, under cuts, kills and wrong clocks.
+//!
+//! A client reads an object, and some steps later writes it with its own mark added, at any host
+//! and with the ETag that it has read. So the judge needs no versions: a change that was
+//! acknowledged has its mark in the object, or is shown as overruled, or its tenant was erased.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::convert::Infallible;
+
+use directory::{Entry, Message, Pages};
+use office::history::{self, Author};
+use office::life::Life;
+use office::{
+    Address, Base, Claim, Claims, Edit, Fields, Kind, Ledger, Object, Office, Order, Proposal,
+    Refusal, Verb,
+};
+use serde_json::{Value, json};
+
+use super::{Disk, HOSTS};
+use crate::rng::Rng;
+
+const CLIENTS: u64 = 8;
+const STEPS: usize = 300;
+const TENANTS: [&str; 3] = ["a.test", "b.test", "c.test"];
+const BLOCKS: [&str; 4] = ["+491", "+4911", "+4912", "+492"];
+
+/// A bug that the judge must find.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Bug {
+    /// ETags are not compared.
+    NoEtags,
+    /// Each page of a conversation is stored by itself.
+    SplitBatches,
+    /// What arrives for an erased tenant stays.
+    NoSweep,
+    /// A host knows only the claims that were made there.
+    LocalClaims,
+}
+
+impl Disk {
+    fn present(&self, is_wanted: impl Fn(&str) -> bool) -> Vec<Entry> {
+        let all = self.entries.values().filter(|it| it.value.is_some() && is_wanted(&it.key));
+        let mut found: Vec<_> = all.cloned().collect();
+        found.sort();
+        found
+    }
+}
+
+impl Ledger for Disk {
+    fn under(&self, prefix: &str) -> Result<Vec<Entry>, Infallible> {
+        Ok(self.present(|key| key.starts_with(prefix)))
+    }
+
+    fn users_of(&self, domain: &str) -> Result<Vec<Entry>, Infallible> {
+        Ok(self.present(|key| key.starts_with(office::USER) && key.ends_with(domain)))
+    }
+}
+
+/// It takes any fields, since their meaning is tested with the real checks.
+struct Lenient;
+
+impl office::Judge for Lenient {
+    fn inherited(&self, _: &Address) -> Result<Option<Fields>, Refusal> {
+        Ok(None)
+    }
+
+    fn complete(&self, _: &Address, _: Option<&Fields>, _: &mut Fields) -> Result<(), Refusal> {
+        Ok(())
+    }
+
+    fn check(&mut self, _: &Proposal) -> Result<(), Refusal> {
+        Ok(())
+    }
+}
+
+#[derive(Default)]
+struct Host {
+    disk: Disk,
+    clock_ahead_ms: u64,
+    claims: Claims,
+    position: u64,
+}
+
+impl Host {
+    fn follow(&mut self, takes_claims: bool) {
+        let Ok((offices, position)) = office::changed_offices(&self.disk, self.position);
+        self.position = position;
+        if takes_claims {
+            for office in offices {
+                self.claims.set(&office.tenant, office.claims());
+            }
+        }
+    }
+
+    fn read(&self, address: &Address) -> Option<Object> {
+        let Ok(object) = Object::read(&self.disk, address);
+        object
+    }
+
+    fn life(&self, tenant: &str) -> u32 {
+        let Ok(life) = Life::read(&self.disk, tenant);
+        life.number
+    }
+
+    /// The tenants that this host gives a number to.
+    fn owners(&self, number: &str) -> Vec<&'static str> {
+        let owns = |tenant: &&str| {
+            let Ok(office) = Office::read(&self.disk, tenant);
+            let mut claims =
+                BLOCKS.into_iter().filter(|it| number.starts_with(it)).map(Claim::numbers);
+            claims.any(|it| {
+                office.claims().contains_key(&it) && self.claims.earlier(&it, tenant).is_none()
+            })
+        };
+        TENANTS.into_iter().filter(owns).collect()
+    }
+}
+
+/// One end of a conversation.
+#[derive(Default)]
+struct End {
+    heard: Option<Message>,
+    pages: Pages,
+}
+
+/// A change that was acknowledged.
+struct Made {
+    address: Address,
+    life: u32,
+    mark: u64,
+}
+
+#[derive(Default)]
+struct World {
+    bug: Option<Bug>,
+    now_ms: u64,
+    hosts: [Host; HOSTS],
+    /// By the host that has the end, and the other one.
+    ends: BTreeMap<(usize, usize), End>,
+    cut_off: Option<usize>,
+    /// What each client has read, and is about to write.
+    reading: BTreeMap<u64, (Address, Option<Object>)>,
+    made: Vec<Made>,
+}
+
+fn marks(fields: Option<&Fields>) -> Vec<Value> {
+    fields.and_then(|it| it.get("marks")?.as_array().cloned()).unwrap_or_default()
+}
+
+fn put(address: Address, fields: &Value, base: Base) -> Edit {
+    Edit { address, verb: Verb::Put(fields.as_object().cloned().unwrap_or_default()), base }
+}
+
+/// Plays one seed.
+///
+/// # Errors
+/// With the first thing that is wrong.
+pub fn run(seed: u64, bug: Option<Bug>) -> Result<(), String> {
+    let mut rng = Rng::new(seed);
+    let mut world = World { bug, ..World::default() };
+    for host in &mut world.hosts {
+        host.disk.id = rng.next();
+        host.clock_ahead_ms = rng.below(100_000);
+    }
+    for _ in 0..STEPS {
+        world.step(&mut rng)?;
+    }
+    for _ in 0..STEPS {
+        if world.hosts.iter().all(|host| host.disk.all() == world.hosts[0].disk.all()) {
+            return world.judge();
+        }
+        world.converse(0, 1, 20)?;
+        world.converse(1, 2, 20)?;
+    }
+    Err("the hosts do not come to agree".into())
+}
+
+impl World {
+    fn step(&mut self, rng: &mut Rng) -> Result<(), String> {
+        self.now_ms += 1 + rng.below(1_000);
+        let here = rng.pick(&[0_usize, 1, 2]);
+        let there = (here + rng.pick(&[1_usize, 2])) % HOSTS;
+        let tenant = rng.pick(&TENANTS);
+        match rng.below(100) {
+            0..2 => {
+                self.ends.retain(|(one, other), _| *one != here && *other != here);
+                self.hosts[here].claims = Claims::default();
+                self.hosts[here].position = 0;
+                self.hosts[here].follow(true);
+            }
+            2..4 => self.cut_off = Some(here),
+            4..7 => self.cut_off = None,
+            7 => {
+                let address = Address::new(tenant, Kind::Tenant, "");
+                self.order(here, vec![Edit { address, verb: Verb::Delete, base: Base::Any }]);
+            }
+            8..11 => {
+                let name = self.now_ms.to_string();
+                let half = |kind| {
+                    put(Address::new(office::OPERATOR, kind, &name), &json!({}), Base::Absent)
+                };
+                self.order(here, vec![half(Kind::Room), half(Kind::Route)]);
+            }
+            11..65 => self.act(rng, here, tenant),
+            _ if self.cut_off == Some(here) || self.cut_off == Some(there) => {}
+            _ => self.converse(here.min(there), here.max(there), 1 + rng.below(12))?,
+        }
+        Ok(())
+    }
+
+    /// One client reads, or writes what it has read.
+    fn act(&mut self, rng: &mut Rng, here: usize, tenant: &str) {
+        let client = rng.below(CLIENTS);
+        let Some((address, seen)) = self.reading.remove(&client) else {
+            let (kind, name) = rng.pick(&[
+                (Kind::Tenant, ""),
+                (Kind::Menu, "main"),
+                (Kind::User, "11"),
+                (Kind::User, "12"),
+            ]);
+            let address = Address::new(tenant, kind, name);
+            let seen = self.hosts[here].read(&address);
+            self.reading.insert(client, (address, seen));
+            return;
+        };
+        let mut marks = marks(seen.as_ref().map(|object| &object.fields));
+        marks.push(self.now_ms.into());
+        let fields = json!({ "marks": marks, "numbers": [rng.pick(&BLOCKS)], "suspended": true });
+        let base = match seen {
+            _ if self.bug == Some(Bug::NoEtags) => Base::Any,
+            Some(object) => Base::Version(object.version),
+            None => Base::Absent,
+        };
+        if self.order(here, vec![put(address.clone(), &fields, base)]) {
+            let life = self.hosts[here].life(&address.tenant);
+            self.made.push(Made { address, life, mark: self.now_ms });
+        }
+    }
+
+    /// Says whether the order was acknowledged.
+    fn order(&mut self, here: usize, edits: Vec<Edit>) -> bool {
+        let host = &mut self.hosts[here];
+        let author = Author { by: String::new(), at_ms: self.now_ms + host.clock_ahead_ms };
+        let order = Order { edits, author, ..Order::default() };
+        let Ok(outcome) = office::change(&mut host.disk, &host.claims, &mut Lenient, &order);
+        host.follow(true);
+        outcome.is_ok()
+    }
+
+    fn converse(&mut self, one: usize, other: usize, turns: u64) -> Result<(), String> {
+        for _ in 0..turns {
+            self.send(one, other)?;
+            self.send(other, one)?;
+        }
+        Ok(())
+    }
+
+    fn send(&mut self, from: usize, to: usize) -> Result<(), String> {
+        let heard = self.ends.entry((from, to)).or_default().heard.as_ref();
+        let Ok(page) = directory::offer(&self.hosts[from].disk, heard);
+        let end = self.ends.entry((to, from)).or_default();
+        end.heard = Some(page.clone());
+        let whole =
+            if self.bug == Some(Bug::SplitBatches) { Some(page) } else { end.pages.add(page) };
+        let Some(whole) = whole.filter(|it| !it.entries.is_empty()) else { return Ok(()) };
+        let host = &mut self.hosts[to];
+        let now_ms = self.now_ms + host.clock_ahead_ms;
+        let Ok(()) = if self.bug == Some(Bug::NoSweep) {
+            directory::merge(&mut host.disk, now_ms, &whole)
+        } else {
+            office::merge(&mut host.disk, now_ms, &whole)
+        };
+        host.follow(self.bug != Some(Bug::LocalClaims));
+        let Ok(own) = Office::read(&host.disk, office::OPERATOR);
+        if own.of_kind(Kind::Room).count() != own.of_kind(Kind::Route).count() {
+            return Err(format!("host {to} has half of a batch"));
+        }
+        Ok(())
+    }
+
+    fn judge(&self) -> Result<(), String> {
+        for number in ["+49110", "+49120", "+4920"] {
+            let views: BTreeSet<_> = self.hosts.iter().map(|host| host.owners(number)).collect();
+            if views.len() > 1 || views.iter().any(|owners| owners.len() > 1) {
+                return Err(format!("{number} belongs to {views:?}"));
+            }
+        }
+        let host = &self.hosts[0];
+        for Made { address, life, mark } in &self.made {
+            let mark = json!(mark);
+            let stands = marks(host.read(address).map(|it| it.fields).as_ref()).contains(&mark);
+            if *life < host.life(&address.tenant) {
+                if stands {
+                    return Err(format!("{address} has outlived its tenant"));
+                }
+                continue;
+            }
+            let Ok(changes) = history::of_tenant(&host.disk, &address.tenant);
+            let change = changes.iter().find(|it| marks(it.after.as_ref()).last() == Some(&mark));
+            if change.is_none_or(|change| change.is_overruled == stands) {
+                return Err(format!(
+                    "the change {mark} of {address} stands: {stands}, and is shown as {change:?}"
+                ));
+            }
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_acknowledged_change_stands_or_is_shown_as_overruled() {
+        for seed in 0..200 {
+            assert_eq!(run(seed, None), Ok(()), "seed {seed}");
+        }
+    }
+
+    #[test]
+    fn each_planted_bug_is_found() {
+        for bug in [Bug::NoEtags, Bug::SplitBatches, Bug::NoSweep, Bug::LocalClaims] {
+            assert!((0..200).any(|seed| run(seed, Some(bug)).is_err()), "{bug:?}");
+        }
+    }
+}
