@@ -182,22 +182,21 @@ fn beyond_rights(step: &Step, built: &Built) -> Option<Mistake> {
         Some(Destination::Object(..)) => true,
         Some(Destination::Mailbox(user)) => !user.contains('@'),
         Some(Destination::Dialled("hang_up")) => step.address.kind != Kind::Queue,
-        Some(Destination::Dialled(_)) | None => {
-            let mut number = text.to_owned();
-            crate::sections::country::tidy_target(&mut number);
-            let uri = Destination::Dialled(&number).uri(&step.address.tenant);
-            uri.parse().is_ok_and(|uri| rules.may_dial(&[], &uri))
+        Some(number @ Destination::Dialled(_)) => {
+            number.uri(&step.address.tenant).parse().is_ok_and(|uri| rules.may_dial(&[], &uri))
         }
-        Some(Destination::Address(_)) => false,
+        Some(Destination::Address(_)) | None => false,
     };
     for (field, mut value) in step.after.as_ref()?.fields.clone() {
         let mut old =
             step.before.as_ref().and_then(|it| it.fields.get(&field)).cloned().unwrap_or_default();
         let known = fields::texts(&mut old);
         for text in fields::texts(&mut value).into_iter().filter(|text| !known.contains(text)) {
+            let mut target = text.clone();
+            crate::sections::country::tidy_target(&mut target);
             let remedy = if SOUNDS.contains(&field.as_str()) && !is_own_sound(text) {
                 "upload a prompt, and write \"prompt:NAME\""
-            } else if DESTINATIONS.contains(&field.as_str()) && !may_reach(text) {
+            } else if DESTINATIONS.contains(&field.as_str()) && !may_reach(&target) {
                 "name its kind, like \"user:11\", or a number that all users may dial"
             } else {
                 continue;

@@ -158,6 +158,9 @@ fn a_tenants_token_gains_no_right_by_an_object() {
     ] {
         assert_eq!(host.refusal(Some("a.test"), &edits).0, Cause::Forbidden, "{edits}");
     }
+    host.make(json!({ "a.test": { "home_prefixes": ["*", "!0900"] } }));
+    let barred = json!({ "a.test/numbers/12": { "to": "tel:0900123456" } });
+    assert_eq!(host.refusal(Some("a.test"), &barred).0, Cause::Forbidden);
     let own = json!({
         "a.test/schedules/day": { "hours": "tue 08:00-12:00", "closed": "0170 1234567" },
         "a.test/queues/700": { "agents": ["11", "user:12"] },
