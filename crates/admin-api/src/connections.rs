@@ -40,4 +40,7 @@ pub struct ListenerStatus {
     pub accept_errors: u64,
     /// Time until the first of its certificates ends; absent without TLS.
     pub certificate_ends_in_s: Option<u64>,
+    /// For how many seconds that certificate was issued.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub certificate_life_s: Option<u64>,
 }

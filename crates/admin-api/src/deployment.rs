@@ -38,6 +38,12 @@ pub struct HostOverview {
     pub level: Level,
     /// What is known of its lines, programs, disk, clock and certificate.
     pub parts: Vec<HostPart>,
+    /// The inner address of its edge, if that edge has a public address of its own.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub edge: Option<String>,
+    /// The registered phones that only this host's edge reaches, each as its user and its agent.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub sole_way_to: Vec<String>,
 }
 
 /// One part of a host. Its words are for people, and may change.

@@ -38,6 +38,9 @@ pub struct HostFitness {
 pub struct BgpOrder {
     /// How the host's BGP session stands.
     pub session: BgpSession,
+    /// From a drill, in place of the session: the edge yields for so long, and at most for 600 s.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stand_back_s: Option<u64>,
 }
 
 /// Answer to `PUT /v1/bgp`.

@@ -43,6 +43,10 @@ pub struct RegisteredPhone {
     pub q: u16,
     /// It has stopped answering pings, and is not rung.
     pub silent: bool,
+    /// The edges through which it is reached, by their inner addresses. It is absent unless each
+    /// edge of a deployment has a public address of its own.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub edges: Vec<String>,
     /// Since when it is registered at this address, in milliseconds since 1970.
     pub since_ms: Option<u64>,
     /// Time until it expires, unless it registers again.

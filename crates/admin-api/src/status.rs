@@ -362,6 +362,9 @@ pub struct BalancerStatus {
     pub regions: Vec<crate::RegionStatus>,
     /// The hosts of a deployment that have an edge or a witness; empty elsewhere.
     pub fitness: Vec<crate::HostFitness>,
+    /// Why the last run of the `move` program at this edge has failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub move_failure: Option<String>,
 }
 
 /// One engine, seen from a balancer.

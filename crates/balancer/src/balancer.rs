@@ -398,6 +398,13 @@ impl Balancer {
         Output::WakeAt(wake.0, wake.1)
     }
 
+    /// Takes from `config` what changes when another host is replaced at a new address.
+    pub fn readdress(&mut self, config: Config) {
+        self.engines.readdress(&config.sites);
+        self.config.sites = config.sites;
+        self.config.own_name = config.own_name;
+    }
+
     /// The policy in force.
     #[must_use]
     pub fn policy(&self) -> &Policy {

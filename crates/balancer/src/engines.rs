@@ -141,6 +141,17 @@ impl Engines {
         engines
     }
 
+    /// Takes the addresses of the same engines. One that has moved is down until it answers there.
+    pub(crate) fn readdress(&mut self, sites: &BTreeMap<SiteId, Vec<SocketAddr>>) {
+        for (engine, addr) in self.table.iter_mut().zip(sites.values().flatten()) {
+            if engine.addr != *addr {
+                engine.addr = *addr;
+                engine.state = State::Down;
+            }
+        }
+        self.by_addr = self.table.iter().enumerate().map(|(at, it)| (it.addr, at)).collect();
+    }
+
     /// The healthy engine of `site` that works `call`. Each further copy of a message, of which
     /// `copy` came before, goes to the engine that would be next if the one before were gone.
     pub(crate) fn pick(

@@ -16,6 +16,7 @@ mod advice;
 mod beacon;
 mod lead;
 mod line;
+mod mover;
 mod neighbour;
 mod table;
 
@@ -31,6 +32,8 @@ pub(crate) use beacon::Traffic;
 use beacon::{Beacon, Parts, Report, Stamp};
 pub use lead::{Announce, Shortfall};
 use line::Line;
+pub use mover::Move;
+use mover::{Mover, Stance};
 use neighbour::Neighbour;
 pub use table::{Grade, Row};
 
@@ -58,6 +61,8 @@ pub struct Config {
     pub secret: TokenSecret,
     /// Both edges take SIP at one address, which moves between them.
     pub shares_address: bool,
+    /// A program of the operator moves that address, or else keeps the edges' DNS records.
+    pub moves: bool,
     /// The relays are those of the hosts, and have their names.
     pub runs_relays: bool,
     /// Phones can connect by TCP, TLS or WebSocket.
@@ -116,6 +121,10 @@ pub enum Input {
     Tap(bool),
     /// Whether this host's BGP session stands; `None` while that is unknown.
     Bgp(Option<bool>),
+    /// The run of [`Fitness::wanted_move`] has ended, with success or without.
+    Moved(bool),
+    /// For so long this edge yields to one that has no fault, as a drill asks.
+    StandBack(Duration),
     /// The moment of [`Output::WakeAt`] has come. An edge calls [`crate::Balancer::consult`].
     Wake,
 }
@@ -161,6 +170,8 @@ pub struct Fitness {
     expects_sip_since: Instant,
     /// When this edge last waited for that SIP in vain.
     missed_sip_at: Option<Instant>,
+    stands_back_until: Instant,
+    mover: Mover,
     tick_at: Instant,
     refused: u64,
     outputs: VecDeque<Output>,
@@ -178,6 +189,7 @@ impl Fitness {
             hearing: Vec::new(),
             parts: Parts::default(),
             traffic: Traffic::default(),
+            stance: Stance::default(),
         };
         Self {
             own,
@@ -191,6 +203,8 @@ impl Fitness {
             unfit_at: None,
             expects_sip_since: now,
             missed_sip_at: None,
+            stands_back_until: now,
+            mover: Mover::default(),
             tick_at: now,
             refused: 0,
             outputs: VecDeque::new(),
@@ -205,6 +219,8 @@ impl Fitness {
             Input::Relay(answers) => self.own.parts.relay = Some(answers),
             Input::Tap(answers) => self.own.parts.tap = Some(answers),
             Input::Bgp(stands) => self.own.parts.bgp = stands,
+            Input::Moved(has_succeeded) => self.end_move(has_succeeded),
+            Input::StandBack(span) => self.stands_back_until = now + span,
             Input::Wake if self.is_due(now) => self.tick(now, Traffic::default()),
             Input::Wake => {}
         }
@@ -218,6 +234,17 @@ impl Fitness {
     /// Takes the secret after a step of its rotation.
     pub fn set_secret(&mut self, secret: TokenSecret) {
         self.config.secret = secret;
+    }
+
+    /// Takes the addresses of the same members after a host has been replaced.
+    pub fn readdress(&mut self, members: Vec<Member>) {
+        let known = self.config.members.iter_mut().zip(&mut self.neighbours);
+        for ((old, neighbour), new) in known.zip(members) {
+            if old.public != new.public {
+                neighbour.public_address = new.public;
+            }
+            *old = new;
+        }
     }
 
     /// Datagrams that were no beacons of this deployment.
@@ -243,11 +270,13 @@ impl Fitness {
         self.own.at = now;
         self.own.number += 1;
         self.own.traffic = traffic;
+        self.own.parts.stands_back = now < self.stands_back_until;
         self.own.hearing = self.neighbours.iter().map(Neighbour::hearing).collect();
         if EDGES.contains(&self.config.me) {
             self.judge_lines();
             self.judge_lead();
         }
+        self.judge_move();
         for to in 0..self.neighbours.len() {
             if to != self.config.me {
                 self.send_beacon(to);

@@ -168,6 +168,17 @@ impl Witness {
         witness
     }
 
+    /// Takes from `config` what changes when a host is replaced at a new address.
+    pub fn readdress(&mut self, config: Config) {
+        for (target, (_, addresses)) in self.targets.iter_mut().zip(config.targets) {
+            if target.addresses != addresses {
+                target.addresses = addresses;
+                target.next = 0;
+            }
+        }
+        self.config.report_to = config.report_to;
+    }
+
     /// Takes one input.
     pub fn handle_input(&mut self, now: Instant, input: Input) {
         match input {

@@ -47,7 +47,16 @@ pub(crate) struct Dialog {
     pub(crate) ignores_routes: bool,
     /// CSeq of the peer's last REFER that got a 2xx.
     pub(crate) accepted_refer: Option<u32>,
+    pub(crate) stale_target: Option<Box<StaleTarget>>,
     pub(crate) newer: Bytes,
+}
+
+/// The peer can be reached through another edge, but still sends to one that was lost.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct StaleTarget {
+    pub(crate) edge: SocketAddr,
+    /// How many target refreshes the peer has been sent since that loss.
+    pub(crate) tries: u8,
 }
 
 impl Dialog {
@@ -67,6 +76,7 @@ impl Dialog {
             features: Bytes::new(),
             ignores_routes: false,
             accepted_refer: None,
+            stale_target: None,
             newer: Bytes::new(),
         }
     }

@@ -2,6 +2,7 @@
 //! share. Nothing here changes with a call.
 
 pub(crate) mod applications;
+pub(crate) mod edges;
 pub(crate) mod extensions;
 pub(crate) mod media;
 mod packages;
@@ -64,6 +65,8 @@ pub struct Setting {
     pub secret: TokenSecret,
     /// What minted Via and Contact headers name.
     pub edge: Edge,
+    /// The edges, where each replaces that name by its own.
+    pub edges: edges::Edges,
     /// Timer values of RFC 3261.
     pub timers: SipTimers,
     /// Timer values of RFC 4028.
@@ -202,6 +205,7 @@ impl Setting {
             here,
             secret,
             edge,
+            edges: edges::Edges::default(),
             timers: SipTimers::default(),
             session: SessionTimers::default(),
             cseq_gap: 64,

@@ -4,6 +4,7 @@
 
 mod activate;
 mod doubt;
+mod edges;
 mod ghost;
 mod media;
 mod prack;
@@ -17,7 +18,7 @@ use vocab::Instant;
 
 use crate::container::chain;
 use crate::io::input_output::{Changed, Effect, Input, Step};
-use crate::records::bindings::{keep_alive, reg_event};
+use crate::records::bindings::{keep_alive, reg_event, second_flow};
 use crate::records::resource;
 use crate::records::subscription::{self, notifying};
 use crate::records::trunk::registration;
@@ -67,6 +68,7 @@ impl Call {
                 if call.local.on_flow_reply(replied, env, effects).is_none()
                     && call.local.on_binding_reply(replied, env, effects).is_none()
                     && call.local.on_inviter_reply(replied, env, effects).is_none()
+                    && call.on_other_edge_reply(replied, env, effects).is_none()
                 {
                     stepper.news.push_back(News::Replied(replied.clone()));
                 }
@@ -154,6 +156,8 @@ impl Stepper<'_> {
             self.fire_client_txs();
             self.fire_sessions();
             self.fire_application_timers();
+            edges::follow(self, Input::Due);
+            second_flow::fire(&mut self.call.crossing.applications, &self.env, &mut self.effects);
             keep_alive::fire(&mut self.call.crossing.applications, &self.env, &mut self.effects);
             subscription::fire(self);
             let now = self.env.now;

@@ -4,6 +4,7 @@
 pub(crate) mod answer_recovery;
 pub(crate) mod bye_retry;
 pub(crate) mod cdr;
+pub(crate) mod edge_loss;
 pub(crate) mod ending;
 pub(crate) mod flow_lookup;
 pub(crate) mod flow_recovery;
@@ -13,4 +14,5 @@ pub(crate) mod prack;
 pub(crate) mod rebinding;
 pub(crate) mod refresh;
 pub(crate) mod retry;
+pub(crate) mod ring_recovery;
 pub(crate) mod trunk_login;

@@ -4,7 +4,9 @@ mod apply;
 mod export;
 mod init;
 mod join;
+mod next_steps;
 mod office;
+mod renew;
 mod start;
 
 use std::path::PathBuf;
@@ -68,6 +70,20 @@ pub enum Command {
     /// Proves with test calls that the backup would work. A failure is an alarm.
     #[command(after_help = "Examples:\n  rehome drill\n  rehome drill --json")]
     Drill {
+        /// Also moves the address or the DNS records to the other host and back. A moved address
+        /// breaks connections, and takes no SIP while a provider moves it.
+        #[arg(long = "move")]
+        moves: bool,
+        /// Prints one JSON object.
+        #[arg(long)]
+        json: bool,
+    },
+    /// Gives all hosts a renewed certificate, in place of the listeners' that have its names.
+    #[command(after_help = "Examples:\n  certbot renew --deploy-hook 'rehome renew'\n  \
+        rehome renew /etc/letsencrypt/live/example.net")]
+    Renew {
+        /// The folder with fullchain.pem and privkey.pem. Default: RENEWED_LINEAGE of certbot.
+        folder: Option<PathBuf>,
         /// Prints one JSON object.
         #[arg(long)]
         json: bool,
@@ -86,6 +102,9 @@ pub enum Command {
     Restore {
         /// What `rehome export` has written.
         file: PathBuf,
+        /// A file whose `[deployment]` replaces that of the export, for machines at new addresses.
+        #[arg(long, value_name = "FILE")]
+        hosts: Option<PathBuf>,
         /// How this host begins, if it is of no deployment yet.
         #[command(flatten)]
         first: First,
@@ -95,7 +114,7 @@ pub enum Command {
 /// The options of a first host.
 #[derive(Debug, Args)]
 pub struct First {
-    /// Which host this is, if the machine has the addresses of several.
+    /// Which host this is, if the machine has the addresses of several, or is behind NAT.
     #[arg(long, value_name = "NAME")]
     host: Option<String>,
     #[command(flatten)]
@@ -143,10 +162,13 @@ pub fn run(command: &Command, compiled: &Compiled) -> ExitCode {
         }
         Command::Invite { host, json } => print(join::invite(home, host), *json),
         Command::Hosts { json } => print(hosts(home), *json),
-        Command::Drill { json } => print(run_drill(home, *json), *json),
+        Command::Drill { moves, json } => print(run_drill(home, *moves, *json), *json),
+        Command::Renew { folder, json } => {
+            print(renew::renew(home, folder.clone(), compiled), *json)
+        }
         Command::Export { file, json } => print(export::export(home, file), *json),
-        Command::Restore { file, first } => {
-            print(export::restore(home, file, first, compiled), first.start.json)
+        Command::Restore { file, hosts, first } => {
+            print(export::restore(home, file, hosts.as_deref(), first, compiled), first.start.json)
         }
     }
 }
@@ -183,20 +205,26 @@ fn hosts(home: &Home) -> Outcome<Report> {
     })
 }
 
-fn run_drill(home: &Home, is_quiet: bool) -> Outcome<Report> {
-    let checks = drill::run(home, &|drill::Check { what, passed, detail }| {
+fn run_drill(home: &Home, moves: bool, is_quiet: bool) -> Outcome<Report> {
+    let checks = drill::run(home, moves, &|drill::Check { what, passed, detail }| {
         if !is_quiet {
             println!("{:<7}{what}: {detail}", if *passed { "ok" } else { "FAILED" });
         }
     })?;
     let failed = checks.iter().filter(|check| !check.passed).count();
-    let text = match failed {
+    let layout = Layout::of(&home.store()?.settings()?)?;
+    let mut notes = Vec::from_iter(next_steps::private_edges(&layout));
+    if !moves && layout.address.is_some() {
+        let who = if layout.has_bgp() { "the routers" } else { "the provider" };
+        notes.push(format!("Not tried: whether {who} would move the address. `--move` tries it."));
+    }
+    let verdict = match failed {
         0 => "The drill has passed.".into(),
         _ => format!("{failed} of {} checks have failed.", checks.len()),
     };
     Ok(Report {
-        text,
-        json: json!({ "passed": failed == 0, "checks": checks }),
+        text: notes.iter().map(|note| format!("{note}\n")).chain([verdict]).collect(),
+        json: json!({ "passed": failed == 0, "checks": checks, "notes": notes }),
         status: (failed > 0).into(),
     })
 }

@@ -2,7 +2,11 @@
 //! call but its own, and dials no outside number.
 
 pub(crate) mod call;
+mod dns;
+mod moving;
 mod phone;
+mod plan;
+mod wire;
 
 use std::time::{Duration, Instant};
 
@@ -60,7 +64,7 @@ pub(crate) fn schedule(home: Home) {
         loop {
             std::thread::sleep(Duration::from_secs(10));
             if is_due(&home) == Ok(true)
-                && let Err(why) = run(&home, &|_| {})
+                && let Err(why) = run(&home, false, &|_| {})
             {
                 tracing::error!(why, "the drill cannot be run");
             }
@@ -69,11 +73,12 @@ pub(crate) fn schedule(home: Home) {
 }
 
 /// Tells `progress` each check when it is done, and leaves the failures in the directory.
-pub(crate) fn run(home: &Home, progress: &dyn Fn(&Check)) -> Outcome<Vec<Check>> {
+pub(crate) fn run(home: &Home, moves: bool, progress: &dyn Fn(&Check)) -> Outcome<Vec<Check>> {
     let (store, turn) = (home.store()?, home.open(home::TOKEN)?);
     turn.lock().about("another drill")?;
     let settings = store.settings()?;
-    let (layout, mut checks) = (&Layout::of(&settings)?, Vec::new());
+    let file: &Value = &toml::from_str(&settings.text).unwrap_or_default();
+    let (layout, mut checks) = (&Layout::here(home, &settings)?, Vec::new());
     let mut at_once = |jobs: Vec<(String, Job<'_>)>| {
         std::thread::scope(|scope| {
             let all: Vec<_> =
@@ -98,15 +103,26 @@ pub(crate) fn run(home: &Home, progress: &dyn Fn(&Check)) -> Outcome<Vec<Check>>
     for it in layout.edges() {
         jobs.push(patiently(format!("edge {}", it.name), move || edge(home, layout, it)));
     }
+    if dns::has_names(layout) {
+        jobs.push(("DNS".into(), Box::new(|| dns::check(layout, file))));
+    }
     at_once(jobs);
-    let file: Value = toml::from_str(&settings.text).unwrap_or_default();
     let domain =
         file.get("users").or(file.get("user")).and(file["registrar"]["domains"][0].as_str());
-    for edge in layout.edges() {
-        at_once(Vec::from(SITES.map(|site| -> (String, Job<'_>) {
-            let what = format!("call through edge {} to site {site}", edge.name);
-            (what, Box::new(move || order_call(home, layout, (edge, site), domain)))
-        })));
+    for batch in plan::batches(layout, file, &store)? {
+        let calls = batch.into_iter().map(|trial| -> (String, Job<'_>) {
+            (trial.what.clone(), Box::new(move || order_call(home, trial, domain)))
+        });
+        at_once(calls.collect());
+    }
+    if moves {
+        for what in ["move to the other host", "move back"] {
+            let is_way_back = what == "move back";
+            at_once(vec![(
+                what.into(),
+                Box::new(move || moving::play(home, layout, file, domain, is_way_back)),
+            )]);
+        }
     }
     let failures =
         checks.iter().filter(|it| !it.passed).map(|it| format!("{}: {}", it.what, it.detail));
@@ -206,21 +222,15 @@ fn hearing(wait_s: u64, mut findings: impl FnMut() -> Outcome<Vec<Finding>>) -> 
     }
 }
 
-/// Makes two users, and has a host call from one to the other. A moving address leads to a chosen
-/// edge only on that edge's own host; an edge's own address is tried from another one.
-fn order_call(
-    home: &Home,
-    layout: &Layout,
-    (edge, site): (&Host, u16),
-    domain: Option<&str>,
-) -> Outcome<String> {
+/// Makes two users, and has a host call from one to the other.
+fn order_call(home: &Home, trial: plan::Trial<'_>, domain: Option<&str>) -> Outcome<String> {
     let domain = domain.ok_or("no test phone can log in: add [users] and [registrar]")?;
-    let other = layout.edges().find(|it| it.name != edge.name && layout.address.is_none());
     let (store, own, password) = (home.store()?, home.name()?, identity::random()?);
-    let users = [1, 2].map(|number| format!("{NAME}-{site}-{}{number}-{own}", edge.site));
-    let call = DrillCall { edge: layout.sip(edge), site, users, domain: domain.into(), password };
+    let plan::Trial { caller, to, site, listener, number, .. } = trial;
+    let users = [1, 2].map(|phone| format!("{NAME}-{site}-{number}{phone}-{own}"));
+    let call = DrillCall { edge: to, site, users, domain: domain.into(), password, listener };
     let removals = add_users(&store, &call)?;
-    let caller = &other.unwrap_or(edge).name;
+    let caller = &caller.name;
     let link = Link::to(home, &store, caller).about(format!("host {caller} is not reached"));
     let result = link.and_then(|mut link| link.ask(&Request::Drill(call)));
     store.write(removals).and(result)

@@ -3,7 +3,10 @@
 //! The site file is the operator's text with a `[process.NAME]` for each process behind it. So a
 //! mistake has the line that it has in the operator's file.
 
-use std::net::{IpAddr, SocketAddr};
+pub(crate) mod bird;
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
 
 use node_config::Role;
 use node_config::sections::member::DERIVED_BEGINS;
@@ -11,8 +14,9 @@ use node_stores::directory::Settings;
 use serde_json::{Value, json};
 
 use crate::home::{CAS, Home, TOKEN};
-use crate::layout::{Bgp, Host, Layout, Process, Relay, SITES, port};
-use crate::{About as _, Outcome, identity};
+use crate::layout::{Host, Layout, Process, Relay, SITES, port};
+use crate::records::{self, Service};
+use crate::{About as _, Outcome, identity, nat};
 
 pub(crate) const SECRET: &str = "secret.hex";
 const SYSTEM_CAS: [&str; 2] =
@@ -166,18 +170,79 @@ impl<'a> Expansion<'a> {
             "member": {
                 "home": home.0,
                 "site": host.site,
-                "edge": edge.map(|edge| layout.at(edge, port::EDGE_FRAMES)),
-                "source": layout.ip(host.public()),
+                "edge": edge.map(|edge| layout.edge_id(edge)),
+                "edge_here": layout.has_edge(host).then(|| layout.at(host, port::EDGE_FRAMES)),
+                "edges": layout.edges().filter_map(|it| self.fixed_edge(it)).collect::<Vec<_>>(),
+                "source": layout.ip_here(host.public()),
                 "processes": layout.processes_near(host).iter().map(other).collect::<Vec<_>>(),
                 "read_once": once,
             },
         })
     }
 
-    /// What this edge calls itself. A name has no port, so that peers read its SRV records.
-    fn own_name(&self, port: u16) -> Option<String> {
-        let name = Some(self.host.public()).filter(|_| self.layout.address.is_none())?;
-        Some(if name.parse::<IpAddr>().is_ok() { with_port(name, port) } else { name.into() })
+    /// What an edge calls itself. A name has no port, so that peers read its SRV records.
+    fn name_of(&self, edge: &Host, port: u16) -> Option<String> {
+        if self.layout.address.is_some() {
+            return None;
+        }
+        let name = edge.public();
+        Some(if records::is_name(name) { name.into() } else { with_port(name, port) })
+    }
+
+    fn fixed_edge(&self, edge: &Host) -> Option<Value> {
+        Some(json!({
+            "inner": self.layout.edge_id(edge),
+            "advertise": self.name_of(edge, port::SIP)?,
+            "public": self.layout.sip_in_each_family(edge),
+        }))
+    }
+
+    /// The IPv6 address beside this edge's IPv4 one. A machine that lacks it serves IPv4 alone.
+    fn second_family(&self) -> Option<SocketAddr> {
+        self.layout
+            .sip_in_each_family(self.host)
+            .get(1)
+            .copied()
+            .filter(|at| nat::is_local(at.ip()))
+    }
+
+    /// Each listener of the file, once for each address family.
+    fn listeners(&self) -> Vec<Value> {
+        let mut all = Vec::new();
+        for own in [self.layout.sip_here(self.host)].into_iter().chain(self.second_family()) {
+            for mut listener in list(&self.file["listener"]) {
+                if let Some(Ok(at)) = listener["listen"].as_str().map(str::parse::<SocketAddr>) {
+                    let listen = SocketAddr::new(own.ip(), at.port());
+                    let advertise = self.name_of(self.host, at.port());
+                    lay_over(&mut listener, json!({ "listen": listen, "advertise": advertise }));
+                }
+                all.push(listener);
+            }
+        }
+        all
+    }
+
+    fn mover(&self) -> Option<Value> {
+        let Self { layout, host, file, .. } = self;
+        let word = |edge: &Host| {
+            let name = edge.public();
+            let v6 = layout.ip_v6(name).map(|ip| format!(",{ip}")).unwrap_or_default();
+            format!("{},{name},{}{v6}", edge.site, layout.ip(name))
+        };
+        let services = Service::all(file).into_iter();
+        let services: Vec<_> =
+            services.filter_map(|it| Some(format!("{}:{}", it.prefix()?, it.port))).collect();
+        Some(json!({
+            "program": layout.mover.as_ref()?,
+            "edges": layout.edges().map(word).collect::<Vec<_>>(),
+            "environment": {
+                "REHOME_HOST": host.name,
+                "REHOME_ADDRESS": layout.address.as_ref().map(|name| layout.ip(name)),
+                "REHOME_FLOATING": host.floating,
+                "REHOME_DOMAIN": records::domain(file),
+                "REHOME_SERVICES": services.join(" "),
+            },
+        }))
     }
 
     fn edge(&self) -> Value {
@@ -191,21 +256,14 @@ impl<'a> Expansion<'a> {
                 "admin_token_file": home.path(TOKEN),
             })
         };
-        let mut listeners = list(&self.file["listener"]);
-        for it in &mut listeners {
-            let Some(Ok(at)) = it["listen"].as_str().map(str::parse::<SocketAddr>) else {
-                continue;
-            };
-            let listen = SocketAddr::new(layout.sip(host).ip(), at.port());
-            lay_over(it, json!({ "listen": listen, "advertise": self.own_name(at.port()) }));
-        }
         let others = layout.processes_near(host).into_iter().filter(|it| it.role == Role::Balancer);
         let Relay { control, tap, http } = layout.relay(host, host.site);
         json!({
-            "listener": listeners,
+            "listener": self.listeners(),
+            "member": { "listen_v6": self.second_family(), "mover": self.mover() },
             "balancer": {
-                "listen": layout.sip(host),
-                "advertise": self.own_name(port::SIP),
+                "listen": layout.sip_here(host),
+                "advertise": self.name_of(host, port::SIP),
                 "inner": layout.at(host, port::EDGE_FRAMES),
                 "auto_failover": true,
                 "site": SITES.map(site),
@@ -222,11 +280,11 @@ impl<'a> Expansion<'a> {
     fn fitness(&self) -> Value {
         let Self { layout, host, .. } = self;
         let prober = |it: &Host| {
-            let public = SocketAddr::new(layout.ip(it.public()), port::PUBLIC_BEACONS);
+            let public = SocketAddr::new(layout.ip_here(it.public()), port::PUBLIC_BEACONS);
             let mut prober = json!({ "name": it.name, "site": it.site, "public": public });
             if layout.has_edge(it) {
                 prober["private"] = json!(layout.at(it, port::EDGE_BEACONS));
-                prober["edge"] = json!(layout.at(it, port::EDGE_FRAMES));
+                prober["edge"] = json!(layout.edge_id(it));
             } else {
                 prober["private"] = json!(layout.at(it, port::WITNESS_BEACONS));
             }
@@ -292,25 +350,29 @@ impl<'a> Expansion<'a> {
     fn engine(&self, role: Role) -> Value {
         let Self { layout, host, file, .. } = self;
         let has_flows = layout.address.is_none() || !list(&file["listener"]).is_empty();
+        // No re-INVITE reaches a phone while a provider moves the address.
+        let prefers_far = has_flows || !layout.has_bgp();
         let relay = |it: &Host| {
             let Relay { control, http, tap } = layout.relay(host, it.site);
             // No re-INVITE reaches a phone whose flow has died with its edge. So each site prefers
             // the other one's relay, and one death takes either the signalling or the sound.
-            let (name, site) = (&it.name, if has_flows { 3 - it.site } else { it.site });
+            let (name, site) = (&it.name, if prefers_far { 3 - it.site } else { it.site });
             json!({ "name": name, "site": site, "control": control, "http": http, "tap": tap })
         };
         let relays: Vec<_> = layout.edges().map(relay).collect();
         let mut own_hosts = list(&file["admission"]["own_hosts"]);
         for edge in layout.edges() {
             own_hosts.push(uri_host(edge.public()).into());
-            own_hosts.push(uri_host(&layout.sip(edge).ip().to_string()).into());
+            for address in layout.sip_in_each_family(edge) {
+                own_hosts.push(uri_host(&address.ip().to_string()).into());
+            }
         }
         own_hosts.dedup();
         let is_by_dns = layout.address.is_none();
         json!({
             "sip": { "edge": role.has_engine().then(|| json!({
                 "listen": layout.at(host, port::ENGINE_FRAMES),
-                "balancers": self.all_at(layout.edges(), port::EDGE_FRAMES),
+                "balancers": layout.edges().map(|it| layout.edge_id(it)).collect::<Vec<_>>(),
             }))},
             "media": {
                 "relays": layout.runs_relays.then_some(relays),
@@ -335,41 +397,34 @@ impl<'a> Expansion<'a> {
     /// `None` where the host runs no relay.
     pub(crate) fn rtpengine(&self) -> Option<String> {
         let Self { layout, host, .. } = self;
+        if !layout.has_edge(host) || !layout.runs_relays {
+            return None;
+        }
         let Relay { control, http, tap } = layout.relay(host, host.site);
         let public = layout.ip(host.public());
-        (layout.has_edge(host) && layout.runs_relays).then(|| {
-            format!(
-                "[rtpengine]\ntable = -1\ninterface = {public}\nport-min = 20000\n\
-                 port-max = 29997\nlisten-ng = {control}\nlisten-http = {http}\n\
-                 dtmf-log-dest = {tap}\ndtmf-no-suppress = true\nlog-level = 4\n"
-            )
-        })
-    }
-
-    /// `None` where Rehome announces no address. Site 2 has the longer AS path, so that the
-    /// packets of one connection are not spread over both edges. Until the service enables the
-    /// protocol `usual`, the path is longer than the usual one of either site.
-    pub(crate) fn bird(&self) -> Option<String> {
-        let Bgp { own_as, router, router_as } = self.host.bgp.as_ref()?;
-        let (address, site) = (self.layout.sip(self.host).ip(), self.host.site);
-        let (family, bits) = if address.is_ipv4() { ("ipv4", 32) } else { ("ipv6", 128) };
-        let id = match self.layout.ip(&self.host.address) {
-            IpAddr::V4(ip) => ip,
-            IpAddr::V6(_) => u32::from(site).into(),
+        let mut interface = match layout.ip_here(host.public()) {
+            own if own == public => own.to_string(),
+            own => format!("{own}!{public}"),
         };
-        let prepend = format!("bgp_path.prepend({own_as}); ").repeat(3 * usize::from(site == 2));
-        let more = format!("bgp_path.prepend({own_as}); ").repeat(6);
-        let prepend = format!("{prepend}if proto = \"yielding\" then {{ {more}}} ");
-        let route = format!("route {address}/{bits} blackhole;");
-        Some(format!(
-            "log stderr {{ warning, error, fatal }};\nrouter id {id};\nprotocol device {{}}\n\
-             protocol static usual {{ disabled; {family}; {route} }}\n\
-             protocol static yielding {{ {family} {{ preference 100; }}; {route} }}\n\
-             protocol bfd {{ interface \"*\" {{ interval 200 ms; multiplier 5; }}; }}\n\
-             protocol bgp uplink {{\n  local as {own_as};\n  neighbor {router} as {router_as};\n  \
-             bfd on;\n  hold time 9;\n  graceful restart off;\n  connect delay time 1;\n  \
-             connect retry time 3;\n  error wait time 1, 10;\n  \
-             {family} {{ import none; export filter {{ {prepend}accept; }}; }};\n}}\n"
-        ))
+        interface.extend(self.second_family().map(|at| format!(";{}", at.ip())));
+        let mut options = BTreeMap::from([
+            ("table", "-1".into()),
+            ("interface", interface),
+            ("port-min", "20000".into()),
+            ("port-max", "29997".into()),
+            // Expedited forwarding (RFC 4594 §4.1). The relay keeps no mark that a phone has set.
+            ("tos", "184".into()),
+            ("listen-ng", control.to_string()),
+            ("listen-http", http.to_string()),
+            ("dtmf-log-dest", tap.to_string()),
+            ("dtmf-no-suppress", "true".into()),
+            ("log-level", "4".into()),
+        ]);
+        options.extend(host.rtpengine.iter().map(|(key, value)| (key.as_str(), value.clone())));
+        let lines: String = options.iter().map(|(key, it)| format!("{key} = {it}\n")).collect();
+        Some(format!("[rtpengine]\n{lines}"))
     }
 }
+
+#[cfg(test)]
+mod tests;

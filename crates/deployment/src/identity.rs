@@ -55,9 +55,10 @@ pub(crate) fn make(home: &Home) -> Outcome<Member> {
 }
 
 /// Makes a new certificate if the present one is old, or lacks a name. Says whether it has.
-pub(crate) fn renew(home: &Home, host: &Host, ip: IpAddr, now: SystemTime) -> Outcome<bool> {
+pub(crate) fn renew(home: &Home, host: &Host, ips: [IpAddr; 2], now: SystemTime) -> Outcome<bool> {
     let site = node_tls::own::default_name(host.site);
-    let mut names = vec![NAME.into(), site, ip.to_string(), host.address.clone()];
+    let mut names = vec![NAME.into(), site, host.address.clone()];
+    names.extend(ips.map(|ip| ip.to_string()));
     names.dedup();
     let is_good = CertificateDer::from_pem_file(home.path(CERTIFICATE)).is_ok_and(|present| {
         let ends_s = node_tls::x509::ends_at(&present).unwrap_or(0).unsigned_abs();
@@ -91,7 +92,7 @@ mod tests {
         let first = make(&home).unwrap();
         let host: Host = toml::from_str("name = 'a'\nsite = 1\naddress = 'a.test'").unwrap();
         let renews = |day: u32, ip| {
-            renew(&home, &host, [10, 0, 0, ip].into(), SystemTime::now() + day * DAY).unwrap()
+            renew(&home, &host, [[10, 0, 0, ip].into(); 2], SystemTime::now() + day * DAY).unwrap()
         };
         assert!(renews(0, 1) && !renews(29, 1) && renews(31, 1) && !renews(32, 1));
         assert!(renews(32, 2) && renews(0, 2));

@@ -14,10 +14,10 @@ use node_config::{Config, Mistake, Role, Warning};
 use node_stores::directory::{Contents, Settings, Store};
 
 use crate::entries::{Kind as _, Member, Secret};
-use crate::expand::{Expansion, SECRET};
+use crate::expand::{Expansion, SECRET, bird};
 use crate::home::{self, Home};
 use crate::layout::{Host, Layout};
-use crate::{About as _, Outcome, identity, told};
+use crate::{About as _, Outcome, identity, nat, told};
 
 pub(crate) const RTPENGINE: &str = "rtpengine.conf";
 pub(crate) const BIRD: &str = "bird.conf";
@@ -34,6 +34,17 @@ pub(crate) struct Installed {
     pub(crate) bird: Option<String>,
 }
 
+impl Installed {
+    /// Why this host could not run the `move` program.
+    pub(crate) fn missing_mover(&self) -> Option<String> {
+        if !self.layout.has_edge(&self.host) {
+            return None;
+        }
+        let refusal = node_base::allowed::move_program(self.layout.mover.as_ref()?).err()?;
+        Some(format!("the `move` program {refusal}"))
+    }
+}
+
 /// Writes whom this host trusts, and the secret. Says whether the secret has changed.
 pub(crate) fn trust(home: &Home, store: &Store) -> Outcome<bool> {
     let members = Member::all(store)?;
@@ -45,6 +56,22 @@ pub(crate) fn trust(home: &Home, store: &Store) -> Outcome<bool> {
     home.write(SECRET, Secret::of(store)?.text())
 }
 
+/// Finds out which of its addresses this machine has behind NAT. Its `address` may be among them
+/// only if `init` or `join` has found so, because that of a VPN comes and goes.
+pub(crate) fn find_interfaces(home: &Home, name: &str, settings: &Settings) -> Outcome {
+    let layout = Layout::of(settings)?;
+    let host = layout.host(name)?;
+    let address = layout.ip(&host.address);
+    let public = layout.ip(host.public());
+    if nat::known(home).contains_key(&address) {
+        nat::learn(home, address)?;
+    }
+    if public != address {
+        nat::learn(home, public)?;
+    }
+    Ok(())
+}
+
 /// Replaces the site file only if it passes the check, whose messages call it `file`. It changes
 /// the working directory to that of the processes.
 pub(crate) fn settings(
@@ -53,10 +80,10 @@ pub(crate) fn settings(
     (settings, contents): (&Settings, &Contents),
     compiled: &Compiled,
 ) -> Outcome<Installed> {
-    let layout = Layout::of(settings)?;
+    let layout = Layout::here(home, settings)?;
     let host = layout.host(name)?.clone();
     let expansion = Expansion::new(home, settings, &layout, &host);
-    identity::renew(home, &host, layout.ip(&host.address), SystemTime::now())?;
+    identity::renew(home, &host, layout.both_ips(&host), SystemTime::now())?;
     write_files(home, settings, contents)?;
     if let Some(folder) = expansion.folder_of_cdrs().filter(|folder| folder.is_relative()) {
         create_folder(folder).about(folder.display())?;
@@ -80,8 +107,9 @@ pub(crate) fn settings(
         warnings
             .extend(more.into_iter().filter(|it| it.line <= lines && process.role.has_engine()));
     }
-    let (rtpengine, bird) = (expansion.rtpengine(), expansion.bird());
-    let moving = layout.address.as_ref().filter(|_| layout.has_edge(&host));
+    let rtpengine = expansion.rtpengine();
+    let bird = bird::file(&layout, &host)?;
+    let moving = layout.moving_address(&host);
     let edges = layout.processes_near(&host).into_iter().filter(|it| it.role == Role::Balancer);
     let local = cli::Local {
         addresses: layout.processes_near(&host).iter().map(|it| it.admin).collect(),
@@ -91,7 +119,7 @@ pub(crate) fn settings(
     };
     home.write(RTPENGINE, rtpengine.as_deref().unwrap_or_default())?;
     home.write(BIRD, bird.as_deref().unwrap_or_default())?;
-    home.write("address", moving.map(|it| layout.ip(it).to_string()).unwrap_or_default())?;
+    home.write("address", moving.map(|it| it.to_string()).unwrap_or_default())?;
     home.write(home::CLI, serde_json::json!(local).to_string())?;
     home.write(home::PROCESSES, text)?;
     crate::working_copy::write(home, settings)?;

@@ -1,7 +1,7 @@
 //! `[deployment]`: the hosts, and which process listens where.
 
 use std::collections::BTreeMap;
-use std::net::{IpAddr, SocketAddr, ToSocketAddrs as _, UdpSocket};
+use std::net::{IpAddr, SocketAddr, ToSocketAddrs as _};
 use std::path::Path;
 
 use node_config::source::Source;
@@ -10,7 +10,8 @@ use node_stores::directory::Settings;
 use serde::Deserialize;
 use toml::Spanned;
 
-use crate::{Outcome, told};
+use crate::home::Home;
+use crate::{Outcome, nat, told};
 
 /// The ports, which are the same at every host.
 pub(crate) mod port {
@@ -39,12 +40,19 @@ pub(crate) mod port {
 pub(crate) const SITES: [u16; 2] = [1, 2];
 /// Each host has a thread and a connection for each other one.
 const HOSTS_MAX: usize = 32;
+const V6_KEY: &str = " over IPv6";
+/// The options of rtpengine by which Rehome reaches it.
+const OWN_RELAY_OPTIONS: [&str; 3] = ["listen-ng", "listen-http", "dtmf-log-dest"];
 
 #[derive(Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Layout {
     /// The address that moves between the edges. Without one, each edge has its own.
     pub(crate) address: Option<String>,
+    /// A program in `/etc/rehome/move` of both edges' hosts. It takes `address` to the host that
+    /// runs it, or else makes the DNS name the fit edges.
+    #[serde(rename = "move")]
+    pub(crate) mover: Option<String>,
     /// The machines, up to 32.
     pub(crate) hosts: Vec<Spanned<Host>>,
     /// By the number of a site: sections that only its engines and state processes get.
@@ -55,6 +63,9 @@ pub(crate) struct Layout {
     pub(crate) drill_every_s: Option<std::num::NonZeroU64>,
     #[serde(skip)]
     addresses: BTreeMap<String, IpAddr>,
+    /// The addresses that this machine has behind NAT.
+    #[serde(skip)]
+    interfaces: BTreeMap<IpAddr, IpAddr>,
     /// The file names no relays of the operator.
     #[serde(skip)]
     pub(crate) runs_relays: bool,
@@ -70,8 +81,14 @@ pub(crate) struct Host {
     pub(crate) site: u16,
     /// Where the other hosts reach it.
     pub(crate) address: String,
-    /// Where phones reach it. Default: `address`.
+    /// Where phones reach it, also through a 1:1 NAT. A name may have IPv4 and IPv6. Default:
+    /// `address`.
     public: Option<String>,
+    /// Where the provider's NAT delivers the moving address while this host has it.
+    pub(crate) floating: Option<IpAddr>,
+    /// Further options of its rtpengine, such as `table` or `port-min`.
+    #[serde(default)]
+    pub(crate) rtpengine: BTreeMap<String, String>,
     /// The BGP session by which its edge announces the address that moves.
     pub(crate) bgp: Option<Bgp>,
 }
@@ -87,6 +104,19 @@ pub(crate) struct Bgp {
     pub(crate) router: IpAddr,
     /// The AS number of the router.
     pub(crate) router_as: u32,
+    /// Further routers of that AS, each of which gets a session too.
+    #[serde(default)]
+    pub(crate) more_routers: Vec<IpAddr>,
+    /// The file with the password of the sessions (TCP MD5).
+    pub(crate) password_file: Option<String>,
+    /// The routers are up to so many hops away. Default: on the link.
+    pub(crate) multihop: Option<u8>,
+    /// The length of the announced prefix. Between providers, none above 24 or 48 passes. Default:
+    /// the address alone.
+    pub(crate) prefix_length: Option<u8>,
+    /// Lines for each `protocol bgp` of BIRD, which follow those of Rehome.
+    #[serde(default)]
+    pub(crate) lines: Vec<String>,
 }
 
 /// Where a relay and its tap take orders.
@@ -127,8 +157,9 @@ pub(crate) fn mistake(file: &str, text: &str, at: usize, what: String, remedy: &
     Mistake { file: file.into(), line, what, remedy: remedy.into() }
 }
 
-pub(crate) fn is_local(ip: IpAddr) -> bool {
-    UdpSocket::bind((ip, 0)).is_ok()
+/// The key under which the settings have the IPv6 address of a name that also has IPv4.
+fn key_of_v6(name: &str) -> String {
+    format!("{name}{V6_KEY}")
 }
 
 /// An IPv6 address may be written as it is in a URI.
@@ -150,11 +181,19 @@ impl Layout {
         })
     }
 
+    /// The same as this machine sees it, which binds and dials its own addresses behind their NAT.
+    pub(crate) fn here(home: &Home, settings: &Settings) -> Outcome<Self> {
+        Ok(Self { interfaces: nat::known(home), ..Self::of(settings)? })
+    }
+
     /// Looks the names up. One that the DNS does not give keeps its address in `known`.
     pub(crate) fn resolve(file: &str, text: &str, known: &Settings) -> Outcome<Self> {
-        Self::read(file, text, |name| {
-            let all = (name, 0).to_socket_addrs().into_iter().flatten().map(|it| it.ip());
-            all.min().or(known.addresses.get(name).copied())
+        Self::read(file, text, |key| {
+            let name = key.strip_suffix(V6_KEY).unwrap_or(key);
+            let Ok(found) = (name, 0).to_socket_addrs() else {
+                return known.addresses.get(key).copied();
+            };
+            found.map(|it| it.ip()).filter(|ip| name == key || ip.is_ipv6()).min()
         })
     }
 
@@ -185,9 +224,17 @@ impl Layout {
                 ),
             }
         }
+        let keys: Vec<_> = layout.names_of_ipv4().map(key_of_v6).collect();
+        layout
+            .addresses
+            .extend(keys.into_iter().filter_map(|key| Some((key.clone(), find(&key)?))));
+        layout.check_mover(|what, remedy| wrong(top, what, remedy));
         layout.check_sites(|what, remedy| wrong(top, what, remedy));
         for (index, host) in layout.hosts.iter().enumerate() {
             layout.check_host(index, |what, remedy| wrong(host.span().start, what, remedy));
+            layout.check_options(host.get_ref(), |what, remedy| {
+                wrong(host.span().start, what, remedy)
+            });
         }
         if found.is_empty() { Ok(layout) } else { Err(told(found)) }
     }
@@ -197,6 +244,46 @@ impl Layout {
         let of_hosts = hosts.flat_map(|host| [Some(&mut host.address), host.public.as_mut()]);
         for address in of_hosts.chain([self.address.as_mut()]).flatten() {
             *address = without_brackets(address).to_owned();
+        }
+    }
+
+    /// What phones send SIP to, as far as it has an IPv4 address.
+    fn names_of_ipv4(&self) -> impl Iterator<Item = &str> {
+        let names = self.edges().map(|edge| self.address.as_deref().unwrap_or(edge.public()));
+        names.filter(|name| self.addresses.get(*name).is_some_and(IpAddr::is_ipv4))
+    }
+
+    fn check_mover(&self, mut wrong: impl FnMut(String, &str)) {
+        let Some(name) = &self.mover else { return };
+        if !node_base::allowed::is_name(name) {
+            let remedy = "put the program into /etc/rehome/move, and write its name alone";
+            wrong(format!("`move` cannot be {name:?}"), remedy);
+        }
+        if self.has_bgp() {
+            wrong("both `move` and `bgp` would move the address".into(), "remove one of them");
+        }
+    }
+
+    fn check_options(&self, host: &Host, mut wrong: impl FnMut(String, &str)) {
+        if host.floating.is_some() && (self.address.is_none() || !self.has_edge(host)) {
+            let remedy = "remove `floating`, or give [deployment] an `address`";
+            wrong(format!("no moving address leads to {}", host.name), remedy);
+        }
+        for (key, value) in &host.rtpengine {
+            let is_plain = key.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-');
+            if !is_plain
+                || value.contains(char::is_control)
+                || OWN_RELAY_OPTIONS.contains(&key.as_str())
+            {
+                wrong(format!("rtpengine's option {key:?} cannot be set so"), "remove it");
+            }
+        }
+        let moving = self.address.as_ref().and_then(|name| self.addresses.get(name));
+        let bits = if moving.is_some_and(IpAddr::is_ipv6) { 128 } else { 32 };
+        if let Some(length) = host.bgp.as_ref().and_then(|bgp| bgp.prefix_length)
+            && !(8..=bits).contains(&length)
+        {
+            wrong(format!("`prefix_length` cannot be {length}"), &format!("write 8 to {bits}"));
         }
     }
 
@@ -278,8 +365,39 @@ impl Layout {
         self.addresses[name]
     }
 
+    /// The IPv6 address of a name that also has IPv4.
+    pub(crate) fn ip_v6(&self, name: &str) -> Option<IpAddr> {
+        self.addresses.get(&key_of_v6(name)).copied()
+    }
+
+    /// The address of a name as this machine binds or dials it.
+    pub(crate) fn ip_here(&self, name: &str) -> IpAddr {
+        let ip = self.ip(name);
+        self.interfaces.get(&ip).copied().unwrap_or(ip)
+    }
+
     pub(crate) fn at(&self, host: &Host, port: u16) -> SocketAddr {
-        (self.ip(&host.address), port).into()
+        (self.ip_here(&host.address), port).into()
+    }
+
+    /// The `address` of a host as the others dial it, and as this machine does.
+    pub(crate) fn both_ips(&self, host: &Host) -> [IpAddr; 2] {
+        [self.ip(&host.address), self.ip_here(&host.address)]
+    }
+
+    /// The address by which all hosts and all records know the edge of a host.
+    pub(crate) fn edge_id(&self, host: &Host) -> SocketAddr {
+        (self.ip(&host.address), port::EDGE_FRAMES).into()
+    }
+
+    pub(crate) fn has_bgp(&self) -> bool {
+        self.hosts().any(|host| host.bgp.is_some())
+    }
+
+    /// The moving address, if a host needs it on its loopback interface.
+    pub(crate) fn moving_address(&self, host: &Host) -> Option<IpAddr> {
+        let name = self.address.as_ref()?;
+        (self.has_edge(host) && host.floating.is_none()).then(|| self.ip(name))
     }
 
     /// The relay of a site, or the tunnel to it, on the loopback of `host`. Hosts that are tried on
@@ -290,7 +408,22 @@ impl Layout {
         Relay { control: at(2203), tap: at(2204), http: at(2205) }
     }
 
-    /// Where the edge of a host takes SIP over UDP.
+    /// Where the edge of a host binds its socket for SIP over UDP.
+    pub(crate) fn sip_here(&self, host: &Host) -> SocketAddr {
+        let own = self.ip_here(self.address.as_deref().unwrap_or(host.public()));
+        (host.floating.unwrap_or(own), port::SIP).into()
+    }
+
+    /// Where phones reach that socket, and then its twin for IPv6 if there is one.
+    pub(crate) fn sip_in_each_family(&self, host: &Host) -> Vec<SocketAddr> {
+        let mut all = vec![self.sip(host)];
+        if self.address.is_none() {
+            all.extend(self.ip_v6(host.public()).map(|ip| SocketAddr::new(ip, port::SIP)));
+        }
+        all
+    }
+
+    /// Where phones reach the edge of a host over UDP.
     pub(crate) fn sip(&self, host: &Host) -> SocketAddr {
         (self.ip(self.address.as_deref().unwrap_or(host.public())), port::SIP).into()
     }

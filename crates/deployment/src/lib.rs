@@ -21,8 +21,10 @@ mod install;
 mod layout;
 mod link;
 mod merging;
+mod nat;
 mod preview;
 mod proposal;
+mod records;
 pub mod service;
 mod working_copy;
 

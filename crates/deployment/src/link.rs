@@ -5,7 +5,7 @@
 //! the token in each request.
 
 use std::io::{self, Read, Write};
-use std::net::{SocketAddr, TcpStream};
+use std::net::{IpAddr, SocketAddr, TcpStream};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -36,6 +36,8 @@ const SILENCE_MAX: Duration = Duration::from_secs(5);
 pub(crate) enum Request {
     /// Its token is an invitation. The reply is the name and the address that it is for.
     Greet,
+    /// With the same token. The reply is the address from which the connection comes.
+    Source,
     /// With the same token: becomes that host.
     Join(Member),
     /// The reply is the next [`Message`].
@@ -54,6 +56,19 @@ pub(crate) struct DrillCall {
     pub(crate) users: [String; 2],
     pub(crate) domain: String,
     pub(crate) password: String,
+    /// The listener at `edge`; `None` for UDP, which is all that release 0.3 knows.
+    #[serde(default)]
+    pub(crate) listener: Option<DrillListener>,
+}
+
+/// What a test phone has to know of a listener.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct DrillListener {
+    pub(crate) transport: String,
+    /// The file of its certificate, as the deployment's file names it.
+    pub(crate) certificate: Option<String>,
+    /// No test phone could log in there, so only the port is tried.
+    pub(crate) is_only_dialled: bool,
 }
 
 pub(crate) fn send(stream: &mut dyn Write, value: &impl Serialize) -> io::Result<()> {
@@ -74,6 +89,16 @@ pub(crate) fn receive<T: DeserializeOwned>(stream: &mut dyn Read, bytes_max: u32
     let mut bytes = vec![0; length.ok_or(io::ErrorKind::InvalidData)? as usize];
     stream.read_exact(&mut bytes)?;
     Ok(serde_json::from_slice(&bytes)?)
+}
+
+pub(crate) fn dial(from: Option<IpAddr>, to: SocketAddr) -> io::Result<TcpStream> {
+    let socket =
+        socket2::Socket::new(socket2::Domain::for_address(to), socket2::Type::STREAM, None)?;
+    if let Some(from) = from {
+        socket.bind(&SocketAddr::new(from, 0).into())?;
+    }
+    socket.connect_timeout(&to.into(), CONNECT_WITHIN)?;
+    Ok(socket.into())
 }
 
 fn prepare(stream: &TcpStream) -> io::Result<()> {
@@ -125,9 +150,15 @@ pub(crate) struct Link {
 }
 
 impl Link {
-    pub(crate) fn open(address: SocketAddr, pin: &str, token: String) -> Outcome<Self> {
+    /// With `from`, the connection comes from that address of this machine.
+    pub(crate) fn open(
+        from: Option<IpAddr>,
+        address: SocketAddr,
+        pin: &str,
+        token: String,
+    ) -> Outcome<Self> {
         let connect = || -> Result<_, Box<dyn std::error::Error>> {
-            let mut stream = TcpStream::connect_timeout(&address, CONNECT_WITHIN)?;
+            let mut stream = dial(from, address)?;
             prepare(&stream)?;
             let ca: String = receive(&mut stream, STRANGER_BYTES_MAX)?;
             if self::pin(&ca) != pin {
@@ -154,9 +185,10 @@ impl Link {
 
     /// Connects to a host of the deployment.
     pub(crate) fn to(home: &Home, store: &Store, name: &str) -> Outcome<Self> {
-        let layout = Layout::of(&store.settings()?)?;
+        let layout = Layout::here(home, &store.settings()?)?;
         let member = Member::get(store, name)?.ok_or_else(|| not_joined(name))?;
         Self::open(
+            None,
             layout.at(layout.host(name)?, port::SERVICE),
             &pin(&member.ca),
             home.read(TOKEN)?,

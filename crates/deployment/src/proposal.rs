@@ -11,7 +11,7 @@ use node_config::sections::applications::Compiled;
 use node_config::sections::users::domains::Domains;
 use node_stores::directory::{Contents, Settings, Store};
 
-use crate::expand::{DERIVED, SECRET};
+use crate::expand::{DERIVED, SECRET, bird};
 use crate::home::{CAS, Home};
 use crate::install::{self, Installed};
 use crate::layout::{Layout, mistake, port};
@@ -49,9 +49,15 @@ impl Trial {
     ) -> Outcome<Vec<Installed>> {
         let Proposal { name, settings, contents } = proposal;
         let (layout, before) = (Layout::of(settings)?, std::env::current_dir());
-        let all = layout
-            .hosts()
-            .map(|it| install::settings(&self.0, (&it.name, name), (settings, contents), compiled));
+        let all = layout.hosts().map(|host| {
+            let installed =
+                install::settings(&self.0, (&host.name, name), (settings, contents), compiled)?;
+            if installed.bird.is_some() {
+                bird::check(&self.0.path(install::BIRD))
+                    .about(format!("{name}, host {}", host.name))?;
+            }
+            Ok(installed)
+        });
         let all = all.collect();
         std::env::set_current_dir(before.unwrap_or_else(|_| "/".into()))
             .about("the working directory")?;
@@ -130,17 +136,25 @@ impl Proposal {
         if domains(hosts.iter().flat_map(|it| it.configs.values())).own.is_empty() {
             all.insert("no drill can pass without [users] and [registrar]".into());
         }
-        let addresses = || self.settings.addresses.values();
-        if addresses().any(IpAddr::is_ipv4) && addresses().any(IpAddr::is_ipv6) {
-            all.insert(
-                "hosts cannot probe each other across IPv4 and IPv6: use one of them".into(),
-            );
-        }
+        all.extend(hosts.first().into_iter().flat_map(|it| of_families(&it.layout)));
         if hosts.iter().all(|it| it.host.site != 0) {
             all.insert("failover needs a witness: add a third host, without `site`".into());
         }
         all
     }
+}
+
+fn of_families(layout: &Layout) -> Vec<String> {
+    let mut all = Vec::new();
+    let names = layout.hosts().flat_map(|host| [host.address.as_str(), host.public()]);
+    let ips: Vec<_> = names.chain(layout.address.as_deref()).map(|it| layout.ip(it)).collect();
+    if ips.iter().any(IpAddr::is_ipv4) && ips.iter().any(IpAddr::is_ipv6) {
+        all.push("hosts cannot probe each other across IPv4 and IPv6: use one of them".into());
+    }
+    if let Some(name) = layout.address.as_ref().filter(|name| layout.ip_v6(name).is_some()) {
+        all.push(format!("only the IPv4 address of {name} moves: remove its AAAA record"));
+    }
+    all
 }
 
 fn refuse_own_ports(file: &serde_json::Value) -> Outcome {

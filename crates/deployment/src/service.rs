@@ -148,6 +148,10 @@ fn install_from(
     compiled: &Compiled,
 ) -> Outcome<Arc<Installed>> {
     let names = (&*home.name()?, home::WORKING_COPY);
+    // A full disk must not stop a start.
+    if let Err(why) = install::find_interfaces(home, names.0, settings) {
+        tracing::warn!(why, "the addresses of this machine are not written down");
+    }
     install::settings(home, names, (settings, &store.contents(settings)?), compiled).map(Arc::new)
 }
 
@@ -165,7 +169,7 @@ impl Service<'_> {
     /// Brings the files up to the directory, and has the processes read them.
     fn follow(&mut self) -> Outcome {
         let Installed { host, layout, .. } = &*self.installed;
-        identity::renew(self.home, host, layout.ip(&host.address), SystemTime::now())?;
+        identity::renew(self.home, host, layout.both_ips(host), SystemTime::now())?;
         if install::trust(self.home, &self.store)? {
             self.supervisor.reload(&self.installed)?;
         }
@@ -228,6 +232,7 @@ impl Service<'_> {
             });
         let mut problems: Vec<_> = self.refusal.iter().cloned().chain(overruled).collect();
         problems.extend(supervisor.problems(installed));
+        problems.extend(installed.missing_mover());
         problems
             .iter()
             .filter(|it| !state.problems.contains(it))

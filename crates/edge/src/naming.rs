@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use memchr::memmem;
-use vocab::Transport;
+use vocab::{Flow, Transport};
 
 use crate::config::Listener;
 use crate::scan::{Kind, Scan, first_value, lines_called};
@@ -59,7 +59,14 @@ impl Naming<'_> {
         if let Some(via) = via.filter(|via| via.starts_with(VIA_UDP)) {
             let before_params = &via[..memchr::memchr(b';', via).unwrap_or(via.len())];
             let transport = self.transport.name().to_ascii_uppercase();
-            let sent_by = self.place(&before_params[VIA_UDP.len()..]);
+            let written = &before_params[VIA_UDP.len()..];
+            let sent_by = match via.strip_suffix(Flow::VIA_AS_WRITTEN.as_bytes()) {
+                Some(unmarked) => {
+                    edits.push((range(message, &via[unmarked.len()..]), String::new()));
+                    self.place_of_other_edge(written)
+                }
+                None => self.place(written),
+            };
             edits.push((range(message, before_params), format!("SIP/2.0/{transport} {sent_by}")));
             if self.offers_alias {
                 edits.push((range(message, &via[via.len()..]), ";alias".to_owned()));
@@ -108,6 +115,20 @@ impl Naming<'_> {
         })
     }
 
+    /// What another edge has written on this transport, given what it writes into datagrams. All
+    /// edges have their listeners at the same ports.
+    fn place_of_other_edge(self, written: &[u8]) -> String {
+        let written = String::from_utf8_lossy(written);
+        match (written.rsplit_once(':'), self.listener) {
+            (Some((host, _)), Some(listener))
+                if self.transport.is_stream() && listener.port != 0 =>
+            {
+                format!("{host}:{}", listener.port)
+            }
+            _ => written.into_owned(),
+        }
+    }
+
     /// `host:port` in the place of that of an engine.
     fn place(self, of_engine: &[u8]) -> String {
         let of_engine = String::from_utf8_lossy(of_engine);
@@ -130,6 +151,15 @@ fn range(whole: &[u8], part: &[u8]) -> Range<usize> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_marked_via_keeps_the_name_of_another_edge_and_loses_its_mark() {
+        let cancel = |mark: &str| {
+            format!("CANCEL sip:c SIP/2.0\r\nVia: SIP/2.0/UDP all:5060;branch=z{mark}\r\n\r\n")
+        };
+        let own = OwnName::new("all:5060".into(), "edge2".into(), 0);
+        assert_eq!(own.apply(cancel(Flow::VIA_AS_WRITTEN).as_bytes()), cancel(""));
+    }
 
     #[test]
     fn a_datagram_names_its_own_edge_and_leaves_the_addresses_of_users() {

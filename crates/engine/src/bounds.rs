@@ -183,8 +183,14 @@ impl Bounds {
 
 /// The labels of a record: the call's own, and each counted one that it had or has gained, at most
 /// once for each of its places.
-pub(crate) fn labels(call: &call::Call, had: &[Label], gained: &[(Label, u64)]) -> Box<[Label]> {
+pub(crate) fn labels(
+    call: &call::Call,
+    edges: &call::Edges,
+    had: &[Label],
+    gained: &[(Label, u64)],
+) -> Box<[Label]> {
     let mut labels = call.labels();
+    labels.extend(call.edge_labels(edges));
     let had = had.iter().filter(|label| label.is_counted());
     for label in had.chain(gained.iter().map(|(label, _)| label)) {
         if labels.iter().filter(|other| *other == label).count() < call.places() {

@@ -70,6 +70,7 @@ impl Config {
         self.setting.tenants = std::mem::take(&mut old.setting.tenants);
         for setting in self.setting.tenants.values_mut() {
             setting.secret.clone_from(&self.setting.secret);
+            setting.edges.clone_from(&self.setting.edges);
         }
         if let Some((new, old)) = self.admission.as_mut().zip(old.admission.as_mut()) {
             new.take_tenants_of(old);

@@ -201,6 +201,9 @@ impl Engine {
                 }
                 self.sites.note_doubt(now, may);
             }
+            Input::EdgesLost(lost) => {
+                self.config.setting.update(|it| it.edges.lost.clone_from(&lost))
+            }
             Input::StoodStill => self.tellers.outdate(),
             Input::Clock(wall) => self.config.setting.update(|it| it.wall = (now, wall)),
             Input::Drain(true) => self.takes = Takes::Nothing,

@@ -113,6 +113,8 @@ pub enum Input {
     },
     /// From now on, or no longer: see [`call::Setting::may_be_replaced`].
     MayBeReplaced(bool),
+    /// These edges are given up, and no others: see [`call::Edges::lost`].
+    EdgesLost(Vec<SocketAddr>),
     /// The process stood still for so long that the senders of waiting events may have gone on at
     /// another site. Those events are refused, because they would undo newer ones.
     StoodStill,

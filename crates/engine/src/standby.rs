@@ -37,6 +37,7 @@ impl Standby {
             | Input::NewView(_)
             | Input::Clock(_)
             | Input::MayBeReplaced(_)
+            | Input::EdgesLost(_)
             | Input::Changed(_)
             | Input::Tenants(_)
             | Input::Drain(_)

@@ -559,7 +559,12 @@ impl Engine {
             crossing_deadline: encoded.crossing_deadline,
             hints,
             crossed: before.map(|before| before.crossed.clone()).unwrap_or_default(),
-            labels: bounds::labels(&call, before.map_or(&[], |it| &it.labels), &gained),
+            labels: bounds::labels(
+                &call,
+                &self.config.setting.edges,
+                before.map_or(&[], |it| &it.labels),
+                &gained,
+            ),
             newer: before.map(|before| before.newer.clone()).unwrap_or_default(),
         };
         header.set_topic(news::topic(&call));

@@ -15,6 +15,7 @@ use edge::Outgoing;
 use vocab::{Instant, Mark, Peer, SiteId, TokenSecret};
 
 use crate::config::EdgeConfig;
+use crate::lost_edges::LostEdges;
 
 /// A balancer that pinged within this time is used before others.
 const HEARD_WITHIN: Duration = Duration::from_secs(1);
@@ -29,6 +30,8 @@ pub struct Balancers {
     ours: Bytes,
     /// The advice that the relays have been told.
     told: Advice,
+    /// `None` where peers cannot tell the edges apart.
+    lost: Option<LostEdges>,
     pub(crate) bad_frames: u64,
     /// When this process started or last went on after a pause. It could hear nobody before.
     pub(crate) awake_at: Instant,
@@ -51,7 +54,23 @@ fn is_within(at: Option<Instant>, span: Duration, now: Instant) -> bool {
     at.is_some_and(|at| now.since(at) <= span)
 }
 
+/// The phones of a drill run on a host, at its private address if the public one is behind NAT.
+fn runs_on(host: &HostAdvice, peer: Peer) -> bool {
+    [host.public.ip(), host.edge.ip()].contains(&peer.addr.ip())
+}
+
 impl BalancerSeen {
+    fn new(address: SocketAddr) -> Self {
+        Self {
+            address,
+            heard_at: None,
+            in_touch_at: None,
+            verdict: None,
+            sites_heard_at: BTreeMap::new(),
+            vouched: Vec::new(),
+        }
+    }
+
     fn said_within(&self, span: Duration, now: Instant) -> Option<&SitesSeen> {
         self.verdict.as_ref().filter(|(_, at)| now.since(*at) <= span).map(|(seen, _)| seen)
     }
@@ -60,18 +79,51 @@ impl BalancerSeen {
 impl Balancers {
     pub(crate) fn new(
         now: Instant,
-        EdgeConfig { secret, balancers, near, ours }: EdgeConfig,
+        EdgeConfig { secret, balancers, near, have_own_addresses, ours }: EdgeConfig,
     ) -> Self {
-        let seen = |address| BalancerSeen {
-            address,
-            heard_at: None,
-            in_touch_at: None,
-            verdict: None,
-            sites_heard_at: BTreeMap::new(),
-            vouched: Vec::new(),
+        let all = balancers.into_iter().map(BalancerSeen::new).collect();
+        let lost = have_own_addresses.then(LostEdges::default);
+        Self {
+            secret,
+            all,
+            near,
+            ours,
+            told: Advice::default(),
+            lost,
+            bad_frames: 0,
+            awake_at: now,
+        }
+    }
+
+    /// Takes the addresses of the same balancers after a host has been replaced.
+    pub(crate) fn readdress(&mut self, config: EdgeConfig) {
+        for (seen, address) in self.all.iter_mut().zip(config.balancers) {
+            if seen.address != address {
+                *seen = BalancerSeen::new(address);
+            }
+        }
+        self.near = config.near;
+        self.ours = config.ours;
+    }
+
+    /// What the engine is to hear of lost edges after a ping. An edge is lost while its messages
+    /// leave through another one, so never all of them are.
+    pub(crate) fn review_edges(&mut self, now: Instant) -> Vec<engine::Input> {
+        if self.lost.is_none() || now.since(self.awake_at) <= HEARD_WITHIN {
+            return Vec::new();
+        }
+        let advice = self.advice(now);
+        let is_useless = |seen: &&BalancerSeen| {
+            !is_within(seen.in_touch_at, HEARD_WITHIN, now)
+                || advice
+                    .iter()
+                    .any(|it| it.edge == seen.address && it.edge_use == EdgeUse::Nothing)
         };
-        let all = balancers.into_iter().map(seen).collect();
-        Self { secret, all, near, ours, told: Advice::default(), bad_frames: 0, awake_at: now }
+        let useless: Vec<_> = self.all.iter().filter(is_useless).map(|it| it.address).collect();
+        match &mut self.lost {
+            Some(lost) if useless.len() < self.all.len() => lost.review(now, useless),
+            Some(_) | None => Vec::new(),
+        }
     }
 
     /// Returns whether the ping came from a balancer of the configuration.
@@ -210,7 +262,7 @@ impl Balancers {
     fn holder_for(&self, now: Instant, peer: Peer) -> Option<SocketAddr> {
         let hosts = self.advice(now);
         let other = hosts.iter().find(|host| host.edge_use == EdgeUse::Connections)?;
-        if peer.transport.is_stream() || peer.addr.ip() == other.public.ip() {
+        if peer.transport.is_stream() || runs_on(other, peer) {
             return None;
         }
         hosts.iter().find(|host| host.edge_use < EdgeUse::Connections).map(|host| host.edge)
@@ -226,7 +278,7 @@ impl Balancers {
             EdgeUse::Flows => peer.flow.is_some(),
             EdgeUse::Nothing => false,
         };
-        if stays || peer.addr.ip() == usual.public.ip() {
+        if stays || runs_on(usual, peer) {
             return None;
         }
         hosts.iter().find(|host| host.edge_use < usual.edge_use).map(|host| host.edge)

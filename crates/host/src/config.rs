@@ -61,6 +61,8 @@ pub struct EdgeConfig {
     pub balancers: Vec<SocketAddr>,
     /// The one in this data centre, through which a peer without a flow is reached.
     pub near: Option<SocketAddr>,
+    /// Each of them has a public address of its own, so peers have to be told when it is lost.
+    pub have_own_addresses: bool,
     /// `host:port` as the engine writes it into its own Contact.
     pub ours: Bytes,
 }

@@ -11,7 +11,7 @@ use vocab::{CallKey, Instant, SiteId};
 
 use crate::LOG;
 use crate::balancers::Balancers;
-use crate::config::{Config, SiteConfig};
+use crate::config::{Config, EdgeConfig, SiteConfig};
 use crate::engine_side::{EngineCore, EngineSide};
 use crate::expiry::without_expired;
 use crate::input_output::{Input, LinkEvent, LinkId, Output};
@@ -296,6 +296,18 @@ impl<E: EngineCore> Host<E> {
     #[must_use]
     pub fn trunks(&self, now: Instant) -> Vec<admin_api::TrunkStatus> {
         self.engine.as_ref().map(|side| side.trunks.status(now)).unwrap_or_default()
+    }
+
+    /// Takes the addresses of the same sites and balancers, of which some may have changed.
+    pub fn readdress(&mut self, site: &SiteConfig, edge: Option<EdgeConfig>) {
+        self.site.peers.clone_from(&site.peers);
+        if let Some(tier) = &mut self.tier {
+            tier.sites.readdress(site, &mut self.pending);
+        }
+        let balancers = self.engine.as_mut().and_then(|side| side.balancers.as_mut());
+        if let Some((balancers, edge)) = balancers.zip(edge) {
+            balancers.readdress(edge);
+        }
     }
 
     /// The balancers in front of the engine.

@@ -29,6 +29,7 @@ mod expiry;
 mod host;
 mod input_output;
 mod loads;
+mod lost_edges;
 mod orders;
 mod partitions;
 mod pause;

@@ -52,6 +52,11 @@ impl<E> EngineSide<E> {
                 if !balancers.note_ping(now, from, verdict.as_ref()) {
                     return;
                 }
+                for input in balancers.review_edges(now) {
+                    if let Some(input) = self.hold.admit(input) {
+                        pending.for_engine(input);
+                    }
+                }
                 self.note_verdict(
                     now,
                     from,

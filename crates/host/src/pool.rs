@@ -152,6 +152,7 @@ impl<E: EngineCore> EngineCore for Pool<E> {
             | Input::Refused(_)
             | Input::Registered { .. }
             | Input::MayBeReplaced(_)
+            | Input::EdgesLost(_)
             | Input::StoodStill
             | Input::Clock(_)
             | Input::Drain(_)

@@ -103,6 +103,23 @@ impl SiteLinks {
         }
     }
 
+    /// Dials the same processes at their new addresses. Links to the others stay.
+    pub(crate) fn readdress(&mut self, site: &SiteConfig, pending: &mut Pending) {
+        let before: Vec<_> = self.dialled().collect();
+        self.peers.clone_from(&site.peers);
+        if !self.is_open {
+            return;
+        }
+        let moved: Vec<_> = self.dialled().filter(|it| !before.contains(it)).collect();
+        for (link, address) in moved {
+            pending.say(Output::HangUp(link));
+            if let LinkId::ToSite(site, index) = link {
+                self.take_to(site, index, &LinkEvent::Down, pending);
+            }
+            pending.say(Output::Dial(link, address));
+        }
+    }
+
     fn dialled(&self) -> impl Iterator<Item = (LinkId, SocketAddr)> {
         self.peers.iter().flat_map(|(site, addresses)| {
             addresses.iter().enumerate().map(|(index, to)| (LinkId::ToSite(*site, index), *to))

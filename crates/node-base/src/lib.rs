@@ -3,12 +3,14 @@
 //!
 //! This crate knows neither the configuration nor any core.
 
+pub mod allowed;
 pub mod audio_file;
 pub mod clock;
 pub mod files;
 pub mod keyring;
 pub mod log;
 pub mod manager;
+pub mod moved;
 pub mod mtu;
 pub mod usage;
 pub mod words;

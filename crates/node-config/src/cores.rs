@@ -262,14 +262,31 @@ pub fn engine_without_tenants(
     }
 }
 
-/// What a host is told about its engine, which has been made with `id`.
-pub fn hosted_engine<E>(config: &Config, id: EngineId, core: E) -> host::EngineConfig<E> {
-    let edge = config.sip.as_ref().and_then(|sip| sip.edge.as_ref()).map(|edge| host::EdgeConfig {
+/// The balancers in front of an engine, if it has any.
+pub fn edges_of_engine(config: &Config) -> Option<host::EdgeConfig> {
+    let edge = config.sip.as_ref()?.edge.as_ref()?;
+    Some(host::EdgeConfig {
         secret: secret(config),
         balancers: edge.balancers.to_vec(),
         near: config.member.as_ref().and_then(|member| member.edge),
+        have_own_addresses: !fixed_edges(config).is_empty(),
         ours: ours(config),
+    })
+}
+
+fn fixed_edges(config: &crate::Resolved) -> Vec<call::FixedEdge> {
+    let edges = config.member.iter().flat_map(|member| &member.edges);
+    let fixed = edges.map(|edge| call::FixedEdge {
+        inner: edge.inner,
+        sent_by: edge.advertise.clone(),
+        public: edge.public.clone(),
     });
+    fixed.collect()
+}
+
+/// What a host is told about its engine, which has been made with `id`.
+pub fn hosted_engine<E>(config: &Config, id: EngineId, core: E) -> host::EngineConfig<E> {
+    let edge = edges_of_engine(config);
     let tier = config.tier.as_ref();
     let name = tier.map(|tier| tier.name.clone()).unwrap_or_default();
     let connect = tier.map(|tier| tier.connect.0.clone()).unwrap_or_default();
@@ -296,7 +313,8 @@ pub(crate) fn setting_of(config: &Config, stir: &StirShaken) -> Setting {
         };
         setting.follows_routes = sip.follow_route == crate::sections::sip::FollowRoute::Any;
     }
-    setting.phones = config.registrar.as_ref().map(|it| it.phones()).unwrap_or_default();
+    setting.phones = config.registrar.as_ref().map(|it| it.phones(config)).unwrap_or_default();
+    setting.edges.all = fixed_edges(config);
     let timers = &config.timers;
     setting.timers = SipTimers {
         t1: Duration::from_millis(timers.t1_ms),
@@ -529,6 +547,7 @@ pub fn fitness(config: &Config, life: u64) -> Option<balancer::fitness::Config> 
         life,
         secret: secret(config),
         shares_address: section.shares_address,
+        moves: config.member.as_ref()?.mover.is_some(),
         runs_relays: section.runs_relays,
         has_listeners: !config.listener.is_empty(),
         probation: Duration::from_millis(probation_ms),

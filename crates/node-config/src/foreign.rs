@@ -115,7 +115,7 @@ fn of_type(kind: &str) -> Value {
         ("String" | "PathBuf" | "IpAddr", _) => json!({ "type": "string" }),
         ("bool", _) => json!({ "type": "boolean" }),
         ("i32", _) => json!({ "type": "integer" }),
-        ("u16" | "u32" | "u64" | "usize", _) => json!({ "type": "integer", "minimum": 0 }),
+        ("u8" | "u16" | "u32" | "u64" | "usize", _) => json!({ "type": "integer", "minimum": 0 }),
         ("std::num::NonZeroU64", _) => json!({ "type": "integer", "minimum": 1 }),
         ("Host" | "Bgp", _) => fields(LAYOUT, kind),
         ("Sounds", _) => fields("applications/src/voicemail/sounds.rs", kind),

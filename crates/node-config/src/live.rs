@@ -4,6 +4,7 @@
 //! restart.
 
 mod agreement;
+mod other_hosts;
 #[cfg(test)]
 mod tests;
 pub mod values;
@@ -148,7 +149,7 @@ pub(crate) fn is_live(running: &Config, new: &Config, key: &[&str]) -> bool {
                 secure.any(|it| listen.parse::<SocketAddr>() == Ok(it.listen))
             })
         }
-        _ => false,
+        _ => other_hosts::is_live(running, new, key),
     };
     is_live && !changes_login(running, new)
 }
@@ -205,6 +206,7 @@ pub fn merged(running: &Config, new: &Config) -> Config {
         take_names_of_peers(section, new);
     }
     next.limits = limits(&running.limits, &new.limits);
+    other_hosts::take(&mut next, running, new);
     for listener in next.listener.iter_mut().filter(|it| it.transport.is_secure()) {
         let mut secure = new.listener.iter().filter(|it| it.transport.is_secure());
         let Some(new) = secure.find(|it| it.listen == listener.listen) else { continue };

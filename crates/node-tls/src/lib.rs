@@ -18,6 +18,7 @@ pub mod examine;
 mod failures;
 mod named;
 pub mod own;
+pub mod peers;
 pub mod sip;
 pub mod x509;
 

@@ -10,8 +10,8 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, LazyLock, OnceLock};
 
+use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
-use rustls::{ClientConfig, ServerConfig};
 use serde::Deserialize;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
@@ -72,7 +72,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin + Send> Io for T {}
 pub struct Own {
     /// The keys of `[tls]`.
     pub section: Section,
-    admin: Arc<Renewed<ServerConfig>>,
+    admin: Arc<Renewed<crate::sip::Admin>>,
     to_ours: Arc<Renewed<ClientConfig>>,
     to_servers: Arc<Renewed<ClientConfig>>,
 }
@@ -115,7 +115,7 @@ pub fn get() -> Option<&'static Own> {
 impl Own {
     /// For a connection to the admin API.
     pub fn acceptor(&self) -> io::Result<TlsAcceptor> {
-        Ok(self.admin.current()?.into())
+        Ok(self.admin.current()?.0.clone().into())
     }
 
     /// Seconds until the certificate ends.

@@ -15,7 +15,7 @@ use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
 use serde::Deserialize;
 
-use crate::{Mark, Unusable, certificates, examine, mark, private_key, provider, roots};
+use crate::{Mark, Unusable, certificates, examine, mark, peers, private_key, provider, roots};
 
 /// A certificate and its key, both in PEM.
 #[derive(Clone, Debug, Deserialize)]
@@ -84,22 +84,38 @@ pub trait End: Sized {
 
 impl End for ServerConfig {
     fn make(own: Vec<Arc<CertifiedKey>>, ca: Option<&Path>) -> Result<Self, Unusable> {
-        let word = "client_ca";
-        let verifier = match ca {
-            Some(ca) => WebPkiClientVerifier::builder_with_provider(roots(word, ca)?, provider())
-                .build()
-                .map_err(|error| Unusable { word, what: error.to_string() })?,
-            None => WebPkiClientVerifier::no_client_auth(),
-        };
-        let mut config = Self::builder_with_provider(provider())
-            .with_safe_default_protocol_versions()
-            .expect("the provider has both versions")
-            .with_client_cert_verifier(verifier)
-            .with_cert_resolver(Arc::new(ByName(own)));
-        config.session_storage = Arc::new(NoServerSessionStorage {});
-        config.send_tls13_tickets = 0;
-        Ok(config)
+        server(own, ca, peers::of_sip)
     }
+}
+
+/// An admin server. Unlike a listener, it takes only certificates that were issued for clients.
+pub(crate) struct Admin(pub(crate) Arc<ServerConfig>);
+
+impl End for Admin {
+    fn make(own: Vec<Arc<CertifiedKey>>, ca: Option<&Path>) -> Result<Self, Unusable> {
+        Ok(Self(Arc::new(server(own, ca, peers::of_clients)?)))
+    }
+}
+
+fn server(
+    own: Vec<Arc<CertifiedKey>>,
+    ca: Option<&Path>,
+    verifier: fn(Arc<RootCertStore>) -> peers::Built,
+) -> Result<ServerConfig, Unusable> {
+    let word = "client_ca";
+    let verifier = match ca {
+        Some(ca) => verifier(roots(word, ca)?)
+            .map_err(|error| Unusable { word, what: error.to_string() })?,
+        None => WebPkiClientVerifier::no_client_auth(),
+    };
+    let mut config = ServerConfig::builder_with_provider(provider())
+        .with_safe_default_protocol_versions()
+        .expect("the provider has both versions")
+        .with_client_cert_verifier(verifier)
+        .with_cert_resolver(Arc::new(ByName(own)));
+    config.session_storage = Arc::new(NoServerSessionStorage {});
+    config.send_tls13_tickets = 0;
+    Ok(config)
 }
 
 impl End for ClientConfig {
@@ -154,6 +170,7 @@ struct Held<T> {
     marks: Vec<Mark>,
     config: Arc<T>,
     ends_at: Option<u64>,
+    life_s: Option<u64>,
 }
 
 impl<T: End> Renewed<T> {
@@ -179,6 +196,11 @@ impl<T: End> Renewed<T> {
     /// Seconds until the first of its certificates ends.
     pub fn ends_in_s(&self) -> Option<u64> {
         Some(self.with(|held| held.ends_at).ok()??.saturating_sub(UnixTime::now().as_secs()))
+    }
+
+    /// For how many seconds that certificate was issued.
+    pub fn life_s(&self) -> Option<u64> {
+        self.with(|held| held.life_s).ok()?
     }
 
     fn with<R>(&self, take: impl FnOnce(&Held<T>) -> R) -> Result<R, Unusable> {
@@ -207,6 +229,8 @@ impl<T: End> Renewed<T> {
         let own = files.identities.iter().map(Identity::read);
         let own = own.collect::<Result<Vec<_>, _>>()?;
         let ends_at = own.iter().filter_map(|one| ends_at(one)).min();
-        Ok(Held { marks, config: Arc::new(T::make(own, files.ca.as_deref())?), ends_at })
+        let first_to_end = own.iter().find(|one| self::ends_at(one) == ends_at);
+        let life_s = first_to_end.and_then(|one| crate::x509::life_s(one.cert.first()?));
+        Ok(Held { marks, config: Arc::new(T::make(own, files.ca.as_deref())?), ends_at, life_s })
     }
 }

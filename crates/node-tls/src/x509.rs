@@ -63,6 +63,19 @@ pub fn with_uncritical_policies(certificate: &[u8]) -> Vec<u8> {
     copy
 }
 
+/// For how many seconds it was issued.
+pub fn life_s(certificate: &[u8]) -> Option<u64> {
+    let validity = parsed(certificate)?.tbs_certificate.validity;
+    u64::try_from(validity.not_after.timestamp() - validity.not_before.timestamp()).ok()
+}
+
+/// The host names that it is for.
+pub fn dns_names(certificate: &[u8]) -> Vec<String> {
+    let der = certificate.into();
+    let Ok(leaf) = webpki::EndEntityCert::try_from(&der) else { return Vec::new() };
+    leaf.valid_dns_names().map(str::to_owned).collect()
+}
+
 /// Its key, if that is a point of P-256 (RFC 5480 §2.1.1).
 pub fn key(certificate: &[u8]) -> Option<Vec<u8>> {
     let key = parsed(certificate)?.tbs_certificate.subject_pki;

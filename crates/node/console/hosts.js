@@ -61,6 +61,13 @@ export function hostCard(host) {
     h("div", { class: "title" }, h("h2", {}, `Host ${host.name}`), state(host)),
     note([...new Set([role(host), host.address, host.public])].filter(Boolean).join(" · ")),
     h("dl", { class: "parts" }, parts),
+    host.sole_way_to &&
+      h(
+        "details",
+        {},
+        h("summary", {}, "Phones that only this host reaches"),
+        host.sole_way_to.map((phone) => note(phone)),
+      ),
   );
 }
 

@@ -46,6 +46,7 @@ export interface Host {
   public: string | null;
   level: Level;
   parts: { name: string; level: Level; state: string }[];
+  sole_way_to?: string[];
 }
 
 export interface Fault {

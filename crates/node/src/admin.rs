@@ -72,7 +72,7 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 pub(crate) enum Ask {
     Health,
     Fit,
-    Bgp(admin_api::BgpSession),
+    Bgp(admin_api::BgpOrder),
     Status,
     Metrics,
     Sites,
@@ -310,7 +310,7 @@ async fn ready(State(owner): State<Owner>) -> Result<Response, Refusal> {
 
 async fn bgp(State(owner): State<Owner>, body: Given) -> Result<Response, Refusal> {
     let order: admin_api::BgpOrder = given(body)?;
-    Ok(ask(&owner, Ask::Bgp(order.session)).await)
+    Ok(ask(&owner, Ask::Bgp(order)).await)
 }
 
 #[derive(Debug, Deserialize)]

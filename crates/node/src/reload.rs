@@ -314,9 +314,11 @@ impl Changer {
                  it ends all calls and registrations; `docs/security.md` says how to rotate it"
             );
         }
+        let hosts_before = hosts_of(&self.running);
         (self.running, self.values) = (node_config::live::merged(&self.running, new), Some(values));
         self.running.site_secret().into_iter().for_each(|it| self.running.keyring().set(it));
         self.first.publish(self.running.clone(), shared);
+        node_base::moved::note(&hosts_before.into_iter().zip(hosts_of(&self.running)).collect());
         self.running.listener.iter().for_each(node_config::sections::listeners::Listener::renew);
         self.keeper.lock().set_file(&self.running);
         node_base::files::reread::look_again();
@@ -349,4 +351,9 @@ fn unwritable(copy: &Applied, error: &std::io::Error) -> Refusal {
         shown(copy)
     );
     Refusal { status: 507, error }
+}
+
+/// The address of each process of a deployment.
+fn hosts_of(config: &Config) -> Vec<std::net::IpAddr> {
+    config.member.iter().flat_map(|member| &member.processes).map(|it| it.admin.ip()).collect()
 }

@@ -381,6 +381,9 @@ async fn serve_balancer(config: Config, life: Life) -> Result<(), StartError> {
             .named(|| "the thread for `data_dir` cannot be started".into())?;
     }
     shell.fitness = FitnessShell::open(clock.now(), &config);
+    if let Some(listen) = config.member.as_ref().and_then(|member| member.listen_v6) {
+        shell.outer_v6 = Some(bind_udp("public", listen, buffer)?);
+    }
     shell.follow(crate::roles::balancer::policy_sync::follow(balancer));
     tracing::info!(role = "balancer", listen = %balancer.listen, "ready");
     run(&mut shell, clock, events, life, Gathering::of(&config)).await;
@@ -512,7 +515,9 @@ fn engine_shell(
     let mut transport = match (&sip.edge, sip.listen) {
         (Some(edge), _) => {
             let udp = bind_udp("sip.edge", edge.listen, sip.receive_buffer_bytes)?;
-            SipTransport::behind(udp, tunnels(config, End::Engine, edge.balancers.to_vec()))
+            let mut tunnels = tunnels(config, End::Engine, edge.balancers.to_vec());
+            tunnels.alias = config.member.as_ref().and_then(|it| it.edge.zip(it.edge_here));
+            SipTransport::behind(udp, tunnels)
         }
         (None, listen) => {
             let listen = listen.expect("a checked engine listens or has an edge");

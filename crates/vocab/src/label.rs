@@ -25,6 +25,8 @@ pub enum LabelKind {
     Relay = 8,
     /// A mixer that has its conference.
     Mixer = 9,
+    /// An edge whose own address its peers send to.
+    Edge = 10,
 }
 
 /// A kind in the highest four bits, and the hash of a name. Stored records fix both.

@@ -117,6 +117,11 @@ pub struct Flow {
     pub connection: Option<Connection>,
 }
 
+impl Flow {
+    /// Ends a Via in which an edge is not to write its own name. The edge takes this mark off.
+    pub const VIA_AS_WRITTEN: &str = ";as-written";
+}
+
 /// The other end of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Peer {

@@ -114,8 +114,10 @@ impl Fitness {
             || report.parts.relay == Some(false)
             || !matches!(self.lines[edge].state, State::Unproven | State::Fit);
         // The configuration expects the connections at the first edge.
-        let has_connections =
-            self.config.has_listeners && edge != EDGES[0] && self.holder() == Some(edge);
+        // A provider that moves the address cuts phones off for a while, as a lost connection does.
+        let has_connections = (self.config.has_listeners || self.config.moves)
+            && edge != EDGES[0]
+            && self.holder() == Some(edge);
         if is_suspect {
             RelayChoice::Last
         } else if has_connections {

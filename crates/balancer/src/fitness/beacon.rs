@@ -14,6 +14,7 @@ use vocab::{Instant, SiteId, TokenSecret};
 use wire::{Clock, Frame, List, Message as _, Reader, Writer, message};
 
 use super::Path;
+use super::mover::Stance;
 use crate::policy::{Failover, Fence, Policy, Routes};
 
 const MAGIC: &[u8; 4] = b"RHB1";
@@ -65,6 +66,7 @@ pub(super) struct Report {
     pub(super) hearing: Vec<Hearing>,
     pub(super) parts: Parts,
     pub(super) traffic: Traffic,
+    pub(super) stance: Stance,
 }
 
 message! {
@@ -76,6 +78,7 @@ message! {
         hearing: Vec<Hearing> = 5,
         parts: Parts = 6,
         traffic: Traffic = 7,
+        stance: Stance = 8,
     }
 }
 
@@ -122,6 +125,8 @@ pub(super) struct Parts {
     pub(super) is_steady: bool,
     /// No SIP has arrived since the edge last claimed the address in vain.
     pub(super) misses_sip: bool,
+    /// A drill has asked the edge to yield.
+    pub(super) stands_back: bool,
 }
 
 message! {
@@ -132,6 +137,7 @@ message! {
         leads: bool = 4,
         is_steady: bool = 5,
         misses_sip: bool = 6,
+        stands_back: bool = 7,
         knows_lines: bool = 15,
     }
 }

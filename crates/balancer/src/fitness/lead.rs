@@ -39,6 +39,8 @@ pub enum Announce {
 /// Why an edge is less fit than it could be, the mildest first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Shortfall {
+    /// A drill has asked it to yield.
+    Drill,
     /// Its public line loses packets.
     Loss,
     /// No SIP arrived while it had the address, although beacons did.
@@ -77,7 +79,7 @@ impl Fitness {
         self.shortfall(self.config.me).filter(|own| Some(*own) > self.shortfall(rival))
     }
 
-    fn shortfall(&self, edge: usize) -> Option<Shortfall> {
+    pub(super) fn shortfall(&self, edge: usize) -> Option<Shortfall> {
         let report = self.heard(edge)?;
         let line = self.lines.get(edge)?.state;
         let rival_served_at = self.heard(rival_of(edge)).and_then(|it| it.traffic.served_at);
@@ -93,6 +95,8 @@ impl Fitness {
             Some(Shortfall::NoSip)
         } else if line == State::Lossy && self.can_be_relieved(edge) {
             Some(Shortfall::Loss)
+        } else if report.parts.stands_back {
+            Some(Shortfall::Drill)
         } else {
             None
         }
@@ -139,6 +143,7 @@ impl Fitness {
         // Beside SIP from phones alone, a silence would mean nothing.
         let expects_sip = self.config.shares_address
             && self.own.traffic.was_probed
+            && !self.is_move_under_way()
             && self.own.parts.leads
             && EDGES.into_iter().all(is_well)
             && self.witnesses().any(is_probing);
@@ -162,6 +167,13 @@ impl Fitness {
         match self.shortfall(me).cmp(&self.shortfall(rival_of(me))) {
             Ordering::Less => true,
             Ordering::Greater => false,
+            // A provider takes seconds for each move, so a floating address stays where it is.
+            Ordering::Equal
+                if self.config.moves
+                    && let Some(holder) = self.holder() =>
+            {
+                holder == me
+            }
             Ordering::Equal if self.is_way_back_free() => is_first,
             Ordering::Equal if self.own.parts.leads != rival.parts.leads => self.own.parts.leads,
             Ordering::Equal => self.holder().map_or(is_first, |holder| holder == me),

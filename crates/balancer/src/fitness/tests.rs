@@ -1,5 +1,7 @@
 //! Two edges and a witness on a network whose paths fail one by one.
 
+mod moves;
+
 use super::*;
 
 const A: usize = 0;
@@ -36,6 +38,7 @@ fn config(me: usize, life: u64) -> Config {
         life,
         secret: TokenSecret::new([7; 32]),
         shares_address: true,
+        moves: false,
         runs_relays: true,
         has_listeners: false,
         probation: Duration::from_secs(30),

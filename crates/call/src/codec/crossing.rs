@@ -15,15 +15,15 @@ use wire::{
 };
 
 use super::outbox::{Address, ByEdge};
-use crate::dialog::Dialog;
 use crate::dialog::admitted::Admitted;
 use crate::dialog::cdr::CdrData;
 use crate::dialog::leg::{Leg, LegState};
 use crate::dialog::refer::Refer;
 use crate::dialog::session_timer::{Refresher, SessionTimer};
+use crate::dialog::{Dialog, StaleTarget};
 use crate::message::flow::PeerFlow;
 use crate::message::header_rules::Edit;
-use crate::state::binding::{Binding, Connected};
+use crate::state::binding::{Binding, Connected, SecondFlow};
 use crate::state::chain::Applications;
 use crate::state::crossing::Crossing;
 use crate::state::media::MediaState;
@@ -69,7 +69,8 @@ message! {
         peer_flow: Option<Box<PeerFlow>> = 24,
         ignores_routes: bool = 72,
         accepted_refer: Option<u32> = 73,
-        newer: Bytes = 74 as Rest,
+        stale_target: Option<Box<StaleTarget>> = 74,
+        newer: Bytes = 75 as Rest,
     }
 }
 
@@ -111,7 +112,8 @@ message! {
         made_by: u64 = 9,
         connected: Option<Box<Connected>> = 24,
         fingerprint: u32 = 72,
-        newer: Bytes = 73 as Rest,
+        second: Option<Box<SecondFlow>> = 73,
+        newer: Bytes = 74 as Rest,
     }
 }
 

@@ -1,12 +1,16 @@
 //! What schema 4 adds for connections: which connection leads to a peer, and the state of the
-//! search for a phone whose connection is gone.
+//! search for a phone whose connection is gone. Also what outlives the loss of an edge, which older
+//! versions carry along unread.
+
+use std::net::SocketAddr;
 
 use vocab::{Instant, Peer};
-use wire::{Numbers, message};
+use wire::{Numbers, choice, message};
 
+use crate::dialog::StaleTarget;
 use crate::message::flow::PeerFlow;
-use crate::state::binding::Connected;
-use crate::state::flow_recovery::FlowRecovery;
+use crate::state::binding::{Connected, SecondFlow};
+use crate::state::flow_recovery::{FlowRecovery, LostRing, RingStage};
 
 message! {
     impl struct PeerFlow {
@@ -31,4 +35,28 @@ message! {
 
 message! {
     impl struct Connected { peer: Peer = 1, earlier: Vec<u64> = 2 as Numbers }
+}
+
+message! {
+    impl struct SecondFlow {
+        peer: Option<Peer> = 1,
+        is_proven: bool = 2,
+        registered_through: SocketAddr = 3,
+        kept_until_ms: u64 = 4,
+        due_at: Option<Instant> = 5,
+        awaited: Option<u16> = 6,
+        misses: u8 = 7,
+    }
+}
+
+message! {
+    impl struct StaleTarget { edge: SocketAddr = 1, tries: u8 = 2 }
+}
+
+message! {
+    impl struct LostRing { stage: RingStage = 1, until: Option<Instant> = 2, edge: SocketAddr = 3 }
+}
+
+choice! {
+    impl RingStage { Repeating = 0, Cancelling = 1, Cancelled = 2, Asking = 3, Clearing = 4 }
 }

@@ -16,6 +16,7 @@ use crate::io::input_output::Effect;
 use crate::message::destination::{Destination, TransportAddress};
 use crate::state::client_transaction::{Acked, Cancel, ClientMachine, ClientTransaction, Purpose};
 use crate::state::flow_recovery::FlowRecovery;
+use crate::state::flow_recovery::LostRing;
 use crate::state::local::{Local, Recent};
 use crate::state::next_hop::{Fallback, Tried};
 use crate::state::prack::{ReliableReceiver, ReliableSender};
@@ -108,7 +109,8 @@ message! {
         login: Option<Box<Login>> = 40,
         tried: Option<Box<Tried>> = 72,
         is_barred: bool = 73,
-        newer: Bytes = 74 as Rest,
+        lost_ring: Option<LostRing> = 74,
+        newer: Bytes = 75 as Rest,
     }
 }
 

@@ -177,6 +177,11 @@ impl Leg {
         self.dialogs.iter().find(|dialog| dialog.fork == fork)
     }
 
+    /// Whether its peer has been asked to use another edge, and has not agreed yet.
+    pub(crate) fn is_changing_edge(&self) -> bool {
+        self.dialogs.iter().flat_map(|it| &it.stale_target).any(|stale| stale.tries > 0)
+    }
+
     /// Whether it is a callee that has not answered.
     pub(crate) fn is_opening_callee(&self) -> bool {
         self.side == Side::Uac && self.state == LegState::Opening

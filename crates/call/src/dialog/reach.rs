@@ -63,7 +63,11 @@ impl Dialog {
         let named = contact.and_then(|headers| Some((headers, contact::uri_of(headers)?)));
         if let Some((headers, target)) = named {
             let uri = headers.parsed_contact().map(|contact| &contact.uri);
-            self.at = setting.nat.way_round(uri, heard.addr);
+            // A phone's Contact may name the port that its NAT has for the other edge.
+            let keeps_way = setting.edges.are_fixed() && self.at == Some(heard.addr);
+            if !keeps_way {
+                self.at = setting.nat.way_round(uri, heard.addr);
+            }
             self.target = target;
             self.features = contact::features_of(headers);
         } else if self.at.is_some() {
@@ -92,6 +96,9 @@ impl Dialog {
     /// The same for the request that begins the dialog.
     pub(crate) fn hear_first(&mut self, setting: &Setting, heard: Peer, request: &Request) {
         self.hear(setting, heard, Some(&request.headers));
+        if setting.edges.are_fixed() && self.names_other_mapping(setting, heard.addr) {
+            self.at = Some(heard.addr);
+        }
         let Some(peer_flow) = &mut self.peer_flow else { return };
         peer_flow.is_sips = request.uri.is_sips();
         // Where nobody logs in, From is believed as the To of a REGISTER is.
@@ -101,6 +108,15 @@ impl Dialog {
         {
             peer_flow.note_user(from.uri.to_string(), &request.headers);
         }
+    }
+
+    /// Whether a user's phone names its public address, but with another port than it has here.
+    fn names_other_mapping(&self, setting: &Setting, heard: SocketAddr) -> bool {
+        let is_phone = setting.has_users() && !setting.is_trusted(heard);
+        is_phone
+            && setting.nat == Nat::Auto
+            && self.peer_flow.is_none()
+            && self.next_address().is_some_and(|named| named.ip() == heard.ip() && named != heard)
     }
 
     /// Follows the peer to the connection that it speaks on. Returns where it is taken to be.

@@ -10,7 +10,7 @@ use crate::message::answer::{self, Answer};
 use crate::message::contact;
 use crate::message::fields::{is_challenge, kept_request, to_tag};
 use crate::outgoing::{address, policy};
-use crate::records::bindings::keep_alive;
+use crate::records::bindings::{keep_alive, second_flow};
 use crate::records::subscription;
 use crate::records::trunk::registration;
 use crate::roles::b2bua::prack;
@@ -52,7 +52,9 @@ impl Stepper<'_> {
             |index: &usize| response.status.is_success() && local.client_txs[*index].is_refused();
         let Some(index) = found.filter(|index| !is_stray(index)) else {
             if cseq.method == Method::Options {
-                keep_alive::hear(&mut self.call.crossing.applications, salt, response, &self.env);
+                let servlets = &mut self.call.crossing.applications;
+                keep_alive::hear(servlets, salt, response, &self.env);
+                second_flow::hear(servlets, (branch, salt), response, source, &self.env);
                 registration::drive(self, |it| it.on_pong(response));
             }
             if response.status.is_success() && cseq.method == Method::Invite {
@@ -77,6 +79,13 @@ impl Stepper<'_> {
             &self.env,
             &mut self.effects,
         ) && !address::absorbs(self.call, &mut self.effects, index, response)
+            && !self.call.local.absorbs_for_lost_ring(
+                index,
+                response,
+                source,
+                &self.env,
+                &mut self.effects,
+            )
         {
             self.call.local.client_txs[index].answered_by(source);
             take(self, index, response);

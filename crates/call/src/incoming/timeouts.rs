@@ -5,13 +5,14 @@ use servlet::EndReason;
 use sip_message::{Method, StatusCode};
 
 use super::response::{self, fail_here};
-use crate::dialog::leg::LegState;
+use crate::dialog::leg::{Leg, LegState};
 use crate::message::answer::Answer;
 use crate::outgoing::{policy, sips};
 use crate::records::subscription;
 use crate::roles::proxy::responses;
 use crate::roles::third_party;
-use crate::state::client_transaction::{Cancel, ClientMachine, Purpose};
+use crate::setting::Setting;
+use crate::state::client_transaction::{Cancel, ClientMachine, ClientTransaction, Purpose};
 use crate::state::server_transaction::ServerMachine;
 use crate::stepper::Stepper;
 use crate::transaction::server::Input;
@@ -81,7 +82,11 @@ impl Stepper<'_> {
     }
 
     fn fire_client_tx(&mut self, index: usize) {
-        fail_withheld(self, index);
+        if let Some(client_tx) = self.call.local.client_txs.get_mut(index)
+            && let Some(refusal) = client_tx.take_withheld(self.env.setting)
+        {
+            fail_here(self, index, refusal);
+        }
         bye_retry::on_silence(self, index);
         if let Some(client_tx) = self.call.local.client_txs.get_mut(index)
             && let Some(failure) = client_tx.fire_flow_recovery(&self.env, &mut self.effects)
@@ -153,6 +158,11 @@ impl Stepper<'_> {
             }
             // A later request has refreshed the session, so only this one was lost.
             Purpose::Refresh if timer.is_some_and(|it| it.is_newer_than(sent_at)) => {}
+            // A peer that does not hear the other edge may still talk, so its timer decides.
+            Purpose::Refresh if self.call.crossing.leg(id).is_some_and(Leg::is_changing_edge) => {
+                let left = timer.map(|it| it.expire_at.since(self.env.now)).unwrap_or_default();
+                self.call.crossing.refresh_again(id, left / 2, self.env.now);
+            }
             Purpose::Refresh => end_for_silence(self, id, EndReason::Lost),
             Purpose::Subscription => subscription::on_response(self, index, None),
             Purpose::Ending => {}
@@ -160,14 +170,11 @@ impl Stepper<'_> {
     }
 }
 
-/// Fails a request that was kept from leaving. That takes a step of its own, because whoever made
-/// the request expects no answer in the same breath.
-pub(crate) fn fail_withheld(step: &mut Stepper<'_>, index: usize) -> Option<()> {
-    let client_tx = step.call.local.client_txs.get_mut(index)?;
-    client_tx.withheld_at.take()?;
-    let answer: Answer = match client_tx.is_barred {
-        true => policy::refusal(),
-        false => sips::refusal(step.env.setting),
-    };
-    fail_here(step, index, answer)
+impl ClientTransaction {
+    /// The failure of a request that was kept from leaving. That takes a step of its own, because
+    /// whoever made the request expects no answer in the same breath.
+    fn take_withheld(&mut self, setting: &Setting) -> Option<Answer> {
+        self.withheld_at.take()?;
+        Some(if self.is_barred { policy::refusal() } else { sips::refusal(setting) })
+    }
 }

@@ -81,6 +81,7 @@ impl Stepper<'_> {
             flow_recovery,
             withheld_at: withheld.map(|_| now),
             is_barred: withheld == Some(Withheld::ByPolicy),
+            lost_ring: None,
             newer: Bytes::new(),
         });
         if let (Some(packet), None) = (outcome.send, withheld) {

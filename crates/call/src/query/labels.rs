@@ -4,10 +4,12 @@ use std::collections::BTreeSet;
 
 use servlet::Side;
 use sip_message::Request;
-use vocab::{Label, LabelKind};
+use vocab::{Flow, Label, LabelKind};
 
 use super::matching::was_begun_by;
-use crate::dialog::leg::LegState;
+use crate::dialog::leg::{Leg, LegState};
+use crate::message::destination::Destination;
+use crate::setting::edges::Edges;
 use crate::state::call::Call;
 use crate::state::server_transaction::ServerMachine;
 use crate::transaction::ServerKey;
@@ -24,6 +26,36 @@ impl Call {
         let mut labels: BTreeSet<_> = named.map(|(kind, name)| Label::new(kind, name)).collect();
         labels.extend(sound.without_until.map(|_| label_of_unrelayed()));
         labels.into_iter().collect()
+    }
+
+    /// The same for the edges to whose own addresses its peers send.
+    #[must_use]
+    pub fn edge_labels(&self, edges: &Edges) -> Vec<Label> {
+        if !edges.are_fixed() {
+            return Vec::new();
+        }
+        let legs = &self.crossing.legs;
+        let flows = legs.iter().filter_map(|leg| self.flow_of(leg)).chain(self.flow_of_trunk());
+        let stale = legs.iter().flat_map(|leg| &leg.dialogs[0].stale_target).map(|it| it.edge);
+        let used: BTreeSet<_> = flows.map(|flow| flow.edge).chain(stale).collect();
+        used.into_iter().map(Edges::label).collect()
+    }
+
+    /// The edge through which the peer of a leg is reached.
+    pub(crate) fn flow_of(&self, leg: &Leg) -> Option<Flow> {
+        if leg.is_hairpin() {
+            return None;
+        }
+        let invite = self.local.first_invite_to(leg.id).map(|at| &self.local.client_txs[at]);
+        invite.and_then(|it| it.next_hop()?.flow).or(leg.dialogs[0].flow)
+    }
+
+    /// The edge whose address a carrier has in its binding of our trunk.
+    pub(crate) fn flow_of_trunk(&self) -> Option<Flow> {
+        match self.crossing.registration.as_ref()?.way.as_ref()? {
+            Destination::Peer(way) => way.flow,
+            Destination::Host { .. } => None,
+        }
     }
 
     /// The callers that wait or talk. Several INVITEs can share a Call-ID and a From tag, and so a

@@ -6,6 +6,7 @@
 
 pub(crate) mod keep_alive;
 pub(crate) mod reg_event;
+pub(crate) mod second_flow;
 
 use std::net::SocketAddr;
 
@@ -44,9 +45,7 @@ pub(crate) fn change(
     let (now, setting) = (env.now, env.setting);
     for phone in changes.kept {
         let state = crossing.application_mut(application);
-        if !state.timers.contains_key(&phone.timer) {
-            continue;
-        }
+        let Some(&expires_at) = state.timers.get(&phone.timer) else { continue };
         let source = Some(sender.addr);
         let before = state.phones.extract_if(.., |kept| kept.phone.timer == phone.timer).last();
         let before = before.filter(|it| {
@@ -54,6 +53,11 @@ pub(crate) fn change(
                 || !phone.instance.is_empty() && it.phone.instance == phone.instance
         });
         let connected = Connected::after(before.as_ref(), sender);
+        let has_logged_in = || Identity::of(&request.headers).is_some_and(|it| it.user.is_some());
+        let mut second = None;
+        if setting.edges.are_fixed() && phone.path.is_empty() && has_logged_in() {
+            second = second_flow::after_register(before.as_ref(), sender, expires_at, env);
+        }
         let same = before.filter(|it| it.phone.contact == phone.contact && it.source == source);
         let mut kept = Binding {
             is_at_source: is_at_source(&phone, request, sender.addr, setting),
@@ -67,6 +71,7 @@ pub(crate) fn change(
             unanswered: 0,
             made_by,
             fingerprint: fingerprint_of(request),
+            second,
             newer: Bytes::new(),
         };
         kept.ping_at = keep_alive::of(&kept, setting).map(|pings| now + pings.every);

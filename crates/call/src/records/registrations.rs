@@ -17,6 +17,7 @@ use vocab::{CallKey, Instant, Transport};
 use crate::io::outside::{Question, REPLY_BYTES_MAX, Replied};
 use crate::message::flow;
 use crate::setting::applications::record_of;
+use crate::setting::edges::Edges;
 use crate::setting::{REGISTRAR, Setting};
 use crate::state::binding::Binding;
 use crate::state::call::{Call, of_registrar};
@@ -40,6 +41,9 @@ pub struct Registered {
     pub since_ms: Option<u64>,
     /// Time until it expires.
     pub left: Duration,
+    /// The edges through which the device is known to be reached, where each has its own address.
+    pub edges: Vec<SocketAddr>,
+    binding: Option<Binding>,
 }
 
 fn request_for(question: &Question) -> Result<Request, String> {
@@ -60,15 +64,24 @@ pub fn record(question: &Question, setting: &Setting) -> Result<Option<CallKey>,
 /// The reply, from that record or from its absence.
 #[must_use]
 pub fn reply(question: &Question, call: Option<&Call>, now: Instant, setting: &Setting) -> Replied {
+    let rerouted = call.and_then(|call| on_living_flows(call, now, &setting.edges));
+    let call = rerouted.as_ref().or(call);
     if let Some(sought) = flow_lookup::Sought::by(question) {
         let user = call.and_then(|call| remaining(call, now));
         let phones = user.as_ref().and_then(of_registrar).map_or(&[][..], |it| &it.phones);
-        return Replied { id: question.id, result: Ok(sought.among(phones)), affinity: None };
+        return Replied {
+            id: question.id,
+            result: Ok(sought.among(phones, &setting.edges)),
+            affinity: None,
+        };
     }
     let result = request_for(question).map(|request| {
         let asked = call.zip(setting.serving(&request.uri).servlet(REGISTRAR));
         let found = asked.and_then(|(call, registrar)| contacts(&request, call, now, registrar));
         let mut found = found.unwrap_or_default();
+        if setting.edges.are_fixed() {
+            found = one_for_each_device(found, &setting.edges);
+        }
         // RFC 5626 §7: of the flows of one phone, one is tried at a time.
         let mut seen = BTreeSet::new();
         found.retain(|it| {
@@ -96,7 +109,42 @@ pub fn listed(call: &Call, now: Instant, registrar: &dyn Application) -> Vec<Reg
     query.headers.push(HeaderName::To, "<sip:user@invalid>");
     query.headers.push(HeaderName::CallId, "query");
     query.headers.push(HeaderName::CSeq, "1 REGISTER");
-    contacts(&query, call, now, registrar).unwrap_or_default()
+    let mut all = contacts(&query, call, now, registrar).unwrap_or_default();
+    for index in 0..all.len() {
+        let own = &all[index];
+        let device = all.iter().filter(|it| it.is_same_device(own)).chain([own]);
+        let heard = device.filter(|it| !it.phone.is_silent).flat_map(|it| &it.binding);
+        let flows = heard.flat_map(Binding::peers).filter_map(|peer| peer.flow);
+        let edges: BTreeSet<_> = flows.map(|flow| flow.edge).collect();
+        all[index].edges = edges.into_iter().collect();
+    }
+    all
+}
+
+/// A copy of a user's record as its next step would leave it, if an edge is lost.
+fn on_living_flows(call: &Call, now: Instant, edges: &Edges) -> Option<Call> {
+    of_registrar(call)?.phones.iter().find_map(|kept| edges.lost_of(kept.flow))?;
+    let mut copy = remaining(call, now)?;
+    for kept in copy.crossing.applications.iter_mut().flat_map(|state| &mut state.phones) {
+        kept.take_living_flow(edges);
+    }
+    Some(copy)
+}
+
+/// A device that has registered at both edges rings once, through an edge that is not lost.
+fn one_for_each_device(all: Vec<Registered>, edges: &Edges) -> Vec<Registered> {
+    let is_lost = |it: &Registered| {
+        it.binding.as_ref().is_some_and(|kept| edges.lost_of(kept.flow).is_some())
+    };
+    let mut chosen: Vec<Registered> = Vec::new();
+    for contact in all {
+        match chosen.iter_mut().find(|it| it.is_same_device(&contact)) {
+            Some(twin) if is_lost(twin) => *twin = contact,
+            Some(_) => {}
+            None => chosen.push(contact),
+        }
+    }
+    chosen
 }
 
 /// The registrations of a record that have not expired, and nothing else of it. `None` without any.
@@ -158,12 +206,21 @@ impl Registered {
             source: kept.and_then(|kept| kept.behind_peer.or(kept.source)),
             transport: kept.and_then(Binding::peer).map(|it| it.transport).unwrap_or_default(),
             since_ms: kept.map(|kept| kept.since_ms),
+            edges: Vec::new(),
+            binding: kept.filter(|kept| kept.second.is_some()).cloned(),
             left: Duration::from_secs(text("expires").and_then(|it| it.parse().ok()).unwrap_or(0)),
         }
     }
 
+    fn is_same_device(&self, other: &Self) -> bool {
+        let (Some(own), Some(other)) = (&self.binding, &other.binding) else { return false };
+        let instance = flow::instance(&own.phone.instance);
+        own.is_twin_of(other)
+            || !instance.is_empty() && instance == flow::instance(&other.phone.instance)
+    }
+
     fn told(&self) -> Value {
-        let Self { target, q, phone, source, transport, since_ms, left: _ } = self;
+        let Self { target, q, phone, source, transport, since_ms, .. } = self;
         let agent = String::from_utf8_lossy(&phone.agent);
         let mut told = json!({
             "target": target, "q": q, "agent": agent, "source": source, "since_ms": since_ms,

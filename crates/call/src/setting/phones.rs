@@ -9,6 +9,9 @@ pub struct PhoneSetting {
     pub has_path: bool,
     /// `None`: nothing is sent to phones between calls.
     pub keep_alive: Option<KeepAlive>,
+    /// Users' phones may get the two messages that bend RFC 3261 to outlive an edge: a probe whose
+    /// answer goes to the other edge, and the ACK of a 2xx that nobody has seen.
+    pub second_flow: bool,
 }
 
 /// What keeps the way to a phone open.

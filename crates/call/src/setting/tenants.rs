@@ -27,6 +27,7 @@ impl Setting {
         self.wall = running.wall;
         self.schema_max = running.schema_max;
         self.watch.clone_from(&running.watch);
+        self.edges.lost.clone_from(&running.edges.lost);
         self.bye_challengers.clone_from(&running.bye_challengers);
     }
 

@@ -1,12 +1,14 @@
 //! A binding: a registered phone, and the address or connection at which it is reached.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use bytes::Bytes;
 use servlet::Phone;
+use sip_message::Uri;
 use vocab::{Flow, Instant, Peer};
 
 use crate::message::flow::{self, PeerFlow};
+use crate::setting::edges::Edges;
 
 /// Earlier connections of a phone that are remembered.
 const EARLIER_MAX: usize = 8;
@@ -34,7 +36,28 @@ pub(crate) struct Binding {
     pub(crate) made_by: u64,
     /// The fingerprint of the password of its REGISTER; 0 if none is known.
     pub(crate) fingerprint: u32,
+    /// `None` unless each edge has an address of its own.
+    pub(crate) second: Option<Box<SecondFlow>>,
     pub(crate) newer: Bytes,
+}
+
+/// The way to a phone through the edge that its calls do not take.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct SecondFlow {
+    /// `None` while no such way is known.
+    pub(crate) peer: Option<Peer>,
+    /// The phone has registered on this way, or has answered a ping on it.
+    pub(crate) is_proven: bool,
+    /// The edge of the last REGISTER, where the phone will send the next one, too.
+    pub(crate) registered_through: SocketAddr,
+    /// While that edge is lost, answers to pings prolong the binding until this wall time.
+    pub(crate) kept_until_ms: u64,
+    /// The next ping or probe. Like the two fields below, it is nothing that another site misses.
+    pub(crate) due_at: Option<Instant>,
+    /// The ordinal in the branch of the last one, until that is answered.
+    pub(crate) awaited: Option<u16>,
+    /// Pings and probes since the way was last proven.
+    pub(crate) misses: u8,
 }
 
 /// The connection of a phone.
@@ -50,6 +73,62 @@ impl Binding {
     pub(crate) fn peer(&self) -> Option<Peer> {
         let on_udp = self.source.map(|source| Peer { flow: self.flow, ..source.into() });
         self.connected.as_ref().map(|it| it.peer).or(on_udp)
+    }
+
+    /// The way through the other edge, if that is known to work.
+    pub(crate) fn second_peer(&self) -> Option<Peer> {
+        self.second.as_ref().filter(|second| second.is_proven)?.peer
+    }
+
+    /// All ways on which the phone is known to be reached.
+    pub(crate) fn peers(&self) -> impl Iterator<Item = Peer> + use<> {
+        self.peer().into_iter().chain(self.second_peer())
+    }
+
+    /// Exchanges the two flows if only the second one is of use. Returns `Some` if it has.
+    pub(crate) fn take_living_flow(&mut self, edges: &Edges) -> Option<()> {
+        let living = self.second_peer().filter(|peer| edges.lost_of(peer.flow).is_none())?;
+        if edges.lost_of(self.flow).is_none() && !self.phone.is_silent {
+            return None;
+        }
+        let first = self.peer();
+        let second = self.second.as_mut()?;
+        if self.phone.is_silent && second.misses > 0 {
+            return None;
+        }
+        second.peer = first;
+        second.is_proven = !self.phone.is_silent;
+        second.awaited = None;
+        self.connected = Connected::after(Some(self), living);
+        self.is_at_source |= self.source != Some(living.addr);
+        self.source = Some(living.addr);
+        self.flow = flow::edge_of(living);
+        self.phone.is_silent = false;
+        self.unanswered = 0;
+        Some(())
+    }
+
+    /// Whether two bindings of a user are one device that has registered at both edges.
+    pub(crate) fn is_twin_of(&self, other: &Self) -> bool {
+        if self.second.is_none() || other.second.is_none() {
+            return false;
+        }
+        let registered_through = |it: &Self| it.second.as_ref().map(|it| it.registered_through);
+        if registered_through(self) == registered_through(other) {
+            return false;
+        }
+        let shares_flow = self.peers().any(|own| other.peers().any(|peer| peer == own));
+        shares_flow
+            || self.place_behind_nat().is_some_and(|own| {
+                other.place_behind_nat() == Some(own) && self.phone.agent == other.phone.agent
+            })
+    }
+
+    /// The public and the private address of a phone whose Contact names the private one.
+    fn place_behind_nat(&self) -> Option<[IpAddr; 2]> {
+        let public = self.source?.ip();
+        let named = Uri::parse(&self.phone.contact).ok()?.host()?.ip()?;
+        (named != public).then_some([public, named])
     }
 
     /// The same for a call. Behind a proxy the connection is not the phone's own.

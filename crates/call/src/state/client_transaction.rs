@@ -4,7 +4,7 @@ use bytes::Bytes;
 use sip_message::Method;
 use vocab::{Instant, Peer};
 
-use super::flow_recovery::FlowRecovery;
+use super::flow_recovery::{FlowRecovery, LostRing};
 use super::next_hop::{Fallback, Tried};
 use super::prack::ReliableReceiver;
 use super::trunk::Login;
@@ -51,6 +51,7 @@ pub(crate) struct ClientTransaction {
     pub(crate) withheld_at: Option<Instant>,
     /// The policy stage has withheld it, and not the want of TLS.
     pub(crate) is_barred: bool,
+    pub(crate) lost_ring: Option<LostRing>,
     pub(crate) newer: Bytes,
 }
 
@@ -150,6 +151,12 @@ impl ClientTransaction {
         }
     }
 
+    /// Whether it is a first INVITE that has had only provisional responses.
+    pub(crate) fn is_ringing(&self) -> bool {
+        !self.is_in_dialog
+            && matches!(&self.machine, ClientMachine::Invite(it) if it.may_be_cancelled())
+    }
+
     /// Whether it is an INVITE that was answered with a 2xx.
     pub(crate) fn is_accepted(&self) -> bool {
         match &self.machine {
@@ -207,7 +214,14 @@ impl ClientTransaction {
         let fallback = self.fallback.as_ref().map(|fallback| fallback.at);
         let flow_recovery =
             self.flow_recovery.as_ref().and_then(|way| way.due_at).or(self.withheld_at);
-        machine.into_iter().chain(self.give_up_at).chain(fallback).chain(flow_recovery).min()
+        let lost_ring = self.lost_ring.and_then(|it| it.until);
+        machine
+            .into_iter()
+            .chain(self.give_up_at)
+            .chain(fallback)
+            .chain(flow_recovery)
+            .chain(lost_ring)
+            .min()
     }
 
     /// Whether it is an INVITE that nobody was heard of, and that is to be cancelled if anybody is.

@@ -209,6 +209,11 @@ impl Crossing {
         for (state, newer) in told.applications.iter_mut().zip(&self.applications) {
             for (kept, newer) in state.phones.iter_mut().zip(&newer.phones) {
                 (kept.ping_at, kept.unanswered) = (newer.ping_at, newer.unanswered);
+                if let (Some(second), Some(newer)) = (&mut kept.second, &newer.second) {
+                    second.due_at = newer.due_at;
+                    second.awaited = newer.awaited;
+                    second.misses = newer.misses;
+                }
             }
         }
         if let (Some(told), Some(newer)) = (&mut told.registration, &self.registration) {
@@ -224,7 +229,8 @@ impl Crossing {
     pub(crate) fn next_ping(&self) -> Option<Instant> {
         let phones = self.applications.iter().flat_map(|state| &state.phones);
         let trunk = self.registration.as_ref().and_then(|it| it.pings.next_at);
-        phones.filter_map(|it| it.ping_at).chain(trunk).min()
+        let second = phones.clone().filter_map(|it| it.second.as_ref()?.due_at);
+        phones.filter_map(|it| it.ping_at).chain(second).chain(trunk).min()
     }
 
     /// The next deadline that another site would have to keep.

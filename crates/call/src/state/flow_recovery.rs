@@ -1,5 +1,7 @@
 //! What a client transaction keeps while its connection may be lost (RFC 5626 §7).
 
+use std::net::SocketAddr;
+
 use vocab::{Instant, Peer};
 
 use crate::message::flow::{PeerFlow, number};
@@ -47,4 +49,26 @@ impl FlowRecovery {
     pub(crate) fn is_of(&self, peer_flow: &PeerFlow) -> bool {
         peer_flow.began_on == self.peer_flow.began_on && peer_flow.user == self.peer_flow.user
     }
+}
+
+/// What a first INVITE keeps whose final response would go to a lost edge.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct LostRing {
+    pub(crate) edge: SocketAddr,
+    pub(crate) stage: RingStage,
+    /// When the next stage begins. An unanswered CANCEL has no end, since the edge may return.
+    pub(crate) until: Option<Instant>,
+}
+
+/// The stages of `ua::ring_recovery`, in their order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum RingStage {
+    /// An INVITE without a response may never have arrived, and is tried through the other edge.
+    Repeating,
+    Cancelling,
+    Cancelled,
+    /// The transaction is a re-INVITE, which a phone accepts if it had been picked up.
+    Asking,
+    /// A BYE ends whatever is left at the callee.
+    Clearing,
 }

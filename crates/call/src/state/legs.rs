@@ -69,6 +69,11 @@ impl Crossing {
     ) {
         if let Some(heard) = heard.filter(|_| refreshes_target(method)) {
             self.hear(leg, fork, heard, Some(headers), env.setting);
+            if env.setting.edges.lost_of(heard.flow).is_none()
+                && let Some(dialog) = self.dialog_mut(leg, fork)
+            {
+                dialog.stale_target = None;
+            }
         }
     }
 

@@ -113,6 +113,7 @@ impl Local {
         for client_tx in self.client_txs.iter_mut().filter(|client_tx| !client_tx.is_pending()) {
             client_tx.give_up_at = None;
             client_tx.flow_recovery = None;
+            client_tx.lost_ring = None;
             client_tx.tried = None;
             match &mut client_tx.machine {
                 ClientMachine::Invite(machine) => machine.request.bytes = Bytes::new(),
@@ -128,6 +129,13 @@ impl Local {
             it.purpose == Purpose::Ending && !it.is_in_dialog && it.cancel != Cancel::No
         };
         self.client_txs.iter().position(|it| it.leg == leg && it.is_open_invite() && !is_passed(it))
+    }
+
+    /// The first INVITE of `leg`, while it has no final response.
+    pub(crate) fn first_invite_to(&self, leg: u16) -> Option<usize> {
+        let index = self.open_invite_to(leg)?;
+        let invite = &self.client_txs[index];
+        (!invite.is_in_dialog && invite.is_pending()).then_some(index)
     }
 
     /// The INVITE of the peer on `leg` that has no final response, or whose 2xx has no ACK yet.

@@ -77,11 +77,16 @@ impl ServerTransaction {
         let is_same =
             |it: Peer| (it.transport, it.addr.ip()) == (source.transport, source.addr.ip());
         if source.connection().is_some() && self.peer().is_some_and(is_same) {
-            let (ServerMachine::Invite(InviteServer { to, .. })
-            | ServerMachine::Other(Server { to, .. })) = &mut self.machine;
-            *to = Destination::Peer(source);
-            self.unacknowledged.iter_mut().for_each(|it| it.response.to = to.clone());
+            self.respond_at(source);
         }
+    }
+
+    /// Sends all further responses another way.
+    pub(crate) fn respond_at(&mut self, peer: Peer) {
+        let (ServerMachine::Invite(InviteServer { to, .. })
+        | ServerMachine::Other(Server { to, .. })) = &mut self.machine;
+        *to = Destination::Peer(peer);
+        self.unacknowledged.iter_mut().for_each(|it| it.response.to = to.clone());
     }
 
     pub(crate) fn is_invite(&self) -> bool {

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 
 use sip_message::Response;
 
-use super::media;
+use super::{edges, media};
 use crate::container::chain;
 use crate::io::input_output::Input;
 use crate::roles::b2bua::prack;
@@ -32,6 +32,7 @@ pub(crate) fn around(
             uas::give_up(step);
         }
         sip(step, input);
+        edges::follow(step, input);
         if step.call.is_reliable() {
             if let Input::Response { response, .. } = input {
                 uac::follow(step, response);

@@ -11,6 +11,7 @@ use vocab::CallKey;
 
 use crate::io::outside::{Question, QuestionId, Replied, Whom};
 use crate::message::flow::{PeerFlow, instance, number};
+use crate::setting::edges::Edges;
 use crate::state::binding::Binding;
 
 /// The phone that a request is for.
@@ -89,10 +90,11 @@ impl Sought {
     }
 
     /// The reply, from the phones of the user, of which the newest is the first.
-    pub(crate) fn among(&self, phones: &[Binding]) -> Bytes {
+    pub(crate) fn among(&self, phones: &[Binding], edges: &Edges) -> Bytes {
         let now_on = number(self.peer_flow.peer);
         let had = |kept: &Binding| {
             now_on.iter().chain([&self.peer_flow.began_on]).any(|it| kept.had(*it))
+                || edges.are_fixed() && kept.peers().any(|peer| peer == self.peer_flow.peer)
         };
         let known = phones.iter().position(had);
         let sought = match known.filter(|_| self.peer_flow.instance.is_empty()) {
@@ -104,8 +106,17 @@ impl Sought {
             false => instance(&kept.phone.instance) == sought,
         };
         let mut same: Vec<&Binding> = phones.iter().filter(is_same).collect();
+        if let Some(known) = known {
+            same.extend(phones.iter().filter(|it| it.is_twin_of(&phones[known])));
+        }
         // A request stays where it is for as long as that flow is registered and not gone.
-        same.sort_by_key(|kept| (kept.peer().and_then(number) != now_on, kept.phone.is_silent));
+        same.sort_by_key(|kept| {
+            (
+                edges.lost_of(kept.flow).is_some(),
+                kept.peer().and_then(number) != now_on,
+                kept.phone.is_silent,
+            )
+        });
         let newer = phones.iter().take(known.unwrap_or(usize::MAX));
         let alike = newer.filter(|it| self.may_guess && sought.is_empty() && self.resembles(it));
         let found = same.iter().copied().chain(alike).find_map(|kept| {

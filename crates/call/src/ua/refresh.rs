@@ -110,7 +110,7 @@ impl Stepper<'_> {
             return self.call.crossing.refresh_again(id, PUT_OFF, self.env.now);
         }
         // Many peers ask for a password only at the beginning, so a move to a relay is tried.
-        let is_moved = leg.has_news && self.env.setting.media.is_some();
+        let is_moved = leg.has_news && self.env.setting.media.is_some() || leg.is_changing_edge();
         if self.known().is_refreshed_from_beyond(leg) && !is_moved {
             return self.call.crossing.leave_refresh(id);
         }
@@ -118,7 +118,7 @@ impl Stepper<'_> {
         let fork = leg.dialogs[0].fork;
         // §7.4: "It is RECOMMENDED that the UPDATE request not contain an offer", but "a re-INVITE
         // refresh … SHOULD contain an offer".
-        let is_update = sdp.is_empty() || (leg.is_update_allowed && !leg.has_news);
+        let is_update = sdp.is_empty() || (leg.is_update_allowed && !leg.has_news && !is_moved);
         let method = if is_update { Method::Update } else { Method::Invite };
         self.call.crossing.leave_refresh(id);
         self.ask_within(id, fork, &method, Purpose::Refresh, |stepper, made| {

@@ -56,6 +56,7 @@ pub(super) fn export(home: &Home, file: &Path) -> Outcome<Report> {
 pub(super) fn restore(
     home: &Home,
     file: &Path,
+    new_hosts: Option<&Path>,
     first: &First,
     compiled: &Compiled,
 ) -> Outcome<Report> {
@@ -68,6 +69,11 @@ pub(super) fn restore(
     if let Ok(present) = home.store().and_then(|store| store.settings()) {
         settings.text = with_hosts_of(&present.text, &settings.text).about(&name)?;
         settings.addresses = present.addresses;
+    }
+    if let Some(file) = new_hosts {
+        let text = std::fs::read_to_string(file).about(file.display())?;
+        Layout::resolve(&file.display().to_string(), &text, &settings)?;
+        settings.text = with_hosts_of(&text, &settings.text).about(&name)?;
     }
     settings.addresses = Layout::resolve(&name, &settings.text, &settings)?.addresses().clone();
     let proposal = Proposal { name, settings, contents };

@@ -7,10 +7,11 @@ use node_stores::directory::{FILE, Settings, Store, USER};
 use serde_json::json;
 
 use super::office::{Office, copy_recordings};
-use super::{First, Report, join, start};
+use super::{First, Report, join, next_steps, start};
 use crate::entries::{Kind as _, Secret};
 use crate::home::{Home, WORKING_COPY};
-use crate::layout::{Host, Layout, is_local};
+use crate::layout::{Host, Layout};
+use crate::nat::{self, is_local};
 use crate::proposal::{Proposal, Trial};
 use crate::{About as _, Outcome, edition, identity, now_s};
 
@@ -36,7 +37,7 @@ pub(super) fn found(
     let mut warnings = proposal.warnings(&hosts);
     warnings.extend(edition::check_users(&office.users, &hosts)?);
     let layout = Layout::of(&proposal.settings)?;
-    let own = own_host(&layout, first.host.as_deref())?;
+    let own = own_host(home, &layout, first.host.as_deref())?;
     if office.recordings.is_some() && !layout.has_edge(own) {
         return Err(format!(
             "{} keeps no voicemail: run this at the first host of a site",
@@ -79,8 +80,10 @@ pub(super) fn found(
         0 => String::new(),
         _ => format!("Copied: {users} users into the directory, {recordings} recordings. "),
     };
+    let next =
+        next_steps::of(&layout, &toml::from_str(&proposal.settings.text).unwrap_or_default());
     let text = format!(
-        "{started}\n{copied}From now on, edit {}.\nWithin a day, run as root:{lines}",
+        "{started}\n{copied}From now on, edit {}.\nWithin a day, run as root:{lines}\n{next}",
         file.display()
     );
     let json = json!({
@@ -89,12 +92,19 @@ pub(super) fn found(
     Ok(Report { text, json, status: 0 })
 }
 
-fn own_host<'a>(layout: &'a Layout, named: Option<&str>) -> Outcome<&'a Host> {
-    named.map(|name| layout.host(name)).transpose()?;
+fn own_host<'a>(home: &Home, layout: &'a Layout, named: Option<&str>) -> Outcome<&'a Host> {
+    if let Some(host) = named.map(|name| layout.host(name)).transpose()?
+        && !is_local(layout.ip(&host.address))
+        && nat::learn(home, layout.ip(&host.address))?
+    {
+        return Ok(host);
+    }
     let meant = layout.hosts().filter(|host| named.is_none_or(|name| host.name == name));
     match meant.filter(|host| is_local(layout.ip(&host.address))).collect::<Vec<_>>()[..] {
         [own] => Ok(own),
-        [] => Err("this machine does not have the host's `address`: run this there".into()),
+        [] => Err("this machine does not have the host's `address`: run this there, or name a \
+                   host behind NAT with --host"
+            .into()),
         _ => Err("this machine has the addresses of several hosts: name one with --host".into()),
     }
 }

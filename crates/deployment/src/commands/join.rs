@@ -10,8 +10,9 @@ use serde_json::json;
 use super::{Report, Start, start};
 use crate::entries::{Invitation, Kind as _, Retired, Secret};
 use crate::home::{Home, TOKEN};
-use crate::layout::{Host, Layout, is_local, port, without_brackets};
+use crate::layout::{Host, Layout, port, without_brackets};
 use crate::link::{self, Link, Request};
+use crate::nat::{self, is_local};
 use crate::{About as _, Outcome, identity, now_s};
 
 const VALID_S: u64 = 86_400;
@@ -46,17 +47,20 @@ pub(super) fn join(
     let (pin, _) =
         pin.ok_or("this is no token, which has 65 characters: copy the whole command")?;
     let found = (without_brackets(address), port::SERVICE).to_socket_addrs().about(address)?.min();
+    let found = found.ok_or("the host has no address")?;
     let member =
         identity::make(home).map_err(|why| format!("{why}\n  remedy: run this with sudo"))?;
-    let mut link =
-        Link::open(found.ok_or("the host has no address")?, pin, token.into()).map_err(|why| {
-            format!(
-                "{why}\n  remedy: name the host that made the token, and see that its service runs"
-            )
-        })?;
+    let mut link = Link::open(None, found, pin, token.into()).map_err(|why| {
+        format!("{why}\n  remedy: name the host that made the token, and see that its service runs")
+    })?;
     // A token that is pasted at the wrong machine must not shut the right one out.
     let (name, ip): (String, IpAddr) = link.ask(&Request::Greet)?;
-    if !is_local(ip) {
+    if is_local(ip) {
+        // The inviting host looks at the source, and this machine may have several addresses.
+        if ip.is_ipv4() == found.is_ipv4() {
+            link = Link::open(Some(ip), found, pin, token.into())?;
+        }
+    } else if link.ask(&Request::Source) != Ok(ip) || !nat::learn(home, ip)? {
         return Err(format!(
             "the token is for host {name} at {ip}, and this machine lacks that address\n  remedy: \
              run this there, or change that host's `address` and `rehome apply` the file"

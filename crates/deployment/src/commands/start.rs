@@ -13,7 +13,8 @@ use node_stores::directory::Store;
 use super::Start;
 use crate::home::{self, Home};
 use crate::install::{self, Installed};
-use crate::layout::{is_local, port};
+use crate::layout::port;
+use crate::nat::is_local;
 use crate::proposal::Proposal;
 use crate::{About as _, Outcome, within};
 
@@ -39,6 +40,7 @@ pub(super) fn begin(
 ) -> Outcome<String> {
     let Proposal { name: file, settings, contents } = Proposal::in_force(&store)?;
     install::trust(home, &store)?;
+    install::find_interfaces(home, name, &settings)?;
     let installed = install::settings(home, (name, &file), (&settings, &contents), compiled)?;
     if !how.no_start {
         check_machine(&installed).map_err(|why| format!("{why}, and run this command again"))?;
@@ -71,7 +73,11 @@ pub(super) fn begin(
 }
 
 /// Finds what would keep the service from working, while the command can still be repeated.
-fn check_machine(Installed { layout, host, rtpengine, bird, .. }: &Installed) -> Outcome {
+fn check_machine(installed: &Installed) -> Outcome {
+    let Installed { layout, host, rtpengine, bird, .. } = installed;
+    if let Some(why) = installed.missing_mover() {
+        return Err(why);
+    }
     for (text, program, package) in
         [(rtpengine, "rtpengine", "rtpengine-daemon"), (bird, "bird", "bird2")]
     {
@@ -81,18 +87,24 @@ fn check_machine(Installed { layout, host, rtpengine, bird, .. }: &Installed) ->
             ));
         }
     }
-    if !is_local(layout.ip(host.public())) {
-        return Err(format!(
-            "this machine lacks {}\n  remedy: give it that address",
-            host.public()
-        ));
+    let public = layout.ip_here(host.public());
+    if let Some(ip) = [public].into_iter().chain(host.floating).find(|ip| !is_local(*ip)) {
+        return Err(format!("this machine lacks {ip}\n  remedy: give it that address"));
+    }
+    if public != layout.ip(host.public()) {
+        eprintln!("note: {} is taken to reach this machine by NAT, at {public}", host.public());
+    }
+    let [known, own] = layout.both_ips(host);
+    if known != own && host.site != 0 && layout.of_site(host.site).count() > 1 {
+        let remedy = "give all hosts an `address` in a private network or a VPN";
+        return Err(format!("a site of several hosts cannot meet through NAT\n  remedy: {remedy}"));
     }
     let tcp = layout
         .processes_of(host)
         .into_iter()
         .map(|it| it.admin)
         .chain([layout.at(host, port::SERVICE)]);
-    let udp = layout.has_edge(host).then(|| layout.sip(host));
+    let udp = layout.has_edge(host).then(|| layout.sip_here(host));
     let udp =
         udp.into_iter().chain(rtpengine.as_ref().map(|_| layout.relay(host, host.site).control));
     let tried = tcp.map(|at| (at, TcpListener::bind(at).err()));

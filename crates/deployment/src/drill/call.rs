@@ -11,19 +11,28 @@ use super::phone::Phones;
 use crate::home::Home;
 use crate::layout::Layout;
 use crate::link::DrillCall;
-use crate::{About as _, Outcome, within};
+use crate::{About as _, Outcome, nat, within};
 
 const PATIENCE_S: u64 = 6;
 
 /// The removal of the users ends whatever a failure leaves behind.
 pub(crate) fn make(home: &Home, store: &Store, order: &DrillCall) -> Outcome<String> {
-    let layout = Layout::of(&store.settings()?)?;
+    let layout = Layout::here(home, &store.settings()?)?;
+    let own = Some(layout.ip_here(layout.host(&home.name()?)?.public()));
+    let own = own.filter(|ip| ip.is_ipv4() == order.edge.is_ipv4());
+    let Some(own) = own.or_else(|| nat::source_for(order.edge.ip())) else {
+        return Ok("not tried, because that host lacks this address family".into());
+    };
+    if order.listener.as_ref().is_some_and(|it| it.is_only_dialled) {
+        return super::wire::dial(own, order.edge)
+            .map(|_| "the port is open; no call was tried".into());
+    }
     let processes = || layout.processes_of_site(order.site);
     for engine in processes().filter(|it| it.role.has_engine()) {
         let knows = || home.get::<UserLine>(engine.admin, &format!("/v1/users/{}", order.users[1]));
         within(PATIENCE_S, knows).about("a new user does not arrive")?;
     }
-    let mut phones = Phones::new(layout.ip(layout.host(&home.name()?)?.public()), order)?;
+    let mut phones = Phones::new(home, own, order)?;
     let mut log_in = || {
         let mut registration = phones.dialog(1, 1);
         phones.ask(1, &mut registration, &Method::Register)

@@ -6,8 +6,10 @@ use std::time::{Duration, Instant};
 use sip_message::{HeaderName, Method, Request, Response, StatusCode};
 use user_agent::{Dialog, Received, UserAgent};
 
+use super::wire::Wire;
+use crate::home::Home;
 use crate::link::DrillCall;
-use crate::{About as _, Outcome, identity};
+use crate::{About as _, Outcome, identity, nat};
 
 /// The phones claim a private address, so that they are served as most real ones are: on the flow
 /// of their REGISTER, and through a relay.
@@ -23,7 +25,7 @@ const PACKET_EVERY: Duration = Duration::from_millis(20);
 
 struct Phone {
     agent: UserAgent,
-    sip: UdpSocket,
+    sip: Wire,
     rtp: UdpSocket,
     /// Where the last SDP wants its RTP.
     relay: Option<SocketAddr>,
@@ -49,16 +51,20 @@ fn media_address(sdp: &[u8]) -> Option<SocketAddr> {
 }
 
 impl<'a> Phones<'a> {
-    pub(super) fn new(ip: IpAddr, order: &'a DrillCall) -> Outcome<Self> {
+    pub(super) fn new(home: &Home, ip: IpAddr, order: &'a DrillCall) -> Outcome<Self> {
         let bind = || -> std::io::Result<_> {
             let socket = UdpSocket::bind((ip, 0))?;
             socket.set_nonblocking(true)?;
             Ok((socket.local_addr()?.port(), socket))
         };
         let phone = |name: &str| -> Outcome<Phone> {
-            let ((port, sip), (media_port, rtp)) = (bind().about(ip)?, bind().about(ip)?);
+            let (sip, port) = Wire::open(home, ip, order)?;
+            let (media_port, rtp) = bind().about(ip)?;
             let mut agent = UserAgent::new(name, (behind_nat(ip), port).into(), order.edge);
             (agent.seed, agent.media_port) = (format!("{:.8}", identity::random()?), media_port);
+            let over = order.listener.as_ref().map(|it| it.transport.as_str());
+            let known = ["tcp", "tls", "ws", "wss"].into_iter().find(|it| Some(*it) == over);
+            agent.transport = known.unwrap_or("udp");
             Ok(Phone { agent, sip, rtp, relay: None })
         };
         let both = [phone(&order.users[0])?, phone(&order.users[1])?];
@@ -72,10 +78,11 @@ impl<'a> Phones<'a> {
 
     /// Sends and receives once. Returns a final response, if one has come.
     pub(super) fn turn(&mut self) -> Option<Response> {
-        let (now, mut area, mut found) = (self.began.elapsed(), vec![0; 65_536], None);
+        let now = self.began.elapsed();
+        let mut found = None;
         for Phone { agent, sip, relay, .. } in &mut self.both {
-            while let Ok(length) = sip.recv(&mut area) {
-                match agent.receive(now, &area[..length].to_vec().into()) {
+            while let Some(message) = sip.receive() {
+                match agent.receive(now, &message.into()) {
                     Received::Request(request) if request.method != Method::Ack => {
                         self.has_rung |= request.method == Method::Invite;
                         *relay = media_address(&request.body).or(*relay);
@@ -92,7 +99,7 @@ impl<'a> Phones<'a> {
             }
             agent.wake(now);
             // What cannot be sent shows as a request without an answer.
-            agent.take_outputs().iter().for_each(|(_, it)| drop(sip.send_to(it, self.order.edge)));
+            agent.take_outputs().iter().for_each(|(_, it)| drop(sip.send(it)));
         }
         std::thread::sleep(PACKET_EVERY);
         found
@@ -106,7 +113,10 @@ impl<'a> Phones<'a> {
                 return Ok(response);
             }
         }
-        Err(format!("{} gets no answer from {}", request.method, self.order.edge))
+        let edge = self.order.edge;
+        let is_first = request.method == Method::Register && self.order.listener.is_none();
+        let hint = if is_first { ": is that UDP port closed?" } else { "" };
+        Err(format!("{} gets no answer from {edge}{hint}", request.method))
     }
 
     /// Sends a request, with the password if that is asked for, and wants a 2xx.
@@ -147,6 +157,11 @@ impl<'a> Phones<'a> {
         let [Some(one), Some(other)] = self.both.each_ref().map(|it| it.relay) else {
             return Ok(false);
         };
+        let edge = self.order.edge.ip();
+        if nat::is_private(one.ip()) && !nat::is_private(edge) && !edge.is_loopback() {
+            let remedy = "give the relay's host its `public`";
+            return Err(format!("the SDP names the private address {}: {remedy}", one.ip()));
+        }
         let (since, mut heard, mut area) = (Instant::now(), [false; 2], [0; 2_048]);
         while since.elapsed() < ANSWER_WITHIN {
             let count = (self.began.elapsed().as_millis() / PACKET_EVERY.as_millis()) as u16;
@@ -162,6 +177,6 @@ impl<'a> Phones<'a> {
             }
             self.turn();
         }
-        Err(format!("no RTP comes through the relay at {}", one.ip()))
+        Err(format!("no RTP comes through the relay at {one}: are its UDP ports closed?"))
     }
 }

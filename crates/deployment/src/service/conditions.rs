@@ -94,7 +94,9 @@ fn hosts(store: &Store, Installed { layout, .. }: &Installed) -> Outcome<Vec<Hos
     let all = layout.hosts().map(|host| HostOverview {
         name: host.name.clone(),
         site: host.site,
-        address: layout.ip(&host.address).to_string(),
+        address: layout.ip_here(&host.address).to_string(),
+        edge: (layout.has_edge(host) && layout.address.is_none())
+            .then(|| layout.edge_id(host).to_string()),
         public: layout.has_edge(host).then(|| host.public().into()),
         has_joined: members.contains_key(&host.name),
         ..HostOverview::default()

@@ -14,7 +14,7 @@ use supervision::{Answer, Bgp, PROBE_WITHIN, Program, Route};
 use crate::Outcome;
 use crate::home::Home;
 use crate::install::Installed;
-use crate::layout::is_local;
+use crate::nat::is_local;
 
 /// BIRD cannot start without making this socket, so the unit names a folder that is on no disk.
 /// The default is relative to the working directory, because the path of a socket is short.
@@ -48,7 +48,7 @@ impl Probe {
             let client = home.client(process.admin)?.waiting(PROBE_WITHIN);
             let admin = Admin { ip: process.admin.ip(), client };
             let probe = match program {
-                Program::Edge => Self::Edge { admin, moving: moving_address(installed) },
+                Program::Edge => Self::Edge { admin, moving: layout.moving_address(host) },
                 _ => Self::Process(admin),
             };
             all.push((program, probe));
@@ -116,7 +116,7 @@ impl Admin {
             Some(Bgp::Down) => BgpSession::Down,
             None => BgpSession::Unknown,
         };
-        let order = json!(BgpOrder { session }).to_string();
+        let order = json!(BgpOrder { session, stand_back_s: None }).to_string();
         let reply = match self.client.text("PUT", "/v1/bgp", &order) {
             // The edge is of an older release if it has restarted after a downgrade.
             Err(ClientError::Refused { .. }) => return self.ask("/v1/ready"),
@@ -160,7 +160,7 @@ fn ask_bird(route: Route) -> io::Result<Answer> {
     };
     bird.get_mut().write_all(order.as_bytes())?;
     reply_of_bird(&mut bird)?;
-    bird.get_mut().write_all(b"show protocols uplink\n")?;
+    bird.get_mut().write_all(b"show protocols\n")?;
     if reply_of_bird(&mut bird)?.contains("Established") {
         return Ok(Answer::Ready);
     }
@@ -210,10 +210,6 @@ fn free_descriptors(pid: u32) -> Option<usize> {
     Some(limit.saturating_sub(open))
 }
 
-fn moving_address(Installed { layout, host, .. }: &Installed) -> Option<IpAddr> {
-    (layout.address.is_some() && layout.has_edge(host)).then(|| layout.sip(host).ip())
-}
-
 /// Other errors, such as a lack of descriptors, say nothing about the address.
 fn lacks(ip: IpAddr) -> bool {
     UdpSocket::bind((ip, 0)).is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable)
@@ -225,6 +221,6 @@ fn words_to_add(ip: IpAddr) -> String {
 
 /// What the operator is told if the service may not give the host the moving address.
 pub(super) fn missing_address(installed: &Installed) -> Option<String> {
-    let ip = moving_address(installed)?;
+    let ip = installed.layout.moving_address(&installed.host)?;
     lacks(ip).then(|| format!("it lacks the moving address: run `sudo ip {}`", words_to_add(ip)))
 }

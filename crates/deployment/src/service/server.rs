@@ -1,7 +1,7 @@
 //! Answers the other hosts, and admits a machine that has an invitation.
 
 use std::collections::VecDeque;
-use std::net::{Shutdown, TcpListener, TcpStream};
+use std::net::{IpAddr, Shutdown, TcpListener, TcpStream};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
@@ -65,21 +65,24 @@ fn converse(
     stream: TcpStream,
     mut as_stranger: Option<Arc<TcpStream>>,
 ) -> Result<(), Box<dyn std::error::Error>> {
+    let source = stream.peer_addr()?.ip().to_canonical();
     let (mut stream, store) = (link::accept(home, stream)?, home.store()?);
     let mut pages = Pages::default();
     loop {
         let bytes_max =
             as_stranger.as_ref().map_or(MESSAGE_BYTES_MAX, |_| link::STRANGER_BYTES_MAX);
         let (token, request): (String, Request) = link::receive(&mut stream, bytes_max)?;
-        let reply = answer(home, &store, unstored, &mut pages, &token, &request);
+        let reply = answer(home, &store, unstored, &mut pages, (&token, source), &request);
         link::send(&mut stream, &reply)?;
         reply?;
         as_stranger = None;
         if let Request::Tunnel { is_http } = request {
             let layout = Layout::of(&store.settings()?)?;
             let own = layout.host(&home.name()?)?;
-            let counts =
-                || answer(home, &store, unstored, &mut Pages::default(), &token, &request).is_ok();
+            let counts = || {
+                answer(home, &store, unstored, &mut Pages::default(), (&token, source), &request)
+                    .is_ok()
+            };
             return Ok(tunnel::far_end(
                 &mut stream,
                 layout.relay(own, own.site),
@@ -95,7 +98,7 @@ fn answer(
     store: &Store,
     unstored: &Outbox,
     pages: &mut Pages,
-    token: &str,
+    (token, source): (&str, IpAddr),
     request: &Request,
 ) -> Outcome<Value> {
     match request {
@@ -104,7 +107,8 @@ fn answer(
                 (invitation(home, store, token)?.0, Layout::of(&store.settings()?)?);
             Ok(json!((&name, layout.ip(&layout.host(&name)?.address))))
         }
-        Request::Join(member) => admit(home, store, token, member).map(|()| Value::Null),
+        Request::Source => invitation(home, store, token).map(|_| json!(source)),
+        Request::Join(member) => admit(home, store, token, source, member).map(|()| Value::Null),
         _ if Retired::get(store, &digest(token))?.is_some() => Err(link::RETIRED.into()),
         _ if Member::all(store)?.values().all(|it| it.token != digest(token)) => {
             Err("it has not heard yet that this host has joined".into())
@@ -128,10 +132,16 @@ fn invitation(home: &Home, store: &Store, token: &str) -> Outcome<(String, Invit
     found.ok_or_else(|| "the token is wrong or has expired: `rehome invite` makes another".into())
 }
 
-fn admit(home: &Home, store: &Store, token: &str, new: &Member) -> Outcome {
+fn admit(home: &Home, store: &Store, token: &str, source: IpAddr, new: &Member) -> Outcome {
     static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
     let _turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
     let (name, mut invitation) = invitation(home, store, token)?;
+    let layout = Layout::of(&store.settings()?)?;
+    let host = layout.host(&name)?;
+    let is_its = [layout.ip(&host.address), layout.ip(host.public())].contains(&source);
+    if !is_its && !source.is_loopback() {
+        return Err(format!("the token is for host {name} at {}, not for {source}", host.address));
+    }
     match invitation.used_by.replace(new.token.clone()) {
         Some(user) if user == new.token => return Ok(()),
         Some(_) => return Err(format!("the token is used: `rehome invite {name}` makes another")),

@@ -50,7 +50,13 @@ fn host_with(has_tier: bool, ports: &[u16], peers: &[u16]) -> Host<Played> {
     let peers: BTreeMap<_, _> = peers.iter().map(|site| (SiteId(*site), Vec::new())).collect();
     let site = SiteConfig { here: SiteId(1), peers, backup_to: None };
     let balancers = ports.iter().copied().map(at).collect();
-    let edge = EdgeConfig { secret: secret(), balancers, near: None, ours: Bytes::new() };
+    let edge = EdgeConfig {
+        secret: secret(),
+        balancers,
+        near: None,
+        have_own_addresses: false,
+        ours: Bytes::new(),
+    };
     let edge = (!ports.is_empty()).then_some(edge);
     let (core, id, connect) = (Played::default(), EngineId(4), vec![at(1), at(2)]);
     let engine = Some(EngineConfig { core, id, name: String::new(), connect, edge });

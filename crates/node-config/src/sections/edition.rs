@@ -28,6 +28,8 @@ pub enum Rule {
     EmergencyNeedsKnownCaller,
     /// No extension may have an emergency number of the country.
     EmergencyNumbersAreReserved,
+    /// A UDP phone is probed, so that its NAT admits the other edge too.
+    SecondFlow,
 }
 
 /// What a rule would change at one place of a file.
@@ -64,6 +66,11 @@ const RULES: &[Entry] = &[
         rule: Rule::EmergencyNumbersAreReserved,
         since: 2027,
         changes: emergency::changes_for_extensions,
+    },
+    Entry {
+        rule: Rule::SecondFlow,
+        since: 2027,
+        changes: super::registrar::changes_for_second_flow,
     },
 ];
 

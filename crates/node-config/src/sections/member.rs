@@ -1,6 +1,7 @@
 //! `[member]`: what the service of a deployment's host tells the processes that it runs. No
 //! operator writes this section.
 
+use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 
@@ -38,6 +39,15 @@ pub struct Member {
     pub read_once: String,
     /// How edges and witnesses probe each other. The service of release 0.3 does not write it.
     pub fitness: Option<Fitness>,
+    /// Both edges in the order of their sites, if each has a public address of its own.
+    #[serde(default)]
+    pub edges: Vec<Edge>,
+    /// Where this host reaches `edge`, if that is an address of its own behind NAT.
+    pub edge_here: Option<SocketAddr>,
+    /// Where an edge takes SIP over UDP and IPv6, if `balancer.listen` is of IPv4.
+    pub listen_v6: Option<SocketAddr>,
+    /// What an edge runs to make an address or DNS records follow its fitness.
+    pub mover: Option<Mover>,
 }
 
 /// `member.fitness`.
@@ -83,4 +93,30 @@ pub struct Process {
     pub role: Role,
     /// The site of its host.
     pub site: u16,
+}
+
+/// One of `member.edges`.
+#[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub struct Edge {
+    /// The `balancer.inner` of the edge, as all hosts know it.
+    pub inner: SocketAddr,
+    /// The `balancer.advertise` of the edge.
+    pub advertise: String,
+    /// Where phones reach the edge over UDP, in each address family.
+    pub public: Vec<SocketAddr>,
+}
+
+/// `member.mover`.
+#[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub struct Mover {
+    /// The name of the program, among those that root has allowed at this host.
+    pub program: String,
+    /// The variables that each run gets.
+    pub environment: BTreeMap<String, String>,
+    /// The word for each edge in the lists of fit and unfit ones.
+    pub edges: Vec<String>,
 }

@@ -9,6 +9,7 @@ use serde::Deserialize;
 use crate::Resolved;
 use crate::check::Findings;
 use crate::file::{File, Role};
+use crate::sections::edition::{Change, Rule};
 
 /// RFC 3261 §10.3: what is an hour or more may not be refused as too brief.
 const EXPIRES_MIN_MAX: u32 = 3_600;
@@ -60,6 +61,10 @@ pub struct Registrar {
     /// Phones that show no sign of a NAT are pinged, too.
     #[serde(default)]
     pub keep_alive_all: bool,
+    /// Where each edge of a deployment has its own address, Rehome opens a UDP phone's NAT for the
+    /// other edge, and connects a phone that was picked up as its edge died. Both bend RFC 3261.
+    /// Default: `true` with `edition = 2027`.
+    pub second_flow: Option<bool>,
     /// The file that keeps registrations over a restart, relative to `site.data_dir`; `""` for
     /// none. Only for role `all` without other sites. Default: `"registrations.db"` with `[users]`.
     pub keep_file: Option<PathBuf>,
@@ -130,7 +135,7 @@ impl Registrar {
     }
 
     /// What the engine is told.
-    pub(crate) fn phones(&self) -> call::PhoneSetting {
+    pub(crate) fn phones(&self, config: &Resolved) -> call::PhoneSetting {
         let is_wanted = self.keep_alive_s.is_some() || self.keep_alive_all;
         let ping = self.keep_alive.unwrap_or(if is_wanted { Ping::Options } else { Ping::Never });
         let keep_alive = (ping != Ping::Never).then(|| call::KeepAlive {
@@ -138,8 +143,18 @@ impl Registrar {
             asks: ping == Ping::Options,
             is_for_all: self.keep_alive_all,
         });
-        call::PhoneSetting { has_path: self.resolved().has_path, keep_alive }
+        let second_flow = self.second_flow.unwrap_or(config.follows(Rule::SecondFlow));
+        call::PhoneSetting { has_path: self.resolved().has_path, keep_alive, second_flow }
     }
+}
+
+pub(crate) fn changes_for_second_flow(config: &Resolved) -> Vec<Change> {
+    let has_fixed_edges = config.member.as_ref().is_some_and(|member| !member.edges.is_empty());
+    if !has_fixed_edges || config.registrar.as_ref().is_none_or(|it| it.second_flow.is_some()) {
+        return Vec::new();
+    }
+    let what = "UDP phones behind NAT get a probe that lets the other edge reach them".into();
+    vec![Change { key: "registrar".into(), what }]
 }
 
 pub(crate) fn check(config: &Resolved, findings: &mut Findings<'_>) {

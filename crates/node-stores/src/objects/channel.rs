@@ -102,6 +102,7 @@ pub(super) async fn ask(
     request: &Request,
     content: &[u8],
 ) -> Result<(Answer, Bytes), Failure> {
+    let address = node_base::moved::current(address);
     let exchange = async {
         let mut channel = Box::pin(Channel::dial(address, credentials)).await?;
         channel.send(request, content).await?;

@@ -136,7 +136,7 @@ impl Sources {
             for (remote, answer) in remotes.iter().zip(answers) {
                 match answer {
                     Ok(page) => pages.extend(page),
-                    Err(why) => reasons.push(format!("{}: {why}", remote.address)),
+                    Err(why) => reasons.push(format!("{}: {why}", remote.at())),
                 }
             }
             if self.engines.get(site).is_some_and(|engines| pages.len() - before < *engines) {
@@ -161,7 +161,7 @@ impl Sources {
         remote: &Remote,
         question: &Question,
     ) -> Result<Option<CdrsReply>, String> {
-        let silent_at = self.silent_at.lock().await.get(&remote.address).copied();
+        let silent_at = self.silent_at.lock().await.get(&remote.at()).copied();
         if silent_at.is_some_and(|at| at.elapsed() < SKIPPED_FOR) {
             return Err("no answer in time".into());
         }
@@ -172,7 +172,7 @@ impl Sources {
             }
         };
         let Ok(answer) = timeout(ASKED_WITHIN, remote.ask(method, &path, body)).await else {
-            self.silent_at.lock().await.insert(remote.address, Instant::now());
+            self.silent_at.lock().await.insert(remote.at(), Instant::now());
             return Err("no answer in time".into());
         };
         match answer? {

@@ -111,8 +111,8 @@ async fn pass(
     // Another host may not know yet why this one refuses a change of objects.
     let is_final = ["/v1/tenants", "/v1/batch"].iter().any(|it| head.uri.path().starts_with(it));
     for remote in candidates {
-        let Ok(Ok(stream)) = timeout(CONNECT_WITHIN, connect_admin(remote.address)).await else {
-            silent.push(remote.address);
+        let Ok(Ok(stream)) = timeout(CONNECT_WITHIN, connect_admin(remote.at())).await else {
+            silent.push(remote.at());
             continue;
         };
         let waits = head.uri.query().is_some_and(|it| it.starts_with("wait"));
@@ -127,7 +127,7 @@ async fn pass(
             }
             Ok(Some(answer)) => return Ok(answer),
             // An order may have been carried out, so it goes nowhere else.
-            Ok(None) | Err(_) => return Err(unanswered(&[remote.address])),
+            Ok(None) | Err(_) => return Err(unanswered(&[remote.at()])),
         }
     }
     refused.ok_or_else(|| unanswered(&silent))

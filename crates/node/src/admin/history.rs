@@ -268,7 +268,7 @@ impl Sources {
                     has_answer = true;
                 }
                 Ok(None) => {}
-                Err(why) => all.missing.push(format!("site {site} at {}: {why}", remote.address)),
+                Err(why) => all.missing.push(format!("site {site} at {}: {why}", remote.at())),
             }
         }
         all.messages.sort_by_key(|it| it.at_us);

@@ -120,8 +120,11 @@ async fn overview(
     let judged = overview.route.iter().flat_map(|route| route.health.values());
     overview.steps = judged.flat_map(|health| health.steps.clone()).collect();
     overview.work = overview.sites.iter().flat_map(work::of).collect();
-    let phones = gatherer.phones(&overview).await;
-    conditions::add(&mut overview, &last, phones);
+    let page = gatherer.phones(&overview).await;
+    conditions::add(&mut overview, &last, page.as_deref().map(Phones::of));
+    if let Some((deployment, page)) = overview.deployment.as_mut().zip(page) {
+        deployment.hosts.iter_mut().for_each(|host| phones::add_survivors(host, &page));
+    }
     Ok(Json(overview))
 }
 
@@ -213,7 +216,7 @@ impl Source<'_> {
     async fn look(self, site: u16, place: usize) -> ProcessOverview {
         let (address, prefix) = match self {
             Self::Own(own) => (own.address, String::new()),
-            Self::Remote(remote) => (remote.address, remote::prefix(site, place)),
+            Self::Remote(remote) => (remote.at(), remote::prefix(site, place)),
         };
         let (address, mut error) = (address.to_string(), None);
         let status = match self.status().await {

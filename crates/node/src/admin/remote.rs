@@ -96,6 +96,11 @@ pub(super) fn prefix(site: u16, process: usize) -> String {
 }
 
 impl Remote {
+    /// Where the process is now.
+    pub(super) fn at(&self) -> SocketAddr {
+        node_base::moved::current(self.address)
+    }
+
     /// One request on a connection of its own, which ends when the future is dropped.
     pub(super) async fn ask(
         &self,
@@ -106,8 +111,8 @@ impl Remote {
         fn said(error: impl Display) -> String {
             error.to_string()
         }
-        let head = http::admin_request(&self.address.to_string(), self.token.as_deref());
-        let stream = node_tls::own::connect_admin(self.address).await;
+        let head = http::admin_request(&self.at().to_string(), self.token.as_deref());
+        let stream = node_tls::own::connect_admin(self.at()).await;
         let stream = stream.map_err(|it| it.get_ref().map_or_else(|| said(it.kind()), said))?;
         let answer =
             http::once(stream, head.method(method).uri(path), body, ANSWER_BYTES_MAX).await;
@@ -146,7 +151,7 @@ async fn pass(
     // The route is judged and sent as it was written, so both ends read the same.
     let written = head.uri.path().splitn(7, '/').nth(6).unwrap_or_default();
     if !is_passed(&head.method, written) {
-        let error = format!("a balancer does not pass this request on: ask {}", remote.address);
+        let error = format!("a balancer does not pass this request on: ask {}", remote.at());
         return Err(Refusal { status: 403, error });
     }
     let body = timeout(ANSWER_WITHIN, axum::body::to_bytes(body, BODY_BYTES_MAX)).await;
@@ -159,7 +164,7 @@ async fn pass(
     let answer = answer.unwrap_or_else(|_| Err("no answer in time".into()));
     let (status, body) = answer.map_err(|why| Refusal {
         status: 502,
-        error: format!("site {site} at {}: {why}", remote.address),
+        error: format!("site {site} at {}: {why}", remote.at()),
     })?;
     let headers =
         [(header::CONTENT_TYPE, "application/json"), (header::X_CONTENT_TYPE_OPTIONS, "nosniff")];

@@ -32,6 +32,8 @@ use peer::{Counts, Peer, Shared};
 pub(crate) struct Tunnels {
     peers: BTreeMap<SocketAddr, Peer>,
     shared: Shared,
+    /// A peer on this host behind NAT: the address that all know it by, and the one that it has.
+    pub(crate) alias: Option<(SocketAddr, SocketAddr)>,
 }
 
 impl Tunnels {
@@ -43,7 +45,15 @@ impl Tunnels {
     ) -> Self {
         let peers = peers.into_iter().map(|at| (at, Peer::new(at, is_required))).collect();
         let (out, counts) = Default::default();
-        Self { peers, shared: Shared { end, secret, is_required, out, counts } }
+        Self { peers, shared: Shared { end, secret, is_required, out, counts }, alias: None }
+    }
+
+    /// The peers that stay keep their sessions.
+    pub(crate) fn set_peers(&mut self, peers: &[SocketAddr]) {
+        self.peers.retain(|at, _| peers.contains(at));
+        for at in peers {
+            self.peers.entry(*at).or_insert_with(|| Peer::new(*at, self.shared.is_required));
+        }
     }
 
     pub(crate) fn set_secret(&mut self, secret: TokenSecret) {
@@ -54,7 +64,7 @@ impl Tunnels {
     /// As [`Udp::send`], for a frame.
     pub(crate) fn send(&mut self, now: Instant, udp: &mut Udp, to: SocketAddr, frame: Bytes) {
         self.seal(now, to, frame);
-        self.shared.out.drain(..).for_each(|(to, bytes)| udp.send(to, bytes));
+        self.flush(udp);
     }
 
     /// As [`Udp::receive`]; `take` gets frames.
@@ -65,12 +75,25 @@ impl Tunnels {
         mut take: impl FnMut(SocketAddr, Bytes),
     ) -> usize {
         let count = udp.receive(|from, bytes| {
+            let from = match self.alias {
+                Some((known, here)) if from == here => known,
+                Some(_) | None => from,
+            };
             if let Some(frame) = self.open(now, from, bytes) {
                 take(from, frame);
             }
         });
-        self.shared.out.drain(..).for_each(|(to, bytes)| udp.send(to, bytes));
+        self.flush(udp);
         count
+    }
+
+    fn flush(&mut self, udp: &mut Udp) {
+        for (to, bytes) in self.shared.out.drain(..) {
+            match self.alias {
+                Some((known, here)) if to == known => udp.send(here, bytes),
+                Some(_) | None => udp.send(to, bytes),
+            }
+        }
     }
 
     fn seal(&mut self, now: Instant, to: SocketAddr, frame: Bytes) {

@@ -34,6 +34,8 @@ pub(crate) struct BalancerShell {
     pub(crate) core: Balancer,
     pub(crate) clock: Clock,
     outer: Udp,
+    /// The second public socket of an edge that has both address families.
+    pub(crate) outer_v6: Option<Udp>,
     inner: Udp,
     tunnels: Tunnels,
     sockets: Sockets,
@@ -66,6 +68,7 @@ impl BalancerShell {
             core,
             clock,
             outer,
+            outer_v6: None,
             inner,
             tunnels,
             sockets,
@@ -122,8 +125,15 @@ impl BalancerShell {
     }
 
     pub(crate) async fn datagrams(&self) {
+        let outer_v6 = async {
+            match &self.outer_v6 {
+                Some(socket) => socket.ready().await,
+                None => std::future::pending().await,
+            }
+        };
         tokio::select! {
             () = self.outer.ready() => {}
+            () = outer_v6 => {}
             () = self.inner.ready() => {}
             () = self.sockets.ready() => {}
         }
@@ -140,9 +150,12 @@ impl BalancerShell {
         let inner = self.tunnels.receive(now, &mut self.inner, |from, bytes| {
             core.handle_input(now, Input::Engine { from, bytes });
         });
-        let outer = self.outer.receive(|source, bytes| {
-            core.handle_input(now, Input::Outside { source, bytes });
-        });
+        let mut outer = 0;
+        for socket in self.outer_v6.iter_mut().chain([&mut self.outer]) {
+            outer += socket.receive(|source, bytes| {
+                core.handle_input(now, Input::Outside { source, bytes });
+            });
+        }
         inner + outer + self.sockets.receive(now, core)
     }
 
@@ -167,11 +180,11 @@ impl BalancerShell {
                 Output::ToEngine { addr, bytes } => {
                     self.tunnels.send(now, &mut self.inner, addr, bytes)
                 }
-                Output::ToOutside { to, bytes } => self.outer.send(to, bytes),
+                Output::ToOutside { to, bytes } => self.send_outside(to, bytes),
                 Output::Refuse { to, bytes } => {
                     self.refusals.note(&bytes);
                     self.refusal_log.note(now, to, &bytes);
-                    self.outer.send(to, bytes);
+                    self.send_outside(to, bytes);
                 }
                 Output::Keep(policy) => self.keep_policy(policy),
                 Output::Socket(id, order) => self.sockets.obey(id, order),
@@ -187,9 +200,17 @@ impl BalancerShell {
         }
         self.inner.flush();
         self.outer.flush();
+        self.outer_v6.iter_mut().for_each(Udp::flush);
         self.sockets.flush(now, &mut self.core);
         if is_woken {
             self.log(now);
+        }
+    }
+
+    fn send_outside(&mut self, to: std::net::SocketAddr, bytes: bytes::Bytes) {
+        match &mut self.outer_v6 {
+            Some(socket) if to.is_ipv6() => socket.send(to, bytes),
+            Some(_) | None => self.outer.send(to, bytes),
         }
     }
 
@@ -244,7 +265,13 @@ impl BalancerShell {
                 self.core.handle_input(now, Input::SetRegions(regions));
                 let secret = node_config::cores::secret(&config);
                 if let Some(fitness) = &mut self.fitness {
-                    fitness.core.set_secret(secret.clone());
+                    fitness.change(&config);
+                }
+                if let Some(section) = &config.balancer {
+                    let setting = node_config::cores::balancer(&config, section);
+                    let engines: Vec<_> = setting.sites.values().flatten().copied().collect();
+                    self.tunnels.set_peers(&engines);
+                    self.core.readdress(setting);
                 }
                 self.tunnels.set_secret(secret.clone());
                 self.core.handle_input(now, Input::SetSecret(Box::new(secret)));
@@ -281,8 +308,8 @@ impl BalancerShell {
                 Some(error) => Err(Refusal { status: 503, error }),
                 None => Body::healthy(),
             },
-            Ask::Bgp(session) => match &mut self.fitness {
-                Some(fitness) => Body::json(&fitness.note_bgp(now, session)),
+            Ask::Bgp(order) => match &mut self.fitness {
+                Some(fitness) => Body::json(&fitness.note_bgp(now, &order)),
                 None => Err(Refusal::wrong_role("this balancer is no edge of a deployment")),
             },
             Ask::Status => Body::json(&self.status(now)),
@@ -337,7 +364,9 @@ impl BalancerShell {
             self.runbook.fill(&picture, &mut balancer.health);
             balancer.regions = crate::roles::status::regions::of(&self.core);
         }
-        let dropped = self.outer.dropped() + self.inner.dropped();
+        let dropped = self.outer.dropped()
+            + self.inner.dropped()
+            + self.outer_v6.as_ref().map_or(0, Udp::dropped);
         status.counters.extend(node_media::tap::counters::all());
         self.tunnels.report(&mut status);
         if let Some(fitness) = &self.fitness {

@@ -3,9 +3,12 @@
 //! The sockets are read at each tick of the core, so that neither beacons nor a stranger's
 //! datagrams wake the process.
 
-use std::net::{SocketAddr, UdpSocket};
+mod mover;
 
-use admin_api::{BgpReply, BgpSession, HostFitness, StatusReply};
+use std::net::{SocketAddr, UdpSocket};
+use std::time::Duration;
+
+use admin_api::{BgpOrder, BgpReply, BgpSession, HostFitness, StatusReply};
 use balancer::Balancer;
 use balancer::fitness::{Announce, Fitness, Grade, Input, Output, Path, Row, Shortfall};
 use bytes::Bytes;
@@ -18,12 +21,15 @@ use vocab::Instant;
 const READS_MAX: usize = 1_024;
 /// No beacon is longer.
 const BEACON_BYTES_MAX: usize = 2_048;
+/// A drill that ends without a word leaves no edge standing back for longer.
+const STAND_BACK_S_MAX: u64 = 600;
 
 pub(crate) struct FitnessShell {
     pub(crate) core: Fitness,
     public: Port,
     private: Port,
     beside: watch::Receiver<Beside>,
+    mover: Option<mover::Mover>,
     wake_at: Instant,
     /// What the log has last said of this edge.
     told: Option<Shortfall>,
@@ -46,9 +52,22 @@ impl FitnessShell {
             private: port(setting.own().private),
             core: Fitness::new(now, setting),
             beside: beside::watch(config),
+            mover: config.member.as_ref()?.mover.clone().map(mover::Mover::new),
             wake_at: now,
             told: None,
         })
+    }
+
+    /// Takes the secret, and the addresses of the other hosts.
+    pub(crate) fn change(&mut self, config: &Config) {
+        if let Some(setting) = node_config::cores::fitness(config, 0) {
+            self.core.set_secret(setting.secret);
+            self.core.readdress(setting.members);
+        }
+        let section = config.member.as_ref().and_then(|member| member.mover.clone());
+        if let Some((mover, section)) = self.mover.as_mut().zip(section) {
+            mover.section = section;
+        }
     }
 
     pub(crate) fn wake_at(&self) -> Instant {
@@ -79,6 +98,11 @@ impl FitnessShell {
                 Output::WakeAt(at) => break at,
             }
         };
+        if let Some(mover) = &mut self.mover
+            && let Some(has_succeeded) = mover.follow(self.core.wanted_move())
+        {
+            self.core.handle_input(now, Input::Moved(has_succeeded));
+        }
         self.log();
     }
 
@@ -113,6 +137,7 @@ impl FitnessShell {
     /// Why SIP should rather go to the other edge.
     pub(crate) fn why_unready(&self) -> Option<String> {
         let why = match self.core.yields()? {
+            Shortfall::Drill => "stands back for a drill",
             Shortfall::Loss => "loses packets on its public line",
             Shortfall::NoSip => "got no SIP at the moving address: check its firewall and route",
             Shortfall::NoBgp => "has no BGP session",
@@ -122,13 +147,17 @@ impl FitnessShell {
         Some(format!("the other edge is fitter, because this one {why}"))
     }
 
-    pub(crate) fn note_bgp(&mut self, now: Instant, session: BgpSession) -> BgpReply {
-        let stands = match session {
+    pub(crate) fn note_bgp(&mut self, now: Instant, order: &BgpOrder) -> BgpReply {
+        let stands = match order.session {
             BgpSession::Up => Some(true),
             BgpSession::Down => Some(false),
             BgpSession::Unknown => None,
         };
-        self.core.handle_input(now, Input::Bgp(stands));
+        let input = match order.stand_back_s {
+            Some(seconds) => Input::StandBack(Duration::from_secs(seconds.min(STAND_BACK_S_MAX))),
+            None => Input::Bgp(stands),
+        };
+        self.core.handle_input(now, input);
         let announce = match self.core.announcement() {
             Announce::Usual => admin_api::Announce::Usual,
             Announce::Last => admin_api::Announce::Last,
@@ -141,6 +170,7 @@ impl FitnessShell {
         status.counters.insert("beacons_refused".into(), self.core.refused());
         if let Some(balancer) = &mut status.balancer {
             balancer.fitness = self.core.table().into_iter().map(host_fitness).collect();
+            balancer.move_failure = self.mover.as_ref().and_then(mover::Mover::failure);
         }
     }
 }

@@ -503,6 +503,7 @@ pub(crate) fn of_balancer(
             auto_failover: stats.fails_over,
             regions: Vec::new(),
             fitness: Vec::new(),
+            move_failure: None,
         }),
         ..StatusReply::default()
     };

@@ -71,9 +71,12 @@ impl WitnessShell {
                 // A client that went away needs no answer.
                 drop(answer.send(said));
             }
-            Event::Changed(_, done) => {
+            Event::Changed(config, done) => {
                 if let Some(fitness) = &mut self.fitness {
-                    fitness.core.set_secret(self.keyring.get());
+                    fitness.change(&config);
+                }
+                if let Some(section) = &config.witness {
+                    self.core.readdress(node_config::cores::witness(&config, section, 0));
                 }
                 self.core.set_secret(self.keyring.get());
                 let _is_awaited = done.send(());

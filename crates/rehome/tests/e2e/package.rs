@@ -50,6 +50,8 @@ fn the_package_has_its_parts_and_a_closed_configuration() {
         ("cat x/usr/share/doc/rehome/guide/install.md", "systemctl"),
         ("cat x/usr/share/snmp/mibs/REHOME-MIB.txt", "rehomeAlarmRaised"),
         ("cat x/usr/share/doc/rehome/snmpd.conf", "agentXPerms"),
+        ("cat x/usr/share/doc/rehome/THIRD-PARTY", "Tokio Contributors"),
+        ("find x/usr/share/rehome/move -type f -executable", "nsupdate"),
     ] {
         assert!(shell(line).contains(part), "`{line}` does not print `{part}`");
     }

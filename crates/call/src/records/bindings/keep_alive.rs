@@ -26,6 +26,8 @@ use crate::state::servlet::ApplicationState;
 const UNANSWERED_MAX: u8 = 5;
 /// The next ping follows an unanswered one after this time, before the NAT has closed.
 const AGAIN_AFTER: Duration = Duration::from_secs(4);
+/// Half of this is left when the edge returns, which outlasts the pause of a phone that has failed.
+const PROLONGED_BY: Duration = Duration::from_mins(30);
 
 /// How this phone is pinged, if it is.
 pub(super) fn of(kept: &Binding, setting: &Setting) -> Option<KeepAlive> {
@@ -34,7 +36,7 @@ pub(super) fn of(kept: &Binding, setting: &Setting) -> Option<KeepAlive> {
         _ if flow::is_woken_by_push(&kept.phone.contact) => false,
         // Only a request shows that a connection is gone.
         Some(_) => pings.asks,
-        None => pings.is_for_all || kept.is_at_source,
+        None => pings.is_for_all || kept.is_at_source || cannot_register(kept, setting),
     };
     setting.phones.keep_alive.filter(|pings| kept.phone.path.is_empty() && is_for_it(pings))
 }
@@ -44,6 +46,9 @@ pub(crate) fn take_over(servlets: &mut [ApplicationState], env: &Env<'_>) {
     for kept in servlets.iter_mut().flat_map(|state| &mut state.phones) {
         let pings = of(kept, env.setting);
         (kept.ping_at, kept.unanswered) = (pings.map(|_| env.now), 0);
+        if let Some(second) = &mut kept.second {
+            second.due_at = Some(env.now);
+        }
         // A phone that is not asked here could never show that it is back.
         kept.phone.is_silent &= pings.is_some_and(|pings| pings.asks);
     }
@@ -90,11 +95,30 @@ pub(crate) fn hear(
         return;
     }
     let (now, setting) = (env.now, env.setting);
-    let all = servlets.iter_mut().flat_map(|state| &mut state.phones);
-    for kept in all.filter(|kept| kept.unanswered > 0 && salt_of(kept, setting) == salt) {
-        (kept.unanswered, kept.phone.is_silent) = (0, false);
-        kept.ping_at = of(kept, setting).map(|pings| now + pings.every);
+    for ApplicationState { phones, timers, .. } in servlets {
+        for kept in
+            phones.iter_mut().filter(|kept| kept.unanswered > 0 && salt_of(kept, setting) == salt)
+        {
+            (kept.unanswered, kept.phone.is_silent) = (0, false);
+            kept.ping_at = of(kept, setting).map(|pings| now + pings.every);
+            if let Some(expires_at) = timers.get_mut(&kept.phone.timer) {
+                prolong(kept, expires_at, env);
+            }
+        }
     }
+}
+
+/// A phone that knows only a lost edge cannot register, so its answer stands for its REGISTER.
+fn prolong(kept: &Binding, expires_at: &mut Instant, env: &Env<'_>) {
+    let Some(second) = &kept.second else { return };
+    if cannot_register(kept, env.setting) && expires_at.since(env.now) < PROLONGED_BY / 2 {
+        let left_ms = second.kept_until_ms.saturating_sub(env.setting.wall_ms(env.now));
+        *expires_at = (*expires_at).max(env.now + PROLONGED_BY.min(Duration::from_millis(left_ms)));
+    }
+}
+
+fn cannot_register(kept: &Binding, setting: &Setting) -> bool {
+    kept.second.as_ref().is_some_and(|it| setting.edges.is_lost(it.registered_through))
 }
 
 /// What tells the answers of one phone from those of the record's other phones; 24 bits.
@@ -107,12 +131,23 @@ fn salt_of(kept: &Binding, setting: &Setting) -> u32 {
 }
 
 fn options(kept: &Binding, key: CallKey, now: Instant, setting: &Setting) -> Option<Bytes> {
-    let Setting { secret, edge, here, .. } = setting;
-    let unique = secret.authenticate(&[&key.0, &kept.phone.contact, &now.0.to_be_bytes()])
+    let unique = setting.secret.authenticate(&[&key.0, &kept.phone.contact, &now.0.to_be_bytes()])
         ^ kept.peer().and_then(flow::number).unwrap_or(0);
+    Some(ping(kept, salt_of(kept, setting), unique, &Env { key, now, setting })?.print())
+}
+
+/// The ordinal in the branch of a [`ping`].
+pub(super) fn ordinal_of(unique: u64) -> u16 {
     let [high, low, ..] = unique.to_be_bytes();
-    let (salt, ordinal) = (salt_of(kept, setting), u16::from_be_bytes([high, low]));
-    let branch = secret.mint(&Token { key, site: *here, kind: TokenKind::Branch, salt, ordinal });
+    u16::from_be_bytes([high, low])
+}
+
+/// An OPTIONS for a phone. `unique` differs from one to the next.
+pub(super) fn ping(kept: &Binding, salt: u32, unique: u64, env: &Env<'_>) -> Option<Request> {
+    let Setting { secret, edge, here, .. } = env.setting;
+    let ordinal = ordinal_of(unique);
+    let branch =
+        secret.mint(&Token { key: env.key, site: *here, kind: TokenKind::Branch, salt, ordinal });
     let ours = format!("{}:{}", edge.host, edge.port);
     let contact = Uri::parse(&kept.phone.contact).ok()?.without_headers();
     let mut request = Request::new(Method::Options, contact);
@@ -123,5 +158,5 @@ fn options(kept: &Binding, key: CallKey, now: Instant, setting: &Setting) -> Opt
     headers.push(HeaderName::To, [b"<", &kept.phone.user[..], b">"].concat());
     headers.push(HeaderName::CallId, format!("{unique:016x}"));
     headers.push(HeaderName::CSeq, "1 OPTIONS");
-    Some(request.print())
+    Some(request)
 }

@@ -16,6 +16,10 @@ pub(super) fn look(found: &mut Found, status: &StatusReply) {
     relays(found, status);
     silent_calls(found, status);
     certificates(found, status);
+    if let Some(why) = status.balancer.as_ref().and_then(|it| it.move_failure.as_ref()) {
+        let detail = format!("The reason: {why}. The host's log has what the program printed.");
+        found.alarm(C::MoveFails, "has failed to run its `move` program", detail);
+    }
     if status.quarantined > 0 {
         let detail = "They broke their engines and were ended. See `rehome quarantine`.";
         found.warn(C::Quarantine, "has calls in quarantine", detail);
@@ -159,9 +163,14 @@ fn about_relay(found: &mut Found, name: &str, say: impl FnOnce(&mut Found)) {
 
 fn certificates(found: &mut Found, status: &StatusReply) {
     let listeners = status.connections.iter().flat_map(|it| &it.listeners);
-    let listeners = listeners.map(|it| (format!(" for {}", it.listen), it.certificate_ends_in_s));
-    for (whose, left_s) in listeners.chain([(String::new(), status.certificate_ends_in_s)]) {
-        let Some(left_s) = left_s.filter(|it| *it < CERTIFICATE_DAYS * DAY_S) else { continue };
+    let listeners = listeners
+        .map(|it| (format!(" for {}", it.listen), it.certificate_ends_in_s, it.certificate_life_s));
+    for (whose, left_s, life_s) in
+        listeners.chain([(String::new(), status.certificate_ends_in_s, None)])
+    {
+        // A client of ACME renews a certificate when a third of its life is left, or earlier.
+        let overdue_s = (life_s.unwrap_or(u64::MAX) / 4).clamp(1, CERTIFICATE_DAYS * DAY_S);
+        let Some(left_s) = left_s.filter(|it| *it < overdue_s) else { continue };
         let is_urgent = left_s < 2 * DAY_S;
         let detail = match left_s {
             0 => "It has expired.".into(),

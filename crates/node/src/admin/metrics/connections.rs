@@ -41,4 +41,11 @@ pub(super) fn print(page: &mut Page, status: Option<&ConnectionsStatus>) {
             page.sample(name, &labels(one), left);
         }
     }
+    let name = "listener_certificate_life_seconds";
+    page.family(name, "gauge", "Time for which that certificate was issued.");
+    for one in &status.listeners {
+        if let Some(life) = one.certificate_life_s {
+            page.sample(name, &labels(one), life);
+        }
+    }
 }

@@ -72,6 +72,7 @@ fn all_figures() -> Figures {
             closed: by(),
             listeners: vec![admin_api::ListenerStatus {
                 certificate_ends_in_s: Some(1),
+                certificate_life_s: Some(1),
                 ..Default::default()
             }],
             ..Default::default()

@@ -1,11 +1,14 @@
-//! Counts the registered phones that have stopped answering, to say what the loss of an edge costs.
+//! Counts the registered phones, to say what the loss of an edge costs, or would cost.
 //!
 //! A site decodes each record for this on the thread of its calls. So one page is read, seldom,
-//! and only while an edge is out. Keys are hashes, which makes a page a fair sample.
+//! and only where it matters. Keys are hashes, which makes a page a fair sample.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use admin_api::{Grade, Overview, RegistrationsReply};
+use admin_api::{
+    Grade, HostOverview, HostPart, Level, Overview, RegisteredPhone, RegistrationsReply,
+};
 use tokio::time::Instant;
 
 use super::{Gatherer, fetch};
@@ -21,11 +24,11 @@ pub(crate) struct Phones {
     pub(crate) are_all: bool,
 }
 
-/// The last count, and when it was made.
+/// The last page, and when it was read.
 #[derive(Default)]
 pub(super) struct Counted {
     at: Option<Instant>,
-    phones: Option<Phones>,
+    page: Option<Arc<RegistrationsReply>>,
 }
 
 fn lacks_an_edge(overview: &Overview) -> bool {
@@ -35,28 +38,52 @@ fn lacks_an_edge(overview: &Overview) -> bool {
         || hosts.any(|host| host.site != 0 && host.line == Grade::Unfit)
 }
 
+impl Phones {
+    pub(super) fn of(page: &RegistrationsReply) -> Self {
+        Self {
+            silent: page.phones.iter().filter(|phone| phone.silent).count(),
+            seen: page.phones.len(),
+            are_all: page.next.is_none() && page.partitions == 1 && page.in_database == 0,
+        }
+    }
+}
+
+/// Says how many phones the other edge reaches, and names the rest.
+pub(super) fn add_survivors(host: &mut HostOverview, page: &RegistrationsReply) {
+    let Some(own) = &host.edge else { return };
+    let reached: Vec<_> = page.phones.iter().filter(|phone| !phone.edges.is_empty()).collect();
+    let bound = reached.iter().filter(|phone| phone.edges.iter().all(|edge| edge == own));
+    let name = |phone: &&RegisteredPhone| {
+        let user = phone.user.as_ref().unwrap_or(&phone.contact);
+        if phone.agent.is_empty() { user.clone() } else { format!("{user} ({})", phone.agent) }
+    };
+    host.sole_way_to = bound.map(name).collect();
+    let sample = if Phones::of(page).are_all { "" } else { "a sample of " };
+    host.parts.push(HostPart {
+        name: "phones that outlive it".into(),
+        level: Level::Good,
+        state: format!("{} of {sample}{}", reached.len() - host.sole_way_to.len(), reached.len()),
+    });
+}
+
 impl Gatherer {
-    pub(super) async fn phones(&self, overview: &Overview) -> Option<Phones> {
-        if overview.deployment.is_none() || !lacks_an_edge(overview) {
+    pub(super) async fn phones(&self, overview: &Overview) -> Option<Arc<RegistrationsReply>> {
+        let has_fixed_edges =
+            overview.deployment.as_ref()?.hosts.iter().any(|it| it.edge.is_some());
+        if !has_fixed_edges && !lacks_an_edge(overview) {
             return None;
         }
         let mut counted = self.counted.lock().await;
         if counted.at.is_none_or(|at| at.elapsed() >= FRESH_FOR) {
             counted.at = Some(Instant::now());
-            counted.phones = self.count_phones(overview).await;
+            counted.page = self.read_phones(overview).await.map(Arc::new);
         }
-        counted.phones
+        counted.page.clone()
     }
 
-    async fn count_phones(&self, overview: &Overview) -> Option<Phones> {
+    async fn read_phones(&self, overview: &Overview) -> Option<RegistrationsReply> {
         let site = overview.sites.iter().max_by_key(|it| it.numbers.map(|it| it.registered))?;
         let gatekeeper = site.processes.iter().position(|process| process.keeps_gate)?;
-        let remote = self.remotes.get(&site.site)?.get(gatekeeper)?;
-        let page: RegistrationsReply = fetch(remote, PAGE).await.ok()?;
-        Some(Phones {
-            silent: page.phones.iter().filter(|phone| phone.silent).count(),
-            seen: page.phones.len(),
-            are_all: page.next.is_none() && page.partitions == 1 && page.in_database == 0,
-        })
+        fetch(self.remotes.get(&site.site)?.get(gatekeeper)?, PAGE).await.ok()
     }
 }

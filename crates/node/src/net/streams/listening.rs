@@ -107,6 +107,7 @@ impl Listening {
 
     pub(super) fn status(&self) -> ListenerStatus {
         let certificate_ends_in_s = self.tls.as_ref().and_then(|tls| tls.ends_in_s());
-        ListenerStatus { certificate_ends_in_s, ..self.status.clone() }
+        let certificate_life_s = self.tls.as_ref().and_then(|tls| tls.life_s());
+        ListenerStatus { certificate_ends_in_s, certificate_life_s, ..self.status.clone() }
     }
 }

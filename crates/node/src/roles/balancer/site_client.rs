@@ -98,7 +98,7 @@ impl Whom {
         path: &'static str,
         body: Bytes,
     ) -> Result<(SocketAddr, T), String> {
-        let mut waiting = self.addresses.iter().copied();
+        let mut waiting = self.addresses.iter().copied().map(node_base::moved::current);
         let mut asked = JoinSet::new();
         let mut refusals = Vec::new();
         loop {

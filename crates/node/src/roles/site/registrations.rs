@@ -61,22 +61,24 @@ fn phones(record: &Record, now: Instant) -> Option<Vec<RegisteredPhone>> {
         let uri = Uri::parse(&registered.phone.user).ok()?;
         Some(format!("{}@{}", text(&uri.user_unescaped()?), uri.host()?.to_string().to_lowercase()))
     });
-    let line =
-        |Registered { target, q, phone, source, transport, since_ms, left }| RegisteredPhone {
-            user: user.clone(),
-            contact: target.uri,
-            source: source.map(|source| source.to_string()),
-            transport: transport.is_stream().then(|| transport.name().into()),
-            behind_nat: target.behind_nat,
-            path: target.path,
-            agent: text(&phone.agent),
-            instance: text(&phone.instance),
-            q,
-            silent: phone.is_silent,
-            since_ms,
-            expires_in_s: left.as_secs(),
-            site: header.home().0,
-            key: header.key.to_string(),
-        };
+    let line = |Registered {
+                    target, q, phone, source, transport, since_ms, left, edges, ..
+                }| RegisteredPhone {
+        user: user.clone(),
+        contact: target.uri,
+        source: source.map(|source| source.to_string()),
+        transport: transport.is_stream().then(|| transport.name().into()),
+        behind_nat: target.behind_nat,
+        path: target.path,
+        agent: text(&phone.agent),
+        instance: text(&phone.instance),
+        q,
+        silent: phone.is_silent,
+        edges: edges.iter().map(ToString::to_string).collect(),
+        since_ms,
+        expires_in_s: left.as_secs(),
+        site: header.home().0,
+        key: header.key.to_string(),
+    };
     Some(found.into_iter().map(line).collect())
 }

@@ -15,6 +15,8 @@ impl Site {
 
     /// `config` differs from the running one only in keys that can change.
     pub(super) fn change(&mut self, now: Instant, config: Config) {
+        let edges = node_config::cores::edges_of_engine(&config);
+        self.host.readdress(&node_config::cores::site(&config), edges.clone());
         if let Some(tier) = self.host.tier_mut() {
             tier.replica.set_limits(node_config::cores::replica(&config, self.start, None).limits);
         }
@@ -28,11 +30,10 @@ impl Site {
             if let Some(signer) = &mut shell.responders.services.stir_shaken.signer {
                 signer.change(&config);
             }
-            shell
-                .transport
-                .tunnels
-                .iter_mut()
-                .for_each(|it| it.set_secret(node_config::cores::secret(&config)));
+            if let Some((tunnels, edges)) = shell.transport.tunnels.as_mut().zip(edges) {
+                tunnels.set_secret(edges.secret);
+                tunnels.set_peers(&edges.balancers);
+            }
             shell.trunks.change(&config);
             let view = node_config::cores::view(&config, self.start);
             let engine = node_config::cores::engine_without_tenants(

@@ -1,0 +1,95 @@
+//! Who runs the `move` program, when, and with which lists.
+
+use super::*;
+
+/// A run as its host, its fit edges and its unfit ones.
+type Run = (usize, Vec<usize>, Vec<usize>);
+
+fn moving(shares_address: bool) -> Hosts {
+    let mut hosts = Hosts::starting();
+    for (core, traffic) in hosts.cores.iter_mut().zip(&mut hosts.traffic) {
+        core.config.moves = true;
+        core.config.shares_address = shares_address;
+        traffic.reached = vec![SiteId(1), SiteId(2)];
+    }
+    hosts
+}
+
+/// Lets time pass while SIP arrives at some edges. Each run ends at once.
+fn runs(hosts: &mut Hosts, seconds: u64, sip_at: &[usize], has_succeeded: bool) -> Vec<Run> {
+    let mut all = Vec::new();
+    for _ in 0..10 * seconds {
+        for edge in sip_at {
+            hosts.traffic[*edge].sip_at = Some(hosts.now);
+        }
+        hosts.pass(100);
+        for edge in EDGES {
+            if let Some(Move { fit, unfit, .. }) = hosts.cores[edge].wanted_move().cloned() {
+                all.push((edge, fit, unfit));
+                hosts.cores[edge].handle_input(hosts.now, Input::Moved(has_succeeded));
+            }
+        }
+    }
+    all
+}
+
+#[test]
+fn a_dead_edge_leaves_the_records_at_once_and_returns_after_its_probation() {
+    let mut hosts = moving(false);
+    assert_eq!(runs(&mut hosts, 40, &EDGES, true), [(A, vec![A, B], vec![])]);
+    hosts.stopped.push(A);
+    assert_eq!(runs(&mut hosts, 2, &[B], true), [(B, vec![B], vec![A])]);
+    assert_eq!(runs(&mut hosts, 5, &[B], true), []);
+    hosts.stopped.clear();
+    assert_eq!(runs(&mut hosts, 25, &EDGES, true), []);
+    assert_eq!(runs(&mut hosts, 60, &EDGES, true), [(A, vec![A, B], vec![])]);
+}
+
+#[test]
+fn a_host_that_is_cut_off_takes_nothing_and_the_address_does_not_go_back() {
+    let mut hosts = moving(true);
+    assert_eq!(runs(&mut hosts, 20, &[A], true), []);
+    hosts.cut(A, Path::Public);
+    hosts.cut(A, Path::Private);
+    assert_eq!(runs(&mut hosts, 20, &[], true), [(B, vec![B], vec![A])]);
+    hosts.cuts.clear();
+    assert_eq!(runs(&mut hosts, 200, &[B], true), []);
+}
+
+#[test]
+fn an_address_that_is_nowhere_is_taken_by_one_host() {
+    assert_eq!(runs(&mut moving(true), 50, &[], true), [(A, vec![A], vec![B])]);
+}
+
+#[test]
+fn a_run_ends_when_its_host_loses_the_majority_before_the_other_begins() {
+    let mut hosts = moving(false);
+    hosts.pass(3_000);
+    assert!(hosts.cores[A].wanted_move().is_some());
+    hosts.cut(A, Path::Public);
+    hosts.cut(A, Path::Private);
+    hosts.pass(1_000);
+    assert_eq!(EDGES.map(|edge| hosts.cores[edge].wanted_move().is_some()), [false; 2]);
+    hosts.pass(1_000);
+    assert_eq!(EDGES.map(|edge| hosts.cores[edge].wanted_move().is_some()), [false, true]);
+}
+
+#[test]
+fn without_a_witness_a_host_needs_fresh_sip_and_one_that_started_alone_only_adds() {
+    for (together_s, unfit) in [(5, vec![A]), (0, vec![])] {
+        let mut hosts = moving(false);
+        runs(&mut hosts, together_s, &EDGES, true);
+        hosts.stopped = vec![A, W];
+        assert_eq!(runs(&mut hosts, 20, &[], true), []);
+        assert_eq!(runs(&mut hosts, 20, &[B], true), [(B, vec![B], unfit)]);
+        hosts.stopped.clear();
+        assert_eq!(runs(&mut hosts, 35, &EDGES, true).last(), Some(&(A, vec![A, B], vec![])));
+    }
+}
+
+#[test]
+fn a_program_that_fails_is_tried_after_ever_longer_pauses() {
+    let mut hosts = moving(false);
+    assert_eq!(runs(&mut hosts, 20, &EDGES, false).len(), 4);
+    assert_eq!(runs(&mut hosts, 120, &EDGES, false).len(), 3);
+}

@@ -1,0 +1,143 @@
+//! One phone behind a NAT that has a port for each edge.
+
+use std::net::SocketAddr;
+
+use servlet::Phone;
+use sip_message::StatusCode;
+
+use super::*;
+use crate::message::fields::{MAGIC, kept_request};
+use crate::setting::edges::FixedEdge;
+use crate::setting::phones::KeepAlive;
+use crate::state::crossing::Crossing;
+use crate::tests::{key, setting};
+
+const HOUR: Duration = Duration::from_hours(1);
+
+fn inner(edge: u8) -> SocketAddr {
+    ([10, edge, 0, 1], 6060).into()
+}
+
+fn phone_at(edge: u8) -> Peer {
+    let seen = SocketAddr::from(([203, 0, 113, 9], 40_000 + u16::from(edge)));
+    Peer { flow: Some(Flow { edge: inner(edge), connection: None }), ..seen.into() }
+}
+
+struct User {
+    now: Instant,
+    setting: Setting,
+    states: Vec<ApplicationState>,
+}
+
+impl User {
+    fn registered() -> Self {
+        let mut setting = setting();
+        let fixed = |edge| FixedEdge {
+            inner: inner(edge),
+            sent_by: format!("edge{edge}"),
+            public: vec![([192, 0, 2, edge], 5060).into()],
+        };
+        setting.edges.all = vec![fixed(1), fixed(2)];
+        setting.phones.second_flow = true;
+        setting.phones.keep_alive =
+            Some(KeepAlive { every: Duration::from_secs(20), asks: true, is_for_all: false });
+        let now = Instant(0);
+        let env = Env { key: key(), now, setting: &setting };
+        let mut state = Crossing::new(0, now).application_mut(1).clone();
+        state.timers.insert("t".into(), now + HOUR);
+        state.phones.push(Binding {
+            phone: Phone {
+                timer: "t".into(),
+                user: "sip:al@a.test".into(),
+                contact: "sip:al@192.168.1.2".into(),
+                ..Phone::default()
+            },
+            source: Some(phone_at(1).addr),
+            flow: phone_at(1).flow,
+            connected: None,
+            behind_peer: None,
+            is_at_source: true,
+            since_ms: 0,
+            ping_at: None,
+            unanswered: 0,
+            made_by: 0,
+            fingerprint: 0,
+            second: after_register(None, phone_at(1), now + HOUR, &env),
+            newer: Default::default(),
+        });
+        Self { now, setting, states: vec![state] }
+    }
+
+    fn with_both_flows() -> Self {
+        let mut user = Self::registered();
+        let (to, probe) = user.after(1).unwrap();
+        let via = probe.headers.get(&HeaderName::Via).unwrap();
+        assert!(via.starts_with(b"SIP/2.0/UDP 192.0.2.1:5060;") && to == phone_at(1));
+        assert!(via.ends_with(b";maddr=192.0.2.2;received=192.0.2.2;as-written"));
+        user.answer(&probe, phone_at(2));
+        let (to, ping) = user.after(0).unwrap();
+        // The probe's answer counts once, and proves nothing of the way back.
+        user.answer(&probe, phone_at(2));
+        assert_eq!((to, user.phone().second_peer()), (phone_at(2), None));
+        user.answer(&ping, to);
+        assert_eq!(user.phone().second_peer(), Some(to));
+        user
+    }
+
+    fn phone(&self) -> &Binding {
+        &self.states[0].phones[0]
+    }
+
+    /// What is sent after so many seconds.
+    fn after(&mut self, seconds: u64) -> Option<(Peer, Request)> {
+        self.now = self.now + Duration::from_secs(seconds);
+        let env = Env { key: key(), now: self.now, setting: &self.setting };
+        let mut effects = Outbox::default();
+        fire(&mut self.states, &env, &mut effects);
+        keep_alive::fire(&mut self.states, &env, &mut effects);
+        let Effect::Transmit { to: Destination::Peer(to), bytes } = effects.into_effects().pop()?
+        else {
+            panic!("only pings leave")
+        };
+        Some((to, kept_request(&bytes).unwrap()))
+    }
+
+    fn answer(&mut self, request: &Request, from: Peer) {
+        let env = Env { key: key(), now: self.now, setting: &self.setting };
+        let branch = request.headers.top_branch().unwrap().unwrap();
+        let token = self.setting.secret.read(&branch[MAGIC.len()..]).unwrap();
+        let response = Response::to_request(request, StatusCode::OK);
+        keep_alive::hear(&mut self.states, token.salt, &response, &env);
+        hear(&mut self.states, (token.ordinal, token.salt), &response, from, &env);
+    }
+}
+
+#[test]
+fn a_flow_that_falls_silent_is_forgotten_and_probed_for_ever_more_seldom() {
+    let mut user = User::with_both_flows();
+    let sent: Vec<_> = (0..3_000).filter_map(|_| user.after(1)).map(|(to, _)| to).collect();
+    assert_eq!(sent, [[phone_at(2); 4].as_slice(), &[phone_at(1); 10]].concat());
+    assert_eq!(user.phone().second_peer(), None);
+}
+
+#[test]
+fn an_answer_from_another_address_opens_no_flow_and_the_key_turns_probes_off() {
+    let mut user = User::registered();
+    let (_, probe) = user.after(1).unwrap();
+    user.answer(&probe, phone_at(2).at(([198, 51, 100, 2], 5060).into()));
+    assert_eq!(user.after(1).unwrap().0, phone_at(1));
+    user.setting.phones.second_flow = false;
+    assert!(user.after(600).is_none());
+}
+
+#[test]
+fn a_phone_whose_edge_is_lost_stays_registered_for_a_day_by_its_answers() {
+    let mut user = User::with_both_flows();
+    user.setting.edges.lost = vec![inner(1)];
+    while user.now < user.states[0].timers["t"].min(Instant(0) + 30 * HOUR) {
+        let (to, ping) = user.after(300).unwrap();
+        assert_eq!(to, phone_at(2));
+        user.answer(&ping, to);
+    }
+    assert_eq!(user.now, Instant(0) + 25 * HOUR);
+}

@@ -1,0 +1,46 @@
+//! Ends the SIP work of a step with what the loss of an edge asks of the record (decision 56).
+
+use sip_message::Method;
+
+use crate::io::input_output::Input;
+use crate::records::trunk::registration;
+use crate::state::client_transaction::Purpose;
+use crate::stepper::Stepper;
+use crate::ua::ring_recovery::Next;
+
+pub(super) fn follow(step: &mut Stepper<'_>, input: Input<'_>) {
+    let edges = &step.env.setting.edges;
+    // A record may bring the deadline of a recovery from a site with other settings.
+    if !edges.are_fixed() && !matches!(input, Input::Due) {
+        return;
+    }
+    let wakes = matches!(input, Input::Activate | Input::Resume { .. });
+    if wakes {
+        step.call.local.suspect_lost_rings(&step.env);
+    }
+    let is_nudged = wakes || matches!(input, Input::Nudged);
+    if is_nudged {
+        step.call.seek_other_edge(&step.env, &mut step.effects);
+        let trunk = step.call.crossing.registration.as_ref();
+        let is_idle = trunk.is_some_and(|it| it.attempt.is_none() && it.failures == 0);
+        if is_idle && edges.lost_of(step.call.flow_of_trunk()).is_some() {
+            registration::drive(step, |it| it.refresh());
+        }
+    }
+    for index in 0..step.call.local.client_txs.len() {
+        match step.call.recover_ring(index, &step.env, &mut step.effects) {
+            Some(Next::Launch(launch, lost_ring)) => {
+                step.launch(*launch);
+                let launched = step.call.local.client_txs.last_mut();
+                launched.expect("a launch adds a transaction").lost_ring = lost_ring;
+            }
+            Some(Next::Bye { leg, fork }) => {
+                step.ask_within(leg, fork, &Method::Bye, Purpose::Ending, |_, _| {});
+            }
+            None => {}
+        }
+    }
+    if let Some(leg) = step.call.leg_to_retarget(is_nudged, &step.env) {
+        step.refresh(leg);
+    }
+}

@@ -1,0 +1,239 @@
+//! Takes the legs of a lost edge to another one (decision 56).
+//!
+//! First a way to the peer is found. The registrar knows that of a user's phone, and any other peer
+//! is taken to accept both edges. Then a re-INVITE tells the peer where to send its own requests
+//! (RFC 3261 §12.2). A peer that refuses that, or does not answer, is left as it is.
+//!
+//! Deliberately absent: deadlines, because a record is nudged for as long as its edge is lost; and
+//! proxied calls, whose route set cannot change.
+
+use std::net::SocketAddr;
+
+use sip_message::{NameAddr, Uri};
+use vocab::Peer;
+
+use super::flow_lookup::{Found, Sought};
+use crate::dialog::StaleTarget;
+use crate::dialog::leg::{Leg, LegState};
+use crate::io::input_output::Effect;
+use crate::io::outbox::Outbox;
+use crate::io::outside::{Notice, NoticeKind, QuestionId, Replied};
+use crate::message::destination::Destination;
+use crate::message::flow::{PeerFlow, edge_of, number};
+use crate::setting::applications::record_of;
+use crate::setting::{Env, Setting};
+use crate::state::call::Call;
+use crate::state::client_transaction::ClientMachine;
+use crate::transaction::invite_client::{InviteClient, State};
+
+/// How often a peer is asked to use the other edge.
+const TRIES_MAX: u8 = 3;
+/// An INVITE whose retransmission interval has grown to so many T1 holds up no other leg.
+const OVERDUE_T1: u32 = 4;
+
+impl Call {
+    /// Looks for another way to each peer whose edge is lost.
+    pub(crate) fn seek_other_edge(&mut self, env: &Env<'_>, effects: &mut Outbox) {
+        for index in 0..self.crossing.legs.len() {
+            let leg = &self.crossing.legs[index];
+            let Some(lost) = env.setting.edges.lost_of(self.flow_of(leg)) else { continue };
+            match phone_of(leg, env.setting) {
+                Some(phone) => {
+                    let question = phone.question(
+                        env.key,
+                        question_id(leg.id, env),
+                        env.setting.timers.t1 * 2,
+                    );
+                    effects.push(Effect::Ask(question.into()));
+                }
+                None => self.note_way(index, lost, env, effects),
+            }
+        }
+    }
+
+    /// Takes the reply of the registrar, if this is one that such a leg waits for.
+    pub(crate) fn on_other_edge_reply(
+        &mut self,
+        replied: &Replied,
+        env: &Env<'_>,
+        effects: &mut Outbox,
+    ) -> Option<()> {
+        let edges = &env.setting.edges;
+        if !edges.are_fixed() {
+            return None;
+        }
+        let index =
+            self.crossing.legs.iter().position(|leg| question_id(leg.id, env) == replied.id)?;
+        let leg = &self.crossing.legs[index];
+        let Some(lost) = edges.lost_of(self.flow_of(leg)) else { return Some(()) };
+        let old = phone_of(leg, env.setting)?.peer_flow.peer;
+        let leads_there = |new: Peer| {
+            edges.lost_of(new.flow).is_none()
+                && new.transport == old.transport
+                && (new.transport.is_stream() || new.addr.ip() == old.addr.ip())
+        };
+        match Found::read(replied) {
+            Found::At(found, contact) if leads_there(found.peer) => {
+                self.reroute_dialogs(index, found.peer, &contact);
+                self.reroute_transactions(self.crossing.legs[index].id, found.peer, env, effects);
+                self.note_way(index, lost, env, effects);
+            }
+            // A request that cannot arrive would only be in the way when the edge returns.
+            _ if old.transport.is_stream() || leg.dialogs[0].at.is_some() => {}
+            Found::At(..) | Found::NotYet | Found::NoPhone => {
+                self.note_way(index, lost, env, effects)
+            }
+        }
+        Some(())
+    }
+
+    fn reroute_dialogs(&mut self, index: usize, to: Peer, contact: &Uri) {
+        let leg = &mut self.crossing.legs[index];
+        let rings = leg.is_opening_callee();
+        for dialog in &mut leg.dialogs {
+            dialog.flow = edge_of(to);
+            if dialog.at.is_some() || dialog.next_address() != Some(to.addr) {
+                dialog.at = Some(to.addr);
+            }
+            if let Some(peer_flow) = &mut dialog.peer_flow {
+                peer_flow.peer = to;
+            }
+            // A phone takes a new call only at the Contact that it has on that flow.
+            if rings {
+                dialog.target = contact.as_bytes().clone();
+            }
+        }
+    }
+
+    fn reroute_transactions(&mut self, leg: u16, to: Peer, env: &Env<'_>, effects: &mut Outbox) {
+        let new = Destination::Peer(to);
+        let mut old = Vec::new();
+        for server_tx in self.local.server_txs.iter_mut().filter(|it| it.leg == Some(leg)) {
+            old.extend(server_tx.peer().map(Destination::Peer));
+            server_tx.respond_at(to);
+            if let Some(answer) = &server_tx.unacknowledged {
+                effects.send(answer.response.clone());
+            }
+        }
+        for client_tx in self.local.client_txs.iter_mut().filter(|it| it.leg == leg) {
+            for acked in &mut client_tx.acks {
+                acked.packet.to = new.clone();
+            }
+            if client_tx.next_hop().is_none_or(|hop| env.setting.edges.lost_of(hop.flow).is_none())
+            {
+                continue;
+            }
+            if let Some(recovery) = &mut client_tx.flow_recovery {
+                recovery.peer_flow.peer = to;
+            }
+            old.push(std::mem::replace(&mut client_tx.request_mut().to, new.clone()));
+            if client_tx.is_pending() && !client_tx.is_ringing() {
+                effects.send(client_tx.request().clone());
+            }
+        }
+        // The media stage knows a repetition of a message that it holds by its destination.
+        for held in self.crossing.sound.iter_mut().flat_map(|sound| &mut sound.held) {
+            if held.to.as_ref().is_some_and(|to| old.contains(to)) {
+                held.to = Some(new.clone());
+            }
+        }
+    }
+
+    /// The peer of a leg can now be told that its edge is lost.
+    fn note_way(&mut self, index: usize, lost: SocketAddr, env: &Env<'_>, effects: &mut Outbox) {
+        if let Some(invite) = self.local.first_invite_to(self.crossing.legs[index].id) {
+            return self.local.client_txs[invite].note_lost_ring(lost, env);
+        }
+        let leg = &mut self.crossing.legs[index];
+        let stale = &mut leg.dialogs[0].stale_target;
+        // A caller who waits will learn our Contact from the 2xx.
+        if stale.is_some() || leg.state != LegState::Confirmed {
+            return;
+        }
+        *stale = Some(Box::new(StaleTarget { edge: lost, tries: 0 }));
+        // The peer's repetitions of a 2xx cannot show that its ACK was lost with the edge.
+        let last_acked =
+            self.local.client_txs.iter().rfind(|it| it.leg == leg.id && !it.acks.is_empty());
+        for acked in last_acked.into_iter().flat_map(|it| &it.acks) {
+            effects.send(acked.packet.clone());
+        }
+        let text = format!("a leg leaves the lost edge {lost}");
+        effects.push(Notice::effect("", env.key, NoticeKind::FlowMoved, text));
+    }
+
+    /// The leg that is to get its target refresh now. Only a nudge repeats one.
+    pub(crate) fn leg_to_retarget(&mut self, is_nudged: bool, env: &Env<'_>) -> Option<u16> {
+        // A relay takes one offer of a call at a time.
+        let is_busy = self
+            .crossing
+            .legs
+            .iter()
+            .any(|leg| leg.state == LegState::Confirmed && self.negotiates(leg.id, env));
+        // The callee is first, as in a move to another relay.
+        for leg in self.crossing.legs.iter_mut().rev() {
+            let Some(stale) = &mut leg.dialogs[0].stale_target else { continue };
+            if leg.state != LegState::Confirmed || self.local.open_invite_to(leg.id).is_some() {
+                continue;
+            }
+            if !env.setting.edges.is_lost(stale.edge) {
+                stale.tries = 0;
+            } else if !is_busy && (stale.tries == 0 || is_nudged && stale.tries < TRIES_MAX) {
+                stale.tries += 1;
+                return Some(leg.id);
+            }
+        }
+        None
+    }
+
+    fn negotiates(&self, leg: u16, env: &Env<'_>) -> bool {
+        let is_overdue = |index: usize| {
+            let machine = &self.local.client_txs[index].machine;
+            let ClientMachine::Invite(InviteClient {
+                state: State::Calling { repeat, .. }, ..
+            }) = machine
+            else {
+                return false;
+            };
+            repeat.interval >= env.setting.timers.t1 * OVERDUE_T1
+        };
+        self.local.open_invite_from(leg).is_some()
+            || self.local.open_invite_to(leg).is_some_and(|index| !is_overdue(index))
+    }
+}
+
+/// What the registrar is asked, if the peer of a leg is a user's phone.
+pub(super) fn phone_of(leg: &Leg, setting: &Setting) -> Option<Sought> {
+    let dialog = leg.dialogs.first().filter(|dialog| dialog.routes.is_empty())?;
+    let peer_flow = match &dialog.peer_flow {
+        Some(peer_flow) => (**peer_flow).clone(),
+        None => {
+            let address = dialog.at.or_else(|| dialog.next_address())?;
+            if !leg.trunk.is_empty() || setting.is_trusted(address) {
+                return None;
+            }
+            let peer = Peer { flow: dialog.flow, ..address.into() };
+            PeerFlow { user: user_of(leg, setting)?, ..PeerFlow::to(peer) }
+        }
+    };
+    if peer_flow.user.is_empty() {
+        return None;
+    }
+    Some(Sought {
+        contact: Uri::parse(&dialog.target).ok()?,
+        gone: number(peer_flow.peer).into_iter().collect(),
+        may_guess: peer_flow.peer.transport.is_stream() && leg.state == LegState::Confirmed,
+        peer_flow,
+    })
+}
+
+fn user_of(leg: &Leg, setting: &Setting) -> Option<String> {
+    if leg.side == servlet::Side::Uas {
+        return leg.identity()?.user.clone();
+    }
+    let called = NameAddr::parse(&leg.remote).ok()?.uri;
+    record_of(called.clone(), setting).map(|_| called.to_string())
+}
+
+fn question_id(leg: u16, env: &Env<'_>) -> QuestionId {
+    QuestionId(env.setting.secret.call_key(&[b"edge", &env.key.0, &leg.to_be_bytes()]))
+}

@@ -1,0 +1,282 @@
+//! Saves a call whose callee rings through a lost edge, where its final response will go, too.
+//!
+//! ```text
+//! CANCEL ─► a user's phone? ─yes─► ACK, re-INVITE ─2xx─► it had been picked up, and talks
+//!                 │no                   │else
+//!                 └────────► BYE ◄──────┘ ─► a new INVITE: it rings again
+//! ```
+//! One INVITE is pending for the leg all the time, so callers and applications notice nothing.
+//!
+//! **Deviation** from RFC 3261 §13.2.2.4 and §17.1.1.3: a user's phone gets the ACKs of responses
+//! that nobody has seen. Neither the answer to the CANCEL nor RTP shows whether it was picked up.
+
+use std::net::SocketAddr;
+
+use sip_message::{CSeq, HeaderName, Method, Request, Response, StatusCode, Uri};
+use vocab::{Flow, Peer, TokenKind};
+
+use super::edge_loss::phone_of;
+use crate::io::outbox::Outbox;
+use crate::message::destination::Destination;
+use crate::message::fields::{CSEQ_MAX, is_unreached, kept_request, tagged};
+use crate::message::routing::Outgoing;
+use crate::outgoing::Launch;
+use crate::query::Known;
+use crate::setting::Env;
+use crate::state::call::Call;
+use crate::state::client_transaction::{Cancel, ClientMachine, ClientTransaction, Purpose};
+use crate::state::flow_recovery::{LostRing, RingStage};
+use crate::state::local::Local;
+use crate::transaction::invite_client::State;
+use crate::transaction::{Packet, ack_of_failure, cancel_of};
+
+/// For how many T1 a re-INVITE or a BYE is waited for. PJSIP answers neither after its CANCEL.
+const WAIT_T1: u32 = 2;
+
+/// What the step has to send.
+pub(crate) enum Next {
+    /// A request, and what its transaction is to keep.
+    Launch(Box<Launch>, Option<LostRing>),
+    Bye {
+        leg: u16,
+        fork: u16,
+    },
+}
+
+impl ClientTransaction {
+    /// This first INVITE has left through `edge`, and its callee can be reached through another.
+    pub(super) fn note_lost_ring(&mut self, edge: SocketAddr, env: &Env<'_>) {
+        let mut ring = waiting(edge, RingStage::Repeating, env);
+        if self.is_ringing() {
+            ring.until = Some(env.now);
+        }
+        self.lost_ring.get_or_insert(ring);
+    }
+
+    /// Where it was last sent, also if that is one of the addresses of a name.
+    fn sent_to(&self) -> Option<Peer> {
+        match &self.request().to {
+            Destination::Peer(peer) => Some(*peer),
+            Destination::Host { at, .. } => {
+                at.map(|at| Peer { transport: at.transport, addr: at.addr, flow: None })
+            }
+        }
+    }
+}
+
+impl Local {
+    /// A call wakes here. An INVITE that names no edge has left through that of its old home.
+    pub(crate) fn suspect_lost_rings(&mut self, env: &Env<'_>) {
+        let Some(&lost) = env.setting.edges.lost.first() else { return };
+        for invite in self.client_txs.iter_mut().filter(|it| it.is_invite() && !it.is_in_dialog) {
+            let is_unheard =
+                invite.sent_to().is_some_and(|to| to.flow.is_none() && !to.is_hairpin());
+            if is_unheard && invite.is_pending() && invite.leg != 0 {
+                invite.note_lost_ring(lost, env);
+            }
+        }
+    }
+
+    /// Sees a response before its transaction does. `true`: the recovery has caused this failure,
+    /// and the call is not to hear of it.
+    pub(crate) fn absorbs_for_lost_ring(
+        &mut self,
+        index: usize,
+        response: &Response,
+        source: Peer,
+        env: &Env<'_>,
+        effects: &mut Outbox,
+    ) -> bool {
+        if !env.setting.edges.are_fixed() || is_unreached(response) {
+            return false;
+        }
+        let client_tx = &mut self.client_txs[index];
+        let now = Some(env.now);
+        if !client_tx.is_invite() {
+            let leg = client_tx.leg;
+            let method = client_tx.method().clone();
+            let is_answered = client_tx.is_pending() && response.status.is_final();
+            let of_leg = self.client_txs.iter_mut().filter(|it| is_answered && it.leg == leg);
+            for ring in of_leg.filter_map(|it| it.lost_ring.as_mut()) {
+                if ring.stage == RingStage::Cancelling && method == Method::Cancel {
+                    *ring = LostRing { stage: RingStage::Cancelled, until: now, ..*ring };
+                } else if ring.stage == RingStage::Clearing && method == Method::Bye {
+                    ring.until = now;
+                }
+            }
+            return false;
+        }
+        // A callee that has the INVITE from the lost edge takes its copy for a loop (§8.2.2.2).
+        if response.status.code() != 482 {
+            client_tx.lost_ring.take_if(|ring| ring.stage == RingStage::Repeating);
+        }
+        let Some(ring) = &mut client_tx.lost_ring else {
+            // All further responses will come through the same edge.
+            if let Destination::Peer(to) = &mut client_tx.request_mut().to
+                && to.transport == source.transport
+            {
+                to.flow = source.flow;
+            }
+            return false;
+        };
+        match ring.stage {
+            _ if response.status.code() < 300 || client_tx.cancel != Cancel::No => return false,
+            RingStage::Repeating | RingStage::Asking => ring.until = now,
+            RingStage::Clearing => {}
+            _ if response.status != StatusCode::REQUEST_TERMINATED => return false,
+            RingStage::Cancelling | RingStage::Cancelled => {
+                *ring = LostRing { stage: RingStage::Clearing, until: now, ..*ring }
+            }
+        }
+        let Packet { to, bytes } = client_tx.request();
+        if let Some(bytes) = ack_of_failure(bytes, response) {
+            effects.send(Packet { to: to.clone(), bytes });
+        }
+        true
+    }
+}
+
+impl Call {
+    /// Begins the next stage in the recovery of a client transaction, if that is due.
+    pub(crate) fn recover_ring(
+        &mut self,
+        index: usize,
+        env: &Env<'_>,
+        effects: &mut Outbox,
+    ) -> Option<Next> {
+        let invite = &mut self.local.client_txs[index];
+        let ring = invite.lost_ring.as_mut()?;
+        ring.until.take_if(|until| *until <= env.now)?;
+        let LostRing { edge, stage, .. } = *ring;
+        if invite.cancel != Cancel::No || invite.purpose == Purpose::Ending || !invite.is_pending()
+        {
+            return None;
+        }
+        let leg = self.crossing.leg(invite.leg)?;
+        if stage == RingStage::Repeating {
+            return self.cancel_lost_ring(index, edge, env);
+        }
+        if stage == RingStage::Clearing || leg.dialogs[0].remote_tag.is_none() {
+            return self.ring_again(index, env);
+        }
+        // The ACK of an INVITE without an offer would have to answer an offer that nobody has seen.
+        let has_offer = !kept_request(&invite.request().bytes)?.body.is_empty();
+        let may_ask = env.setting.phones.second_flow && phone_of(leg, env.setting).is_some();
+        if stage == RingStage::Cancelled && has_offer && may_ask {
+            let launch = self.ask_whether_picked_up(index, env, effects)?;
+            return Some(Next::Launch(launch, Some(waiting(edge, RingStage::Asking, env))));
+        }
+        invite.lost_ring = Some(waiting(edge, RingStage::Clearing, env));
+        Some(Next::Bye { leg: leg.id, fork: leg.dialogs[0].fork })
+    }
+
+    fn cancel_lost_ring(&mut self, index: usize, edge: SocketAddr, env: &Env<'_>) -> Option<Next> {
+        let edges = &env.setting.edges;
+        let invite = &mut self.local.client_txs[index];
+        let lost = edges.get(edge)?;
+        let mut to = invite.sent_to()?;
+        if to.flow.is_none_or(|flow| flow.edge == edge) {
+            to.flow = Some(edges.other_than(edge)?.flow());
+        }
+        if let ClientMachine::Invite(machine) = &mut invite.machine {
+            machine.rest();
+        }
+        // The callee finds the transaction by the Via that the lost edge has written (§17.2.3).
+        let mut request = kept_request(&invite.request().bytes)?;
+        let branch = request.headers.top_branch().ok()??.escape_ascii().to_string();
+        let via = format!("SIP/2.0/UDP {};branch={branch}{}", lost.sent_by, Flow::VIA_AS_WRITTEN);
+        request.headers.set(HeaderName::Via, via);
+        *invite.request_mut() = Packet { to: Destination::Peer(to), bytes: request.print() };
+        invite.lost_ring = Some(LostRing { edge, stage: RingStage::Cancelling, until: None });
+        let request = kept_request(&cancel_of(&invite.request().bytes)?)?;
+        let launch = Launch {
+            outgoing: Outgoing { request, to: Destination::Peer(to) },
+            branch: invite.branch(),
+            cseq: invite.cseq,
+            leg: invite.leg,
+            fork: invite.fork,
+            purpose: Purpose::Ending,
+            is_in_dialog: true,
+        };
+        Some(Next::Launch(Box::new(launch), None))
+    }
+
+    fn ask_whether_picked_up(
+        &mut self,
+        index: usize,
+        env: &Env<'_>,
+        effects: &mut Outbox,
+    ) -> Option<Box<Launch>> {
+        let branch = self.fresh_branch();
+        let invite = &self.local.client_txs[index];
+        let leg = self.crossing.leg(invite.leg)?;
+        let dialog = &leg.dialogs[0];
+        let mut request = kept_request(&invite.request().bytes)?;
+        request.headers.set(HeaderName::To, tagged(&leg.remote, dialog.remote_tag.as_ref()?));
+        let unseen = Response::to_request(&request, StatusCode::REQUEST_TERMINATED);
+        let of_failure = ack_of_failure(&invite.request().bytes, &unseen)?;
+        let of_answer = self.known(env).ack_within(leg.id, dialog.fork, invite.cseq, branch)?;
+        for bytes in [of_failure, of_answer.request.print()] {
+            effects.send(Packet { to: invite.request().to.clone(), bytes });
+        }
+        self.replace_invite(index, request, env)
+    }
+
+    /// The callee gets a new Call-ID, because it would take the old one for a loop (§8.2.2.2).
+    fn ring_again(&mut self, index: usize, env: &Env<'_>) -> Option<Next> {
+        let ordinal = self.crossing.fresh_ordinal();
+        let call_id = self.mint(TokenKind::CallId, env.setting.here, ordinal, &env.setting.secret);
+        let invite = &self.local.client_txs[index];
+        let mut request = kept_request(&invite.request().bytes)?;
+        let leg = self.crossing.leg_mut(invite.leg)?;
+        request.headers.set(HeaderName::CallId, call_id.clone());
+        request.headers.set(HeaderName::To, leg.remote.clone());
+        leg.call_id = Some(call_id.into());
+        leg.dialogs.truncate(1);
+        let dialog = &mut leg.dialogs[0];
+        dialog.remote_tag = None;
+        if dialog.peer_flow.as_ref().is_some_and(|it| !it.user.is_empty()) {
+            request.uri = Uri::parse(&dialog.target).ok()?;
+        }
+        Some(Next::Launch(self.replace_invite(index, request, env)?, None))
+    }
+
+    /// Ends the transaction of a first INVITE, and has `request` take its place.
+    fn replace_invite(
+        &mut self,
+        index: usize,
+        mut request: Request,
+        env: &Env<'_>,
+    ) -> Option<Box<Launch>> {
+        let branch = self.fresh_branch();
+        request.headers.set(HeaderName::Via, self.known(env).via(branch));
+        let old = &mut self.local.client_txs[index];
+        let dialog = &mut self.crossing.leg_mut(old.leg)?.dialogs[0];
+        let cseq = dialog.local_cseq.saturating_add(1).min(CSEQ_MAX);
+        request
+            .headers
+            .set(HeaderName::CSeq, CSeq { number: cseq, method: Method::Invite }.print());
+        dialog.local_cseq = cseq;
+
+        if let ClientMachine::Invite(machine) = &mut old.machine {
+            machine.state = State::Terminated;
+        }
+        Some(Box::new(Launch {
+            outgoing: Outgoing { request, to: old.request().to.clone() },
+            branch,
+            cseq,
+            leg: old.leg,
+            fork: old.fork,
+            purpose: std::mem::replace(&mut old.purpose, Purpose::Ending),
+            is_in_dialog: false,
+        }))
+    }
+
+    fn known<'a>(&'a self, env: &Env<'a>) -> Known<'a> {
+        Known { call: self, setting: env.setting, is_aimed: false, heard: &None }
+    }
+}
+
+fn waiting(edge: SocketAddr, stage: RingStage, env: &Env<'_>) -> LostRing {
+    LostRing { edge, stage, until: Some(env.now + env.setting.timers.t1 * WAIT_T1) }
+}
