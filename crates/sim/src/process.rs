@@ -218,8 +218,13 @@ impl World {
         };
         let core = Watched { engine: Engine::new(config), commands: Vec::new() };
         let ours = EDGE.to_string().into();
-        let edge =
-            Some(EdgeConfig { secret: secret(), balancers: vec![EDGE_INNER], near: None, ours });
+        let edge = Some(EdgeConfig {
+            secret: secret(),
+            balancers: vec![EDGE_INNER],
+            near: None,
+            have_own_addresses: false,
+            ours,
+        });
         let (name, connect) = (String::new(), self.addresses(here));
         let engine = Some(EngineConfig { core, id, name, connect, edge });
         let config = host::Config { site: self.site_config(here), start: 0, engine, tier: None };

@@ -53,6 +53,8 @@ pub(crate) const TEST: &[Program] = &[
     Program { name: "chromium", package: "chromium", what_for: "a phone, and click to call" },
     Program { name: "dnsmasq", package: "dnsmasq-base", what_for: "the names of two edges" },
     Program { name: "bird", package: "bird2", what_for: "an address that moves" },
+    Program { name: "named", package: "bind9", what_for: "DNS records that follow the edges" },
+    Program { name: "nsupdate", package: "bind9-dnsutils", what_for: "changing those records" },
     Program { name: "npm", package: "npm", what_for: "the package for TypeScript" },
     COUNTER,
 ];

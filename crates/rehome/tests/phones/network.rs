@@ -36,6 +36,8 @@ pub(crate) enum Line {
     Open,
     /// Others see the address of its router, and a port that the router chose.
     BehindNat,
+    /// The same with another port for each server.
+    BehindSymmetricNat,
 }
 
 /// A phone's host; its network is gone when this and all that runs there is.
@@ -73,7 +75,7 @@ pub(crate) fn connect(number: u8, line: Line) -> PhoneHost {
     ));
     let inside = match line {
         Line::Open => outside,
-        Line::BehindNat => PRIVATE.into(),
+        Line::BehindNat | Line::BehindSymmetricNat => PRIVATE.into(),
     };
     let host = Host::new(path, inside);
     netns::on(Some(&host), || {
@@ -81,14 +83,15 @@ pub(crate) fn connect(number: u8, line: Line) -> PhoneHost {
             "link set lo up\naddr add {inside}/32 dev eth0\nlink set eth0 up\n\
              route add {edge}/32 dev eth0\nroute add default via {edge} dev eth0 src {inside}\n"
         ));
-        if line == Line::BehindNat {
+        if line != Line::Open {
+            let choice = if line == Line::BehindNat { "" } else { " fully-random" };
             ip(&format!("addr add {outside}/32 dev eth0\n"));
             let rule = "type nat hook postrouting priority 100";
             feed(
                 Command::new("nft").args(["-f", "-"]),
                 &format!(
                     "table ip nat {{\nchain out {{\n{rule};\n\
-                     ip saddr {inside} ip protocol udp snat to {outside}:40000-41000\n\
+                     ip saddr {inside} ip protocol udp snat to {outside}:40000-41000{choice}\n\
                      ip saddr {inside} ip protocol tcp snat to {outside}:40000-41000\n}}\n}}\n"
                 ),
             );

@@ -101,7 +101,9 @@ impl Trio {
     fn play<T>(&mut self, line: Line, act: impl Fn(&mut People<'_>) -> Outcome<T>) -> Outcome<T> {
         let a = match line {
             Line::Open => &mut self.a,
-            Line::BehindNat => self.behind_nat.as_mut().expect("it is asked of those that have it"),
+            Line::BehindNat | Line::BehindSymmetricNat => {
+                self.behind_nat.as_mut().expect("it is asked of those that have it")
+            }
         };
         let outcome = act(&mut People { a, b: &mut self.b, c: &mut self.c });
         if outcome.is_err() {

@@ -27,12 +27,14 @@ mod net;
 mod phones;
 mod plan;
 mod planted;
+mod provider;
 mod relays;
 mod routers;
 mod scenario;
 mod services;
 mod sites;
 mod stores;
+mod street;
 mod witness;
 mod world;
 

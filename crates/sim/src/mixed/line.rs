@@ -200,6 +200,22 @@ impl Line {
         self.agent.ask(now, &request);
     }
 
+    /// Whether this is another call, while its user has picked one up and hears nobody.
+    pub(super) fn is_called_anew(&self, message: &[u8]) -> bool {
+        let own = self.call_id();
+        self.state == State::Up
+            && self.is_busy()
+            && message.starts_with(b"INVITE ")
+            && !message.windows(own.len()).any(|it| it == own)
+    }
+
+    /// Forgets a call that has ended.
+    pub(super) fn await_next_call(&mut self) {
+        self.state = State::Idle;
+        self.dialog = None;
+        self.remote_cseq = None;
+    }
+
     /// Its user gives the call up without a word.
     pub(super) fn end(&mut self) {
         (self.state, self.session, self.ringing, self.pending) = (State::Over, None, None, None);

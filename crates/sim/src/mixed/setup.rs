@@ -269,6 +269,7 @@ fn edge(layout: &Layout, secret: &TokenSecret) -> Option<host::EdgeConfig> {
         secret: secret.clone(),
         balancers: (0..layout.balancers()).map(inner_address).collect(),
         near: None,
+        have_own_addresses: false,
         ours: EDGE.to_string().into(),
     })
 }

@@ -58,6 +58,8 @@ pub(super) struct Talk {
     pub(super) kind: &'static str,
     /// The call goes on after a complaint, for as long as a phone has it.
     pub(super) outlasts_complaints: bool,
+    /// The callee may be hung up on and called anew, as long as the caller is connected in time.
+    pub(super) may_ring_again: bool,
     name: String,
     from: String,
     to: String,
@@ -106,6 +108,7 @@ impl Talk {
         holds.sort_by(|a, b| b.cmp(a));
         Self {
             outlasts_complaints: false,
+            may_ring_again: false,
             cover: Cover::new(seat.side),
             phase: Phase::Planned,
             lines: lines.into(),
@@ -181,6 +184,12 @@ impl Talk {
             News::RangAgain => (Rule::ConnectedTwice, "rang a second time".into()),
             News::Cancelled if phone > 1 => {
                 return stage.report.count("forks and forwards cancelled");
+            }
+            News::Cancelled | News::Asked(Method::Bye)
+                if self.may_ring_again && self.phase == Phase::SetUp && phone == 1 =>
+            {
+                self.lines[phone].await_next_call();
+                return stage.report.count("callees hung up on, to ring again");
             }
             News::Cancelled => (Rule::NoService, "was cancelled".into()),
             News::Pracked => return stage.report.count("PRACKs passed on"),
@@ -349,6 +358,10 @@ impl Talk {
 impl Actor for Talk {
     fn hear(&mut self, stage: &mut Stage<'_>, phone: usize, bytes: &Bytes) {
         let Some(line) = self.lines.get_mut(phone) else { return };
+        if self.may_ring_again && self.phase == Phase::SetUp && line.is_called_anew(bytes) {
+            line.end();
+            line.await_next_call();
+        }
         line.receive(stage.now, bytes);
         if let Some(site) = stage.speaker {
             self.cover.listen_to(stage.now, stage.truth, site);

@@ -107,6 +107,7 @@ pub(super) const LONG: &[(&str, &str)] = &[
     ("deployment::hangs::", "deployment::the_page"),
     ("deployment::ipv6::hosts", "deployment::ipv6::the_check"),
     ("deployment::dns_", "deployment::the_page"),
+    ("deployment::rented::", "deployment::the_page"),
     ("deployment::upkeep::a_drill", "deployment::the_page"),
     ("deployment::upkeep::a_change", "deployment::the_page"),
     ("deployment::soak::", "deployment::the_page"),

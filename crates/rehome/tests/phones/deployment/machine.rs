@@ -98,6 +98,30 @@ impl Machine {
         }
     }
 
+    /// Takes the public address off a connected host, and has the router translate it as a cloud's
+    /// gateway does. Phones then no longer reach the private one.
+    pub(super) fn hide_behind_nat(&self, number: u8, public: &str) {
+        let private = self.host.ip;
+        let inside = format!(
+            "addr add {private} dev line{number}\naddr del {public}.1/24 dev line{number}\n"
+        );
+        netns::on(Some(&self.host), || ip(&inside));
+        let inward = format!("ip daddr {public}.1 ip daddr set {private}");
+        let rules = format!(
+            "table ip cloud{number} {{\n\
+             chain source {{\ntype filter hook prerouting priority -320\n\
+             iifname \"v*\" ip daddr {private} drop\n\
+             ip saddr {private} ip daddr != 10.0.0.0/8 ip saddr set {public}.1\n}}\n\
+             chain passing {{\ntype filter hook prerouting priority -310\n{inward}\n}}\n\
+             chain own {{\ntype route hook output priority -310\n{inward}\n}}\n}}\n"
+        );
+        feed(Command::new("nft").args(["-f", "-"]), &rules);
+    }
+
+    pub(super) fn add_address(&self, address: &str) {
+        netns::on(Some(&self.host), || ip(&format!("addr add {address} dev lo\n")));
+    }
+
     /// Gives a connected host the address `2001:db8:NUMBER::1`.
     pub(super) fn add_ipv6(&self, number: u8) {
         let own = format!("2001:db8:{number}::1/128 dev line{number}");

@@ -58,6 +58,21 @@ fn block(kind: &str) -> &'static str {
         .trim_start()
 }
 
+/// Runs the commands of a page, each at its host, and returns what they print.
+pub(super) fn run_block(hosts: &[Machine], commands: &str) -> String {
+    let mut printed = String::new();
+    assert!(commands.lines().count() <= 5);
+    for line in commands.lines() {
+        let parts = line.strip_prefix("$ sudo rehome ").and_then(|it| it.split_once("# at "));
+        let (command, name) = parts.expect("a command and its host");
+        let invitation = printed.lines().find(|it| it.starts_with(&format!("  at {name}:")));
+        let token = invitation.and_then(|line| line.rsplit(' ').next()).unwrap_or_default();
+        let host = hosts.iter().find(|it| it.name == name).expect("one of the three");
+        printed += &host.rehome(&command.replace("TOKEN", token)).succeeded();
+    }
+    printed
+}
+
 fn serve_names(stage: &Stage) -> Script {
     let ip = network::server(53);
     let mut text =
@@ -131,16 +146,7 @@ impl<'a> World<'a> {
 
     /// Runs the commands of the page.
     pub(super) fn run_commands(&self) {
-        let mut printed = String::new();
-        assert!(block("console").lines().count() <= 5);
-        for line in block("console").lines() {
-            let parts = line.strip_prefix("$ sudo rehome ").and_then(|it| it.split_once("# at "));
-            let (command, name) = parts.expect("a command and its host");
-            let invitation = printed.lines().find(|it| it.starts_with(&format!("  at {name}:")));
-            let token = invitation.and_then(|line| line.rsplit(' ').next()).unwrap_or_default();
-            let host = self.hosts.iter().find(|it| it.name == name).expect("one of the three");
-            printed += &host.rehome(&command.replace("TOKEN", token)).succeeded();
-        }
+        let printed = run_block(&self.hosts, block("console"));
         self.stage.write("printed.log", &printed);
     }
 

@@ -83,7 +83,8 @@ class Phone(pj.Account):
         self.forward = settings.get("forward")
         config = pj.AccountConfig()
         config.idUri = f"sip:{settings['user']}@{self.domain}"
-        config.sipConfig.proxies.append(f"sip:{settings['proxy']};lr")
+        [edge] = settings.get("edges") or [f"sip:{settings['proxy']}"]
+        config.sipConfig.proxies.append(f"{edge};lr")
         config.mediaConfig.transportConfig.boundAddress = settings["address"]
         config.mediaConfig.transportConfig.port = 20000
         config.natConfig.contactRewriteUse = 0
@@ -215,6 +216,9 @@ def run(settings):
     config.uaConfig.threadCnt = 0
     config.uaConfig.mainThreadOnly = True
     config.uaConfig.maxCalls = 8
+    if "nameserver" in settings:
+        # Only its own resolver reads SRV records.
+        config.uaConfig.nameserver.append(settings["nameserver"])
     # A steady tone must not pass for silence or echo.
     config.medConfig.noVad = "tone" in settings
     config.medConfig.ecTailLen = 0

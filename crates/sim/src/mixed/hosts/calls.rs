@@ -8,7 +8,7 @@ use sip_message::Bytes;
 
 use super::net::Net;
 use super::plan::{
-    CALLS_MAX, Part, carrier_address, is_route_relayed, outside_number, user_address,
+    CALLS_MAX, Part, Shape, carrier_address, is_route_relayed, outside_number, user_address,
 };
 use super::scenario::Scenario;
 use crate::mixed::actor::{Actor, Seat, Stage};
@@ -39,7 +39,7 @@ enum Kind {
 
 pub(super) struct Call {
     pub(super) talk: Talk,
-    /// The registration of the user who is called.
+    /// The registration of the user. A caller has one only where it needs a second flow.
     binding: Option<Binding>,
     /// The address of the phone that uses TCP.
     pub(super) connected: Option<SocketAddr>,
@@ -65,7 +65,7 @@ pub(super) fn cast(rng: &mut Rng, scenario: &Scenario) -> Vec<Call> {
         let kind = kind.unwrap_or_else(|| rng.pick(&any));
         let holds = holds.iter().map(|at| (*at, rng.below(2) as usize)).collect();
         let course = Course { begins_at, ends_at, holds, hangs_up: rng.below(2) as usize };
-        calls.push(Call::new(rng, calls.len(), kind, scenario.shape.has_listener(), course));
+        calls.push(Call::new(rng, calls.len(), kind, scenario.shape, course));
     };
     let early = |rng: &mut Rng| OPENING + ms(rng, 1_000, 3_000);
     // No request of its phones wakes or mends the first call.
@@ -97,7 +97,7 @@ pub(super) fn user_of(call: usize) -> String {
 }
 
 impl Call {
-    fn new(rng: &mut Rng, number: usize, kind: Kind, has_listener: bool, course: Course) -> Self {
+    fn new(rng: &mut Rng, number: usize, kind: Kind, shape: Shape, course: Course) -> Self {
         let seat = Seat { number, side: 0 };
         let name = user_of(number);
         let is_inbound = kind != Kind::Outbound;
@@ -105,12 +105,13 @@ impl Call {
         let carrier_at = carrier_address(number, usize::from(!is_inbound));
         let mut user = Line::new(&name, user_at, Manner::draw(rng));
         let carrier = Line::new(&format!("carrier{number}"), carrier_at, Manner::draw(rng));
-        let is_connected = kind == Kind::Connected && has_listener;
+        let is_connected = kind == Kind::Connected && shape.has_listener();
         if is_connected {
             user.agent.transport = "tcp";
         }
-        let binding = is_inbound.then(|| {
-            let expires = if has_listener { 2 * REFRESH_EVERY } else { Duration::from_hours(1) };
+        let binding = (is_inbound || shape == Shape::Dns).then(|| {
+            let is_brief = shape.has_listener() || shape == Shape::Dns;
+            let expires = if is_brief { 2 * REFRESH_EVERY } else { Duration::from_hours(1) };
             let first_at = OPENING + rng.between_us(0, 500_000);
             let mut binding = Binding::new(&name, user_at, seat, (first_at, expires));
             binding.agent.transport = user.agent.transport;
@@ -136,6 +137,7 @@ impl Call {
             )
         };
         talk.outlasts_complaints = true;
+        talk.may_ring_again = shape == Shape::Dns;
         talk.kind = match kind {
             Kind::Outbound => "calls connected: from a user to the carrier",
             _ if is_connected => "calls connected: from the carrier to a phone on TCP",

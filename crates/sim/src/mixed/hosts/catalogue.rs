@@ -30,31 +30,38 @@ pub enum List {
     Pairs,
     /// Each fault, while a host with an edge reboots and forgets what it has observed.
     Reboots,
+    /// The same as `Singles` for the deployments without BGP, which the lists above leave out.
+    RentedSingles,
+    /// The same as `Pairs` for those.
+    RentedPairs,
 }
 
 impl List {
     /// Each list with its name on the command line.
-    pub const ALL: [(Self, &str); 5] = [
+    pub const ALL: [(Self, &str); 7] = [
         (Self::Singles, "singles"),
         (Self::Flaps, "flaps"),
         (Self::Twins, "twins"),
         (Self::Pairs, "pairs"),
         (Self::Reboots, "reboots"),
+        (Self::RentedSingles, "rented-singles"),
+        (Self::RentedPairs, "rented-pairs"),
     ];
 
     /// The scenarios. Each pair has another order or offset in each of 16 successive seeds.
     #[must_use]
     pub fn scenarios(self, seed: u64) -> Vec<Scenario> {
         let mut all = Vec::new();
-        for shape in Shape::ALL {
+        let is_rented = matches!(self, Self::RentedSingles | Self::RentedPairs);
+        for shape in Shape::ALL.into_iter().filter(|shape| shape.has_bgp() != is_rented) {
             let faults = Fault::all(shape);
             let stories: Vec<Vec<Episode>> = match self {
-                Self::Singles => {
+                Self::Singles | Self::RentedSingles => {
                     faults.iter().flat_map(|it| alone(*it)).map(|it| vec![it]).collect()
                 }
                 Self::Flaps => faults.iter().flat_map(|fault| flapping(*fault)).collect(),
                 Self::Twins => twins(&faults),
-                Self::Pairs => pairs(&faults, seed),
+                Self::Pairs | Self::RentedPairs => pairs(&faults, seed),
                 Self::Reboots => faults.iter().flat_map(|fault| reboots(*fault)).collect(),
             };
             all.extend(stories.into_iter().map(|episodes| Scenario { shape, episodes }));

@@ -98,6 +98,16 @@ impl Edges {
         }
     }
 
+    /// The run of the `move` program that an edge wants.
+    pub(super) fn wanted_move(&self, host: usize) -> Option<&fitness::Move> {
+        self.running[host].as_ref()?.beacons.core.wanted_move()
+    }
+
+    pub(super) fn note_moved(&mut self, net: &Net, host: usize, has_succeeded: bool) {
+        let edge = self.running[host].as_mut().expect("the edge runs");
+        edge.beacons.core.handle_input(net.clock(edge.unit), fitness::Input::Moved(has_succeeded));
+    }
+
     pub(super) fn tick(&mut self, net: &mut Net) {
         for host in 0..self.running.len() {
             let Some(edge) = self.running[host].as_mut().filter(|it| net.runs(it.unit)) else {

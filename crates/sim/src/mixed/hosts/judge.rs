@@ -1,7 +1,8 @@
 //! Says which complaints no server could have avoided. All others are violations.
 //!
 //! The judge knows the faults, which processes have ended, and what phones have heard. It looks
-//! into no process. Under one fault, only [`Excuse::DeadConnection`] can hold.
+//! into no process. Under one fault, only [`Excuse::DeadConnection`] and [`Excuse::DeadAddress`]
+//! can hold.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -13,7 +14,9 @@ use vocab::Epoch;
 use super::damage::Damage;
 use super::net::Net;
 use super::plan::{HOSTS, Part, Plan, Unit};
+use super::provider;
 use super::scenario::{Fault, Harm};
+use super::street::Pressed;
 use crate::mixed::Rule;
 use crate::mixed::bills::{Billable, TOO_LONG, TOO_SHORT, best, lines};
 
@@ -38,11 +41,15 @@ pub enum Excuse {
     NoWholeHost,
     /// One fault had left the call's newest state at one site, and another fault struck that site.
     SoleCopy,
+    /// A phone sent a request to the own address of an edge that had just failed. This holds for
+    /// the first 3 s within a call, and for a user's new call until the DNS could have followed.
+    DeadAddress,
 }
 
 impl Excuse {
     /// Every excuse.
-    pub const ALL: [Self; 3] = [Self::DeadConnection, Self::NoWholeHost, Self::SoleCopy];
+    pub const ALL: [Self; 4] =
+        [Self::DeadConnection, Self::NoWholeHost, Self::SoleCopy, Self::DeadAddress];
 
     /// The line of the report that counts the calls with this excuse.
     #[must_use]
@@ -50,6 +57,7 @@ impl Excuse {
         match self {
             Self::DeadConnection => "calls excused: the phone knew only a dead connection",
             Self::NoWholeHost => "calls excused: no whole host was left",
+            Self::DeadAddress => "calls excused: a key was pressed just as its edge failed",
             Self::SoleCopy => "calls excused: a second fault struck the only copy",
         }
     }
@@ -71,6 +79,8 @@ pub(super) struct Judge {
     /// When the sites last ceased to copy calls, and from when on they have to do so again.
     apart_since: Duration,
     copies_from: Duration,
+    /// Since when each edge has taken no SIP.
+    deaf_since: [Option<Duration>; 2],
 }
 
 /// What the judge knows of one call.
@@ -86,6 +96,9 @@ pub(super) struct Case {
     is_unreachable: bool,
     /// The phone has sent its BYE over a connection, and the other phone never got one.
     pub(super) has_lost_its_bye: bool,
+    /// The requests to the own address of an edge that may still be under way.
+    pub(super) pressed: Vec<(Duration, Pressed)>,
+    has_pressed_in_vain: bool,
     pub(super) excuses: BTreeSet<Excuse>,
 }
 
@@ -113,6 +126,10 @@ impl Judge {
             return;
         }
         let recovered_at = *now + RECOVERS_WITHIN;
+        for (host, since) in self.deaf_since.iter_mut().enumerate() {
+            let takes_sip = net.runs(Part::Edge.at(host)) && damage.is_open(Part::Line.at(host));
+            *since = if takes_sip { None } else { since.or(Some(*now)) };
+        }
         for host in 0..plan.hosts.len() {
             if !damage.are_sound(host, &Part::ALL) {
                 self.troubled_until[host] = recovered_at;
@@ -161,6 +178,12 @@ impl Judge {
     pub(super) fn follow(&self, now: Duration, case: &mut Case, dead_end: Option<usize>) {
         case.is_unreachable =
             dead_end.is_some_and(|host| case.is_unreachable || now < self.troubled_until[host]);
+        case.has_pressed_in_vain |= case.pressed.iter().any(|(at, pressed)| {
+            let grace =
+                if pressed.is_new_call { provider::TAKES + SILENCE_MAX } else { SILENCE_MAX };
+            self.deaf_since[pressed.host].is_some_and(|since| *at < since + grace)
+        });
+        case.pressed.retain(|(at, _)| now < *at + TICK);
         if case.is_unreachable {
             case.unreachable_at = Some(now + TICK);
         }
@@ -205,6 +228,8 @@ impl Case {
         let is_unbilled = rule == Rule::WrongBill && self.has_lost_its_bye;
         if (is_unserved || is_unbilled) && self.unreachable_at >= Some(since) {
             Some(Excuse::DeadConnection)
+        } else if self.has_pressed_in_vain && !is_said_twice {
+            Some(Excuse::DeadAddress)
         } else if !is_said_twice && self.dark_at >= Some(since) {
             Some(Excuse::NoWholeHost)
         } else {

@@ -13,7 +13,7 @@ use vocab::{Instant, SiteId};
 use super::Bug;
 use super::damage::Damage;
 use super::links::Segment;
-use super::plan::{Part, Plan, Unit, phone_at};
+use super::plan::{Part, Plan, Shape, Unit, phone_at};
 use super::scenario::{Fault, Harm};
 use crate::mixed::Report;
 use crate::mixed::layout::EDGE;
@@ -94,7 +94,7 @@ pub(super) struct Net {
     /// When the trace shows each input of the sites' cores.
     pub(super) inputs_during: Range<Duration>,
     pub(super) processes: [Process; Unit::COUNT],
-    /// The host to which the routers send what is for the moving address.
+    /// The host that gets what is for the moving address, or else the first one in the DNS.
     pub(super) holder: Option<usize>,
     /// The process that has each UDP port of each host.
     ports: BTreeMap<(usize, u16), Unit>,
@@ -172,6 +172,10 @@ impl Net {
     /// Sends a datagram of a process.
     pub(super) fn send(&mut self, from: Unit, datagram: Datagram) {
         let to = datagram.to;
+        let is_forged = datagram.from.ip() == EDGE.ip() && self.holder != Some(from.host);
+        if is_forged && self.plan.shape == Shape::Floating {
+            return;
+        }
         if phone_at(to).is_some() {
             if self.passes(Part::Line.at(from.host)) {
                 self.at(self.now + TO_PHONE, Event::AtPhone(datagram));
@@ -196,9 +200,9 @@ impl Net {
         }
     }
 
-    /// Sends a datagram of a phone to the moving address.
+    /// Sends a datagram of a phone to the moving address, or to that of one edge.
     pub(super) fn send_from_phone(&mut self, datagram: Datagram) {
-        if let Some(host) = self.holder
+        if let Some(host) = self.plan.way_to(datagram.to.ip()).map(|way| way.host).or(self.holder)
             && self.passes(Part::Line.at(host))
         {
             self.give(TO_PHONE, Part::Edge.at(host), Mail::Datagram(datagram));

@@ -10,7 +10,8 @@ use super::calls::{Call, has_method};
 use super::flows::Flows;
 use super::judge::{Case, Judge, SILENCE_MAX, wrong_bill};
 use super::net::{Event, Net};
-use super::plan::phone_at;
+use super::plan::{Shape, phone_at};
+use super::street::Street;
 use crate::mixed::actor::{Deed, Stage};
 use crate::mixed::bills::Billable;
 use crate::mixed::layout::Layout;
@@ -40,6 +41,7 @@ struct Followed {
 pub(super) struct Phones {
     pub(super) judge: Judge,
     pub(super) flows: Flows,
+    street: Street,
     calls: Vec<Followed>,
     /// Actors consult the judge of the mixed world. It hears of no fault, and its word is ignored.
     calm: Truth,
@@ -68,6 +70,7 @@ impl Phones {
         let mut phones = Self {
             judge: Judge::default(),
             flows: Flows::default(),
+            street: Street::default(),
             calls: calls.into_iter().map(follow).collect(),
             calm: Truth::new(Layout::draw(&mut Rng::new(0))),
             violations: Vec::new(),
@@ -83,7 +86,12 @@ impl Phones {
         self.calls.iter().all(|it| it.call.talk.is_over())
     }
 
-    pub(super) fn hear(&mut self, net: &mut Net, Datagram { to, bytes, speaker, .. }: Datagram) {
+    pub(super) fn hear(&mut self, net: &mut Net, datagram: Datagram) {
+        let has_nats = net.plan.shape == Shape::Dns;
+        let admitted = if has_nats { self.street.let_in(net, datagram) } else { Some(datagram) };
+        let Some(Datagram { to, bytes, speaker, .. }) = admitted else {
+            return net.report.count("datagrams that a NAT dropped");
+        };
         let Some((number, phone)) = phone_at(to) else { return };
         let site = speaker.map_or(0, |site| site + 1);
         net.note(format_args!("#{number}.{phone} < site {site}: {}", gist(&bytes)));
@@ -202,7 +210,12 @@ impl Phones {
                     let phone = phone_at(from).map_or(0, |(_, phone)| phone);
                     net.note(format_args!("#{number}.{phone} > {}", gist(&bytes)));
                     it.note_glare(net.now, &bytes);
-                    let datagram = Datagram { from, to, bytes, speaker: None };
+                    let mut datagram = Datagram { from, to, bytes, speaker: None };
+                    if net.plan.shape == Shape::Dns
+                        && let Some(pressed) = self.street.lead_out(net, &mut datagram)
+                    {
+                        it.case.pressed.push((net.now, pressed));
+                    }
                     if is_stream {
                         self.flows.write_to_edge(net, datagram);
                     } else {

@@ -13,7 +13,7 @@ pub(super) const CALLS_MAX: usize = 32;
 /// The hosts in the order of the file. The first two have the edges of their sites.
 pub(super) const HOSTS: [&str; 5] = ["a", "b", "w", "c", "d"];
 
-/// Which file the operator has given to `rehome init`. Each has the address that moves by BGP.
+/// Which file the operator has given to `rehome init`. The first three move an address by BGP.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Shape {
     /// Two hosts and a witness, for phones on UDP.
@@ -22,6 +22,10 @@ pub(super) enum Shape {
     Listener,
     /// Site 1 has the hosts a, c and d, each with etcd and NATS. There is a listener.
     Large,
+    /// Each edge has its own address, and `move` keeps the DNS. Users are behind NATs that filter.
+    Dns,
+    /// `move` has a provider move the address, from which only its holder can send.
+    Floating,
 }
 
 /// What can fail at a host.
@@ -54,28 +58,36 @@ pub(super) struct Unit {
 
 /// The hosts of a shape, as the expansion has made them.
 pub(super) struct Plan {
+    pub(super) shape: Shape,
     pub(super) hosts: Vec<HostPreview>,
     pub(super) units: Vec<Unit>,
 }
 
 impl Shape {
-    pub(super) const ALL: [Self; 3] = [Self::Plain, Self::Listener, Self::Large];
+    pub(super) const ALL: [Self; 5] =
+        [Self::Plain, Self::Listener, Self::Large, Self::Dns, Self::Floating];
 
     pub(super) fn name(self) -> &'static str {
         match self {
             Self::Plain => "plain",
             Self::Listener => "listener",
             Self::Large => "large",
+            Self::Dns => "dns",
+            Self::Floating => "floating",
         }
     }
 
     pub(super) fn has_listener(self) -> bool {
-        self != Self::Plain
+        matches!(self, Self::Listener | Self::Large)
+    }
+
+    pub(super) fn has_bgp(self) -> bool {
+        !matches!(self, Self::Dns | Self::Floating)
     }
 
     pub(super) fn plan(self) -> &'static Plan {
         // An expansion changes the working directory, so no two may run at once.
-        static PLANS: LazyLock<[Plan; 3]> = LazyLock::new(|| Shape::ALL.map(Plan::expand));
+        static PLANS: LazyLock<[Plan; 5]> = LazyLock::new(|| Shape::ALL.map(Plan::expand));
         &PLANS[self as usize]
     }
 
@@ -85,6 +97,9 @@ impl Shape {
              media.relay = 'always'\naccounting.file = 'calls.jsonl'\n\
              peer = [{{ name = 'carrier', address = ['198.18.0.0/24'] }}]\n"
         );
+        if !self.has_bgp() {
+            text += "edition = 2027\n";
+        }
         if self.has_listener() {
             text += "listener = [{ transport = 'tcp', listen = '0.0.0.0:5060' }]\n";
         }
@@ -97,8 +112,15 @@ impl Shape {
                  relay = '{relay}'\n"
             );
         }
-        text += &format!("[deployment]\naddress = '{}'\n", EDGE.ip());
-        text += include_str!("plan/hosts.toml");
+        text += "[deployment]\n";
+        if self != Self::Dns {
+            text += &format!("address = '{}'\n", EDGE.ip());
+        }
+        if !self.has_bgp() {
+            text += "move = 'provider'\n";
+        }
+        let hosts = include_str!("plan/hosts.toml").split_inclusive('\n');
+        text.extend(hosts.filter(|line| self.has_bgp() || !line.starts_with("bgp")));
         if self == Self::Large {
             text += include_str!("plan/large.toml");
         }
@@ -171,7 +193,7 @@ impl Plan {
         for (index, host) in hosts.iter().enumerate() {
             let has = |part: &Part| match part {
                 Part::Host | Part::Link | Part::Service => true,
-                Part::Line => host.has_bird || host.site == 0,
+                Part::Line => host.has_relay || host.site == 0,
                 Part::Disk => host.site != 0,
                 Part::Relay => host.has_relay,
                 Part::Bird => host.has_bird,
@@ -179,7 +201,7 @@ impl Plan {
             };
             units.extend(Part::ALL.into_iter().filter(has).map(|part| part.at(index)));
         }
-        Self { hosts, units }
+        Self { shape, hosts, units }
     }
 
     pub(super) fn config(&self, process: Unit) -> &Config {

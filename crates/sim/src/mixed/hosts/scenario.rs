@@ -93,7 +93,9 @@ impl Fault {
         for &unit in &plan.units {
             let has_router = plan.hosts[unit.host].has_bird;
             let harms: &[Harm] = match unit.part {
-                Part::Host if has_router => &[Harm::Dies, Harm::Hangs, Harm::Cut],
+                Part::Host if plan.hosts[unit.host].has_relay => {
+                    &[Harm::Dies, Harm::Hangs, Harm::Cut]
+                }
                 Part::Line if has_router => &[Harm::Cut, Harm::Blackhole, Harm::Lossy],
                 Part::Line | Part::Link => &[Harm::Cut, Harm::Lossy],
                 Part::Disk => &[Harm::Hangs, Harm::Full],
@@ -174,7 +176,9 @@ impl fmt::Display for Scenario {
 impl fmt::Display for BadName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Shape => f.write_str("a scenario begins with plain/, listener/ or large/"),
+            Self::Shape => {
+                f.write_str("a scenario begins with plain/, listener/, large/, dns/ or floating/")
+            }
             Self::Fault { word, known } => {
                 write!(f, "there is no fault `{word}`; there are {}", known.join(", "))
             }

@@ -10,6 +10,7 @@ use super::edges::Edges;
 use super::net::{Event, Mail, Net, Process};
 use super::phones::Phones;
 use super::plan::{Part, Unit};
+use super::provider::Provider;
 use super::routers::Routers;
 use super::scenario::{Fault, Harm, Scenario};
 use super::services::{Order, Service};
@@ -34,6 +35,7 @@ pub(super) struct World {
     edges: Edges,
     witness: Option<Witness>,
     routers: Routers,
+    provider: Provider,
     services: Vec<Service>,
     /// What waits for each hung process.
     waiting: BTreeMap<Unit, Vec<Mail>>,
@@ -60,6 +62,7 @@ impl World {
             edges: Edges::default(),
             witness: None,
             routers: Routers::new(),
+            provider: Provider::default(),
             waiting: BTreeMap::new(),
             gives_up_at: scenario.mended_at() + OVER_WITHIN,
             net,
@@ -87,7 +90,8 @@ impl World {
                 }
             }
         }
-        let complaints = self.phones.finish(&mut self.net, &self.sites.around.stores.cdrs);
+        let mut complaints = self.phones.finish(&mut self.net, &self.sites.around.stores.cdrs);
+        complaints.extend(self.provider.complaints);
         let Net { mut report, trace, now, .. } = self.net;
         report.lasted = now;
         Outcome { complaints, report, trace, messages: 0, stories: Vec::new() }
@@ -98,7 +102,11 @@ impl World {
         for host in 0..self.services.len() {
             self.supervise(host);
         }
-        self.routers.tick(&mut self.net);
+        if self.net.plan.shape.has_bgp() {
+            self.routers.tick(&mut self.net);
+        } else {
+            self.provider.tick(&mut self.net, &mut self.edges);
+        }
         self.sites.tick(&mut self.net);
         self.edges.tick(&mut self.net);
         self.phones.survey(&mut self.net, &self.sites.around.farm);

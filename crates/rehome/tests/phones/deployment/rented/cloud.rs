@@ -1,0 +1,197 @@
+//! The world of `docs/guide/three-machines.md`: hosts behind 1:1 NAT, BIND behind a caching
+//! resolver, and a carrier. The file and the commands are those of the page.
+
+use std::net::SocketAddr;
+use std::os::fd::IntoRawFd as _;
+use std::process::Command;
+
+use rcgen::SanType;
+use serde_json::{Value, json};
+
+use crate::deployment::machine::Machine;
+use crate::deployment::mover::{Zone, allow, script};
+use crate::harness::certificates::Authority;
+use crate::harness::kamailio::Kamailio;
+use crate::harness::program::assert_has;
+use crate::harness::stage::Stage;
+use crate::network::{self, CARRIER, Line};
+use crate::office;
+use crate::phone::{Event, Kind, Phone};
+use crate::script::Script;
+
+const PAGE: &str = include_str!("../../../../../../docs/guide/three-machines.md");
+const HOSTS: [(&str, u8, &str); 3] =
+    [("a", 1, "192.0.2"), ("b", 2, "203.0.113"), ("w", 3, "198.18.3")];
+const NAMES: [&str; 4] =
+    ["example.net", "sip.example.net", "edge1.example.net", "edge2.example.net"];
+const FLOATING: &str = "198.51.100.10";
+
+/// Stands in for the tool of AWS. The address leaves its holder at once, and arrives after DELAY.
+const AWS: &str = r#"#!/bin/sh
+for private; do :; done
+gateway() { printf '%s\n' "table ip eip" "delete table ip eip" "$1" | nsenter -nNETNS nft -f -; }
+inward="ip daddr FLOATING ip daddr set $private"
+gateway ""
+(sleep "${DELAY:-0}"; gateway "table ip eip {
+  chain passing { type filter hook prerouting priority -330
+    ip saddr $private ip saddr set FLOATING
+    $inward; }
+  chain own { type route hook output priority -330; $inward; }
+}") >/dev/null 2>&1 &
+"#;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Recipe {
+    Dns,
+    /// The provider takes so many seconds to move the address.
+    Floating(u64),
+}
+
+/// How a phone registers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Account {
+    Udp(Kind),
+    TlsAtBothEdges,
+}
+
+pub(super) struct Cloud<'a> {
+    pub(super) hosts: [Machine; 3],
+    pub(super) stage: &'a Stage,
+    pub(super) zone: Zone,
+    pub(super) authority: Authority,
+    recipe: Recipe,
+    ca: std::path::PathBuf,
+    _servers: (Script, Kamailio),
+}
+
+fn block(kind: &str, with: &str) -> &'static str {
+    let mut blocks = PAGE.split("```").filter_map(|block| block.strip_prefix(kind));
+    blocks.find(|block| block.contains(with)).expect("the page has it").trim_start()
+}
+
+pub(super) fn name_all(certificate: &mut rcgen::CertificateParams) {
+    certificate.subject_alt_names =
+        NAMES.map(|it| SanType::DnsName(it.try_into().expect("ASCII"))).into();
+}
+
+fn start_cache(stage: &Stage, zone: &Zone) -> Script {
+    let ip = network::server(53);
+    stage.write("resolv.conf", &format!("nameserver {ip}\n"));
+    let text = format!("no-resolv\nno-hosts\nbind-interfaces\nlisten-address={ip}\nlocal=/#/\n");
+    let text = format!("{text}server=/example.net/{}\n", zone.server);
+    let mut command = Command::new("dnsmasq");
+    command.args(["--no-daemon", "-C"]).arg(stage.write("dnsmasq.conf", &text));
+    Script::serve(stage, "dnsmasq", &mut command, SocketAddr::new(ip, 53))
+}
+
+/// Returns the page's file, changed as the page says for an Elastic IP.
+fn rent_floating_address(stage: &Stage, hosts: &[Machine], delay_s: u64) -> String {
+    // This thread visits the hosts, so only an open file names the router's network for good.
+    let network = std::fs::File::open("/proc/thread-self/ns/net").expect("it is mounted");
+    let netns = format!("/proc/{}/fd/{}", std::process::id(), network.into_raw_fd());
+    let aws =
+        script(stage, "tools/aws", &AWS.replace("NETNS", &netns).replace("FLOATING", FLOATING));
+    let tools = stage.path("tools");
+    allow(
+        stage,
+        "aws",
+        &format!("ALLOCATION=a INTERFACE=i DELAY={delay_s} PATH={}:$PATH", tools.display()),
+    );
+    let mut file = block("toml", "[deployment]")
+        .replace("move = \"nsupdate\"", "address = \"sip.example.net\"\nmove = \"aws\"");
+    for (host, number) in hosts.iter().zip(1..=2) {
+        let private = format!("10.{number}.0.100");
+        host.add_address(&private);
+        network::ip(&format!("route add {private} dev line{number}\n"));
+        file = file.replace(
+            &format!("site = {number},"),
+            &format!("site = {number}, floating = \"{private}\","),
+        );
+    }
+    // The router's own servers need a route before the address is translated.
+    network::ip(&format!("route add {FLOATING} dev line3\n"));
+    let wall = "table ip wall {\nchain c {\ntype filter hook prerouting priority -300\n\
+                ip saddr { 10.1.0.100, 10.2.0.100 } drop\n}\n}\n";
+    network::feed(Command::new("nft").args(["-f", "-"]), wall);
+    assert!(Command::new(aws).arg("10.1.0.100").status().expect("it starts").success());
+    file
+}
+
+impl<'a> Cloud<'a> {
+    /// The world after the commands of the page.
+    pub(super) fn as_printed(stage: &'a Stage, recipe: Recipe) -> Self {
+        for all in ["all", "default"] {
+            std::fs::write(format!("/proc/sys/net/ipv4/conf/{all}/rp_filter"), "0").expect("root");
+        }
+        let hosts = HOSTS.map(|(name, number, public)| {
+            let mut machine = Machine::connect(stage, name, number, public);
+            machine.hide_behind_nat(number, public);
+            machine.environment.insert("REHOME_MOVE_DIR".into(), stage.path("move").into());
+            machine
+        });
+        let zone = Zone::serve(stage);
+        let (file, [first, second]) = match recipe {
+            Recipe::Dns => (block("toml", "[deployment]").into(), ["192.0.2.1", "203.0.113.1"]),
+            Recipe::Floating(delay_s) => {
+                (rent_floating_address(stage, &hosts, delay_s), [FLOATING; 2])
+            }
+        };
+        stage.write("office.toml", &file);
+        let authority = Authority::new("phones");
+        let ca = authority.issue_with(stage.folder(), "sip", name_all).ca_file;
+        let carrier = include_str!("carrier.cfg")
+            .replace("ADDRESS", &CARRIER.to_string())
+            .replace("FIRST", first)
+            .replace("SECOND", second);
+        let folder = stage.folder().to_str().expect("a plain path");
+        let carrier = Kamailio::start(stage, "carrier", &carrier, &["--atexit=no", "-w", folder]);
+        let _servers = (start_cache(stage, &zone), carrier);
+        let printed = crate::deployment::world::run_block(&hosts, block("console", "rehome init"));
+        stage.write("printed.log", &printed);
+        if recipe == Recipe::Dns {
+            assert_has(&printed, &[block("text", "Open these ports")]);
+        }
+        Self { hosts, stage, zone, authority, recipe, ca, _servers }
+    }
+
+    pub(super) fn json(&self, host: usize, line: &str) -> Value {
+        let said = self.hosts[host].rehome(&format!("{line} --json"));
+        serde_json::from_str(&said.out).unwrap_or_default()
+    }
+
+    /// A new user with a public number, and a phone that has logged in.
+    pub(super) fn phone(&self, account: Account, user: &str, number: &str) -> Phone {
+        let added = self.json(0, &format!("users add {user} --numbers {number} --generate"));
+        let server = if self.recipe == Recipe::Dns { NAMES[0] } else { NAMES[1] };
+        let mut settings = json!({
+            "password": added["password"], "ca": self.ca,
+            "edges": [format!("sip:{server};transport=udp")],
+            "resolver": self.stage.path("resolv.conf"), "nameserver": network::sip_at(53).ip(),
+        });
+        let kind = match account {
+            Account::Udp(Kind::Baresip) => {
+                settings["transport"] = "udp".into();
+                Kind::Baresip
+            }
+            Account::Udp(kind) => kind,
+            Account::TlsAtBothEdges => {
+                settings["transport"] = "tls".into();
+                settings["edges"] =
+                    NAMES[2..].iter().map(|it| format!("sip:{it};transport=tls")).collect();
+                Kind::Baresip
+            }
+        };
+        let mut phone =
+            office::phone(self.stage, (kind, user, Line::BehindSymmetricNat), &settings);
+        phone.shows(Event::Registered).expect("it logs in");
+        phone
+    }
+
+    /// A phone in the carrier's network.
+    pub(super) fn outsider(&self, number: &str) -> Phone {
+        let settings = json!({ "register": false, "proxy": CARRIER });
+        let mut phone = office::phone(self.stage, (Kind::Baresip, number, Line::Open), &settings);
+        phone.wait_ready().expect("it starts");
+        phone
+    }
+}

@@ -1,0 +1,125 @@
+//! Between the phones and two edges with addresses of their own: NATs, and each phone's choice.
+//!
+//! As real stacks do, a phone sends a request to the Contact of its dialog or else by the DNS, and
+//! never takes a transaction elsewhere. Only a REGISTER follows the DNS, and a carrier's first
+//! INVITE goes to the next address after 4 s.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use sip_message::{Bytes, Limits, Message, Method, parse_datagram};
+
+use super::calls::has_method;
+use super::net::Net;
+use super::plan::{phone_at, user_address};
+use crate::mixed::net::Datagram;
+
+/// A NAT admits an edge for so long after the phone has sent something there.
+const OPEN_FOR: Duration = Duration::from_secs(30);
+/// The third retransmission of an INVITE is the nearest to a carrier's 4 s.
+const NEXT_ADDRESS_AFTER: Duration = Duration::from_millis(3_500);
+const PRIVATE: &str = "192.168.1.2";
+/// Every other NAT has another port for the second edge, which is higher by so much.
+const OTHER_PORT: u16 = 1_000;
+
+#[derive(Default)]
+struct Phone {
+    sent_at: [Option<Duration>; 2],
+    /// The edge that the Contact of its dialog names.
+    target: Option<usize>,
+    /// By its branch, where each request went first, and when.
+    requests: BTreeMap<Bytes, (usize, Duration)>,
+}
+
+/// A request that a user has caused by a key, as it leaves for an edge.
+#[derive(Clone, Copy)]
+pub(super) struct Pressed {
+    pub(super) host: usize,
+    pub(super) is_new_call: bool,
+}
+
+#[derive(Default)]
+pub(super) struct Street(BTreeMap<SocketAddr, Phone>);
+
+fn is_user(phone: SocketAddr) -> bool {
+    phone_at(phone).is_some_and(|(call, end)| user_address(call, end) == phone)
+}
+
+fn seen_by(host: usize, phone: SocketAddr) -> SocketAddr {
+    let is_symmetric = is_user(phone) && phone_at(phone).is_some_and(|(call, _)| call % 2 == 1);
+    let step = if is_symmetric && host == 1 { OTHER_PORT } else { 0 };
+    SocketAddr::new(phone.ip(), phone.port() + step)
+}
+
+fn refreshes_target(message: &[u8]) -> bool {
+    message.starts_with(b"SIP/2.0 200")
+        && (has_method(message, "INVITE") || has_method(message, "UPDATE"))
+}
+
+impl Street {
+    /// Gives a phone's datagram its edge, and the source that this edge sees.
+    pub(super) fn lead_out(&mut self, net: &Net, datagram: &mut Datagram) -> Option<Pressed> {
+        let own = datagram.from;
+        let phone = self.0.entry(own).or_default();
+        let mut pressed = None;
+        let host = match parse_datagram(&datagram.bytes, &Limits::default()).ok()? {
+            Message::Request(request) if request.method == Method::Register => net.holder?,
+            Message::Request(request) => {
+                let branch = request.headers.top_branch().ok()??;
+                let is_new = !phone.requests.contains_key(&branch);
+                let is_new_call = phone.target.is_none();
+                let is_of_carrier = is_new_call && !is_user(own);
+                let by_name = if is_of_carrier { 0 } else { net.holder? };
+                let first = (phone.target.unwrap_or(by_name), net.now);
+                let (host, since) = *phone.requests.entry(branch).or_insert(first);
+                if is_new && !is_of_carrier && request.method != Method::Ack {
+                    pressed = Some(Pressed { host, is_new_call });
+                }
+                if is_of_carrier && since + NEXT_ADDRESS_AFTER <= net.now { 1 } else { host }
+            }
+            Message::Response(response) => {
+                let host = net.plan.way_to(datagram.to.ip())?.host;
+                let branch = response.headers.top_branch().ok()??;
+                if refreshes_target(&datagram.bytes)
+                    && phone.requests.insert(branch, (host, net.now)).is_none()
+                {
+                    phone.target = Some(host);
+                }
+                host
+            }
+        };
+        phone.sent_at[host] = Some(net.now);
+        datagram.to = SocketAddr::new(net.plan.hosts[host].public, 5060);
+        datagram.from = seen_by(host, own);
+        if is_user(own) {
+            let text = String::from_utf8_lossy(&datagram.bytes);
+            let text = text.replace(&format!("{own};branch"), &format!("{own};rport;branch"));
+            let private = format!("{PRIVATE}:{}", own.port());
+            datagram.bytes = text.replace(&own.to_string(), &private).into();
+        }
+        pressed
+    }
+
+    /// Takes an edge's datagram to its phone. `None` if a NAT drops it.
+    pub(super) fn let_in(&mut self, net: &Net, mut datagram: Datagram) -> Option<Datagram> {
+        let host = net.plan.way_to(datagram.from.ip())?.host;
+        let seen = datagram.to;
+        datagram.to.set_port(5060 + (seen.port() - 5060) % OTHER_PORT);
+        let phone = self.0.entry(datagram.to).or_default();
+        let is_open = phone.sent_at[host].is_some_and(|at| net.now < at + OPEN_FOR);
+        if is_user(datagram.to) && !(is_open && seen == seen_by(host, datagram.to)) {
+            return None;
+        }
+        if refreshes_target(&datagram.bytes) {
+            phone.target = Some(host);
+        }
+        // Only a CANCEL names another edge than its sender, and is answered at its source.
+        if datagram.bytes.starts_with(b"CANCEL ") {
+            let received = format!(";received={};branch=", datagram.from.ip());
+            datagram.bytes =
+                String::from_utf8_lossy(&datagram.bytes).replacen(";branch=", &received, 1).into();
+        }
+        Some(datagram)
+    }
+}
