@@ -3,6 +3,8 @@
 //! What goes into it besides the program is in `deploy/` and `docs/`. It needs `dpkg-deb` and
 //! binutils, but no root. Deliberately absent: a source package, and signatures.
 
+mod notices;
+
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
@@ -19,6 +21,9 @@ const COPIED: &[(&str, &str)] = &[
     ("deploy/debian/postrm", "DEBIAN/postrm"),
     ("deploy/debian/rehome.toml", "etc/rehome/rehome.toml"),
     ("deploy/systemd", "lib/systemd/system"),
+    ("deploy/move/aws", "usr/share/rehome/move/aws"),
+    ("deploy/move/hetzner", "usr/share/rehome/move/hetzner"),
+    ("deploy/move/nsupdate", "usr/share/rehome/move/nsupdate"),
     ("deploy/snmp/REHOME-MIB.txt", "usr/share/snmp/mibs/REHOME-MIB.txt"),
     ("deploy/snmp/snmpd.conf", "usr/share/doc/rehome/snmpd.conf"),
     ("docs", "usr/share/doc/rehome"),
@@ -108,13 +113,14 @@ fn pack(
     run::capture(command(&stripped, &["manual"], &[&manual]))?;
     run::capture(command("gzip", &["-9", "--no-name", "--recursive"], &[&manual]))?;
     copy_sources(root, tree)?;
+    write(&tree.join("usr/share/doc/rehome/THIRD-PARTY"), notices::of(root)?.as_bytes())?;
     let architecture = run::capture(command("dpkg", &["--print-architecture"], &[]))?;
     let architecture = architecture.trim();
     let needs = run::capture(command("readelf", &["--dynamic", "--version-info"], &[&stripped]))?;
     let control = format!(
         "Package: rehome\nVersion: {version}\nArchitecture: {architecture}\nMaintainer: {}\n\
          Installed-Size: {}\nDepends: adduser, {}\nRecommends: ca-certificates, tzdata\n\
-         Suggests: bird2, rtpengine-daemon, asterisk-core-sounds-en, \
+         Suggests: bind9-dnsutils, bird2, rtpengine-daemon, asterisk-core-sounds-en, \
          asterisk-core-sounds-en-wav, snmpd\nSection: comm\nPriority: optional\n\
          Description: {DESCRIPTION}\n",
         options.maintainer,
