@@ -19,7 +19,7 @@ async fn files_urls_recordings_and_tones_are_played_however_long() {
     let mut desk =
         Desk::new(&format!("{PATIENT}sounds = {folder:?}{section}[storage]\nfolder = {store:?}"));
     let sounds = &desk.media.relays.sounds;
-    let tone = async |hertz| sounds.fetch(&format!("tone:{hertz}/60000")).await.unwrap().wav;
+    let tone = async |hertz| sounds.fetch(&format!("tone:{hertz}/60000")).await.unwrap();
     std::fs::write(folder.join("de/Grüß Gott.wav"), tone(500).await).unwrap();
     sounds.storage.as_ref().unwrap().put("bob/1.wav", tone(700).await).await.unwrap();
     let web = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -83,7 +83,7 @@ async fn what_cannot_be_played_is_rejected_with_the_reason() {
     let relay = Rtpengine::start(scratch.path(), "r");
     let without_http = relay.section().replace("http =", "# http =");
     let mut desk = Desk::new(&format!("{PATIENT}sounds = {folder:?}{without_http}"));
-    let wav = desk.media.relays.sounds.fetch("tone:400/100").await.unwrap().wav;
+    let wav = desk.media.relays.sounds.fetch("tone:400/100").await.unwrap();
     std::fs::write(&private, &wav).unwrap();
     std::os::unix::fs::symlink(&private, folder.join("link.wav")).unwrap();
     std::fs::write(folder.join("cut.wav"), &wav[..20]).unwrap();
