@@ -152,7 +152,9 @@ fn voicemail_opens_no_box_to_strangers_and_keeps_no_empty_message() {
     call.begin("*97", |_| {}, "status:403");
     call.begin("nobody", private, "rehome.users");
     call.reply("user", &json!({ "known": false }), "status:404");
-    for (list, expected) in [(Value::Null, "status:480"), (json!({ "objects": [] }), "tone:600")] {
+    for (list, expected) in
+        [(Value::Null, "status:480"), (json!({ "objects": [] }), "word:en/greeting")]
+    {
         call.begin("alice", private, "rehome.users");
         call.reply("user", &json!({ "known": true }), "list:voicemail/alice@127.0.0.1/");
         call.reply("list", &list, expected);
