@@ -74,7 +74,9 @@ fn no_acknowledged_change_is_lost_to_a_cut_or_a_kill() {
         let shown: BTreeSet<_> = changes.iter().map(|it| it["etag"].to_string()).collect();
         assert!(made.iter().all(|(etag, _)| shown.contains(etag)));
         assert!(changes.iter().filter(|it| it["overruled"] == true).count() >= 4);
-        world.wait(0, "status", |it| it.to_string().contains("b.test, `numbers`: +49711 overlaps"));
+        world.wait(2, "watch --once", |it| {
+            it.to_string().contains("b.test, `numbers`: +49711 overlaps")
+        });
 
         let has_both = |at: &Machine| {
             ["of-a", "of-b"].iter().all(|it| read(at, "deployment.toml").contains(it))

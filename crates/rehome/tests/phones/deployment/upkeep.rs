@@ -226,7 +226,7 @@ fn mistakes_of_an_operator_cost_no_host_and_no_change() {
         world.wait(0, "status", |it| it["conditions"].to_string().contains("HostAway"));
         let [a, b, _] = &world.hosts;
         apply(b, "450", "451");
-        apply(a, "450", "452");
+        apply(a, r#"450" = "alice"#, r#"450" = "bob"#);
         assert_has(&apply(a, "calls.jsonl", "cdrs"), &["a: the other site is away"]);
         world.hosts[1].recover(Fault::CutOff);
         world.wait(2, "hosts", |it| it.to_string().contains("overruled.toml"));
