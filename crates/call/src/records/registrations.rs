@@ -114,6 +114,8 @@ pub fn listed(call: &Call, now: Instant, registrar: &dyn Application) -> Vec<Reg
         let own = &all[index];
         let device = all.iter().filter(|it| it.is_same_device(own)).chain([own]);
         let heard = device.filter(|it| !it.phone.is_silent).flat_map(|it| &it.binding);
+        // A connection has died with its edge long before the phone counts as silent.
+        let heard = heard.filter(|kept| kept.unanswered <= 1);
         let flows = heard.flat_map(Binding::peers).filter_map(|peer| peer.flow);
         let edges: BTreeSet<_> = flows.map(|flow| flow.edge).collect();
         all[index].edges = edges.into_iter().collect();

@@ -122,6 +122,15 @@ impl Machine {
         netns::on(Some(&self.host), || ip(&format!("addr add {address} dev lo\n")));
     }
 
+    /// How many TCP connections over IPv4 are established at a port of this host.
+    pub(super) fn connections_at(&self, port: u16) -> usize {
+        let read = || std::fs::read_to_string("/proc/thread-self/net/tcp").expect("it is mounted");
+        let table = netns::on(Some(&self.host), read);
+        let port = format!(":{port:04X}");
+        let rows = table.lines().map(|line| line.split_whitespace().collect::<Vec<_>>());
+        rows.filter(|row| row[1].ends_with(&port) && row[3] == "01").count()
+    }
+
     /// Gives a connected host the address `2001:db8:NUMBER::1`.
     pub(super) fn add_ipv6(&self, number: u8) {
         let own = format!("2001:db8:{number}::1/128 dev line{number}");

@@ -19,8 +19,9 @@ const BACK_WITHIN: Duration = Duration::from_secs(3);
 const RINGS_WITHIN: Duration = Duration::from_secs(5);
 /// That of the script `nsupdate`.
 const TTL: Duration = Duration::from_secs(10);
-/// A bill differs by at most so much from the time that the caller's phone has shown.
-const BILL_OFF_MAX: Duration = Duration::from_millis(1_500);
+/// A bill differs by at most so much from the time that the caller's phone has shown. On a busy
+/// machine, baresip shows an answer up to 1.5 s after it has come.
+const BILL_OFF_MAX: Duration = Duration::from_millis(2_500);
 
 /// Somebody in the carrier's network, and the user who is called from there.
 struct Pair {
@@ -201,12 +202,15 @@ fn each_host_stays_off(name: &'static str, recipe: Recipe, account: Account) {
         };
         for host in [0, 1] {
             wait_until("both sites and two flows for each phone", 2 * SOON, || {
+                // baresip connects again up to a minute after a host is back.
+                let is_connected = account != Account::TlsAtBothEdges
+                    || cloud.hosts[1 - host].connections_at(5061) >= pairs.len();
                 let_pass(Duration::from_secs(1));
                 let seen = cloud.json(2, "watch --once");
                 let card = seen["deployment"]["hosts"][host].to_string();
                 let has_flows = card.contains("4 of 4") || card.contains("8 of 8");
                 let is_healthy = |site: usize| seen["sites"][site]["state"] == "healthy";
-                (0..2).all(is_healthy) && (has_flows || recipe != Recipe::Dns)
+                is_connected && (0..2).all(is_healthy) && (has_flows || recipe != Recipe::Dns)
             });
             lose(&mut cloud, host, &mut pairs, moving, dials_after).expect("no call is lost");
             judge_bills(&cloud, 1 - host, &pairs);
