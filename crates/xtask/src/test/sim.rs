@@ -22,12 +22,14 @@ const FULL: &[&str] = &[
     "--world hosts --scenario twins",
     "--world hosts --scenario pairs",
     "--world hosts --scenario reboots",
+    "--world hosts --scenario rented-singles --from 0 --excused-max 18",
     "--world hosts --seeds 10000",
 ];
 /// Each `--excused-max` may only fall.
 const BOTH: &[&str] = &[
     "--world mixed --seeds 60 --from 0 --excused-max 73",
     "--world hosts --scenario singles --every 9 --from 0 --excused-max 0",
+    "--world hosts --scenario rented-singles --every 11 --from 0 --excused-max 0",
     "--world hosts --seeds 20 --from 0 --excused-max 4",
     "--scenario steady --seeds 40 --from 60",
     "--scenario flapping --seeds 2 --from 0",
