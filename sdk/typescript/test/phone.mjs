@@ -7,8 +7,10 @@ import { appendFileSync, existsSync, readFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { createInterface } from "node:readline";
 import { chromium } from "playwright-core";
+import { plugIn } from "./speaker.mjs";
 
 const settings = JSON.parse(process.argv[2]);
+const loudspeaker = settings.speaker ? plugIn(settings.folder) : undefined;
 // How a line on the page begins, and the event that it stands for.
 const NEWS = {
   "Logged in": "registered",
@@ -65,7 +67,8 @@ function sitDown(frequency) {
 async function obey(page, command) {
   const press = (name) => page.getByRole("button", { name }).click();
   if (command.do === "listen") {
-    await page.evaluate((hertz) => window.listen(hertz), command.hertz);
+    if (loudspeaker) await loudspeaker.listen(command.hertz);
+    else await page.evaluate((hertz) => window.listen(hertz), command.hertz);
     if (process.env.REHOME_TEST_KEEP) await page.screenshot({ path: `${settings.folder}.png` });
     tell("heard");
   } else if (command.do === "digits") {
@@ -83,7 +86,7 @@ if (!executablePath) throw new Error("no chromium: run `cargo xtask test --only 
 const { publicKey } = new X509Certificate(readFileSync(settings.certificate));
 const pin = createHash("sha256").update(publicKey.export({ type: "spki", format: "der" }));
 const args = ["--disable-gpu", `--ignore-certificate-errors-spki-list=${pin.digest("base64")}`];
-const browser = await chromium.launch({ executablePath, args });
+const browser = await chromium.launch({ executablePath, args, ...loudspeaker?.options });
 try {
   const viewport = { width: 480, height: 560 };
   const page = await browser.newPage({ viewport, permissions: ["microphone"] });

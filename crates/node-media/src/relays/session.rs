@@ -111,7 +111,7 @@ impl Session<'_> {
             Some(keys) => self.offer_own_keys(command, said, &keys).await?,
             None => self.describe(command, said.by, said).await?,
         };
-        Ok(if leaves_browser { without_lines_of_browsers(&relayed) } else { relayed })
+        Ok(if leaves_browser { without_attributes(&relayed, &OF_BROWSERS) } else { relayed })
     }
 
     fn ask_for_codecs(&self, command: &mut Value, said: &Said<'_>, usual: &[&str]) {
@@ -203,8 +203,14 @@ impl Session<'_> {
             command["DTLS-fingerprint"] = "sha-384".into();
         }
         let reply = self.relay.ng.ask(&command).await?;
-        let sdp = reply["sdp"].as_str().filter(|sdp| !sdp.is_empty()).map(str::to_owned);
-        sdp.ok_or_else(|| Error::Refused("the relay gave no SDP".into()))
+        let sdp = reply["sdp"].as_str().filter(|sdp| !sdp.is_empty());
+        let sdp = sdp.ok_or_else(|| Error::Refused("the relay gave no SDP".into()))?;
+        if Sdp::of(sdp).has("fingerprint") {
+            // A browser that is told its partner's SSRC plays no other one, and the relay has its
+            // own for prompts, music and what it transcodes.
+            return Ok(without_attributes(sdp, &["ssrc", "ssrc-group"]));
+        }
+        Ok(sdp.to_owned())
     }
 
     /// All that the relay knows of the session.
@@ -280,12 +286,13 @@ impl Session<'_> {
     }
 }
 
-fn without_lines_of_browsers(sdp: &str) -> String {
+/// The SDP without these attributes, except in its video.
+fn without_attributes(sdp: &str, names: &[&str]) -> String {
     let mut is_video = false;
     let mut out = String::new();
     for line in Sdp::of(sdp).lines() {
         is_video = line.media().map_or(is_video, |media| media.kind == "video");
-        if is_video || OF_BROWSERS.iter().all(|name| line.attribute(name).is_none()) {
+        if is_video || names.iter().all(|name| line.attribute(name).is_none()) {
             out += &String::from_utf8_lossy(line.0);
             out += "\r\n";
         }

@@ -201,3 +201,16 @@ async fn the_trial_of_check_hears_a_tone_and_finds_a_relay_that_only_answers_pro
     }
     good.wait_sessions(0);
 }
+
+#[tokio::test]
+async fn a_browser_is_told_no_ssrc_and_a_phone_no_lines_of_browsers() {
+    let scratch = Scratch::new("media-browser-lines");
+    let relay = Rtpengine::start(scratch.path(), "r");
+    let mut desk = Desk::new(&format!("{PATIENT}{}", relay.section()));
+    let of_phone = Endpoint::new(400).sdp() + "a=ssrc:7 cname:ann\r\n";
+    let to_browser = desk.offer("/in", Party::A, &of_phone, Profile::WebRtc).await.sdp;
+    assert!(!to_browser.contains("a=ssrc"), "{to_browser}");
+    let of_browser = to_browser + "a=ssrc:8 cname:ben\r\na=msid:one two\r\n";
+    let to_phone = desk.offer("/out", Party::A, &of_browser, Profile::Rtp).await.sdp;
+    assert!(!to_phone.contains("a=ssrc") && !to_phone.contains("a=msid"), "{to_phone}");
+}

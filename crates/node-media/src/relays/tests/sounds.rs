@@ -55,7 +55,7 @@ async fn files_urls_recordings_and_tones_are_played_however_long() {
 
 #[tokio::test]
 async fn silence_needs_no_http_and_a_prompt_replaces_it() {
-    let scratch = Scratch::new("media-silence");
+    let scratch = Scratch::new("media-played-silence");
     let relay = Rtpengine::start(scratch.path(), "r");
     let without_http = relay.section().replace("http =", "# http =");
     let mut desk = Desk::new(&format!("{PATIENT}{without_http}"));
