@@ -48,7 +48,7 @@ fn the_schemas_of_protection_have_the_fields_of_the_types() {
 #[test]
 fn the_schemas_of_fitness_have_the_fields_of_the_types() {
     check("HostFitness", &HostFitness::default());
-    check("BgpOrder", &BgpOrder::default());
+    check("BgpOrder", &BgpOrder { stand_back_s: Some(1), ..Default::default() });
     check("BgpReply", &BgpReply::default());
 }
 
@@ -56,7 +56,7 @@ fn the_schemas_of_fitness_have_the_fields_of_the_types() {
 fn the_schemas_have_the_fields_of_the_types() {
     check("StatusReply", &StatusReply::default());
     check("ConnectionsStatus", &ConnectionsStatus::default());
-    check("ListenerStatus", &ListenerStatus::default());
+    check("ListenerStatus", &ListenerStatus { certificate_life_s: Some(1), ..Default::default() });
     check("AtRisk", &AtRisk::default());
     check("Peer", &Peer::default());
     check("Crossing", &Crossing::default());
@@ -79,7 +79,10 @@ fn the_schemas_have_the_fields_of_the_types() {
     check("NextHop", &NextHop::default());
     check("TrunkStatus", &TrunkStatus::default());
     check("RelayStatus", &RelayStatus::default());
-    check("BalancerStatus", &BalancerStatus::default());
+    check(
+        "BalancerStatus",
+        &BalancerStatus { move_failure: Some(String::new()), ..Default::default() },
+    );
     check("EdgeEngine", &EdgeEngine::default());
     check("WitnessStatus", &WitnessStatus::default());
     check("ProbedSite", &ProbedSite::default());
@@ -90,7 +93,7 @@ fn the_schemas_have_the_fields_of_the_types() {
     check("CallLine", &CallLine::default());
     check("CallsReply", &CallsReply::default());
     check("RegistrationsReply", &RegistrationsReply::default());
-    check("RegisteredPhone", &RegisteredPhone::default());
+    check("RegisteredPhone", &RegisteredPhone { edges: vec![String::new()], ..Default::default() });
     check("CallStory", &CallStory::default());
     check("HintLine", &HintLine::default());
     check("HintDecision", &HintDecision::default());
@@ -114,7 +117,14 @@ fn the_schemas_have_the_fields_of_the_types() {
 #[test]
 fn the_schemas_of_a_deployment_have_the_fields_of_the_types() {
     check("DeploymentOverview", &DeploymentOverview::default());
-    check("HostOverview", &HostOverview::default());
+    check(
+        "HostOverview",
+        &HostOverview {
+            edge: Some(String::new()),
+            sole_way_to: vec![String::new()],
+            ..Default::default()
+        },
+    );
     check("HostPart", &HostPart::default());
     check("Fault", &Fault::default());
     check("MachineStatus", &MachineStatus::default());

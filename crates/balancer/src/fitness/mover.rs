@@ -61,6 +61,7 @@ pub(super) struct Mover {
     running: Option<Move>,
     /// Since when each edge has been fit without a break.
     fit_since: [Option<Instant>; 2],
+    reviewed_at: Instant,
     /// The newest `ran_at` of either edge with its `published`, which outlast the other's restart.
     last_run: Option<(Instant, u8)>,
     /// The edges that were last to be named as fit and as unfit.
@@ -124,6 +125,11 @@ impl Fitness {
     /// The run that this edge would begin now.
     fn review_wish(&mut self) -> Option<Move> {
         let now = self.own.at;
+        // An edge that has stood still was gone for the others, so its probation begins anew.
+        if now.since(self.mover.reviewed_at) >= GONE_AFTER {
+            self.mover.fit_since[self.config.me] = None;
+        }
+        self.mover.reviewed_at = now;
         for edge in EDGES {
             let since = self.mover.fit_since[edge].unwrap_or(now);
             self.mover.fit_since[edge] = self.is_fit(edge).then_some(since);
