@@ -76,8 +76,14 @@ fn play_pair(first: &str, second: &str, is_linked: bool, dies: bool) {
 #[test]
 fn all_pairs_of_verbs_holds_and_transfers_leave_each_phone_one_source() {
     let mut failed = Vec::new();
-    for (first, second) in ACTS.into_iter().flat_map(|first| ACTS.map(|second| (first, second))) {
-        for (is_linked, dies) in [(false, false), (false, true), (true, false), (true, true)] {
+    let is_full = std::env::var("REHOME_TEST_SIZE").is_ok_and(|size| size == "full");
+    let ways = [(false, false), (false, true), (true, false), (true, true)];
+    let pairs = ACTS.into_iter().flat_map(|first| ACTS.map(|second| (first, second)));
+    for (number, (first, second)) in pairs.enumerate() {
+        // The short form plays each pair in one way, and each act in all of them.
+        let turn = (number + number / ACTS.len()) % ways.len();
+        let played = if is_full { &ways[..] } else { &ways[turn..=turn] };
+        for &(is_linked, dies) in played {
             if std::panic::catch_unwind(|| play_pair(first, second, is_linked, dies)).is_err() {
                 failed.push(format!("{first} and {second}; linked: {is_linked}, death: {dies}"));
             }
