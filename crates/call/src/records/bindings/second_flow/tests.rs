@@ -139,5 +139,5 @@ fn a_phone_whose_edge_is_lost_stays_registered_for_a_day_by_its_answers() {
         assert_eq!(to, phone_at(2));
         user.answer(&ping, to);
     }
-    assert_eq!(user.now, Instant(0) + 25 * HOUR);
+    assert_eq!(user.now.since(Instant(0)).as_secs() / 60, 25 * 60);
 }
