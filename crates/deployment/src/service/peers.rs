@@ -9,6 +9,7 @@ use node_stores::directory::LOOK_EVERY;
 use crate::entries::{Kind as _, Retired};
 use crate::home::Home;
 use crate::install::Installed;
+use crate::layout::Layout;
 use crate::link::{self, Link};
 use crate::{Outcome, identity};
 
@@ -59,6 +60,10 @@ impl Peers {
     fn converse(&self, home: &Home, name: &str) -> Outcome {
         let store = home.store()?;
         let mut link = Link::to(home, &store, name)?;
+        // A change outlasts this site only at a host that would serve its calls then.
+        let layout = Layout::of(&store.settings()?)?;
+        let site = layout.host(name)?.site;
+        let is_backup = site != 0 && layout.host(&home.name()?).is_ok_and(|own| own.site != site);
         while link::is_pinned(&store, name, &link.pin) {
             let exchanged = link.exchange(&store);
             if exchanged.as_ref().is_err_and(|why| why == link::RETIRED) {
@@ -66,8 +71,10 @@ impl Peers {
             }
             let Some(told) = exchanged? else { continue };
             self.note(name, Ok(()));
-            // A host whose disk takes no note takes no change either.
-            drop(store.note_replicated(told));
+            if is_backup {
+                // A host whose disk takes no note takes no change either.
+                drop(store.note_replicated(told));
+            }
             let since = Instant::now();
             while since.elapsed() < HEARTBEAT && store.end()? == told {
                 std::thread::sleep(LOOK_EVERY);

@@ -1,5 +1,5 @@
 //! Turns requests into orders. The answer comes when the change is in force at this host and stored
-//! at a second one, or says that no second one was reached.
+//! at the other site, or says that it is not stored there yet.
 
 use std::time::Duration;
 
@@ -19,7 +19,8 @@ use crate::admin::{Given, Refusal, given};
 
 const REPLICATED_WITHIN: Duration = Duration::from_secs(2);
 const LOOK_EVERY: Duration = Duration::from_millis(20);
-const NOT_REPLICATED: &str = "no second host was reached: this host alone has the change so far";
+const NOT_REPLICATED: &str =
+    "the other site has not stored the change yet, and would serve without it";
 
 /// A mistyped `dry_run` must not make the change.
 #[derive(Clone, Copy, Default, Deserialize)]
