@@ -47,7 +47,11 @@ impl Situation<'_> {
                 return vec![self.without_site(host), self.without_edge(host)];
             }
             C::HostDown | C::SiteUnfit => return vec![self.without_site(host)],
-            C::LineDown | C::EdgeDown => return vec![self.without_edge(host)],
+            C::LineDown => return vec![self.without_edge(host)],
+            C::EdgeDown => {
+                let tap = "Running calls at its relay lose their keys and recordings meanwhile.";
+                return vec![self.without_edge(host), tap.into()];
+            }
             C::LinkDown => {
                 "No call is copied to or from it, so a further fault can lose calls. Phones that \
                  use different edges may not reach each other, and a message that is being left \

@@ -10,6 +10,8 @@ use super::{Condition as C, Found};
 /// Each condition looks back so far, and so ends that long after its cause.
 const WINDOW_MS: u64 = 300_000;
 const LATELY: &str = "in the last 5 minutes";
+/// An operator who has mended a fault is told when its counter has stood still for so long.
+const CALM_S: u64 = 20;
 /// Shares of fewer calls say nothing.
 const CALLS_MIN: u64 = 20;
 const SET_UP_MS: u64 = 5_000;
@@ -221,7 +223,17 @@ impl Trends {
         for (condition, level, names, what, remedy) in RISES {
             let mut rises = names.iter().map(|it| (it, rise(&then.counters, &now.counters, it)));
             if let Some((name, by)) = rises.find(|(_, by)| *by > 0) {
-                let detail = format!("`{name}` rose by {by} {LATELY}. {remedy}");
+                let unchanged =
+                    self.0.iter().find(|it| rise(&it.counters, &now.counters, name) == 0);
+                let calm_s =
+                    unchanged.map_or(0, |it| now.uptime_ms.saturating_sub(it.uptime_ms) / 1_000);
+                let detail = if calm_s >= CALM_S {
+                    format!(
+                        "`{name}` rose by {by} {LATELY}, but not in the last {calm_s} s. {remedy}"
+                    )
+                } else {
+                    format!("`{name}` rose by {by} {LATELY}. {remedy}")
+                };
                 found.say(*condition, *level, what, detail);
             }
         }
