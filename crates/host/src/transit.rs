@@ -26,7 +26,8 @@ pub(crate) fn stamp(now: Instant, frame: &mut TierFrame) {
 /// What one end of a link knows of the frames that have arrived.
 #[derive(Debug, Default)]
 pub(crate) struct Transit {
-    period: u128,
+    /// When this period began; `None` before the first frame.
+    since: Option<Instant>,
     /// The least difference between the two clocks, in this period and in the one before.
     least_us: [Option<i128>; 2],
 }
@@ -45,13 +46,14 @@ impl Transit {
     }
 
     fn lateness(&mut self, now: Instant, sent_us: u64) -> Duration {
-        let period = u128::from(now.0) / PERIOD.as_nanos();
-        self.least_us = match period.saturating_sub(self.period) {
-            0 => self.least_us,
-            1 => [None, self.least_us[0]],
-            _ => [None, None],
-        };
-        self.period = period;
+        let since = self.since.get_or_insert(now);
+        if now.since(*since) >= 2 * PERIOD {
+            self.least_us = [None, None];
+            *since = now;
+        } else if now.since(*since) >= PERIOD {
+            self.least_us = [None, self.least_us[0]];
+            *since = *since + PERIOD;
+        }
 
         let difference = i128::from(micros(now)) - i128::from(sent_us);
         let of_period = self.least_us[0].map_or(difference, |least| least.min(difference));
