@@ -41,6 +41,8 @@ const SHUN_FOR: Duration = Duration::from_secs(30);
 
 /// Prompts, keys and recordings wait so long for the link to a relay that still carries sound.
 const HICCUP_MAX: Duration = Duration::from_secs(5);
+/// Keys and recordings wait so long for a tap, which is enough for a restart of its process.
+const TAP_AWAY_MAX: Duration = Duration::from_secs(2);
 
 /// A relay as it is configured.
 #[derive(Clone, Debug)]
@@ -146,6 +148,8 @@ struct Watched {
     since: Instant,
     choice: RelayChoice,
     proof: RelayProof,
+    /// Since when the edge of its host has been silent, in whose process the tap runs.
+    tap_away_since: Option<Instant>,
     /// Its calls have been nudged to leave it.
     is_left: bool,
     nudged_at: Instant,
@@ -201,6 +205,7 @@ impl Relays {
             since: now,
             choice: RelayChoice::Usual,
             proof: RelayProof::None,
+            tap_away_since: None,
             is_left: false,
             nudged_at: now,
             is_back: false,
@@ -255,6 +260,11 @@ impl Relays {
                 advice.hosts.iter().find(|host| host.relay.as_ref() == Some(&watched.relay.name));
             watched.choice = host.map_or(RelayChoice::Usual, |host| host.relay_choice);
             watched.proof = host.map_or(RelayProof::None, |host| host.relay_proof);
+            if watched.choice == RelayChoice::Last && watched.proof == RelayProof::None {
+                watched.tap_away_since.get_or_insert(now);
+            } else {
+                watched.tap_away_since = None;
+            }
         }
         let mut labels = Vec::new();
         for relay in 0..self.all.len() {
@@ -283,6 +293,15 @@ impl Relays {
         self.all[relay].proof == RelayProof::Fails && self.has_usable()
     }
 
+    /// Whether the tap of a relay stays away, while a new session would go to a relay with one.
+    fn has_lost_tap(&self, now: Instant, relay: usize) -> bool {
+        let is_better = |other: &Watched| {
+            other.choice < RelayChoice::Last && !other.is_dead() && other.shunned_until.is_none()
+        };
+        self.all[relay].tap_away_since.is_some_and(|since| now.since(since) >= TAP_AWAY_MAX)
+            && self.all.iter().any(is_better)
+    }
+
     fn has_usable(&self) -> bool {
         self.all.iter().any(|watched| watched.proof != RelayProof::Fails && !watched.is_dead())
     }
@@ -298,6 +317,10 @@ impl Relays {
     pub fn gives_up(&self, now: Instant, relay: usize, order: &Order) -> bool {
         let watched = &self.all[relay];
         if self.is_outdone(relay) && order.task != Task::Delete {
+            return true;
+        }
+        let needs_tap = matches!(order.task, Task::Digits { .. } | Task::Record { .. });
+        if needs_tap && self.has_lost_tap(now, relay) {
             return true;
         }
         if watched.proof != RelayProof::Carries || order.relay.is_empty() {

@@ -162,3 +162,17 @@ fn an_engine_that_alone_misses_the_relays_takes_no_call_off_them() {
     assert!(relays.is_stranded());
     assert!(!relays.gives_up(NOW + HICCUP_MAX, 0, &Order { task: Task::Hush, ..order("r1") }));
 }
+
+#[test]
+fn only_calls_that_need_the_tap_leave_a_relay_whose_edge_stays_silent() {
+    let mut relays = relays(&[1, 2]);
+    let mut advice = advice(&[RelayProof::None, RelayProof::Carries]);
+    advice.hosts[0].relay_choice = RelayChoice::Last;
+    relays.advise(NOW, &advice);
+    let digits = Order { task: Task::Digits { after: 0, back_ms: 0 }, ..order("r1") };
+    assert!(!relays.gives_up(NOW, 0, &digits));
+    assert!(relays.gives_up(NOW + TAP_AWAY_MAX, 0, &digits));
+    assert!(!relays.gives_up(NOW + TAP_AWAY_MAX, 0, &order("r1")));
+    relays.note(NOW, 1, Found::Silent);
+    assert!(!relays.gives_up(NOW + TAP_AWAY_MAX, 0, &digits));
+}

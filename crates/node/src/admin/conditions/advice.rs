@@ -49,7 +49,7 @@ impl Situation<'_> {
             C::HostDown | C::SiteUnfit => return vec![self.without_site(host)],
             C::LineDown => return vec![self.without_edge(host)],
             C::EdgeDown => {
-                let tap = "Running calls at its relay lose their keys and recordings meanwhile.";
+                let tap = "Keys and recordings of the calls at its relay can be lost.";
                 return vec![self.without_edge(host), tap.into()];
             }
             C::LinkDown => {
