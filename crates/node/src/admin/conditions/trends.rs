@@ -218,22 +218,20 @@ impl Trends {
         }
     }
 
+    /// The words for a counter that has stopped rising.
+    fn calm_of(&self, name: &'static str, now: &Sample) -> String {
+        let unchanged = self.0.iter().find(|it| rise(&it.counters, &now.counters, &name) == 0);
+        let calm_s = unchanged.map_or(0, |it| now.uptime_ms.saturating_sub(it.uptime_ms) / 1_000);
+        if calm_s < CALM_S { String::new() } else { format!(", but not in the last {calm_s} s") }
+    }
+
     pub(super) fn look(&self, found: &mut Found, status: &StatusReply) {
         let (then, now) = (&self.0[0], &Sample::of(status));
         for (condition, level, names, what, remedy) in RISES {
             let mut rises = names.iter().map(|it| (it, rise(&then.counters, &now.counters, it)));
             if let Some((name, by)) = rises.find(|(_, by)| *by > 0) {
-                let unchanged =
-                    self.0.iter().find(|it| rise(&it.counters, &now.counters, name) == 0);
-                let calm_s =
-                    unchanged.map_or(0, |it| now.uptime_ms.saturating_sub(it.uptime_ms) / 1_000);
-                let detail = if calm_s >= CALM_S {
-                    format!(
-                        "`{name}` rose by {by} {LATELY}, but not in the last {calm_s} s. {remedy}"
-                    )
-                } else {
-                    format!("`{name}` rose by {by} {LATELY}. {remedy}")
-                };
+                let calm = self.calm_of(name, now);
+                let detail = format!("`{name}` rose by {by} {LATELY}{calm}. {remedy}");
                 found.say(*condition, *level, what, detail);
             }
         }
