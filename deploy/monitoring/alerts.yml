@@ -128,7 +128,7 @@ groups:
           rehome_certificate_ends_in_seconds < 14 * 86400 or
           rehome_listener_certificate_ends_in_seconds < 14 * 86400
           unless rehome_listener_certificate_ends_in_seconds
-          > rehome_listener_certificate_life_seconds / 4
+          > clamp_min(rehome_listener_certificate_life_seconds / 4, 86400)
         labels: {severity: warning}
         annotations:
           summary: A certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}

@@ -169,7 +169,7 @@ fn certificates(found: &mut Found, status: &StatusReply) {
         listeners.chain([(String::new(), status.certificate_ends_in_s, None)])
     {
         // A client of ACME renews a certificate when a third of its life is left, or earlier.
-        let overdue_s = (life_s.unwrap_or(u64::MAX) / 4).clamp(1, CERTIFICATE_DAYS * DAY_S);
+        let overdue_s = (life_s.unwrap_or(u64::MAX) / 4).clamp(DAY_S, CERTIFICATE_DAYS * DAY_S);
         let Some(left_s) = left_s.filter(|it| *it < overdue_s) else { continue };
         let is_urgent = left_s < 2 * DAY_S;
         let detail = match left_s {
