@@ -62,7 +62,7 @@ impl Admission {
         });
     }
 
-    /// As [`Config::set_tenant`].
+    /// Adds or replaces the admission rules of a tenant; `None` removes them.
     pub fn set_tenant(&mut self, domain: &str, rules: Option<Arc<Config>>) {
         self.edit(|all| all.set_tenant(domain, rules));
     }

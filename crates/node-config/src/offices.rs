@@ -49,7 +49,7 @@ pub struct Catalog {
 pub struct Outdated {
     /// [`Catalog::own`] has changed.
     pub has_own_changed: bool,
-    /// These tenants have changed.
+    /// The domains of the tenants whose settings have changed.
     pub tenants: BTreeSet<String>,
     /// The users of these tenants have to be read again, because they depend on its numbers.
     pub users: BTreeSet<String>,

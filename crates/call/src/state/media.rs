@@ -108,7 +108,7 @@ pub(crate) struct Phone {
     pub(crate) cursor: u64,
     /// It has answered a relay's offer with a hold. A hold that it has offered shows in `sent`.
     pub(crate) is_holding: bool,
-    /// It has wanted audio at some time, unlike a phone that makes a one-way announcement.
+    /// The phone has asked for audio at some time, unlike one that makes a one-way announcement.
     pub(crate) has_listened: bool,
     /// It is a user's phone, and its last offer was a hold.
     pub(crate) has_offered_hold: bool,
@@ -118,7 +118,7 @@ pub(crate) struct Phone {
     pub(crate) announcer: u32,
     /// The codecs that it has ever named, as the bits that `media::codecs` gives them.
     pub(crate) codecs: u8,
-    /// It has lacked the codecs of a partner, so the relay converts for it.
+    /// The phone had no codec in common with a partner, so the relay transcodes for it.
     pub(crate) is_converted: bool,
     /// The relay has heard the last offer to it once more, fitted to the DTMF of its answer.
     pub(crate) is_offer_fitted: bool,

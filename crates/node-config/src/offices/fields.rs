@@ -35,7 +35,7 @@ const MISSING_PROMPT: &str = "tone:300/600";
 pub struct Prompt {
     /// The digest of the sound.
     pub sha256: String,
-    /// Its size.
+    /// The size of the sound file.
     pub bytes: u64,
 }
 

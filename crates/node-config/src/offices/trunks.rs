@@ -15,7 +15,7 @@ use crate::sections::trunk::{self, Trunk};
 /// The trunks of one office.
 #[derive(Default)]
 pub(super) struct Trunks {
-    /// Those without a mistake by their names, each with the object that it was made of.
+    /// The trunks that passed their checks, by name, each with the object that defines it.
     sound: BTreeMap<String, (Object, Trunk)>,
     pub(super) mistakes: Vec<Mistake>,
 }

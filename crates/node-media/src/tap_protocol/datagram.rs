@@ -22,8 +22,8 @@ const PURPOSE: &[u8] = b"rehome tap";
 pub(crate) enum Request {
     Ping,
     Order(Order),
-    /// It goes only to a tap that [keeps prompts](Pulse::keeps_prompts), and is rejected by one
-    /// that lacks the file.
+    /// Has a prompt played. Only a tap that [keeps prompts](Pulse::keeps_prompts) gets this
+    /// request, and rejects it if it lacks the file.
     Play(Prompt),
 }
 

@@ -18,7 +18,7 @@ const REVISION: &str = "revision/";
 /// While a host is away, only so many revisions are kept.
 const KEPT_MAX: usize = 200;
 
-/// One change of the file.
+/// One change of the deployment's configuration file.
 #[derive(Serialize, Deserialize)]
 pub struct Revision {
     /// Ids sort by time.

@@ -26,7 +26,7 @@ pub(super) const DAY_MS: u64 = 86_400_000;
 /// The rules of all offices.
 pub struct Retention {
     tenants: BTreeMap<String, Rules>,
-    /// Those of the operator's domains.
+    /// The rules for the operator's own domains.
     usual: Rules,
     /// The keys of the prompts that are in use.
     prompts: BTreeSet<String>,
