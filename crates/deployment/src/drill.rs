@@ -78,7 +78,8 @@ pub(crate) fn run(home: &Home, moves: bool, progress: &dyn Fn(&Check)) -> Outcom
     turn.lock().about("another drill")?;
     let settings = store.settings()?;
     let file: &Value = &toml::from_str(&settings.text).unwrap_or_default();
-    let (layout, mut checks) = (&Layout::here(home, &settings)?, Vec::new());
+    let layout = &Layout::here(home, &settings)?;
+    let mut checks = Vec::new();
     let mut at_once = |jobs: Vec<(String, Job<'_>)>| {
         std::thread::scope(|scope| {
             let all: Vec<_> =

@@ -356,7 +356,8 @@ impl<'a> Expansion<'a> {
             let Relay { control, http, tap } = layout.relay(host, it.site);
             // No re-INVITE reaches a phone whose flow has died with its edge. So each site prefers
             // the other one's relay, and one death takes either the signalling or the sound.
-            let (name, site) = (&it.name, if prefers_far { 3 - it.site } else { it.site });
+            let name = &it.name;
+            let site = if prefers_far { 3 - it.site } else { it.site };
             json!({ "name": name, "site": site, "control": control, "http": http, "tap": tap })
         };
         let relays: Vec<_> = layout.edges().map(relay).collect();

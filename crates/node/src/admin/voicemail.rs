@@ -48,9 +48,10 @@ impl Boxes {
 
     /// Sets the lamp of a box by what is in it.
     pub(super) async fn show(&self, user: &Address, owner: &Owner) -> Result<(), Refusal> {
-        let (Some(prefix), true) = (self.prefix(user), self.voicemail.has_lamps) else {
+        if !self.voicemail.has_lamps {
             return Ok(());
-        };
+        }
+        let Some(prefix) = self.prefix(user) else { return Ok(()) };
         let objects = self.storage.list_all(&prefix).await?;
         let contents = Contents::of(objects.iter().filter_map(|it| it.key.strip_prefix(&prefix)));
         let (resource, part, body) = self.voicemail.lamp(user, &contents);

@@ -75,7 +75,8 @@ pub(super) fn check(config: &Resolved, findings: &mut Findings<'_>) {
 
 fn check_account<'a>(trunk: &Trunk, wrong: &mut impl FnMut(&'a str, String, &'a str)) {
     let shows_account = matches!(trunk.caller, CallerProfile::Preferred | CallerProfile::Account);
-    let (has_user, has_password) = (trunk.user.is_some(), trunk.has_password());
+    let has_user = trunk.user.is_some();
+    let has_password = trunk.has_password();
     for (key, is_given, needed, is_there) in [
         ("register", trunk.register, "user", has_user),
         ("caller", shows_account, "user", has_user),
