@@ -205,7 +205,16 @@ fn the_schemas_of_the_console_have_the_fields_of_the_types() {
     check("UsersReply", &UsersReply::default());
     check("UserLine", &UserLine::default());
     let (numbers, login) = (Some(Vec::new()), Some(String::new()));
-    check("UserSettings", &UserSettings { numbers, login, ..UserSettings::default() });
+    check(
+        "UserSettings",
+        &UserSettings {
+            numbers,
+            login,
+            outside_minutes_per_day: Some(Some(1)),
+            locked: Some(true),
+            ..UserSettings::default()
+        },
+    );
     check("UserOrder", &UserOrder::default());
 }
 

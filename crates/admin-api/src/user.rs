@@ -1,6 +1,6 @@
 //! Users and what they may do: `/v1/users`. No answer contains a password or a hash.
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 
 /// Answer to `GET /v1/users`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -54,6 +54,17 @@ pub struct UserSettings {
     /// What phones log in with; empty for the name. When absent in an order, it stays.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub login: Option<String>,
+    /// Minutes a day through trunks; null for the default. When absent in an order, it stays.
+    #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "present")]
+    pub outside_minutes_per_day: Option<Option<u32>>,
+    /// Whether the user may only make emergency calls. When absent in an order, a lock stays.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub locked: Option<bool>,
+}
+
+/// Tells a field that is null from one that is absent.
+fn present<'de, D: Deserializer<'de>>(field: D) -> Result<Option<Option<u32>>, D::Error> {
+    Option::deserialize(field).map(Some)
 }
 
 /// Body of `PUT /v1/users/{user}`, which adds the user or replaces the user's settings.

@@ -342,7 +342,22 @@ impl Admission {
         Admitted { identity, bounds: peer.bounds, ..Admitted::default() }
     }
 
+    /// The user who has sent a request that is no emergency call.
     fn prove(
+        &mut self,
+        request: &Request,
+        arrived: &Arrived,
+        stats: &mut Stats,
+    ) -> Result<(Name, Arc<User>), Stop> {
+        let (name, user) = self.log_in(request, arrived, stats)?;
+        if user.is_locked {
+            stats.locked += 1;
+            return Err(forbidden("User Is Locked"));
+        }
+        Ok((name, user))
+    }
+
+    fn log_in(
         &mut self,
         request: &Request,
         arrived: &Arrived,
@@ -519,7 +534,7 @@ impl Admission {
             by_address.asserted = number.map(|number| format!("<{}>, <tel:{number}>", name.uri()));
         }
         let has_credentials = self.login.has_credentials(request);
-        let refusal = match has_credentials.then(|| self.prove(request, arrived, stats)) {
+        let refusal = match has_credentials.then(|| self.log_in(request, arrived, stats)) {
             Some(Ok((name, user))) => {
                 let rules = (&*config, WrongFrom::Corrected);
                 let asserted = numbers::asserted(&mut request.headers, &user, &config);

@@ -24,6 +24,8 @@ pub struct Stats {
     pub no_hash: u64,
     /// Refused because their source waits.
     pub told_to_wait: u64,
+    /// Refused because their user is locked.
+    pub locked: u64,
     /// Whose From, or whose To in a REGISTER, was not the user's.
     pub wrong_from: u64,
     /// Refused for their destination.

@@ -57,7 +57,7 @@ impl Office {
             stage: Admission::new(config, &TokenSecret::new([7; 32])),
             stats: Stats::default(),
             now: Instant(0) + Duration::from_secs(1_000_000),
-            users: Some(vec!["alice", "bob", "5550100", "modern"]),
+            users: Some(vec!["alice", "bob", "5550100", "modern", "locked"]),
             requests: 0,
             passed: Request::new(sip_message::Method::Ack, "sip:d.test".parse().unwrap()),
             refusal: Vec::new(),
@@ -122,7 +122,9 @@ impl Office {
                 hashes.md5.take_if(|_| name.name == "modern");
                 let dial = if name.name == "bob" { vec!["+44".into()] } else { Vec::new() };
                 let (is_known, Name { name, domain }) = (users.contains(&&*name.name), name);
-                let user = User { name, domain, hashes, dial, numbers, ..User::default() };
+                let is_locked = name == "locked";
+                let user =
+                    User { name, domain, hashes, dial, numbers, is_locked, ..User::default() };
                 self.stage.is(self.now, &asked, is_known.then(|| user.into()));
             }
             (Question::WhereIs(name), Some(_)) => self.stage.is_at(self.now, &name, &[]),

@@ -52,6 +52,10 @@ pub struct User {
     pub numbers: Vec<String>,
     /// The one that is shown unless the phone or the trunk names another.
     pub number: Option<String>,
+    /// Whether the user may only make emergency calls.
+    pub is_locked: bool,
+    /// Minutes a day of the calls through trunks that the user pays for.
+    pub outside_minutes_per_day: Option<u32>,
 }
 
 impl User {

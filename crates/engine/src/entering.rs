@@ -63,7 +63,7 @@ pub(crate) fn hear_directory(
 ) {
     let secret = &engine.config.setting.secret;
     if let Some(user) = &user {
-        engine.terminations.note_valid(&user.own_name(), &user.hashes, secret);
+        engine.terminations.note_valid(user, secret);
     }
     if let Some(entrance) = &mut engine.entrance {
         entrance.hear_directory(now, (name, user), secret);

@@ -89,6 +89,9 @@ pub enum Input {
     /// The directory no longer has these hashes for the user. The registrations and subscriptions
     /// that were made with them end.
     Revoked(Name, Vec<Hashes>),
+    /// The user has been locked. Its registrations and subscriptions end, and so do the calls that
+    /// it has made or pays for.
+    Locked(Name),
     /// The answer to an [`Output::Verify`]: the hashes that the user has, none after a removal.
     Verified(Box<Login>, Hashes),
     /// The answer to an [`Output::LookUp`]. Each has to get one.

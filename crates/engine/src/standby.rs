@@ -55,6 +55,7 @@ impl Standby {
             | Input::Told(_)
             | Input::Is(..)
             | Input::Revoked(..)
+            | Input::Locked(_)
             | Input::Verified(..)
             | Input::Nudge(_)
             | Input::Found { .. }

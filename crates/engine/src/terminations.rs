@@ -10,7 +10,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use admission::{Hashes, Name};
+use admission::{Hashes, Name, User};
 use call::termination::{Order, Tally};
 use call::{Call, Heard, Setting, Told};
 use tier_protocol::Command;
@@ -46,6 +46,7 @@ struct Job {
     /// The only record that it is for.
     record: Option<CallKey>,
     needs_second_pass: bool,
+    is_of_lock: bool,
     failed_passes: u32,
     tally: Tally,
 }
@@ -83,19 +84,22 @@ impl Terminations {
         untils.chain(next.map(|(at, _)| *at)).min().unwrap_or(Instant::NEVER)
     }
 
-    /// The directory has these hashes for a user. If they were revoked and have come back, what is
-    /// made with them from now on must stay.
-    pub(crate) fn note_valid(&mut self, name: &Name, hashes: &Hashes, secret: &TokenSecret) {
+    /// The directory has this entry. If a password has come back or a lock was lifted, what the
+    /// user begins from now on must stay.
+    pub(crate) fn note_valid(&mut self, entry: &User, secret: &TokenSecret) {
         if self.is_idle() {
             return;
         }
-        let user = name.uri().to_string();
-        let waiting = self.waiting.range_mut((user.clone(), 0)..=(user, u64::MAX));
+        let user = entry.own_name().uri().to_string();
+        let waiting = self.waiting.range_mut((user.clone(), 0)..=(user.clone(), u64::MAX));
         let running = self.running.iter_mut().map(|pass| &mut pass.job);
-        let valid: Vec<u32> = hashes.fingerprints(secret).collect();
+        let valid: Vec<u32> = entry.hashes.fingerprints(secret).collect();
         for job in waiting.map(|(_, job)| job).chain(running) {
             if let Some(revoked) = &mut job.order.fingerprints {
                 revoked.retain(|fingerprint| !valid.contains(fingerprint));
+            }
+            if job.is_of_lock && !entry.is_locked && job.order.user.as_ref() == Some(&user) {
+                job.order = Order { user: Some(user.clone()), ..Order::default() };
             }
         }
     }
@@ -175,6 +179,24 @@ pub(crate) fn on_revoked(engine: &mut Engine, now: Instant, name: &Name, hashes:
     revoke(engine, now, name, revoked, None);
 }
 
+pub(crate) fn on_locked(engine: &mut Engine, now: Instant, name: &Name) {
+    if let Some(entrance) = &mut engine.entrance {
+        entrance.admission.forget(name);
+    }
+    let order = Order {
+        user: Some(name.uri().to_string()),
+        calls: true,
+        registrations: true,
+        subscriptions: true,
+        ..Order::default()
+    };
+    enqueue(
+        engine,
+        now,
+        Job { order, needs_second_pass: true, is_of_lock: true, ..Job::default() },
+    );
+}
+
 /// Has the directory verify the logins of a record.
 pub(crate) fn verify(engine: &mut Engine, call: &Call) {
     let Some(entrance) = &engine.entrance else { return };
@@ -198,10 +220,6 @@ fn revoke(
     which: Vec<u32>,
     record: Option<CallKey>,
 ) {
-    if engine.terminations.waiting.len() >= WAITING_MAX {
-        engine.stats.revocations_lost += 1;
-        return;
-    }
     let order = Order {
         user: Some(name.uri().to_string()),
         registrations: true,
@@ -210,6 +228,14 @@ fn revoke(
         ..Order::default()
     };
     let job = Job { order, record, needs_second_pass: record.is_none(), ..Job::default() };
+    enqueue(engine, now, job);
+}
+
+fn enqueue(engine: &mut Engine, now: Instant, job: Job) {
+    if engine.terminations.waiting.len() >= WAITING_MAX {
+        engine.stats.revocations_lost += 1;
+        return;
+    }
     engine.terminations.put_off(job, now, &mut engine.tier);
 }
 

@@ -150,6 +150,7 @@ impl<E: EngineCore> EngineCore for Pool<E> {
             | Input::Tenants(_)
             | Input::Groups { .. }
             | Input::Revoked(..)
+            | Input::Locked(_)
             | Input::Refused(_)
             | Input::Registered { .. }
             | Input::MayBeReplaced(_)

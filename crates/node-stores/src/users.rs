@@ -233,6 +233,10 @@ impl Directory {
                 calls_per_minute: account.calls_per_minute.or(Some(self.section.calls_per_minute)),
             },
             dial: account.dial,
+            is_locked: account.locked,
+            outside_minutes_per_day: account
+                .outside_minutes_per_day
+                .or(self.section.outside_minutes_per_day),
         };
         Some(engine::Input::Is(name, Some(Arc::new(user))))
     }
@@ -262,11 +266,14 @@ impl Directory {
             || self.section.home_prefixes.iter().any(|prefix| name.starts_with(prefix.as_str()));
         match self.find(&name, &domain) {
             Found::User(address, account) => {
-                let Account { forward, ring, ring_s, relay, dial, numbers, .. } = *account;
+                let Account { forward, ring, ring_s, relay, dial, numbers, locked, .. } = *account;
                 let mut entry = json!({
                     "known": true, "forward": forward, "ring": ring, "ring_s": ring_s,
                     "relay": relay, "dial": dial,
                 });
+                if locked {
+                    entry["locked"] = true.into();
+                }
                 if address != account::address(&name, &domain) {
                     let (name, domain) = address.rsplit_once('@')?;
                     entry["owner"] =

@@ -239,6 +239,8 @@ export interface Settings {
   relay: string | null;
   numbers?: string[];
   login?: string;
+  outside_minutes_per_day?: number | null;
+  locked?: boolean;
 }
 
 export interface User {

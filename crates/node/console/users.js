@@ -99,6 +99,7 @@ function edit(overview, user, done) {
     number(old?.calls_max),
     number(old?.calls_per_minute),
   ];
+  const minutes = number(old?.outside_minutes_per_day);
   const ring = choice(
     [
       ["all", "all at once"],
@@ -123,6 +124,7 @@ function edit(overview, user, done) {
       field("Seconds of ringing", ringS),
       field("Calls at once", callsMax),
       field("Calls a minute", perMinute),
+      field("Outside minutes a day", minutes),
     ),
     ...reach(overview),
   ];
@@ -153,9 +155,12 @@ function edit(overview, user, done) {
       calls_per_minute: given(perMinute),
       relay: old?.relay ?? null,
     };
-    // An engine of an older release knows neither key.
+    // An engine of an older release knows none of these keys.
     if (numbers.value || old?.numbers) settings.numbers = list(numbers);
     if (login.value || old?.login) settings.login = login.value.trim();
+    if (minutes.value || old?.outside_minutes_per_day !== undefined) {
+      settings.outside_minutes_per_day = given(minutes);
+    }
     await change(overview, who, "PUT", { settings, password: password.value || null }).finally(
       done,
     );
@@ -188,6 +193,21 @@ function remove(overview, user, done) {
     await change(overview, user, "DELETE").finally(done);
     return `${user} is removed.`;
   });
+}
+
+/** @type {(now: () => Overview, user: User, done: () => void) => HTMLElement} */
+function lockButton(now, { user, settings }, done) {
+  const locked = !settings.locked;
+  const verb = locked ? "Lock" : "Unlock";
+  const effect = locked
+    ? "The calls that this user pays for end, and its phones can only make emergency calls."
+    : "Whoever has the password can call again. If it was stolen, change it first.";
+  return button(verb, () =>
+    confirm(`${verb} ${user}`, [h("p", {}, effect), ...reach(now())], verb, async () => {
+      await change(now(), user, "PUT", { settings: { ...settings, locked } }).finally(done);
+      return `${user} is ${locked ? "locked" : "unlocked"}.`;
+    }),
+  );
 }
 
 /** @param {Phone} phone */
@@ -240,6 +260,7 @@ async function content(now, search, reload) {
         " ",
         differs && badge("warning", "differs between engines"),
         user && !user.has_password && badge("", "no password"),
+        user?.settings.locked && badge("warning", "locked"),
       ],
       own.length > 0 ? own.map((it) => h("div", {}, phoneLine(it), mayEnd && unregister(it))) : "–",
       user?.settings.forward.join(", ") || "–",
@@ -249,6 +270,7 @@ async function content(now, search, reload) {
           { class: "buttons" },
           mayChange && user && button("Change", () => edit(now(), user, reload)),
           button("Disconnect", endAll),
+          mayChange && user && lockButton(now, user, reload),
           mayChange && user && button("Remove", () => remove(now(), name, reload)),
         ),
     ];

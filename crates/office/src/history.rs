@@ -88,10 +88,11 @@ impl Change {
         }
     }
 
-    /// Behind a cut, no edit may bring an old password back, and what a tenant can change of itself
-    /// must not undo its suspension or its bounds.
+    /// Behind a cut, no edit may bring an old password back or lift a lock, and what a tenant can
+    /// change of itself must not undo its suspension or its bounds.
     fn weight(&self) -> Weight {
-        if !self.secrets.is_empty() {
+        let lock = self.after.as_ref().and_then(|fields| fields.get("locked"));
+        if !self.secrets.is_empty() || lock.is_some_and(|value| value.as_bool() == Some(true)) {
             return Weight::Heavy;
         }
         let of_operator = |fields: &Option<Fields>| {

@@ -119,7 +119,10 @@ impl Kind {
     pub fn lets_tenant_change(self, field: &str) -> bool {
         match self {
             Self::Tenant => ["time_zone", "language", "music"].contains(&field),
-            Self::User => !["dial", "calls_max", "calls_per_minute"].contains(&field),
+            Self::User => {
+                !["dial", "calls_max", "calls_per_minute", "outside_minutes_per_day", "locked"]
+                    .contains(&field)
+            }
             Self::Number | Self::Menu | Self::Schedule | Self::Group | Self::Queue => true,
             Self::Room | Self::Prompt => true,
             Self::Route | Self::Trunk => false,

@@ -1,4 +1,4 @@
-//! `rehome users add`, `list`, `remove` and `check`: asks for passwords and prints what was done.
+//! The commands of `rehome users`: asks for passwords and prints what was done.
 
 mod arguments;
 mod sheets;
@@ -10,7 +10,7 @@ use console::Term;
 use node_config::Config;
 use node_config::sections::applications::Compiled;
 use node_stores::users::{Manager, Password, Written, random_password};
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 use arguments::Add;
 pub(crate) use arguments::Command;
@@ -31,6 +31,8 @@ pub(crate) fn run(command: &Command, compiled: &Compiled) -> ExitCode {
         | Command::Export(common)
         | Command::Import { common, .. }
         | Command::Remove { common, .. }
+        | Command::Lock { common, .. }
+        | Command::Unlock { common, .. }
         | Command::Check { common, .. } => common,
     };
     let report = load(common.config.as_deref(), compiled)
@@ -75,6 +77,8 @@ fn carry_out_on(command: &Command, config: &Config, users: &mut Manager) -> Resu
     match command {
         Command::Add(arguments) => add(arguments, users),
         Command::Remove { user, .. } => Ok(written(&users.remove(user)?, "removed from")),
+        Command::Lock { user, .. } => lock(user, users),
+        Command::Unlock { user, generate, .. } => unlock(user, *generate, users),
         Command::Import { file, dry_run, tenant, .. } => {
             tenant.iter().try_for_each(|tenant| users.confine_to(tenant))?;
             sheets::import(file, *dry_run, config, users)
@@ -123,12 +127,31 @@ fn add(add: &Add, users: &mut Manager) -> Result<Report, String> {
         },
     };
     let done = users.put(&add.user, add.change, fields, password)?;
-    let mut report = written(&done, if add.change { "changed in" } else { "added to" });
+    let report = written(&done, if add.change { "changed in" } else { "added to" });
+    Ok(with_password(report, generated))
+}
+
+fn lock(user: &str, users: &mut Manager) -> Result<Report, String> {
+    let fields = Map::from_iter([("locked".into(), true.into())]);
+    let mut report = written(&users.put(user, true, fields, || Ok(Password::Keep))?, "locked in");
+    report.text += "\nIts registrations and the calls that it pays for end within seconds.";
+    Ok(report)
+}
+
+fn unlock(user: &str, generates: bool, users: &mut Manager) -> Result<Report, String> {
+    let fields = Map::from_iter([("locked".into(), Value::Null)]);
+    let generated = generates.then(random_password).transpose()?;
+    let password = || Ok(generated.clone().map_or(Password::Keep, Password::Set));
+    let report = written(&users.put(user, true, fields, password)?, "unlocked in");
+    Ok(with_password(report, generated))
+}
+
+fn with_password(mut report: Report, generated: Option<String>) -> Report {
     if let Some(password) = generated {
         report.text += &format!("\npassword, shown only now: {password}");
         report.json["password"] = password.into();
     }
-    Ok(report)
+    report
 }
 
 fn written(Written { user, source, was_public }: &Written, how: &str) -> Report {
@@ -171,8 +194,9 @@ fn table(users: &[Value]) -> String {
         return "there is no user yet: `rehome users add` makes one".into();
     }
     let mut lines = vec![String::new(); 1 + users.len()];
-    let used =
-        ["numbers", "login"].into_iter().filter(|key| users.iter().any(|it| !it[key].is_null()));
+    let used = ["numbers", "login", "outside_minutes_per_day", "locked"]
+        .into_iter()
+        .filter(|key| users.iter().any(|it| !it[key].is_null()));
     for key in KEYS.split(' ').chain(used) {
         let cells = std::iter::once(key.to_owned()).chain(users.iter().map(|it| cell(&it[key])));
         let cells: Vec<String> = cells.collect();
@@ -188,6 +212,7 @@ fn cell(value: &Value) -> String {
     match value {
         Value::String(text) => text.clone(),
         Value::Number(number) => number.to_string(),
+        Value::Bool(true) => "yes".into(),
         Value::Array(all) if !all.is_empty() => all.iter().map(cell).collect::<Vec<_>>().join(","),
         _ => "-".into(),
     }

@@ -226,3 +226,19 @@ fn a_retransmission_may_change_the_version_of_its_sdp_and_nothing_else() {
     });
     assert_eq!(statuses, [PASSES, PASSES, 407]);
 }
+
+#[test]
+fn a_locked_user_makes_only_emergency_calls() {
+    let mut office = Office::new(Config { emergency_strangers_per_minute: 0, ..config() });
+    for (line, status) in [
+        ("REGISTER sip:d.test", 403),
+        ("INVITE sip:030123456@d.test", 403),
+        ("INVITE sip:bob@d.test", 403),
+        ("SUBSCRIBE sip:bob@d.test", 403),
+        ("INVITE sip:112@d.test", PASSES),
+    ] {
+        let text = office.request(line, "locked");
+        assert_eq!(office.send_as(DESK, &text, "locked", RIGHT), status, "{line}");
+    }
+    assert_eq!(office.stats.locked, 4);
+}

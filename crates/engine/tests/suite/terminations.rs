@@ -134,6 +134,22 @@ fn a_revocation_spares_calls_other_users_and_what_the_new_password_has_made() {
 }
 
 #[test]
+fn a_lock_ends_all_of_its_user_and_nothing_that_begins_after_it_is_lifted() {
+    let mut world = world();
+    for method in ["REGISTER", "SUBSCRIBE", "INVITE"] {
+        begin(&mut world, (method, "ann", 1), "old");
+        begin(&mut world, (method, "bob", 1), "old");
+    }
+    world.input(ENGINE, Input::Locked(name("ann")));
+    assert_eq!(terminated(&mut world), ["rejected"]);
+    assert_eq!(end(&mut world, &all_of("ann")), [0, 0, 0]);
+    begin(&mut world, ("REGISTER", "ann", 2), "old");
+    world.advance(5 * SECOND);
+    assert_eq!(end(&mut world, &all_of("ann")), [0, 1, 0]);
+    assert_eq!(end(&mut world, &all_of("bob")), [1, 1, 1]);
+}
+
+#[test]
 fn a_user_may_have_more_subscriptions_than_one_page_holds() {
     let mut world = world();
     for phone in 0..140 {

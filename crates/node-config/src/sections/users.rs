@@ -40,6 +40,8 @@ pub struct Users {
     pub calls_max: u32,
     /// Calls a minute of a user whose entry does not say.
     pub calls_per_minute: u32,
+    /// Minutes a day through trunks of a user whose entry does not say. Default: no bound.
+    pub outside_minutes_per_day: Option<u32>,
     /// The file that this section stands in, whose `[[user]]` entries are watched, too.
     #[serde(skip)]
     pub configuration: Option<PathBuf>,
@@ -56,6 +58,7 @@ impl Default for Users {
             home_prefixes: Vec::new(),
             calls_max: 4,
             calls_per_minute: 20,
+            outside_minutes_per_day: None,
             configuration: None,
         }
     }
@@ -133,6 +136,13 @@ pub struct User {
     pub calls_max: Option<u32>,
     /// Calls a minute. Default: that of `[users]`.
     pub calls_per_minute: Option<u32>,
+    /// Minutes a day of the calls through trunks that this user pays for. Default: that of
+    /// `[users]`.
+    pub outside_minutes_per_day: Option<u32>,
+    /// A locked user can only make emergency calls. Its registrations end, and so do the calls that
+    /// it pays for.
+    #[serde(default)]
+    pub locked: bool,
     /// Users, numbers or URIs that are tried in turn when no phone takes a call.
     #[serde(default)]
     pub forward: Vec<String>,

@@ -160,6 +160,9 @@ impl Cache {
         let State { accounts, aliases, .. } = &mut *state;
         let accounts = Arc::make_mut(accounts.get_or_insert_default());
         aliases.change(address, accounts.get(address), account.as_ref());
+        if let Some(account) = &account {
+            changes.note_lock(address, accounts.get(address), account);
+        }
         let is_present = account.is_some();
         let old = match account {
             Some(account) => accounts.insert(address.into(), account),

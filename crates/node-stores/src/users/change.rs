@@ -64,9 +64,11 @@ impl Change {
         Ok(())
     }
 
-    /// Behind a cut link, an edit of another field must not bring an old password back.
+    /// Behind a cut link, an edit of another field must not bring an old password back, or lift a
+    /// lock.
     pub(super) fn weight(&self) -> Weight {
-        if self.fields.contains_key("md5") { Weight::Heavy } else { Weight::Plain }
+        let locks = self.fields.get("locked") == Some(&Value::Bool(true));
+        if locks || self.fields.contains_key("md5") { Weight::Heavy } else { Weight::Plain }
     }
 
     /// What to say when the user is there and should not be, or the other way round.

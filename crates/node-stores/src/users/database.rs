@@ -20,12 +20,14 @@ use super::sqlite;
 const CREATE: &str = "CREATE TABLE IF NOT EXISTS rehome_users (
     name text NOT NULL, domain text NOT NULL, md5 text, sha256 text, dial text,
     calls_max bigint, calls_per_minute bigint, forward text, ring text, ring_s bigint, relay text,
-    numbers text, login text, PRIMARY KEY (name, domain))";
+    numbers text, login text, locked text, outside_minutes_per_day text,
+    PRIMARY KEY (name, domain))";
 /// The columns that a table of an older release lacks, until a change needs them.
-const ADDED: [&str; 2] = ["numbers", "login"];
+const ADDED: [&str; 4] = ["numbers", "login", "locked", "outside_minutes_per_day"];
 /// Gives those columns as NULL where the table does not have them.
 const OR_NULL: &str = "NATURAL LEFT JOIN \
-    (SELECT CAST(NULL AS text) AS numbers, CAST(NULL AS text) AS login) AS added";
+    (SELECT CAST(NULL AS text) AS numbers, CAST(NULL AS text) AS login, \
+    CAST(NULL AS text) AS locked, CAST(NULL AS text) AS outside_minutes_per_day) AS added";
 
 /// What is done in one transaction.
 pub(super) struct Batch {

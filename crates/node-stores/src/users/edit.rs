@@ -107,7 +107,8 @@ fn set(entry: &mut dyn TableLike, change: &Change) {
             Value::String(text) => text.into(),
             Value::Number(number) => number.as_i64().unwrap_or_default().into(),
             Value::Array(texts) => texts.iter().filter_map(Value::as_str).collect(),
-            Value::Null | Value::Bool(_) | Value::Object(_) => {
+            Value::Bool(truth) => (*truth).into(),
+            Value::Null | Value::Object(_) => {
                 entry.remove(key);
                 continue;
             }

@@ -506,6 +506,7 @@ impl Manager {
             && !are_inline
             && let Some(store) = &self.replicated
         {
+            refuse_newer_keys(store, changes)?;
             replicated::change(store, changes, &self.by)?;
             return Ok(Written { user, source: replicated::NAME.into(), was_public: false });
         }
@@ -542,6 +543,18 @@ impl Manager {
         let was_public = edit::change(&file, changes, &self.domains)?;
         Ok(Written { user, source: file.path.display().to_string(), was_public })
     }
+}
+
+/// Release 0.3 leaves out a user with a key that it does not know. That suits only a locked user.
+fn refuse_newer_keys(store: &Store, changes: &[Change]) -> Result<(), String> {
+    const KEY: &str = "outside_minutes_per_day";
+    let has_key = |change: &Change| change.fields.get(KEY).is_some_and(|it| !it.is_null());
+    if changes.iter().any(has_key)
+        && let Some(host) = store.hosts_without_objects()?.first()
+    {
+        return Err(format!("host {host} does not know `{KEY}`: upgrade it first"));
+    }
+    Ok(())
 }
 
 /// A password of 100 random bits that can be typed on a phone: no 0, 1, l or o.

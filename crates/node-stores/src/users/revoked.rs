@@ -1,4 +1,4 @@
-//! Finds the passwords that a new reading of a source has taken away.
+//! Finds the passwords that a new reading of a source has taken away, and the users it has locked.
 //!
 //! A reading in which nobody has a password is more likely an accident than a decision: a table in
 //! the middle of an import, or an LDAP account that has lost its rights. So is a row that cannot be
@@ -12,7 +12,7 @@ use engine::{Input, Login};
 use node_config::sections::users::account::{self, Account, Accounts};
 use vocab::Instant;
 
-use super::Directory;
+use super::{Directory, Found};
 
 /// How often the engine is told of changes, and of how many users of a source each time.
 const TELL_EVERY: Duration = Duration::from_millis(250);
@@ -27,6 +27,8 @@ type Changed = BTreeMap<String, Vec<Hashes>>;
 pub(super) struct Changes {
     certain: Changed,
     held: Changed,
+    /// The users who have been locked.
+    locked: BTreeSet<String>,
     /// Nobody has a password in the last reading.
     is_blank: bool,
     /// Users leave this source only by a decision, such as the erasure of the only tenant.
@@ -50,6 +52,10 @@ impl Changes {
     ) {
         self.is_blank = new.values().all(|it| it.md5.is_none() && it.sha256.is_none());
         self.unusable = unusable;
+        // The first reading counts too, because a lock may have come while no engine ran.
+        for (address, account) in new.iter().filter(|(_, account)| account.locked) {
+            self.note_lock(address, old.and_then(|all| all.get(address)), account);
+        }
         let Some(old) = old else { return };
         let mut all = std::mem::take(&mut self.held);
         all.append(&mut self.certain);
@@ -67,6 +73,13 @@ impl Changes {
             let may_be_accident = self.is_blank && !self.is_deliberate;
             let is_held = may_be_accident || present.is_none() && self.is_unusable(&address);
             if is_held { &mut self.held } else { &mut self.certain }.insert(address, earlier);
+        }
+    }
+
+    /// Notes that a user is locked, if that is new.
+    pub(super) fn note_lock(&mut self, address: &str, old: Option<&Account>, new: &Account) {
+        if new.locked && !old.is_some_and(|account| account.locked) {
+            self.locked.insert(address.into());
         }
     }
 
@@ -92,14 +105,25 @@ impl Directory {
         if self.sources.is_empty() { Instant::NEVER } else { self.tell_at }
     }
 
-    /// What the engine is told of the passwords that no longer hold.
+    /// What the engine is told of the passwords that no longer hold, and of new locks.
     pub fn revocations(&mut self, now: Instant) -> Vec<Input> {
         self.tell_at = now + TELL_EVERY;
         let mut changed = Vec::new();
+        let mut locked = Vec::new();
         for mut changes in self.sources.iter().filter_map(|source| source.changes()) {
             changed.extend(std::iter::from_fn(|| changes.certain.pop_first()).take(TOLD_MAX));
+            locked.extend(std::iter::from_fn(|| changes.locked.pop_first()).take(TOLD_MAX));
         }
-        changed.into_iter().filter_map(|(address, old)| self.revocation(&address, old)).collect()
+        let revoked =
+            changed.into_iter().filter_map(|(address, old)| self.revocation(&address, old));
+        revoked.chain(locked.into_iter().filter_map(|address| self.lock_of(address))).collect()
+    }
+
+    /// The lock may be lifted by now, or stand in a source that an earlier one hides.
+    fn lock_of(&self, address: String) -> Option<Input> {
+        let Found::User(address, account) = self.at(address) else { return None };
+        let (name, domain) = address.rsplit_once('@')?;
+        account.locked.then(|| Input::Locked(Name { name: name.into(), domain: domain.into() }))
     }
 
     /// The hashes of a user in each source that has the user. The first ones count.

@@ -19,7 +19,8 @@ pub(super) const ROWS_MAX: u64 = 2_000_000;
 pub(super) const WAIT_MAX: Duration = Duration::from_secs(30);
 /// The columns of the built-in table. A query may also give `password`.
 pub(super) const COLUMNS: &str = "name, domain, md5, sha256, dial, calls_max, calls_per_minute, \
-                                  forward, ring, ring_s, relay, numbers, login";
+                                  forward, ring, ring_s, relay, numbers, login, locked, \
+                                  outside_minutes_per_day";
 
 /// The checksum of all rows, and the rows if it differs from the one before.
 pub(super) type Reading = (u64, Option<Rows>);
@@ -114,6 +115,15 @@ pub(super) fn row(address: &str, account: &Account) -> Value {
     row
 }
 
+/// A truth value as databases, LDAP and spreadsheets write it.
+pub(super) fn truth(text: &str) -> Option<bool> {
+    match text.to_lowercase().as_str() {
+        "true" | "yes" | "1" => Some(true),
+        "false" | "no" | "0" => Some(false),
+        _ => None,
+    }
+}
+
 /// Tables hold extensions as numbers, numbers as text, lists with commas, and padded text.
 fn as_in_a_file(column: &str, value: Value) -> Value {
     let text = match value {
@@ -124,7 +134,8 @@ fn as_in_a_file(column: &str, value: Value) -> Value {
     let trimmed = text.trim();
     match column {
         "password" => text.into(),
-        "calls_max" | "calls_per_minute" | "ring_s" => {
+        "locked" => truth(trimmed).map_or_else(|| trimmed.into(), Value::from),
+        "calls_max" | "calls_per_minute" | "outside_minutes_per_day" | "ring_s" => {
             trimmed.parse::<u32>().map_or_else(|_| trimmed.into(), Value::from)
         }
         "dial" | "forward" | "numbers" if trimmed.starts_with('[') => {

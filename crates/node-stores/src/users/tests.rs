@@ -129,6 +129,16 @@ fn adds_changes_and_removes(office: &Office, directory: &mut Directory) {
     assert_eq!(manager.has_password("o'neil", "open sesame"), Ok(true));
     assert_eq!(manager.has_password("o'neil", "open"), Ok(false));
 
+    let rights = json!({"locked": true, "outside_minutes_per_day": 90});
+    office.change("u1", rights).expect("the user exists");
+    wait(|| revoked::told(directory).contains(&"u1 is locked".into()));
+    let name = Name { name: "u1".into(), domain: "a.example".into() };
+    let Some(engine::Input::Is(_, Some(user))) = directory.who_is(name) else { panic!("no user") };
+    assert!(user.is_locked);
+    assert_eq!(user.outside_minutes_per_day, Some(90));
+    office.change("u1", json!({"locked": null})).expect("the user exists");
+    wait(|| ask(directory, "u1")["locked"].is_null());
+
     manager.remove("o'neil").expect("the user exists");
     assert!(manager.remove("o'neil").is_err());
     manager.remove("o'neil@b.example").expect("the other user is still there");

@@ -165,6 +165,7 @@ fn fields(settings: &UserSettings) -> Map<String, Value> {
     for (key, value) in &mut fields {
         if value.as_array().is_some_and(Vec::is_empty)
             || *value == ""
+            || value.as_bool() == Some(false)
             || (key == "ring" && *value == "all")
         {
             *value = Value::Null;
@@ -177,8 +178,12 @@ fn fields(settings: &UserSettings) -> Map<String, Value> {
 fn keep_rights(scope: &Scope, old: Option<Value>, new: &UserSettings) -> Result<(), Refusal> {
     let rights = |it: &UserSettings| (it.dial.clone(), it.calls_max, it.calls_per_minute);
     let old = old.map(|it| line(it, scope).settings).unwrap_or_default();
-    if scope.tenant().is_some() && rights(&old) != rights(new) {
-        return Err(scope::refusal("cannot change or remove a user's `dial` and bounds"));
+    let minutes = old.outside_minutes_per_day.flatten();
+    let are_kept = rights(&old) == rights(new)
+        && new.outside_minutes_per_day.is_none_or(|wanted| wanted == minutes)
+        && new.locked.is_none_or(|wanted| wanted == old.locked.unwrap_or(false));
+    if scope.tenant().is_some() && !are_kept {
+        return Err(scope::refusal("cannot change or remove a user's `dial`, bounds and lock"));
     }
     let mut added = new.forward.iter().filter(|text| !old.forward.contains(text));
     let is_operators = |text: &String| {
@@ -244,7 +249,12 @@ async fn remove(
     let removed = users.with(scope, move |manager, scope| {
         manager.by = scope.author(&headers);
         if let Some(old) = manager.find(&user).map_err(|why| scope.unreadable(why))? {
-            keep_rights(&scope, Some(old), &UserSettings::default())?;
+            let removed = UserSettings {
+                outside_minutes_per_day: Some(None),
+                locked: Some(false),
+                ..UserSettings::default()
+            };
+            keep_rights(&scope, Some(old), &removed)?;
             let source = manager.remove(&user).map_err(|why| scope.unreadable(why))?.source;
             tracing::info!(source, by = manager.by, "a user was removed through the admin API");
         }

@@ -270,6 +270,7 @@ fn admission_counters(shell: &EngineShell, core: &EngineCore, map: &mut BTreeMap
     counters!(map, "admission", stats, challenged, stale, replayed, proven_sha256, proven_md5);
     counters!(map, "admission", stats, without_qop);
     counters!(map, "admission", stats, wrong_passwords, unknown_users, no_hash, told_to_wait);
+    counters!(map, "admission", stats, locked);
     counters!(map, "admission", stats, wrong_from, barred, not_peers, no_directory, not_read);
     counters!(map, "admission", stats, emergencies, emergencies_of_strangers, emergencies_refused);
 }

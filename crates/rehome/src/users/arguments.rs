@@ -47,6 +47,27 @@ pub(crate) enum Command {
         #[command(flatten)]
         common: Common,
     },
+    /// Locks a user whose password was stolen, and ends all calls that the user pays for.
+    #[command(after_help = "Its phones are logged out, and can only make emergency calls.\n\n\
+        Examples:\n  rehome users lock carol@example.com\n  \
+        rehome users lock carol --config office.toml")]
+    Lock {
+        /// NAME or NAME@DOMAIN.
+        user: String,
+        #[command(flatten)]
+        common: Common,
+    },
+    /// Lifts the lock of a user.
+    #[command(after_help = "Examples:\n  rehome users unlock carol@example.com --generate")]
+    Unlock {
+        /// NAME or NAME@DOMAIN.
+        user: String,
+        /// Also replaces the password by a random one, and prints that once.
+        #[arg(long)]
+        generate: bool,
+        #[command(flatten)]
+        common: Common,
+    },
     /// Reads all users as a server does and says what is wrong, or tries the password of one.
     #[command(after_help = "Examples:\n  rehome users check --config office.toml\n  \
         rehome users check carol --config office.toml")]
@@ -98,7 +119,7 @@ pub(crate) struct Add {
     /// Takes keys out of the entry, so that their defaults count again.
     #[arg(long, requires = "change", value_name = "KEYS", value_delimiter = ',', value_parser =
         ["dial", "calls_max", "calls_per_minute", "forward", "ring", "ring_s", "relay", "numbers",
-         "login"])]
+         "login", "outside_minutes_per_day"])]
     pub(super) unset: Vec<String>,
 }
 
@@ -119,6 +140,9 @@ pub(super) struct Fields {
     /// Calls a minute.
     #[arg(long, value_name = "N")]
     calls_per_minute: Option<u32>,
+    /// Minutes a day of the calls through trunks that the user pays for.
+    #[arg(long, value_name = "N")]
+    outside_minutes_per_day: Option<u32>,
     /// Users, numbers or URIs that are tried in turn when no phone takes a call.
     #[arg(long, value_name = "TARGETS", value_delimiter = ',')]
     forward: Option<Vec<String>>,

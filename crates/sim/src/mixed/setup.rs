@@ -50,6 +50,8 @@ pub(super) struct Setup {
     pub(super) carrier: Vec<SocketAddr>,
     /// In place of [`RING_S`].
     pub(super) ring_s: Option<u32>,
+    /// The calls of a user are found by the label that a bound gives them.
+    pub(super) user_bounds: Bounds,
     /// What calls show in `dialog`; pick-up needs it.
     pub(super) shown: Option<Shown>,
     /// The next hop for each beginning of a number.
@@ -221,7 +223,7 @@ impl Setup {
                 name: name.clone(),
                 domain: domain.clone(),
                 hashes: Hashes::of(name, domain, PASSWORD),
-                bounds: Bounds::default(),
+                bounds: self.user_bounds,
                 dial: vec!["*".into()],
                 ..User::default()
             })

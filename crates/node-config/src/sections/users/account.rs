@@ -53,6 +53,12 @@ pub struct Account {
     pub calls_max: Option<u32>,
     /// Calls a minute, if not as in `[users]`.
     pub calls_per_minute: Option<u32>,
+    /// Minutes a day through trunks, if not as in `[users]`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub outside_minutes_per_day: Option<u32>,
+    /// Whether the user may only make emergency calls.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub locked: bool,
     /// Where the user's calls are forwarded to.
     pub forward: Vec<String>,
     /// How the user's phones ring.
@@ -178,6 +184,8 @@ impl User {
             dial,
             calls_max,
             calls_per_minute,
+            outside_minutes_per_day: self.outside_minutes_per_day,
+            locked: self.locked,
             forward,
             ring,
             ring_s,

@@ -4,6 +4,8 @@ use connector::sheet::{AS_TEXT, is_digits, is_grouped, unwrapped, whole};
 use serde_json::{Map, Value};
 use telephone::{Number, Plan};
 
+use crate::users::rows::truth;
+
 /// A row of so many digits is no extension.
 const PUBLIC_DIGITS_MIN: usize = 7;
 
@@ -39,7 +41,12 @@ fn value(key: &str, cell: &str, plan: Plan) -> Result<Value, String> {
         "numbers" | "forward" if whole(text) != text => vec![number(whole(text), plan)?].into(),
         "numbers" | "forward" => list().map(|it| number(it, plan)).collect::<Result<_, _>>()?,
         "dial" => list().collect(),
-        "calls_max" | "calls_per_minute" | "ring_s" => {
+        "locked" => match truth(whole(text)) {
+            Some(true) => true.into(),
+            Some(false) => Value::Null,
+            None => return Err(format!("{text:?} is neither yes nor no")),
+        },
+        "calls_max" | "calls_per_minute" | "outside_minutes_per_day" | "ring_s" => {
             whole(text).parse::<u32>().map_err(|_| format!("{text:?} is no whole number"))?.into()
         }
         "ring" | "relay" => text.to_lowercase().into(),

@@ -15,6 +15,7 @@ fn directory() -> Directory {
 pub(super) fn told(directory: &mut Directory) -> Vec<String> {
     let names = directory.revocations(vocab::Instant(0)).into_iter().map(|input| match input {
         engine::Input::Revoked(name, _) => name.name,
+        engine::Input::Locked(name) => format!("{} is locked", name.name),
         other => panic!("{other:?}"),
     });
     names.collect()

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use admission::{Hashes, Name};
+use admission::{Bounds, Hashes, Name};
 use applications::notifier::Notifier;
 use call::Heard;
 use call::termination::{Order, Tally};
@@ -28,11 +28,13 @@ const DIES_S: u32 = 15;
 const CALL_MAX_S: u32 = 30;
 /// The ticket of the last order, whose answer shows what was left.
 const LAST: u64 = 2;
+const EARLY_BYES: [&str; 2] = ["early BYE to ann", "early BYE to the callee"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Way {
     Kept,
     Revoked,
+    Locked,
     /// The operator asks the backup site, and does so again once the home is dead.
     Ordered,
     /// No engine is told, so only the check of a record that wakes can find it out.
@@ -42,6 +44,7 @@ enum Way {
 enum Cue {
     Begin,
     Revoke,
+    Lock,
     Order(u64),
     Leave,
 }
@@ -71,6 +74,7 @@ impl Ann {
         let mut cues = vec![(50 * SECOND, Cue::Leave), (30 * SECOND, Cue::Order(LAST))];
         match way {
             Way::Revoked => cues.push((at, Cue::Revoke)),
+            Way::Locked => cues.push((at, Cue::Lock)),
             Way::Ordered => cues.extend([(24 * SECOND, Cue::Order(1)), (at, Cue::Order(0))]),
             Way::Kept | Way::Unnoticed => {}
         }
@@ -92,8 +96,12 @@ impl Actor for Ann {
         if let Some(line) = self.lines.get_mut(phone) {
             line.receive(stage.now, bytes);
             let is_in_time = stage.now.as_secs() == u64::from(BEGINS_S + 1 + CALL_MAX_S);
-            if line.news.drain(..).any(|news| news == News::Asked(Method::Bye)) && is_in_time {
-                stage.report.count("BYE in time");
+            if line.news.drain(..).any(|news| news == News::Asked(Method::Bye)) {
+                if is_in_time {
+                    stage.report.count("BYE in time");
+                } else if stage.now < (DIES_S + 10) * SECOND {
+                    stage.report.count(EARLY_BYES[phone]);
+                }
             }
             return;
         }
@@ -126,6 +134,10 @@ impl Actor for Ann {
                 let name = Name { name: "ann".into(), domain: DOMAIN.into() };
                 let input = engine::Input::Revoked(name, vec![Hashes::of("ann", DOMAIN, PASSWORD)]);
                 Deed::Directory(site, Box::new(host::Input::Engine(input)))
+            })),
+            Some(Cue::Lock) => stage.deeds.extend([0, 1].map(|site| {
+                let name = Name { name: "ann".into(), domain: DOMAIN.into() };
+                Deed::Directory(site, Box::new(host::Input::Engine(engine::Input::Locked(name))))
             })),
             Some(Cue::Order(ticket)) => {
                 let user = Some(USER.into());
@@ -160,7 +172,7 @@ impl Actor for Ann {
 #[test]
 fn access_is_taken_away_and_a_call_ends_in_time_although_the_site_dies() {
     let ways = [Way::Kept, Way::Revoked, Way::Ordered, Way::Revoked, Way::Unnoticed];
-    for (seed, way) in (0..15).zip(ways.into_iter().cycle()) {
+    for (seed, way) in (0..).zip(ways.into_iter().cycle().take(15).chain([Way::Locked; 8])) {
         let mut rng = Rng::new(seed);
         let layout = Layout {
             front: Front::One,
@@ -182,13 +194,19 @@ fn access_is_taken_away_and_a_call_ends_in_time_although_the_site_dies() {
             users: [("ann".into(), Vec::new())].into(),
             chain: vec![Deployed::of(notifier)],
             call_max_s: CALL_MAX_S,
+            user_bounds: Bounds { calls_max: Some(4), ..Bounds::default() },
             denies_logins: way == Way::Unnoticed,
             ..Setup::default()
         };
         let (net, ann) = (Net::new(rng, layout, None, None), Box::new(Ann::new(way, at)));
         let report = Simulation::new(net, setup, vec![(ann, 0)], &script).run().report;
         let seen = (report.counts.get("left").copied(), report.counted("BYE in time"));
-        assert_eq!(seen, (Some(if way == Way::Kept { 2 } else { 0 }), 2), "seed {seed}, {way:?}");
+        let left = if way == Way::Kept { 2 } else { 0 };
+        let in_time = if way == Way::Locked { 0 } else { 2 };
+        assert_eq!(seen, (Some(left), in_time), "seed {seed}, {way:?}");
+        for bye in EARLY_BYES {
+            assert_eq!(report.counted(bye) > 0, way == Way::Locked, "seed {seed}, {way:?}: {bye}");
+        }
         assert!(report.counted("last NOTIFY") > 0, "seed {seed}, {way:?}");
     }
 }
