@@ -38,6 +38,7 @@ pub use challenge::Challenge;
 pub use config::{Config, WrongFrom};
 pub use destination::read_destination;
 pub use digest::{Algorithm, answer, hex};
+pub use guesses::Guesser;
 pub use ownership::{Blocks, Serves};
 pub use parties::{dial_alike, is_name};
 pub use peers::{Network, PeerIndex, PeerSource, Peers, TrustedPeer};

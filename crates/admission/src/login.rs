@@ -3,7 +3,8 @@
 //! A password is checked only if a wrong guess would be counted. So a stale nonce, a replay and a
 //! source that has to wait after too many guesses are all refused before the password is checked.
 
-use std::net::SocketAddr;
+mod throttle;
+
 use std::sync::Arc;
 
 use interface::identity;
@@ -12,13 +13,14 @@ use vocab::TokenSecret;
 
 use crate::config::Config;
 use crate::digest::{Algorithm, Fields};
-use crate::guesses::Guesses;
-use crate::known::{Known, Nearness};
+use crate::guesses::Guesser;
+use crate::known::Known;
 use crate::nonce::{Nonce, Used};
 use crate::sender::{credentials_of, sender};
 use crate::stats::Stats;
 use crate::user::{Name, User};
 use crate::verdict::{Arrived, Refusal, Stop, forbidden};
+use throttle::{Attempt, Throttle};
 
 /// What a password is checked against when there is no user, so that it takes as long.
 const NO_HASH: &str = "----------------------------------------------------------------";
@@ -30,7 +32,7 @@ pub(crate) struct Login {
     config: Arc<Config>,
     secret: TokenSecret,
     used: Used,
-    guesses: Guesses,
+    throttle: Throttle,
     /// The fingerprint of the password that the last REGISTER or SUBSCRIBE has proven.
     fingerprint: u32,
 }
@@ -61,8 +63,8 @@ fn outlasts_its_login(request: &Request) -> bool {
 
 impl Login {
     pub(crate) fn new(config: Arc<Config>, secret: TokenSecret) -> Self {
-        let guesses = Guesses::new(config.wrong_passwords_max, config.wait);
-        Self { used: Used::new(config.nonce_life), guesses, config, secret, fingerprint: 0 }
+        let throttle = Throttle::new(&config, secret.clone());
+        Self { used: Used::new(config.nonce_life), throttle, config, secret, fingerprint: 0 }
     }
 
     pub(crate) fn change(&mut self, config: Arc<Config>) {
@@ -111,15 +113,17 @@ impl Login {
         if !self.is_for(&fields.uri, &request.uri) {
             return Err(Refusal::new(StatusCode::BAD_REQUEST, "Digest Is For Another URI").into());
         }
-        let (guesser, wait) = self.guesser(arrived, (&name, sender, source), known, stats)?;
-        let user = known.user(arrived, &name, stats)?;
+        let is_from_peer = config.peers.at(arrived.source).is_some();
+        let attempt = Attempt { arrived, name: &name, sender, host: source, is_from_peer };
+        let permit = self.throttle.permit(&attempt, known, stats)?;
+        let user = &permit.user;
         let hash = user.as_ref().and_then(|user| user.hashes.by(algorithm));
         let stand_in = if algorithm == Algorithm::Md5 { &NO_HASH[..32] } else { NO_HASH };
         let long = user.as_ref().filter(|_| name.name.contains('@'));
         let proven = long.and_then(|user| user.with_domain.by(algorithm)).or(hash);
         let is_right =
             fields.prove(algorithm, proven.unwrap_or(stand_in), &request.method.as_str());
-        match (&user, hash) {
+        match (user, hash) {
             (Some(user), Some(hash)) if is_right => {
                 if outlasts_its_login(request) {
                     self.fingerprint = crate::user::fingerprint(hash, &self.secret);
@@ -143,9 +147,12 @@ impl Login {
             (Some(_), None) => stats.no_hash += 1,
             (None, _) => stats.unknown_users += 1,
         }
-        let guess = self.secret.authenticate(&[b"guess", fields.response.as_bytes()]);
-        self.guesses.note_wrong(arrived.now, guesser, guess);
-        Err(wait.map_or_else(|| wrong_login(&name), Stop::from))
+        let told_to_wait = self.throttle.note_wrong(&attempt, &permit, &fields.response, known);
+        Err(told_to_wait.unwrap_or_else(|| wrong_login(&name)))
+    }
+
+    pub(crate) fn take_guesser(&mut self) -> Option<Guesser> {
+        self.throttle.guesser.take()
     }
 
     /// Adds the fingerprint to the identity of the request that was just proven.
@@ -247,47 +254,6 @@ impl Login {
                 || signed.is_sip() && is_user && (is_address || self.config.is_ours(&signed))
         };
         asked.as_bytes() == signed || signed.parse().is_ok_and(is_like)
-    }
-
-    /// Whom a wrong password counts against, and the answer to it if the source waits.
-    ///
-    /// While a source waits, each phone that is registered from there has a count of its own, and
-    /// each of their users one more for other ports. So nobody there guesses without a bound.
-    fn guesser(
-        &self,
-        arrived: &Arrived,
-        (name, sender, host): (&Name, SocketAddr, u64),
-        known: &mut Known,
-        stats: &mut Stats,
-    ) -> Result<(u64, Option<Refusal>), Stop> {
-        let with_user = |known: &Known, more: &[u8]| {
-            self.secret.authenticate(&[&host.to_be_bytes(), &known.key(name).to_be_bytes(), more])
-        };
-        let is_peer = self.config.peers.at(arrived.source).is_some();
-        // A peer that hides its phones' addresses is one source for each user.
-        let source =
-            if is_peer && sender == arrived.source { with_user(known, b"peer") } else { host };
-        let Some(wait) = self.guesses.wait_of(arrived.now, source) else {
-            return Ok((source, None));
-        };
-        // After a 503 a peer would send nothing for anybody (RFC 3261 §21.5.4).
-        let status = match is_peer {
-            true => StatusCode::TEMPORARILY_UNAVAILABLE,
-            false => StatusCode::SERVICE_UNAVAILABLE,
-        };
-        let refusal = Refusal::new(status, "Too Many Wrong Passwords").retry_after(wait);
-        let spared = match known.nearness(arrived, name, sender, false, stats)? {
-            Nearness::SamePort => Some(with_user(known, &sender.port().to_be_bytes())),
-            Nearness::SameHost => Some(with_user(known, b"host")),
-            Nearness::Elsewhere => None,
-        };
-        match spared.filter(|phone| self.guesses.wait_of(arrived.now, *phone).is_none()) {
-            Some(phone) => Ok((phone, Some(refusal))),
-            None => {
-                stats.told_to_wait += 1;
-                Err(refusal.into())
-            }
-        }
     }
 
     fn challenge(

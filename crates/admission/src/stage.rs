@@ -84,6 +84,11 @@ impl Admission {
         self.known.note_user(now, name, user);
     }
 
+    /// The source that the last request has made wait for its wrong passwords.
+    pub fn take_guesser(&mut self) -> Option<crate::Guesser> {
+        self.login.take_guesser()
+    }
+
     /// Forgets what the directory has said of a user, so that the next request asks again.
     pub fn forget(&mut self, name: &Name) {
         self.known.forget_user(name);

@@ -28,6 +28,14 @@ pub(crate) fn enter(engine: &mut Engine, now: Instant, mut incoming: Incoming, s
             pong
         }
         Entry::Stops(Stop::Refused(refusal)) => {
+            if let Some(guesser) = entrance.admission.take_guesser() {
+                engine.tier.push(Output::Notice(Box::new(call::Notice {
+                    application: String::new(),
+                    call: String::new(),
+                    kind: call::NoticeKind::GuesserWaits,
+                    text: guesser.to_string(),
+                })));
+            }
             if refusal.status == StatusCode::UNAUTHORIZED
                 && let Some(name) = entrance.admission.expected_after(&incoming.request)
             {

@@ -59,6 +59,7 @@ pub(crate) const TEST: &[Program] = &[
     Program { name: "nsupdate", package: "bind9-dnsutils", what_for: "changing those records" },
     Program { name: "keepalived", package: "keepalived", what_for: "a floating address" },
     Program { name: "curl", package: "curl", what_for: "its check of a host" },
+    Program { name: "fail2ban-regex", package: "fail2ban", what_for: "the shipped filter" },
     Program { name: "npm", package: "npm", what_for: "the package for TypeScript" },
     COUNTER,
 ];

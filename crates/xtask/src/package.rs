@@ -21,6 +21,7 @@ const COPIED: &[(&str, &str)] = &[
     ("deploy/debian/postrm", "DEBIAN/postrm"),
     ("deploy/debian/rehome.toml", "etc/rehome/rehome.toml"),
     ("deploy/systemd", "lib/systemd/system"),
+    ("deploy/fail2ban/rehome.conf", "usr/share/rehome/fail2ban/rehome.conf"),
     ("deploy/move/aws", "usr/share/rehome/move/aws"),
     ("deploy/move/hetzner", "usr/share/rehome/move/hetzner"),
     ("deploy/move/nsupdate", "usr/share/rehome/move/nsupdate"),

@@ -108,11 +108,56 @@ fn h43_a_source_waits_after_ten_wrong_passwords_and_locks_nobody_out() {
     assert_eq!((office.register(NEXT_DESK, "bob", RIGHT), &*office.refusal[0]), (503, "60"));
     assert_eq!(office.register(ABROAD, "bob", RIGHT), PASSES);
     assert_eq!(office.register("192.0.2.1:5064", "alice", RIGHT), PASSES, "after a reboot");
-    assert_eq!([(); 10].map(|()| office.register(NEXT_DESK, "alice", "wrong")), [503; 10]);
+    assert_eq!([(); 10].map(|()| office.register(NEXT_DESK, "alice", "wrong")), [403; 10]);
     assert_eq!(office.register(NEXT_DESK, "alice", RIGHT), 503, "a neighbour's guesses end, too");
     assert_eq!(office.register(DESK, "alice", RIGHT), PASSES);
     office.after(60);
     assert_eq!(office.register(NEXT_DESK, "bob", RIGHT), PASSES);
+}
+
+#[test]
+fn each_wait_is_longer_and_slow_guessing_gains_nothing() {
+    for pause_s in [20, 70, 500] {
+        let mut office = Office::new(config());
+        let mut waits_s = Vec::new();
+        let end = office.now + Duration::from_hours(24);
+        while office.now < end {
+            office.register(ABROAD, "bob", "wrong");
+            let wait_s = office.stage.take_guesser().map(|guesser| guesser.wait.as_secs());
+            waits_s.extend(wait_s);
+            office.after(wait_s.unwrap_or(pause_s));
+        }
+        assert!(office.stats.wrong_passwords <= 300, "{pause_s}: {:?}", office.stats);
+        if pause_s == 20 {
+            assert_eq!(waits_s[..8], [60, 120, 240, 480, 960, 1920, 3840, 3840]);
+        }
+    }
+}
+
+#[test]
+fn an_old_password_keeps_no_colleague_out_and_a_new_one_ends_the_wait() {
+    let mut office = Office::new(config());
+    assert_eq!([(); 11].map(|()| office.register(NEXT_DESK, "bob", "old"))[9..], [403, 503]);
+    assert_eq!(office.register(DESK, "alice", RIGHT), PASSES);
+    let hashes = Hashes::of("bob", "d.test", "new");
+    let bob = User { name: "bob".into(), domain: "d.test".into(), hashes, ..User::default() };
+    office.stage.is(office.now, &bob.own_name(), Some(bob.into()));
+    assert_eq!(office.register(NEXT_DESK, "bob", "new"), PASSES);
+}
+
+#[test]
+fn an_address_that_tries_many_names_waits_unless_it_is_an_office() {
+    for (source, is_shared, status) in [(ABROAD, false, 503), (NEXT_DESK, true, PASSES)] {
+        let mut office = Office::new(config());
+        assert_eq!(office.register(DESK, "alice", RIGHT), PASSES);
+        for extension in 100..110 {
+            assert_eq!(office.register(source, &extension.to_string(), "1234"), 403);
+        }
+        assert_eq!(office.stage.take_guesser().map(|it| it.is_shared), Some(is_shared));
+        assert_eq!(office.register(source, "bob", RIGHT), status);
+        assert_eq!([(); 10].map(|()| office.register(source, "5550100", "wrong")), [503; 10]);
+        assert_eq!(office.register(source, "5550100", RIGHT), 503, "guesses from inside end too");
+    }
 }
 
 #[test]

@@ -153,6 +153,8 @@ pub enum NoticeKind {
     PhoneEvicted,
     /// A phone has stopped answering pings.
     PhoneSilent,
+    /// A source has to wait because of its wrong passwords. No call belongs to this notice.
+    GuesserWaits,
     /// A challenge of a trunk was answered. The notice names the trunk as its application.
     TrunkChallenged,
     /// A request has failed at a challenge of a trunk.

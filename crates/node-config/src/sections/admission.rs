@@ -44,7 +44,7 @@ pub struct Admission {
     pub nonce_s: u64,
     /// After so many wrong passwords a source has to wait; 1 to 100.
     pub wrong_passwords_max: usize,
-    /// How long a source waits after `wrong_passwords_max`; 1 to 86400.
+    /// The first wait after `wrong_passwords_max`; 1 to 86400. It doubles up to six times.
     pub wait_s: u64,
     /// `refuse` or `correct` a From that is not the user's. Default: `refuse`.
     pub wrong_from: WrongFrom,

@@ -2,6 +2,7 @@
 //! wrong passwords come in a flood, and each site knows the phones that registered at the other
 //! site.
 
+mod fail2ban;
 mod failed_calls;
 mod flood;
 mod line;

@@ -44,7 +44,7 @@ conditions! {
         NoNextHop NoRelay MixerDown DiskShort SettingsDiffer BalancerAway WitnessAway FailoverOff
         SecretDiffers TrunkRefuses MoveFails
         SilentCalls HostDown LinkDown LineDown EdgeDown SiteUnfit RelayUnfit DiskFails DiskSlow
-        PacketLoss ClockWrong ProbeNeverWorked LineInDoubt Blackout
+        PacketLoss ClockWrong ProbeNeverWorked LineInDoubt Blackout PasswordsGuessed CallsBarred
     }
     // The crate `deployment` finds these.
     of_hosts { HostAway HostFails DrillFails Crashes }

@@ -35,6 +35,17 @@ fn the_alert_rules_and_the_manual_have_the_conditions_of_the_list() {
 }
 
 #[test]
+fn guessers_and_many_barred_calls_are_warnings() {
+    for (counters, expected) in [
+        (json!({ "guesser_waits": 0, "admission_barred": 20 }), ""),
+        (json!({ "guesser_waits": 1, "admission_barred": 21 }), "PasswordsGuessed CallsBarred"),
+    ] {
+        let status = status(json!({ "counters": counters }));
+        assert_eq!(raised(|found| Trends::default().look(found, &status)), expected);
+    }
+}
+
+#[test]
 fn calls_that_stay_silent_are_an_alarm() {
     for (calls, expected) in [(0, ""), (1, "SilentCalls!")] {
         let status = status(json!({ "relays": [{ "state": "alive", "silent_calls": calls }] }));

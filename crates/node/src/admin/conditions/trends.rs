@@ -16,6 +16,8 @@ const CALM_S: u64 = 20;
 const CALLS_MIN: u64 = 20;
 const SET_UP_MS: u64 = 5_000;
 const LAPSES_MAX: u64 = 3;
+/// People misdial now and then, but a thief tries one barred destination after the other.
+const BARRED_MAX: u64 = 20;
 /// A line that has failed is in doubt for 30 s afterwards, which is no fault.
 const DOUBT_MS: u64 = 45_000;
 const INBOX_BATCHES_MAX: u64 = 100;
@@ -35,6 +37,13 @@ const RISES: &[(C, Level, &[&str], &str, &str)] = &[
         &["engine_panics", "engine_undecodable", "gate_batches_poison", "engine_batches_poison"],
         "has met a defect",
         "See poison.md.",
+    ),
+    (
+        C::PasswordsGuessed,
+        Level::Warning,
+        &["guesser_waits"],
+        "gets many wrong passwords",
+        "The log names the sources, which have to wait. See toll-fraud.md.",
     ),
     (
         C::NeedsNewer,
@@ -113,6 +122,7 @@ struct Sample {
     set_ups: u64,
     slow: u64,
     lapses: u64,
+    barred: u64,
     last_lapse: Option<String>,
     cpu_ms: u64,
     inbox: u64,
@@ -158,6 +168,7 @@ impl Sample {
             set_ups: set_ups.map(|range| range.calls).sum(),
             slow: slow.map(|range| range.calls).sum(),
             lapses: link.map_or(0, |link| link.lapses),
+            barred: counter("admission_barred").unwrap_or(0),
             last_lapse: link.and_then(|link| link.last_lapse.clone()),
             cpu_ms: counter("busiest_thread_ms")
                 .or(status.process.map(|it| (it.cpu_seconds * 1e3) as u64))
@@ -225,6 +236,14 @@ impl Trends {
         if calm_s < CALM_S { String::new() } else { format!(", but not in the last {calm_s} s") }
     }
 
+    fn look_at_bars(&self, found: &mut Found, now: &Sample) {
+        let barred = now.barred.saturating_sub(self.0[0].barred);
+        if barred > BARRED_MAX {
+            let detail = format!("{barred} calls {LATELY}. `rehome calls` shows who has dialled.");
+            found.warn(C::CallsBarred, "refuses many calls to barred numbers", detail);
+        }
+    }
+
     pub(super) fn look(&self, found: &mut Found, status: &StatusReply) {
         let (then, now) = (&self.0[0], &Sample::of(status));
         for (condition, level, names, what, remedy) in RISES {
@@ -264,6 +283,7 @@ impl Trends {
             let detail = format!("{slow} of {calls} waited over 5 s for a response {LATELY}.");
             found.warn(C::SetUpSlow, "sets calls up slowly", detail);
         }
+        self.look_at_bars(found, now);
         let lapses = more(|it| it.lapses);
         if lapses > LAPSES_MAX {
             let last = now.last_lapse.as_ref().map(|why| format!(" The last time: {why}."));

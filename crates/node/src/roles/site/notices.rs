@@ -14,12 +14,13 @@ use vocab::Instant;
 const LINES_PER_S: u32 = 5;
 /// Characters of a text, which may quote what a peer or a server sent.
 const TEXT_MAX: usize = 512;
-const OF_PHONES: [NoticeKind; 9] = [
+const OF_PHONES: [NoticeKind; 10] = [
     NoticeKind::LeftOver,
     NoticeKind::ByeChallenged,
     NoticeKind::NotAllowed,
     NoticeKind::PhoneEvicted,
     NoticeKind::PhoneSilent,
+    NoticeKind::GuesserWaits,
     NoticeKind::FlowMoved,
     NoticeKind::FlowLost,
     NoticeKind::WatcherGone,
@@ -61,6 +62,11 @@ impl Notices {
             // The text names the phone.
             tracing::debug!(%call, kind = %word(kind), "{}", printable(&text));
             if let Some(left_out) = seen.log.admit(now) {
+                if kind == NoticeKind::GuesserWaits {
+                    // The shipped filter of fail2ban relies on the form of this line.
+                    tracing::warn!(target: "login", left_out, "{text}");
+                    return;
+                }
                 let said = if matches!(kind, NoticeKind::NotAllowed | NoticeKind::LeftOver) {
                     // These name no party.
                     &text
@@ -122,6 +128,7 @@ fn word(kind: NoticeKind) -> &'static str {
         NoticeKind::Undelivered => "undelivered",
         NoticeKind::PhoneEvicted => "phone_evicted",
         NoticeKind::PhoneSilent => "phone_silent",
+        NoticeKind::GuesserWaits => "guesser_waits",
         NoticeKind::TrunkChallenged => "trunk_challenged",
         NoticeKind::TrunkRefused => "trunk_refused",
         NoticeKind::FlowMoved => "flow_moved",

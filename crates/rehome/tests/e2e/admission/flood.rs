@@ -48,7 +48,8 @@ fn h43_h47_h48_a_flood_of_wrong_passwords_costs_one_answer_each_and_harms_no_cal
     });
     let (took, cpu_ns) = (began.elapsed(), site.cpu_ns() - cpu_before);
     assert_eq!(alice.log_in("REGISTER sip:d.test", "alice", PASSWORD), 200, "she is spared");
-    assert_eq!(alice.log_in("REGISTER sip:d.test", "bob", PASSWORD), 503, "her address waits");
+    assert_eq!(alice.log_in("REGISTER sip:d.test", "bob", PASSWORD), 200, "so is her colleague");
+    assert_eq!(guessers[1][0].log_in("REGISTER sip:d.test", "bob", PASSWORD), 503);
 
     guessers.iter_mut().flatten().for_each(Line::drain);
     let sum = |of: fn(&Line) -> u64| guessers.iter().flatten().map(of).sum::<u64>();
