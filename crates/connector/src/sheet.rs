@@ -107,6 +107,9 @@ fn records(text: &str, separator: u8) -> impl Iterator<Item = (u64, Vec<String>)
 /// A cell without the formula `="..."`, which keeps it a text. This fails if digits were lost.
 pub fn unwrapped(cell: &str) -> Result<&str, String> {
     let cell = cell.strip_prefix("=\"").and_then(|it| it.strip_suffix('"')).unwrap_or(cell);
+    if is_formula_error(cell) {
+        return Err(format!("is {cell}, the error of a formula: {AS_TEXT}"));
+    }
     if is_scientific(cell) {
         return Err(format!("has lost digits to a notation like 4.93E+10: {AS_TEXT}"));
     }
@@ -117,6 +120,13 @@ pub fn unwrapped(cell: &str) -> Result<&str, String> {
 #[must_use]
 pub fn is_digits(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+/// A spreadsheet takes a cell that begins with `=`, `+` or `-` for a formula, and saves its error.
+fn is_formula_error(text: &str) -> bool {
+    const ERRORS: &str = "#NAME? #VALUE! #REF! #DIV/0! #NUM! #NULL! #N/A #ERROR! #WERT! #BEZUG! \
+                          #NOM? #VALEUR!";
+    ERRORS.split(' ').any(|error| error == text) || text.strip_prefix("Err:").is_some_and(is_digits)
 }
 
 fn is_scientific(text: &str) -> bool {

@@ -137,7 +137,7 @@ pub(crate) fn is_live(running: &Config, new: &Config, key: &[&str]) -> bool {
         ["admission" | "next_hops" | "peer" | "ring" | "tenant" | "trunk", ..] | ["limits"] => true,
         ["user", ..]
         | ["users"]
-        | ["users", "outside_minutes_per_day"]
+        | ["users", "allow_weak_passwords" | "outside_minutes_per_day"]
         | ["users", "home_prefixes" | "calls_max" | "calls_per_minute"] => {
             running.role.has_engine()
         }
@@ -208,6 +208,7 @@ pub fn merged(running: &Config, new: &Config) -> Config {
     if let Some((users, new)) = next.users.as_mut().zip(new.users.as_ref()) {
         users.home_prefixes.clone_from(&new.home_prefixes);
         users.configuration.clone_from(&new.configuration);
+        users.allow_weak_passwords = new.allow_weak_passwords;
         users.outside_minutes_per_day = new.outside_minutes_per_day;
         (users.calls_max, users.calls_per_minute) = (new.calls_max, new.calls_per_minute);
     }

@@ -208,7 +208,7 @@ impl office::Judge for Judge<'_> {
         fields: &mut Fields,
     ) -> Result<(), Refusal> {
         if address.kind == Kind::User {
-            judging::hash_password(address, before, fields)?;
+            judging::hash_password(self.catalog.file(), address, before, fields)?;
         }
         self.catalog.complete(address, fields)
     }

@@ -22,6 +22,8 @@ pub enum Rule {
     Transcoding,
     /// Voicemail and queues speak English in place of tones.
     SpokenPrompts,
+    /// No user gets a password that is easy to guess.
+    WeakPasswordsAreRefused,
     /// A user's phone is probed while it talks with the outside without a relay.
     DirectCallsAreProbed,
     /// An emergency call skips each application that has not asked for it.
@@ -54,6 +56,11 @@ const RULES: &[Entry] = &[
     Entry { rule: Rule::MusicOnHold, since: 2027, changes: super::hearing::changes_for_music },
     Entry { rule: Rule::Transcoding, since: 2027, changes: super::hearing::changes_for_codecs },
     Entry { rule: Rule::SpokenPrompts, since: 2027, changes: super::hearing::changes_for_words },
+    Entry {
+        rule: Rule::WeakPasswordsAreRefused,
+        since: 2027,
+        changes: super::users::password::changes,
+    },
     Entry {
         rule: Rule::DirectCallsAreProbed,
         since: 2027,

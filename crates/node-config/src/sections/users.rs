@@ -7,6 +7,7 @@ pub(crate) mod check;
 pub mod domains;
 pub mod entries;
 pub mod ldap;
+pub mod password;
 
 use std::path::{Path, PathBuf};
 
@@ -34,6 +35,8 @@ pub struct Users {
     pub query: Option<String>,
     /// The directory that holds the users, instead of a file or a database.
     pub ldap: Option<ldap::LdapUsers>,
+    /// Take passwords that are easy to guess. Default: `false` with `edition = 2027`, else `true`.
+    pub allow_weak_passwords: Option<bool>,
     /// Beginnings of the numbers that every user may dial.
     pub home_prefixes: Vec<String>,
     /// Calls at once of a user whose entry does not say.
@@ -55,6 +58,7 @@ impl Default for Users {
             password_file: None,
             query: None,
             ldap: None,
+            allow_weak_passwords: None,
             home_prefixes: Vec::new(),
             calls_max: 4,
             calls_per_minute: 20,

@@ -26,6 +26,8 @@ pub struct Imported {
     pub unchanged: usize,
     /// How many of the new ones cannot log in.
     pub without_password: usize,
+    /// How many of the passwords are easy to guess.
+    pub weak_passwords: usize,
     /// Each with its line.
     pub mistakes: Vec<(u64, String)>,
 }
@@ -47,7 +49,8 @@ impl Manager {
         let mut done = Imported { mistakes: sheet.mistakes.clone(), ..Imported::default() };
         let (mut changes, mut users, mut lines) = (Vec::new(), Vec::new(), BTreeMap::new());
         for (line, cells) in &sheet.rows {
-            let read = cells::fields(cells, plan).and_then(|it| self.change_by(it, &known));
+            let read = cells::fields(cells, plan)
+                .and_then(|it| self.change_by(it, &known, &mut done.weak_passwords));
             let Ok((change, account)) = read.map_err(|why| done.mistakes.push((*line, why))) else {
                 continue;
             };
@@ -89,6 +92,7 @@ impl Manager {
         &self,
         mut fields: Map<String, Value>,
         known: &Listing,
+        weak_passwords: &mut usize,
     ) -> Result<(Change, Account), String> {
         let mut take = |key| fields.remove(key).and_then(|it| it.as_str().map(String::from));
         let name = take("name").ok_or("the name is empty: fill it in, or delete the line")?;
@@ -100,6 +104,9 @@ impl Manager {
         change.verb = if old.is_some() { Verb::Update } else { Verb::Add };
         if old.is_none() && password.is_none() && SUM_ROWS.contains(&name.to_lowercase().as_str()) {
             return Err(format!("{name:?} looks like a row of sums: delete the line"));
+        }
+        if let Some(password) = &password {
+            *weak_passwords += usize::from(self.judge_password(password, &change)?);
         }
         if password.is_none() && hashes.iter().any(|(_, hash)| hash.is_some()) {
             change.fields.extend(hashes.map(|(key, hash)| (key.into(), hash.into())));

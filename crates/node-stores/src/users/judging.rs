@@ -9,6 +9,7 @@ use node_config::sections::emergency::{self, CountryNumbers};
 use node_config::sections::users::User;
 use node_config::sections::users::account::{self, Account};
 use node_config::sections::users::domains::Domains;
+use node_config::sections::users::password;
 use node_config::{Config, Office};
 use office::destination::Destination;
 use office::{Address, Cause, Fields, Kind, Mistake, OPERATOR, Proposal, Refusal, Step};
@@ -20,6 +21,7 @@ const PASSWORD_BYTES_MAX: usize = 256;
 
 /// Replaces a user's password by its hashes.
 pub(crate) fn hash_password(
+    config: &Config,
     address: &Address,
     before: Option<&Fields>,
     fields: &mut Fields,
@@ -52,6 +54,11 @@ pub(crate) fn hash_password(
             "give a text of 1 to 256 bytes",
         ));
     };
+    if config.refuses_weak_passwords()
+        && let Some(weakness) = password::weakness(password, &address.name, &address.tenant)
+    {
+        return Err(Mistake::new(address, "password", weakness.to_string(), password::REMEDY));
+    }
     let (md5, sha256) = account::hashes(&login(fields), &address.tenant, password);
     fields.insert("md5".into(), json!(account::digits(md5)));
     fields.insert("sha256".into(), json!(account::digits(sha256)));

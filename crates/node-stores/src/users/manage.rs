@@ -14,6 +14,7 @@ use node_config::sections::users::Users;
 use node_config::sections::users::account::{self, Account, Accounts};
 use node_config::sections::users::domains::Domains;
 use node_config::sections::users::entries::{self, MISTAKES_MAX};
+use node_config::sections::users::password;
 use ring::rand::{SystemRandom, generate};
 use serde_json::{Map, Value, json};
 
@@ -31,6 +32,7 @@ pub struct Manager {
     section: Users,
     pub(super) domains: Domains,
     pub(super) emergency: CountryNumbers,
+    refuses_weak_passwords: bool,
     pub(super) database: Option<Database>,
     /// Who makes the changes, for the history of the directory.
     pub by: String,
@@ -272,6 +274,7 @@ impl Manager {
             section: section.clone(),
             domains,
             emergency,
+            refuses_weak_passwords: config.refuses_weak_passwords(),
             database,
             fixed,
             replicated,
@@ -396,12 +399,26 @@ impl Manager {
         if let Some(why) = (self.objection)(&new.0, known.account(&new.0), &new.1) {
             return Err(why);
         }
-        change.set_password(password()?, known.account(&new.0).filter(|_| exists))?;
+        let password = password()?;
+        if let Password::Set(password) = &password {
+            self.judge_password(password, &change)?;
+        }
+        change.set_password(password, known.account(&new.0).filter(|_| exists))?;
         if exists && change.fields.is_empty() {
             return Err("nothing would change: give an option such as --ask-password".into());
         }
         let written = self.write(&change)?;
         self.tell_other_sites(&[change]).map(|()| written)
+    }
+
+    /// Refuses a weak password where the configuration does. Otherwise says whether it is weak.
+    pub(super) fn judge_password(&self, password: &str, user: &Change) -> Result<bool, String> {
+        match password::weakness(password, &user.name, &user.domain) {
+            Some(weakness) if self.refuses_weak_passwords => {
+                Err(format!("{weakness}: {}", password::REMEDY))
+            }
+            weakness => Ok(weakness.is_some()),
+        }
     }
 
     pub(super) fn tell_other_sites(&mut self, changes: &[Change]) -> Result<(), String> {

@@ -40,7 +40,7 @@ pub(super) fn import(
     }
     let sheet = Sheet::read(&bytes).map_err(|why| format!("{name}: {why}"))?;
     let done = users.import(&sheet, config.plan, is_dry_run)?;
-    let Imported { added, changed, unchanged, without_password, mistakes } = &done;
+    let Imported { added, changed, unchanged, without_password, weak_passwords, mistakes } = &done;
     let mut lines: Vec<_> =
         sheet.ignored.iter().map(|it| format!("warning: the column {it:?} is not read")).collect();
     lines
@@ -54,6 +54,9 @@ pub(super) fn import(
         lines.push(format!("unchanged: {unchanged}"));
         if *without_password > 0 {
             lines.push(format!("warning: new users without a password: {without_password}"));
+        }
+        if *weak_passwords > 0 {
+            lines.push(format!("warning: passwords that are easy to guess: {weak_passwords}"));
         }
         lines.extend(is_dry_run.then(|| "This was a dry run: nothing was changed.".into()));
     } else {

@@ -210,7 +210,7 @@ impl User {
         }
     }
 
-    fn plain_password(&self) -> Result<Option<String>, Unfit> {
+    pub(super) fn plain_password(&self) -> Result<Option<String>, Unfit> {
         let has_hash = self.md5.is_some() || self.sha256.is_some();
         let key = if self.password.is_some() { "password" } else { "password_file" };
         let password = match (&self.password, &self.password_file, has_hash) {

@@ -21,6 +21,7 @@ pub(crate) fn check(config: &Resolved, findings: &mut Findings<'_>) {
     for (index, unfit) in unfit.into_iter().flatten() {
         findings.mistake(&["user", &index.to_string(), unfit.key], unfit.what, &unfit.remedy);
     }
+    super::password::check(config, findings);
     if let Some(ldap) = &users.ldap {
         ldap.check(findings);
     }

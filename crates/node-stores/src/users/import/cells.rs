@@ -40,7 +40,13 @@ fn value(key: &str, cell: &str, plan: Plan) -> Result<Value, String> {
         }
         "numbers" | "forward" if whole(text) != text => vec![number(whole(text), plan)?].into(),
         "numbers" | "forward" => list().map(|it| number(it, plan)).collect::<Result<_, _>>()?,
+        "dial" if text == cell && has_lost_its_plus(whole(text)) => {
+            return Err(format!("{text:?} may have lost its + or its 0: write +{text} or '{text}"));
+        }
         "dial" => list().collect(),
+        "name" | "login" if text.chars().any(|it| it.is_numeric() && !it.is_ascii()) => {
+            return Err(format!("{text:?} has digits that no phone dials: type them as 0 to 9"));
+        }
         "locked" => match truth(whole(text)) {
             Some(true) => true.into(),
             Some(false) => Value::Null,
@@ -52,6 +58,11 @@ fn value(key: &str, cell: &str, plan: Plan) -> Result<Value, String> {
         "ring" | "relay" => text.to_lowercase().into(),
         _ => whole(text).into(),
     })
+}
+
+/// A spreadsheet saves the prefixes `+44` and `0044` as the number 44.
+fn has_lost_its_plus(prefix: &str) -> bool {
+    is_digits(prefix) && !prefix.starts_with('0')
 }
 
 /// A public number gets its `+`. The country tells where that or the trunk prefix was lost.

@@ -39,6 +39,8 @@ fn one_mistake_names_its_line_and_changes_nothing() {
             ("bob,x,\"4,930,123,457\"", "one number or several"),
             ("bob,x,030123456", "belongs to both zoë@a.example and bob@a.example"),
             ("bob,x,102", "belongs to both"),
+            ("bob,#NAME?,", "the error of a formula"),
+            ("１００,x,", "digits that no phone dials"),
             ("102,x,", "is also in line 3"),
             ("Total,,", "a row of sums"),
             (",x,12", "the name is empty"),
@@ -55,4 +57,22 @@ fn one_mistake_names_its_line_and_changes_nothing() {
         assert!(office.manager().has_password("zoë", "sesame").unwrap());
         assert_eq!(import(&office, "name\n12\n", false).mistakes.len(), 1);
     }
+}
+
+#[test]
+fn a_prefix_that_may_have_lost_its_plus_is_refused() {
+    let office = Office::new("import-prefixes", "users.file = 'FOLDER/users.toml'");
+    let mistakes = import(&office, "name,dial\na,44\nb,+44\nc,'44\nd,030\n", true).mistakes;
+    assert!(matches!(&mistakes[..], [(2, why)] if why.contains("+44")), "{mistakes:?}");
+}
+
+#[test]
+fn weak_passwords_are_counted_and_the_edition_refuses_them() {
+    let office = Office::new("import-weak", "users.file = 'FOLDER/users.toml'");
+    assert_eq!(import(&office, STAFF, true).weak_passwords, 2);
+    office.configure("edition = 2027\nusers.file = 'FOLDER/users.toml'");
+    assert_eq!(import(&office, STAFF, false).mistakes.len(), 2);
+    let weak = || Ok(Password::Set("201".into()));
+    let added = office.manager().put("201", false, Default::default(), weak);
+    assert!(added.is_err_and(|why| why.contains("easy to guess")));
 }

@@ -82,7 +82,7 @@ fn the_edition_gives_no_user_an_emergency_number_of_the_country() {
     office.add("150").unwrap();
     assert!(office.add("15").unwrap_err().contains("emergency"));
     assert!(office.change("150", json!({ "numbers": ["17"] })).unwrap_err().contains("emergency"));
-    assert!(import(&office, "name,password\n18,new\n", false).mistakes[0].1.contains("emergency"));
+    assert!(import(&office, "name\n18\n", false).mistakes[0].1.contains("emergency"));
 
     std::fs::write(office.path("u.toml"), "[[user]]\nname = '18'").unwrap();
     let checked = node_config::examine(&office.path("office.toml"), None, &Default::default());
