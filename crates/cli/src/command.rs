@@ -326,7 +326,7 @@ impl Target {
             return Ok(print(answer));
         }
         serde_json::to_string_pretty(answer)
-            .map(|text| text + "\n")
+            .map(|text| crate::print::harmless_json(&text) + "\n")
             .map_err(|error| ClientError::Unreadable(error.to_string()))
     }
 }

@@ -46,6 +46,20 @@ pub(crate) fn steers(letter: char) -> bool {
         )
 }
 
+/// The same JSON, with an escape for each character that [`steers`]. `serde_json` escapes only
+/// those below U+0020.
+pub(crate) fn harmless_json(json: &str) -> String {
+    let mut text = String::with_capacity(json.len());
+    for letter in json.chars() {
+        if steers(letter) && letter != '\n' {
+            text += &format!("\\u{:04x}", u32::from(letter));
+        } else {
+            text.push(letter);
+        }
+    }
+    text
+}
+
 pub(crate) fn span(ms: u64) -> String {
     match ms {
         0..1_000 => format!("{ms} ms"),
@@ -446,6 +460,14 @@ pub(crate) fn route(route: &RouteReply) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn json_keeps_its_meaning_and_steers_no_terminal() {
+        let name = "a\u{9b}b\u{202e}\\\u{7f}é";
+        let json = harmless_json(&serde_json::to_string(name).unwrap());
+        assert!(!json.contains(steers), "{json:?}");
+        assert_eq!(serde_json::from_str::<String>(&json).unwrap(), name);
+    }
 
     #[test]
     fn a_phone_cannot_turn_its_line_around() {

@@ -6,12 +6,13 @@ use memchr::memmem;
 use crate::read::header;
 
 /// What stands before a digest, a bearer or push token, and the keys of SRTP and ICE.
-const BEFORE_SECRETS: [&str; 9] = [
+const BEFORE_SECRETS: [&str; 10] = [
     "response=",
     "response =",
     "bearer ",
     "basic ",
     "pn-prid=",
+    "pn-tok=",
     "inline:",
     "a=ice-pwd:",
     "a=key-mgmt:mikey",

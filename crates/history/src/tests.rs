@@ -197,6 +197,7 @@ fn registrations_do_not_push_out_a_call() {
 fn a_trace_has_no_secret() {
     for message in [
         "x\r\nAuthorization: Digest Response= \"SECRET\", nc=1\r\n\r\n",
+        "INVITE sip:a@b;pn-tok=SECRET SIP/2.0\r\n\r\n",
         "INVITE sip:a@b;pn-prid=SECRET SIP/2.0\r\n\r\n",
         "x\r\nc: application/sdp\r\n\r\na=crypto:1 AES inline:SECRET|2^20\r\na=ice-pwd:SECRET\r\n",
         "x\nContent-Type: application/dtmf-relay\n\nSECRET",

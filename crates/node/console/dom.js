@@ -18,12 +18,18 @@ function filled(element, attributes, children) {
   return element;
 }
 
+/**
+ * A caller's name must not turn the rest of its line around.
+ * @param {string} text
+ */
+const plainText = (text) => new Text(text.replace(/\p{Bidi_Control}/gu, " "));
+
 /** @param {(Child | Child[])[]} children */
 function nodes(children) {
   return children
     .flat()
     .filter((child) => child || child === 0)
-    .map((child) => (child instanceof Node ? child : new Text(String(child))));
+    .map((child) => (child instanceof Node ? child : plainText(String(child))));
 }
 
 /**

@@ -11,11 +11,15 @@ use jiff::{Span, Timestamp, civil};
 
 use super::Target;
 use crate::client::{Client, ClientError};
-use crate::print::steers;
+use crate::print::{harmless_json, steers};
 use crate::sheet;
 
 /// The exit status when some of those that were asked did not answer.
 const INCOMPLETE: u8 = 3;
+/// Every release has these words in its answer while it indexes new CDRs.
+const INDEXING: &str = "still being indexed";
+/// A node holds each request for 3 s while it indexes, so the command waits for ten minutes.
+const TRIES_MAX: u32 = 200;
 const COLUMNS: [&str; 13] = [
     "ended",
     "seconds",
@@ -73,6 +77,26 @@ fn moment(text: &str, now: Timestamp) -> Result<u64, &'static str> {
         .map_err(|_| "write for example 2026-11-01, 2026-11-01T08:00+01:00 or 2h")
 }
 
+/// Asks again while a node, or a site behind it, is indexing its CDRs.
+fn when_indexed(
+    mut ask: impl FnMut() -> Result<CdrsReply, ClientError>,
+) -> Result<CdrsReply, ClientError> {
+    for tries in 1..TRIES_MAX {
+        let answer = ask();
+        let is_indexing = match &answer {
+            Ok(page) => page.missing.values().any(|why| why.contains(INDEXING)),
+            Err(error) => error.to_string().contains(INDEXING),
+        };
+        if !is_indexing {
+            return answer;
+        }
+        if tries == 1 {
+            eprintln!("waiting for the index of the new CDRs");
+        }
+    }
+    ask()
+}
+
 /// The nodes that have answered so far, and why the others have not.
 #[derive(Default)]
 struct Sources {
@@ -83,7 +107,7 @@ struct Sources {
 impl Sources {
     fn ask(&mut self, ask: impl Fn(&Client) -> Result<CdrsReply, ClientError>) -> Vec<CdrsReply> {
         let mut pages = Vec::new();
-        self.clients.retain(|(admin, client)| match ask(client) {
+        self.clients.retain(|(admin, client)| match when_indexed(|| ask(client)) {
             Ok(page) => {
                 pages.push(page);
                 true
@@ -153,7 +177,8 @@ fn list(arguments: &CdrsArguments, sources: &mut Sources, out: &mut impl Write) 
             if calls == 0 && !json {
                 writeln!(out, "{}", row(["ended", "seconds", "why", "site", "payer", "dialled"]))?;
             }
-            writeln!(out, "{}", if json { serde_json::to_string(cdr)? } else { row_of(cdr) })?;
+            let line = if json { harmless_json(&serde_json::to_string(cdr)?) } else { row_of(cdr) };
+            writeln!(out, "{line}")?;
             calls += 1;
             talk_ms += duration_ms(cdr).unwrap_or(0);
         }
@@ -220,6 +245,16 @@ mod tests {
         let texts = ["1970-01-02", "1970-01-02 08:00", "1970-01-02T08:00+01:00", "2h", "1d ago"];
         assert_eq!(texts.map(hours), [24, 32, 31, 46, 24].map(Some));
         assert_eq!(["soon", "17", "1970-13-01"].map(hours), [None; 3]);
+    }
+
+    #[test]
+    fn the_command_waits_for_an_index_and_for_nothing_else() {
+        let why = "its CDR files are still being indexed: ask again";
+        let page =
+            |why: &str| Ok(CdrsReply { missing: [(2, why.into())].into(), ..Default::default() });
+        let refusal = Err(ClientError::Refused { status: 503, error: why.into() });
+        let mut answers = [refusal, page(why), page("no answer")].into_iter();
+        assert_eq!(when_indexed(|| answers.next().unwrap()).unwrap().missing[&2], "no answer");
     }
 
     #[test]

@@ -324,7 +324,8 @@ fn outcome(changed: &ObjectsChanged) -> String {
 }
 
 fn line(OfficeObject { path, source, fields, secrets, .. }: &OfficeObject) -> String {
-    let mut text = format!("{path}  {}", serde_json::json!(fields));
+    let mut text =
+        format!("{path}  {}", crate::print::harmless_json(&serde_json::json!(fields).to_string()));
     if !secrets.is_empty() {
         text += &format!("  (with {})", secrets.join(", "));
     }

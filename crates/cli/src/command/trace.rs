@@ -71,7 +71,7 @@ impl Shown {
         let side = self.sides.entry((line.call_id.clone(), line.address.clone()));
         let is_left = *side.or_insert(line.is_inbound == (line.status == 0));
         let text = match arguments.target.json {
-            true => serde_json::to_string(line)? + "\n",
+            true => crate::print::harmless_json(&serde_json::to_string(line)?) + "\n",
             false => print::history::rung(line, is_left, arguments.full),
         };
         io::stdout().write_all(text.as_bytes())

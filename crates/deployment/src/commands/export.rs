@@ -1,5 +1,6 @@
 //! `rehome export` and `rehome restore`: all that an operator would have to type again.
 
+use std::io::{self, Read as _};
 use std::path::Path;
 
 use node_config::sections::applications::Compiled;
@@ -17,6 +18,7 @@ use crate::{About as _, Outcome, drill};
 
 const FORMAT: u32 = 1;
 const WAIT_S: u64 = 20;
+const EXPORT_BYTES_MAX: u64 = 4 << 30;
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -53,6 +55,20 @@ pub(super) fn export(home: &Home, file: &Path) -> Outcome<Report> {
     Ok(Report { text, json: json!({ "file": file, "files": files, "users": count }), status: 0 })
 }
 
+/// The bound keeps a disk image or a device that was named by mistake out of the host's memory.
+fn read_export(path: &Path) -> io::Result<String> {
+    let too_large = || io::Error::other("it has more than 4 GiB: name a file of `rehome export`");
+    let file = std::fs::File::open(path)?;
+    if file.metadata()?.len() > EXPORT_BYTES_MAX {
+        return Err(too_large());
+    }
+    let mut bytes = Vec::new();
+    if file.take(EXPORT_BYTES_MAX + 1).read_to_end(&mut bytes)? as u64 > EXPORT_BYTES_MAX {
+        return Err(too_large());
+    }
+    connector::text_file::text(&bytes)
+}
+
 pub(super) fn restore(
     home: &Home,
     file: &Path,
@@ -61,7 +77,7 @@ pub(super) fn restore(
     compiled: &Compiled,
 ) -> Outcome<Report> {
     let name = file.display().to_string();
-    let text = std::fs::read(file).and_then(|it| connector::text_file::text(&it)).about(&name)?;
+    let text = read_export(file).about(&name)?;
     let read = serde_json::from_str(&text).about(format!("{name} is no export of Rehome"))?;
     let Export { rehome_export: FORMAT, mut settings, contents, users, objects } = read else {
         return Err(format!("{name} is of a newer release of Rehome"));
