@@ -245,6 +245,16 @@ impl office::Ledger for Tables<'_> {
         self.0.prepare_cached(sql)?.query_map([domain], entry)?.collect()
     }
 
+    fn count_tombstones(&self, prefix: &str, domain: &str) -> rusqlite::Result<usize> {
+        let sql = "SELECT (SELECT count(*) FROM entries
+                WHERE key >= ?1 AND key < ?1 || char(1114111) AND value IS NULL)
+            + (SELECT count(*) FROM entries
+                WHERE substr(key, instr(key, '@') + 1) = ?2 AND instr(key, '@') > 0
+                AND substr(key, 1, 5) = 'user/' AND value IS NULL)";
+        let count = self.0.prepare_cached(sql)?.query_row([prefix, domain], |row| row.get(0));
+        count.map(isize::cast_unsigned)
+    }
+
     fn forget_under(&mut self, prefix: &str, kept: usize) -> rusqlite::Result<usize> {
         let sql = "DELETE FROM entries WHERE position IN (SELECT position FROM entries
             WHERE key >= ?1 AND key < ?1 || char(1114111) ORDER BY key DESC LIMIT -1 OFFSET ?2)";

@@ -120,6 +120,28 @@ impl Offices {
         self.catch_up()
     }
 
+    /// Why the objects, as they are stored now, do not go with another file.
+    pub fn objection_to(&mut self, file: &Config) -> Option<Mistake> {
+        // A directory that fails must not keep the file from changing.
+        drop(self.catch_up());
+        if let Some(Mistake { object, field, what, .. }) = self.catalog.harm_of(file).first() {
+            let what = format!("this would break {object}: {what}");
+            return Some(Mistake::new(object, field, what, "change that object first"));
+        }
+        // Tenants enter the file of a deployment only by `rehome apply`, which asks the store.
+        if file.member.is_some() {
+            return None;
+        }
+        let early =
+            self.store.as_ref()?.objection_to_own_file(self.catalog.file(), file).ok()??;
+        Some(Mistake { what: format!("{}: {}", early.object, early.what), ..early })
+    }
+
+    /// The position up to which the directory has been read.
+    pub fn position(&self) -> u64 {
+        self.position
+    }
+
     /// The position up to which another host has this host's changes.
     pub fn replicated(&self) -> u64 {
         self.store.as_ref().and_then(|store| store.replicated().ok()).unwrap_or_default()

@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::history::{self, Author};
 use crate::{
     Address, Cause, Claim, Claims, Fields, Kind, Ledger, Mistake, Object, Office, Refusal, erase,
-    succession,
+    succession, tombstones,
 };
 
 /// Edits of one order.
@@ -141,10 +141,14 @@ pub fn change<L: Ledger>(
     }
     let arrivals = proposal.new_tenants(judge);
     for (address, fields) in &arrivals {
-        if succession::would_inherit(ledger, &address.tenant, fields)? {
-            let what = "the last customer with this domain has left users or objects";
-            let remedy = "purge the domain first, or give that customer's token and numbers";
-            return Ok(Err(Mistake::new(address, "", what, remedy).refusal(Cause::Conflict)));
+        if let Some(mistake) = succession::objection(ledger, &address.tenant, fields)? {
+            return Ok(Err(mistake.refusal(Cause::Conflict)));
+        }
+    }
+    if order.scope.is_some() {
+        let addresses = proposal.steps.iter().map(|step| &step.address);
+        if let Some(mistake) = tombstones::objection(ledger, addresses)? {
+            return Ok(Err(mistake.refusal(Cause::Conflict)));
         }
     }
     if order.is_dry_run {

@@ -7,10 +7,10 @@ use std::collections::BTreeSet;
 
 use directory::{Message, Weight};
 
-use crate::Ledger;
 use crate::history::{self, Author};
 use crate::ledger::{HISTORY, OBJECT, domain_of_user, owner};
 use crate::life::{self, Life, first_generation};
+use crate::{Ledger, succession};
 
 /// Takes a message of another host. What was written for a tenant behind a cut, while that tenant
 /// was erased elsewhere, is erased too. Says whether anything was erased.
@@ -25,6 +25,7 @@ pub fn merge<L: Ledger>(ledger: &mut L, now_ms: u64, message: &Message) -> Resul
     let mut forgotten = 0;
     for domain in domains {
         forgotten += forget_erased(ledger, domain)?;
+        succession::remove_latecomers(ledger, now_ms, domain)?;
     }
     Ok(forgotten > 0)
 }

@@ -5,11 +5,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use directory::Weight;
+use directory::{Entry, Weight};
 use serde::{Deserialize, Serialize};
 use siphasher::sip::SipHasher13;
 
-use crate::ledger::{HISTORY, owner};
+use crate::ledger::{HISTORY, USER, owner};
 use crate::life::{self, Life};
 use crate::object;
 use crate::{Address, Fields, Kind, Ledger, OPERATOR, Object};
@@ -178,10 +178,24 @@ fn prefix(Address { tenant, kind, name }: &Address, life: u32) -> String {
     format!("{HISTORY}{tenant}/{life}/{}/{name}/", kind.word())
 }
 
+fn key(prefix: &str, time_ms: u64, version: &str) -> String {
+    format!("{prefix}{time_ms:013}-{version}")
+}
+
+/// Whether the history of a user's own life has the change that made this entry.
+pub(crate) fn has_noted_user<L: Ledger>(ledger: &L, user: &Entry) -> Result<bool, L::Error> {
+    let Some((name, domain)) = user.key.strip_prefix(USER).and_then(|it| it.split_once('@')) else {
+        return Ok(false);
+    };
+    let prefix = prefix(&Address::new(domain, Kind::User, name), life::of_user(user));
+    let key = key(&prefix, user.time_ms, &object::version(Kind::User, user));
+    Ok(ledger.get(&key)?.is_some())
+}
+
 fn note<L: Ledger>(ledger: &mut L, prefix: &str, change: &Change) -> Result<(), L::Error> {
     let now_ms = change.author.at_ms;
     let time_ms = change.lineage.as_ref().map_or(now_ms, |lineage| lineage.time_ms);
-    let key = format!("{prefix}{time_ms:013}-{}", change.version);
+    let key = key(prefix, time_ms, &change.version);
     let value = serde_json::json!(change).to_string();
     let bytes = value.len();
     directory::write(ledger, now_ms, &key, Some(value), Weight::Plain)?;

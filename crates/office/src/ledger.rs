@@ -26,6 +26,8 @@ pub trait Ledger: Log {
     fn under(&self, prefix: &str) -> Result<Vec<Entry>, Self::Error>;
     /// The same for the users of one domain.
     fn users_of(&self, domain: &str) -> Result<Vec<Entry>, Self::Error>;
+    /// Counts the tombstones whose keys begin with `prefix`, and those of the users of a domain.
+    fn count_tombstones(&self, prefix: &str, domain: &str) -> Result<usize, Self::Error>;
     /// Forgets the entries and tombstones whose keys begin with `prefix`, but for the last `kept`.
     fn forget_under(&mut self, prefix: &str, kept: usize) -> Result<usize, Self::Error>;
     /// Forgets the oldest entries below `prefix`, so that the values of the rest have `bytes_max`.

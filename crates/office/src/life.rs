@@ -4,7 +4,7 @@
 //! The number counts the lives that have ended. So two hosts that make the same tenant at once make
 //! one tenant, and what was stored before there were lives belongs to the first.
 
-use directory::Weight;
+use directory::{Entry, Weight};
 use serde::{Deserialize, Serialize};
 
 use crate::Ledger;
@@ -82,6 +82,11 @@ pub fn domain_of_key(key: &str) -> Option<&str> {
 /// entry's generation. A user of a later life thus also beats any namesake of an earlier one.
 pub(crate) fn first_generation(life: u32) -> u64 {
     u64::from(life) << 32
+}
+
+/// The life that the entry of a user was written into.
+pub(crate) fn of_user(user: &Entry) -> u32 {
+    u32::try_from(user.generation >> 32).expect("half of 64 bits fits")
 }
 
 /// Sets or removes any key of the directory. A user is written into the present life of its domain.

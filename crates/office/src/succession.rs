@@ -3,13 +3,13 @@
 //! A tenant may leave by a slip, so leaving hides and deletes nothing. If the same customer comes
 //! back, all is as it was. Another customer begins a new life, and the last one is set aside.
 
-use directory::Weight;
+use directory::{Entry, Weight};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::ledger::OBJECT;
-use crate::life::Life;
-use crate::{Fields, Kind, Ledger, Office};
+use crate::life::{self, Life};
+use crate::{Address, Fields, Kind, Ledger, Mistake, Office, history};
 
 /// What a customer is recognised by.
 #[derive(Default, Serialize, Deserialize)]
@@ -77,31 +77,62 @@ pub fn leave<L: Ledger>(
     directory::write(ledger, now_ms, &key, Some(customer), Weight::Plain)
 }
 
-fn is_other_customer<L: Ledger>(
-    ledger: &L,
-    domain: &str,
-    tenant: &Fields,
-) -> Result<bool, L::Error> {
-    Ok(absentee(ledger, domain)?.is_some_and(|last| !last.is_same_as(&Customer::of(tenant))))
-}
-
-/// Whether a new tenant with these fields would get the users or objects of another customer. The
-/// keys of users have no life, so a new one cannot set them aside.
-pub fn would_inherit<L: Ledger>(
-    ledger: &L,
-    domain: &str,
-    tenant: &Fields,
-) -> Result<bool, L::Error> {
-    Ok(is_other_customer(ledger, domain, tenant)? && is_inhabited(ledger, domain)?)
-}
-
 /// Whether a new tenant with these fields would set the data of another customer aside.
 pub fn is_successor<L: Ledger>(
     ledger: &L,
     domain: &str,
     tenant: &Fields,
 ) -> Result<bool, L::Error> {
-    Ok(is_other_customer(ledger, domain, tenant)? && !is_inhabited(ledger, domain)?)
+    let Some(last) = absentee(ledger, domain)? else { return Ok(false) };
+    // A tenant that was adopted behind a cut has not left, and counts in place of the file's entry.
+    let is_object = Office::read(ledger, domain)?.get(Kind::Tenant, "").is_some();
+    Ok(!is_object && !last.is_same_as(&Customer::of(tenant)))
+}
+
+/// Why a new tenant with these fields should not come yet. It may be the last customer with a new
+/// token, who would lose its users and objects.
+pub fn objection<L: Ledger>(
+    ledger: &L,
+    domain: &str,
+    tenant: &Fields,
+) -> Result<Option<Mistake>, L::Error> {
+    if !is_successor(ledger, domain, tenant)? || !is_inhabited(ledger, domain)? {
+        return Ok(None);
+    }
+    let what = "the last customer with this domain has left users or objects";
+    let remedy = format!(
+        "run `rehome objects purge {domain}` first, or give that customer's token and numbers"
+    );
+    Ok(Some(Mistake::new(&Address::new(domain, Kind::Tenant, ""), "", what, &remedy)))
+}
+
+/// The key of a user has no life, so a user cannot be set aside. The tombstone stays in the user's
+/// own life, where it cannot beat a namesake of the new customer.
+fn remove_user<L: Ledger>(ledger: &mut L, now_ms: u64, user: &Entry) -> Result<(), L::Error> {
+    directory::write(ledger, now_ms, &user.key, None, Weight::Plain)
+}
+
+/// Removes the users that another host has made for a customer whose life has been set aside.
+pub(crate) fn remove_latecomers<L: Ledger>(
+    ledger: &mut L,
+    now_ms: u64,
+    domain: &str,
+) -> Result<(), L::Error> {
+    let present = Life::read(ledger, domain)?;
+    if present.number == present.erased {
+        return Ok(());
+    }
+    for user in ledger.users_of(domain)? {
+        if life::of_user(&user) >= present.number {
+            continue;
+        }
+        // Release 0.3 writes even the present customer's users into an earlier life, but it notes
+        // no change.
+        if user.time_ms < present.since_ms || history::has_noted_user(ledger, &user)? {
+            remove_user(ledger, now_ms, &user)?;
+        }
+    }
+    Ok(())
 }
 
 /// Gives a new tenant its life. This comes before anything else is written for the tenant.
@@ -113,6 +144,9 @@ pub fn arrive<L: Ledger>(
 ) -> Result<(), L::Error> {
     let life = Life::read(ledger, domain)?;
     if is_successor(ledger, domain, tenant)? {
+        for user in ledger.users_of(domain)? {
+            remove_user(ledger, now_ms, &user)?;
+        }
         Life { number: life.number + 1, since_ms: now_ms, ..life }.write(ledger, now_ms, domain)
     } else if absentee(ledger, domain)?.is_some() {
         directory::write(ledger, now_ms, &key(domain, life), None, Weight::Plain)

@@ -97,6 +97,7 @@ pub(super) fn propose(
     let before = trial.check(old, compiled).unwrap_or_default();
     refuse_harm_to_objects(&store, &before, &after)?;
     refuse_harm_to_users(&store, &after)?;
+    refuse_early_successor(&store, old, new)?;
     warn_of_tenants(&store, old, new, &after)?;
     edition::refuse_older_hosts(&store, &before, &after)?;
     edition::refuse_newer_keys(&store, old, new)?;
@@ -173,6 +174,15 @@ fn refuse_harm_to_objects(store: &Store, old: &[Installed], new: &[Installed]) -
         Some(office::Mistake { object, what, .. }) => Err(format!(
             "this would break {object}: {what}\n  remedy: change that first, with `rehome objects`"
         )),
+        None => Ok(()),
+    }
+}
+
+fn refuse_early_successor(store: &Store, old: &Proposal, new: &Proposal) -> Outcome {
+    match store.objection(&old.settings, &new.settings)? {
+        Some(office::Mistake { object, what, remedy, .. }) => {
+            Err(format!("{object}: {what}\n  remedy: {remedy}"))
+        }
         None => Ok(()),
     }
 }

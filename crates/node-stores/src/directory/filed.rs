@@ -8,7 +8,7 @@ use node_base::clock::wall_time;
 use node_config::Config;
 use node_config::source::applied::digest;
 use office::history::{self, Author, Change};
-use office::{Address, Fields, Kind, OPERATOR, Object, succession};
+use office::{Address, Fields, Kind, Mistake, OPERATOR, Object, succession};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -76,6 +76,16 @@ impl Filed {
         beyond.map(|(address, entry)| (address.tenant.as_str(), &entry.fields)).collect()
     }
 
+    /// Why a tenant that is new in `next` should not come yet.
+    fn objection(&self, log: &Tables<'_>, next: &Self) -> rusqlite::Result<Option<Mistake>> {
+        for (domain, tenant) in next.tenants_beyond(self) {
+            if let Some(mistake) = succession::objection(log, domain, tenant)? {
+                return Ok(Some(mistake));
+            }
+        }
+        Ok(None)
+    }
+
     /// The addresses of the entries that are otherwise in `next`.
     pub(super) fn differences<'a>(&'a self, next: &'a Self) -> BTreeSet<&'a Address> {
         let all = self.0.keys().chain(next.0.keys());
@@ -95,6 +105,9 @@ impl Filed {
             succession::leave(log, author.at_ms, domain, tenant)?;
         }
         for (domain, tenant) in next.tenants_beyond(self) {
+            if succession::objection(log, domain, tenant)?.is_some() {
+                tracing::warn!(domain, "a new customer has come, so the last one's users are gone");
+            }
             succession::arrive(log, author.at_ms, domain, tenant)?;
         }
         for address in self.differences(next) {
@@ -134,6 +147,24 @@ fn change(author: &Author, address: &Address, old: Option<&Entry>, new: Option<&
 }
 
 impl Store {
+    /// Why a tenant that is new in the file of a deployment should not come yet.
+    pub fn objection(
+        &self,
+        present: &Settings,
+        next: &Settings,
+    ) -> Result<Option<Mistake>, String> {
+        self.read(|log| Filed::of_settings(present).objection(log, &Filed::of_settings(next)))
+    }
+
+    /// The same for the file of a lone node.
+    pub(crate) fn objection_to_own_file(
+        &self,
+        present: &Config,
+        next: &Config,
+    ) -> Result<Option<Mistake>, String> {
+        self.read(|log| Filed::of_lone_node(present).objection(log, &Filed::of_lone_node(next)))
+    }
+
     /// What the step to `next` would do otherwise than its writer may expect.
     pub fn surprises(&self, present: &Settings, next: &Settings) -> Result<Vec<String>, String> {
         let present = Filed::of_settings(present);
@@ -144,11 +175,6 @@ impl Store {
                 warnings.push(format!(
                     "{domain} has another token or other numbers than when it left. So it counts \
                      as a new customer, who sees nothing of the last one"
-                ));
-            } else if self.read(|log| succession::would_inherit(log, domain, tenant))? {
-                warnings.push(format!(
-                    "{domain} gets all that its last customer had, because users or objects of \
-                     that one are left: run `rehome objects purge {domain}` first"
                 ));
             }
         }

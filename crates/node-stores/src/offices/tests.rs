@@ -411,11 +411,13 @@ fn no_new_tenant_gets_the_users_of_one_that_has_left_the_file() {
     let without = config(&host.folder, &FILE.replace("filed.test", "other.test"));
     host.offices = Offices::open_to_serve(&without).unwrap();
     let newcomer = json!({ "filed.test": { "numbers": ["+4941"] } });
-    assert!(host.refusal(None, &newcomer).1.contains("purge the domain first"));
+    assert!(host.refusal(None, &newcomer).1.contains("purge filed.test"));
     let text = "tenant = [{ domain = 'filed.test', numbers = ['+4941'] }]".into();
     let next = crate::directory::Settings { text, ..Default::default() };
-    let warnings = host.store().surprises(&Default::default(), &next).unwrap();
-    assert!(warnings[0].contains("purge filed.test"), "{warnings:?}");
+    assert!(host.store().objection(&Default::default(), &next).unwrap().is_some());
+    let with_newcomer = config(&host.folder, &FILE.replace("+4940", "+4941"));
+    assert!(host.offices.objection_to(&with_newcomer).unwrap().remedy.contains("purge filed.test"));
+    assert_eq!(host.offices.objection_to(&config(&host.folder, FILE)), None);
 
     host.make(json!({ "filed.test/users/11": null }));
     host.make(newcomer);
@@ -443,4 +445,50 @@ fn removed_objects_do_not_let_the_history_of_an_office_grow_without_end() {
     let is_kept = |name| kept.iter().any(|(key, _)| key.starts_with(name));
     assert!(is_kept("m200/") && !is_kept("m1/"));
     assert!(!host.store().list("history/a.test/").unwrap().is_empty());
+}
+
+#[test]
+fn a_customer_who_comes_at_a_start_gets_no_user_of_the_last_one_from_any_host() {
+    let mut a = Host::new("objects-successor-a");
+    let mut away = Host::new("objects-successor-b");
+    a.make(json!({ "filed.test/users/11": {}, "filed.test/menus/old": {} }));
+    a.meet(&mut away);
+    for text in [FILE.replace("filed.test", "other.test"), FILE.replace("+4940", "+4941")] {
+        a.offices = Offices::open_to_serve(&config(&a.folder, &text)).unwrap();
+    }
+    assert!(a.store().list(office::USER).unwrap().is_empty());
+
+    a.make(json!({ "filed.test/users/13": {} }));
+    away.make(json!({ "filed.test/users/12": {}, "filed.test/users/13": { "ring_s": 9 } }));
+    // Release 0.3 writes a user of the new customer in this way.
+    away.store().write(vec![("user/14@filed.test".into(), Some("{}".into()))]).unwrap();
+    a.meet(&mut away);
+    for host in [a, away] {
+        let users = host.store().read(|log| office::Object::users(log, "filed.test")).unwrap();
+        assert_eq!(Vec::from_iter(users.keys()), ["13", "14"]);
+        assert!(users["13"].fields.is_empty());
+        assert!(host.offices.catalog.office("filed.test").objects.is_empty());
+    }
+}
+
+#[test]
+fn a_tenants_token_leaves_a_bounded_number_of_tombstones() {
+    let mut host = Host::with_customer("objects-tombstones");
+    let removed = (1..office::tombstones::MAX).map(|id| (format!("user/u{id}@a.test"), None));
+    host.store().write(removed.collect()).unwrap();
+    for edits in [
+        json!({ "a.test/menus/last": {} }),
+        json!({ "a.test/menus/last": null }),
+        json!({ "a.test/users/u1": {}, "a.test/schedules/day": null }),
+    ] {
+        host.ask(Some("a.test"), &edits).unwrap();
+    }
+    for path in ["a.test/menus/new", "a.test/users/new"] {
+        let (_, text) = host.refusal(Some("a.test"), &json!({ "a.test/menus/last": {}, path: {} }));
+        assert!(text.starts_with(path) && text.contains("gets no new name"), "{text}");
+    }
+    let users = crate::users::Manager::of(host.offices.catalog.file()).unwrap();
+    assert!(users.objection_to_name("new@a.test").unwrap().is_some());
+    host.ask(Some("filed.test"), &json!({ "filed.test/menus/new": {} })).unwrap();
+    host.make(json!({ "a.test/menus/new": {} }));
 }

@@ -352,6 +352,14 @@ impl Manager {
         Ok(listing.users().next())
     }
 
+    /// Why the token of its tenant may not add this user; see [`office::tombstones`].
+    pub fn objection_to_name(&self, user: &str) -> Result<Option<office::Mistake>, String> {
+        let Some(store) = &self.replicated else { return Ok(None) };
+        let who = self.change_of(Verb::Add, user);
+        let address = office::Address::new(&who.domain, office::Kind::User, &who.name);
+        store.read(|log| office::tombstones::objection(log, [&address]))
+    }
+
     /// Whether `user` has a hash, and every hash is that of this password.
     pub fn has_password(&mut self, user: &str, password: &str) -> Result<bool, String> {
         let who = self.change_of(Verb::Update, user);

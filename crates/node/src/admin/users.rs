@@ -12,6 +12,7 @@ use axum::extract::{Extension, Json, Path, Query, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::routing::get;
 use node_config::Config;
+use node_stores::directory::LOOK_EVERY;
 use node_stores::users::{Manager, Password, objection};
 use office::destination::Destination;
 use serde::Deserialize;
@@ -54,6 +55,13 @@ impl Users {
             return Err(Refusal { status: 503, error: error.into() });
         };
         Ok(Some(turn))
+    }
+
+    /// Has the engine read the directory now, so that a change is in force with its answer.
+    async fn put_in_force(&self) {
+        let Some(keeper) = &self.keeper else { return };
+        // If the offices are busy for longer, the follower of the users has looked by itself.
+        drop(timeout(2 * LOOK_EVERY, keeper.with(|_| ())).await);
     }
 
     /// Runs `job` on a thread of its own, since disks and databases block.
@@ -226,6 +234,10 @@ async fn set(
                 if all.users_of(Some(domain)).count() >= *users_max {
                     return Err(scope::refusal(&format!("adds no user beyond {users_max}")));
                 }
+                let objection = manager.objection_to_name(&user);
+                if let Some(mistake) = objection.map_err(|why| scope.unreadable(why))? {
+                    return Err(Refusal::conflict(mistake.to_string()));
+                }
             }
             let password = || Ok(password.clone().map_or(Password::Keep, Password::Set));
             manager.put(&user, exists, fields(&settings), password).map_err(Refusal::bad)
@@ -234,6 +246,7 @@ async fn set(
         put().or_else(|_| put())
     });
     let source = written.await?.source;
+    users.put_in_force().await;
     tracing::info!(source, by, "a user was added or changed through the admin API");
     Ok(StatusCode::NO_CONTENT)
 }
@@ -258,7 +271,9 @@ async fn remove(
             let source = manager.remove(&user).map_err(|why| scope.unreadable(why))?.source;
             tracing::info!(source, by = manager.by, "a user was removed through the admin API");
         }
-        Ok(StatusCode::NO_CONTENT)
+        Ok(())
     });
-    removed.await
+    removed.await?;
+    users.put_in_force().await;
+    Ok(StatusCode::NO_CONTENT)
 }

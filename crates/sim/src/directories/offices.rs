@@ -12,7 +12,7 @@ use office::history::{self, Author};
 use office::life::Life;
 use office::{
     Address, Base, Claim, Claims, Edit, Fields, Kind, Ledger, Object, Office, Order, Proposal,
-    Refusal, Verb,
+    Refusal, Verb, succession,
 };
 use serde_json::{Value, json};
 
@@ -22,6 +22,8 @@ use crate::rng::Rng;
 const CLIENTS: u64 = 8;
 const STEPS: usize = 300;
 const TENANTS: [&str; 3] = ["a.test", "b.test", "c.test"];
+/// This domain passes from one customer to the next by the file.
+const FILED: &str = "filed.test";
 const BLOCKS: [&str; 4] = ["+491", "+4911", "+4912", "+492"];
 
 /// A bug that the judge must find.
@@ -53,6 +55,12 @@ impl Ledger for Disk {
 
     fn users_of(&self, domain: &str) -> Result<Vec<Entry>, Infallible> {
         Ok(self.present(|key| key.starts_with(office::USER) && key.ends_with(domain)))
+    }
+
+    fn count_tombstones(&self, prefix: &str, domain: &str) -> Result<usize, Infallible> {
+        let is_user = |key: &str| key.starts_with(office::USER) && key.ends_with(domain);
+        let tombstones = self.entries.values().filter(|entry| entry.value.is_none());
+        Ok(tombstones.filter(|it| it.key.starts_with(prefix) || is_user(&it.key)).count())
     }
 
     fn forget_under(&mut self, prefix: &str, kept: usize) -> Result<usize, Infallible> {
@@ -233,10 +241,24 @@ impl World {
                 self.order(here, vec![half(Kind::Room), half(Kind::Route)]);
             }
             11..65 => self.act(rng, here, tenant),
+            65 => self.replace_customer(here),
+            66..69 => {
+                let user = Address::new(FILED, Kind::User, rng.pick(&["21", "22"]));
+                let fields = json!({ "life": self.hosts[here].life(FILED) });
+                self.order(here, vec![put(user, &fields, Base::Any)]);
+            }
             _ if self.cut_off == Some(here) || self.cut_off == Some(there) => {}
             _ => self.converse(here.min(there), here.max(there), 1 + rng.below(12))?,
         }
         Ok(())
+    }
+
+    fn replace_customer(&mut self, here: usize) {
+        let host = &mut self.hosts[here];
+        let now_ms = self.now_ms + host.clock_ahead_ms;
+        let with_token = |token: &str| Fields::from_iter([("token_sha256".into(), token.into())]);
+        let Ok(()) = succession::leave(&mut host.disk, now_ms, FILED, &with_token("last"));
+        let Ok(()) = succession::arrive(&mut host.disk, now_ms, FILED, &with_token("next"));
     }
 
     /// One client reads, or writes what it has read.
@@ -305,6 +327,10 @@ impl World {
         let Ok(own) = Office::read(&host.disk, office::OPERATOR);
         if own.of_kind(Kind::Room).count() != own.of_kind(Kind::Route).count() {
             return Err(format!("host {to} has half of a batch"));
+        }
+        let Ok(users) = Object::users(&host.disk, FILED);
+        if users.values().any(|user| user.fields["life"] != host.life(FILED)) {
+            return Err(format!("at host {to}, a customer has a user of an earlier one"));
         }
         Ok(())
     }
