@@ -4,6 +4,7 @@
 //! restart.
 
 mod agreement;
+mod applications;
 mod other_hosts;
 #[cfg(test)]
 mod tests;
@@ -13,7 +14,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use crate::sections::limits::Limits;
-use crate::sections::stir_shaken;
+use crate::sections::{stir_shaken, voicemail};
 use crate::{Config, Resolved, Role};
 
 /// Sections that only an engine reads.
@@ -110,10 +111,21 @@ fn has_every_home(running: &Config, new: &Config) -> bool {
     new.region.iter().all(|region| sites().any(|site| site.id == region.home))
 }
 
-/// Menus, queues and rooms rely on relays, mixers and voicemail, which come only with a restart.
+/// Voicemail relies on a storage and on relays, which come only with a restart.
+fn takes_voicemail(running: &Config, new: &Config) -> bool {
+    new.voicemail.is_none() || running.storage.is_some() && voicemail::is_heard(running)
+}
+
+/// Menus, queues and rooms rely on voicemail, and on relays and mixers, which need a restart.
 fn takes_destinations(running: &Config, new: &Config) -> bool {
-    let has = |it: &Config| [it.media.is_some(), it.voicemail.is_some(), !it.mixers().is_empty()];
-    has(running).into_iter().zip(has(new)).all(|(is_there, is_wanted)| is_there || !is_wanted)
+    let lacks_relays = running.media.is_none() && new.media.is_some();
+    let lacks_mixers = running.mixers().is_empty() && !new.mixers().is_empty();
+    !lacks_relays && !lacks_mixers && takes_voicemail(running, new)
+}
+
+/// Calls in progress need the B2BUA even if it has no routes. Beside a registrar it always runs.
+fn takes_routes(running: &Config, new: &Config) -> bool {
+    new.b2bua.is_some() || running.registrar.is_some()
 }
 
 /// Whether the secret of `new` finds the records that the running one has named.
@@ -128,8 +140,11 @@ pub(crate) fn is_live(running: &Config, new: &Config, key: &[&str]) -> bool {
         [running, new].iter().all(|config| config.stir_shaken.as_ref().is_some_and(part))
     };
     let is_live = match key {
-        // Calls in progress need the application, even if it has no routes.
-        ["b2bua", ..] => new.b2bua.is_some(),
+        ["b2bua", ..] => takes_routes(running, new),
+        ["voicemail", ..] => takes_voicemail(running, new),
+        ["capture", ..] | ["storage", "keep_days"] => true,
+        ["application", name, ..] => applications::is_live(running, new, name),
+        ["application"] | ["applications", ..] => applications::can_change(running, new),
         ["call_queue" | "conference" | "menu" | "ring_group", ..] => {
             takes_destinations(running, new)
         }
@@ -171,18 +186,15 @@ pub fn merged(running: &Config, new: &Config) -> Config {
         next.site.secret.clone_from(&new.site.secret);
         next.site.secret_file.clone_from(&new.site.secret_file);
     }
-    next.b2bua = new.b2bua.clone().or(next.b2bua.take());
+    take_applications(&mut next, running, new);
+    next.capture.clone_from(&new.capture);
+    if let Some(storage) = &mut next.storage {
+        storage.keep_days = new.storage.as_ref().and_then(|it| it.keep_days);
+    }
     next.next_hops.clone_from(&new.next_hops);
     next.peer.clone_from(&new.peer);
     if has_every_home(running, new) {
         next.region.clone_from(&new.region);
-    }
-    if takes_destinations(running, new) {
-        next.conference.clone_from(&new.conference);
-        next.menu.clone_from(&new.menu);
-        next.menus.clone_from(&new.menus);
-        next.ring_group.clone_from(&new.ring_group);
-        next.call_queue.clone_from(&new.call_queue);
     }
     next.ring.clone_from(&new.ring);
     next.tenant.clone_from(&new.tenant);
@@ -227,6 +239,24 @@ pub fn merged(running: &Config, new: &Config) -> Config {
         listener.client_names.clone_from(&new.client_names);
     }
     Config(next)
+}
+
+/// Takes the built-in applications and the operator's, as far as they can change.
+fn take_applications(next: &mut Resolved, running: &Config, new: &Config) {
+    if takes_routes(running, new) {
+        next.b2bua.clone_from(&new.b2bua);
+    }
+    if takes_voicemail(running, new) {
+        next.voicemail.clone_from(&new.voicemail);
+    }
+    if takes_destinations(running, new) {
+        next.conference.clone_from(&new.conference);
+        next.menu.clone_from(&new.menu);
+        next.menus.clone_from(&new.menus);
+        next.ring_group.clone_from(&new.ring_group);
+        next.call_queue.clone_from(&new.call_queue);
+    }
+    applications::take(next, running, new);
 }
 
 fn take_names_of_peers(section: &mut stir_shaken::Section, new: &stir_shaken::Section) {

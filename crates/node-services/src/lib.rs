@@ -15,6 +15,7 @@ mod diameter;
 mod http;
 mod ldap;
 mod outage;
+mod servers;
 mod sql;
 mod step_client;
 pub mod stir_shaken;
@@ -39,6 +40,7 @@ use diameter::Diameter;
 use http::Http;
 use ldap::Ldap;
 use outage::Outage;
+pub use servers::Servers;
 use sql::Sql;
 pub use step_client::StepClient;
 use stir_shaken::{StirShaken, Verifier};
@@ -51,7 +53,8 @@ pub struct Connectors {
     /// The signer and the verifier.
     pub stir_shaken: StirShaken,
     services: BTreeMap<String, Arc<Connector>>,
-    servers: BTreeMap<String, Arc<Connector>>,
+    /// The servers of applications.
+    pub servers: Servers,
     runtime: Handle,
     events: Reports,
     unknown: AtomicU64,
@@ -99,22 +102,8 @@ impl Connectors {
                 Connector::new("service", name, backend, stir_shaken::WAITING_MAX),
             );
         }
-        let mut servers = BTreeMap::new();
-        for server in config.servers() {
-            let name = &server.name;
-            let http =
-                Http::of_server(&server).map_err(|why| format!("[application.{name}]: {why}"))?;
-            let connector = Connector::new("application", name, Backend::Http(http), IN_FLIGHT_MAX);
-            servers.insert(name.clone(), connector.clone());
-            // An operator sees the versions, and what is amiss, before the first call.
-            tokio::spawn(async move {
-                if let Backend::Http(http) = &connector.backend {
-                    for (url, what) in http.greet(&server).await {
-                        tracing::warn!(%url, "[application.{}] {what}", server.name);
-                    }
-                }
-            });
-        }
+        let servers = Servers::default();
+        servers.connect(config)?;
         let (unknown, unknown_log) = Default::default();
         Ok(Self {
             stir_shaken,
@@ -129,14 +118,19 @@ impl Connectors {
 
     /// Sends a question on its way, or drops it. It never waits.
     pub fn ask(&self, question: Box<Question>) {
-        let (connectors, kind, name, is_tell) = match &question.whom {
-            Whom::Server { .. } => (&self.servers, "application", &question.application, false),
+        let (connector, kind, name, is_tell) = match &question.whom {
+            Whom::Server { .. } => (
+                self.servers.get(&question.application),
+                "application",
+                &question.application,
+                false,
+            ),
             Whom::Service { service, is_tell, .. } => {
-                (&self.services, "service", service, *is_tell)
+                (self.services.get(service).cloned(), "service", service, *is_tell)
             }
         };
         // The call may come from an engine with another configuration, and may return there.
-        let Some(connector) = connectors.get(name).cloned() else {
+        let Some(connector) = connector else {
             self.unknown.fetch_add(1, Ordering::Relaxed);
             if let Some(left_out) = self.unknown_log.admit() {
                 let call = &question.call;
@@ -187,7 +181,7 @@ impl Connectors {
 
     /// How all connectors do.
     pub fn status(&self) -> Vec<PortStatus> {
-        let servers = self.servers.keys().filter_map(|name| self.server(name));
+        let servers = self.servers.status().into_iter();
         servers.chain(self.services.values().map(|connector| connector.status())).collect()
     }
 

@@ -5,10 +5,12 @@
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
 
 use node_base::log::limiter::LogLimiter;
 use node_config::cores::StirShaken;
 use node_config::{Config, Role};
+use node_services::Servers;
 use node_stores::directory::LOOK_EVERY;
 use node_stores::offices::Offices;
 use node_stores::users::Follower;
@@ -16,6 +18,12 @@ use tokio::sync::{Notify, OwnedMutexGuard, mpsc, oneshot};
 
 use crate::admin::Refusal;
 use crate::event::Event;
+
+const REPLICATED_WITHIN: Duration = Duration::from_secs(2);
+const LOOK_FOR_COPY_EVERY: Duration = Duration::from_millis(20);
+/// The warning of a change for which [`Keeper::await_second_host`] has waited in vain.
+pub(crate) const NOT_REPLICATED: &str =
+    "the other site has not stored the change yet, and would serve without it";
 
 /// A handle of the offices.
 #[derive(Clone)]
@@ -31,6 +39,7 @@ pub(crate) struct Kept {
     pub(crate) offices: Offices,
     owner: mpsc::Sender<Event>,
     users: Option<Arc<Follower>>,
+    servers: Option<Servers>,
     stir: StirShaken,
     changed: Arc<Notify>,
 }
@@ -40,6 +49,7 @@ impl Keeper {
     pub(crate) fn start(
         offices: Offices,
         users: Option<Arc<Follower>>,
+        servers: Option<Servers>,
         owner: &mpsc::Sender<Event>,
     ) -> Self {
         let has_directory = offices.has_directory();
@@ -49,6 +59,7 @@ impl Keeper {
             offices,
             owner: owner.clone(),
             users,
+            servers,
             changed: changed.clone(),
         };
         let keeper = Self { kept: Arc::new(Mutex::new(kept)), turn: Arc::default(), changed };
@@ -96,6 +107,18 @@ impl Keeper {
         });
         done.await.map_err(|error| Refusal { status: 500, error: error.to_string() })
     }
+
+    /// Waits a while for another host to store the directory up to `position`. Says if one has.
+    pub(crate) async fn await_second_host(&self, position: u64) -> bool {
+        let began = Instant::now();
+        while began.elapsed() < REPLICATED_WITHIN {
+            tokio::time::sleep(LOOK_FOR_COPY_EVERY).await;
+            if self.with(|offices| offices.replicated()).await.is_ok_and(|it| it >= position) {
+                return true;
+            }
+        }
+        false
+    }
 }
 
 impl Kept {
@@ -108,7 +131,16 @@ impl Kept {
         if !file.role.has_engine() && file.role != Role::Tap {
             self.tell(|done| Event::Changed(Box::new(file.clone()), done));
         }
+        // A server comes before the first office that asks it, and goes after the last one.
+        if let Some(servers) = &self.servers
+            && let Err(why) = servers.connect(file)
+        {
+            tracing::error!(why, "the server of an application stays as it was");
+        }
         self.put_in_force();
+        if let Some(servers) = &self.servers {
+            servers.retain(file);
+        }
     }
 
     fn follow(&mut self, log: &LogLimiter) {

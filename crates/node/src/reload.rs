@@ -240,8 +240,7 @@ impl Changer {
             }
         };
         self.is_the_same_process(&config).map_err(Refusal::conflict)?;
-        if let Some(what) = self.harm_to_objects(&config) {
-            let note = ConfigNote { line: 0, what, remedy: "change that object first".into() };
+        if let Some(note) = self.harm_to_objects(&config) {
             return Ok(ConfigReply { mistakes: vec![note], ..ConfigReply::default() });
         }
         if let Some(user) = locked_out(&self.running, &config) {
@@ -260,9 +259,9 @@ impl Changer {
     }
 
     /// Tells of an object that needs what a new file lacks.
-    fn harm_to_objects(&self, new: &Config) -> Option<String> {
-        let mistake = self.keeper.lock().offices.catalog.harm_of(new).into_iter().next()?;
-        Some(format!("this would break {}: {}", mistake.object, mistake.what))
+    fn harm_to_objects(&self, new: &Config) -> Option<ConfigNote> {
+        let office::Mistake { what, remedy, .. } = self.keeper.lock().offices.objection_to(new)?;
+        Some(ConfigNote { line: 0, what, remedy })
     }
 
     /// The same file may be prepared again at once, so that a command that has died is repeated.
@@ -320,6 +319,7 @@ impl Changer {
                  it ends all calls and registrations; `docs/security.md` says how to rotate it"
             );
         }
+        node_base::log::redaction::learn(&new.source.text.0);
         let hosts_before = hosts_of(&self.running);
         (self.running, self.values) = (node_config::live::merged(&self.running, new), Some(values));
         self.running.site_secret().into_iter().for_each(|it| self.running.keyring().set(it));

@@ -441,7 +441,8 @@ async fn serve_site(config: Config, life: Life) -> Result<(), StartError> {
         .then(|| engine_shell(&config, &offices, &sender, clock, id, start));
     let (shell, engine) = engine.transpose()?.unzip();
     let users = shell.as_ref().and_then(|shell| shell.responders.directory.follower.clone());
-    start_admin_with(&config, Keeper::start(offices, users, &sender), &sender).await?;
+    let servers = shell.as_ref().map(|shell| shell.responders.services.servers.clone());
+    start_admin_with(&config, Keeper::start(offices, users, servers, &sender), &sender).await?;
     // The listener stands before any other process can hear of this one.
     listen(&config, &links, &site_links).await?;
     let tier = disk.as_ref().map(|_| tier(&config, start, &sender));
@@ -640,7 +641,7 @@ fn open_offices(config: &Config) -> Result<Offices, StartError> {
 
 /// A role without an engine needs the offices for the tokens of the tenants.
 async fn start_admin(config: &Config, sender: &mpsc::Sender<Event>) -> Result<(), StartError> {
-    start_admin_with(config, Keeper::start(open_offices(config)?, None, sender), sender).await
+    start_admin_with(config, Keeper::start(open_offices(config)?, None, None, sender), sender).await
 }
 
 async fn start_admin_with(

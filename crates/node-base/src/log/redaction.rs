@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::OnceLock;
+use std::sync::{PoisonError, RwLock, RwLockReadGuard};
 
 const HIDDEN: &str = "***";
 /// Fewer digits are more likely a status code or a count than a phone number.
@@ -18,20 +18,25 @@ const BEFORE_A_CODE: [&str; 2] = ["it answers ", "it answers the experimental "]
 const UNITS: [&str; 3] = ["ms", "bytes", "Hz"];
 const EXAMPLES: [&str; 2] = ["sip:bob@example.com", "tel:+15550100"];
 
-static CONFIGURED: OnceLock<Hosts> = OnceLock::new();
+static CONFIGURED: RwLock<Hosts> = RwLock::new(Hosts(BTreeSet::new()));
 
 /// The words of a configuration, among which are its hosts.
 #[derive(Default)]
 struct Hosts(BTreeSet<String>);
 
-/// Learns the hosts of the configuration that the process was started with.
+/// Learns the hosts of the configuration that the process runs with from now on.
 pub fn learn(configuration: &str) {
-    CONFIGURED.get_or_init(|| Hosts::of(configuration));
+    let hosts = Hosts::of(configuration);
+    *CONFIGURED.write().unwrap_or_else(PoisonError::into_inner) = hosts;
+}
+
+fn configured() -> RwLockReadGuard<'static, Hosts> {
+    CONFIGURED.read().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// A host name or an IP address, if the configuration names it.
 pub fn host(name: &str) -> &str {
-    if CONFIGURED.get().is_some_and(|hosts| hosts.has(name)) { name } else { HIDDEN }
+    if configured().has(name) { name } else { HIDDEN }
 }
 
 /// The same of an address with a port.
@@ -42,7 +47,7 @@ pub fn address(address: SocketAddr) -> String {
 
 /// `text` without URIs of SIP, numbers, and addresses that the configuration does not name.
 pub fn text(text: &str) -> String {
-    let masked = CONFIGURED.get().unwrap_or(&Hosts::default()).mask(text);
+    let masked = configured().mask(text);
     if masked != text {
         tracing::debug!(whole = ?text, "the next line of the log masks parts of this");
     }

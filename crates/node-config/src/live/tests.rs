@@ -119,3 +119,30 @@ fn a_queue_changes_at_once_and_its_application_outlasts_the_last_one() {
         assert!(setting.chain.iter().chain(&setting.retired).any(|it| it.name == "rehome.queue"));
     }
 }
+
+#[test]
+fn voicemail_and_applications_wait_only_for_what_needs_a_restart() {
+    let office = "user = [{ name = 'ann' }]\n\
+                  media.relays = [{ name = 'one', control = '127.0.0.1:2223', \
+                  http = '127.0.0.1:2225', tap = '127.0.0.1:2227' }]\n";
+    let with_storage = format!("{office}storage.folder = '/var/empty/sounds'\n");
+    let new = config(&format!(
+        "{with_storage}voicemail.wait_s = 9\napplication.crm.url = 'http://127.0.0.1:9/'\n"
+    ));
+    for (running, is_taken) in [(config(office), false), (config(&with_storage), true)] {
+        let (differences, _) = Values::of(&running).compare(&running, &new);
+        assert!(differences.iter().all(|it| it.needs_restart != is_taken), "{differences:?}");
+        let next = merged(&running, &new);
+        assert_eq!(next.voicemail.is_some(), is_taken);
+        assert_eq!(next.installed.taking_calls() == ["crm"], is_taken);
+    }
+}
+
+/// The service of a host compares a file with that of the start, so it would restart nothing here.
+#[test]
+fn routes_that_have_come_without_a_restart_go_without_one() {
+    let started = config("");
+    let running = merged(&started, &config("b2bua.next_hop = '127.0.0.2:5060'"));
+    assert!(running.b2bua.is_some());
+    assert!(merged(&running, &started).b2bua.is_none());
+}

@@ -10,7 +10,7 @@ use crate::secrets::Secret;
 const PASSWORD_BYTES_MAX: usize = 255;
 
 /// `[capture]`.
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Capture {

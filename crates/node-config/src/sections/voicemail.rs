@@ -24,11 +24,15 @@ pub fn application(office: &Office<'_>) -> Option<Voicemail> {
     })
 }
 
+/// Whether there are relays, and all of them record and play.
+pub(crate) fn is_heard(config: &Resolved) -> bool {
+    let mut relays = config.media.iter().flat_map(|media| &media.relays);
+    crate::check::prompts::has_taps(config) && relays.all(|relay| relay.http.is_some())
+}
+
 pub(crate) fn check(config: &Resolved, findings: &mut Findings<'_>) {
     let Some(section) = &config.voicemail else { return };
-    let relays = config.media.iter().flat_map(|media| &media.relays);
-    let is_heard =
-        crate::check::prompts::has_taps(config) && relays.clone().all(|relay| relay.http.is_some());
+    let is_heard = is_heard(config);
     for (is_there, what, remedy) in [
         (config.users.is_some(), "users", "add [registrar], and [users] or a [[user]]"),
         (config.storage.is_some(), "a storage", "add [storage] with `folder = \"recordings\"`"),

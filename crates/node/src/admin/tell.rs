@@ -53,7 +53,7 @@ fn admit(
     tokens.admit(headers, Access::Operate, Some(application))?;
     bounded::vouch_for(request);
     // A web server may pass on its browser's `Origin`; a token shows that it is meant.
-    let has_token = tokens.operator.is_some() || tokens.by_application.contains_key(application);
+    let has_token = tokens.operator.is_some() || tokens.of_application(application).is_some();
     Ok(if has_token { Ok(()) } else { origin::admit_host(headers).and(origin::admit(headers)) })
 }
 

@@ -3,7 +3,6 @@
 //! `admin.token` opens every route. A token with a role opens the routes of that role (see
 //! `roles`). An application's token opens only the route that posts events to that application.
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -33,16 +32,14 @@ pub(crate) struct Tokens {
     /// It administers. Without it there is no token with a role.
     pub(super) operator: Option<String>,
     pub(super) by_role: Vec<(Access, String)>,
-    pub(super) by_application: BTreeMap<String, String>,
     /// The digests that admit the hosts of a deployment. They change when one is replaced.
     pub(super) of_hosts: Vec<(Access, watch::Receiver<String>)>,
-    /// It has the tokens of the tenants, which come and go.
+    /// It has the tokens of tenants and applications, which come and go.
     pub(super) config: Option<Config>,
 }
 
 impl Tokens {
     pub(crate) fn of(config: &Config) -> Self {
-        let entries = config.installed.0.iter();
         let lesser = config.admin.iter().flat_map(|admin| {
             [(Access::Operate, &admin.operate_token), (Access::Look, &admin.look_token)]
         });
@@ -53,12 +50,16 @@ impl Tokens {
         Self {
             operator: config.admin.as_ref().and_then(|admin| Some(admin.token.clone()?.0)),
             by_role: lesser.filter_map(|(role, token)| Some((role, token.clone()?.0))).collect(),
-            by_application: entries
-                .filter_map(|entry| Some((entry.name.clone(), entry.common.token.clone()?.0)))
-                .collect(),
             config: Some(config.clone()),
             of_hosts: of_hosts.collect(),
         }
+    }
+
+    pub(super) fn of_application(&self, name: &str) -> Option<String> {
+        self.config.as_ref()?.with_current(|config| {
+            let entry = config.installed.0.iter().find(|entry| entry.name == name)?;
+            Some(entry.common.token.clone()?.0)
+        })
     }
 
     fn role_by_a_host(&self, given: &str) -> Option<Access> {
@@ -76,13 +77,13 @@ impl Tokens {
     ) -> Result<Access, Refusal> {
         let given = headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok());
         let given = given.and_then(|value| value.strip_prefix("Bearer ")).unwrap_or_default();
-        let own = application.and_then(|name| self.by_application.get(name));
+        let own = application.and_then(|name| self.of_application(name));
         if self.operator.is_none() && own.is_none() {
             return Ok(Access::Administer);
         }
         let valid = (self.operator.iter().map(|token| (Access::Administer, token)))
             .chain(self.by_role.iter().map(|(role, token)| (*role, token)))
-            .chain(own.map(|token| (needed, token)));
+            .chain(own.iter().map(|token| (needed, token)));
         let role = valid.filter(|(_, token)| is_same(token, given)).map(|(role, _)| role).max();
         match role.or_else(|| self.role_by_a_host(given)) {
             Some(role) if role >= needed => Ok(role),

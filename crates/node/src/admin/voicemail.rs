@@ -27,35 +27,36 @@ use super::{Owner, Refusal, resources};
 /// The boxes of all users.
 pub(crate) struct Boxes {
     storage: Storage,
-    voicemail: Voicemail,
     config: Config,
 }
 
 impl Boxes {
-    /// `None` without `[voicemail]`.
+    /// `None` if this process can have no voicemail before a restart.
     pub(crate) fn of(config: &Config) -> Result<Option<Self>, String> {
-        let Some(voicemail) = node_config::sections::voicemail::application(&config.office())
-        else {
+        if !config.role.has_engine() && config.voicemail.is_none() {
             return Ok(None);
-        };
-        Ok(Storage::of(config)?.map(|storage| Self { storage, voicemail, config: config.clone() }))
+        }
+        Ok(Storage::of(config)?.map(|storage| Self { storage, config: config.clone() }))
     }
 
-    fn prefix(&self, user: &Address) -> Option<String> {
-        let is_own = self.voicemail.domains.contains(&user.domain);
+    /// The settings in force; `None` without `[voicemail]`.
+    fn voicemail(&self) -> Option<Voicemail> {
+        self.config.with_current(|it| node_config::sections::voicemail::application(&it.office()))
+    }
+
+    fn prefix(&self, voicemail: &Voicemail, user: &Address) -> Option<String> {
+        let is_own = voicemail.domains.contains(&user.domain);
         let life = if is_own { Life::default() } else { self.config.roster.life(&user.domain) };
         mailbox::prefix(user, life)
     }
 
     /// Sets the lamp of a box by what is in it.
     pub(super) async fn show(&self, user: &Address, owner: &Owner) -> Result<(), Refusal> {
-        if !self.voicemail.has_lamps {
-            return Ok(());
-        }
-        let Some(prefix) = self.prefix(user) else { return Ok(()) };
+        let Some(voicemail) = self.voicemail().filter(|it| it.has_lamps) else { return Ok(()) };
+        let Some(prefix) = self.prefix(&voicemail, user) else { return Ok(()) };
         let objects = self.storage.list_all(&prefix).await?;
         let contents = Contents::of(objects.iter().filter_map(|it| it.key.strip_prefix(&prefix)));
-        let (resource, part, body) = self.voicemail.lamp(user, &contents);
+        let (resource, part, body) = voicemail.lamp(user, &contents);
         resources::set_part(owner, &resource, part, Some(body)).await.map(drop)
     }
 }
@@ -94,13 +95,15 @@ impl Opened {
     /// `user` is `NAME@DOMAIN`, or a name of the first domain.
     async fn of((State(boxes), scope): Shared, user: &str) -> Result<Self, Refusal> {
         let user = &scope.user(user)?;
-        let shared = boxes.ok_or_else(|| Refusal::wrong_role("this process has no [voicemail]"))?;
+        let no_voicemail = || Refusal::wrong_role("this process has no [voicemail]");
+        let shared = boxes.ok_or_else(no_voicemail)?;
         let boxes = &shared.0;
-        let first = boxes.voicemail.domains.first().map_or("", String::as_str);
+        let voicemail = boxes.voicemail().ok_or_else(no_voicemail)?;
+        let first = voicemail.domains.first().map_or("", String::as_str);
         let (name, domain) = user.rsplit_once('@').unwrap_or((user, first));
         let owner = Address { name: name.into(), domain: domain.to_ascii_lowercase() };
         let Some(prefix) = boxes
-            .prefix(&owner)
+            .prefix(&voicemail, &owner)
             .filter(|_| boxes.config.with_current(|it| Domains::of(it).has(&owner.domain)))
         else {
             let error = format!("`{user}` has no box: write NAME, or NAME@{first}");

@@ -124,7 +124,7 @@ async fn replace(
     let Query(whose) = whose.map_err(|error| Refusal::bad(error.body_text()))?;
     let new: DialPlan = given(body)?;
     let seen = crate::admin::objects::if_match(&headers);
-    let changed = with(changer, move |changer| {
+    let changed = trunks::in_turn(changer, move |changer| {
         whose.must_be_no_object(changer)?;
         let hops = new.routes.iter().map(|route| &route["next_hop"]).chain([&new.next_hop]);
         for hop in hops.filter_map(Value::as_str) {
@@ -153,7 +153,7 @@ async fn replace(
         };
         trunks::carry_out(changer, &edit)
     });
-    changed.await?.map(Json)
+    changed.await
 }
 
 #[cfg(test)]

@@ -19,6 +19,7 @@ use super::stored::Stored;
 use super::{Changer, RESERVED_FOR, Shared, with};
 use crate::admin::Refusal;
 use crate::admin::scope::operator_as_author;
+use crate::offices::NOT_REPLICATED;
 use file::{Plan, TrunkFile};
 
 const READ_ONLY: &str =
@@ -62,9 +63,7 @@ async fn set(
     body: Result<Json<TrunkOrder>, JsonRejection>,
 ) -> Result<Json<TrunkChange>, Refusal> {
     let Json(order) = body.map_err(|error| Refusal::bad(error.body_text()))?;
-    with(changer, move |changer| change(changer, &name, Some(&order), how, &headers))
-        .await?
-        .map(Json)
+    in_turn(changer, move |changer| change(changer, &name, Some(&order), how, &headers)).await
 }
 
 async fn remove(
@@ -73,7 +72,30 @@ async fn remove(
     how: Asked,
     headers: HeaderMap,
 ) -> Result<Json<TrunkChange>, Refusal> {
-    with(changer, move |changer| change(changer, &name, None, how, &headers)).await?.map(Json)
+    in_turn(changer, move |changer| change(changer, &name, None, how, &headers)).await
+}
+
+/// Runs a change of the file as one of objects runs. No object changes at this process between its
+/// check and the moment at which it is in force, and its answer waits for a second host.
+pub(super) async fn in_turn(
+    changer: Shared,
+    job: impl FnOnce(&mut Changer) -> Result<TrunkChange, Refusal> + Send + 'static,
+) -> Result<Json<TrunkChange>, Refusal> {
+    let (keeper, has_other_hosts) =
+        with(changer.clone(), |it| (it.keeper.clone(), it.running.member.is_some())).await?;
+    let turn = keeper.take_turn().await;
+    let changed = with(changer, move |changer| {
+        let _turn = turn;
+        job(changer)
+    });
+    let mut change = changed.await??;
+    if change.written && has_other_hosts {
+        let position = keeper.with(|offices| offices.position()).await?;
+        if !keeper.await_second_host(position).await {
+            change.warnings.push(NOT_REPLICATED.into());
+        }
+    }
+    Ok(Json(change))
 }
 
 fn is_guarded(changer: &Changer) -> bool {
@@ -210,7 +232,7 @@ fn checked(changer: &Changer, file: &TrunkFile, edit: &Edit<'_>) -> Result<Plan,
     let mut plan = (edit.plan)(file)?;
     changer.is_the_same_process(&plan.config).map_err(Refusal::conflict)?;
     if let Some(harm) = changer.harm_to_objects(&plan.config) {
-        return Err(Refusal::conflict(harm));
+        return Err(Refusal::conflict(format!("{}; {}", harm.what, harm.remedy)));
     }
     let (differences, _) = changer.compare(&plan.config);
     let (own, others): (Vec<_>, Vec<_>) =

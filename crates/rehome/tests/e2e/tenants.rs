@@ -1,6 +1,7 @@
 //! Two tenants with equal extensions: each has a working office, and no way into the other's.
 
 mod destinations;
+mod file;
 mod holdings;
 mod objects;
 mod provider;

@@ -22,7 +22,7 @@ const PATIENCE_S_MAX: u64 = 86_400;
 const NEVER_BEGIN: [&str; 5] = ["ACK", "BYE", "CANCEL", "PRACK", "UPDATE"];
 
 /// Where the steps of an application are sent.
-#[derive(Clone)]
+#[derive(Clone, PartialEq, Eq)]
 pub struct Server {
     /// The name of the application.
     pub name: String,

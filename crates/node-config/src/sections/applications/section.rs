@@ -38,7 +38,7 @@ pub struct Common {
     pub takes_emergency_calls: Option<bool>,
     /// Lets a program tell it events, and do nothing else. One line of ASCII.
     pub token: Option<Secret>,
-    /// A file that holds `token`; read once, at the start.
+    /// A file that holds `token`; read at the start, and for a server also at `rehome apply`.
     token_file: Option<PathBuf>,
     /// Events that programs may tell it through this process in a second; at least 1.
     pub told_per_s: u32,

@@ -1,8 +1,6 @@
 //! Turns requests into orders. The answer comes when the change is in force at this host and stored
 //! at the other site, or says that it is not stored there yet.
 
-use std::time::Duration;
-
 use admin_api::{ObjectBatch, ObjectEdit, ObjectVerb, ObjectsChanged};
 use axum::extract::{Extension, Json, Path, Query, State};
 use axum::http::{HeaderMap, Method, header};
@@ -11,16 +9,11 @@ use node_stores::offices::{Offices, shown};
 use office::history::Author;
 use office::{Address, Base, EDITS_MAX, Edit, Kind, Order, Verb};
 use serde::Deserialize;
-use tokio::time::Instant;
 
 use super::{Asked, Objects, Refused, address, if_match, unreadable, with_etag};
 use crate::admin::scope::{self, Scope};
 use crate::admin::{Given, Refusal, given};
-
-const REPLICATED_WITHIN: Duration = Duration::from_secs(2);
-const LOOK_EVERY: Duration = Duration::from_millis(20);
-const NOT_REPLICATED: &str =
-    "the other site has not stored the change yet, and would serve without it";
+use crate::offices::NOT_REPLICATED;
 
 /// A mistyped `dry_run` must not make the change.
 #[derive(Clone, Copy, Default, Deserialize)]
@@ -197,24 +190,12 @@ impl Objects {
 
     async fn once_replicated(&self, mut reply: ObjectsChanged, position: u64) -> ObjectsChanged {
         if self.has_other_hosts {
-            let is_replicated = self.await_second_host(position).await;
+            let is_replicated = self.keeper.await_second_host(position).await;
             reply.replicated = Some(is_replicated);
             if !is_replicated {
                 reply.warnings.push(NOT_REPLICATED.into());
             }
         }
         reply
-    }
-
-    async fn await_second_host(&self, position: u64) -> bool {
-        let began = Instant::now();
-        while began.elapsed() < REPLICATED_WITHIN {
-            tokio::time::sleep(LOOK_EVERY).await;
-            if self.keeper.with(|offices| offices.replicated()).await.is_ok_and(|it| it >= position)
-            {
-                return true;
-            }
-        }
-        false
     }
 }

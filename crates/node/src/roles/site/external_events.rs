@@ -68,18 +68,26 @@ impl Rate {
 
 impl ExternalEvents {
     pub(crate) fn new(config: &Config) -> Self {
-        let entrances = config.installed.0.iter().map(|entry| {
-            let rate = Rate::new(entry.common.told_per_s);
-            (entry.name.clone(), Entrance { rate, answers: BTreeMap::new() })
-        });
-        let life = format!("{:016x}", RandomState::new().hash_one(config.site.id));
-        Self {
-            entrances: entrances.collect(),
+        let mut events = Self {
+            entrances: BTreeMap::new(),
             waiting: BTreeMap::new(),
             last_ticket: 0,
-            life,
+            life: format!("{:016x}", RandomState::new().hash_one(config.site.id)),
             setting: None,
+        };
+        events.change(config);
+        events
+    }
+
+    /// Takes the applications of a configuration. Those that stay keep their counts.
+    pub(crate) fn change(&mut self, config: &Config) {
+        let mut known = std::mem::take(&mut self.entrances);
+        for entry in &config.installed.0 {
+            let answers = known.remove(&entry.name).map(|it| it.answers).unwrap_or_default();
+            let rate = Rate::new(entry.common.told_per_s);
+            self.entrances.insert(entry.name.clone(), Entrance { rate, answers });
         }
+        self.setting = None;
     }
 
     /// Answers the client at once, or returns what the engine is to hear.

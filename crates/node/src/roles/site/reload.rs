@@ -1,4 +1,4 @@
-//! Hands a changed configuration to the cores of a process. Nothing here can fail or wait.
+//! Hands a changed configuration to the cores of a process. Nothing here waits.
 
 use std::sync::Arc;
 
@@ -8,6 +8,7 @@ use node_config::sections::trunk::table::Entry;
 use vocab::Instant;
 
 use super::{EngineShell, Site, give};
+use crate::net::capture::Capture;
 
 impl Site {
     pub(super) fn update(&mut self, now: Instant, update: Update) {
@@ -65,6 +66,12 @@ impl Site {
             if node_config::cores::may_choose(&config) {
                 shell.hear_refusals();
             }
+            if config.capture != self.config.capture {
+                match Capture::start(&config) {
+                    Ok(capture) => shell.capture = capture,
+                    Err(error) => tracing::error!(%error, "[capture] stays as it was"),
+                }
+            }
             shell.responders.directory.change(&config);
             if let Some(signer) = &mut shell.responders.services.stir_shaken.signer {
                 signer.change(&config);
@@ -75,6 +82,7 @@ impl Site {
             }
             config.trunks.set_peers(&config);
         }
+        self.way_in.change(&config);
         self.rotation = super::rotation::Count::of(&config);
         self.config = config;
     }

@@ -55,7 +55,8 @@ fn a_call_outlasts_a_rolling_restart_and_a_host_that_joins_anew() {
             json!({ "settings": { "domain": "198.51.100.2:5060", "user": "u" }, "password": "p" });
         ask(a, &token, ("PUT", "/v1/trunks/second"), &trunk).expect("any host's token counts");
         wait_until("the trunk at w", SOON, || read(w, "deployment.toml").contains("second"));
-        let more = "[application.crm]\nurl = 'http://127.0.0.1:9/'\nmethods = ['MESSAGE']\n";
+        let more = "[application.crm]\nurl = 'http://127.0.0.1:9/'\nmethods = ['MESSAGE']\n\
+                    [session_timer]\nexpires_s = 1700\n";
         stage.write("new.toml", &(read(w, "deployment.toml") + more));
         assert_has(&w.rehome("apply new.toml --wait-s 90").succeeded(), &["restarts one host"]);
         [a, b].iter().for_each(|it| assert_has(&it.rehome("applications").succeeded(), &["crm"]));
