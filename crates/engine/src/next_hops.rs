@@ -43,11 +43,11 @@ use watches::Watches;
 /// An address that a call went past is tried last for so long, or until it answers an OPTIONS.
 const DOUBTED_FOR: Duration = Duration::from_secs(30);
 /// What one wake does at most: groups that it renews, names that it has looked up, and OPTIONS.
-const RENEWALS_MAX: usize = 128;
-const LOOK_UPS_MAX: usize = 16;
-const OPTIONS_MAX: usize = 64;
+const RENEWALS_MAX: usize = 64;
+const LOOK_UPS_MAX: usize = 8;
+const OPTIONS_MAX: usize = 16;
 /// The pause after a wake that has left work undone.
-const PAUSE: Duration = Duration::from_millis(20);
+const PAUSE: Duration = Duration::from_millis(10);
 /// A group that is no longer configured is kept for so long, for the calls that ring there.
 const RETIRED_FOR: Duration = Duration::from_secs(3_600);
 /// Addresses of which is known what calls found out.

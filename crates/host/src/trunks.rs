@@ -20,9 +20,10 @@ const LOG: &str = "node::trunks";
 const EVERY: Duration = Duration::from_secs(1);
 /// An answer about a registration is believed for so many pauses.
 const BELIEVED_PAUSES: u32 = 5;
-/// So many inquiries go at once, and further ones after [`PAUSE`].
-const INQUIRIES_MAX: usize = 64;
-const PAUSE: Duration = Duration::from_millis(100);
+/// So many inquiries go at once, and further ones after [`PAUSE`]. Each is a step of a record,
+/// which SIP messages wait for.
+const INQUIRIES_MAX: usize = 8;
+const PAUSE: Duration = Duration::from_millis(10);
 /// The ticket of the first trunk's inquiries. Those of programs count up from 1, and the engine
 /// keeps the highest bit for itself.
 const FIRST_TICKET: u64 = 1 << 62;
