@@ -33,6 +33,16 @@ tests:
         eval_time: 2m
         exp_samples: [{labels: '{alertname="RehomeUnprotected", instance="slow"}', value: 1}]
 
+  - name: many outside calls are a surge, where there were none a week ago
+    interval: 30m
+    input_series:
+      - {series: 'rehome_outside_calls_total{tenant="robbed"}', values: 200+200x4}
+      - {series: 'rehome_outside_calls_total{tenant="small"}', values: 9+9x4}
+    promql_expr_test:
+      - expr: count by (alertname, tenant) (ALERTS{alertstate="firing"})
+        eval_time: 1h
+        exp_samples: [{labels: '{alertname="RehomeOutsideCallsSurge", tenant="robbed"}', value: 1}]
+
   - name: failures count, but neither busy callees nor the few calls of a quiet site
     interval: 1m
     input_series:

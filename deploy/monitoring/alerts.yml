@@ -230,6 +230,15 @@ groups:
           description: >-
             Its carrier cannot deliver calls. `rehome status --admin http://{{ $labels.instance }}`
             says why.
+      - alert: RehomeOutsideCallsSurge
+        expr: >-
+          sum by (tenant) (increase(rehome_outside_calls_total[1h])) > 100
+          unless sum by (tenant) (increase(rehome_outside_calls_total[1h]))
+          <= 5 * sum by (tenant) (increase(rehome_outside_calls_total[1h] offset 1w))
+        labels: {severity: warning}
+        annotations:
+          summary: Unusually many outside calls of {{ or $labels.tenant "the operator" }}
+          description: '`rehome cdrs` shows who pays for them.'
       - alert: RehomeRelayDown
         expr: rehome_relay_up == 0
         for: 1m

@@ -33,6 +33,7 @@ mod relay;
 mod resource;
 pub mod route;
 pub mod secret;
+mod spending;
 pub mod statistics;
 pub mod status;
 pub mod steer;
@@ -81,6 +82,7 @@ pub use relay::RelayStatus;
 pub use resource::{ResourceLine, ResourcesReply, StateReply, SubscriptionStatus};
 pub use route::{Health, RouteFailover, RouteFence, RouteOrder, RouteReply};
 pub use secret::SecretStatus;
+pub use spending::SpendingStatus;
 pub use statistics::{Inbound, Outbound, StatisticsReply};
 pub use status::{
     Answers, AtRisk, BalancerStatus, Crossing, CrossingLag, DatabaseStatus, EdgeEngine,

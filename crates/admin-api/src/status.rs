@@ -133,6 +133,8 @@ pub struct StatusReply {
     pub ports: Vec<PortStatus>,
     /// The next hops of this engine that stand in a group or in a list.
     pub next_hops: Vec<NextHop>,
+    /// Of an engine: its outside calls, and the bounds that calls have reached.
+    pub spending: Option<crate::SpendingStatus>,
     /// The trunks of this engine.
     pub trunks: Vec<TrunkStatus>,
     /// How many trunks of tenants `trunks` has no room for. Those in trouble are listed first.

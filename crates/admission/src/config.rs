@@ -73,6 +73,8 @@ pub struct Config {
     pub tenant: Option<String>,
     /// How many calls that tenant may have.
     pub tenant_bounds: Bounds,
+    /// For how many minutes a day that tenant's legs may talk with the outside.
+    pub tenant_minutes_per_day: Option<u32>,
     /// The prefixes of that tenant's public numbers.
     pub tenant_numbers: Vec<String>,
     /// What stands before a local number of that tenant's town, such as `+4930`.
@@ -121,6 +123,7 @@ impl Default for Config {
             source_bounds: Bounds::default(),
             tenant: None,
             tenant_bounds: Bounds::default(),
+            tenant_minutes_per_day: None,
             tenant_numbers: Vec::new(),
             area_code: None,
             tenants: BTreeMap::new(),

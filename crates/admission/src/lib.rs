@@ -42,6 +42,7 @@ pub use guesses::Guesser;
 pub use ownership::{Blocks, Serves};
 pub use parties::{dial_alike, is_name};
 pub use peers::{Network, PeerIndex, PeerSource, Peers, TrustedPeer};
+pub use quota::Reached;
 pub use stage::Admission;
 pub use stats::Stats;
 pub use trunk::TrunkPeer;

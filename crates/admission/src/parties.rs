@@ -29,6 +29,12 @@ impl Config {
         peer.dial.as_ref().map_or(!self.has_users(), |dial| allows(&[dial], uri, true, self.plan))
     }
 
+    /// Whether an application with this `dial` may have a carrier dial a URI, whatever its host.
+    #[must_use]
+    pub fn lets_application_dial(&self, dial: &[String], uri: &Uri) -> bool {
+        allows(&[&self.home_prefixes, dial], uri, true, self.plan)
+    }
+
     /// Whether a URI has no number, and leads whoever follows it back to the admission stage.
     #[must_use]
     pub fn leads_back(&self, uri: &Uri) -> bool {

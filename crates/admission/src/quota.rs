@@ -12,21 +12,51 @@ use crate::sender::sender;
 use crate::user::Bounds;
 use crate::verdict::{Admitted, Arrived, Quota, Refusal};
 
+/// The one of two [`Bounds`] that has no room.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reached {
+    /// The calls at once.
+    AtOnce,
+    /// The calls that have begun lately.
+    Rate,
+}
+
+impl Reached {
+    /// The key of that bound in the entry of a user, a tenant or a peer.
+    #[must_use]
+    pub fn key(self) -> &'static str {
+        match self {
+            Self::AtOnce => "calls_max",
+            Self::Rate => "calls_per_minute",
+        }
+    }
+}
+
+impl Bounds {
+    /// Which bound has no room for one more call beside `calls` at once and `begun` lately.
+    #[must_use]
+    pub fn reached(&self, calls: u32, begun: u32) -> Option<Reached> {
+        if self.calls_max.is_some_and(|max| calls >= max) {
+            Some(Reached::AtOnce)
+        } else if self.calls_per_minute.is_some_and(|max| begun >= max) {
+            Some(Reached::Rate)
+        } else {
+            None
+        }
+    }
+}
+
 impl Quota {
     pub(crate) fn new(kind: LabelKind, name: &str, bounds: Bounds) -> Self {
         Self { label: Label::new(kind, name), bounds, challenge: None }
     }
 
-    /// The answer to one more call, if there is no room for it beside `calls` at once and `begun`
-    /// in the last minute.
+    /// The answer to a call for which this bound has no room.
     #[must_use]
-    pub fn refusal(&self, calls: u32, begun: u32) -> Option<Refusal> {
-        let reason = if self.bounds.calls_max.is_some_and(|max| calls >= max) {
-            self.why_full()
-        } else if self.bounds.calls_per_minute.is_some_and(|max| begun >= max) {
-            "Too Many Calls A Minute"
-        } else {
-            return None;
+    pub fn refusal(&self, reached: Reached) -> Refusal {
+        let reason = match reached {
+            Reached::AtOnce => self.why_full(),
+            Reached::Rate => "Too Many Calls A Minute",
         };
         // A 503 lets a trunk try its next server. With Retry-After it would send us nothing for
         // that long, not even an emergency call (RFC 3261 §21.5.4).
@@ -34,7 +64,7 @@ impl Quota {
             true => StatusCode::SERVICE_UNAVAILABLE,
             false => StatusCode::FORBIDDEN,
         };
-        Some(self.challenge.clone().unwrap_or_else(|| Refusal::new(status, reason)))
+        self.challenge.clone().unwrap_or_else(|| Refusal::new(status, reason))
     }
 
     fn why_full(&self) -> &'static str {

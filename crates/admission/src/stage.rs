@@ -100,6 +100,22 @@ impl Admission {
         self.config.tenant_at(address).unwrap_or(&self.config).name_of(address)
     }
 
+    /// The user who is to pay for a leg that has waited `since` then, if there is such a user.
+    ///
+    /// # Errors
+    /// When the directory has to be asked, or has not answered in time.
+    pub fn payer(
+        &self,
+        uri: &Uri,
+        since: Instant,
+        now: Instant,
+    ) -> Result<Option<Arc<User>>, Stop> {
+        let Some(name) = self.name_of(uri) else { return Ok(None) };
+        let source = vocab::HAIRPIN;
+        let asked = Arrived { now, wall_s: 0, since, source, id: 0, is_for_a_dialog: false };
+        self.known.user(&asked, &name, &mut Stats::default())
+    }
+
     /// The user who will answer the challenge of a REGISTER. If the directory is asked at once,
     /// that answer does not have to wait, and is judged only once.
     #[must_use]

@@ -45,7 +45,8 @@ pub struct Admitted {
 pub struct Quota {
     /// What the calls are counted by.
     pub label: Label,
-    pub(crate) bounds: Bounds,
+    /// How many there may be.
+    pub bounds: Bounds,
     /// The answer to a caller who can get past the bounds by logging in.
     pub(crate) challenge: Option<Refusal>,
 }

@@ -12,6 +12,7 @@ mod flows;
 mod local;
 mod media;
 mod outbox;
+mod paid;
 mod prack;
 mod subscription;
 #[cfg(test)]

@@ -5,6 +5,7 @@ pub(crate) mod admitted;
 pub(crate) mod cdr;
 pub(crate) mod duration;
 pub(crate) mod leg;
+pub(crate) mod paid;
 pub(crate) mod reach;
 pub(crate) mod refer;
 pub(crate) mod session_timer;

@@ -74,6 +74,7 @@ pub use records::resource::check_part;
 pub use records::resource::resource_key;
 pub use records::{registrations, trunk};
 pub use setting::edges::{Edges, FixedEdge};
+pub use setting::meter::{DirectoryAway, Meter};
 pub use setting::phones::{KeepAlive, Nat, PhoneSetting};
 pub use setting::{Attests, CallLimits, Protection, SCHEMA, SessionTimers, Setting, number_of};
 pub use state::call::Call;

@@ -3,7 +3,8 @@
 //! 1. [`policy`]: may its sender make Rehome send this there?
 //! 2. the headers that applications have set, which are the operator's word;
 //! 3. the caller's identity for a trunk or the hairpin, and the mark for the STIR/SHAKEN signature;
-//! 4. TLS for `sips`.
+//! 4. [`spending`]: who pays for a leg that leaves the office, and is there room for it?
+//! 5. TLS for `sips`.
 //!
 //! It is then printed for its transaction. Media and PRACK follow at the end of the step, because
 //! they may hold a message for later steps; the [`Negotiation`] goes along with it.
@@ -20,6 +21,7 @@ mod requests;
 pub(crate) mod responses;
 mod route;
 pub(crate) mod sips;
+pub(crate) mod spending;
 pub(crate) mod stir_shaken;
 pub(crate) mod trunk;
 
@@ -34,12 +36,14 @@ use crate::state::trunk::Login;
 use crate::stepper::Stepper;
 use crate::transaction::Packet;
 use prack::finish_ack;
+use spending::Spending;
 use trunk::sign_ack;
 
 /// Why a request does not leave.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Withheld {
     ByPolicy,
+    ByFullTrunk,
     ForWantOfTls,
 }
 
@@ -90,6 +94,16 @@ pub(crate) fn request(step: &mut Stepper<'_>, launch: &mut Launch) -> Staged {
             hairpin::disown(outgoing);
         }
         stir_shaken::mark(step, leg, purpose, &mut outgoing.request);
+    }
+    if !is_in_dialog
+        && outgoing.request.method == Method::Invite
+        && let Some(meter) = step.meter
+    {
+        let crossing = &mut step.call.crossing;
+        let mut spending = Spending { crossing, meter, env: step.env, effects: &mut step.effects };
+        if let Some(withheld) = spending.judge(leg, step.cause.as_deref(), outgoing) {
+            return Staged { withheld: Some(withheld), ..Staged::default() };
+        }
     }
     let has_way = is_in_dialog || sips::secure(step.call, purpose, outgoing);
     let request = &outgoing.request;

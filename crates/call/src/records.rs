@@ -2,6 +2,7 @@
 //! trunks, subscriptions and resources.
 
 pub(crate) mod bindings;
+pub(crate) mod minutes;
 mod mwi;
 mod outage;
 pub mod registrations;

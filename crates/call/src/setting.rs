@@ -5,6 +5,7 @@ pub(crate) mod applications;
 pub(crate) mod edges;
 pub(crate) mod extensions;
 pub(crate) mod media;
+pub(crate) mod meter;
 mod packages;
 pub(crate) mod phones;
 pub(crate) mod rel100;
@@ -84,6 +85,9 @@ pub struct Setting {
     pub chain: Vec<Deployed>,
     /// The names of those that emergency calls pass by.
     pub skipped_in_emergency: BTreeSet<String>,
+    /// What each application may dial outside besides the home prefixes. One that is not named
+    /// may dial anything. The built-in ones are named [`interface::identity::OFFICE`].
+    pub dial_of_applications: BTreeMap<String, Vec<String>>,
     /// Applications that no new request passes. They go on with the calls that they have, and take
     /// those that a destination leads to them.
     pub retired: Vec<Deployed>,
@@ -216,6 +220,7 @@ impl Setting {
             servlets: Vec::new(),
             chain: Vec::new(),
             skipped_in_emergency: BTreeSet::new(),
+            dial_of_applications: BTreeMap::new(),
             retired: Vec::new(),
             packages: Vec::new(),
             watch: None,

@@ -24,6 +24,7 @@ use crate::records::subscription::{self, notifying};
 use crate::records::trunk::registration;
 use crate::roles::proxy;
 use crate::setting::Setting;
+use crate::setting::meter::Meter;
 use crate::state::call::Call;
 use crate::state::news::News;
 use crate::state::trunk;
@@ -37,23 +38,26 @@ impl Call {
     /// One step: pure and total, no input panics.
     pub fn step(&mut self, now: Instant, input: Input<'_>, setting: &Setting) -> Step {
         let before = self.clone();
-        self.step_since(Some(&before), now, input, setting)
+        self.step_since(Some(&before), now, input, setting, None)
     }
 
     /// As [`Call::step`], where the caller has the call as it was: at this step, or at the first of
     /// several. [`Step::changed`] counts from there.
     ///
     /// `before` may be left out if [`Call::is_moved_on_by`] holds for the first of the steps. Each
-    /// step is then taken to have changed the crossing section.
+    /// step is then taken to have changed the crossing section. Without a `meter`, outside legs
+    /// are not judged.
     pub fn step_since(
         &mut self,
         before: Option<&Call>,
         now: Instant,
         input: Input<'_>,
         setting: &Setting,
+        meter: Option<&dyn Meter>,
     ) -> Step {
         if let Some(refusal) = self.take_tenant(&input) {
-            return self.stepped(before, now, setting, |stepper| stepper.effects.push(refusal));
+            return self
+                .stepped(before, now, setting, None, |stepper| stepper.effects.push(refusal));
         }
         let sip = |stepper: &mut Stepper<'_>, input: Input<'_>| match input {
             Input::Request { request, source } => stepper.on_request(request, source),
@@ -65,7 +69,9 @@ impl Call {
             Input::Response { response, source } => stepper.on_response(response, source),
             Input::Replied(replied) => {
                 let Stepper { call, env, effects, .. } = stepper;
-                if call.local.on_flow_reply(replied, env, effects).is_none()
+                if call.crossing.on_minutes_reply(replied, env, effects).is_some() {
+                    termination::fire(stepper);
+                } else if call.local.on_flow_reply(replied, env, effects).is_none()
                     && call.local.on_binding_reply(replied, env, effects).is_none()
                     && call.local.on_inviter_reply(replied, env, effects).is_none()
                     && call.on_other_edge_reply(replied, env, effects).is_none()
@@ -94,7 +100,7 @@ impl Call {
             Input::Resume { is_overdue } => stepper.on_activate(Waking::Whole { is_overdue }),
             Input::Nudged => {}
         };
-        self.stepped(before, now, setting, |stepper| prack::around(stepper, input, sip))
+        self.stepped(before, now, setting, meter, |stepper| prack::around(stepper, input, sip))
     }
 
     /// Runs one step. Whether it changed something is found by comparing: no path can forget to say
@@ -104,11 +110,13 @@ impl Call {
         before: Option<&Call>,
         now: Instant,
         setting: &Setting,
+        meter: Option<&dyn Meter>,
         run: impl FnOnce(&mut Stepper<'_>),
     ) -> Step {
         self.forget_spent(now);
         self.follow_secret(&setting.secret);
         let mut stepper = stepper(self, now, setting);
+        stepper.meter = meter;
         run(&mut stepper);
         stepper.call.local.follow_dialogs(
             &stepper.call.crossing,

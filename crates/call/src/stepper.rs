@@ -8,14 +8,16 @@
 use std::collections::VecDeque;
 
 use bytes::Bytes;
+use interface::identity::Identity;
 use servlet::EndReason;
-use sip_message::StatusCode;
+use sip_message::{Request, StatusCode, Uri};
 use vocab::{Instant, Peer};
 
 use crate::io::cdr::Cdr;
 use crate::io::outbox::Outbox;
 use crate::message::destination::Destination;
 use crate::query::Known;
+use crate::setting::meter::Meter;
 use crate::setting::{Env, Setting};
 use crate::state::call::Call;
 use crate::state::news::News;
@@ -31,7 +33,11 @@ pub(crate) struct Stepper<'a> {
     /// How the phone that has that dialog is reached.
     pub(crate) aimed_at: Option<Destination>,
     /// Who the next INVITE through the hairpin is admitted as.
-    pub(crate) dials_as: Option<Box<interface::identity::Identity>>,
+    pub(crate) dials_as: Option<Box<Identity>>,
+    /// What the leg that is about to begin is dialled for.
+    pub(crate) cause: Option<Box<Cause>>,
+    /// What the engine knows of payers and their calls.
+    pub(crate) meter: Option<&'a dyn Meter>,
     /// The Contact of the 3xx that is this step's input.
     pub(crate) redirection: Option<Bytes>,
     pub(crate) effects: Outbox,
@@ -60,6 +66,21 @@ pub(crate) struct Stepper<'a> {
     pub(crate) stored_by: vocab::SiteId,
     /// What the applications of the chain have yet to hear.
     pub(crate) news: VecDeque<News>,
+}
+
+/// For whom a leg is dialled, and which number, before a route has rewritten that.
+#[derive(Debug)]
+pub(crate) struct Cause {
+    pub(crate) identity: Identity,
+    pub(crate) target: Uri,
+}
+
+impl Cause {
+    /// That of a leg for a request which has come to a servlet; `None` without admission.
+    pub(crate) fn of(request: &Request) -> Option<Box<Self>> {
+        let identity = Identity::of(&request.headers)?;
+        Some(Box::new(Self { identity, target: request.uri.clone() }))
+    }
 }
 
 /// A servlet's choice of a next hop.
@@ -100,6 +121,8 @@ pub(crate) fn stepper<'a>(call: &'a mut Call, now: Instant, setting: &'a Setting
         is_aimed: false,
         aimed_at: None,
         dials_as: None,
+        cause: None,
+        meter: None,
         redirection: None,
         effects: Outbox::default(),
         routed: None,

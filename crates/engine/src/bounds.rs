@@ -11,9 +11,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use admission::{Quota, Refusal};
+use admission::{Name, Quota, Reached};
 use tier_protocol::{Command, Count};
-use vocab::{CallKey, Instant, Label, PartitionId};
+use vocab::{CallKey, Instant, Label, LabelKind, PartitionId};
 
 use crate::arrival::Arrival;
 use crate::stats::Stats;
@@ -23,7 +23,7 @@ const GOOD_FOR: Duration = Duration::from_secs(1);
 /// An engine uses at most one of so many parts of the room that is left, before it asks again.
 const SHARES: u32 = 16;
 /// How long an INVITE waits for a partition. After that, what the partition said last counts.
-const PATIENCE: Duration = Duration::from_secs(1);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(1);
 /// A sum that is not asked for is forgotten after once to twice this time.
 const KEPT_FOR: Duration = Duration::from_secs(10);
 /// Bounds the labels of a record whose Call-ID and From tag are used by one caller after another.
@@ -34,8 +34,8 @@ const LABELS_MAX: usize = 48;
 pub(crate) enum Hindrance {
     /// A partition has yet to count, and is waited for until then.
     Uncounted(Instant),
-    /// The quota of this label is used up.
-    Full(Label, Box<Refusal>),
+    /// This bound of a quota is used up.
+    Full(Box<Quota>, Reached),
 }
 
 /// The calls of one label.
@@ -58,9 +58,9 @@ impl Sum {
         })
     }
 
-    fn is_good_for(&self, now: Instant, quota: &Quota) -> bool {
+    fn is_good_for(&self, now: Instant, bounds: admission::Bounds) -> bool {
         let (calls, begun) = self.with((self.since.len() + 1) * SHARES as usize);
-        now < self.good_until && quota.refusal(calls, begun).is_none()
+        now < self.good_until && bounds.reached(calls, begun).is_none()
     }
 }
 
@@ -79,19 +79,59 @@ struct Question {
 pub(crate) struct Bounds {
     sums: BTreeMap<Label, Sum>,
     questions: BTreeMap<u64, Question>,
+    /// The calls that wait for the directory to tell of their payer, and until when.
+    payers: Vec<(Name, CallKey, Instant)>,
     pruned_at: Instant,
 }
 
 impl Bounds {
     /// Has the partitions count for an INVITE, unless its sums are good.
     pub(crate) fn ask(&mut self, now: Instant, key: CallKey, of: &mut Arrival, tier: &mut Tier) {
-        let is_good = |quota: &Quota| {
-            self.sums.get(&quota.label).is_some_and(|sum| sum.is_good_for(now, quota))
-        };
-        if of.quotas.iter().all(is_good) {
+        if of.quotas.iter().all(|quota| self.is_good(now, quota.label, quota.bounds)) {
             return;
         }
-        let labels: Vec<Label> = of.quotas.iter().map(|quota| quota.label).collect();
+        let labels = of.quotas.iter().map(|quota| quota.label).collect();
+        of.counted_by = Some(self.count(now, key, labels, tier));
+    }
+
+    /// Whether the sum of a label is so new, and so far below its bounds, that nobody need count.
+    pub(crate) fn is_good(&self, now: Instant, label: Label, bounds: admission::Bounds) -> bool {
+        self.sums.get(&label).is_some_and(|sum| sum.is_good_for(now, bounds))
+    }
+
+    /// The bound that has no room for one more leg of a call whose record has the label `stored`
+    /// times, and which has `own` such legs by now.
+    pub(crate) fn reached(
+        &self,
+        label: Label,
+        bounds: admission::Bounds,
+        stored: usize,
+        own: usize,
+    ) -> Option<Reached> {
+        let unknown = Sum::default();
+        let sum = self.sums.get(&label).unwrap_or(&unknown);
+        let (calls, begun) = sum.with(sum.since.len() + own.saturating_sub(stored));
+        let ended = u32::try_from(stored.saturating_sub(own)).unwrap_or(u32::MAX);
+        bounds.reached(calls.saturating_sub(ended), begun)
+    }
+
+    pub(crate) fn await_user(&mut self, name: Name, key: CallKey, until: Instant) {
+        self.payers.push((name, key, until));
+    }
+
+    /// Takes the calls that have waited for this user.
+    pub(crate) fn hear_user(&mut self, name: &Name) -> Vec<CallKey> {
+        self.payers.extract_if(.., |(payer, ..)| payer == name).map(|(_, key, _)| key).collect()
+    }
+
+    /// Has the partitions count for a call. Returns the number of the question.
+    pub(crate) fn count(
+        &mut self,
+        now: Instant,
+        key: CallKey,
+        labels: Vec<Label>,
+        tier: &mut Tier,
+    ) -> u64 {
         for label in &labels {
             self.sums.entry(*label).or_default().asked_at = now;
         }
@@ -106,7 +146,7 @@ impl Bounds {
             missing.extend(tier.map.is_up(key, now).then(|| tier.map.find(key).0));
         }
         self.questions.insert(turn, Question { key, labels, missing, until: now + PATIENCE });
-        of.counted_by = Some(turn);
+        turn
     }
 
     /// Whether a question has this number.
@@ -140,7 +180,9 @@ impl Bounds {
             late.remove();
             stats.bound_uncounted += 1;
         }
-        if !self.sums.is_empty() && now.since(self.pruned_at) > KEPT_FOR {
+        let is_empty = self.sums.is_empty() && self.payers.is_empty();
+        if !is_empty && now.since(self.pruned_at) > KEPT_FOR {
+            self.payers.retain(|(.., until)| *until > now);
             self.pruned_at = now;
             self.sums.retain(|_, sum| now.since(sum.asked_at) < KEPT_FOR);
         }
@@ -165,8 +207,8 @@ impl Bounds {
             let beside = gained.iter().filter(|(label, _)| *label == quota.label).count();
             let is_crowded = held + gained.len() >= LABELS_MAX;
             let (calls, begun) = sum.with(if is_crowded { usize::MAX } else { others + beside });
-            if let Some(refusal) = quota.refusal(calls, begun) {
-                return Err(Hindrance::Full(quota.label, Box::new(refusal)));
+            if let Some(reached) = quota.bounds.reached(calls, begun) {
+                return Err(Hindrance::Full(Box::new(quota.clone()), reached));
             }
         }
         Ok(())
@@ -179,6 +221,30 @@ impl Bounds {
             self.sums.entry(*label).or_default().since.insert(*identity, begun);
         }
     }
+
+    /// A record that `had` some labels is being put, and `has` one for each of its outside legs.
+    pub(crate) fn note_legs(
+        &mut self,
+        key: CallKey,
+        had: &[Label],
+        has: &[Label],
+        tier: &mut Tier,
+    ) {
+        for (at, label) in has.iter().enumerate().filter(|(_, label)| is_of_leg(**label)) {
+            let times = |among: &[Label]| among.iter().filter(|other| *other == label).count();
+            if times(&has[..=at]) > times(had)
+                && let Some(sum) = self.sums.get_mut(label)
+            {
+                let number = tier.next_number();
+                sum.since.insert(number, (tier.map.find(key).0, number));
+            }
+        }
+    }
+}
+
+/// Whether the state of a call says when its record has this counted label.
+fn is_of_leg(label: Label) -> bool {
+    label.is(LabelKind::Payer) || label.is(LabelKind::Trunk)
 }
 
 /// The labels of a record: the call's own, and each counted one that it had or has gained, at most
@@ -191,7 +257,8 @@ pub(crate) fn labels(
 ) -> Box<[Label]> {
     let mut labels = call.labels();
     labels.extend(call.edge_labels(edges));
-    let had = had.iter().filter(|label| label.is_counted());
+    call.add_paid_labels(&mut labels);
+    let had = had.iter().filter(|label| label.is_counted() && !is_of_leg(**label));
     for label in had.chain(gained.iter().map(|(label, _)| label)) {
         if labels.iter().filter(|other| *other == label).count() < call.places() {
             labels.push(*label);

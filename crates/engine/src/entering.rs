@@ -11,7 +11,7 @@ use crate::entrance::{self, Entry};
 use crate::find_call::Nameless;
 use crate::ingress::Incoming;
 use crate::input_output::Output;
-use crate::{receipt, stateless};
+use crate::{counting, receipt, stateless};
 
 /// `since` is when the request came.
 pub(crate) fn enter(engine: &mut Engine, now: Instant, mut incoming: Incoming, since: Instant) {
@@ -73,8 +73,12 @@ pub(crate) fn hear_directory(
     if let Some(user) = &user {
         engine.terminations.note_valid(user, secret);
     }
+    let paid_calls = engine.bounds.hear_user(&name);
     if let Some(entrance) = &mut engine.entrance {
         entrance.hear_directory(now, (name, user), secret);
+    }
+    for key in paid_calls {
+        counting::hear_for_leg(engine, now, key, None);
     }
 }
 

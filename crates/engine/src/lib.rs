@@ -35,6 +35,7 @@ mod homing;
 mod ingress;
 mod input_output;
 mod lookups;
+mod metering;
 mod news;
 pub mod next_hops;
 mod order;

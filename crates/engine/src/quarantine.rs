@@ -96,6 +96,7 @@ impl Engine {
             Failure::Panicked { .. } => self.stats.panics += 1,
             Failure::Undecodable { .. } | Failure::UnknownSchema => self.stats.undecodable += 1,
             Failure::NoGhost
+            | Failure::Lacks(_)
             | Failure::Spent
             | Failure::ForAnother { .. }
             | Failure::Hindered { .. } => {}

@@ -20,6 +20,7 @@ use vocab::{CallKey, Instant, Label};
 use crate::arrival::{Arrival, Content};
 use crate::bounds::{Bounds, Hindrance};
 use crate::cache::{Cached, Lent};
+use crate::metering::{Gauge, Lack};
 use crate::protection::{self, Outset, Plan};
 use crate::sites::Sites;
 
@@ -45,12 +46,13 @@ pub(crate) enum Start<'a> {
 }
 
 /// The work of one turn.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 pub(crate) struct Job<'a> {
     pub(crate) key: CallKey,
     pub(crate) now: Instant,
     pub(crate) setting: &'a Setting,
     pub(crate) bounds: &'a Bounds,
+    pub(crate) gauge: &'a Gauge<'a>,
     pub(crate) sites: &'a Sites,
     pub(crate) start: Start<'a>,
     /// A deadline has passed.
@@ -182,6 +184,8 @@ pub(crate) enum Failure {
     ForAnother { index: usize },
     /// The INVITE of this index may not begin a call, or not yet.
     Hindered { index: usize, by: Hindrance },
+    /// An outside leg cannot be judged before this is known.
+    Lacks(Box<Lack>),
     /// The 2xx names nothing that could be ended.
     NoGhost,
     /// The call was lent to an earlier attempt, which failed.
@@ -398,7 +402,7 @@ impl Job<'_> {
         call.forget_spent(self.now);
         let mut left: Vec<usize> = (done..self.arrivals.len()).collect();
         for input in self.due_inputs(&mut left) {
-            take(call.step_since(before, self.now, input, self.setting));
+            take(self.step(&mut call, before, input));
         }
         let mut gained = Vec::new();
         // In order of arrival, but for those that overtook others: they follow what they lack.
@@ -409,7 +413,10 @@ impl Job<'_> {
         }
         at.set(None);
         if let Some(news) = self.news {
-            take(call.step_since(before, self.now, call::Input::News(news), self.setting));
+            take(self.step(&mut call, before, call::Input::News(news)));
+        }
+        if let Some(lack) = self.gauge.take_lack() {
+            return Err(Failure::Lacks(Box::new(lack)));
         }
         if resume {
             effects.extend(unreleased.extract_if(.., |effect| call.lacks_address(effect)));
@@ -426,6 +433,10 @@ impl Job<'_> {
             false => Next::Same(call),
         };
         Ok(Outcome { effects, unreleased, unsent, changed, next, ahead: left, answered })
+    }
+
+    fn step(&self, call: &mut Call, before: Option<&Call>, input: call::Input<'_>) -> call::Step {
+        call.step_since(before, self.now, input, self.setting, Some(self.gauge))
     }
 
     /// Effects of a state that is already stored need no put, unless others have to leave with
@@ -507,13 +518,14 @@ impl Job<'_> {
         if self.sites.may_wake_at_home(record.header.stamp.epoch) {
             call.step_over(self.setting);
         }
+        let before = call.clone();
         // An older release trims a record, and leaves the hint.
         if !record.header.is_whole() || record.local.is_empty() {
-            let step = call.step(self.now, call::Input::Activate, self.setting);
+            let step = self.step(&mut call, Some(&before), call::Input::Activate);
             return Ok((call, step));
         }
         let is_overdue = record.header.age >= self.setting.timers.patience();
-        let step = call.step(self.now, call::Input::Resume { is_overdue }, self.setting);
+        let step = self.step(&mut call, Some(&before), call::Input::Resume { is_overdue });
         outbox.retain(|effect| protection::is_replayed(effect, &call, is_overdue));
         outbox.extend(step.effects);
         Ok((call, call::Step { effects: outbox, changed: step.changed }))
@@ -538,7 +550,7 @@ impl Job<'_> {
         if arrival.quotas.is_empty() || arrival.request().is_none_or(|it| call.has_seen(it)) {
             // A balancer dates a BYE by the first one of its record, which may be a transferor's.
             let is_backdated = self.setting.accounts && !call.outlives_a_bye();
-            let mut step = call.step_since(before, self.now, input, self.setting);
+            let mut step = self.step(call, before, input);
             if is_backdated {
                 crate::cdrs::backdate(&mut step.effects, arrival);
             }
@@ -547,7 +559,7 @@ impl Job<'_> {
         let held = self.start.header().map_or(0, |header| header.labels.len());
         self.bounds.judge(arrival, held, gained).map_err(|by| Failure::Hindered { index, by })?;
         let callers = call.callers();
-        let step = call.step_since(before, self.now, input, self.setting);
+        let step = self.step(call, before, input);
         if call.callers() > callers {
             gained.extend(arrival.quotas.iter().map(|quota| (quota.label, arrival.identity)));
         }

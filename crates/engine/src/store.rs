@@ -60,7 +60,8 @@ impl Engine {
             | State::Pause
             | State::Pull
             | State::Confirm(_)
-            | State::Read(_)) => {
+            | State::Read(_)
+            | State::Meter(_)) => {
                 turn.state = state;
                 self.turns.keep(key, turn);
                 None
@@ -206,6 +207,7 @@ impl Engine {
             State::Pause => self.ask(now, key, turn),
             State::Confirm(_) if over => self.drop_late(&turn.arrivals),
             State::Read(_) => self.on_reading_wake(now, key, turn),
+            State::Meter(_) => crate::counting::go_on(self, now, key, turn),
             State::Confirm(confirming) => {
                 self.renew(key, &confirming.believed);
                 self.confirm_again(now, key, turn);
@@ -257,7 +259,7 @@ impl Engine {
                     storing.repeat = true;
                     turn.wake_at = soon;
                 }
-                State::Pause | State::Pull | State::Read(_) => {}
+                State::Pause | State::Pull | State::Read(_) | State::Meter(_) => {}
             }
             self.turns.keep(key, turn);
         }
@@ -276,7 +278,7 @@ impl Engine {
                     storing.repeat = true;
                     turn.wake_at = now;
                 }
-                State::Pause | State::Pull | State::Read(_) => {}
+                State::Pause | State::Pull | State::Read(_) | State::Meter(_) => {}
             }
             self.turns.keep(key, turn);
         }

@@ -148,7 +148,11 @@ impl Pass {
         let order = &self.job.order;
         let (user, named) =
             (order.user.as_deref().unwrap_or_default(), order.registration(setting));
-        let kinds = [(LabelKind::User, order.calls), (LabelKind::Subscriber, order.subscriptions)];
+        let kinds = [
+            (LabelKind::User, order.calls),
+            (LabelKind::Payer, order.calls),
+            (LabelKind::Subscriber, order.subscriptions),
+        ];
         let labels = || kinds.iter().filter(|it| it.1).map(|it| Label::new(it.0, user)).collect();
         self.until = now + PATIENCE;
         for (key, after) in self.pages.drain(..) {

@@ -31,6 +31,7 @@ use vocab::{CallKey, Epoch, Instant, LockToken, ReplicaId, Stamp, ViewNumber};
 use crate::arrival::Arrival;
 use crate::held::{Grant, Held};
 use crate::input_output::Reason;
+use crate::metering::Metered;
 use crate::news::Inquiry;
 use crate::reading::Reading;
 
@@ -57,6 +58,8 @@ pub(crate) struct Turn {
     pub(crate) is_batched: bool,
     /// Its lock was handed so that a watcher is told the state of its resource.
     pub(crate) inquiry: Option<Box<Inquiry>>,
+    /// What was found out for an outside leg that its step begins.
+    pub(crate) metered: Option<Box<Metered>>,
 }
 
 /// What the turn waits for.
@@ -73,8 +76,20 @@ pub(crate) enum State {
     Confirm(Box<Confirming>),
     /// Another call's record, which says whom a request is for; or the answer to a claim.
     Read(Box<Reading>),
+    /// The payer of an outside leg, or the counts of that payer's calls.
+    Meter(Box<Metering>),
     /// Everybody's answer that the put is stored.
     Store(Box<Storing>),
+}
+
+/// A turn that waits for what its step has lacked.
+#[derive(Debug)]
+pub(crate) struct Metering {
+    pub(crate) believed: Believed,
+    /// When that was put aside.
+    pub(crate) since: Instant,
+    /// The number of its question to the partitions; `None` if it waits for a user.
+    pub(crate) question: Option<u64>,
 }
 
 /// What the primary said, until it is confirmed.
@@ -227,6 +242,7 @@ impl Turn {
             is_confirmed: false,
             is_batched: false,
             inquiry: None,
+            metered: None,
         }
     }
 
@@ -239,7 +255,12 @@ impl Turn {
     pub(crate) fn all(&self) -> impl Iterator<Item = &Arrival> {
         let held: &[Arrival] = match &self.state {
             State::Store(storing) => storing.held.arrivals(),
-            State::Lock | State::Pause | State::Pull | State::Confirm(_) | State::Read(_) => &[],
+            State::Lock
+            | State::Pause
+            | State::Pull
+            | State::Confirm(_)
+            | State::Read(_)
+            | State::Meter(_) => &[],
         };
         held.iter().chain(&self.arrivals)
     }
@@ -260,7 +281,7 @@ impl Turn {
             State::Pause => Reason::Seek,
             State::Pull => Reason::Pull,
             State::Confirm(_) => Reason::Confirm,
-            State::Read(_) => Reason::Read,
+            State::Read(_) | State::Meter(_) => Reason::Read,
             State::Store(_) => Reason::Store,
         }
     }

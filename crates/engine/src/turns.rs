@@ -110,7 +110,11 @@ impl Turns {
         let turn = self.turns.get(&key)?;
         let asking = match &turn.state {
             State::Lock | State::Pull => turn.number == number,
-            State::Pause | State::Confirm(_) | State::Read(_) | State::Store(_) => false,
+            State::Pause
+            | State::Confirm(_)
+            | State::Read(_)
+            | State::Meter(_)
+            | State::Store(_) => false,
         };
         if asking { self.take(key) } else { None }
     }

@@ -15,11 +15,12 @@ use crate::arrival::{Arrival, Kind, Origin};
 use crate::batching;
 use crate::bounds::{self, Hindrance};
 use crate::cache::{Cached, Lent};
-use crate::counting;
+use crate::counting::{self, ask_for_leg};
 use crate::engine::Engine;
 use crate::entrance::is_probe;
 use crate::held::{Grant, Held, Stored};
 use crate::homing::{Homing, find_home, is_stub};
+use crate::metering::Gauge;
 use crate::news;
 use crate::order;
 use crate::reading::Purpose;
@@ -81,6 +82,7 @@ impl Engine {
             State::Lock | State::Pause | State::Pull => None,
             State::Confirm(confirming) => confirming.believed.token(),
             State::Read(reading) => reading.believed.token(),
+            State::Meter(metering) => metering.believed.token(),
             State::Store(storing) => Some(storing.token),
         };
         if worked_under.is_some_and(|token| grant.token <= token) {
@@ -288,6 +290,10 @@ impl Engine {
             self.conclude(now, turn, &work, Outcome::forgotten(Vec::new()), false);
         } else {
             self.config.setting.site_in_doubt_since = self.sites.in_doubt_since();
+            self.config.setting.may_be_replaced =
+                start.header().is_some_and(|it| self.sites.may_be_replaced(it));
+            self.config.setting.stored_by =
+                start.header().map_or(self.config.setting.here, |it| it.stamp.epoch.site);
             self.step_messages(now, turn, work, is_in_doubt);
         }
     }
@@ -297,10 +303,6 @@ impl Engine {
         let Work { key, grant, start, due, resume } = work;
         let active = start.is_active();
         let nudged = active && grant.cause == Cause::Nudged;
-        self.config.setting.may_be_replaced =
-            start.header().is_some_and(|it| self.sites.may_be_replaced(it));
-        self.config.setting.stored_by =
-            start.header().map_or(self.config.setting.here, |it| it.stamp.epoch.site);
         loop {
             let news = turn.inquiry.as_ref().and_then(|inquiry| inquiry.news());
             if active && turn.arrivals.is_empty() && !due && !nudged && !resume && news.is_none() {
@@ -310,10 +312,13 @@ impl Engine {
             let is_whole = || start.header().is_some_and(RecordHeader::is_whole);
             let restores = resume && (!self.tier.map.is_alone(key) || is_whole());
             let (arrivals, bounds, room) = (&turn.arrivals, &self.bounds, &self.room);
+            let admission = self.entrance.as_ref().map(|entrance| &entrance.admission);
+            let gauge =
+                &Gauge::new(now, bounds, admission, start.header(), turn.metered.as_deref());
             #[rustfmt::skip]
             let job = Job {
                 key, now, setting, bounds, start, due, is_in_doubt, sites, nudged, news,
-                restores, arrivals, room,
+                restores, arrivals, room, gauge,
             };
             self.on_step.iter().for_each(|tell| tell(Some((key, grant.token))));
             let worked = step::work(&job, resume, &mut self.hops);
@@ -354,6 +359,7 @@ impl Engine {
                 Err(Failure::Hindered { index, by }) => {
                     return go_on_without(self, now, turn, &work, index, by);
                 }
+                Err(Failure::Lacks(lack)) => return ask_for_leg(self, now, turn, &work, *lack),
                 Err(Failure::Spent) => return self.work_unchanged(now, key, turn, grant),
                 Err(Failure::NoGhost) => {
                     self.stats.strays += 1;
@@ -440,6 +446,8 @@ impl Engine {
                 verify_logins(self, &form.call, became, &turn);
                 self.bounds.note_begun(key, &form.gained, &mut self.tier);
                 let (record, call) = self.record(stamp, key, start.header(), *form);
+                let had = start.header().map_or(&[][..], |header| &header.labels);
+                self.bounds.note_legs(key, had, &record.header.labels, &mut self.tier);
                 (What::Put { record, base, flags }, Some(call), became)
             }
         };
@@ -725,8 +733,8 @@ fn go_on_without(
     let Work { key, grant, start, .. } = *work;
     let waiting = match by {
         Hindrance::Uncounted(until) => Some((turn.arrivals.split_off(index), until)),
-        Hindrance::Full(label, refusal) => {
-            counting::refuse(engine, &turn.arrivals.remove(index), label, *refusal);
+        Hindrance::Full(quota, reached) => {
+            counting::refuse(engine, &turn.arrivals.remove(index), &quota, reached);
             None
         }
     };

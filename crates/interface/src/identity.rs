@@ -27,6 +27,9 @@ pub const FINGERPRINT: &str = "fingerprint";
 /// An application that sets this header for the leg `next` sends none. Its value is a `verstat`,
 /// and perhaps a space and an attestation; these become part of the caller's identity.
 pub const VERDICT: &str = "Rehome-Verstat";
+/// A built-in application that sets this header for a leg sends none. Its value is the URI of the
+/// user who pays if that leg leaves the office.
+pub const PAYER: &str = "Rehome-Payer";
 
 /// The application that carries out a REFER in the place of a party that cannot.
 pub const TRANSFER: &str = "rehome.transfer";
@@ -56,6 +59,41 @@ pub(crate) fn prepend(headers: &mut Headers, words: &str) {
     headers.set(HEADER.clone(), value.trim_ascii_end().to_vec());
 }
 
+/// Who is responsible for the number that a request asks for, where that is not its caller.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Liability {
+    /// The URI of the user who pays, or [`OFFICE`]. `None`: the caller pays.
+    pub payer: Option<String>,
+    /// The operator's application that has chosen the number, or [`OFFICE`]. Its `dial` has to
+    /// allow the number.
+    pub chosen_by: Option<String>,
+}
+
+impl Liability {
+    /// Replaces these words in the identity of a request, and keeps all others.
+    pub fn write(&self, headers: &mut Headers) {
+        let Some(before) = headers.get(&HEADER) else { return };
+        let own = self.words();
+        let mut value = String::new();
+        for (name, text) in own {
+            if let Some(text) = text.filter(|text| is_one_word(text)) {
+                value.extend([name, text, " "]);
+            }
+        }
+        for word in str::from_utf8(before).unwrap_or_default().split(' ') {
+            if own.iter().all(|(name, _)| !word.starts_with(name)) {
+                value.extend([word, " "]);
+            }
+        }
+        value.pop();
+        headers.set(HEADER.clone(), value);
+    }
+
+    fn words(&self) -> [(&'static str, Option<&str>); 2] {
+        [("payer=", self.payer.as_deref()), ("chosen-by=", self.chosen_by.as_deref())]
+    }
+}
+
 /// What is known of the sender of a request.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Identity {
@@ -71,6 +109,8 @@ pub struct Identity {
     pub replaces_at: Option<String>,
     /// The application of another call that has dialled this one through the hairpin.
     pub dialled_by: Option<String>,
+    /// Who is responsible for the number that it asks for.
+    pub liability: Liability,
     /// How many destinations of the office have handed this call on.
     pub hops: u8,
     /// The address that it came from.
@@ -108,6 +148,8 @@ impl Identity {
                 ("asserted", uri) => identity.asserted = Some(uri.into()),
                 ("replaces-at", uri) => identity.replaces_at = Some(uri.into()),
                 ("dialled-by", name) => identity.dialled_by = Some(name.into()),
+                ("payer", payer) => identity.liability.payer = Some(payer.into()),
+                ("chosen-by", name) => identity.liability.chosen_by = Some(name.into()),
                 ("hops", count) => identity.hops = count.parse().unwrap_or_default(),
                 ("source", address) => identity.source = address.parse().ok(),
                 ("proven", _) => identity.is_proven = true,
@@ -126,6 +168,7 @@ impl Identity {
     pub fn write(&self, headers: &mut Headers) {
         let source = self.source.map(printed);
         let hops = (self.hops > 0).then(|| self.hops.to_string());
+        let [payer, chosen_by] = self.liability.words();
         let words = [
             ("user=", self.user.as_deref()),
             ("tenant=", self.tenant.as_deref()),
@@ -133,6 +176,8 @@ impl Identity {
             ("asserted=", self.asserted.as_deref()),
             ("replaces-at=", self.replaces_at.as_deref()),
             ("dialled-by=", self.dialled_by.as_deref()),
+            payer,
+            chosen_by,
             ("hops=", hops.as_deref()),
             ("source=", source.as_deref()),
             ("proven", self.is_proven.then_some("")),

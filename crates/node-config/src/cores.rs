@@ -219,6 +219,7 @@ pub(crate) fn tenant(office: &Office<'_>, stir: &StirShaken) -> Option<engine::T
     let mut rules = crate::sections::admission::resolved(office)?;
     rules.tenant_bounds.calls_max = if tenant.suspended { Some(0) } else { tenant.calls_max };
     rules.tenant_bounds.calls_per_minute = tenant.calls_per_minute;
+    rules.tenant_minutes_per_day = tenant.outside_minutes_per_day;
     rules.tenant_numbers.clone_from(&tenant.numbers);
     rules.area_code.clone_from(&tenant.area_code);
     let mut setting = Box::new(setting_of(office, stir));
@@ -324,7 +325,7 @@ pub fn setting_of(office: &Office<'_>, stir: &StirShaken) -> Setting {
         t4: Duration::from_millis(timers.t4_ms),
         ring_max: Duration::from_secs(timers.ring_max_s),
     };
-    setting.limits.duration_max_s = timers.call_max_s;
+    setting.limits.duration_max_s = crate::sections::spending::call_max_s(config);
     setting.session = SessionTimers {
         session_expires: Duration::from_secs(config.session_timer.expires_s.into()),
         min_se: Duration::from_secs(config.session_timer.min_se_s.into()),
@@ -389,6 +390,7 @@ fn install(config: &Resolved, setting: &mut Setting) {
     let block_on = config.test.block_on.clone().filter(|_| config.test.allow_faults);
     setting.chain.extend(block_on.map(blocking::Blocking).map(interface::host::Deployed::of));
     setting.skipped_in_emergency = crate::sections::emergency::skipped_applications(config);
+    setting.dial_of_applications = crate::sections::spending::dial_of_applications(config);
     for entry in &config.installed.0 {
         match &entry.kind {
             Kind::Servlet(servlet) => setting.servlets.push(servlet.clone()),

@@ -38,6 +38,7 @@ pub mod site;
 pub mod sites;
 pub mod snmp;
 pub mod speech;
+pub(crate) mod spending;
 pub mod spill;
 pub mod stir_shaken;
 pub mod storage;

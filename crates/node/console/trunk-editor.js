@@ -126,6 +126,8 @@ const RARE = [
   ["dial", "Its calls may go to", list],
   ["calls_max", "Its calls at once", number],
   ["calls_per_minute", "Its calls a minute", number],
+  ["channels", "Calls to it at once", number],
+  ["calls_per_s", "Calls to it a second", number],
   ["watch_s", "Seconds between OPTIONS", number],
 ];
 

@@ -299,7 +299,10 @@ impl<'a> World<'a> {
                 self.heard[ticket as usize].get_or_insert(heard);
             }
             Output::Notice(notice)
-                if !matches!(notice.kind, NoticeKind::Began | NoticeKind::LeftOver) =>
+                if !matches!(
+                    notice.kind,
+                    NoticeKind::Began | NoticeKind::LeftOver | NoticeKind::OutsideCall
+                ) =>
             {
                 self.ladder.note(self.now, &notice.application, format!("!! {}", notice.text));
                 self.notices.push(*notice);

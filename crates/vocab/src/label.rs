@@ -9,6 +9,8 @@ const HASH_BITS: u32 = 60;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum LabelKind {
+    /// The trunk that a leg leaves by. Its beginnings count for a second, not for a minute.
+    Trunk = 0,
     /// The user who made the call.
     User = 1,
     /// The trusted peer that it came from.
@@ -19,6 +21,8 @@ pub enum LabelKind {
     Emergency = 4,
     /// The tenant whose call it is.
     Tenant = 5,
+    /// A user or a tenant who pays for an outside leg, or who has no minutes left.
+    Payer = 6,
     /// The user who has subscribed.
     Subscriber = 7,
     /// A relay that carries its sound.

@@ -6,6 +6,8 @@ from rehome import CALLER, Application, Begin, Call, SoundFailed, Told
 
 BOT, *SPARES = os.environ["BOT_URLS"].split()
 DOMAIN = os.environ["SIP_DOMAIN"]
+# A caller can talk a bot into naming any number, so only these are dialled.
+PERSONS = ("alice", "bob")
 app = Application()
 
 
@@ -19,7 +21,7 @@ def begin(call: Call, event: Begin) -> None:
 
 
 def hand_over(call: Call, person: str) -> None:
-    if "person" not in call.legs:
+    if person in PERSONS and "person" not in call.legs:
         call.dial("person", f"sip:{person}@{DOMAIN}")
         call.link(CALLER, "person", keep=[CALLER])  # Afterwards the bot has the caller again.
 

@@ -22,6 +22,13 @@ pub struct Hours {
     pub holidays: Vec<Holiday>,
 }
 
+/// It is always open.
+impl Default for Hours {
+    fn default() -> Self {
+        Self { zone: TimeZone::UTC, open: None, holidays: Vec::new() }
+    }
+}
+
 impl Hours {
     /// Whether it is open at this moment.
     #[must_use]

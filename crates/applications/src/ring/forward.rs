@@ -1,6 +1,7 @@
 //! Where a call goes that no phone of its user takes: to another destination of the office, or out
 //! of it. A call that leaves the office says who has forwarded it (RFC 5806).
 
+use interface::identity::PAYER;
 use interface::{Begin, CALLER, NEXT, Refused};
 use office::Kind;
 use office::destination::{Asked, is_open_to};
@@ -125,6 +126,7 @@ impl Turn<'_, '_> {
 
     fn divert(&mut self, leg: &str) -> Result<(), Refused> {
         let Some(user) = self.hunt.forwarder(&self.hunt.at) else { return Ok(()) };
+        self.call.header(leg, PAYER, Some(&user.to))?;
         let reason = match self.hunt.miss {
             Miss::Busy | Miss::Declined => "user-busy",
             Miss::NoAnswer => "no-answer",

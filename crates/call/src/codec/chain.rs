@@ -77,6 +77,8 @@ message! {
         aimed_at: Option<Destination> = 5,
         forwards: u8 = 6,
         answered: Bytes = 7,
+        payer: Option<String> = 8,
+        chosen_by: Option<String> = 9,
     }
 }
 

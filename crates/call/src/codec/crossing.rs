@@ -18,6 +18,7 @@ use super::outbox::{Address, ByEdge};
 use crate::dialog::admitted::Admitted;
 use crate::dialog::cdr::CdrData;
 use crate::dialog::leg::{Leg, LegState};
+use crate::dialog::paid::Paid;
 use crate::dialog::refer::Refer;
 use crate::dialog::session_timer::{Refresher, SessionTimer};
 use crate::dialog::{Dialog, StaleTarget};
@@ -228,6 +229,7 @@ pub(super) fn write_leg(leg: &Leg, peer: Option<&Leg>, out: &mut Writer<'_>) {
     let Leg { cdr, is_steered, keeps_origin, has_sound, glare_until, edits, streams, .. } = leg;
     let Leg { trunk, is_routed, duration_max_s, lacks_refer, remote_sdp, spares_peer, .. } = leg;
     let demands_offer = &leg.demands_offer;
+    let paid = &leg.paid;
     let is_ours = &(*side == Side::Uac);
     write_each!(
         0, out,
@@ -250,7 +252,7 @@ pub(super) fn write_leg(leg: &Leg, peer: Option<&Leg>, out: &mut Writer<'_>) {
         has_sound: bool = 24, glare_until: Option<Instant> = 25, edits: Vec<Edit> = 26,
         streams: u8 = 27, trunk: String = 40, is_routed: bool = 72, duration_max_s: u32 = 73,
         lacks_refer: bool = 74, remote_sdp: Bytes = 75, spares_peer: bool = 76,
-        demands_offer: bool = 77
+        demands_offer: bool = 77, paid: Option<Box<Paid>> = 90
     );
     out.put(newer);
 }
@@ -268,7 +270,7 @@ pub(super) fn read_leg(from: &Reader<'_>, earlier: &[Leg]) -> Result<Leg, Decode
         has_sound: bool = 24, glare_until: Option<Instant> = 25, edits: Vec<Edit> = 26,
         streams: u8 = 27, trunk: String = 40, is_routed: bool = 72, duration_max_s: u32 = 73,
         lacks_refer: bool = 74, remote_sdp: Bytes = 75, spares_peer: bool = 76,
-        demands_offer: bool = 77, newer: Bytes = 78 as Rest
+        demands_offer: bool = 77, paid: Option<Box<Paid>> = 90, newer: Bytes = 91 as Rest
     );
     if dialogs.is_empty() {
         return Err(DecodeError::Missing { what: "dialog of a leg" });
@@ -301,6 +303,7 @@ pub(super) fn read_leg(from: &Reader<'_>, earlier: &[Leg]) -> Result<Leg, Decode
         duration_max_s,
         refers,
         cdr,
+        paid,
         is_steered,
         keeps_origin,
         has_sound,

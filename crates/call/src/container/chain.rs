@@ -12,6 +12,7 @@ mod dial;
 mod events;
 mod hairpin;
 mod legs;
+mod liability;
 mod media_verbs;
 mod prompts;
 mod publishing;

@@ -16,7 +16,7 @@ use crate::setting::{self, Env, FIRST_NAMED, Setting};
 use crate::state::local::Local;
 use crate::state::news::{Decided, News};
 use crate::state::servlet::ApplicationState;
-use crate::stepper::{Ended, Routed, Stepper};
+use crate::stepper::{Cause, Ended, Routed, Stepper};
 use crate::ua::cdr;
 
 /// A timer of a servlet that this engine lacks is put off by this, for an engine that has it.
@@ -249,10 +249,12 @@ impl Stepper<'_> {
             }
             Decision::BackToBack(outbound) => {
                 self.routed = outbound.next_hop.as_ref().map(|_| Routed { route });
+                self.cause = Cause::of(request);
                 decided = self
                     .open_callee(server_tx, request, outbound, None)
                     .map(|leg| Decided::Dialled { leg });
                 self.routed = None;
+                self.cause = None;
             }
             Decision::Defer => self.call.local.defer(server_tx, request, &self.env),
         }

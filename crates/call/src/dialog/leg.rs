@@ -7,6 +7,7 @@ use vocab::{Instant, SiteId};
 
 use super::Dialog;
 use super::cdr::CdrData;
+use super::paid::Paid;
 use super::refer::Refer;
 use super::session_timer::SessionTimer;
 use crate::message::header_rules::Edit;
@@ -62,6 +63,8 @@ pub(crate) struct Leg {
     /// The last REFERs that were passed on to this leg.
     pub(crate) refers: Vec<Refer>,
     pub(crate) cdr: Option<Box<CdrData>>,
+    /// Who pays for it, if it leaves the office.
+    pub(crate) paid: Option<Box<Paid>>,
     /// Applications of the chain hear of it, and decide what follows its failure.
     pub(crate) is_steered: bool,
     /// Its session descriptions come from changing phones, and get the `o=` line of the last one.
@@ -138,6 +141,7 @@ impl Leg {
             duration_max_s: 0,
             refers: Vec::new(),
             cdr: None,
+            paid: None,
             is_steered: false,
             keeps_origin: false,
             streams: 0,

@@ -7,12 +7,13 @@ use sip_message::{Method, StatusCode};
 use super::response::{self, fail_here};
 use crate::dialog::leg::{Leg, LegState};
 use crate::message::answer::Answer;
-use crate::outgoing::{policy, sips};
+use crate::outgoing::{policy, sips, spending};
 use crate::records::subscription;
 use crate::roles::proxy::responses;
 use crate::roles::third_party;
 use crate::setting::Setting;
 use crate::state::client_transaction::{Cancel, ClientMachine, ClientTransaction, Purpose};
+use crate::state::crossing::Crossing;
 use crate::state::server_transaction::ServerMachine;
 use crate::stepper::Stepper;
 use crate::transaction::server::Input;
@@ -86,7 +87,7 @@ impl Stepper<'_> {
 
     fn fire_client_tx(&mut self, index: usize) {
         if let Some(client_tx) = self.call.local.client_txs.get_mut(index)
-            && let Some(refusal) = client_tx.take_withheld(self.env.setting)
+            && let Some(refusal) = client_tx.take_withheld(&self.call.crossing, self.env.setting)
         {
             fail_here(self, index, refusal);
         }
@@ -176,8 +177,13 @@ impl Stepper<'_> {
 impl ClientTransaction {
     /// The failure of a request that was kept from leaving. That takes a step of its own, because
     /// whoever made the request expects no answer in the same breath.
-    fn take_withheld(&mut self, setting: &Setting) -> Option<Answer> {
+    fn take_withheld(&mut self, crossing: &Crossing, setting: &Setting) -> Option<Answer> {
         self.withheld_at.take()?;
+        if !self.is_in_dialog
+            && let Some(refusal) = crossing.leg(self.leg).and_then(spending::refusal)
+        {
+            return Some(refusal);
+        }
         Some(if self.is_barred { policy::refusal() } else { sips::refusal(setting) })
     }
 }

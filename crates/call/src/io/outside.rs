@@ -169,6 +169,12 @@ pub enum NoticeKind {
     PublicationEvicted,
     /// A call was refused, because an engine of an older release could not read its record.
     OlderEngines,
+    /// An INVITE leaves the office. The notice names the trunk as its application, and the tenant
+    /// as its text; either may be empty.
+    OutsideCall,
+    /// A call was refused or ended at a bound. The notice names whose bound that is as its
+    /// application, such as `user ann@example.com`, and the key of the bound as its text.
+    BoundReached,
     /// The policy stage has kept a message from passing.
     NotAllowed,
     /// A BYE was challenged when the party with the password was gone. The text names the host,

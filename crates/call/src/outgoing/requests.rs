@@ -49,8 +49,11 @@ impl Stepper<'_> {
         let method = outgoing.request.method.clone();
         let begins_leg = method == Method::Invite && !is_in_dialog;
         let try_next_at = now + timers.t1 * FALLBACK_T1;
-        let fallback = Some(()).filter(|()| begins_leg);
-        let fallback = fallback.and_then(|()| Fallback::behind(&outgoing.to, try_next_at));
+        let fallback = if begins_leg && withheld != Some(Withheld::ByFullTrunk) {
+            Fallback::behind(&outgoing.to, try_next_at)
+        } else {
+            None
+        };
         let packet = Packet { bytes: outgoing.request.print(), to: outgoing.to };
         let key = ClientKey { branch, method: method.clone() };
         let udp = Reliability::Unreliable;

@@ -30,7 +30,10 @@ impl Call {
         }
         let is_plain = crossing.chain.is_empty()
             && crossing.proxied.is_empty()
-            && crossing.legs.iter().all(|leg| !leg.is_steered && leg.edits.is_empty())
+            && crossing.legs.iter().all(|leg| {
+                // A copy of schema 1 would not wake for its next minute.
+                !leg.is_steered && leg.edits.is_empty() && leg.buys_minutes_at().is_none()
+            })
             && crossing.applications.iter().all(|state| state.name.is_empty())
             && self.local.client_txs.iter().all(|client_tx| {
                 matches!(

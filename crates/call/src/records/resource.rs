@@ -13,6 +13,7 @@ use bytes::Bytes;
 use interface::Body;
 use vocab::{CallKey, Instant, TokenSecret};
 
+use super::minutes::ledger;
 use crate::io::input_output::Effect;
 use crate::io::outbox::Outbox;
 use crate::io::outside::{Heard, Notice, NoticeKind, Told};
@@ -45,7 +46,7 @@ fn bytes_of(body: &Body) -> usize {
 }
 
 impl Resource {
-    fn expire(&mut self, now: Instant) {
+    pub(super) fn expire(&mut self, now: Instant) {
         self.parts.retain(|part| part.until.is_none_or(|until| until > now));
     }
 
@@ -104,6 +105,11 @@ impl Resource {
         Some(before - self.parts.len())
     }
 
+    pub(super) fn raise_version(&mut self, now: Instant, setting: &Setting) {
+        let ms = setting.wall_ms(now).max((self.version >> SITE_BITS) + 1);
+        self.version = ms << SITE_BITS | u64::from(setting.here.0);
+    }
+
     /// Merges the parts. A state that is not the one `before` gets a new version.
     fn merge(&mut self, before: Option<&Body>, now: Instant, setting: &Setting) {
         let bodies: Vec<&Body> = self.bodies().collect();
@@ -113,8 +119,7 @@ impl Resource {
         };
         let (is_empty, is_last) = (bodies.is_empty(), bodies.last() == Some(&&state));
         if before != Some(&state) {
-            let ms = setting.wall_ms(now).max((self.version >> SITE_BITS) + 1);
-            self.version = ms << SITE_BITS | u64::from(setting.here.0);
+            self.raise_version(now, setting);
         }
         self.merged = (!is_last).then_some(Content(state));
         self.empty_until = is_empty.then(|| self.empty_until.unwrap_or(now + EMPTY_FOR));
@@ -127,7 +132,11 @@ pub(crate) fn on_told(
     env: &Env<'_>,
     effects: &mut Outbox,
 ) {
-    let heard = take(stored, told, env, effects);
+    let heard = if ledger::is_one(&told.key) {
+        ledger::sell(stored, told, env)
+    } else {
+        take(stored, told, env, effects)
+    };
     effects.push(Effect::Heard { ticket: told.ticket, heard });
 }
 

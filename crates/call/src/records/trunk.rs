@@ -5,6 +5,6 @@
 
 pub(crate) mod registration;
 
-pub use crate::setting::trunk::{CallerProfile, Carrier, Proof, Register, Trunk, Trunks};
+pub use crate::setting::trunk::{CallerProfile, Capacity, Carrier, Proof, Register, Trunk, Trunks};
 pub use crate::state::trunk::APPLICATION;
 pub use registration::{RegistrationStatus, inquiry};

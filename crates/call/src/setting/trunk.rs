@@ -48,6 +48,8 @@ pub struct Trunk {
     pub carrier: Arc<dyn Carrier>,
     /// `None` if it wants no registration.
     pub register: Option<Register>,
+    /// How many calls it takes from us.
+    pub capacity: Capacity,
     /// Which headers carry the caller's number.
     pub caller: CallerProfile,
     /// How it wants numbers, and how they are dialled; `None` if they leave as they are.
@@ -56,6 +58,15 @@ pub struct Trunk {
     pub number: Option<String>,
     /// The numbers of users, by `name@domain` with the domain in lower case.
     pub numbers: Arc<BTreeMap<String, String>>,
+}
+
+/// How many calls a carrier takes from us. `None` is no bound.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Capacity {
+    /// Calls at once.
+    pub channels: Option<u32>,
+    /// Calls that begin within a second.
+    pub calls_per_s: Option<u32>,
 }
 
 /// How a trunk is registered.

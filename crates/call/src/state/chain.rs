@@ -106,6 +106,10 @@ pub(crate) struct First {
     pub(crate) forwards: u8,
     /// The request without its offer, once an application has answered it.
     pub(crate) answered: Bytes,
+    /// Who pays for `uri`, as in [`interface::identity::Liability`].
+    pub(crate) payer: Option<String>,
+    /// The operator's application that has chosen `uri`.
+    pub(crate) chosen_by: Option<String>,
 }
 
 /// A leg as one application sees it.

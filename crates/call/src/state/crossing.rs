@@ -322,9 +322,12 @@ impl Crossing {
             .min()
     }
 
-    /// When the next call reaches its longest duration.
+    /// When the next call reaches its longest duration, or the end of the minutes that it has.
     pub(crate) fn next_cut_off(&self) -> Option<Instant> {
-        let legs = self.legs.iter().filter_map(Leg::cut_off_at);
+        let legs = self.legs.iter().filter_map(|leg| match leg.buys_minutes_at() {
+            Some(buy_at) => Some(buy_at.min(leg.cut_off_at().unwrap_or(Instant::NEVER))),
+            None => leg.cut_off_at(),
+        });
         legs.chain(self.proxied.iter().filter_map(Proxied::cut_off_at)).min()
     }
 }

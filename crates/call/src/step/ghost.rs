@@ -52,7 +52,7 @@ impl Call {
             stepper.heard = Some(source);
             stepper.on_unwanted_2xx(None, response);
         };
-        let step = call.stepped(Some(&before), now, setting, end);
+        let step = call.stepped(Some(&before), now, setting, None, end);
         (!step.effects.is_empty()).then_some((call, step))
     }
 }

@@ -26,7 +26,7 @@ impl Call {
         // Not even by mistake is one of them run.
         let setting = Setting { applications: Vec::new(), servlets: Vec::new(), ..setting.clone() };
         let before = self.clone();
-        self.stepped(Some(&before), now, &setting, |stepper| stepper.tear_down())
+        self.stepped(Some(&before), now, &setting, None, |stepper| stepper.tear_down())
     }
 }
 

@@ -12,6 +12,7 @@ use sip_message::{StatusCode, Uri};
 use vocab::{CallKey, Instant};
 
 use crate::dialog::leg::{Leg, LegState};
+use crate::dialog::paid::MINUTES_KEY;
 use crate::io::cdr::Cdr;
 use crate::io::input_output::Effect;
 use crate::io::outside::{self, Heard, Told};
@@ -31,7 +32,7 @@ pub const APPLICATION: &str = "rehome.end";
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Order {
-    /// Only what the user with this URI has begun.
+    /// Only what the user with this URI has begun, or pays for.
     pub user: Option<String>,
     /// Whether calls end.
     pub calls: bool,
@@ -98,6 +99,13 @@ impl Order {
 
     fn covers(&self, fingerprint: u32) -> bool {
         self.fingerprints.as_ref().is_none_or(|all| all.contains(&fingerprint))
+    }
+
+    /// Whether an application has dialled this leg for the user's call in another record, where
+    /// that call is counted.
+    fn finds_also_before(&self, leg: &Leg) -> bool {
+        let is_dialled = leg.identity().is_some_and(|it| it.dialled_by.is_some() && !it.is_proven);
+        self.user.is_some() && leg.side == Side::Uas && is_dialled
     }
 
     fn spares_caller(&self, identity: &[u8], origin: Option<u32>) -> bool {
@@ -169,9 +177,17 @@ fn end_calls(step: &mut Stepper<'_>, order: &Order) -> u64 {
     let is_shared = legs.clone().any(is_spared);
     let legs = legs.filter(|leg| !is_spared(leg) && (leg.side == Side::Uas || !is_shared));
     let callers = legs.clone().filter(|leg| leg.side == Side::Uas).count();
+    let continued = legs.clone().filter(|leg| order.finds_also_before(leg)).count();
     let legs: Vec<u16> = legs.map(|leg| leg.id).collect();
-    let mut calls = callers.max(usize::from(!legs.is_empty()));
+    let mut calls = callers.max(usize::from(!legs.is_empty())) - continued;
     legs.into_iter().for_each(|leg| step.end_pair(leg, why));
+    if let Some(user) = &order.user {
+        let paid = step.call.crossing.legs.iter().filter(|leg| leg.is_paid_by(user));
+        for leg in paid.map(|leg| leg.id).collect::<Vec<_>>() {
+            step.end_pair(leg, why);
+            calls += 1;
+        }
+    }
     calls += hang_up::all(step, why, |proxied| {
         proxied.account.as_ref().is_some_and(|it| !order.spares_caller(&it.identity, None))
     });
@@ -227,8 +243,9 @@ fn end_subscription(step: &mut Stepper<'_>, order: &Order) -> bool {
     is_meant
 }
 
-/// Ends the calls that have reached their longest duration. They count as expired, so that the CDR
-/// of a copy never replaces that of a real end which its site has not heard of.
+/// Ends the calls that have reached their longest duration, or have no minutes left. They count as
+/// expired, so that the CDR of a copy never replaces that of a real end which its site has not
+/// heard of.
 pub(crate) fn fire(step: &mut Stepper<'_>) {
     let (now, written) = (step.env.now, step.accounts.len());
     let is_due = |at: Option<Instant>| at.is_some_and(|at| at <= now);
@@ -238,4 +255,9 @@ pub(crate) fn fire(step: &mut Stepper<'_>) {
     }
     hang_up::all(step, EndReason::Expired, |proxied| is_due(proxied.cut_off_at()));
     blame(&mut step.accounts, written, "call_max_s");
+    let written = step.accounts.len();
+    for leg in step.call.crossing.buy_minutes(&step.env, &mut step.effects) {
+        step.end_pair(leg, EndReason::Expired);
+    }
+    blame(&mut step.accounts, written, MINUTES_KEY);
 }

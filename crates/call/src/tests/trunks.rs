@@ -52,6 +52,7 @@ fn world() -> World {
         format: None,
         name: "carrier".into(),
         account: "sip:acme@c.test".parse().expect("a URI"),
+        capacity: Default::default(),
         has_password: true,
         carrier: Arc::new(AtBob),
         register: Some(Register { expires_s: 600, is_bulk: false, ping_every: None }),

@@ -2,6 +2,7 @@
 
 mod generated;
 mod office;
+mod spending;
 mod transfer;
 
 use std::time::Duration;

@@ -36,6 +36,7 @@ fn registering() -> (World, Request) {
             format: None,
             name: "carrier".into(),
             account: "sip:acme@carrier.example".parse().expect("a URI"),
+            capacity: Default::default(),
             has_password: false,
             carrier: Arc::new(NoPassword),
             register: Some(Register { expires_s: 600, is_bulk: false, ping_every: None }),

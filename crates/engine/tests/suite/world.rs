@@ -47,6 +47,8 @@ pub(crate) struct World {
     /// What was written down of calls that ended.
     pub(crate) accounts: Vec<(Cdr, Epoch)>,
     pub(crate) questions: Vec<call::Question>,
+    /// The directory. It says nothing of any other name.
+    pub(crate) users: BTreeMap<admission::Name, Arc<admission::User>>,
     pub(crate) logins: Vec<engine::Login>,
     /// The names that engines want looked up.
     pub(crate) look_ups: Vec<(EngineId, engine::next_hops::Query)>,
@@ -125,6 +127,7 @@ impl World {
             bounced: Vec::new(),
             accounts: Vec::new(),
             questions: Vec::new(),
+            users: BTreeMap::new(),
             logins: Vec::new(),
             look_ups: Vec::new(),
             heard: Vec::new(),
@@ -317,7 +320,11 @@ impl World {
             engine::Output::Ask(question) => self.questions.push(*question),
             engine::Output::Heard { ticket, heard } => self.heard.push((ticket, heard)),
             engine::Output::CdrCopies { cdrs, .. } => self.accounts.extend(cdrs),
-            engine::Output::WhoIs(_) => {}
+            engine::Output::WhoIs(name) => {
+                if let Some(user) = self.users.get(&name) {
+                    self.site.to_engine(id, Input::Is(name, Some(user.clone())));
+                }
+            }
             engine::Output::Verify(login) => self.logins.push(*login),
             engine::Output::Notice(notice) => self.notices.push(notice.kind),
             engine::Output::WakeAt(..) => {}

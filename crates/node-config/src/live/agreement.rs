@@ -20,7 +20,7 @@ pub(super) fn of(key: &[&str], value: &str) -> Agreement {
         ["admission", "own_hosts" | "internal"] | ["admission" | "ring" | "b2bua"] => {
             Agreement::Free
         }
-        ["application", _, "takes_emergency_calls"] => Agreement::Value,
+        ["application", _, "takes_emergency_calls" | "dial"] => Agreement::Value,
         ["application" | "service" | "next_hops", _, ..] | ["stir_shaken", _, ..] => {
             Agreement::Presence(2)
         }

@@ -193,7 +193,12 @@ pub(crate) fn install(
     for name in order.iter().chain(&retired).chain(&running) {
         let is_retired = retired.contains(name);
         let Some(mut section) = Section::find(name, config, findings) else { continue };
-        let common = section.take_common(findings);
+        let mut common = section.take_common(findings);
+        // A released application in Rust may have a setting of this name.
+        let is_barred = config.follows(super::edition::Rule::ApplicationsAreBarred);
+        if !compiled.has(name) || is_barred && !servlets.contains(name) {
+            common.dial = section.take_dial(config, findings);
+        }
         let mut services = services.clone();
         services.extend(common.may_order_backup.then(|| interface::BACKUP.to_owned()));
         let kind = match compiled.has(name) {

@@ -49,6 +49,16 @@ pub(super) fn read_office(office: &mut Office<'_>, findings: &mut Findings<'_>) 
     reader.of_routes(office);
 }
 
+/// Reads a list of destinations that is not among the keys of [`Resolved`].
+pub(super) fn read_destinations(
+    path: &[&str],
+    list: &mut [String],
+    plan: Plan,
+    findings: &mut Findings<'_>,
+) {
+    Reader { plan, findings }.destinations(path, list);
+}
+
 /// Reads the numbers of a trunk that is an object.
 pub(super) fn read_trunk(trunk: &mut Trunk, plan: Plan, findings: &mut Findings<'_>) {
     Reader { plan, findings }.of_trunk("0", trunk);

@@ -20,6 +20,11 @@ pub enum Rule {
     MusicOnHold,
     /// Relays convert codecs and DTMF between parties that have no form in common.
     Transcoding,
+    /// A call ends after four hours.
+    LongestCall,
+    /// An application chooses only those outside numbers that every user may dial, and no
+    /// destination of an office leads to a barred one.
+    ApplicationsAreBarred,
     /// Voicemail and queues speak English in place of tones.
     SpokenPrompts,
     /// No user gets a password that is easy to guess.
@@ -55,6 +60,16 @@ struct Entry {
 const RULES: &[Entry] = &[
     Entry { rule: Rule::MusicOnHold, since: 2027, changes: super::hearing::changes_for_music },
     Entry { rule: Rule::Transcoding, since: 2027, changes: super::hearing::changes_for_codecs },
+    Entry {
+        rule: Rule::LongestCall,
+        since: 2027,
+        changes: super::spending::changes_for_longest_call,
+    },
+    Entry {
+        rule: Rule::ApplicationsAreBarred,
+        since: 2027,
+        changes: super::spending::changes_for_applications,
+    },
     Entry { rule: Rule::SpokenPrompts, since: 2027, changes: super::hearing::changes_for_words },
     Entry {
         rule: Rule::WeakPasswordsAreRefused,

@@ -44,6 +44,9 @@ pub struct Tenant {
     pub calls_max: Option<u32>,
     /// Its calls that begin within a minute.
     pub calls_per_minute: Option<u32>,
+    /// The minutes of all its outside calls within 24 hours. Then those calls end, and new ones
+    /// get 403; emergency calls pass.
+    pub outside_minutes_per_day: Option<u32>,
     /// Its token adds no user beyond so many.
     #[serde(default = "users_max")]
     pub users_max: usize,

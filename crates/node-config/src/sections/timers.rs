@@ -15,13 +15,14 @@ pub struct Timers {
     pub t4_ms: u64,
     /// An INVITE without a final response is cancelled after this.
     pub ring_max_s: u64,
-    /// A call is ended so long after its answer; 0: never.
-    pub call_max_s: u32,
+    /// A call is ended so long after its answer; 0: never. Default: `14400` with `edition = 2027`
+    /// and users, else `0`.
+    pub call_max_s: Option<u32>,
 }
 
 impl Default for Timers {
     fn default() -> Self {
-        Self { t1_ms: 500, t2_ms: 4_000, t4_ms: 5_000, ring_max_s: 180, call_max_s: 0 }
+        Self { t1_ms: 500, t2_ms: 4_000, t4_ms: 5_000, ring_max_s: 180, call_max_s: None }
     }
 }
 

@@ -90,6 +90,10 @@ pub struct Trunk {
     pub calls_max: Option<u32>,
     /// Calls from it that begin within a minute.
     pub calls_per_minute: Option<u32>,
+    /// Calls to it at once. A further call tries the next trunk; emergency calls pass.
+    pub channels: Option<u32>,
+    /// Calls to it that a site begins within a second. A further call tries the next trunk.
+    pub calls_per_s: Option<u32>,
     /// The destinations that the routes take from it. Default: none with `[users]`, else all.
     pub dial: Option<Vec<String>>,
     /// The domain of the tenant that it belongs to.
@@ -241,6 +245,10 @@ impl Trunk {
         Some(call::trunk::Trunk {
             name: self.name.clone(),
             account: Uri::sip(self.user.as_deref(), domain.host()?.clone(), domain.port()),
+            capacity: call::trunk::Capacity {
+                channels: self.channels,
+                calls_per_s: self.calls_per_s,
+            },
             has_password: self.has_password(),
             carrier: self.carrier.clone(),
             register: self.register.then(|| Register {

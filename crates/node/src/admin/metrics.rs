@@ -12,6 +12,7 @@ mod ports;
 mod protection;
 mod regions;
 mod relays;
+mod spending;
 mod storage;
 mod subscriptions;
 mod trunks;
@@ -82,6 +83,7 @@ pub(crate) fn print(status: &StatusReply, crossing: Option<&StatisticsReply>) ->
     ports::print(&mut page, &status.ports);
     next_hops(&mut page, status);
     trunks::print(&mut page, &status.trunks);
+    spending::print(&mut page, status.spending.as_ref());
     relays::print(&mut page, &status.relays);
     storage::print(&mut page, status.storage.as_ref());
     directory::print(&mut page, &status.directory);

@@ -24,6 +24,7 @@ pub(crate) mod responders;
 mod rotation;
 mod search;
 mod sending;
+mod spending;
 mod stores;
 pub(crate) mod trunks;
 

@@ -61,6 +61,7 @@ pub(crate) fn of_site(site: &Site, now: Instant) -> StatusReply {
         status.counters.insert("edge_bad_frames".into(), bad_frames);
         let counters = site.host.pause_counters().into_iter().chain(site.host.detour_counters());
         status.counters.extend(counters.map(|(name, count)| (name.into(), count)));
+        status.spending = Some(site.notices.spending.status(now));
         status.applications = applications::of(site, shell);
         status.counters.extend(site.notices.counters_of_phones());
         status.directory = shell.responders.directory.status();

@@ -14,6 +14,7 @@ use crate::calls::Calls;
 use crate::calls::call::Call;
 use crate::pace::Pacer;
 
+const SECOND: Duration = Duration::from_secs(1);
 const MINUTE: Duration = Duration::from_secs(60);
 /// How many beginnings of calls are remembered; a call has one for each counted label. Beyond this
 /// number, the oldest are forgotten before their minute is over.
@@ -43,6 +44,8 @@ pub(crate) struct Labels {
     subscriptions: BTreeSet<(Label, CallKey)>,
     /// The calls that began in the last minute, the oldest first.
     begun: VecDeque<(Instant, Label)>,
+    /// The legs that left by a trunk in the last second, the oldest first.
+    begun_at_trunks: VecDeque<(Instant, Label)>,
     /// The calls that can be nudged, and from when on.
     users: BTreeMap<(Label, CallKey), Instant>,
     /// The calls that are owed a nudge. One that is locked or being fetched leaves `waiting`, and
@@ -59,6 +62,7 @@ impl Labels {
             counts: BTreeMap::new(),
             subscriptions: BTreeSet::new(),
             begun: VecDeque::new(),
+            begun_at_trunks: VecDeque::new(),
             users: BTreeMap::new(),
             owed: BTreeMap::new(),
             waiting: BTreeSet::new(),
@@ -116,7 +120,11 @@ impl Labels {
         for (at, label) in labels.iter().enumerate().filter(|(_, label)| label.is_counted()) {
             let times = |among: &[Label]| among.iter().filter(|other| *other == label).count();
             if times(&labels[..=at]) > times(self.of(key)) {
-                self.begun.push_back((now, *label));
+                if label.is(LabelKind::Trunk) {
+                    self.begun_at_trunks.push_back((now, *label));
+                } else {
+                    self.begun.push_back((now, *label));
+                }
                 self.change(*label, |count| count.begun += 1);
                 self.forget_begun(now);
             }
@@ -124,6 +132,12 @@ impl Labels {
     }
 
     fn forget_begun(&mut self, now: Instant) {
+        while let Some((at, label)) = self.begun_at_trunks.front().copied()
+            && at + SECOND <= now
+        {
+            self.begun_at_trunks.pop_front();
+            self.change(label, |count| count.begun -= 1);
+        }
         while let Some((at, label)) = self.begun.front().copied()
             && (at + MINUTE <= now || self.begun.len() > BEGUN_MAX)
         {

@@ -35,6 +35,8 @@ use super::sound;
 
 /// How long a user's phones ring before the call is forwarded.
 pub(super) const RING_S: u32 = 4;
+/// Outside minutes that no run uses up.
+const PLENTY: u32 = 100_000;
 
 pub(super) type Process = host::Host<host::Pool<Engine>>;
 
@@ -75,6 +77,9 @@ pub(super) struct Setup {
     pub(super) billing: Option<Billing>,
     /// `timers.call_max_s`.
     pub(super) call_max_s: u32,
+    /// `outside_minutes_per_day` of the tenant if there is one, and else of each user. Without it,
+    /// they have more than any run can use.
+    pub(super) minutes_per_day: Option<u32>,
     /// The directory verifies no login, as if it had changed while no engine looked.
     pub(super) denies_logins: bool,
 }
@@ -212,18 +217,21 @@ impl Setup {
             domains: vec![DOMAIN.to_owned()],
             edge: Some(Host::Ip(EDGE.ip())),
             peers: Peers::from_iter([carrier, peer]),
+            tenant_minutes_per_day: self.minutes_per_day.or(Some(PLENTY)),
             ..admission::Config::default()
         }
     }
 
     /// What the directory says of somebody who logs in.
     pub(super) fn who_is(&self, Name { name, domain }: &Name) -> Option<Arc<User>> {
+        let minutes = if self.is_tenant { None } else { self.minutes_per_day };
         self.users.contains_key(name).then(|| {
             Arc::new(User {
                 name: name.clone(),
                 domain: domain.clone(),
                 hashes: Hashes::of(name, domain, PASSWORD),
                 bounds: self.user_bounds,
+                outside_minutes_per_day: minutes.or(Some(PLENTY)),
                 dial: vec!["*".into()],
                 ..User::default()
             })

@@ -2,6 +2,7 @@
 
 mod access;
 mod hearing;
+mod minutes;
 mod recordings;
 mod rotation;
 

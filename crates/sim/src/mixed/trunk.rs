@@ -82,6 +82,7 @@ impl Carrier {
         cast.setup.trunks.push(Trunk {
             name: NAME.into(),
             account: "sip:acme@carrier.example".parse().expect("it is a URI"),
+            capacity: Default::default(),
             has_password: true,
             carrier: Arc::new(Account(servers[0].ip())),
             register: Some(Register { expires_s: EXPIRES_S, is_bulk: false, ping_every }),

@@ -16,7 +16,7 @@ use crate::message::routing::{TargetRoute, at, destination};
 use crate::roles::third_party;
 use crate::setting::{NO_SERVLET, SCHEMA_SOUND, Setting};
 use crate::state::chain::{Applications, First, To};
-use crate::stepper::Routed;
+use crate::stepper::{Cause, Routed};
 
 /// In place of the name of a transaction.
 const NO_SERVER_TX: u16 = u16::MAX;
@@ -52,8 +52,10 @@ impl Chain<'_, '_> {
                 let routed = Routed { route: asked.route };
                 self.step.routed = outbound.next_hop.as_ref().map(|_| routed);
                 let caller = self.all.phones(member, interface::CALLER).first().copied();
+                self.step.cause = Cause::of(request);
                 let called = self.call_for((first, caller), request, &outbound);
                 self.step.routed = None;
+                self.step.cause = None;
                 if let Some(leg) = called {
                     self.all.point_next(from, To::Leg { leg });
                     return;

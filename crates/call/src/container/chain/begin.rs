@@ -73,10 +73,9 @@ impl Chain<'_, '_> {
 
     /// Gives the caller to the next application.
     pub(super) fn pass_on(&mut self, at: usize, wants_to_leave: bool) -> Option<()> {
-        let member = &self.all.members[at];
-        let (before, caller) = (member.first.clone()?, member.end(CALLER)?.to);
-        let uri = if member.next_uri.is_empty() { before.uri } else { member.next_uri.clone() };
-        let first = First { uri, edits: member.edits_of(NEXT), ..before };
+        let member = self.all.member(at);
+        let caller = member.end(CALLER)?.to;
+        let first = member.first_for_next(&self.step.call.local, self.step.env.setting)?;
         let request = first.request(&self.step.call.local, self.step.env.setting)?;
         if let To::Leg { leg } = caller {
             stir_shaken::keep_verdict(&mut self.step.call.crossing, leg, &request);
@@ -224,6 +223,7 @@ impl First {
         let mut request = kept_request(kept)?;
         if !self.uri.is_empty() {
             identity::retarget(&mut request, Uri::parse(&self.uri).ok()?, setting);
+            self.write_liability(&mut request);
         }
         header_rules::apply(&self.edits, &mut request.headers);
         stir_shaken::write_verdict(&self.edits, &mut request.headers);

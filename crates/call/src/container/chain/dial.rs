@@ -78,7 +78,19 @@ impl Chain<'_, '_> {
                 self.step.dials_as = self.all.members[at]
                     .identity_for(&callee, self.step.call, self.step.env.setting)
                     .map(Box::new);
+                let call = &*self.step.call;
+                let billed = self.all.cdr_leg(at, &call.crossing);
+                let admitted = billed.and_then(|leg| call.crossing.leg(leg)?.identity());
+                let setting = self.step.env.setting;
+                self.step.cause =
+                    self.all.member(at).cause_of(name, &callee, admitted, &call.local, setting);
+                if let Some(identity) = &mut self.step.dials_as
+                    && let Some(cause) = &self.step.cause
+                {
+                    identity.liability = cause.identity.liability.clone();
+                }
                 let begun = self.dial(at, name, &callee);
+                self.step.cause = None;
                 self.step.dials_as = None;
                 begun
             }

@@ -5,6 +5,7 @@ use interface::{Body, RESOURCES, json};
 
 use crate::io::outside::{Heard, Question, QuestionId, Replied, Told};
 use crate::io::valid;
+use crate::records::minutes::ledger::Purchase;
 use crate::setting::Setting;
 use crate::state::news::Change;
 
@@ -44,10 +45,14 @@ impl Told {
     /// The event that carries out a question to the service [`RESOURCES`].
     #[must_use]
     pub fn for_resource(question: &Question) -> Option<Self> {
+        let key = match serde_json::from_slice::<Change>(&question.body) {
+            Ok(change) => change.resource,
+            Err(_) => serde_json::from_slice::<Purchase>(&question.body).ok()?.resource,
+        };
         Some(Self {
             ticket: 0,
             application: RESOURCES.into(),
-            key: serde_json::from_slice::<Change>(&question.body).ok()?.resource,
+            key,
             idempotency_key: question.id.to_string(),
             body: question.body.clone(),
         })

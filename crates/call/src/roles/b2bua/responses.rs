@@ -74,6 +74,7 @@ impl Stepper<'_> {
         self.call.crossing.set_early(callee, false);
         let Some(leg) = self.call.crossing.leg_mut(callee) else { return };
         leg.state = LegState::Confirmed;
+        leg.begin_minutes(self.env.now);
         leg.dialogs.retain(|dialog| dialog.fork == fork);
         let caller = leg.peer;
         if leg.is_steered {

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use admission::{Hashes, Name, Peers, TrustedPeer, User};
 use call::trunk::{CallerProfile, Trunk};
-use engine::Input;
 use interface::host::Deployed;
 use interface::{Application, Begin, CALLER, Call, NoSettings, Refused, Target};
 use sip_message::{HeaderName, Headers, Message, Method, Request, Response, StatusCode};
@@ -184,6 +183,7 @@ impl Office {
                 format: None,
                 name: "carrier".into(),
                 account: "sip:acme@carrier.test".parse().expect("a URI"),
+                capacity: Default::default(),
                 has_password: false,
                 carrier: Arc::new(NoPassword),
                 register: None,
@@ -199,19 +199,23 @@ impl Office {
     pub(super) fn ask(&mut self, end: &mut End, method: &str, more: &str) {
         end.cseq += u32::from(!["ACK", "CANCEL"].contains(&method));
         self.world.deliver(1, end.at, end.printed(method, more).into());
-        let is_challenge = |it: &Message| it.headers().contains(&HeaderName::ProxyAuthenticate);
+        let (asking, proving) = match method {
+            "REGISTER" => (HeaderName::WwwAuthenticate, "Authorization"),
+            _ => (HeaderName::ProxyAuthenticate, "Proxy-Authorization"),
+        };
+        let is_challenge = |it: &Message| it.headers().contains(&asking);
         let challenge = self.world.sent.pop_if(|(_, it)| is_challenge(it));
         let user = USERS.into_iter().find(|(at, ..)| *at == end.at);
         if let Some(((_, challenge), (_, name, domain))) = challenge.zip(user) {
             let hashes = Hashes::of(name, domain, "secret");
             let user = User { name: name.into(), domain: domain.into(), hashes, ..User::default() };
             let known = Name { name: name.into(), domain: domain.into() };
-            self.world.input(1, Input::Is(known, Some(user.into())));
-            let line = challenge.headers().get(&HeaderName::ProxyAuthenticate).expect("it has one");
+            self.world.users.entry(known).or_insert(user.into());
+            let line = challenge.headers().get(&asking).expect("it has one");
             end.cseq += 1;
             let line = String::from_utf8_lossy(line);
             let proof = admission::answer(&line, name, "secret", method, &end.uri, end.cseq);
-            let more = format!("Proxy-Authorization: {}\n{more}", proof.expect("a digest"));
+            let more = format!("{proving}: {}\n{more}", proof.expect("a digest"));
             self.world.deliver(1, end.at, end.printed(method, &more).into());
         }
         self.world.advance(Duration::from_millis(20));

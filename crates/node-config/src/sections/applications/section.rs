@@ -36,6 +36,12 @@ pub struct Common {
     /// It gets emergency calls too, and must let them through. Default: `false` with
     /// `edition = 2027`, else `true`.
     pub takes_emergency_calls: Option<bool>,
+    /// The outside numbers that it may choose besides `users.home_prefixes`, as in the `dial` of a
+    /// user. For a servlet, and for an application in Rust without `edition = 2027`, this key is a
+    /// setting of its own. Default: `[]` with `edition = 2027` and users, else any number.
+    #[serde(skip)]
+    #[cfg_attr(test, schemars(!skip))]
+    pub dial: Option<Vec<String>>,
     /// Lets a program tell it events, and do nothing else. One line of ASCII.
     pub token: Option<Secret>,
     /// A file that holds `token`; read at the start, and for a server also at `rehome apply`.
@@ -51,6 +57,7 @@ impl Default for Common {
             may_order_backup: false,
             protection: None,
             takes_emergency_calls: None,
+            dial: None,
             token: None,
             token_file: None,
             told_per_s: 100,
@@ -136,6 +143,28 @@ impl<'a> Section<'a> {
             );
         }
         common
+    }
+
+    /// Reads [`Common::dial`], and takes it out of the section.
+    pub(super) fn take_dial(
+        &mut self,
+        config: &Resolved,
+        findings: &mut Findings<'_>,
+    ) -> Option<Vec<String>> {
+        #[derive(Deserialize)]
+        struct Keys {
+            dial: Option<Vec<String>>,
+        }
+        let keys: Option<Keys> = self.read(findings);
+        self.table.get_mut().remove("dial");
+        let mut dial = keys?.dial?;
+        let path = self.path("dial");
+        crate::sections::country::read_destinations(&path, &mut dial, config.plan, findings);
+        if config.users.is_none() {
+            let what = "`dial` adds to the destinations of the users, and this file has none";
+            findings.mistake(&path, what.into(), "add [users], or remove the key");
+        }
+        Some(dial)
     }
 
     /// What `KEY` says or the file `KEY_file` holds, without the white space around it.

@@ -36,7 +36,7 @@ conditions! {
         Quarantine AccountingFails RecordsNotSaved CdrsNotCopied RegistrationsNotKept NextHopDown
         TrunkNotRegistered RelayDown ApplicationFails ServiceSilent ServiceUnknown UsersStale
         DatabaseAway RecordingsAtRisk RecordingsLost ReplicasShort CoordinationAway TierConflict
-        ProcessBusy FilesShort CaptureLoses
+        ProcessBusy FilesShort CaptureLoses OutsideCallsSurge
     }
     others {
         EmergencyNumberTaken ObjectBroken
@@ -45,6 +45,7 @@ conditions! {
         SecretDiffers TrunkRefuses MoveFails
         SilentCalls HostDown LinkDown LineDown EdgeDown SiteUnfit RelayUnfit DiskFails DiskSlow
         PacketLoss ClockWrong ProbeNeverWorked LineInDoubt Blackout PasswordsGuessed CallsBarred
+        BoundReached TrunkFull
     }
     // The crate `deployment` finds these.
     of_hosts { HostAway HostFails DrillFails Crashes }

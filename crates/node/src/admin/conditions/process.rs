@@ -14,6 +14,7 @@ pub(super) fn look(found: &mut Found, status: &StatusReply) {
     carriers(found, status);
     relays(found, status);
     silent_calls(found, status);
+    bounds(found, status);
     certificates(found, status);
     if let Some(why) = status.balancer.as_ref().and_then(|it| it.move_failure.as_ref()) {
         let detail = format!("The reason: {why}. The host's log has what the program printed.");
@@ -36,6 +37,22 @@ pub(super) fn look(found: &mut Found, status: &StatusReply) {
         let detail =
             format!("{} of {} are open. Raise `LimitNOFILE=`.", it.open_files, it.files_max);
         found.warn(C::FilesShort, "is short of open files", detail);
+    }
+}
+
+fn bounds(found: &mut Found, status: &StatusReply) {
+    for (who, keys) in status.spending.iter().flat_map(|it| &it.reached_lately) {
+        let reached = format!("It has reached `{}` within half an hour.", keys.join("` and `"));
+        if who.starts_with("trunk ") {
+            let detail = format!("{reached} Calls have tried the next trunk, or have failed.");
+            found.warn(C::TrunkFull, &format!("has found the {who} full"), detail);
+        } else {
+            let detail = format!(
+                "{reached} Look at `rehome cdrs`. If the calls are a thief's, lock the user; \
+                 otherwise raise the bound."
+            );
+            found.alarm(C::BoundReached, &format!("has stopped calls of the {who}"), detail);
+        }
     }
 }
 

@@ -46,6 +46,14 @@ fn guessers_and_many_barred_calls_are_warnings() {
 }
 
 #[test]
+fn a_payer_at_its_bound_is_an_alarm_and_a_full_trunk_a_warning() {
+    for (who, expected) in [("user ann@a.test", "BoundReached!"), ("trunk acme", "TrunkFull")] {
+        let status = status(json!({ "spending": { "reached_lately": { who: ["a_key"] } } }));
+        assert_eq!(raised(|found| process::look(found, &status)), expected);
+    }
+}
+
+#[test]
 fn calls_that_stay_silent_are_an_alarm() {
     for (calls, expected) in [(0, ""), (1, "SilentCalls!")] {
         let status = status(json!({ "relays": [{ "state": "alive", "silent_calls": calls }] }));

@@ -6,7 +6,7 @@ use super::Page;
 use crate::admin::conditions::Condition;
 
 /// Titles have names that the operator has chosen, and a balancer has them from other processes.
-fn escaped(text: &str) -> String {
+pub(super) fn escaped(text: &str) -> String {
     text.replace('\\', r"\\").replace('"', r#"\""#).replace(char::is_control, " ")
 }
 

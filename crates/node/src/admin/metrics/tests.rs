@@ -36,12 +36,6 @@ impl Figures {
 
 /// These give each family a sample.
 fn all_figures() -> Figures {
-    fn one<T: Default>() -> Vec<T> {
-        vec![T::default()]
-    }
-    fn by<K: Default + Ord, T: Default>() -> BTreeMap<K, T> {
-        [Default::default()].into()
-    }
     let ranges = vec![admin_api::LagRange { up_to_ms: Some(5), calls: 1 }, Default::default()];
     let health = admin_api::SiteHealth { observers: one(), ..Default::default() };
     let probed =
@@ -50,6 +44,11 @@ fn all_figures() -> Figures {
         role: "all".into(),
         site: 1,
         process: one().pop(),
+        spending: Some(admin_api::SpendingStatus {
+            outside_calls: [("a.test".into(), by())].into(),
+            bounds_reached: by(),
+            ..Default::default()
+        }),
         census: one().pop(),
         answers: Some(admin_api::Answers { set_up: ranges.clone(), ..Default::default() }),
         takeovers: vec![admin_api::Takeover { by: 1, needs: one(), ..Default::default() }],
@@ -104,6 +103,14 @@ fn all_figures() -> Figures {
     };
     let statistics = StatisticsReply { outbound: by(), inbound: by(), ..Default::default() };
     Figures { status, statistics: Some(statistics) }
+}
+
+fn one<T: Default>() -> Vec<T> {
+    vec![T::default()]
+}
+
+fn by<K: Default + Ord, T: Default>() -> BTreeMap<K, T> {
+    [Default::default()].into()
 }
 
 /// The names of metrics in a text.

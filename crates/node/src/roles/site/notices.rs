@@ -10,6 +10,8 @@ use call::{Notice, NoticeKind};
 use node_base::log::budget::LogBudget;
 use vocab::Instant;
 
+use super::spending::Spending;
+
 /// Lines in one second, for one application and kind.
 const LINES_PER_S: u32 = 5;
 /// Characters of a text, which may quote what a peer or a server sent.
@@ -33,6 +35,7 @@ pub(crate) struct Notices {
     applications: BTreeMap<String, Noticed>,
     /// Phones come and go, which is no error of an application.
     phones: BTreeMap<NoticeKind, Errors>,
+    pub(crate) spending: Spending,
 }
 
 /// What was noticed of one application.
@@ -55,6 +58,12 @@ impl Notices {
         if kind == NoticeKind::Began {
             self.applications.entry(application).or_default().calls += 1;
             return;
+        }
+        if kind == NoticeKind::OutsideCall {
+            return self.spending.note_call(text, application);
+        }
+        if kind == NoticeKind::BoundReached {
+            return self.spending.note_reached(now, printable(&application), text);
         }
         if OF_PHONES.contains(&kind) {
             let seen = self.phones.entry(kind).or_default();
@@ -136,6 +145,8 @@ fn word(kind: NoticeKind) -> &'static str {
         NoticeKind::WatcherGone => "watcher_gone",
         NoticeKind::PublicationEvicted => "publication_evicted",
         NoticeKind::OlderEngines => "older_engines",
+        NoticeKind::OutsideCall => "outside_call",
+        NoticeKind::BoundReached => "bound_reached",
         NoticeKind::NotAllowed => "not_allowed",
         NoticeKind::ByeChallenged => "bye_challenged",
         NoticeKind::LeftOver => "leg_left_over",

@@ -173,6 +173,7 @@ impl Office {
         setup.trunks.push(Trunk {
             name: "carrier".into(),
             account: "sip:acme@carrier.example".parse().expect("it is a URI"),
+            capacity: Default::default(),
             has_password: false,
             carrier: Arc::new(Account(seat.phone(OUTSIDE).ip())),
             register: None,

@@ -90,6 +90,9 @@ const SECTIONS: &[Section] = &[
     ("Trunks", "Engines with `[[trunk]]` report these. Each counts its own challenges.", |it| {
         it.status.trunks.clear()
     }),
+    ("Outside calls", "Engines report these. See [bounds](../operating/bounds.md).", |it| {
+        it.status.spending = None
+    }),
     ("Next hops", "Engines with several next hops report each as they see it.", |it| {
         it.status.next_hops.clear()
     }),

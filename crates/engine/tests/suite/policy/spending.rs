@@ -1,0 +1,157 @@
+//! Every cause of a trunk leg meets every bar and bound. Only an emergency call gets past one.
+
+mod tenant;
+
+use std::time::Duration;
+
+use call::NoticeKind;
+use call::termination::{Order, Tally};
+use engine::Input;
+use tenant::{ALLOWED, BARRED, Cause, FOREIGN, Tenant, Terms, USER};
+use tier_protocol::Command;
+
+use super::office::{ANN, text};
+
+const PAID_BY_USER: [Cause; 6] = [
+    Cause::Phone,
+    Cause::Forward,
+    Cause::Redirect,
+    Cause::Transfer,
+    Cause::ForwardInGroup,
+    Cause::ApplicationOfUser,
+];
+const PAID_BY_OFFICE: [Cause; 9] = [
+    Cause::Menu,
+    Cause::Group,
+    Cause::Queue,
+    Cause::Number,
+    Cause::ApplicationDials,
+    Cause::ApplicationNamesTrunk,
+    Cause::ApplicationRetargets,
+    Cause::Program,
+    Cause::Pbx,
+];
+
+fn causes() -> impl Iterator<Item = Cause> {
+    PAID_BY_USER.into_iter().chain(PAID_BY_OFFICE)
+}
+
+fn terms(change: impl FnOnce(&mut Terms)) -> Terms {
+    let mut terms = Terms::default();
+    change(&mut terms);
+    terms
+}
+
+/// Each bound with room for one leg, and whether it is the user's.
+fn bounds() -> [(Terms, bool); 8] {
+    [
+        (terms(|it| it.user.bounds.calls_max = Some(1)), true),
+        (terms(|it| it.user.bounds.calls_per_minute = Some(1)), true),
+        (terms(|it| it.user.outside_minutes_per_day = Some(1)), true),
+        (terms(|it| it.tenant.calls_max = Some(1)), false),
+        (terms(|it| it.tenant.calls_per_minute = Some(1)), false),
+        (terms(|it| it.tenant_minutes = Some(1)), false),
+        (terms(|it| it.trunk.channels = Some(1)), false),
+        (terms(|it| it.trunk.calls_per_s = Some(1)), false),
+    ]
+}
+
+fn assert_emergency_passes(tenant: &mut Tenant) {
+    tenant.number = "112";
+    let invite = tenant.call(Cause::Phone).expect("an emergency call leaves");
+    assert!(!tenant.ends_within(&invite, 61));
+}
+
+#[test]
+fn every_leg_takes_the_room_of_its_payers_and_none_leaves_without_room() {
+    for cause in causes() {
+        for (terms, is_of_user) in bounds() {
+            // Admission counts neither of these for that payer, so only the trunk leg can.
+            let other = if is_of_user { Cause::Forward } else { Cause::Program };
+            let is_bounded = !is_of_user || PAID_BY_USER.contains(&cause);
+            for [first, second] in [[cause, other], [other, cause]] {
+                let story = format!("{first:?}, then {second:?}, with {terms:?}");
+                let mut tenant = Tenant::new(ALLOWED, &terms);
+                assert!(tenant.call(first).is_some(), "{story}");
+                assert_eq!(tenant.call(second).is_none(), is_bounded, "{story}");
+                let is_reported = tenant.office.world.notices.contains(&NoticeKind::BoundReached);
+                assert_eq!(is_reported, is_bounded, "{story}");
+                if cause == Cause::Phone {
+                    assert_emergency_passes(&mut tenant);
+                }
+            }
+        }
+    }
+}
+
+#[test]
+fn no_leg_passes_a_bar_a_lock_or_a_suspension() {
+    for cause in causes() {
+        for (number, terms, leaves) in [
+            (BARRED, Terms::default(), false),
+            (ALLOWED, terms(|it| it.tenant.calls_max = Some(0)), false),
+            (ALLOWED, terms(|it| it.user.is_locked = true), PAID_BY_OFFICE.contains(&cause)),
+        ] {
+            let mut tenant = Tenant::new(number, &terms);
+            assert_eq!(tenant.call(cause).is_some(), leaves, "{cause:?} to {number}, {terms:?}");
+            assert_emergency_passes(&mut tenant);
+        }
+    }
+}
+
+#[test]
+fn each_leg_asserts_an_own_number_and_ends_with_the_user_who_pays() {
+    for cause in causes() {
+        let mut tenant = Tenant::new(ALLOWED, &Terms::default());
+        let invite = tenant.call(cause).unwrap_or_else(|| panic!("{cause:?} makes no leg"));
+        assert!(text(&invite.headers, "P-Asserted-Identity").contains("+49301110"), "{cause:?}");
+        assert!(!text(&invite.headers, "From").contains(FOREIGN), "{cause:?}");
+        assert!(!text(&invite.headers, "Rehome-Payer").contains("ann"), "{cause:?}");
+        let order = Order { user: Some(USER.into()), calls: true, ..Order::default() };
+        tenant.office.world.input(2, Input::Told(Box::new(order.told(99, None))));
+        let is_paid = PAID_BY_USER.contains(&cause);
+        assert_eq!(tenant.ends_within(&invite, 1), is_paid, "{cause:?}");
+        let (_, heard) = tenant.office.world.heard.pop().unwrap();
+        assert_eq!(Tally::of(&heard).unwrap().calls, u64::from(is_paid), "{cause:?}");
+    }
+}
+
+#[test]
+fn minutes_end_a_running_call_and_come_back_with_a_higher_bound_or_after_a_day() {
+    let with = |minutes| terms(|it| it.user.outside_minutes_per_day = Some(minutes));
+    let mut tenant = Tenant::new(ALLOWED, &with(3));
+    for (bound, pause_s, lasts_s) in [(3, 0, 180), (4, 80_000, 60), (4, 7_000, 180)] {
+        tenant.set(&with(bound));
+        tenant.office.world.advance(Duration::from_secs(pause_s));
+        let invite = tenant.call(Cause::Phone).unwrap();
+        assert!(!tenant.ends_within(&invite, lasts_s - 1));
+        assert!(tenant.ends_within(&invite, 2));
+        let (cdr, _) = tenant.office.world.accounts.last().unwrap();
+        assert_eq!(cdr.ended_by, "outside_minutes_per_day");
+        assert!(tenant.call(Cause::Phone).is_none());
+        assert_eq!(tenant.office.response_at(ANN).reason, "No Outside Minutes Left");
+    }
+}
+
+#[test]
+fn a_trunk_takes_calls_again_in_the_next_second() {
+    let mut tenant = Tenant::new(ALLOWED, &terms(|it| it.trunk.calls_per_s = Some(1)));
+    for _ in 0..2 {
+        assert!(tenant.call(Cause::Phone).is_some());
+        assert!(tenant.call(Cause::Phone).is_none());
+        assert_eq!(tenant.office.response_at(ANN).reason, "Trunk Is Full");
+        tenant.office.world.advance(Duration::from_secs(1));
+    }
+}
+
+#[test]
+fn a_partition_that_does_not_count_delays_a_leg_by_a_second() {
+    let mut tenant = Tenant::new(ALLOWED, &terms(|it| it.trunk.channels = Some(1)));
+    tenant.office.world.intercept = Some(Box::new(|command| match command {
+        Command::Count { key, .. } => Some(crate::world::nothing_about(*key)),
+        _ => None,
+    }));
+    assert!(tenant.call(Cause::Pbx).is_none());
+    tenant.office.world.advance(Duration::from_secs(1));
+    assert!(tenant.office.request_at(super::office::CARRIER).is_some());
+}
