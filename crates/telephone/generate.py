@@ -1,50 +1,204 @@
-"""Writes `src/emergency/table.rs` from the metadata of libphonenumber.
+"""Writes `src/region/regions.txt` and `examples.txt` from the metadata of libphonenumber.
 
-Run it after `pip install --upgrade phonenumbers`, and review the difference.
+Run it after `pip install --upgrade phonenumbers`, and review the difference. `src/region.rs` and
+`src/rules.rs` say what each field means.
 """
 
 import re
-import textwrap
 from pathlib import Path
 
 import phonenumbers
+from phonenumbers import PhoneMetadata, PhoneNumberFormat, PhoneNumberType
 
-TABLE = Path(__file__).parent / "src/emergency/table.rs"
+FOLDER = Path(__file__).parent / "src/region"
 HEAD = f"""\
-//! The emergency numbers of each region. `generate.py` writes this file.
-//!
-//! The data is that of libphonenumber {phonenumbers.__version__}, as the Python package `phonenumbers` has it.
-//! Copyright (C) The Libphonenumber Authors, under the Apache License, Version 2.0.
-
-/// Each row has a region of ISO 3166-1, its country code, and its numbers. Of the regions that
-/// share a country code, the main one comes first.
-#[rustfmt::skip]
-pub(super) const REGIONS: &[(&str, &str, &str)] = &[
+# generate.py writes this file from the data of libphonenumber {phonenumbers.__version__}.
+# Copyright (C) The Libphonenumber Authors, under the Apache License, Version 2.0.
 """
+CLASSES = {
+    "fixed": ("fixed_line", PhoneNumberType.FIXED_LINE),
+    "mobile": ("mobile", PhoneNumberType.MOBILE),
+    "toll_free": ("toll_free", PhoneNumberType.TOLL_FREE),
+    "premium": ("premium_rate", PhoneNumberType.PREMIUM_RATE),
+    "shared_cost": ("shared_cost", PhoneNumberType.SHARED_COST),
+    "personal": ("personal_number", PhoneNumberType.PERSONAL_NUMBER),
+}
+OTHERS = ["voip", "pager", "uan", "voicemail"]
+
+# libphonenumber lacks these codes, or has them only within a rule that rewrites numbers.
+ADDED = {
+    "AT": {"carrier": r"10\d\d"},
+    "CA": {"carrier": r"101\d{4}", "short_free": "711"},
+    "CH": {"carrier": r"10[78]\d\d"},
+    "DE": {"carrier": r"010(0\d\d|[1-9]\d)", "short_premium": r"118\d\d"},
+    "GB": {"short_premium": r"118\d{3}"},
+    "US": {"carrier": r"101\d{4}", "short_free": "711"},
+}
+# Here a further prefix is the ordinary way to dial, and no way around the operator's carrier.
+ORDINARY_PREFIXES = {"BO", "BR", "BY", "CO", "LT"}
 
 
-def emergency_numbers(region: str) -> list[str]:
-    """The metadata has a pattern, so each row of digits of a possible length is tried."""
-    metadata = phonenumbers.PhoneMetadata.short_metadata_for_region(region)
-    if metadata is None or metadata.emergency is None:
-        return []
-    pattern = re.compile(metadata.emergency.national_number_pattern or "")
-    found: list[str] = []
-    for length in metadata.emergency.possible_length:
-        candidates = (str(value).zfill(length) for value in range(10**length))
-        found.extend(filter(pattern.fullmatch, candidates))
-    return found
+def pattern_of(description) -> str:
+    return (description and description.national_number_pattern) or ""
+
+
+def either(patterns) -> str:
+    return "|".join(dict.fromkeys(filter(None, patterns)))
+
+
+def spelled_out(pattern: str, lengths) -> list[str]:
+    """Tries each row of digits of these lengths."""
+    rows = (str(value).zfill(length) for length in lengths for value in range(10**length))
+    return list(filter(re.compile(pattern).fullmatch, rows))
+
+
+def exit_of(metadata) -> str:
+    """Chooses an international prefix that begins no other, so that it is read back rightly."""
+    every = spelled_out(metadata.international_prefix, range(1, 5))
+    preferred = (metadata.preferred_international_prefix or "").replace("~", "")
+    every.sort(key=lambda it: it != preferred)
+    return next(it for it in every if sum(other.startswith(it) for other in every) == 1)
+
+
+def shape(leading: str, lengths) -> str:
+    if not lengths:
+        return ""
+    if len(lengths) > 1 and max(lengths) - min(lengths) + 1 == len(lengths):
+        counts = f".{{{min(lengths)},{max(lengths)}}}"
+    else:
+        counts = "|".join(f".{{{length}}}" for length in lengths)
+    return (f"(?={leading})" if leading else "") + (f"({counts})" if "|" in counts else counts)
+
+
+def without_trunk_prefix(metadata, main) -> dict[str, str]:
+    """Finds the numbers that are, or may be, dialled without a trunk prefix."""
+    # Shorter numbers are left to the extensions.
+    shortest = max(5, min(6, *metadata.fixed_line.possible_length))
+    possible = {*metadata.general_desc.possible_length, *main.general_desc.possible_length}
+    lengths = sorted(length for length in possible if length >= shortest)
+    if main.country_code == 1:
+        return {"optional": "[2-9].{9}", "national": "[2-9].{9}"}
+    national = either(pattern_of(it.general_desc) for it in (main, metadata))
+    if not metadata.national_prefix or not main.number_format:
+        # A range that is newer than the data is still read, if it is as long as the usual numbers.
+        mobile = metadata.mobile or metadata.fixed_line
+        usual = {len(it.example_number) for it in (metadata.fixed_line, mobile)}
+        newer = shape("[2-9]", [length for length in lengths if length in usual])
+        return {"bare": either([newer, f"(?=.{{{shortest}}})({national})"])}
+    found = {"bare": [], "optional": []}
+    of_whole_numbers = main.intl_number_format or main.number_format
+    known = [(it.pattern, it.leading_digits_pattern) for it in of_whole_numbers]
+    for form in main.number_format:
+        leading = "".join(form.leading_digits_pattern[-1:])
+        # The other forms are of local numbers, but for services such as Australia's 13 1234.
+        is_service = leading in ("13", "444") or (metadata.id, leading) == ("NP", "1")
+        if (form.pattern, form.leading_digits_pattern) not in known and not is_service:
+            continue
+        fitting = [length for length in lengths if re.fullmatch(form.pattern, "0" * length)]
+        numbers = shape(leading, fitting)
+        rule = (form.national_prefix_formatting_rule or "").replace("\\1", "")
+        if metadata.national_prefix not in rule:
+            found["bare"].append(numbers)
+        elif form.national_prefix_optional_when_formatting:
+            found["optional"].append(numbers)
+    fields = {key: either(patterns) for key, patterns in found.items()}
+    if metadata.id in ORDINARY_PREFIXES or not metadata.national_prefix.startswith("0"):
+        fields["national"] = national
+    return fields
+
+
+def dialling(metadata, main) -> dict[str, str]:
+    fields = {"exit": exit_of(metadata), "trunk": metadata.national_prefix or ""}
+    if metadata.international_prefix != fields["exit"]:
+        fields["exits"] = metadata.international_prefix
+    further = metadata.national_prefix_for_parsing or ""
+    if metadata.id in ORDINARY_PREFIXES:
+        fields["trunks"] = further.replace(r"(\d{10,11})", "")
+    elif further != fields["trunk"] and not metadata.national_prefix_transform_rule:
+        # The pattern also has the plain trunk prefix, which selects no carrier.
+        fields["carrier"] = re.sub(r"^0\||\|0$|\?$", "", further)
+    if metadata.id == "BY":
+        # Only service numbers follow the 8 without a 0.
+        fields["trunk"] = "80"
+    return fields | without_trunk_prefix(metadata, main)
+
+
+def short_codes(region: str) -> dict[str, str]:
+    metadata = PhoneMetadata.short_metadata_for_region(region)
+    if metadata is None:
+        return {}
+    emergency = metadata.emergency
+    numbers = spelled_out(pattern_of(emergency), emergency.possible_length) if emergency else []
+    return {
+        "emergency": " ".join(numbers),
+        "short_free": pattern_of(metadata.toll_free),
+        "short_premium": pattern_of(metadata.premium_rate),
+        "short_of_carriers": pattern_of(metadata.carrier_specific),
+    }
+
+
+def block(code: int, region: str, main_region: str) -> str:
+    metadata = PhoneMetadata.metadata_for_region_or_calling_code(code, region)
+    fields = {"code": str(code)}
+    if region != "001":
+        fields |= dialling(metadata, PhoneMetadata.metadata_for_region(main_region))
+        fields |= short_codes(region)
+    if region != main_region:
+        fields["leading"] = metadata.leading_digits
+    fields |= {key: pattern_of(getattr(metadata, name)) for key, (name, _) in CLASSES.items()}
+    fields["other"] = either(pattern_of(getattr(metadata, name)) for name in OTHERS)
+    for key, pattern in ADDED.get(region, {}).items():
+        fields[key] = either([fields.get(key), pattern])
+    lines = [f"region {region}\n"]
+    for key, value in fields.items():
+        if value:
+            value = value.replace("(?:", "(").replace(r"\d", ".")
+            assert re.fullmatch(r"([\d.|()? ]|\(\?=|\[[\d-]+\]|\{\d+(,\d+)?\})+", value), value
+            lines.append(f"{key} {value}\n")
+    return "".join(lines)
+
+
+def at_home(number, region: str) -> str:
+    """libphonenumber leaves the trunk prefix out of a number for which it has no format."""
+    printed = phonenumbers.format_number(number, PhoneNumberFormat.NATIONAL)
+    metadata = PhoneMetadata.metadata_for_region(region)
+    digits = phonenumbers.national_significant_number(number)
+    fits = [
+        re.fullmatch(it.pattern, digits) and re.match("".join(it.leading_digits_pattern[-1:]), digits)
+        for it in metadata.number_format
+    ]
+    if fits and not any(fits):
+        return (metadata.national_prefix or "") + printed
+    return printed
+
+
+def examples(region: str) -> str:
+    """Each line has the region, what is dialled there, its meaning, its class and its region."""
+    words = {kind: word for word, (_, kind) in CLASSES.items()}
+    kinds = sorted(phonenumbers.supported_types_for_region(region))
+    numbers = [phonenumbers.example_number_for_type(region, kind) for kind in kinds]
+    calls = [(at_home(it, region), it) for it in numbers]
+    abroad = phonenumbers.example_number("DE" if region == "FR" else "FR")
+    every = spelled_out(PhoneMetadata.metadata_for_region(region).international_prefix, range(1, 5))
+    for prefix in every[0], every[-1]:
+        dialled = f"{prefix}{abroad.country_code}{abroad.national_number}"
+        calls.append((dialled, phonenumbers.parse(dialled, region)))
+    lines = []
+    for dialled, number in calls:
+        keys = phonenumbers.normalize_digits_only(dialled)
+        meant = phonenumbers.format_number(number, PhoneNumberFormat.E164)
+        word = words.get(phonenumbers.number_type(number), "other")
+        owner = phonenumbers.region_code_for_number(number)
+        lines.append(f"{region} {keys} {meant} {word} {owner}\n")
+    return "".join(dict.fromkeys(lines))
 
 
 def main() -> None:
-    rows = []
-    for code, regions in sorted(phonenumbers.COUNTRY_CODE_TO_REGION_CODE.items()):
-        for region in regions:
-            lines = textwrap.wrap(" ".join(emergency_numbers(region)), width=76)
-            if lines:
-                numbers = " \\\n        ".join(lines)
-                rows.append(f'    ("{region}", "{code}", "{numbers}"),\n')
-    TABLE.write_text(HEAD + "".join(rows) + "];\n", "utf-8")
+    codes = sorted(phonenumbers.COUNTRY_CODE_TO_REGION_CODE.items(), key=lambda it: str(it[0]))
+    blocks = [block(code, region, regions[0]) for code, regions in codes for region in regions]
+    (FOLDER / "regions.txt").write_text("\n".join([HEAD, *blocks]), "utf-8")
+    dialled = map(examples, sorted(phonenumbers.SUPPORTED_REGIONS))
+    (FOLDER / "examples.txt").write_text(HEAD + "".join(dialled), "utf-8")
 
 
 if __name__ == "__main__":

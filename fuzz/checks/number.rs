@@ -37,8 +37,10 @@ fn check_spellings(number: &Number<'_>, plan: Plan) {
     let spaced: String = keys.chars().flat_map(|key| ['\u{202a}', key, ' ', '-']).collect();
     let with_zeros = canonical.replace('+', "00");
     let mut spellings = vec![keys, &spaced, &canonical];
-    // Where the international prefix is 0011, 00 cannot stand before every number.
-    spellings.extend(Some(with_zeros.as_str()).filter(|it| !it.starts_with("0011")));
+    // Where the international prefixes begin with 001, 00 cannot stand before every number.
+    if plan.country() != Some("AU") || !with_zeros.starts_with("001") {
+        spellings.push(&with_zeros);
+    }
     for spelling in spellings {
         let again = Number::dialled(spelling, plan).expect("a spelling of a number is one");
         assert!(number.is_written(spelling), "{spelling}");

@@ -86,7 +86,7 @@ pub use spending::SpendingStatus;
 pub use statistics::{Inbound, Outbound, StatisticsReply};
 pub use status::{
     Answers, AtRisk, BalancerStatus, Crossing, CrossingLag, DatabaseStatus, EdgeEngine,
-    EngineStatus, LagRange, Peer, QueueStatus, SitesReply, StatusReply,
+    EmergencyRoutes, EngineStatus, LagRange, Peer, QueueStatus, SitesReply, StatusReply,
 };
 pub use steer::{
     EvacuateOrder, Evacuation, Retarget, RetargetOrder, ReturnAction, ReturnOrder, ReturnStatus,

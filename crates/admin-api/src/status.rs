@@ -144,6 +144,9 @@ pub struct StatusReply {
     pub directory: Vec<DirectoryStatus>,
     /// A sentence for each extension that has an emergency number of the country; at most ten.
     pub emergency_numbers_taken: Vec<String>,
+    /// Whether the offices of this engine can make emergency calls.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub emergency_routes: Option<EmergencyRoutes>,
     /// A sentence for each mistake that a merge has left in an object; at most ten.
     pub broken_objects: Vec<String>,
     /// The relays of sound, as this engine sees them.
@@ -165,6 +168,20 @@ pub struct StatusReply {
     pub token_role: Option<String>,
     /// Counters by name, for people and tests that look closer. Names may change.
     pub counters: BTreeMap<String, u64>,
+}
+
+/// Whether the offices of an engine have routes for their emergency numbers.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct EmergencyRoutes {
+    /// The operator's office and the tenants.
+    pub offices: u64,
+    /// How many of them have a route for each number.
+    pub routed: u64,
+    /// A sentence for each of the others; at most ten.
+    pub missing: Vec<String>,
+    /// One of those fails the drill.
+    pub fails: bool,
 }
 
 /// The database of calls that are steady for long, as a state process uses it.

@@ -9,6 +9,7 @@ use telephone::{Number, Plan};
 
 use crate::destination::Dialled;
 use crate::digest::Algorithm;
+use crate::location::Location;
 use crate::ownership::Blocks;
 use crate::peers::Peers;
 use crate::user::{Bounds, Name};
@@ -48,6 +49,8 @@ pub struct Config {
     pub wrong_from: WrongFrom,
     /// How numbers are dialled in the country of the users and peers.
     pub plan: Plan,
+    /// The entries that stand before each list of destinations, so that the list can undo them.
+    pub inherited: Vec<String>,
     /// The destinations of every user.
     pub home_prefixes: Vec<String>,
     /// Numbers of at most so many digits are offered to the applications.
@@ -67,6 +70,8 @@ pub struct Config {
     /// The further emergency numbers that follow from the country. Nobody has chosen them, so they
     /// admit no stranger, and an extension that has one of them keeps it.
     pub emergency_of_country: Vec<String>,
+    /// The places from which emergency calls are made.
+    pub locations: Vec<Location>,
     /// How many calls an address may make that is no peer.
     pub source_bounds: Bounds,
     /// The domain of the tenant whose rules these are.
@@ -111,6 +116,7 @@ impl Default for Config {
             wait: Duration::from_secs(60),
             wrong_from: WrongFrom::Refused,
             plan: Plan::default(),
+            inherited: Vec::new(),
             home_prefixes: Vec::new(),
             extension_digits: 4,
             internal: Vec::new(),
@@ -120,6 +126,7 @@ impl Default for Config {
             emergency_strangers_per_minute: 2,
             emergency_strangers_calls_max: 4,
             emergency_of_country: Vec::new(),
+            locations: Vec::new(),
             source_bounds: Bounds::default(),
             tenant: None,
             tenant_bounds: Bounds::default(),
@@ -213,6 +220,11 @@ impl Config {
     pub fn may_dial(&self, dial: &[String], uri: &Uri) -> bool {
         let is_ours = self.is_ours(uri);
         (is_ours || self.tenant.is_none())
-            && crate::destination::allows(&[&self.home_prefixes, dial], uri, is_ours, self.plan)
+            && crate::destination::allows(
+                &[&self.inherited, &self.home_prefixes, dial],
+                uri,
+                is_ours,
+                self.plan,
+            )
     }
 }

@@ -3,15 +3,18 @@
 //! A trunk reads numbers leniently. So every spelling of a number is brought to one form here, and
 //! what could be read in two ways is no number, and matches no prefix.
 
-use std::cmp::Reverse;
+mod entry;
+
 use std::net::Ipv4Addr;
 
 use sip_message::Uri;
-use telephone::{Number, Plan};
+use telephone::{Class, Number, Plan};
+
+pub use entry::is_word;
 
 /// Reads an entry of a list of destinations as a person has typed it, and returns the form that
-/// lists hold. An entry is a prefix, the same behind `!` to bar it, a domain behind `@`, or `*` for
-/// everything.
+/// lists hold. An entry is a prefix, a country or a class, the same behind `!` to bar it, a domain
+/// behind `@`, or `*` for everything.
 ///
 /// # Errors
 /// With the reason why it is none of these.
@@ -22,7 +25,12 @@ pub fn read_destination(text: &str) -> Result<String, String> {
         return if is_host { Ok(text.into()) } else { Err("only a host can follow `@`".into()) };
     }
     let barred = text.strip_prefix('!');
-    let prefix = Number::prefix(barred.unwrap_or(text), Plan::default());
+    let named = telephone::trim(barred.unwrap_or(text));
+    let prefix = Number::prefix(named, Plan::default());
+    if prefix.is_err() && is_word(named) {
+        let word = entry::read_word(named)?;
+        return Ok(if barred.is_some() { format!("!{word}") } else { word.into() });
+    }
     let prefix = prefix.map_err(|cause| cause.to_string())?;
     Ok(match (barred, prefix.keys()) {
         (None, keys) => keys.into(),
@@ -109,23 +117,41 @@ pub(crate) fn allows(lists: &[&[String]], uri: &Uri, is_ours: bool, plan: Plan) 
     let is_open =
         all().any(|it| it == "*" || it.strip_prefix('@').is_some_and(|at| is_at(uri, at)));
     let has_bars = all().any(|it| it.starts_with('!'));
-    // The narrowest prefix decides, and of two equal ones the later.
-    let deciding = |number: &Number<'_>| {
-        let matches = all().filter_map(|entry| {
-            let barred = entry.strip_prefix('!');
-            let prefix = Number::prefix(barred.unwrap_or(entry), plan).ok()?;
-            Some((number.keys_behind(&prefix)?, barred.is_some()))
-        });
-        matches.max_by_key(|(behind, _)| Reverse(*behind))
+    let is_barred = |number: &Number<'_>| {
+        let deciding = entry::deciding(lists, number, plan);
+        deciding.is_some_and(|it| it.is_bar) || entry::bars_class(lists, number, deciding)
     };
-    let is_barred = |number: &Number<'_>| deciding(number).is_some_and(|(_, is_bar)| is_bar);
+    let is_open_helpline = |number: &Number<'_>| {
+        is_ours
+            && matches!(entry::last_for(lists, Class::Helpline), Some((_, false)))
+            && number.is(Class::Helpline)
+    };
+    let passes = |number: &Number<'_>, is_open: bool| {
+        let deciding = entry::deciding(lists, number, plan);
+        let is_listed = match deciding {
+            None => is_open || is_open_helpline(number),
+            Some(entry::Deciding { behind, is_bar, .. }) => {
+                let mut rest = number.keys().bytes().rev().take(behind);
+                !is_bar && (is_open || is_ours && !rest.any(|key| matches!(key, b'*' | b'#')))
+            }
+        };
+        if !is_listed || !has_bars {
+            return is_listed;
+        }
+        !entry::bars_class(lists, number, deciding)
+            && !number.other_readings().iter().any(is_barred)
+    };
     let is_allowed = |keys: &str, is_open: bool| {
         let Some(number) = Number::dialled(keys, plan) else { return false };
-        let is_listed = deciding(&number).map_or(is_open, |(behind, is_bar)| {
-            let is_plain = !keys.bytes().rev().take(behind).any(|key| matches!(key, b'*' | b'#'));
-            !is_bar && (is_open || is_plain && is_ours)
-        });
-        is_listed && !(has_bars && number.other_readings().iter().any(is_barred))
+        // A list that knows of carriers' codes also judges the number behind one.
+        if entry::last_for(lists, Class::CarrierSelection).is_some()
+            && let Some(behind) = number.behind_carrier().and_then(|it| Number::dialled(it, plan))
+        {
+            return passes(&number, true)
+                && passes(&behind, is_open)
+                && behind.behind_carrier().is_none();
+        }
+        passes(&number, is_open)
     };
     match Dialled::by(uri) {
         Dialled::Number { number, context } => {

@@ -1,15 +1,17 @@
 //! Which requests are emergency calls (RFC 5031), and the bound on those of strangers.
 
 use std::collections::VecDeque;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use interface::identity::Identity;
-use sip_message::{Method, Request, Uri};
+use sip_message::{HeaderName, Headers, Method, Request, Uri};
 use vocab::Instant;
 
 use crate::config::Config;
 use crate::destination::Dialled;
 use crate::known::Known;
+use crate::location;
 use crate::nonce::REPEATS_FOR;
 use crate::user::Name;
 use crate::verdict::{Arrived, Stop};
@@ -92,6 +94,26 @@ pub(crate) fn domain<'a>(
 pub(crate) fn uri(number: &str, domain: Option<&str>, config: &Config) -> Option<Uri> {
     let host = domain.map(Into::into).or(config.edge.clone())?;
     Some(Uri::sip(Some(number), host, None))
+}
+
+/// Asserts the number of the caller's location in an emergency call, if there is a location.
+pub(crate) fn locate(
+    headers: &mut Headers,
+    caller: &Identity,
+    sender: Option<SocketAddr>,
+    config: &Config,
+) {
+    let user = caller.user.as_ref();
+    let name = user.and_then(|uri| config.name_of(&uri.parse().ok()?));
+    let Some(location) = location::find(&config.locations, name.as_ref(), sender) else { return };
+    // A PBX has chosen a number itself, which is better than a guess.
+    let peer = caller.peer.as_ref().and_then(|name| config.peers.named(name));
+    let is_pbx = peer.is_some_and(|peer| !peer.is_for_phones);
+    if location.is_default() && is_pbx {
+        return;
+    }
+    let address = user.map(|uri| format!(", <{uri}>")).unwrap_or_default();
+    headers.set(HeaderName::PAssertedIdentity, format!("<tel:{}>{address}", location.number));
 }
 
 /// The emergency calls of strangers in the last minute: when each came, and its request.

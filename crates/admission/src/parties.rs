@@ -26,7 +26,10 @@ impl Config {
     /// Whether a peer may have a URI dialled.
     #[must_use]
     pub fn lets_peer_dial(&self, peer: &TrustedPeer, uri: &Uri) -> bool {
-        peer.dial.as_ref().map_or(!self.has_users(), |dial| allows(&[dial], uri, true, self.plan))
+        let Some(dial) = &peer.dial else { return !self.has_users() };
+        // A peer with `["*"]` may dial everything, and one with `[]` nothing.
+        let inherited = if peer.has_bars() && !dial.is_empty() { &self.inherited[..] } else { &[] };
+        allows(&[inherited, dial], uri, true, self.plan)
     }
 
     /// Whether an application with this `dial` may have a carrier dial a URI, whatever its host.

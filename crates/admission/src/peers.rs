@@ -59,6 +59,11 @@ impl Network {
         self.hosts.prefix_len() == 0
     }
 
+    /// Of two networks that have one address, the narrower has the higher value.
+    pub(crate) fn narrowness(&self) -> (u8, bool) {
+        (self.hosts.prefix_len(), self.port.is_some())
+    }
+
     /// Whether an address is in it.
     #[must_use]
     pub fn has(&self, address: SocketAddr) -> bool {

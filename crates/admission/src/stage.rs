@@ -263,6 +263,10 @@ impl Admission {
         }
         self.clean(&mut request.headers, arrived.source);
         claims::assert(&mut request.headers, identity, admitted.asserted.take());
+        if identity.is_emergency {
+            let sender = sender(request, arrived, &config);
+            emergency::locate(&mut request.headers, identity, Some(sender), &config);
+        }
         if identity.is_proven {
             self.login.write_fingerprint(request);
         }
@@ -351,6 +355,10 @@ impl Admission {
             admitted
                 .quotas
                 .extend(is_counted.then(|| Quota::new(LabelKind::User, uri, user.bounds)));
+        }
+        if identity.is_emergency {
+            let sender = identity.source.map(|ip| SocketAddr::new(ip, 0));
+            emergency::locate(&mut request.headers, &identity, sender, config);
         }
         identity.write(&mut request.headers);
         Ok(Admitted { identity, ..admitted })
@@ -475,7 +483,12 @@ impl Admission {
             // The trunk may dial a short number of a REFER itself, so the bars hold for those, too.
             let may_be_short = request.method != Method::Refer
                 || allows(
-                    &[&["*".to_owned()], &self.config.home_prefixes, &user.dial],
+                    &[
+                        &["*".to_owned()],
+                        &self.config.inherited,
+                        &self.config.home_prefixes,
+                        &user.dial,
+                    ],
                     target,
                     true,
                     self.config.plan,

@@ -5,6 +5,7 @@
 //! Deliberately absent: keeping a message for later.
 
 mod address;
+mod emergency;
 mod forward;
 mod hunt;
 mod phones;
@@ -27,6 +28,7 @@ use telephone::Plan;
 use crate::lamp::{Lamp, Shown};
 pub(crate) use address::is_voicemail;
 pub use address::{Address, VOICEMAIL};
+pub use emergency::EmergencyNotice;
 pub(crate) use hunt::Miss;
 use hunt::{Entry, Hunt, Stop};
 
@@ -67,6 +69,9 @@ pub struct Ring {
     pub shown: Option<Shown>,
     /// The service that wakes a sleeping app (RFC 8599).
     pub push: Option<String>,
+    /// Who is told of emergency calls.
+    #[serde(skip)]
+    pub emergency_notice: Option<EmergencyNotice>,
     /// Without it, users forward their calls anywhere.
     #[serde(skip)]
     pub may_dial: Option<MayDial>,
@@ -97,6 +102,11 @@ impl Application for Ring {
     }
 
     fn on_begin(&self, call: &mut Call, request: &Request) -> Result<Begin, Refused> {
+        if request.emergency
+            && let Some(notice) = &self.emergency_notice
+        {
+            notice.tell(call, request);
+        }
         let called = self.called(request);
         let asks_caller = self.has_relays && request.caller.proven && request.method == "INVITE";
         if request.method == "INVITE" && request.emergency || called.is_none() && !asks_caller {

@@ -3,6 +3,7 @@
 
 pub(crate) mod call;
 mod dns;
+mod emergency;
 mod moving;
 mod outsiders;
 mod phone;
@@ -135,6 +136,7 @@ fn try_both_halves(
     for it in layout.edges() {
         jobs.push(patiently(format!("edge {}", it.name), move || edge(home, layout, it)));
     }
+    jobs.push(("emergency routes".into(), Box::new(|| emergency::check(home, layout))));
     if dns::has_names(layout) {
         jobs.push(("DNS".into(), Box::new(|| dns::check(layout, file))));
     }

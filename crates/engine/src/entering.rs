@@ -20,6 +20,10 @@ pub(crate) fn enter(engine: &mut Engine, now: Instant, mut incoming: Incoming, s
     let secret = &setting.secret;
     let answer = match entrance.judge((now, since), &mut incoming, setting, &mut stats.admission) {
         Entry::Passes => return pass(engine, now, incoming),
+        Entry::Emergency(notice) => {
+            engine.tier.push(Output::Notice(notice));
+            return pass(engine, now, incoming);
+        }
         Entry::Ends => return receipt::give(&mut engine.tier, incoming.source, incoming.mark),
         Entry::Pings => {
             let any_call = secret.call_key(&[&incoming.identity.to_be_bytes()]);

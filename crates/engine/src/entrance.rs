@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use admission::{Admission, Arrived, Name, Question, Refusal, Stop, User};
 use call::{QuestionId, Replied, Setting, Whom};
+use interface::identity::Identity;
 use interface::{Value, json};
 use sip_message::{HeaderName, Method, Request, StatusCode};
 use vocab::{CallKey, Instant, TokenKind, TokenSecret};
@@ -28,6 +29,8 @@ const ALLOW: &str = "INVITE, ACK, CANCEL, BYE, OPTIONS, UPDATE, INFO, MESSAGE, R
 pub(crate) enum Entry {
     /// It goes on to its call.
     Passes,
+    /// It passes, and the log tells of it.
+    Emergency(Box<call::Notice>),
     /// It asks whether this server lives.
     Pings,
     /// It acknowledges an answer that was given without a state.
@@ -106,8 +109,15 @@ impl Entrance {
                 return Entry::Pings;
             }
             None if !is_hop_by_hop => {
-                let admitted = self.admission.judge(request, &arrived, stats);
-                admitted.map(|admitted| incoming.quotas = admitted.quotas)
+                let admitted = match self.admission.judge(request, &arrived, stats) {
+                    Ok(admitted) => admitted,
+                    Err(stop) => return Entry::Stops(stop),
+                };
+                incoming.quotas = admitted.quotas;
+                if admitted.identity.is_emergency {
+                    return Entry::Emergency(emergency_notice(request, &admitted.identity));
+                }
+                Ok(())
             }
             Some(_) | None => self.admission.judge_within(request, &arrived, stats),
         };
@@ -180,6 +190,23 @@ impl Entrance {
         }
         self.ready.pop_front()
     }
+}
+
+/// The notice comes before the call has a record, so that a call which then fails is logged too.
+fn emergency_notice(request: &Request, caller: &Identity) -> Box<call::Notice> {
+    let who = caller.uri().or(caller.peer.as_deref()).unwrap_or("an unknown caller");
+    let mut text = format!("{who} calls {}", request.uri);
+    text.extend(caller.source.map(|address| format!(" from {address}")));
+    let asserted = request.headers.addresses(HeaderName::PAssertedIdentity).unwrap_or_default();
+    let number = asserted.iter().find(|address| !address.uri.is_sip());
+    text.extend(number.map(|number| format!(" as {}", number.uri)));
+    let call_id = request.headers.call_id().map(|id| String::from_utf8_lossy(id).into_owned());
+    Box::new(call::Notice {
+        application: String::new(),
+        call: call_id.unwrap_or_default(),
+        kind: call::NoticeKind::Emergency,
+        text,
+    })
 }
 
 fn key_of(question: &Question, secret: &TokenSecret) -> CallKey {

@@ -93,9 +93,8 @@ impl<'a> Findings<'a> {
             _ if self.unsure.contains("tenant") => None,
             ["b2bua" | "ring" | "menu" | "ring_group" | "conference" | "call_queue", ..]
             | ["sip"] => Some(within(path)),
-            [_, "home_prefixes" | "emergency" | "music" | "language", ..] => {
-                Some(within(&path[1..]))
-            }
+            [_, "home_prefixes" | "emergency" | "music" | "language", ..]
+            | ["admission", "location" | "emergency_notify", ..] => Some(within(&path[1..])),
             _ => None,
         }
     }

@@ -102,7 +102,10 @@ fn changes_login(running: &Config, new: &Config) -> bool {
     let domains = |config: &Config| {
         config.users.as_ref().and(config.registrar.as_ref()).map(|it| it.domains.clone())
     };
-    running.plan != new.plan || running.role.has_engine() && domains(running) != domains(new)
+    // The edition changes the plan too, but no process other than an engine restarts for that.
+    let country = |config: &Config| config.country.as_deref().and_then(telephone::Plan::of);
+    country(running) != country(new)
+        || running.role.has_engine() && domains(running) != domains(new)
 }
 
 /// A new site needs a restart of the balancer, and so do regions that are at home there.

@@ -21,6 +21,7 @@ use crate::Config;
 use crate::sections::tenant::Tenant;
 use crate::sections::trunk::Trunk;
 pub use building::Built;
+pub(crate) use building::NOWHERE;
 pub use fields::{Prompt, entries_of, typed};
 pub use roster::Roster;
 use trunks::{Mentions, Trunks};

@@ -9,6 +9,7 @@ pub mod admission;
 pub mod applications;
 pub mod b2bua;
 pub mod balancer;
+mod bars;
 pub(crate) mod call_queue;
 pub mod capture;
 pub mod coordination;

@@ -1,5 +1,6 @@
 //! `rehome check`: what it prints of a configuration, and its exit status.
 
+mod emergency;
 mod protection;
 mod site;
 
@@ -8,6 +9,7 @@ use std::process::ExitCode;
 
 use node::probe::{self, Probed};
 use node_config::sections::applications::Compiled;
+use node_config::sections::emergency::routes::Routes;
 use node_config::source::Source;
 use node_config::{Checked, Mistake, Role, Warning};
 use serde_json::json;
@@ -55,21 +57,30 @@ pub(crate) fn run(
         Err(mistake) => Err(vec![mistake]),
     };
     let mut probed = Probed::default();
+    let mut routes = Routes::default();
     if let Ok((config, warnings)) = &mut checked {
+        routes = emergency::routes(config);
         probed = probe::probe(config, options.reach);
         warnings.append(&mut probed.warnings);
     }
     // A file is often checked on another machine, or by another user, than it is meant for.
-    let passes = checked.is_ok() && (probed.obstacles.is_empty() || !options.reach);
+    let passes =
+        checked.is_ok() && !routes.fail() && (probed.obstacles.is_empty() || !options.reach);
     match &checked {
-        _ if options.json => println!("{}", json_of(&checked, &probed)),
-        Ok((config, warnings)) => print(file, config, warnings, &probed),
+        _ if options.json => println!("{}", json_of(&checked, &probed, &routes)),
+        Ok((config, warnings)) => print(file, config, warnings, &probed, &routes),
         Err(mistakes) => return complain(mistakes),
     }
     if passes { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-fn print(file: &Path, config: &node_config::Config, warnings: &[Warning], probed: &Probed) {
+fn print(
+    file: &Path,
+    config: &node_config::Config,
+    warnings: &[Warning],
+    probed: &Probed,
+    routes: &Routes,
+) {
     warnings.iter().for_each(|warning| println!("warning: {warning}"));
     probed.obstacles.iter().for_each(|obstacle| println!("warning: {obstacle}"));
     probed.reached.iter().for_each(|server| println!("reached: {server}"));
@@ -77,6 +88,7 @@ fn print(file: &Path, config: &node_config::Config, warnings: &[Warning], probed
     if !names.is_empty() {
         println!("applications, in their order: {}", names.join(", "));
     }
+    print!("{}", routes.text());
     Summary::of(config).iter().for_each(Summary::print);
     let (file, role) = (file.display(), config.role.as_str());
     if probed.obstacles.is_empty() {
@@ -87,8 +99,8 @@ fn print(file: &Path, config: &node_config::Config, warnings: &[Warning], probed
 }
 
 /// `{"can_start", "role", "protection", "applications": [..], "warnings": [..], "reached": [..],
-/// "mistakes": [{"file", "line", "what", "remedy"}], "obstacles": [the same]}`.
-fn json_of(checked: &Checked, probed: &Probed) -> serde_json::Value {
+/// "mistakes": [{"file", "line", "what", "remedy"}], "obstacles": [the same], "emergency": [..]}`.
+fn json_of(checked: &Checked, probed: &Probed, routes: &Routes) -> serde_json::Value {
     let (role, warnings, mistakes) = match checked {
         Ok((config, warnings)) => (Some(config.role.as_str()), warnings.as_slice(), &[][..]),
         Err(mistakes) => (None, &[][..], mistakes.as_slice()),
@@ -102,6 +114,7 @@ fn json_of(checked: &Checked, probed: &Probed) -> serde_json::Value {
         "warnings": warnings.iter().map(ToString::to_string).collect::<Vec<_>>(),
         "mistakes": list(mistakes),
         "obstacles": list(&probed.obstacles),
+        "emergency": routes,
         "reached": probed.reached,
     })
 }

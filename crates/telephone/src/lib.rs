@@ -11,17 +11,19 @@
 //! assert!(Number::typed("+49 (0)900 123-456", plan).unwrap().starts_with(&premium));
 //! ```
 //!
-//! Deliberately absent: whether a number is assigned, what it costs, and local area codes.
+//! Deliberately absent: whether a number is assigned, its price, and local area codes.
 
-mod emergency;
 mod number;
+mod pattern;
 mod plan;
+mod region;
+mod rules;
 mod spelling;
 mod uri;
 
-pub use emergency::emergency_numbers;
-pub use number::{Format, Number};
+pub use number::{Class, Format, Number};
 pub use plan::Plan;
+pub use region::emergency_numbers;
 pub use spelling::{NumberError, is_dash, trim};
 pub use uri::{at_host, with_number};
 

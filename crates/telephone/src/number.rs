@@ -1,18 +1,18 @@
 //! A telephone number or the beginning of one, and how two of them compare (RFC 3966 §4).
 
+mod class;
+
 use std::borrow::Cow;
 
 use sip_message::Uri;
 
-use crate::emergency::is_emergency;
-use crate::plan::{Length, Plan, Scope, WITHOUT_PLUS_DIGITS_MIN};
+use crate::pattern::Length;
+use crate::plan::{PUBLIC_DIGITS_MIN, Plan, Scope, WITHOUT_PLUS_DIGITS_MIN};
 use crate::spelling::{self, NumberError, Source};
+pub use class::Class;
 
 /// A service code with so many digits has a number in it, as in `*67 900 555 0100`.
 const CODE_WITH_NUMBER_DIGITS_MIN: usize = 6;
-
-/// No public number has fewer digits, with its country code.
-const PUBLIC_DIGITS_MIN: usize = 7;
 
 /// A number, an extension or a service code, or a prefix of those. Two are equal if they are
 /// spellings of one number. A text without separators is borrowed, so a call allocates nothing.
@@ -131,7 +131,7 @@ impl<'a> Number<'a> {
     /// has none, even if it begins like a call abroad, as Australia's 000 does.
     #[must_use]
     pub fn is_public(&self) -> bool {
-        self.scope != Scope::Local && !is_emergency(&self.keys, self.plan.code())
+        self.scope != Scope::Local && !self.plan.is_short_code(&self.keys)
     }
 
     /// The number as a carrier wants it. One that is not public stays as it is.
@@ -145,8 +145,12 @@ impl<'a> Number<'a> {
         match format {
             Format::Plus => canonical.into(),
             Format::Digits => digits.into(),
-            Format::International => [self.plan.prefix(Scope::International), digits].concat(),
-            Format::National => [self.plan.prefix(self.scope), self.significant()].concat(),
+            Format::International => {
+                [self.plan.prefix(Scope::International, digits), digits].concat()
+            }
+            Format::National => {
+                [self.plan.prefix(self.scope, self.significant()), self.significant()].concat()
+            }
         }
     }
 

@@ -1,7 +1,16 @@
 //! How the numbers of a country are dialled there: its country code, its trunk prefix and its
 //! international prefix (ITU-T E.164).
 
+use crate::pattern::Length;
+use crate::region::Region;
+use crate::rules::{self, NO_COUNTRY, Rules, USUAL};
 use crate::spelling::{is_country_code, trim};
+
+/// No public number has fewer digits, with its country code.
+pub(crate) const PUBLIC_DIGITS_MIN: usize = 7;
+
+/// No emergency number and no helpline that could pass for a public number has more digits.
+const SHORT_CODE_DIGITS_MAX: usize = 6;
 
 /// A number with so many digits may be an international one that lacks its `+`. Local numbers and
 /// extensions are shorter.
@@ -13,56 +22,12 @@ pub struct Plan {
     /// The digits of the country code, of which `length` are used.
     code: [u8; 3],
     length: u8,
+    /// The place of the country in [`Region::all`].
+    region: Option<u8>,
+    /// The rules are libphonenumber's even where release 0.3 had others.
+    is_current: bool,
     rules: &'static Rules,
 }
-
-#[derive(Debug, PartialEq, Eq)]
-struct Rules {
-    /// What is dialled in place of `+`. Many carriers also take `00` where it is something else.
-    international: &'static str,
-    /// What is dialled in front of a national number; empty if nothing is.
-    trunk: &'static str,
-    /// The first digits of the national numbers that are dialled without a trunk prefix.
-    bare: &'static str,
-    /// The fewest and the most digits of those numbers.
-    digits: (usize, usize),
-}
-
-/// The prefixes that E.164 recommends.
-const USUAL: Rules = Rules { international: "00", trunk: "0", bare: "", digits: (0, 0) };
-const NO_COUNTRY: Rules = Rules { trunk: "", ..USUAL };
-
-const fn closed(bare: &'static str, fewest: usize, most: usize) -> Rules {
-    Rules { bare, digits: (fewest, most), ..NO_COUNTRY }
-}
-
-/// Each word is a country of ISO 3166-1 with its country code.
-const COUNTRIES: &[(&str, Rules)] = &[
-    (
-        "AE971 AL355 AT43 BA387 BD880 BE32 BG359 CH41 DE49 DZ213 EC593 EG20 FI358 FR33 GB44 GH233 \
-         HR385 IE353 JO962 LK94 MA212 MD373 ME382 MK389 MY60 NL31 NZ64 PH63 PK92 RO40 RS381 \
-         SA966 SE46 SI386 SK421 TR90 UA380 VE58 ZA27",
-        USUAL,
-    ),
-    ("CA1 PR1 US1", Rules { international: "011", trunk: "1", ..closed("23456789", 10, 10) }),
-    ("AU61", Rules { international: "0011", trunk: "0", ..closed("1", 6, 10) }),
-    ("IL972 VN84", Rules { trunk: "0", ..closed("1", 8, 10) }),
-    ("CN86", Rules { trunk: "0", ..closed("1", 11, 11) }),
-    ("IN91", Rules { trunk: "0", ..closed("6789", 10, 10) }),
-    ("HU36", Rules { trunk: "06", ..USUAL }),
-    ("JP81", Rules { international: "010", ..USUAL }),
-    ("KE254", Rules { international: "000", ..USUAL }),
-    ("NG234", Rules { international: "009", ..USUAL }),
-    ("CY357 DK45 LV371 MT356 NO47", closed("23456789", 8, 8)),
-    ("CZ420 PT351", closed("23456789", 9, 9)),
-    ("EE372", closed("3456789", 7, 8)),
-    ("ES34", closed("56789", 9, 9)),
-    ("GR30 MX52", closed("23456789", 10, 10)),
-    ("IS354", closed("3456789", 7, 7)),
-    ("IT39", closed("013578", 6, 11)),
-    ("LU352", closed("23456789", 6, 11)),
-    ("PL48", closed("123456789", 9, 9)),
-];
 
 /// What the significant digits of a number are relative to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -75,43 +40,78 @@ pub(crate) enum Scope {
     International,
 }
 
-/// What the length of a row of keys says.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Length {
-    /// They are a whole number.
-    Whole,
-    /// More may follow.
-    Prefix,
-    /// They may end with digits that an exchange ignores.
-    Overdialled,
-}
-
 impl Default for Plan {
     fn default() -> Self {
-        Self { code: [0; 3], length: 0, rules: &NO_COUNTRY }
+        Self { code: [0; 3], length: 0, region: None, is_current: false, rules: &NO_COUNTRY }
     }
 }
 
 impl Plan {
-    /// The plan of a country like `DE`, or of a country code like `+49`. A code that is not listed
-    /// gets the trunk prefix `0` and the international prefix `00`.
+    /// The plan of a country like `DE`, or of the main country of a code like `+49`. A code without
+    /// a country gets the trunk prefix `0` and the international prefix `00`.
     #[must_use]
     pub fn of(country: &str) -> Option<Self> {
-        let country = tidy_country(country);
-        let given = country.strip_prefix('+').filter(|code| is_country_code(code));
-        let known = listed().find(|(name, code, _)| *name == country || Some(*code) == given);
-        let (digits, rules) = match known {
-            Some((_, digits, rules)) => (digits, rules),
-            None => (given?, &USUAL),
-        };
-        let mut code = [0; 3];
-        code[..digits.len()].copy_from_slice(digits.as_bytes());
-        Some(Self { code, length: digits.len().try_into().ok()?, rules })
+        Self::current().in_country(country)
     }
 
-    /// The countries that [`Plan::of`] knows by name.
-    pub fn countries() -> impl Iterator<Item = &'static str> {
-        listed().map(|(name, ..)| name)
+    /// The plan without a country, from which [`Plan::in_country`] leads to libphonenumber's rules.
+    /// From the default plan it leads to those of release 0.3, wherever that took the country.
+    #[must_use]
+    pub fn current() -> Self {
+        Self { is_current: true, ..Self::default() }
+    }
+
+    /// The plan of another country, which is written as for [`Plan::of`].
+    #[must_use]
+    pub fn in_country(self, country: &str) -> Option<Self> {
+        let given = trim(country).strip_prefix('+').filter(|code| is_country_code(code));
+        let place = Region::place_of(country);
+        let region = place.map(|place| &Region::all()[place]);
+        let rules = match region {
+            None => &USUAL,
+            Some(region) if self.is_current => &region.rules,
+            Some(region) if given.is_some() => rules::released(region.name).unwrap_or(&USUAL),
+            Some(region) => rules::released(region.name).unwrap_or(&region.rules),
+        };
+        let digits = region.map(|region| region.code).or(given)?;
+        let mut code = [0; 3];
+        code[..digits.len()].copy_from_slice(digits.as_bytes());
+        let region = place.map(u8::try_from).transpose().ok()?;
+        Some(Self { code, length: digits.len().try_into().ok()?, region, rules, ..self })
+    }
+
+    /// The two letters of the country.
+    #[must_use]
+    pub fn country(self) -> Option<&'static str> {
+        self.region().map(|region| region.name)
+    }
+
+    /// Whether two countries have one code and the same prefixes, as those of `+1` do.
+    #[must_use]
+    pub fn dials_like(self, other: Self) -> bool {
+        self.code == other.code
+            && self.rules.exit == other.rules.exit
+            && self.rules.trunk == other.rules.trunk
+    }
+
+    /// What people dial in the country: an example of each class, and calls abroad.
+    pub fn examples(self) -> impl Iterator<Item = &'static str> {
+        let lines = include_str!("region/examples.txt").lines();
+        lines.filter_map(move |line| line.strip_prefix(self.country()?)?.split(' ').nth(1))
+    }
+
+    pub(crate) fn region(self) -> Option<&'static Region> {
+        self.region.map(|place| &Region::all()[usize::from(place)])
+    }
+
+    /// Whether a carrier has to get these keys as they were dialled.
+    pub(crate) fn is_short_code(self, keys: &str) -> bool {
+        if keys.len() > SHORT_CODE_DIGITS_MAX || !self.has_country() {
+            return false;
+        }
+        let regions = Region::sharing_code_of(self.code());
+        regions.iter().flat_map(Region::emergency_numbers).any(|number| number == keys)
+            || self.is_current && self.region().is_some_and(|region| region.is_free(keys))
     }
 
     /// Whether it is the plan of a country, and not the default.
@@ -125,35 +125,35 @@ impl Plan {
     }
 
     /// What is dialled in front of the significant digits.
-    pub(crate) fn prefix(self, scope: Scope) -> &'static str {
+    pub(crate) fn prefix(self, scope: Scope, digits: &str) -> &'static str {
         match scope {
             Scope::Local => "",
+            Scope::National if self.rules.bare.has(digits, Length::Whole) => "",
             Scope::National => self.rules.trunk,
-            Scope::International => self.rules.international,
+            Scope::International => self.rules.exit,
         }
     }
 
     /// The scope of these keys, and their significant digits.
     pub(crate) fn split(self, keys: &str, length: Length) -> (Scope, &str) {
-        if let Some(digits) = keys.strip_prefix('+').or_else(|| self.behind_exit(keys)) {
+        if let Some(digits) = keys.strip_prefix('+').or_else(|| self.behind_exit(keys, length)) {
             return self.split_international(digits);
         } else if !self.has_country() {
             return (Scope::Local, keys);
         }
-        let Rules { trunk, bare, digits: (fewest, most), .. } = *self.rules;
-        let is_bare = |digits: &str| {
-            digits.chars().next().is_none_or(|first| bare.contains(first))
-                && (length == Length::Prefix || digits.len() >= fewest.max(1))
-                && (length != Length::Whole || digits.len() <= most)
+        let Rules { trunk, national, .. } = self.rules;
+        // Extensions begin with 1 or 8, too, so such a prefix counts only before a whole number.
+        let is_national = |digits: &&str| match *digits {
+            "" => length == Length::Prefix,
+            _ => trunk.starts_with('0') || national.has(digits, length),
         };
-        // Extensions begin with 1, too, so that trunk prefix counts only before a whole number.
-        let is_national = |it: &&str| trunk.starts_with('0') && !it.is_empty() || is_bare(it);
-        match self.behind_trunk(keys).filter(is_national) {
+        let further = self.behind_further_trunk(keys, length);
+        match further.or_else(|| self.behind_trunk(keys).filter(is_national)) {
             Some(digits) => (Scope::National, digits),
-            None if is_bare(keys) => (Scope::National, keys),
+            None if self.is_bare(keys, length) => (Scope::National, keys),
             None if keys.len() >= WITHOUT_PLUS_DIGITS_MIN
                 && keys.starts_with(self.code())
-                && self.code() != trunk =>
+                && self.code() != *trunk =>
             {
                 self.split_international(keys)
             }
@@ -167,9 +167,9 @@ impl Plan {
         while self.has_country()
             && let Some(national) = digits.strip_prefix(self.code())
         {
-            match (self.behind_exit(national), self.behind_trunk(national)) {
+            match (self.behind_exit(national, Length::Whole), self.behind_trunk(national)) {
                 (Some(abroad), _) if !abroad.is_empty() => digits = abroad,
-                (_, Some(rest)) if rest.starts_with(|it| !self.rules.trunk.starts_with(it)) => {
+                (_, Some(rest)) if self.is_trunk_surplus(rest) => {
                     return (Scope::National, rest);
                 }
                 _ => return (Scope::National, national),
@@ -178,8 +178,39 @@ impl Plan {
         (Scope::International, digits)
     }
 
-    fn behind_exit(self, keys: &str) -> Option<&str> {
-        keys.strip_prefix(self.rules.international).or_else(|| keys.strip_prefix("00"))
+    /// Whether a trunk prefix between the country code and `rest` is no part of the number.
+    fn is_trunk_surplus(self, rest: &str) -> bool {
+        let trunk = self.rules.trunk;
+        if trunk.starts_with(['0', '1']) {
+            return rest.starts_with(|first| !trunk.starts_with(first));
+        }
+        // Russia's prefix 8 also begins area codes.
+        self.rules.national.has(rest, Length::Whole)
+    }
+
+    fn is_bare(self, keys: &str, length: Length) -> bool {
+        !keys.starts_with(['*', '#'])
+            && (self.rules.bare.has(keys, length) || self.rules.optional.has(keys, length))
+    }
+
+    fn behind_exit(self, keys: &str, length: Length) -> Option<&str> {
+        let own = self.rules.exits.behind(keys).or_else(|| keys.strip_prefix(self.rules.exit));
+        let Some(rest) = own else { return keys.strip_prefix("00") };
+        if keys.starts_with('0') {
+            // Where the prefix is one 0, a second one is no part of a country code.
+            return keys.strip_prefix("00").filter(|it| it.len() < rest.len()).or(own);
+        }
+        // Extensions and national numbers may begin like Russia's 810 or Finland's 990.
+        let is_long = length == Length::Prefix || rest.len() >= PUBLIC_DIGITS_MIN;
+        (is_long && !self.is_bare(keys, Length::Whole)).then_some(rest)
+    }
+
+    /// The national number behind a prefix such as Brazil's 0 with the code of a carrier.
+    fn behind_further_trunk(self, keys: &str, length: Length) -> Option<&str> {
+        let Rules { trunks, national, .. } = self.rules;
+        let rest = trunks.behind(keys)?;
+        let is_plain = self.behind_trunk(keys).is_some_and(|plain| national.has(plain, length));
+        (national.has(rest, length) && !is_plain).then_some(rest)
     }
 
     /// No national number begins with 0 where there is a trunk prefix.
@@ -187,17 +218,4 @@ impl Plan {
         let trunk = self.rules.trunk;
         keys.strip_prefix(trunk).filter(|rest| !trunk.is_empty() && !rest.starts_with('0'))
     }
-}
-
-/// A country as the tables spell it.
-pub(crate) fn tidy_country(country: &str) -> String {
-    let country = trim(country).to_ascii_uppercase();
-    if country == "UK" { "GB".into() } else { country }
-}
-
-/// The name, the country code and the rules of each country.
-fn listed() -> impl Iterator<Item = (&'static str, &'static str, &'static Rules)> {
-    COUNTRIES.iter().flat_map(|(words, rules)| {
-        words.split(' ').map(move |word| (&word[..2], &word[2..], rules))
-    })
 }

@@ -301,7 +301,10 @@ impl<'a> World<'a> {
             Output::Notice(notice)
                 if !matches!(
                     notice.kind,
-                    NoticeKind::Began | NoticeKind::LeftOver | NoticeKind::OutsideCall
+                    NoticeKind::Began
+                        | NoticeKind::LeftOver
+                        | NoticeKind::OutsideCall
+                        | NoticeKind::Emergency
                 ) =>
             {
                 self.ladder.note(self.now, &notice.application, format!("!! {}", notice.text));

@@ -85,3 +85,41 @@ fn with_a_country_a_bar_is_written_once() {
     }
     check_in(america, "+1", "", "sip:01144207946@d sip:901144207946@d sip:101028801144@d");
 }
+
+#[test]
+fn a_class_is_barred_in_every_spelling_until_an_entry_names_it() {
+    const COSTLY: &str = "helpline !premium !satellite !caribbean !carrier_selection";
+    for (country, list, allowed, barred) in [
+        ("DE", "+49", "030123456 01701234567 116117", "0900123456 +499001234567 090012345678999"),
+        ("DE", "+49", "090621234", "01377123456 0103300882123456 +491033030123456 11833 116117*1"),
+        ("DE", "*", "+442079460000 +80012345678", "+449098790000 +4409098790000 0088213123456"),
+        ("DE", "*", "+12125550100", "*31%2309001234567 +18765230123 11833"),
+        ("DE", "+49 premium", "09001234567", "+449098790000"),
+        ("DE", "+49 09001 +882", "09001234567 +88213123456", "09003234567 +881612345678"),
+        ("DE", "de AT !Mobile", "030123456 +431234567890", "01701234567 +43664123456 +4121234567"),
+        ("DE", "+49 carrier_selection", "01033030123456", "0103300442079460 0103309001234567"),
+        ("DE", "+49 carrier_selection", "", "010330103300442079460"),
+        ("DE", "+49 !116", "", "116117"),
+        ("US", "+1", "2125550100 5062345678 7872345678 988 711", "19002345678 8765230123 411"),
+        ("US", "+1 JM !mobile", "8765230123 2125550100", "4732691234 8762101234"),
+        ("US", "!CA +1", "2125550100 8002345678", "5062345678"),
+        ("US", "*", "011442079460000", "1010288011442079460000"),
+        ("JM", "+1", "8765230123 2125550100", "4732691234"),
+    ] {
+        let uris = |all: &str| {
+            String::from_iter(all.split_whitespace().flat_map(|it| ["sip:", it, "@d "]))
+        };
+        let list = format!("{COSTLY} {list}");
+        check_in(Plan::of(country).unwrap(), &list, &uris(allowed), &uris(barred));
+    }
+    assert!(read_destination("!premum").unwrap_err().contains("mobile, premium"));
+}
+
+#[test]
+fn a_prefix_of_the_office_does_not_lift_the_bar_of_a_user() {
+    let prefix = ["+4917".to_owned()];
+    let bar = ["!mobile".to_owned()];
+    let uri = "tel:+491701234567".parse().unwrap();
+    assert!(!allows(&[&prefix, &bar], &uri, true, Plan::default()));
+    assert!(allows(&[&bar, &prefix], &uri, true, Plan::default()));
+}

@@ -149,6 +149,8 @@ pub enum NoticeKind {
     Full,
     /// Something that was told did not reach its service, and is given up.
     Undelivered,
+    /// An emergency call was admitted. The notice names it by its Call-ID.
+    Emergency,
     /// A phone has made room for a newer one of its user.
     PhoneEvicted,
     /// A phone has stopped answering pings.

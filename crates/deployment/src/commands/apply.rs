@@ -7,6 +7,7 @@ use std::process::ExitCode;
 use admin_api::ConfigDifference;
 use node_config::live::values::Values;
 use node_config::sections::applications::Compiled;
+use node_config::sections::emergency::routes::Routes;
 use node_config::source::Source;
 use node_stores::directory::{Store, USER};
 use serde_json::json;
@@ -31,15 +32,22 @@ pub fn check(file: &Path, as_json: bool, compiled: &Compiled) -> ExitCode {
         let hosts = trial.check(&proposal, compiled)?;
         let mut warnings = proposal.warnings(&hosts);
         warnings.extend(edition::check_users(&office.users, &hosts)?);
+        let mut offices = Vec::new();
         if let Ok(store) = Home::find().store_of_member() {
+            offices = store.offices()?;
             let in_force = trial.check(&known, compiled).unwrap_or_default();
             edition::refuse_older_hosts(&store, &in_force, &hosts)?;
             edition::refuse_newer_keys(&store, &known, &proposal)?;
             warnings.extend(edition::check_users(&store.list(USER)?, &hosts)?);
         }
         let lines: String = warnings.iter().map(|it| format!("warning: {it}\n")).collect();
-        let text = format!("{lines}{}: all hosts can start", file.display());
-        Ok(Report { text, json: json!({ "can_start": true, "warnings": warnings }), status: 0 })
+        let catalog = proposal::add_offices(&hosts, offices);
+        let routes = catalog.as_ref().map(Routes::of).unwrap_or_default();
+        Ok(Report {
+            text: format!("{lines}{}{}: all hosts can start", routes.text(), file.display()),
+            json: json!({ "can_start": true, "warnings": warnings, "emergency": routes }),
+            status: routes.fail().into(),
+        })
     });
     print(report, as_json)
 }

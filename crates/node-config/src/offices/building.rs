@@ -18,7 +18,7 @@ use crate::sections::{admission, destinations, menu};
 
 /// A route whose trunk is gone leads here, and no DNS knows that name (RFC 6761 §6.4). Its own
 /// name may be that of another tenant's trunk by now.
-const NOWHERE: &str = "trunk-is-gone.invalid:5060";
+pub(crate) const NOWHERE: &str = "trunk-is-gone.invalid:5060";
 
 /// An office, ready for an engine.
 #[derive(Default)]
@@ -241,9 +241,8 @@ impl Builder<'_> {
             _ if self.stored.tenant == OPERATOR => return None,
             ["b2bua", "routes", ..] => (Kind::Tenant, "", &path[..2]),
             ["b2bua" | "ring", ..] => (Kind::Tenant, "", &path[..]),
-            [_, "home_prefixes" | "emergency" | "music" | "language", ..] => {
-                (Kind::Tenant, "", &path[1..])
-            }
+            [_, "home_prefixes" | "emergency" | "music" | "language", ..]
+            | ["admission", "location" | "emergency_notify", ..] => (Kind::Tenant, "", &path[1..]),
             ["sip"] => (Kind::Tenant, "", &path[1..]),
             _ => return None,
         };

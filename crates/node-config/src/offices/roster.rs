@@ -1,14 +1,16 @@
 //! The tenants that are objects, for all parts of a process that only look one up.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use admin_api::EmergencyRoutes;
 use admission::Blocks;
 use office::Mistake;
 use office::life::Life;
 
 use crate::Resolved;
+use crate::sections::emergency::routes::Route;
 use crate::sections::tenant::Tenant;
 
 /// A handle that all its copies share. Its lock is held for one tenant at a time, because the
@@ -25,6 +27,10 @@ struct Lists {
     /// The domain of each token's hash.
     tokens: BTreeMap<String, String>,
     mistakes: BTreeMap<String, Vec<Mistake>>,
+    /// The offices whose emergency numbers all have a route.
+    routed: BTreeSet<String>,
+    /// A missing route of each other office.
+    unrouted: BTreeMap<String, Route>,
     refuses_tokens: bool,
 }
 
@@ -61,6 +67,30 @@ impl Roster {
             self.lists().mistakes.remove(tenant);
         } else {
             self.lists().mistakes.insert(tenant.into(), mistakes);
+        }
+    }
+
+    pub(super) fn set_emergency_routes(&self, tenant: &str, routes: Vec<Route>) {
+        let mut lists = self.lists();
+        lists.routed.remove(tenant);
+        lists.unrouted.remove(tenant);
+        let has_numbers = !routes.is_empty();
+        if let Some(missing) = routes.into_iter().find(|route| route.via.is_empty()) {
+            lists.unrouted.insert(tenant.into(), missing);
+        } else if has_numbers {
+            lists.routed.insert(tenant.into());
+        }
+    }
+
+    /// Counts the offices in force that reach the emergency service, and names `max` of the others.
+    pub fn emergency_routes(&self, max: usize) -> EmergencyRoutes {
+        let lists = self.lists();
+        let (failing, others): (Vec<_>, Vec<_>) = lists.unrouted.values().partition(|it| it.fails);
+        EmergencyRoutes {
+            offices: (lists.routed.len() + lists.unrouted.len()) as u64,
+            routed: lists.routed.len() as u64,
+            fails: !failing.is_empty(),
+            missing: failing.into_iter().chain(others).take(max).map(Route::sentence).collect(),
         }
     }
 

@@ -122,6 +122,8 @@ impl Catalog {
     fn built_for_use(&self, tenant: &str) -> Option<Office<'_>> {
         let built = self.built(tenant);
         self.file.roster.set_mistakes(tenant, built.mistakes);
+        let routes = built.office.as_ref().map(Office::emergency_routes);
+        self.file.roster.set_emergency_routes(tenant, routes.unwrap_or_default());
         built.office
     }
 }

@@ -13,6 +13,7 @@ use crate::Office;
 use crate::Resolved;
 use crate::check::{Findings, split_host_port};
 use crate::sections::edition::Rule;
+use crate::sections::emergency::location::{self, Location};
 
 /// `[admission]`.
 #[derive(Clone, Debug, Deserialize)]
@@ -26,6 +27,10 @@ pub struct Admission {
     pub emergency_strangers_per_minute: Option<usize>,
     /// Emergency calls that all strangers have at once.
     pub emergency_strangers_calls_max: u32,
+    /// The service that is told of each emergency call.
+    pub emergency_notify: Option<String>,
+    /// The places of your own users, each with the number that its emergency calls show.
+    pub location: Vec<Location>,
     /// Namespaces and values of `Resource-Priority` with which a peer's calls are taken in an
     /// overload.
     pub priority: Vec<String>,
@@ -65,6 +70,8 @@ impl Default for Admission {
             emergency: None,
             emergency_strangers_per_minute: None,
             emergency_strangers_calls_max: default.emergency_strangers_calls_max,
+            emergency_notify: None,
+            location: Vec::new(),
             priority: Vec::new(),
             source_calls_max: None,
             source_calls_per_minute: None,
@@ -206,6 +213,8 @@ pub fn resolved(office: &Office<'_>) -> Option<admission::Config> {
             WrongFrom::Correct => admission::WrongFrom::Corrected,
         },
         plan: office.plan,
+        inherited: super::bars::inherited(office),
+        locations: location::resolved(office),
         home_prefixes: office.home_prefixes.clone(),
         extension_digits: section.extension_digits,
         pickup: super::notifier::lines(office).and_then(|lines| lines.pickup),

@@ -10,13 +10,14 @@ use applications::b2bua::{Match, Table};
 use telephone::{Number, NumberError, Plan};
 
 use super::b2bua::Route;
+use super::edition::{Change, Rule};
 use super::trunk::Trunk;
 use crate::Office;
 use crate::Resolved;
 use crate::check::Findings;
 
 pub(crate) fn read(config: &mut Resolved, findings: &mut Findings<'_>) {
-    config.plan = plan(config.country.as_deref(), findings);
+    config.plan = plan(config, findings);
     let mut reader = Reader { plan: config.plan, findings };
     reader.of_admission(config);
     if !config.role.has_engine() {
@@ -64,19 +65,39 @@ pub(super) fn read_trunk(trunk: &mut Trunk, plan: Plan, findings: &mut Findings<
     Reader { plan, findings }.of_trunk("0", trunk);
 }
 
-fn plan(country: Option<&str>, findings: &mut Findings<'_>) -> Plan {
-    let Some(country) = country else { return Plan::default() };
-    Plan::of(country).unwrap_or_else(|| {
-        let mut known: Vec<_> = Plan::countries().collect();
-        known.sort_unstable();
-        let remedy = format!(
-            "write one of {}; or a country code like \"+995\" where national numbers begin with 0 \
-             and international ones with 00",
-            known.join(" ")
-        );
+fn plan(config: &Resolved, findings: &mut Findings<'_>) -> Plan {
+    let is_current = config.follows(Rule::CurrentDiallingPlans);
+    let nowhere = if is_current { Plan::current() } else { Plan::default() };
+    let Some(country) = &config.country else { return nowhere };
+    nowhere.in_country(country).unwrap_or_else(|| {
         let what = format!("the dialling plan of {country:?} is not known");
-        findings.mistake(&["country"], what, &remedy);
-        Plan::default()
+        findings.mistake(&["country"], what, "write two letters of ISO 3166-1, like \"DE\"");
+        nowhere
+    })
+}
+
+pub(super) fn changes_for_plans(config: &Resolved) -> Vec<Change> {
+    let mut keys = BTreeMap::new();
+    for (index, tenant) in config.tenant.iter().enumerate().rev() {
+        keys.extend(tenant.country.iter().map(|it| (it, format!("tenant.{index}.country"))));
+    }
+    keys.extend(config.country.iter().map(|country| (country, "country".to_owned())));
+    let changes = keys
+        .into_iter()
+        .filter_map(|(country, key)| Some(Change { key, what: other_reading(country)? }));
+    changes.collect()
+}
+
+/// Tells of the first example number of a country that the edition reads otherwise.
+fn other_reading(country: &str) -> Option<String> {
+    let released = Plan::default().in_country(country)?;
+    let current = Plan::of(country)?;
+    current.examples().find_map(|keys| {
+        let before = Number::dialled(keys, released)?.canonical().into_owned();
+        let after = Number::dialled(keys, current)?.canonical().into_owned();
+        (before != after).then(|| {
+            format!("some numbers would be read otherwise: {keys} as {after}, and not as {before}")
+        })
     })
 }
 

@@ -37,6 +37,14 @@ pub enum Rule {
     EmergencyNeedsKnownCaller,
     /// No extension may have an emergency number of the country.
     EmergencyNumbersAreReserved,
+    /// `rehome check` and the drill fail if an office has routes, but none for an emergency number.
+    EmergencyNeedsRoute,
+    /// Premium rates and other costly classes of numbers are barred, and helplines are allowed.
+    CostlyNumbersAreBarred,
+    /// The operator's bars hold for a tenant with `home_prefixes` of its own.
+    TenantsInheritBars,
+    /// Every country's numbers are read by the data of libphonenumber.
+    CurrentDiallingPlans,
     /// A UDP phone is probed, so that its NAT admits the other edge too.
     SecondFlow,
 }
@@ -95,6 +103,22 @@ const RULES: &[Entry] = &[
         rule: Rule::EmergencyNumbersAreReserved,
         since: 2027,
         changes: emergency::changes_for_extensions,
+    },
+    Entry { rule: Rule::EmergencyNeedsRoute, since: 2027, changes: emergency::changes_for_routes },
+    Entry {
+        rule: Rule::CostlyNumbersAreBarred,
+        since: 2027,
+        changes: super::bars::changes_for_costly_numbers,
+    },
+    Entry {
+        rule: Rule::TenantsInheritBars,
+        since: 2027,
+        changes: super::bars::changes_for_tenants,
+    },
+    Entry {
+        rule: Rule::CurrentDiallingPlans,
+        since: 2027,
+        changes: super::country::changes_for_plans,
     },
     Entry {
         rule: Rule::SecondFlow,

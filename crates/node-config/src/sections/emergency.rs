@@ -1,7 +1,10 @@
 //! What a file comes to for emergency calls: the numbers that follow from `country`, the extensions
 //! that are in their way, and the applications that get such calls.
 
-use std::collections::BTreeSet;
+pub mod location;
+pub mod routes;
+
+use std::collections::{BTreeMap, BTreeSet};
 
 use telephone::Number;
 
@@ -22,42 +25,55 @@ pub const REMEDY: &str =
 #[derive(Clone, Debug, Default)]
 pub struct CountryNumbers {
     numbers: Vec<String>,
-    /// The domains of the tenants that list their own numbers.
-    exempt: BTreeSet<String>,
+    /// The tenants that have other ones, by their domains.
+    of_tenants: BTreeMap<String, Vec<String>>,
+    of_anybody: BTreeSet<String>,
     are_reserved: bool,
 }
 
 impl CountryNumbers {
     /// Those of a configuration. It has none if it lists its numbers itself.
     pub fn of(config: &Resolved) -> Self {
-        let exempt = config.tenant.iter().filter(|tenant| {
-            tenant.emergency.is_some() || tenant.is_abroad(config.country.as_ref())
-        });
+        let numbers = of_country(config.country.as_ref(), listed(config));
+        let mut of_tenants = BTreeMap::new();
+        for tenant in &config.tenant {
+            if tenant.emergency.is_some() || tenant.is_abroad(config.country.as_ref()) {
+                let own = of_country(tenant.country.as_ref(), tenant.emergency.as_ref());
+                of_tenants.insert(tenant.domain.clone(), own);
+            }
+        }
         Self {
-            numbers: of_country(config.country.as_ref(), listed(config)),
-            exempt: exempt.map(|tenant| tenant.domain.clone()).collect(),
+            of_anybody: of_tenants.values().flatten().chain(&numbers).cloned().collect(),
+            numbers,
+            of_tenants,
             are_reserved: config.follows(Rule::EmergencyNumbersAreReserved),
         }
     }
 
     /// The numbers for the users of one office.
     pub fn of_office(office: &Office<'_>) -> Self {
+        let numbers = of_country(office.country.as_ref(), office.emergency.as_ref());
         Self {
-            numbers: of_country(office.country.as_ref(), office.emergency.as_ref()),
-            exempt: BTreeSet::new(),
+            of_anybody: numbers.iter().cloned().collect(),
+            numbers,
+            of_tenants: BTreeMap::new(),
             are_reserved: office.file.follows(Rule::EmergencyNumbersAreReserved),
         }
     }
 
-    /// The numbers, as they are dialled.
-    pub fn all(&self) -> &[String] {
-        &self.numbers
+    /// The numbers of all offices, as they are dialled.
+    pub fn all(&self) -> &BTreeSet<String> {
+        &self.of_anybody
+    }
+
+    fn in_domain(&self, domain: &str) -> &[String] {
+        self.of_tenants.get(domain).unwrap_or(&self.numbers)
     }
 
     /// Says what is wrong if `alias`, an address by which `owner` is dialled, hides a number.
     pub fn hidden_by_alias(&self, alias: &str, owner: &str) -> Option<String> {
         let (name, domain) = alias.rsplit_once('@')?;
-        let hides = self.numbers.iter().any(|it| it == name) && !self.exempt.contains(domain);
+        let hides = self.in_domain(domain).iter().any(|it| it == name);
         hides.then(|| hidden(name, &format!("the user {owner}")))
     }
 
@@ -107,24 +123,30 @@ pub struct Collision {
 
 /// The collisions of menus, rooms, queues and other numbers that are no users.
 pub fn collisions_of_applications(config: &Resolved) -> Vec<Collision> {
-    let numbers = of_country(config.country.as_ref(), listed(config));
+    let all = CountryNumbers::of(config);
     let mut found = Vec::new();
-    let mut look = |key: &str, owner: &str, extension: &str| {
+    let mut look = |numbers: &[String], key: &str, owner: &str, extension: &str| {
         if let Some(number) = numbers.iter().find(|it| Number::is_same(it, extension, config.plan))
         {
             found.push(Collision { key: key.into(), what: hidden(number, owner) });
         }
     };
     for (key, extension) in super::admission::internal_numbers(&config.office()) {
-        look(key, &format!("an entry of `{key}`"), extension);
+        look(&all.numbers, key, &format!("an entry of `{key}`"), extension);
     }
     for (index, tenant) in config.tenant.iter().enumerate() {
-        if tenant.emergency.is_some() || tenant.is_abroad(config.country.as_ref()) {
-            continue;
+        let numbers = all.in_domain(&tenant.domain);
+        // Every tenant has these extensions of the operator's, whatever its country is.
+        if numbers != all.numbers {
+            let listed = config.admission.iter().flat_map(|section| &section.internal);
+            for extension in listed.chain(config.voicemail.iter().map(|it| &it.number)) {
+                let owner = format!("voicemail or `admission.internal` at {}", tenant.domain);
+                look(numbers, &format!("tenant.{index}.country"), &owner, extension);
+            }
         }
         for (key, extension) in tenant.internal_numbers() {
             let owner = format!("a `{key}` of {}", tenant.domain);
-            look(&format!("tenant.{index}.{key}"), &owner, extension);
+            look(numbers, &format!("tenant.{index}.{key}"), &owner, extension);
         }
     }
     found
@@ -175,6 +197,7 @@ pub(crate) fn check(config: &Resolved, findings: &mut Findings<'_>) {
             findings.warning(&path, &format!("{what}: {REMEDY}"));
         }
     }
+    location::check(&config.office(), findings);
     warn_of_omissions(config, listed(config), &["admission", "emergency"], findings);
     for (index, tenant) in config.tenant.iter().enumerate() {
         let own = tenant.emergency.as_ref();
@@ -265,6 +288,16 @@ pub(crate) fn changes_for_strangers(config: &Resolved) -> Vec<Change> {
     let key = "admission.emergency_strangers_per_minute";
     let what = format!("no stranger could make an emergency call: `{key}` would be 0");
     vec![Change { key: key.into(), what }]
+}
+
+pub(crate) fn changes_for_routes(config: &Resolved) -> Vec<Change> {
+    let mut offices = [config.office()].into_iter().chain(config.offices());
+    let is_lost = |route: &routes::Route| route.via.is_empty() && route.applications.is_empty();
+    if !offices.any(|it| it.has_way_out() && it.emergency_routes().iter().any(is_lost)) {
+        return Vec::new();
+    }
+    let what = "an emergency number without a route would fail this check and the drill".into();
+    vec![Change { key: "b2bua".into(), what }]
 }
 
 pub(crate) fn changes_for_extensions(config: &Resolved) -> Vec<Change> {

@@ -146,6 +146,7 @@ impl Office<'_> {
         self.menus = menu::install(self, findings);
         next_hops::check_routes(self, findings);
         ring::check(self, findings);
+        super::emergency::location::check(self, findings);
         tap::conferences(self, findings);
         call_queue::check(self, findings);
         ring_group::check(self, findings);

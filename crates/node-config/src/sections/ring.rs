@@ -63,6 +63,7 @@ pub fn application(office: &Office<'_>) -> Option<ring::Ring> {
         numbers,
         resolver: super::destinations::resolver(office),
         push,
+        emergency_notice: super::emergency::location::notice(office),
         has_voicemail: office.file.voicemail.is_some(),
         has_relays: office.file.media.is_some(),
         shown: super::notifier::lines(office).map(|lines| lines.shown),

@@ -52,10 +52,16 @@ pub struct Tenant {
     pub users_max: usize,
     /// The hash of its admin token.
     pub token_sha256: Option<String>,
-    /// The prefixes that each of its users may dial. Default: `users.home_prefixes`.
+    /// The prefixes that each of its users may dial. With `edition = 2027`, your bars hold beside
+    /// them. Default: `users.home_prefixes`.
     pub(super) home_prefixes: Option<Vec<String>>,
     /// Its emergency numbers. Default: `admission.emergency`.
     pub(super) emergency: Option<Vec<String>>,
+    /// The service that is told of its emergency calls. Default: `admission.emergency_notify`.
+    pub(super) emergency_notify: Option<String>,
+    /// The places of its users, with the keys of `[[admission.location]]`.
+    #[serde(default)]
+    pub(super) location: Vec<super::emergency::location::Location>,
     /// Its routes, with the keys of `[b2bua]`. Emergency calls take them too. Default: no call
     /// leaves.
     pub b2bua: Option<B2bua>,
@@ -109,7 +115,7 @@ impl Tenant {
 
     /// How its users dial, where the operator's dial by `usual`.
     pub(crate) fn plan(&self, usual: telephone::Plan) -> telephone::Plan {
-        self.country.as_deref().and_then(telephone::Plan::of).unwrap_or(usual)
+        self.country.as_deref().and_then(|country| usual.in_country(country)).unwrap_or(usual)
     }
 
     pub(super) fn is_abroad(&self, home: Option<&String>) -> bool {

@@ -172,7 +172,7 @@ impl Trunk {
 
     /// Whether the carrier would take the numbers of a tenant abroad for the operator's country's.
     pub(super) fn misreads_numbers_of(&self, office: &Office<'_>) -> bool {
-        self.shared && office.plan != office.file.plan && !self.is_international()
+        self.shared && !office.plan.dials_like(office.file.plan) && !self.is_international()
     }
 
     fn make_carrier(&mut self) {

@@ -56,7 +56,9 @@ pub(super) fn read(store: &Store, wanted: Wanted<'_>, domains: &Domains) -> Resu
 pub(super) fn change(store: &Store, changes: &[Change], by: &str) -> Result<(), String> {
     let forwards = changes.iter().filter_map(|it| it.fields.get("forward")?.as_array()).flatten();
     let names_kind = |text: &&str| Destination::parse(text).is_some_and(Destination::names_kind);
-    if let Some(text) = forwards.filter_map(Value::as_str).find(names_kind)
+    let dials = changes.iter().filter_map(|it| it.fields.get("dial")?.as_array()).flatten();
+    let word = dials.filter_map(Value::as_str).find(|entry| admission::is_word(entry));
+    if let Some(text) = forwards.filter_map(Value::as_str).find(names_kind).or(word)
         && let Some(host) = store.hosts_without_objects()?.first()
     {
         return Err(format!("host {host} would lock out a user with `{text}`: upgrade it first"));

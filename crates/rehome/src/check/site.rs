@@ -11,7 +11,7 @@ use serde_json::json;
 use super::{Options, Summary, complain, list};
 
 /// With `--json`: `{"can_start", "processes": [{"name", "role", "host", "applications"}],
-/// "protection", "warnings", "reached", "mistakes", "obstacles"}`.
+/// "protection", "warnings", "reached", "mistakes", "obstacles", "emergency"}`.
 pub(super) fn run(file: &str, source: &Source, options: &Options) -> ExitCode {
     let (parts, mistakes) = match source.examine_site(source.process()) {
         Ok(parts) => (parts, Vec::new()),
@@ -37,6 +37,8 @@ pub(super) fn run(file: &str, source: &Source, options: &Options) -> ExitCode {
     // All parts have the same level, and engines also know the applications.
     let configs = processes.clone().map(|it| &it.config).filter(|it| it.role.is_of_site());
     let protection = configs.max_by_key(|it| it.role.has_engine()).and_then(Summary::of);
+    let engine = processes.clone().find(|process| process.config.role.has_engine());
+    let routes = engine.map(|it| super::emergency::routes(&it.config)).unwrap_or_default();
     if options.json {
         let one = |Process { name, host, config }: &Process<node_config::Config>| {
             let (role, applications) = (config.role.as_str(), config.installed.taking_calls());
@@ -49,6 +51,7 @@ pub(super) fn run(file: &str, source: &Source, options: &Options) -> ExitCode {
             "warnings": warnings,
             "mistakes": list(&mistakes),
             "obstacles": list(&obstacles),
+            "emergency": routes,
             "reached": reached,
         });
         println!("{said}");
@@ -56,6 +59,7 @@ pub(super) fn run(file: &str, source: &Source, options: &Options) -> ExitCode {
         warnings.iter().for_each(|warning| println!("warning: {warning}"));
         obstacles.iter().for_each(|obstacle| println!("warning: {obstacle}"));
         reached.iter().for_each(|server| println!("reached: {server}"));
+        print!("{}", routes.text());
         protection.iter().for_each(Summary::print);
         for Process { name, host, config } in processes {
             let host = host.as_ref().map(|host| format!(" on {host}")).unwrap_or_default();
@@ -65,6 +69,6 @@ pub(super) fn run(file: &str, source: &Source, options: &Options) -> ExitCode {
             println!("{file}: apply the remedies above first");
         }
     }
-    let passes = mistakes.is_empty() && (obstacles.is_empty() || !options.reach);
+    let passes = mistakes.is_empty() && !routes.fail() && (obstacles.is_empty() || !options.reach);
     if passes { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }

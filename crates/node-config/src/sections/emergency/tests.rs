@@ -28,6 +28,35 @@ fn the_numbers_of_the_country_count_wherever_no_list_is_written() {
 }
 
 #[test]
+fn a_location_that_would_misdirect_help_is_a_mistake() {
+    let first = "user = [{ name = 'al' }]\nadmission.location = [\
+                 { name = 'a', number = '020 7946 0001', users = ['al'] },\n";
+    for (second, cause) in [
+        ("number = '12'", "no public number"),
+        ("number = '+442079460001'", "has this number too"),
+        ("number = '+442079460002', users = ['al@D.test']", "is in \"a\" too"),
+        ("number = '+442079460002', users = ['la']", "no user of this office"),
+        ("number = '+442079460002', networks = ['office']", "no address or network"),
+    ] {
+        assert_mistake(
+            &node_text(&format!("{OFFICE}{first}{{ name = 'b', {second} }}]")),
+            8,
+            cause,
+        );
+    }
+    for (key, cause) in [
+        ("location = [{ name = 'a', number = '+442079460001' }]", "no public number of this"),
+        ("emergency_notify = 'desk'", "no service `desk`"),
+    ] {
+        assert_mistake(
+            &node_text(&format!("{OFFICE}[[tenant]]\ndomain = 'a.test'\n{key}")),
+            8,
+            cause,
+        );
+    }
+}
+
+#[test]
 fn an_extension_with_such_a_number_is_warned_of_and_the_edition_refuses_it() {
     for extension in [
         "user = [{ name = '999' }]",
@@ -41,5 +70,22 @@ fn an_extension_with_such_a_number_is_warned_of_and_the_edition_refuses_it() {
         let strict = format!("edition = 2027\n{extension}\n");
         assert_mistake(&node_text(&[OFFICE, &strict].concat()), 7, "999 reaches");
         assert!(!is_warned(&(strict + "admission.emergency = ['112']"), "999 reaches"));
+    }
+}
+
+#[test]
+fn a_tenant_abroad_keeps_the_numbers_of_its_own_country_free() {
+    let tenant = "[[tenant]]\ndomain = 'a.test'\ncountry = 'DE'\nhome_prefixes = []\n";
+    for (number, is_taken) in [("110", true), ("999", false)] {
+        for extension in [
+            format!("[[user]]\nname = '{number}'\ndomain = 'a.test'"),
+            format!("menu = [{{ name = 'm', number = '{number}', otherwise = '1' }}]"),
+        ] {
+            assert_eq!(
+                is_warned(&format!("{tenant}{extension}"), " reaches "),
+                is_taken,
+                "{extension}"
+            );
+        }
     }
 }

@@ -6,7 +6,6 @@ use applications::queue::Queue;
 use applications::ring::{Address, Ring, VOICEMAIL};
 use office::Kind;
 use office::destination::Destination;
-use sip_message::Uri;
 use telephone::Number;
 
 use crate::Office;
@@ -39,14 +38,12 @@ pub(super) fn warn(
         let what = format!("phones that use {} as their domain are refused: list it", ring.host);
         findings.warning(&["registrar", "domains"], &what);
     }
-    if office.b2bua.as_ref().is_some_and(|b2bua| b2bua.next_hop.is_none()) {
-        let table = crate::sections::country::table(office);
-        let is_routed = |number: &str| {
-            ring.routed.iter().any(String::is_empty)
-                || table.find(&Uri::sip(Some(number), first.as_str(), None)).is_some()
-        };
+    if office.b2bua.is_some() {
+        let has_servlet = office.file.installed.0.iter().any(|it| it.kind.deployed().is_none());
+        let is_routed =
+            |number: &str| has_servlet || !office.emergency_hops(number, first).is_empty();
         for number in rules.emergency_numbers().filter(|number| !is_routed(number)) {
-            let remedy = "add a route or a `next_hop`, or list others in `admission.emergency`";
+            let remedy = crate::sections::emergency::routes::REMEDY;
             let what = format!("no route takes the emergency number {number}: {remedy}");
             findings.warning(&["b2bua"], &what);
         }

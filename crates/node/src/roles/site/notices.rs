@@ -14,6 +14,7 @@ use super::spending::Spending;
 
 /// Lines in one second, for one application and kind.
 const LINES_PER_S: u32 = 5;
+const EMERGENCIES_PER_S: u32 = 100;
 /// Characters of a text, which may quote what a peer or a server sent.
 const TEXT_MAX: usize = 512;
 const OF_PHONES: [NoticeKind; 10] = [
@@ -36,6 +37,9 @@ pub(crate) struct Notices {
     /// Phones come and go, which is no error of an application.
     phones: BTreeMap<NoticeKind, Errors>,
     pub(crate) spending: Spending,
+    emergencies: LogBudget<EMERGENCIES_PER_S>,
+    /// The Call-ID of the last emergency call, whose INVITE may be repeated.
+    last_emergency: String,
 }
 
 /// What was noticed of one application.
@@ -64,6 +68,9 @@ impl Notices {
         }
         if kind == NoticeKind::BoundReached {
             return self.spending.note_reached(now, printable(&application), text);
+        }
+        if kind == NoticeKind::Emergency {
+            return self.log_emergency(now, call, &text);
         }
         if OF_PHONES.contains(&kind) {
             let seen = self.phones.entry(kind).or_default();
@@ -101,6 +108,18 @@ impl Notices {
         noticed.last_error = Some(format!("call {call}: {text}"));
     }
 
+    /// Unlike other lines, this one names the caller, because somebody may have to find them.
+    fn log_emergency(&mut self, now: Instant, call_id: String, text: &str) {
+        if call_id == self.last_emergency {
+            return;
+        }
+        if let Some(left_out) = self.emergencies.admit(now) {
+            let text = printable(text);
+            tracing::warn!(call_id = %printable(&call_id), left_out, "emergency call: {text}");
+        }
+        self.last_emergency = call_id;
+    }
+
     pub(crate) fn counters_of_phones(&self) -> [(String, u64); OF_PHONES.len()] {
         OF_PHONES.map(|kind| (word(kind).into(), self.phones.get(&kind).map_or(0, |it| it.count)))
     }
@@ -129,6 +148,7 @@ fn printable(text: &str) -> String {
 fn word(kind: NoticeKind) -> &'static str {
     match kind {
         NoticeKind::Began => "began",
+        NoticeKind::Emergency => "emergency",
         NoticeKind::Refused => "refused",
         NoticeKind::Missing => "missing",
         NoticeKind::Unreadable => "unreadable",
