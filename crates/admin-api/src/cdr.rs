@@ -94,13 +94,18 @@ impl CdrLine {
 
     /// Takes out the number of an outside caller who has withheld it.
     pub fn honour_privacy(&mut self) {
-        let is_withheld =
-            |it: &&mut serde_json::Value| it["withheld"] == true && it["user"].is_null();
+        // A transfer is the call of its transferor, and shows the party that was moved.
+        let is_transfer = self.rest.get("referred_by").is_some_and(|by| !by.is_null());
+        let is_withheld = |identity: &&mut serde_json::Value| {
+            identity["withheld"] == true && (identity["user"].is_null() || is_transfer)
+        };
         let Some(identity) = self.rest.get_mut("identity").filter(is_withheld) else { return };
+        let user = identity["user"].clone();
         let asserted = identity["asserted"].take();
         let from = self.rest.insert("from".into(), "<sip:anonymous@anonymous.invalid>".into());
         let caller = format!("{asserted} {}", from.unwrap_or_default());
         if let Some(payer) = self.rest.get_mut("payer")
+            && *payer != user
             && payer.as_str().is_some_and(|it| caller.contains(it))
         {
             payer.take();

@@ -5,6 +5,7 @@
 //! [`Peers::shown_to`](crate::Peers::shown_to).
 
 use interface::identity::Identity;
+use interface::privacy::{self, Privacy};
 use sip_message::{HeaderName, Headers, Method, NameAddr, Request, Uri};
 
 use crate::config::{Config, WrongFrom};
@@ -97,11 +98,6 @@ pub(crate) fn asserted(headers: &Headers) -> Option<String> {
     (uri.len() <= ASSERTED_BYTES_MAX).then_some(uri)
 }
 
-/// RFC 3323 §4.1.1.3. Many phones keep their own domain behind the name.
-fn is_anonymous(uri: &Uri) -> bool {
-    uri.user().is_some_and(|user| user.eq_ignore_ascii_case(b"anonymous"))
-}
-
 /// Makes sure that the From names this user or nobody.
 pub(crate) fn check_from(
     headers: &mut Headers,
@@ -113,10 +109,8 @@ pub(crate) fn check_from(
     if config.name_of(&from.uri).as_ref() == Some(name) {
         return Ok(());
     }
-    if is_anonymous(&from.uri) {
-        if !headers.contains(&HeaderName::Privacy) {
-            headers.push(HeaderName::Privacy, "id");
-        }
+    if privacy::is_anonymous(&from.uri) {
+        privacy::declare(headers);
         return Ok(());
     }
     // A phone that writes an IP address in place of the domain claims to be nobody else.
@@ -136,20 +130,24 @@ pub(crate) fn check_from(
 
 /// Writes who sent a first request into it, for peers and for its call.
 pub(crate) fn assert(headers: &mut Headers, identity: &mut Identity, with_number: Option<String>) {
-    let asks = |wish: &[u8]| {
-        let lines = headers.get_all(&HeaderName::Privacy);
-        let mut wishes = lines.flat_map(|line| line.split(|byte| b";,".contains(byte)));
-        !identity.is_emergency && wishes.any(|it| it.trim_ascii().eq_ignore_ascii_case(wish))
-    };
-    (identity.is_withheld, identity.is_private) = (asks(b"user"), asks(b"id"));
+    note_privacy(headers, identity);
+    let of_user = || Some(["<", identity.user.as_ref()?, ">"].concat());
+    if let Some(asserted) = with_number.or_else(of_user) {
+        headers.set(HeaderName::PAssertedIdentity, asserted);
+    }
+    identity.write(headers);
+}
+
+/// Notes what the sender of a first request withholds. An emergency call withholds nothing.
+pub(crate) fn note_privacy(headers: &mut Headers, identity: &mut Identity) {
+    let privacy = if identity.is_emergency { Privacy::Open } else { Privacy::of(headers) };
+    identity.is_private = privacy.withholds_number();
+    identity.is_withheld = privacy == Privacy::Person;
+    if identity.is_private && headers.contains(&HeaderName::parse(b"Remote-Party-ID")) {
+        // That header may be all that asks for privacy, and does not reach every callee.
+        privacy::declare(headers);
+    }
     if identity.is_withheld {
         remove(headers, &PERSONAL);
     }
-    if let Some(user) = &identity.user {
-        headers.set(
-            HeaderName::PAssertedIdentity,
-            with_number.unwrap_or_else(|| ["<", user, ">"].concat()),
-        );
-    }
-    identity.write(headers);
 }

@@ -10,7 +10,7 @@ use telephone::{Number, Plan};
 use crate::destination::Dialled;
 use crate::digest::Algorithm;
 use crate::location::Location;
-use crate::ownership::Blocks;
+use crate::ownership::{Blocks, Pbx};
 use crate::peers::Peers;
 use crate::user::{Bounds, Name};
 
@@ -82,6 +82,8 @@ pub struct Config {
     pub tenant_minutes_per_day: Option<u32>,
     /// The prefixes of that tenant's public numbers.
     pub tenant_numbers: Vec<String>,
+    /// The PBXs of that tenant.
+    pub pbxs: Vec<Pbx>,
     /// What stands before a local number of that tenant's town, such as `+4930`.
     pub area_code: Option<String>,
     /// The rules of each tenant, by its domain. Only the operator's rules have any.
@@ -132,6 +134,7 @@ impl Default for Config {
             tenant_bounds: Bounds::default(),
             tenant_minutes_per_day: None,
             tenant_numbers: Vec::new(),
+            pbxs: Vec::new(),
             area_code: None,
             tenants: BTreeMap::new(),
             blocks: Blocks::default(),
@@ -156,10 +159,11 @@ impl Config {
         number.bytes().filter(u8::is_ascii_digit).count() <= self.extension_digits
     }
 
-    /// Whether a number is one of `internal`, in any spelling.
+    /// Whether a number is one of `internal` or of a PBX, in any spelling.
     pub(crate) fn is_internal(&self, number: &str) -> bool {
         let dialled = Number::dialled(number, self.plan);
         dialled.is_some_and(|dialled| self.internal.iter().any(|known| dialled.is_written(known)))
+            || self.pbx_with(number).is_some()
     }
 
     /// The URI with the area code before its number, if that is a local one.

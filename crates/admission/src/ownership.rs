@@ -1,7 +1,11 @@
-//! Which tenant has a peer, and which has a public number.
+//! Which tenant has a peer, and which tenant or PBX has a public number.
 
 use std::collections::BTreeMap;
 use std::ops::Bound::{Included, Unbounded};
+
+use telephone::Format;
+
+use crate::user::Name;
 
 /// Whose calls a peer carries.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -79,4 +83,31 @@ impl Blocks {
         self.0.insert(prefix.into(), tenant.into());
         Ok(())
     }
+}
+
+/// One PBX of a tenant.
+#[derive(Clone, Debug, Default)]
+pub struct Pbx {
+    /// The name of its trunk.
+    pub name: String,
+    /// The prefixes of its numbers, with `+`.
+    pub blocks: Vec<String>,
+    /// The number that its calls show if they name no own one.
+    pub number: Option<String>,
+    /// The user that it registers as; `None` if it is known by its address.
+    pub user: Option<Name>,
+    /// How it wants numbers.
+    pub format: Option<Format>,
+}
+
+impl Pbx {
+    /// Whether a number with `+` is in one of its blocks.
+    #[must_use]
+    pub fn owns(&self, number: &str) -> bool {
+        is_within(&self.blocks, number)
+    }
+}
+
+pub(crate) fn is_within(blocks: &[String], number: &str) -> bool {
+    blocks.iter().any(|block| number.starts_with(block))
 }

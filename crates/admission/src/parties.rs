@@ -12,7 +12,12 @@ impl TrustedPeer {
     /// Whether the operator has given it a list of destinations that leaves something out.
     #[must_use]
     pub fn has_bars(&self) -> bool {
-        self.dial.as_ref().is_some_and(|dial| *dial != ["*"])
+        self.is_pbx || self.dial.as_ref().is_some_and(|dial| *dial != ["*"])
+    }
+
+    /// Whether it is believed what it asserts.
+    pub(crate) fn is_believed(&self) -> bool {
+        !(self.is_for_phones || self.is_pbx || self.checks_caller && self.dial.is_some())
     }
 }
 
@@ -26,6 +31,9 @@ impl Config {
     /// Whether a peer may have a URI dialled.
     #[must_use]
     pub fn lets_peer_dial(&self, peer: &TrustedPeer, uri: &Uri) -> bool {
+        if peer.is_pbx {
+            return self.may_dial(peer.dial.as_deref().unwrap_or_default(), uri);
+        }
         let Some(dial) = &peer.dial else { return !self.has_users() };
         // A peer with `["*"]` may dial everything, and one with `[]` nothing.
         let inherited = if peer.has_bars() && !dial.is_empty() { &self.inherited[..] } else { &[] };

@@ -83,6 +83,10 @@ pub struct TrustedPeer {
     pub is_for_phones: bool,
     /// It is an IMS core, and Rehome is its application server.
     pub is_ims: bool,
+    /// It is a customer's PBX, which is outside the trust domain.
+    pub is_pbx: bool,
+    /// It calls out only with the numbers of its tenant.
+    pub checks_caller: bool,
     /// How many calls it may make.
     pub bounds: Bounds,
     /// The destinations that the routes take from it.
@@ -229,7 +233,7 @@ impl Peers {
             }
             start = end + 1;
         }
-        if shown.is_empty() || self.at(address).is_some() {
+        if shown.is_empty() || self.at(address).is_some_and(|peer| !peer.is_pbx) {
             return message;
         }
         shown.push(&message[copied..]);

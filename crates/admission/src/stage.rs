@@ -17,6 +17,7 @@ use crate::emergency::{self, Strangers};
 use crate::known::{Known, Nearness};
 use crate::login::Login;
 use crate::numbers::{self, Owners};
+use crate::pbx::Customer;
 use crate::peers::TrustedPeer;
 use crate::quota;
 use crate::sender::sender;
@@ -145,7 +146,7 @@ impl Admission {
 
     /// Removes from any message what its sender is not believed, and credentials that are for us.
     pub fn clean(&self, headers: &mut Headers, source: SocketAddr) {
-        if self.config.peers.at(source).is_none_or(|peer| peer.is_for_phones) {
+        if self.config.peers.at(source).is_none_or(|peer| !peer.is_believed()) {
             claims::disbelieve(headers);
         }
         claims::consume_credentials(headers, &self.config);
@@ -164,6 +165,9 @@ impl Admission {
         let admitted = self.as_its_tenant(request, arrived, |stage, request| {
             stage.judge_first(request, arrived, stats)
         })?;
+        if request.method == Method::Invite {
+            request.headers.remove(&identity::DIALLED_HEADER);
+        }
         // A trunk, or a menu without a number, is for no caller and no transferor to choose.
         let dialled_by = admitted.identity.dialled_by.as_deref();
         if request.uri.has_param(identity::KIND)
@@ -221,12 +225,10 @@ impl Admission {
             config.peers.on_line(arrived.source, trunk::line(request), config.tenant.as_deref());
         let peer = peer.as_deref();
         let is_open = self.is_open_to(arrived.source);
-        if let Some(trunk) = peer.and_then(|peer| peer.trunk.as_ref()) {
-            trunk.read_numbers(request, config.plan);
-            if let Some(uri) = self.owners(arrived).called_by_trunk(&request.uri)? {
-                request.uri = uri;
-            }
+        if let Some(peer) = peer {
+            self.read_numbers_of(peer, request, arrived)?;
         }
+        let came = Customer::claims_in(request, peer, &config);
         let emergency = emergency::number(request, arrived, &config, &self.known)?;
         // The REGISTER of an IMS core tells of a registration there, and makes none here.
         let is_ims = peer.is_some_and(|peer| peer.is_ims);
@@ -262,6 +264,12 @@ impl Admission {
             claims::align_to(request, arrived.is_for_a_dialog, &config);
         }
         self.clean(&mut request.headers, arrived.source);
+        if let Some(came) = came
+            && let Some(customer) = Customer::of(&admitted, peer, &config)
+        {
+            customer.vouch(&came, request, &mut admitted);
+        }
+        let identity = &mut admitted.identity;
         claims::assert(&mut request.headers, identity, admitted.asserted.take());
         if identity.is_emergency {
             let sender = sender(request, arrived, &config);
@@ -275,6 +283,26 @@ impl Admission {
         }
         quota::add(&mut admitted, request, arrived, &config);
         Ok(admitted)
+    }
+
+    /// Puts the numbers of a request from a trunk where and how the engine expects them.
+    fn read_numbers_of(
+        &self,
+        peer: &TrustedPeer,
+        request: &mut Request,
+        arrived: &Arrived,
+    ) -> Result<(), Stop> {
+        let Some(trunk) = &peer.trunk else { return Ok(()) };
+        trunk.read_numbers(request, self.config.plan);
+        let meant = if peer.is_pbx && !arrived.is_for_a_dialog {
+            self.config.dialled_by_pbx(&request.uri)
+        } else {
+            self.owners(arrived).called_by_trunk(&request.uri)?
+        };
+        if let Some(uri) = meant {
+            request.uri = uri;
+        }
+        Ok(())
     }
 
     /// Judges a request within a dialog, an ACK or a CANCEL. Their dialog or transaction vouches
@@ -341,6 +369,7 @@ impl Admission {
         if identity.hops > HOPS_MAX && !identity.is_emergency {
             return Err(Refusal::new(StatusCode::LOOP_DETECTED, "Forwarding Loop").into());
         }
+        claims::note_privacy(&mut request.headers, &mut identity);
         identity.has_entered = identity.tenant != config.tenant;
         identity.tenant.clone_from(&config.tenant);
         let mut admitted = Admitted::default();
@@ -463,6 +492,10 @@ impl Admission {
             request.uri = uri;
         }
         let config = &*self.config;
+        if request.method == Method::Invite && config.is_user_of_pbx(&name) {
+            // The From of a PBX is compared with its blocks, by `Customer::vouch`.
+            return Ok(admitted);
+        }
         admitted.asserted = numbers::asserted(&mut request.headers, &user, config);
         claims::check_from(&mut request.headers, &name, (config, config.wrong_from), stats)?;
         Ok(admitted)
@@ -558,7 +591,7 @@ impl Admission {
             .known
             .user_at(arrived.now, sender)
             .filter(|it| config.domains.contains(&it.domain) && config.peers.at(sender).is_none());
-        let named = request.headers.from().ok().and_then(|it| config.name_of(&it.uri));
+        let named = request.headers.from().ok().and_then(|it| config.user_named_by(&it.uri));
         if let Some(name) =
             named.filter(|it| it.name != "anonymous").or(at_port.map(User::own_name))
             && self.known.nearness(arrived, &name, sender, true, stats)? != Nearness::Elsewhere

@@ -7,6 +7,7 @@
 
 use std::time::Duration;
 
+use interface::privacy::Privacy;
 use interface::{Body, CALLER, Call, Event, RESOURCES, Request, json};
 use serde::{Deserialize, Serialize};
 use sip_message::NameAddr;
@@ -117,7 +118,7 @@ fn tell<S>(call: &mut Call<S>, shown: Shown, part: &str, light: &Light, dialog: 
 
 /// Watchers see no more of a caller than the ringing phone does (RFC 3323).
 fn party(request: &Request) -> Party {
-    let is_private = request.header("Privacy").is_some_and(|it| !it.eq_ignore_ascii_case("none"));
+    let is_private = Privacy::of_request(request).withholds_number();
     let from = request.header("From").and_then(|it| NameAddr::parse(&it.to_owned().into()).ok());
     match from.filter(|from| !is_private && from.uri.as_bytes().len() <= URI_BYTES_MAX) {
         Some(NameAddr { uri, display, .. }) => {

@@ -8,6 +8,7 @@ mod address;
 mod emergency;
 mod forward;
 mod hunt;
+mod pbx;
 mod phones;
 mod showing;
 
@@ -31,6 +32,7 @@ pub use address::{Address, VOICEMAIL};
 pub use emergency::EmergencyNotice;
 pub(crate) use hunt::Miss;
 use hunt::{Entry, Hunt, Stop};
+pub use pbx::Pbx;
 
 /// Engines hold the users in memory, so this passes only while they have never been read.
 const USERS_WITHIN: Duration = Duration::from_secs(2);
@@ -56,6 +58,9 @@ pub struct Ring {
     pub plan: Plan,
     /// The target of each of these numbers; see [`Ring::indexed`].
     pub numbers: BTreeMap<String, String>,
+    /// The PBXs that own blocks of numbers.
+    #[serde(skip)]
+    pub pbxs: Vec<Pbx>,
     /// The menus, queues and rooms that calls can be forwarded to.
     #[serde(skip)]
     pub resolver: Resolver,
@@ -211,6 +216,9 @@ impl Turn<'_, '_> {
 
     /// `None`: the directory does not say. Whoever has a phone registered is a user all the same.
     fn on_user(&mut self, entry: Option<Entry>) -> Result<(), Refused> {
+        if let Some((pbx, called)) = self.pbx_of_target() {
+            return self.call_pbx(pbx, called);
+        }
         self.hunt.is_unsure = entry.is_none();
         if entry.as_ref().is_some_and(|entry| !entry.known) {
             return self.leave_office();
@@ -235,6 +243,11 @@ impl Turn<'_, '_> {
     }
 
     fn ring_time(&self) -> Duration {
+        let stop = &self.hunt.at;
+        if stop.at_pbx.is_some() && stop.is_dialled && stop.ring_s.is_none() {
+            // A PBX has ring times and mailboxes of its own.
+            return crate::HANDED_OVER_RINGS;
+        }
         Duration::from_secs(self.hunt.at.ring_s.unwrap_or(self.ring.ring_s).into())
     }
 

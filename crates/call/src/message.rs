@@ -3,6 +3,7 @@
 pub(crate) mod answer;
 pub(crate) mod contact;
 pub(crate) mod destination;
+pub(crate) mod dialled;
 pub(crate) mod fields;
 pub(crate) mod flow;
 pub(crate) mod header_rules;

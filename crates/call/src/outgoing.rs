@@ -2,6 +2,7 @@
 //!
 //! 1. [`policy`]: may its sender make Rehome send this there?
 //! 2. the headers that applications have set, which are the operator's word;
+//!    then [`privacy`], which hides a caller;
 //! 3. the caller's identity for a trunk or the hairpin, and the mark for the STIR/SHAKEN signature;
 //! 4. [`spending`]: who pays for a leg that leaves the office, and is there room for it?
 //! 5. TLS for `sips`.
@@ -14,9 +15,11 @@ mod caller_id;
 pub(crate) mod compose;
 pub(crate) mod hairpin;
 mod party;
+mod pbx;
 pub(crate) mod plain_bye;
 pub(crate) mod policy;
 pub(crate) mod prack;
+mod privacy;
 mod requests;
 pub(crate) mod responses;
 mod route;
@@ -74,11 +77,18 @@ pub(crate) fn request(step: &mut Stepper<'_>, launch: &mut Launch) -> Staged {
     if !policy::passes_request(step, (leg, purpose), is_in_dialog, outgoing) {
         return Staged { withheld: Some(Withheld::ByPolicy), ..Staged::default() };
     }
+    let is_first = !is_in_dialog && outgoing.request.method != Method::Cancel;
+    if !is_first && let Some(leg) = step.call.crossing.leg(leg) {
+        privacy::in_later_request(step.call, leg, outgoing, step.env.setting);
+    }
     // A first request that goes to its trunk once more has the edits, and the trunk's on top.
     if let Some(leg) = step.call.crossing.leg(leg)
         && (is_in_dialog || leg.trunk.is_empty())
     {
         header_rules::apply(&leg.edits, &mut outgoing.request.headers);
+    }
+    if is_first {
+        privacy::in_first_request(step.call, leg, outgoing, step.masks_caller, step.env.setting);
     }
     let login = trunk::prepare(
         &mut step.call.crossing,
@@ -89,6 +99,7 @@ pub(crate) fn request(step: &mut Stepper<'_>, launch: &mut Launch) -> Staged {
         step.env.setting,
     );
     if !is_in_dialog {
+        pbx::name_dialled_number(step.call, leg, outgoing, step.env.setting);
         hairpin::prepare(&mut step.call.crossing, leg, &mut step.dials_as, outgoing);
         if step.is_of_former_customer {
             hairpin::disown(outgoing);
@@ -129,6 +140,7 @@ pub(crate) fn ack(step: &mut Stepper<'_>, invite: Option<usize>, mut ack: Outgoi
     // The policy takes headers out of an ACK, and refuses none.
     policy::passes_request(step, (leg, Purpose::Ending), true, &mut ack);
     if let Some(leg) = step.call.crossing.leg(leg) {
+        privacy::in_later_request(step.call, leg, &mut ack, step.env.setting);
         header_rules::apply(&leg.edits, &mut ack.request.headers);
     }
     if let Some(index) = invite {

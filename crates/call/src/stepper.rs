@@ -32,6 +32,8 @@ pub(crate) struct Stepper<'a> {
     pub(crate) is_of_former_customer: bool,
     /// How the phone that has that dialog is reached.
     pub(crate) aimed_at: Option<Destination>,
+    /// The next INVITE shows a `caller_id` in place of its caller.
+    pub(crate) masks_caller: bool,
     /// Who the next INVITE through the hairpin is admitted as.
     pub(crate) dials_as: Option<Box<Identity>>,
     /// What the leg that is about to begin is dialled for.
@@ -120,6 +122,7 @@ pub(crate) fn stepper<'a>(call: &'a mut Call, now: Instant, setting: &'a Setting
         call,
         is_aimed: false,
         aimed_at: None,
+        masks_caller: false,
         dials_as: None,
         cause: None,
         meter: None,

@@ -31,6 +31,11 @@ pub const VERDICT: &str = "Rehome-Verstat";
 /// user who pays if that leg leaves the office.
 pub const PAYER: &str = "Rehome-Payer";
 
+/// The header by which an application names the number that a registered PBX is called for.
+pub const DIALLED: &str = "Rehome-Dialled";
+/// [`DIALLED`] as the name of a header.
+pub static DIALLED_HEADER: HeaderName = HeaderName::Other(Bytes::from_static(DIALLED.as_bytes()));
+
 /// The application that carries out a REFER in the place of a party that cannot.
 pub const TRANSFER: &str = "rehome.transfer";
 
@@ -123,8 +128,10 @@ pub struct Identity {
     pub is_barred: bool,
     /// The callee is not to see its From (RFC 3323 §5.3).
     pub is_withheld: bool,
-    /// The caller has asked that carriers do not show its number: `Privacy: id`.
+    /// The caller withholds its number, by the rule of [`Privacy`](crate::privacy::Privacy).
     pub is_private: bool,
+    /// The peer is a customer's, and admission has left it only the numbers that it may show.
+    pub is_checked: bool,
     /// The call that has dialled it is of no tenant, so its tenant needs a CDR of this one.
     pub has_entered: bool,
 }
@@ -156,6 +163,7 @@ impl Identity {
                 ("emergency", _) => identity.is_emergency = true,
                 ("barred", _) => identity.is_barred = true,
                 ("entered", _) => identity.has_entered = true,
+                ("checked", _) => identity.is_checked = true,
                 ("private", _) => identity.is_private = true,
                 ("withheld", _) => identity.is_withheld = true,
                 _ => {}
@@ -184,6 +192,7 @@ impl Identity {
             ("emergency", self.is_emergency.then_some("")),
             ("barred", self.is_barred.then_some("")),
             ("entered", self.has_entered.then_some("")),
+            ("checked", self.is_checked.then_some("")),
             ("private", self.is_private.then_some("")),
             ("withheld", self.is_withheld.then_some("")),
         ];

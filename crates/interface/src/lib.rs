@@ -14,6 +14,7 @@ pub mod identity;
 mod ims;
 mod message;
 mod package;
+pub mod privacy;
 pub mod protocol;
 mod refused;
 mod sound;

@@ -516,7 +516,8 @@ impl crate::sections::next_hops::Group {
 /// The file's groups of next hops: those that have a name, and the lists of the routes.
 pub(crate) fn hops(config: &Resolved) -> Vec<Group> {
     let named = config.next_hops.iter().map(crate::sections::next_hops::Group::resolved);
-    let named = named.chain(config.trunk.iter().map(|trunk| trunk.group().resolved()));
+    let trunks = config.trunk.iter().filter(|trunk| trunk.registers_as.is_none());
+    let named = named.chain(trunks.map(|trunk| trunk.group().resolved()));
     let routes =
         config.routing_tables().flat_map(|b2bua| &b2bua.routes).map(|route| &route.next_hop);
     let default = config.routing_tables().filter_map(|b2bua| b2bua.next_hop.as_ref());

@@ -1,6 +1,7 @@
 //! Whom a request asks for, and what the targets of `forward` stand for (RFC 3261 §19.1).
 
 use interface::Request;
+use interface::privacy::Privacy;
 use office::Kind;
 pub use office::destination::VOICEMAIL;
 use office::destination::{Asked, Destination};
@@ -68,7 +69,8 @@ impl Ring {
         // A trunk may write its own host, or that of a NAT in front of Rehome.
         let is_own_number = request.caller.peer.is_some()
             && !request.caller.proven
-            && self.owner_of(&request.callee).is_some();
+            && (self.owner_of(&request.callee).is_some()
+                || self.pbx_with(&request.callee).is_some());
         let domain = match Address::of(&request.uri).map(|address| address.domain) {
             Some(domain) if self.domains.contains(&domain) => domain,
             Some(host) if host != self.host && !is_own_number => return None,
@@ -117,9 +119,10 @@ impl Ring {
     /// The From of an outside caller in the form that a phone can call back: softphones dial that
     /// URI as it is, and only one in their own domain leads to the routes.
     pub(super) fn caller_id(&self, request: &Request) -> Option<String> {
-        let is_withheld =
-            request.header("Privacy").is_some_and(|it| !it.eq_ignore_ascii_case("none"));
-        let from = request.header("From").filter(|it| it.len() <= BYTES_MAX && !is_withheld)?;
+        if Privacy::of_request(request).withholds_number() {
+            return None;
+        }
+        let from = request.header("From").filter(|it| it.len() <= BYTES_MAX)?;
         let from = NameAddr::parse(&from.to_owned().into()).ok()?;
         let number = Number::in_uri(&from.uri, self.plan)?;
         if number.keys().len() < PUBLIC_DIGITS_MIN || self.local(&from.uri.to_string()).is_some() {

@@ -37,6 +37,7 @@ impl Turn<'_, '_> {
             to,
             is_dialled: false,
             number: None,
+            at_pbx: None,
             by: hunt.behind.len().checked_sub(1),
             ring_s: entry.ring_s,
         });
@@ -67,7 +68,9 @@ impl Turn<'_, '_> {
     /// `last` counts as a target of the user who was called.
     fn go_to_last(&mut self) -> bool {
         let Self { ring, hunt, .. } = self;
-        let user = hunt.behind.first().and_then(|first| ring.local(&first.to));
+        // Nobody would listen to the mailbox of a PBX.
+        let first = hunt.behind.first().filter(|first| first.at_pbx.is_none());
+        let user = first.and_then(|first| ring.local(&first.to));
         let last =
             ring.last.as_ref().zip(user).and_then(|(last, user)| ring.forwarded_to(last, &user));
         let last = last.filter(|last| hunt.behind.iter().all(|tried| tried.to != *last));
@@ -77,6 +80,9 @@ impl Turn<'_, '_> {
 
     /// The present target is no user.
     pub(super) fn leave_office(&mut self) -> Result<(), Refused> {
+        if self.hunt.at.at_pbx.is_some() {
+            return self.missed(Miss::NotRegistered);
+        }
         let Stop { to, is_dialled, by, is_barred, .. } = self.hunt.at.clone();
         if !is_dialled
             && !self.hunt.is_message

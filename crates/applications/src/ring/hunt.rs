@@ -85,6 +85,9 @@ pub(super) struct Stop {
     /// The public number of its user.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) number: Option<String>,
+    /// The number that was called, if its user is the PBX that owns that number.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) at_pbx: Option<String>,
     pub(super) ring_s: Option<u32>,
 }
 
@@ -127,7 +130,7 @@ impl Hunt {
             }
             (self.at.to, self.at.is_dialled) = (owner.clone(), false);
         }
-        self.at.number.clone_from(&entry.number);
+        self.at.number = self.at.at_pbx.clone().or_else(|| entry.number.clone());
         if let Some(last) = self.behind.last_mut() {
             last.clone_from(&self.at);
         }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use interface::identity::DIALLED;
 use interface::{Begin, CALLER, REGISTRATIONS, Refused, Target, Value, json};
 use serde::Deserialize as _;
 use sip_message::Uri;
@@ -52,7 +53,7 @@ impl Turn<'_, '_> {
             let sent = self.call.decide(Begin::Proxy { to: phones, stay: false });
             return sent.or_else(|_| self.refuse(Miss::Unreachable));
         }
-        if self.hunt.caller == mark(&self.hunt.at.to) {
+        if self.hunt.caller == mark(&self.hunt.at.to) && self.hunt.at.at_pbx.is_none() {
             // Some phones call with another Contact than they have registered.
             let has_others = phones.len() > 1;
             phones.retain(|phone| has_others && mark(&phone.uri) != self.hunt.contact);
@@ -83,6 +84,10 @@ impl Turn<'_, '_> {
         }
         let shown = self.hunt.from.as_ref().zip(Address::of(&self.hunt.at.to));
         phone.caller_id = shown.map(|(from, user)| from.replace(DOMAIN, &user.domain));
+        if let Some(number) = &self.hunt.at.at_pbx {
+            self.call.header(&leg, DIALLED, self.ring.callee_at_pbx(number).as_deref())?;
+            phone.caller_id = phone.caller_id.and_then(|it| self.ring.caller_at_pbx(number, &it));
+        }
         self.push(&phone.uri);
         // A phone that cannot be dialled does not keep the others from ringing.
         if self.call.dial(&leg, phone.to(&self.hunt.at.to), time).is_ok() {
@@ -133,10 +138,11 @@ impl Turn<'_, '_> {
         let miss = if is_followed { Miss::Redirected } else { Miss::of(status) };
         self.hunt.miss = self.hunt.miss.max(miss);
         // RFC 3261 §21.6: it is the person who says no, not one phone.
-        if matches!(status, 600 | 603) {
+        if matches!(status, 600 | 603) && !self.is_answer_of_pbx(status) {
             self.drop_phones()?;
             self.missed(miss)
-        } else if ringing > 0 || self.hunt.miss == Miss::Redirected {
+        } else if ringing > 0 || self.hunt.miss == Miss::Redirected || self.is_answer_of_pbx(status)
+        {
             // When no leg is left, the caller gets the redirect as the best of the failures.
             Ok(())
         } else if self.hunt.is_in_order {

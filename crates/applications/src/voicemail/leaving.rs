@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use interface::privacy::Privacy;
 use interface::{CALLER, Refused, Request};
 
 use super::mailbox::{self, Contents, Message};
@@ -12,8 +13,7 @@ const PAUSE: Duration = Duration::from_millis(200);
 
 /// The name that the owner is shown. A caller may withhold it (RFC 3323 §4.2, RFC 3325 §9.3).
 pub(super) fn sender(request: &Request) -> String {
-    let wishes = request.header("Privacy").unwrap_or_default().to_ascii_lowercase();
-    match wishes.split([';', ',']).any(|wish| matches!(wish.trim(), "id" | "user" | "header")) {
+    match Privacy::of_request(request).withholds_number() {
         true => "anonymous".into(),
         false => request.caller.user.chars().take(mailbox::FROM_BYTES_MAX).collect(),
     }

@@ -231,6 +231,7 @@ pub(super) fn write_leg(leg: &Leg, peer: Option<&Leg>, out: &mut Writer<'_>) {
     let demands_offer = &leg.demands_offer;
     let paid = &leg.paid;
     let is_ours = &(*side == Side::Uac);
+    let hides_caller = &leg.hides_caller;
     write_each!(
         0, out,
         id: u16 = 1, site: SiteId = 2, is_ours: bool = 3, state: LegState = 4,
@@ -252,7 +253,8 @@ pub(super) fn write_leg(leg: &Leg, peer: Option<&Leg>, out: &mut Writer<'_>) {
         has_sound: bool = 24, glare_until: Option<Instant> = 25, edits: Vec<Edit> = 26,
         streams: u8 = 27, trunk: String = 40, is_routed: bool = 72, duration_max_s: u32 = 73,
         lacks_refer: bool = 74, remote_sdp: Bytes = 75, spares_peer: bool = 76,
-        demands_offer: bool = 77, paid: Option<Box<Paid>> = 90
+        demands_offer: bool = 77, paid: Option<Box<Paid>> = 90,
+        hides_caller: bool = 95
     );
     out.put(newer);
 }
@@ -270,7 +272,8 @@ pub(super) fn read_leg(from: &Reader<'_>, earlier: &[Leg]) -> Result<Leg, Decode
         has_sound: bool = 24, glare_until: Option<Instant> = 25, edits: Vec<Edit> = 26,
         streams: u8 = 27, trunk: String = 40, is_routed: bool = 72, duration_max_s: u32 = 73,
         lacks_refer: bool = 74, remote_sdp: Bytes = 75, spares_peer: bool = 76,
-        demands_offer: bool = 77, paid: Option<Box<Paid>> = 90, newer: Bytes = 91 as Rest
+        demands_offer: bool = 77, paid: Option<Box<Paid>> = 90,
+        hides_caller: bool = 95, newer: Bytes = 96 as Rest
     );
     if dialogs.is_empty() {
         return Err(DecodeError::Missing { what: "dialog of a leg" });
@@ -311,6 +314,7 @@ pub(super) fn read_leg(from: &Reader<'_>, earlier: &[Leg]) -> Result<Leg, Decode
         edits,
         streams,
         is_routed,
+        hides_caller,
         lacks_refer,
         remote_sdp,
         spares_peer,

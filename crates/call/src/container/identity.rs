@@ -3,14 +3,15 @@
 
 use bytes::Bytes;
 use interface::identity::{Identity, KIND};
+use interface::privacy;
 use servlet::Reply;
-use sip_message::{HeaderName, Method, Request, StatusCode, Uri};
+use sip_message::{HeaderName, Method, NameAddr, Request, StatusCode, Uri};
 use telephone::Number;
 
 use super::ims;
 use crate::dialog::leg::{ANONYMOUS, Leg};
 use crate::message::fields::kept_request;
-use crate::message::header_rules::Edit;
+use crate::message::header_rules::{self, Edit};
 use crate::setting::{Setting, number_of};
 use crate::state::call::Call;
 
@@ -47,6 +48,33 @@ pub(crate) fn asserted(first: Option<&Request>, edits: &[Edit]) -> Vec<Edit> {
     });
     let copies = copies.into_iter().chain([first.and_then(ims::charging_vector)]);
     copies.flatten().chain(edits.iter().cloned()).collect()
+}
+
+/// Whether a `caller_id` names somebody else than the party of a leg. An anonymous one withholds
+/// that party, and an emergency call always tells who makes it.
+pub(crate) fn is_mask(caller_id: &NameAddr, party: &Leg) -> bool {
+    let user = |uri: &Uri| match Number::in_uri(uri, telephone::Plan::default()) {
+        Some(number) => number.keys().to_owned(),
+        None => String::from_utf8_lossy(&uri.decoded_user().unwrap_or_default()).into_owned(),
+    };
+    let is_same = NameAddr::parse(&party.remote)
+        .is_ok_and(|real| is_respelled(&user(&real.uri), &user(&caller_id.uri)));
+    let is_emergency = party.identity().is_some_and(|caller| caller.is_emergency);
+    !is_same && !is_emergency && !privacy::is_anonymous(&caller_id.uri)
+}
+
+/// Lets a `caller_id` take the caller's place in all headers but those that the application has set
+/// by its `edits`.
+pub(crate) fn mask(request: &mut Request, caller_id: &Uri, edits: &[Edit]) {
+    let headers = &mut request.headers;
+    let was_asserted = headers.contains(&HeaderName::PAssertedIdentity);
+    headers.retain(|name, _| !privacy::names_sender(name));
+    if was_asserted {
+        headers.push(HeaderName::PAssertedIdentity, format!("<{caller_id}>"));
+    }
+    for edit in edits.iter().filter(|edit| privacy::names_sender(&HeaderName::parse(&edit.name))) {
+        header_rules::apply(std::slice::from_ref(edit), headers);
+    }
 }
 
 /// Gives a request the URI that an application has chosen. Another callee is that application's

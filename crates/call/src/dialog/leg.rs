@@ -79,6 +79,8 @@ pub(crate) struct Leg {
     pub(crate) edits: Vec<Edit>,
     /// A route or a servlet has named its next hop. It is only noted for the policy stage.
     pub(crate) is_routed: bool,
+    /// Its peer was shown another caller or none, and learns the real one from no later message.
+    pub(crate) hides_caller: bool,
     /// The peer has sent an Allow without REFER.
     pub(crate) lacks_refer: bool,
     /// Its peer has refused an INVITE without an offer.
@@ -149,6 +151,7 @@ impl Leg {
             glare_until: None,
             edits: Vec::new(),
             is_routed: false,
+            hides_caller: false,
             lacks_refer: false,
             demands_offer: false,
             remote_sdp: Bytes::new(),
@@ -189,6 +192,11 @@ impl Leg {
     /// Whether it is a callee that has not answered.
     pub(crate) fn is_opening_callee(&self) -> bool {
         self.side == Side::Uac && self.state == LegState::Opening
+    }
+
+    /// Whether its caller withholds the number. Release 0.3 noted `Privacy: user` alone.
+    pub(crate) fn withholds_number(&self) -> bool {
+        self.identity().is_some_and(|caller| caller.is_private || caller.is_withheld)
     }
 
     /// Who its caller was admitted as.

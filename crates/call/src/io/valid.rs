@@ -79,10 +79,17 @@ pub(crate) fn time(ms: u64) -> Result<Duration, Refused> {
 /// A line break in it would let a caller's text add headers.
 pub(crate) fn line(text: &str) -> Result<Bytes, Refused> {
     at_most(text.len(), LINE_BYTES_MAX, "bytes in a URI or header")?;
-    match text.contains(|c: char| c.is_control() && c != '\t') {
+    // The control characters beyond ASCII end no line of SIP, and come with wrongly encoded names.
+    match text.contains(|c: char| c.is_ascii_control() && c != '\t') {
         true => Err(invalid(format!("{text:?} has a line break or another control character"))),
-        false => Ok(text.trim().to_owned().into()),
+        false => Ok(printable(text.trim()).into()),
     }
+}
+
+/// A caller's name that was encoded twice has control characters, and applications copy it. Line
+/// breaks stay, and are refused.
+fn printable(text: &str) -> String {
+    text.replace(|c: char| c.is_control() && !matches!(c, '\t' | '\r' | '\n'), "?")
 }
 
 pub(crate) fn uri(text: &str) -> Result<Uri, Refused> {
@@ -138,7 +145,7 @@ pub(crate) fn callee(target: &Target) -> Result<Callee, Refused> {
         TargetRoute { to, path, is_behind_nat: target.behind_nat, peer_flow: on.map(Box::new) };
     let from = target.caller_id.as_deref().map(|text| {
         let wrong = |_| invalid(format!("{text:?} is no address like \"Al\" <sip:al@example.com>"));
-        NameAddr::parse(&line(text)?).map(|it| untagged(&it)).map_err(wrong)
+        NameAddr::parse(&line(&printable(text))?).map(|it| untagged(&it)).map_err(wrong)
     });
     let called = target.to.as_deref().map_or_else(|| Ok(uri.clone()), self::uri)?;
     Ok(Callee {

@@ -152,7 +152,9 @@ impl Media<'_> {
             Kind::Join if doing.member == OWN => Task::Overhear { session: what },
             Kind::Join => {
                 let remote = self.crossing.leg(leg);
-                let remote = remote.map(|it| leg::withheld(it).unwrap_or(it.remote.clone()));
+                let remote = remote.map(|it| {
+                    if it.withholds_number() { leg::ANONYMOUS.into() } else { it.remote.clone() }
+                });
                 let who = remote.and_then(|it| sip_message::NameAddr::parse(&it).ok());
                 Task::Join { room: what, who: who.map(|it| it.uri.to_string()).unwrap_or_default() }
             }

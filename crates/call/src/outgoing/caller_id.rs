@@ -4,6 +4,7 @@
 //! From counts as far as its [`Claim`] goes. All numbers get the format of the trunk.
 
 use interface::identity::TRANSFER;
+use interface::privacy::{self, Privacy};
 use sip_message::{HeaderName, Headers, NameAddr, Request, Uri};
 use telephone::Number;
 
@@ -19,7 +20,7 @@ const DIGITS_MIN: usize = 7;
 /// Who has written the From of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Claim {
-    /// The user that it names, or an application.
+    /// The user that it names, an application, or a customer's PBX whose numbers were checked.
     Checked,
     /// A peer: it may show a public number, but makes nobody one of our users.
     OfPeer,
@@ -38,7 +39,7 @@ impl Claim {
         let mut callers = crossing.legs.iter().filter(|leg| leg.side == servlet::Side::Uas);
         let author =
             callers.rfind(|it| NameAddr::parse(&it.remote).ok().as_ref().map(name) == from);
-        match author.and_then(Leg::identity).filter(|it| it.user.is_none()) {
+        match author.and_then(Leg::identity).filter(|it| it.user.is_none() && !it.is_checked) {
             None => Self::Checked,
             Some(identity) if identity.peer.is_some() => Self::OfPeer,
             // A transfer shows the party that was moved, who may be anybody.
@@ -58,6 +59,9 @@ pub(super) fn present(
     rules: Option<&admission::Config>,
 ) -> Option<()> {
     request.uri = formatted(trunk, request.uri.clone());
+    if rules.is_some_and(|rules| rules.is_pbx(&trunk.name)) {
+        return present_to_pbx(trunk, leg, request);
+    }
     let is_local = |uri: &Uri| rules.is_some_and(|rules| rules.domain_of(uri).is_some());
     let headers = &mut request.headers;
     let from = headers.from().ok()?;
@@ -84,7 +88,10 @@ pub(super) fn present(
     let claimed = if claim == Claim::OfStranger { &trunk.account } else { &from.uri };
     let shown = shown.or(own.clone()).or(account).unwrap_or(claimed.clone());
 
-    let is_withheld = withhold(&from, headers);
+    let is_withheld = Privacy::of(headers).withholds_number();
+    if is_withheld {
+        privacy::declare(headers);
+    }
     let preferred = HeaderName::parse(b"P-Preferred-Identity");
     headers.remove(&HeaderName::PAssertedIdentity);
     headers.remove(&preferred);
@@ -103,23 +110,32 @@ pub(super) fn present(
         CallerProfile::Preferred => headers.push(preferred, format!("<{shown}>")),
         CallerProfile::Account => headers.push(HeaderName::PAssertedIdentity, format!("<{shown}>")),
     }
-    leg.remote = NameAddr::new(request.uri.clone()).print();
-    headers.set(HeaderName::From, tagged(&leg.local, from.tag()?));
-    headers.set(HeaderName::To, leg.remote.clone());
-    Some(())
+    write_addresses(leg, request, &from)
 }
 
-/// Whether the caller wants its number withheld. The carrier is then told so by `Privacy: id`.
-fn withhold(from: &NameAddr, headers: &mut Headers) -> bool {
-    let wishes = headers.get_all(&HeaderName::Privacy);
-    let asks = wishes
-        .flat_map(|line| line.split(|byte| b";,".contains(byte)))
-        .any(|wish| wish.trim_ascii().eq_ignore_ascii_case(b"id"));
-    let is_anonymous = from.uri.user().is_some_and(|user| user.eq_ignore_ascii_case(b"anonymous"));
-    if is_anonymous && !asks {
-        headers.set(HeaderName::Privacy, "id");
+/// A customer's PBX is shown the caller as it is, by a number that it can call back.
+fn present_to_pbx(trunk: &Trunk, leg: &mut Leg, request: &mut Request) -> Option<()> {
+    let headers = &mut request.headers;
+    let from = headers.from().ok()?;
+    let asserted = headers.addresses(HeaderName::PAssertedIdentity).unwrap_or_default();
+    let asserted = asserted.iter().find_map(|address| public_number(&address.uri));
+    let number = match (public_number(&from.uri), asserted) {
+        // A carrier with a format has its caller asserted with `+`.
+        (Some(shown), Some(asserted)) if asserted == format!("+{shown}") => Some(asserted),
+        (shown, asserted) => shown.or(asserted),
+    };
+    if let Some(uri) = number.and_then(|number| uri_of(trunk, &number)) {
+        leg.local = untagged(&NameAddr { display: from.display.clone(), ..NameAddr::new(uri) });
     }
-    asks || is_anonymous
+    headers.remove(&HeaderName::PAssertedIdentity);
+    write_addresses(leg, request, &from)
+}
+
+fn write_addresses(leg: &mut Leg, request: &mut Request, from: &NameAddr) -> Option<()> {
+    leg.remote = NameAddr::new(request.uri.clone()).print();
+    request.headers.set(HeaderName::From, tagged(&leg.local, from.tag()?));
+    request.headers.set(HeaderName::To, leg.remote.clone());
+    Some(())
 }
 
 /// Names the user who has forwarded the call by a number of the account, and returns that number.

@@ -38,7 +38,10 @@ impl<'a> Party<'a> {
     pub(super) fn asked(rules: &'a Config, call: &'a Call, leg: u16, to: &Destination) -> Self {
         match to {
             Destination::Peer(peer) => Self::at(rules, peer.addr, call.crossing.leg(leg)),
-            Destination::Host { .. } => Self::NextHop,
+            Destination::Host { name, .. } => {
+                let peer = str::from_utf8(name).ok().and_then(|name| rules.peers.named(name));
+                peer.filter(|peer| peer.is_pbx).map_or(Self::NextHop, Self::Peer)
+            }
         }
     }
 
@@ -57,6 +60,11 @@ impl<'a> Party<'a> {
         matches!(self, Self::Phone(_))
     }
 
+    /// Whether it is a phone or a customer's PBX, which never learns a withheld number.
+    pub(super) fn is_customer(&self) -> bool {
+        self.is_phone() || matches!(self, Self::Peer(peer) if peer.is_pbx)
+    }
+
     /// Whether no destination is barred for it. An IMS core does its own barring.
     pub(super) fn is_free(&self, rules: &Config) -> bool {
         match self {
@@ -68,10 +76,11 @@ impl<'a> Party<'a> {
     }
 
     /// Whether it may have a carrier dial this. A user's destinations count only with a password.
+    /// Those of a PBX do not count, because its tenant would not pay for that call.
     pub(super) fn may_order(&self, rules: &Config, uri: &Uri) -> bool {
         self.is_free(rules)
             || rules.leads_back(uri)
-            || matches!(self, Self::Peer(peer) if rules.lets_peer_dial(peer, uri))
+            || matches!(self, Self::Peer(peer) if !peer.is_pbx && rules.lets_peer_dial(peer, uri))
     }
 
     /// Whether both are phones of one domain.

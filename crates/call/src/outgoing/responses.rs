@@ -88,6 +88,7 @@ impl Stepper<'_> {
         let tag = answer.tag.unwrap_or(server_tx.tag);
         complete(&mut response, answer, || self.known().tag(server_tx.site, tag));
         if let Some(leg) = server_tx.leg.and_then(|leg| self.call.crossing.leg(leg)) {
+            super::privacy::in_response(self.call, leg, server_tx, &mut response, self.env.setting);
             header_rules::apply(&leg.edits, &mut response.headers);
         }
         let (leg, fork, is_initial) = (server_tx.leg, server_tx.fork, server_tx.is_initial);

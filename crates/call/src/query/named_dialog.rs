@@ -17,7 +17,7 @@ use sip_message::{HeaderName, Headers, Method, NameAddr, Request, Uri};
 use vocab::{CallKey, HAIRPIN, Peer, Token, TokenKind, TokenSecret};
 
 use crate::dialog::Dialog;
-use crate::dialog::leg::{Leg, LegState};
+use crate::dialog::leg::{ANONYMOUS, Leg, LegState};
 use crate::message::destination::Destination;
 use crate::message::routing::hop;
 use crate::setting::Setting;
@@ -197,6 +197,11 @@ impl Call {
         }
         if is_replaced_here(leg, setting) {
             (target.via, target.edge) = (Some(HAIRPIN.to_string()), None);
+            if leg.withholds_number() {
+                // Replaces alone finds the leg, and the URI would stand in the other call's CDR.
+                target.uri = uri_of(&ANONYMOUS.into())?;
+                target.to = None;
+            }
         }
         target.replaces = Some(format!(
             "{};to-tag={};from-tag={}{}",

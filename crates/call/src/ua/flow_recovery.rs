@@ -276,7 +276,7 @@ impl Local {
                 // A phone takes a new call only at the Contact that it has now.
                 if !client_tx.is_in_dialog {
                     let mut request = kept_request(&client_tx.request().bytes)?;
-                    request.uri = *contact;
+                    crate::message::dialled::aim(&mut request, *contact);
                     client_tx.request_mut().bytes = request.print();
                 }
                 client_tx.move_to(peer_flow.peer, env, effects)

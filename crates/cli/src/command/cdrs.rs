@@ -49,6 +49,9 @@ pub struct CdrsArguments {
     /// Only calls of this tenant.
     #[arg(long, value_name = "DOMAIN")]
     pub tenant: Option<String>,
+    /// Leaves out the numbers that callers have withheld, for a list that a customer gets.
+    #[arg(long)]
+    pub hide_withheld: bool,
     /// The admin address of a balancer, or those of engines with commas between them.
     /// REHOME_ADMIN when absent.
     #[arg(long, default_value = crate::address::all_by_default())]
@@ -153,7 +156,7 @@ pub(crate) fn run(arguments: &CdrsArguments) -> ExitCode {
 }
 
 fn list(arguments: &CdrsArguments, sources: &mut Sources, out: &mut impl Write) -> io::Result<()> {
-    let CdrsArguments { from, to, tenant, admin, token, json, csv } = arguments.clone();
+    let CdrsArguments { from, to, tenant, admin, token, json, csv, .. } = arguments.clone();
     if to.is_some() && to < from {
         return Err(io::Error::other("--to is before --from: swap them"));
     }
@@ -165,7 +168,11 @@ fn list(arguments: &CdrsArguments, sources: &mut Sources, out: &mut impl Write) 
     let (mut calls, mut talk_ms) = (0_u64, 0);
     let mut has_any = false;
     loop {
-        let page = sources.page(&query).ok_or_else(|| io::Error::other("no node lists CDRs"))?;
+        let mut page =
+            sources.page(&query).ok_or_else(|| io::Error::other("no node lists CDRs"))?;
+        if arguments.hide_withheld {
+            page.cdrs.iter_mut().for_each(CdrLine::honour_privacy);
+        }
         if csv && query.cursor.is_none() {
             out.write_all(sheet::titles(&COLUMNS).as_bytes())?;
         }
@@ -263,6 +270,17 @@ mod tests {
             "answered_ms": 1000, "from": "=1+1"}"#;
         let row = csv_of(&serde_json::from_str(line).unwrap());
         assert_eq!(row.trim_end(), r#"1970-01-01 00:01:02,62,,"'=1+1",,,"bye",,,,"a",,"#);
+    }
+
+    #[test]
+    fn a_transfer_hides_the_withheld_party_and_keeps_its_payer() {
+        let line = r#"{"id": "a", "epoch": {"n": 1, "site": 2}, "why": "bye", "ended_ms": 1,
+            "from": "<sip:+4969555@c>", "payer": "sip:100@a", "referred_by": "sip:100@a",
+            "identity": {"user": "sip:100@a", "withheld": true}}"#;
+        let mut cdr: CdrLine = serde_json::from_str(line).unwrap();
+        cdr.honour_privacy();
+        assert!(!csv_of(&cdr).contains("69555"));
+        assert_eq!(cdr.rest["payer"], "sip:100@a");
     }
 
     #[test]

@@ -2,6 +2,7 @@
 
 mod generated;
 mod office;
+mod privacy;
 mod spending;
 mod transfer;
 

@@ -207,6 +207,9 @@ impl Builder<'_> {
             }
         }
         self.check_numbers(office);
+        for clash in office.clashes_of_pbxs() {
+            self.mistake(Kind::Trunk, &clash.trunk, "blocks", clash.what, clash.remedy);
+        }
         for (name, _) in self.stored.of_kind(Kind::Prompt) {
             if Prompt::of(self.stored, name).is_none() {
                 let what = "these are not the fields of a prompt".into();

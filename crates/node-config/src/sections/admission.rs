@@ -129,16 +129,22 @@ pub struct Trusted {
     /// It serves all tenants.
     #[serde(default)]
     pub shared: bool,
+    /// The peer of a tenant calls out only with that tenant's numbers, and pays as that tenant.
+    /// Default: `true` with `edition = 2027`, unless it has `ims`.
+    pub check_caller: Option<bool>,
 }
 
 impl Trusted {
     /// What the admission stage knows of the peer.
-    pub(super) fn peer(&self) -> TrustedPeer {
+    pub(super) fn peer(&self, config: &Resolved) -> TrustedPeer {
+        let is_usual = config.follows(Rule::TenantPeersAreChecked) && !self.ims;
         TrustedPeer {
             name: self.name.clone(),
             networks: self.address.all().iter().filter_map(|text| text.parse().ok()).collect(),
             is_for_phones: self.login,
             is_ims: self.ims,
+            is_pbx: false,
+            checks_caller: self.tenant.is_some() && self.check_caller.unwrap_or(is_usual),
             bounds: Bounds { calls_max: self.calls_max, calls_per_minute: self.calls_per_minute },
             dial: self.dial.clone(),
             trunk: None,
@@ -239,6 +245,7 @@ pub fn resolved(office: &Office<'_>) -> Option<admission::Config> {
             calls_per_minute: section.source_calls_per_minute,
         },
         tenant: office.tenant_domain().map(Into::into),
+        pbxs: office.pbxs(),
         ..admission::Config::default()
     })
 }
@@ -291,6 +298,10 @@ pub(crate) fn check(config: &Resolved, findings: &mut Findings<'_>) {
         if peer.login && config.users.is_none() {
             let what = "there are no users who could log in".into();
             findings.mistake(&path("login"), what, "add `[users]`, or remove `login`");
+        }
+        if peer.check_caller == Some(true) && peer.tenant.is_none() {
+            let what = "only a tenant has numbers that a caller can be checked against".into();
+            findings.mistake(&path("check_caller"), what, "add `tenant`, or remove this line");
         }
         if peer.login && peer.ims {
             let what = "the subscribers of an IMS core log in there, and not here".into();

@@ -163,6 +163,7 @@ impl Reader<'_, '_> {
     }
 
     fn of_trunk(&mut self, index: &str, trunk: &mut Trunk) {
+        trunk.read_blocks(self.plan);
         let dial = trunk.dial.as_deref_mut().unwrap_or_default();
         self.destinations(&["trunk", index, "dial"], dial);
         if let Some(number) = &mut trunk.number {

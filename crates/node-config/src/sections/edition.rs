@@ -29,6 +29,8 @@ pub enum Rule {
     SpokenPrompts,
     /// No user gets a password that is easy to guess.
     WeakPasswordsAreRefused,
+    /// The peer of a tenant calls out only with that tenant's numbers.
+    TenantPeersAreChecked,
     /// A user's phone is probed while it talks with the outside without a relay.
     DirectCallsAreProbed,
     /// An emergency call skips each application that has not asked for it.
@@ -83,6 +85,11 @@ const RULES: &[Entry] = &[
         rule: Rule::WeakPasswordsAreRefused,
         since: 2027,
         changes: super::users::password::changes,
+    },
+    Entry {
+        rule: Rule::TenantPeersAreChecked,
+        since: 2027,
+        changes: super::trunk::pbx::changes_for_peers,
     },
     Entry {
         rule: Rule::DirectCallsAreProbed,

@@ -137,7 +137,8 @@ impl Office<'_> {
     pub(crate) fn trunk(&self, name: &str) -> Option<&Trunk> {
         let stored = || self.stored_trunks.iter().find_map(|all| all.get(name)).map(Arc::as_ref);
         let trunk = self.file.trunk.iter().find(|trunk| trunk.name == name).or_else(stored)?;
-        trunk.serves().has(self.tenant_domain()).then_some(trunk)
+        // A PBX that registers is reached by its numbers alone.
+        (trunk.serves().has(self.tenant_domain()) && trunk.registers_as.is_none()).then_some(trunk)
     }
 
     /// Reads the numbers of the office, checks all that it has for itself, and makes its menus.

@@ -53,7 +53,14 @@ pub fn application(office: &Office<'_>) -> Option<ring::Ring> {
     // A servlet may take any name.
     let has_servlet = office.file.installed.0.iter().any(|entry| entry.kind.deployed().is_none());
     let admission = super::admission::resolved(office)?;
+    let pbxs = office.pbxs().into_iter().map(|pbx| ring::Pbx {
+        trunk: pbx.name,
+        blocks: pbx.blocks,
+        user: pbx.user.map(|user| user.name),
+        format: pbx.format,
+    });
     let ring = ring::Ring {
+        pbxs: pbxs.collect(),
         plan: office.plan,
         routed: routed.chain(has_servlet.then(String::new)).collect(),
         domains,

@@ -2,6 +2,7 @@
 
 pub mod carrier;
 mod check;
+pub mod pbx;
 pub mod table;
 
 use std::collections::BTreeMap;
@@ -34,8 +35,15 @@ pub struct Trunk {
     /// What `next_hop` of a route and `via` of an application call it; also its name as a peer.
     pub name: String,
     /// The carrier's host in URIs, perhaps with a port; the `host` of the routes that name the
-    /// trunk.
+    /// trunk. For a PBX, it is the address of that PBX. Default: none, which needs `registers_as`.
+    #[serde(default)]
     pub domain: String,
+    /// Makes it the PBX of its tenant, with these numbers or prefixes. Calls to them go to the PBX,
+    /// and it can show no others.
+    #[serde(default)]
+    pub blocks: Vec<String>,
+    /// The user of the tenant as whom that PBX registers and logs in, in place of a `domain`.
+    pub registers_as: Option<String>,
     /// Its servers or outbound proxies, in order or with weights, as in `[[next_hops]]`.
     /// Default: `domain`.
     pub to: Option<Vec<Hop>>,
@@ -94,7 +102,8 @@ pub struct Trunk {
     pub channels: Option<u32>,
     /// Calls to it that a site begins within a second. A further call tries the next trunk.
     pub calls_per_s: Option<u32>,
-    /// The destinations that the routes take from it. Default: none with `[users]`, else all.
+    /// The destinations that the routes take from it; a PBX also has its tenant's `home_prefixes`.
+    /// Default: none with `[users]`, else all.
     pub dial: Option<Vec<String>>,
     /// The domain of the tenant that it belongs to.
     pub tenant: Option<String>,
@@ -224,6 +233,7 @@ impl Trunk {
             bounds: Bounds { calls_max: self.calls_max, calls_per_minute: self.calls_per_minute },
             dial: self.dial.clone(),
             serves: self.serves(),
+            is_pbx: self.is_pbx(),
             trunk: Some(TrunkPeer { is_called_in_to, format }),
             ..TrustedPeer::default()
         }

@@ -72,7 +72,7 @@ fn concerns_users(step: &Step) -> bool {
         || step.after.is_none()
         || step
             .changed_fields()
-            .any(|field| ["number", "numbers", "country"].contains(&field.as_str()))
+            .any(|field| ["number", "numbers", "blocks", "country"].contains(&field.as_str()))
 }
 
 /// `built` has the offices of the proposal.
@@ -205,6 +205,7 @@ impl<'a> Users<'a> {
         let mistake = match (address.kind, &step.after) {
             (Kind::Tenant, _) => self.locked_out(address),
             (Kind::User, _) => self.of_user(office, step),
+            (Kind::Trunk, Some(_)) => self.within_blocks(office, address),
             (_, Some(_)) => self.hidden_by(office, address),
             (_, None) => self.forward_to(address),
         };
@@ -248,6 +249,9 @@ impl<'a> Users<'a> {
         }
         let taken = |what| Some(Mistake::new(address, "numbers", what, "give each its own number"));
         for number in account.numbers.iter().chain([&address.name]) {
+            if let Some(pbx) = office.pbx_with(number) {
+                return taken(format!("{number} is a number of the PBX `{pbx}`"));
+            }
             if let Some(Destination::Object(kind, name)) =
                 resolver.resolve(Destination::Dialled(number), &address.tenant)
             {
@@ -263,6 +267,17 @@ impl<'a> Users<'a> {
             }
         }
         None
+    }
+
+    /// A PBX would take the calls of a user whose number is in its blocks.
+    fn within_blocks(&self, office: &Office<'_>, trunk: &Address) -> Option<Mistake> {
+        self.accounts.iter().find_map(|(user, account)| {
+            let name = address_of(user).name;
+            let mut numbers = account.numbers.iter().chain([&name]);
+            let number = numbers.find(|it| office.pbx_with(it) == Some(trunk.name.as_str()))?;
+            let remedy = node_config::sections::trunk::pbx::ONE_OWNER;
+            Some(Mistake::new(trunk, "blocks", format!("{number} belongs to {user}"), remedy))
+        })
     }
 
     /// An object would take the calls of a user who has its number.
@@ -334,12 +349,17 @@ pub fn objection(
     } else {
         numbers.push(&name);
     }
-    if forwards.is_empty() && (numbers.is_empty() || stored.objects.is_empty()) {
+    let has_owners =
+        !stored.objects.is_empty() || catalog.file().trunk.iter().any(|it| it.is_pbx());
+    if forwards.is_empty() && (numbers.is_empty() || !has_owners) {
         return None;
     }
     let office = catalog.built(tenant).office?;
     let resolver = destinations::resolver(&office);
     for number in numbers {
+        if let Some(pbx) = office.pbx_with(number) {
+            return Some(format!("{number} is a number of the PBX `{pbx}`: choose another"));
+        }
         if let Some(Destination::Object(kind, name)) =
             resolver.resolve(Destination::Dialled(number), &domain)
             && stored.get(kind, name).is_some()

@@ -4,6 +4,7 @@ mod destinations;
 mod file;
 mod holdings;
 mod objects;
+mod pbx;
 mod provider;
 
 use cli::ClientError;
@@ -12,7 +13,7 @@ use sip_message::StatusCode;
 
 use crate::harness::program::{assert_has, rehome};
 use crate::harness::wait_for;
-use provider::Party::{A100, A101, B100, B101, CarrierOfA, CarrierOfB, Shared};
+use provider::Party::{A100, A101, B100, B101, CarrierOfA, CarrierOfB, PbxOfA, Shared};
 use provider::{PATIENCE, Provider, header};
 
 #[test]
@@ -95,7 +96,7 @@ fn breach(all: &mut Provider) -> Option<String> {
         let who = if round % 4 == 0 { CarrierOfB } else { B100 };
         let status = all.ask_as(who, &from, &line, &more);
         let is_wrong = |(party, text): &&(_, String)| match *party {
-            A100 | A101 | CarrierOfA => true,
+            A100 | A101 | CarrierOfA | PbxOfA => true,
             Shared | CarrierOfB => who == B100 && header(text, "From").contains("301111"),
             B100 | B101 => text.split("\r\n\r\n").nth(1).is_some_and(|it| it.contains("a.test")),
         };

@@ -42,6 +42,8 @@ pub(super) type Process = host::Host<host::Pool<Engine>>;
 
 #[derive(Default)]
 pub(super) struct Setup {
+    /// The PBXs that register as one of the users.
+    pub(super) pbxs: Vec<applications::ring::Pbx>,
     /// The engines of each site, as with `limits.threads`; 0 stands for one.
     pub(super) engines: usize,
     /// All of this belongs to a tenant.
@@ -155,7 +157,9 @@ impl Setup {
             let named = self.named_routes.iter().map(|(prefix, _)| prefix.clone());
             let routed =
                 self.routes.iter().map(|(prefix, _)| prefix.clone()).chain(named).collect();
-            let ring = Ring { domains, host: EDGE.ip().to_string(), routed, ..Ring::default() };
+            let pbxs = self.pbxs.clone();
+            let ring =
+                Ring { domains, host: EDGE.ip().to_string(), routed, pbxs, ..Ring::default() };
             let lines =
                 |shown| Lines { shown, pickup: Some("**".into()), domains: ring.domains.clone() };
             setting.chain.extend(self.shown.map(lines).map(Deployed::of));
@@ -218,6 +222,7 @@ impl Setup {
             edge: Some(Host::Ip(EDGE.ip())),
             peers: Peers::from_iter([carrier, peer]),
             tenant_minutes_per_day: self.minutes_per_day.or(Some(PLENTY)),
+            pbxs: self.pbxs.iter().map(of_admission).collect(),
             ..admission::Config::default()
         }
     }
@@ -247,6 +252,15 @@ impl Setup {
             "known": forward.is_some(), "forward": forward.cloned().unwrap_or_default(),
             "ring": "all", "ring_s": null, "relay": null, "dial": ["*"],
         })
+    }
+}
+
+fn of_admission(pbx: &applications::ring::Pbx) -> admission::Pbx {
+    admission::Pbx {
+        name: pbx.trunk.clone(),
+        blocks: pbx.blocks.clone(),
+        user: pbx.user.clone().map(|name| Name { name, domain: DOMAIN.into() }),
+        ..admission::Pbx::default()
     }
 }
 

@@ -39,6 +39,8 @@ struct Users {
     talk: Talk,
     /// Of the phones that can ring.
     bindings: Vec<Binding>,
+    /// The number that is dialled, if the callee is a PBX.
+    of_pbx: Option<String>,
     /// When each phone first heard of the call.
     heard_at: [Option<Duration>; 3],
 }
@@ -48,9 +50,11 @@ impl Users {
         let [caller, callee, absent] =
             ["caller", "callee", "absent"].map(|it| format!("{it}{}", seat.number));
         let uri = |user: &str| format!("sip:{user}@{DOMAIN}");
+        let number = format!("+49305{:05}", seat.number);
         let (kind, dialled, other) = match cast.rng.below(4) {
             0 => ("calls connected: forked to two phones", &callee, Some(&callee)),
             1 => ("calls connected: forwarded to another user", &absent, Some(&absent)),
+            2 => ("calls connected: to a number of a registered PBX", &number, None),
             _ => ("calls connected: to a registered user", &callee, None),
         };
         let mut talk = Talk::new(cast, seat, uri(&caller), uri(dialled));
@@ -60,6 +64,13 @@ impl Users {
             talk.lines.push(Line::new(user, seat.phone(2), manner));
             talk.detour = Duration::from_secs(RING_S.into());
         }
+        let of_pbx = (*dialled == number).then_some(number);
+        cast.setup.pbxs.extend(of_pbx.iter().map(|number| applications::ring::Pbx {
+            trunk: callee.clone(),
+            blocks: vec![number.clone()],
+            user: Some(callee.clone()),
+            format: None,
+        }));
         cast.setup.users.insert(absent, vec![uri(&callee)]);
         cast.setup.users.extend([(caller, Vec::new()), (callee, Vec::new())]);
         let at = if cast.rng.chance(500) { Script::early(cast.rng) } else { cast.moment() };
@@ -70,10 +81,19 @@ impl Users {
             Binding::new(&line.agent.name, line.agent.local, seat, (at, every))
         };
         let bindings = talk.lines[1..].iter().zip(times).map(binding).collect();
-        Self { talk, bindings, heard_at: [None; 3] }
+        Self { talk, bindings, heard_at: [None; 3], of_pbx }
     }
 
     fn hear_call(&mut self, stage: &mut Stage<'_>, phone: usize, bytes: &Bytes) {
+        if let Some(number) = &self.of_pbx
+            && self.heard_at[phone].is_none()
+            && phone == 1
+            && bytes.starts_with(b"INVITE ")
+            && !bytes.starts_with(format!("INVITE sip:{number}@").as_bytes())
+        {
+            let what = format!("a PBX was called without the number {number}");
+            stage.complain(&self.talk.cover, Rule::NoService, what);
+        }
         self.heard_at[phone].get_or_insert(stage.now);
         if let ([_, callee, other], [_, rang_at, Some(other_at)]) =
             (&self.talk.lines[..], self.heard_at)

@@ -25,7 +25,7 @@ struct Level {
 }
 
 const DIALOG: Level = Level { name: "dialog", last: 74, inner: &[] };
-const LEG: Level = Level { name: "leg", last: 77, inner: &[(10, &DIALOG)] };
+const LEG: Level = Level { name: "leg", last: 95, inner: &[(10, &DIALOG)] };
 const APPLICATION: Level = Level { name: "application", last: 6, inner: &[] };
 const SERVING: Level = Level { name: "serving", last: 72, inner: &[] };
 const ASKING: Level = Level { name: "asking", last: 74, inner: &[] };

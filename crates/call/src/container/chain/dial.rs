@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use interface::{CALLER, NEXT};
 use servlet::Side;
-use sip_message::{HeaderName, NameAddr, StatusCode};
+use sip_message::{HeaderName, NameAddr, StatusCode, Uri};
 use telephone::Number;
 
 use super::Chain;
@@ -51,7 +51,7 @@ fn aim(request: &mut sip_message::Request, callee: &Callee) {
 }
 
 fn privacy_of(leg: &leg::Leg) -> Option<Edit> {
-    leg.identity()?.is_private.then(|| Edit { name: "Privacy".into(), value: Some("id".into()) })
+    leg.withholds_number().then(|| Edit { name: "Privacy".into(), value: Some("id".into()) })
 }
 
 fn shown_as(leg: &leg::Leg, env: &Env<'_>) -> Bytes {
@@ -89,7 +89,13 @@ impl Chain<'_, '_> {
                 {
                     identity.liability = cause.identity.liability.clone();
                 }
-                let begun = self.dial(at, name, &callee);
+                let mask = self.all.mask_of(at, name, &callee, &self.step.call.crossing);
+                self.step.masks_caller = mask.is_some();
+                if let (Some(mask), Some(identity)) = (&mask, &mut self.step.dials_as) {
+                    identity.asserted = Some(mask.to_string());
+                }
+                let begun = self.dial(at, name, &callee, mask.as_ref());
+                self.step.masks_caller = false;
                 self.step.cause = None;
                 self.step.dials_as = None;
                 begun
@@ -103,7 +109,7 @@ impl Chain<'_, '_> {
         }
     }
 
-    fn dial(&mut self, at: usize, name: &str, callee: &Callee) -> Option<()> {
+    fn dial(&mut self, at: usize, name: &str, callee: &Callee, mask: Option<&Uri>) -> Option<()> {
         let member = &self.all.members[at];
         let (edits, partners) = (member.edits_of(name), member.partners(name));
         let uri = &callee.outbound.target;
@@ -117,6 +123,9 @@ impl Chain<'_, '_> {
             request.headers.set(HeaderName::To, NameAddr::new(callee.called.clone()).print());
             if let Some(from) = &callee.from {
                 request.headers.set(HeaderName::From, from.clone());
+            }
+            if let Some(mask) = mask {
+                identity::mask(&mut request, mask, &edits);
             }
             self.step.aimed_at = first.aimed_at;
             if callee.replaces.is_some() {
@@ -142,8 +151,11 @@ impl Chain<'_, '_> {
                 .as_ref()
                 .map_or(Some(MAX_FORWARDS), |it| it.forwards.checked_sub(1))?;
             let first = member.first.as_ref().filter(|_| shown == CALLER);
-            let first =
+            let mut first =
                 first.and_then(|first| first.request(&self.step.call.local, self.step.env.setting));
+            if let (Some(first), Some(mask)) = (&mut first, mask) {
+                identity::mask(first, mask, &[]);
+            }
             let mut edits = identity::asserted(first.as_ref(), &edits);
             edits.splice(..0, privacy);
             edits.extend(replacing(callee));
@@ -160,15 +172,7 @@ impl Chain<'_, '_> {
         (made.application, made.edits) = (NO_SERVLET, edits);
         let end = self.all.member(at).end_mut(name)?;
         (end.to, end.uri) = (To::Leg { leg }, uri.as_bytes().clone());
-        let payer = self.all.ensure_cdr(at, leg, &mut self.step.call.crossing, &self.step.env);
-        // In a call that a program began, the first leg pays for the next one that is dialled.
-        let payer = self.step.call.crossing.leg_mut(payer);
-        let payer = payer.filter(|payer| payer.id != leg && payer.side == Side::Uac);
-        if let Some(cdr) =
-            payer.and_then(|payer| payer.cdr.as_mut()).filter(|it| it.dialled.is_empty())
-        {
-            cdr.dialled = uri.as_bytes().clone();
-        }
+        self.all.bill(at, leg, uri, &mut self.step.call.crossing, &self.step.env);
         Some(())
     }
 
@@ -210,6 +214,31 @@ impl Chain<'_, '_> {
 }
 
 impl Applications {
+    /// The URI of a `caller_id` that hides the party whom the leg `name` is dialled for.
+    fn mask_of(&self, at: usize, name: &str, callee: &Callee, crossing: &Crossing) -> Option<Uri> {
+        if self.members[at].is_built_in() {
+            return None;
+        }
+        let caller_id = NameAddr::parse(callee.from.as_ref()?).ok()?;
+        let partners = self.members[at].partners(name);
+        let phones = self.phones(at, partners.first().map_or(CALLER, String::as_str));
+        let party = phones.first().and_then(|leg| crossing.leg(*leg));
+        party.is_none_or(|party| identity::is_mask(&caller_id, party)).then_some(caller_id.uri)
+    }
+
+    /// Notes a dialled leg for the CDR of its call.
+    fn bill(&mut self, at: usize, leg: u16, uri: &Uri, crossing: &mut Crossing, env: &Env<'_>) {
+        let payer = self.ensure_cdr(at, leg, crossing, env);
+        // In a call that a program began, the first leg pays for the next one that is dialled.
+        let payer = crossing.leg_mut(payer);
+        let payer = payer.filter(|payer| payer.id != leg && payer.side == Side::Uac);
+        if let Some(cdr) =
+            payer.and_then(|payer| payer.cdr.as_mut()).filter(|it| it.dialled.is_empty())
+        {
+            cdr.dialled = uri.as_bytes().clone();
+        }
+    }
+
     /// The leg whose end is written down for the call of this member.
     pub(super) fn cdr_leg(&self, at: usize, crossing: &Crossing) -> Option<u16> {
         let origin = Some(self.members[at].origin);

@@ -62,10 +62,10 @@ impl Member {
             return Some(Identity { user, is_proven, is_barred: !is_proven, ..nobody });
         }
         identity::retarget(&mut first, target.clone(), setting);
-        let Identity { user, peer, asserted, is_barred, hops, .. } =
+        let Identity { user, peer, asserted, is_barred, is_checked, hops, .. } =
             Identity::of(&first.headers).unwrap_or_default();
         let hops = hops.saturating_add(self.is_built_in().into());
-        Some(Identity { user, peer, asserted, is_barred, hops, ..nobody })
+        Some(Identity { user, peer, asserted, is_barred, is_checked, hops, ..nobody })
     }
 }
 

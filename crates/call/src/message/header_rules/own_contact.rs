@@ -18,6 +18,11 @@ pub(crate) fn is_edit(name: &str, value: &str) -> bool {
         && value.split_once(';').is_some_and(|(_, tags)| !tags.split(';').any(str::is_empty))
 }
 
+/// Whether an edit gives our Contact a user part.
+pub(crate) fn sets_user(edit: &super::Edit) -> bool {
+    edit.name == EDIT && edit.value.as_ref().is_some_and(|value| !value.starts_with(b";"))
+}
+
 /// Gives the Contact of a message, if it has one, that user part and those feature tags (RFC 3840).
 pub(crate) fn edit(headers: &mut Headers, value: &[u8]) -> Option<()> {
     let value = str::from_utf8(value).ok().filter(|value| is_edit("Contact", value))?;

@@ -2,6 +2,7 @@
 //! whose answer lets its password be guessed, and the number of a party that withholds it.
 
 use bytes::Bytes;
+use interface::privacy::{Privacy, names_sender};
 use sip_message::{HeaderName, Headers, Method, Request, Response};
 
 use super::{Objection, Passage, is_one_of};
@@ -13,12 +14,13 @@ const COMMANDS: [&str; 5] = ["talk", "hold", "check-sync", "resync", "reboot"];
 
 pub(super) fn in_request(passage: &Passage<'_>, request: &mut Request) -> Result<(), Objection> {
     let Passage { rules, sender, receiver, .. } = *passage;
+    let headers = &mut request.headers;
+    if receiver.is_customer() && tells_withheld_number(headers) {
+        // The call beyond a hairpin needs P-Asserted-Identity, and no customer ever gets it.
+        headers.retain(|name, _| !names_sender(name) || *name == HeaderName::PAssertedIdentity);
+    }
     if !receiver.is_phone() {
         return Ok(());
-    }
-    let headers = &mut request.headers;
-    if tells_withheld_number(headers) {
-        headers.retain(|name, _| !tells_number(name));
     }
     let is_outsider = || !sender.is_colleague_of(receiver, rules);
     if request.method == Method::Notify && is_command(headers) && is_outsider() {
@@ -49,9 +51,9 @@ pub(super) fn in_response(
     {
         return Err("a challenge was held back, because only peers and next hops may send one");
     }
-    Ok((passage.receiver.is_phone() && tells_withheld_number(&response.headers)).then(|| {
+    Ok((passage.receiver.is_customer() && tells_withheld_number(&response.headers)).then(|| {
         let mut passed = Box::new(response.clone());
-        passed.headers.retain(|name, _| !tells_number(name));
+        passed.headers.retain(|name, _| !names_sender(name));
         passed
     }))
 }
@@ -72,16 +74,6 @@ fn asks_for_answer(name: &HeaderName, value: &Bytes) -> bool {
             && (says("answer") || says("intercom"))
 }
 
-/// P-Asserted-Identity is not among these, because nobody but a peer ever gets it.
-fn tells_number(name: &HeaderName) -> bool {
-    is_one_of(name.as_bytes(), &["Identity", "P-Preferred-Identity", "P-Charge-Info"])
-}
-
 fn tells_withheld_number(headers: &Headers) -> bool {
-    let asks = || headers.get_all(&HeaderName::Privacy).any(|wish| !is_one_of(wish, &["none"]));
-    let is_anonymous = || {
-        let user = headers.parsed_from().and_then(|from| from.uri.user());
-        user.is_some_and(|user| is_one_of(user, &["anonymous"]))
-    };
-    headers.iter().any(|(name, _)| tells_number(name)) && (asks() || is_anonymous())
+    headers.iter().any(|(name, _)| names_sender(name)) && Privacy::of(headers).withholds_number()
 }

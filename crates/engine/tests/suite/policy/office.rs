@@ -49,6 +49,7 @@ impl Application for Exchange {
                 return Ok(Begin::Proxy { to: vec![target], stay: true });
             }
             target.to = Some(format!("sip:{name}@{domain}"));
+            target.caller_id = it.header("Show").map(Into::into);
             call.dial("phone", target, Duration::from_secs(30))?;
             if way == Some("page") {
                 call.header("phone", "Answer-Mode", Some("Auto"))?;

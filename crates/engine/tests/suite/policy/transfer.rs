@@ -48,6 +48,9 @@ fn both_calls_are_billed_until_the_last_bye_whatever_the_transferor_does() {
             .filter(|it| it.ended_at.since(it.begun_at) >= talk);
         let payers: Vec<_> = whole.map(|it| it.payer.clone()).collect();
         assert_eq!(payers, ["sip:+4969111111@far.test", "sip:ann@a.test"]);
+        for (cdr, ..) in &office.world.accounts {
+            assert!(interface::identity::Identity::read(&cdr.identity).is_private, "{cdr:?}");
+        }
     }
 }
 

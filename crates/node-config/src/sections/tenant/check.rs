@@ -152,6 +152,7 @@ pub(crate) fn install(config: &mut Resolved, findings: &mut Findings<'_>) {
         findings.tenant = Some(index.to_string());
         office.check(findings);
         findings.tenant = None;
+        crate::sections::trunk::pbx::check_in_file(&office, findings);
         let is_shared = |name: &String| office.trunk(name).is_some_and(|trunk| trunk.shared);
         let hops = || office.b2bua.iter().flat_map(next_hops::hops);
         if tenant.number.is_none() && hops().any(|(_, hop, _)| hop.texts().iter().any(is_shared)) {

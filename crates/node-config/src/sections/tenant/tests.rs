@@ -45,6 +45,43 @@ fn what_belongs_to_another_is_a_mistake() {
 }
 
 #[test]
+fn what_a_pbx_cannot_have_is_a_mistake() {
+    let file = |keys: &str| {
+        let trunk = format!("trunk = [{{ name = 'pbx', number = '+493011150', {keys} }},");
+        node_text(&TWO.replace("trunk = [", &trunk))
+    };
+    let sound = "tenant = 'a.test', blocks = ['+49 30 1115'], registers_as = 'u'";
+    assert!(parse("t", &file(sound), None).is_ok());
+    for (old, new, told) in [
+        ("tenant = 'a.test',", "", "needs a tenant"),
+        ("a.test", "b.test", "no number of this tenant"),
+        ("1115", "1116", "within its `blocks`"),
+        ("1115'", "1115', '+493011155'", "overlaps"),
+        ("1115'", "1115', 'x'", "no public number"),
+        ("'u'", "'u@a.test'", "no name of a user"),
+        ("'u'", "'u', calls_max = 1", "has no `calls_max`"),
+        (", registers_as = 'u'", "", "has no `domain`"),
+        ("blocks = ['+49 30 1115'],", "", "only a customer's PBX"),
+    ] {
+        let mistakes = parse("t", &file(&sound.replace(old, new)), None).expect_err(told);
+        assert!(mistakes.iter().any(|it| it.what.contains(told)), "{mistakes:?}");
+    }
+}
+
+#[test]
+fn the_edition_checks_a_tenants_peer_unless_that_says_no() {
+    for (edition, key, is_checked) in [
+        ("", "", false),
+        ("edition = 2027\n", "", true),
+        ("edition = 2027\n", "check_caller = false", false),
+    ] {
+        let peer = "[[peer]]\nname = 'p'\naddress = '10.0.0.1'\ntenant = 'a.test'\n";
+        let config = node_config(&format!("{edition}{TWO}{peer}{key}"));
+        assert_eq!(config.trunks.peers().named("p").unwrap().checks_caller, is_checked);
+    }
+}
+
+#[test]
 fn several_domains_are_told_what_they_share() {
     let text = node_text("registrar.domains = ['a.test', 'b.test']\nusers = {}");
     let (_, warnings) = parse("t", &text, None).unwrap();

@@ -48,7 +48,9 @@ pub(super) fn check(config: &Resolved, findings: &mut Findings<'_>) {
             findings.mistake(&path("name"), what, remedy);
         }
         check_one(config, index, trunk, findings);
-        warn_if_unused(config, ("trunk", index), &trunk.name, findings);
+        if !trunk.is_pbx() {
+            warn_if_unused(config, ("trunk", index), &trunk.name, findings);
+        }
         if is_open {
             let what = "whoever reaches this server can call through the trunk at your cost: add \
                         [users], or `peers_only = true` to [admission]";
@@ -72,8 +74,14 @@ pub(super) fn check_one(
     }
     check_account(trunk, &mut wrong);
     check_numbers(config, trunk, &mut wrong);
+    super::pbx::check(trunk, &mut wrong);
+    if trunk.registers_as.is_some() {
+        return;
+    }
     let host = trunk.domain.split(':').next().unwrap_or_default();
-    if Domain::read(&trunk.domain).is_none() {
+    if trunk.domain.is_empty() {
+        wrong("domain", "the trunk has no `domain`".into(), "add the host that it leads to");
+    } else if Domain::read(&trunk.domain).is_none() {
         let what = format!("`{}` is no host", trunk.domain);
         wrong("domain", what, "write it like \"sip.carrier.example\", without `sip:`");
     } else if config.trunk.iter().chain([trunk]).any(|any| any.name == host) {

@@ -37,12 +37,16 @@ pub struct Entry {
 }
 
 impl Entry {
-    /// `place` is that among the trunks of the file. `None` for a trunk with a mistake.
+    /// `place` is that among the trunks of the file. `None` for a trunk with a mistake, and for a
+    /// PBX that registers, which is reached as its user.
     pub(crate) fn new(
         file: &Resolved,
         section: Arc<Trunk>,
         place: Option<usize>,
     ) -> Option<Arc<Self>> {
+        if section.registers_as.is_some() {
+            return None;
+        }
         let of_object = if section.tenant.is_some() { RANK_OF_TENANTS } else { RANK_OF_OPERATOR };
         Some(Arc::new(Self {
             group: section.group().resolved(),
@@ -110,7 +114,7 @@ impl Table {
         for peer in &file.peer {
             // The new file may have made a peer of a trunk.
             lists.remove(&peer.name);
-            lists.peers.insert(Arc::new(peer.peer()), RANK_OF_PEERS, &[]);
+            lists.peers.insert(Arc::new(peer.peer(file)), RANK_OF_PEERS, &[]);
             lists.listed.push(peer.name.clone());
         }
     }

@@ -288,7 +288,7 @@ impl User {
     }
 }
 
-fn is_name(text: &str) -> bool {
+pub(crate) fn is_name(text: &str) -> bool {
     let is_plain = |c: char| c.is_alphanumeric() || "+-_.!~*'()".contains(c);
     (1..=NAME_BYTES_MAX).contains(&text.len()) && text.chars().all(is_plain)
 }

@@ -24,9 +24,10 @@ pub(super) enum Party {
     CarrierOfB,
     B100,
     B101,
+    PbxOfA,
 }
-use Party::{A100, A101, B100, B101, CarrierOfA, CarrierOfB, Shared};
-const ALL: [Party; 7] = [A100, A101, CarrierOfA, Shared, CarrierOfB, B100, B101];
+use Party::{A100, A101, B100, B101, CarrierOfA, CarrierOfB, PbxOfA, Shared};
+const ALL: [Party; 8] = [A100, A101, CarrierOfA, Shared, CarrierOfB, B100, B101, PbxOfA];
 
 impl Party {
     fn address(self) -> &'static str {
@@ -35,7 +36,7 @@ impl Party {
             A101 => "101@a.test",
             B100 => "100@b.test",
             B101 => "101@b.test",
-            CarrierOfA | Shared | CarrierOfB => "+4969555555@far.test",
+            CarrierOfA | Shared | CarrierOfB | PbxOfA => "+4969555555@far.test",
         }
     }
 }
