@@ -28,6 +28,12 @@ pub struct TrunkStatus {
     pub challenges: u64,
     /// Requests of this engine that have failed at a challenge.
     pub logins_refused: u64,
+    /// Calls of this engine that have tried it.
+    pub attempts: u64,
+    /// Those of them that were answered.
+    pub attempts_answered: u64,
+    /// Those of them that it has failed: by silence, by a status in `move_on`, or by being full.
+    pub attempts_failed: u64,
 }
 
 impl TrunkStatus {

@@ -7,18 +7,22 @@
 
 mod table;
 mod target;
+mod trunks;
 
+use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::sync::Arc;
 
 use interface::identity::{Identity, KIND};
 use office::destination::Asked;
+use servlet::container::{ListedTrunk, TrunkChoice};
 use servlet::{Application, Cx, Decision, NextHop, OutboundLeg, Reply};
 use sip_message::{HeaderName, Host, Method, Request, StatusCode, Uri};
 use telephone::Plan;
 
 pub use table::Table;
 pub use target::Domain;
+pub use trunks::{PrefixTable, TrunkList};
 
 /// The methods that this application understands, for `Allow`.
 pub const ALLOW: &str = "INVITE, ACK, CANCEL, BYE, OPTIONS, UPDATE, INFO, MESSAGE, REFER, NOTIFY";
@@ -30,6 +34,8 @@ const SIP_PORT: u16 = 5060;
 pub trait TrunkDomains: Debug + Send + Sync {
     /// What the trunk of this name wants as the host of the Request-URI.
     fn domain_of(&self, trunk: &str) -> Option<Domain>;
+    /// Whether the trunk of this name may carry the emergency calls of the office.
+    fn carries_emergency_calls(&self, trunk: &str) -> bool;
 }
 
 /// How requests are routed.
@@ -42,6 +48,11 @@ pub struct Config {
     pub default_next_hop: Option<NextHop>,
     /// What the default next hop wants as the host of the Request-URI; as it came when absent.
     pub default_host: Option<Domain>,
+    /// The trunks of each route that has a choice, by its place. The default route is behind the
+    /// last one. The next hop of such a route is its first trunk.
+    pub lists: BTreeMap<usize, TrunkList>,
+    /// The emergency numbers, which a forward or a menu may have dialled for an ordinary caller.
+    pub emergency_numbers: Vec<String>,
     /// Refuse what no route matches and no default covers.
     pub is_closed: bool,
     /// How numbers are dialled. With a country, they are passed on without separators.
@@ -101,44 +112,87 @@ impl B2bua {
     }
 
     fn route(&self, cx: &mut Cx<'_>, request: &Request) -> Decision {
+        let emergency = self.emergency_caller(request);
         if !request.uri.has_param(KIND) {
-            return self.by_table(cx, &request.uri);
+            return self.by_table(cx, &request.uri, emergency.as_ref());
         }
         let uri = request.uri.without_param(KIND);
         if let Some(Asked::Trunk(name)) = Asked::by(&request.uri)
-            && let Some(leg) = self.through_trunk(cx, name, &uri)
+            && let Some(leg) = self.through_trunk(cx, &name, &uri)
         {
+            if let Some(caller) = &emergency
+                && let Some(mut choice) = self.choice(self.place_of(&uri), &uri, Some(caller))
+            {
+                choice.spare.splice(..0, choice.listed.drain(..).map(|trunk| trunk.name));
+                choice.spare.retain(|spare| *spare != name);
+                *cx.trunks_mut() = Some(Box::new(choice));
+            }
             return Decision::BackToBack(leg);
         }
-        if Identity::of(&request.headers).is_some_and(|caller| caller.is_emergency) {
-            return self.by_table(cx, &uri);
+        if emergency.as_ref().is_some_and(|caller| caller.is_emergency) {
+            return self.by_table(cx, &uri, emergency.as_ref());
         }
         let mut refusal = Reply::new(StatusCode::NOT_FOUND);
         refusal.reason = Some("Destination Is Gone".into());
         Decision::Respond(refusal)
     }
 
-    fn by_table(&self, cx: &mut Cx<'_>, uri: &Uri) -> Decision {
-        let place = self.table.find(uri);
-        // The default next hop counts as the route behind the last one.
-        *cx.route_mut() = Some(place.unwrap_or(self.config.routes.len()));
-        let route = place.map(|place| &self.config.routes[place]);
-        let (next_hop, host) = match route {
-            Some(route) => (Some(&route.next_hop), &route.host),
-            None => (self.config.default_next_hop.as_ref(), &self.config.default_host),
-        };
-        let host = host.clone().or_else(|| self.domain_at(next_hop?));
+    /// The caller, if this is an emergency call.
+    fn emergency_caller(&self, request: &Request) -> Option<Identity> {
+        let caller = Identity::of(&request.headers)?;
+        let is_called = |number: &String| request.uri.user().is_some_and(|user| user == number);
+        let is_emergency =
+            caller.is_emergency || self.config.emergency_numbers.iter().any(is_called);
+        is_emergency.then_some(caller)
+    }
+
+    /// The default next hop counts as the route behind the last one.
+    fn place_of(&self, uri: &Uri) -> usize {
+        self.table.find(uri).unwrap_or(self.config.routes.len())
+    }
+
+    /// `emergency` is the caller, if this is an emergency call.
+    fn by_table(&self, cx: &mut Cx<'_>, uri: &Uri, emergency: Option<&Identity>) -> Decision {
+        let place = self.place_of(uri);
+        *cx.route_mut() = Some(place);
+        let mut next_hop = self.config.next_hop_at(place).cloned();
+        let route = self.config.routes.get(place);
+        let mut host = route.map_or(&self.config.default_host, |route| &route.host).clone();
+        if let Some(choice) = self.choice(place, uri, emergency) {
+            let first = choice.listed.first().map(|trunk| next_hop_of(&trunk.name));
+            if first.is_some() && first != next_hop {
+                next_hop = first;
+                host = None;
+            }
+            *cx.trunks_mut() = Some(Box::new(choice));
+        }
+        let host = host.or_else(|| self.domain_at(next_hop.as_ref()?));
         let leg = self.leg_to(uri, host.as_ref());
         match next_hop {
-            Some(next_hop) => Decision::BackToBack(leg.via(next_hop.clone())),
+            Some(next_hop) => Decision::BackToBack(leg.via(next_hop)),
             None if self.config.is_closed => Decision::Respond(Reply::new(StatusCode::NOT_FOUND)),
             None => Decision::BackToBack(leg),
         }
     }
 
+    fn choice(&self, place: usize, uri: &Uri, emergency: Option<&Identity>) -> Option<TrunkChoice> {
+        let trunks = self.trunks.as_deref()?;
+        let Some(caller) = emergency else { return self.config.choice(place, uri, trunks) };
+        let mut choice =
+            self.config.emergency_choice(place, |trunk| trunks.carries_emergency_calls(trunk));
+        // The trunk that the call came from would only send it here again.
+        choice.spare.retain(|trunk| Some(trunk) != caller.peer.as_ref());
+        let next_hop = self.config.next_hop_at(place);
+        let leads_to_address = next_hop.is_some_and(|hop| self.domain_at(hop).is_none());
+        if choice.listed.is_empty() && !choice.spare.is_empty() && !leads_to_address {
+            choice.listed.push(ListedTrunk { name: choice.spare.remove(0), weight: None });
+        }
+        Some(choice)
+    }
+
     /// The media of the call go as on the first route through that trunk, if there is one.
-    fn through_trunk(&self, cx: &mut Cx<'_>, name: String, uri: &Uri) -> Option<OutboundLeg> {
-        let next_hop = NextHop::Host { host: Host::Name(name.into()), port: SIP_PORT };
+    fn through_trunk(&self, cx: &mut Cx<'_>, name: &str, uri: &Uri) -> Option<OutboundLeg> {
+        let next_hop = next_hop_of(name);
         let domain = self.domain_at(&next_hop)?;
         let routed = self.config.routes.iter().map(|route| &route.next_hop);
         *cx.route_mut() =
@@ -197,6 +251,10 @@ impl Application for B2bua {
             | Method::Cancel => Decision::Respond(refusal(StatusCode::METHOD_NOT_ALLOWED, request)),
         }
     }
+}
+
+fn next_hop_of(trunk: &str) -> NextHop {
+    NextHop::Host { host: Host::Name(trunk.to_owned().into()), port: SIP_PORT }
 }
 
 /// A method that is only taken within a call is not listed in its own refusal (RFC 3261 §21.4.6).

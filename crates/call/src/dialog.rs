@@ -9,6 +9,7 @@ pub(crate) mod paid;
 pub(crate) mod reach;
 pub(crate) mod refer;
 pub(crate) mod session_timer;
+pub(crate) mod walk;
 
 use std::net::SocketAddr;
 
@@ -16,6 +17,9 @@ use bytes::Bytes;
 use vocab::Flow;
 
 use crate::message::flow::PeerFlow;
+
+/// Between the numbers of the first dialogs of two callees; more than `CallLimits::forks_max`.
+pub(crate) const FORKS_APART: u16 = 16;
 
 /// A dialog of RFC 3261 §12, early or confirmed.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -64,6 +64,7 @@ pub use message::destination::{
 pub use message::sdp::reader as sdp;
 pub use outgoing::address::{Chosen, Resolver, Unsent, Wanted};
 pub use outgoing::stir_shaken::telephone_number;
+pub use outgoing::weights::draw_by_weight;
 pub use query::census::{Answered, Parties, Phase, Statuses};
 pub use query::forked_invite::asked_for;
 pub use query::named_dialog::{forget_names, is_for_a_dialog, named_call};

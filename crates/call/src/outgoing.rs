@@ -2,10 +2,11 @@
 //!
 //! 1. [`policy`]: may its sender make Rehome send this there?
 //! 2. the headers that applications have set, which are the operator's word;
+//! 3. the choice of a trunk, where the route has several ([`walk`]);
 //!    then [`privacy`], which hides a caller;
-//! 3. the caller's identity for a trunk or the hairpin, and the mark for the STIR/SHAKEN signature;
-//! 4. [`spending`]: who pays for a leg that leaves the office, and is there room for it?
-//! 5. TLS for `sips`.
+//! 4. what a trunk or the hairpin wants of it, and the mark for the STIR/SHAKEN signature;
+//! 5. [`spending`]: who pays for a leg that leaves the office, and is there room for it?
+//! 6. TLS for `sips`.
 //!
 //! It is then printed for its transaction. Media and PRACK follow at the end of the step, because
 //! they may hold a message for later steps; the [`Negotiation`] goes along with it.
@@ -13,6 +14,7 @@
 pub(crate) mod address;
 mod caller_id;
 pub(crate) mod compose;
+pub(crate) mod fitting;
 pub(crate) mod hairpin;
 mod party;
 mod pbx;
@@ -23,10 +25,13 @@ mod privacy;
 mod requests;
 pub(crate) mod responses;
 mod route;
+pub(crate) mod route_service;
 pub(crate) mod sips;
 pub(crate) mod spending;
 pub(crate) mod stir_shaken;
 pub(crate) mod trunk;
+pub(crate) mod walk;
+pub(crate) mod weights;
 
 use bytes::Bytes;
 use sip_message::{Headers, Method, Response};
@@ -36,7 +41,7 @@ use crate::message::routing::Outgoing;
 use crate::message::{header_rules, sdp};
 use crate::state::client_transaction::Purpose;
 use crate::state::trunk::Login;
-use crate::stepper::Stepper;
+use crate::stepper::{Routed, Stepper};
 use crate::transaction::Packet;
 use prack::finish_ack;
 use spending::Spending;
@@ -48,6 +53,8 @@ pub(crate) enum Withheld {
     ByPolicy,
     ByFullTrunk,
     ForWantOfTls,
+    /// A service is asked for the trunks, and another INVITE will take the place of this one.
+    ForService,
 }
 
 /// What the stages have found of a request.
@@ -73,7 +80,11 @@ pub(crate) struct Launch {
 /// Takes a request that is about to begin a transaction through the stages.
 pub(crate) fn request(step: &mut Stepper<'_>, launch: &mut Launch) -> Staged {
     let Launch { ref mut outgoing, leg, purpose, is_in_dialog, .. } = *launch;
-    let chosen = if is_in_dialog { None } else { route::note(step, leg) };
+    let routed = if is_in_dialog { None } else { step.routed.take() };
+    if routed.is_some() {
+        route::note(&mut step.call.crossing, leg, step.env.setting);
+    }
+    let Routed { route: chosen, trunks } = routed.unwrap_or_default();
     if !policy::passes_request(step, (leg, purpose), is_in_dialog, outgoing) {
         return Staged { withheld: Some(Withheld::ByPolicy), ..Staged::default() };
     }
@@ -87,9 +98,19 @@ pub(crate) fn request(step: &mut Stepper<'_>, launch: &mut Launch) -> Staged {
     {
         header_rules::apply(&leg.edits, &mut outgoing.request.headers);
     }
+    if let Some((choice, callee)) = trunks.as_ref().zip(step.call.crossing.leg_mut(leg)) {
+        callee.begin_walk(choice, chosen, outgoing, step.dead_trunks, &step.env);
+    }
     if is_first {
         privacy::in_first_request(step.call, leg, outgoing, step.masks_caller, step.env.setting);
     }
+    if let Some(choice) = &trunks
+        && let Some(question) = route_service::question(step.call, leg, choice, &step.env)
+    {
+        step.effects.push(question);
+        return Staged { withheld: Some(Withheld::ForService), ..Staged::default() };
+    }
+    let is_new = !is_in_dialog && step.call.crossing.leg(leg).is_some_and(|it| it.trunk.is_empty());
     let login = trunk::prepare(
         &mut step.call.crossing,
         leg,
@@ -98,6 +119,12 @@ pub(crate) fn request(step: &mut Stepper<'_>, launch: &mut Launch) -> Staged {
         step.aimed_at.as_ref(),
         step.env.setting,
     );
+    if let Some(leg) = step.call.crossing.leg_mut(leg) {
+        fitting::edit_headers(leg, &mut outgoing.request.headers, step.env.setting);
+        if !is_in_dialog {
+            leg.begin_attempt(is_new, &mut outgoing.request, &step.env, &mut step.effects);
+        }
+    }
     if !is_in_dialog {
         pbx::name_dialled_number(step.call, leg, outgoing, step.env.setting);
         hairpin::prepare(&mut step.call.crossing, leg, &mut step.dials_as, outgoing);
@@ -120,17 +147,21 @@ pub(crate) fn request(step: &mut Stepper<'_>, launch: &mut Launch) -> Staged {
     let request = &outgoing.request;
     let negotiation = negotiation(step, leg, (&request.headers, &request.body), || {
         if request.method == Method::Invite && !is_in_dialog {
-            let route = route::of_media(step, chosen, outgoing);
+            let route = route::of_media(step, leg, chosen, outgoing);
             return Some(SdpRole::FirstInvite { target: request.uri.clone(), route });
         }
-        let roles = [
-            (Method::Invite, SdpRole::ReInvite),
-            (Method::Update, SdpRole::Update),
-            (Method::Prack, SdpRole::Prack),
-        ];
-        roles.into_iter().find(|(method, _)| *method == request.method).map(|(_, role)| role)
+        role_within_dialog(&request.method)
     });
     Staged { withheld: (!has_way).then_some(Withheld::ForWantOfTls), login, negotiation }
+}
+
+fn role_within_dialog(method: &Method) -> Option<SdpRole> {
+    let roles = [
+        (Method::Invite, SdpRole::ReInvite),
+        (Method::Update, SdpRole::Update),
+        (Method::Prack, SdpRole::Prack),
+    ];
+    roles.into_iter().find(|(known, _)| known == method).map(|(_, role)| role)
 }
 
 /// Sends the ACK of a 2xx, which has no transaction. `invite` is that of its INVITE, if the dialog
@@ -142,6 +173,7 @@ pub(crate) fn ack(step: &mut Stepper<'_>, invite: Option<usize>, mut ack: Outgoi
     if let Some(leg) = step.call.crossing.leg(leg) {
         privacy::in_later_request(step.call, leg, &mut ack, step.env.setting);
         header_rules::apply(&leg.edits, &mut ack.request.headers);
+        fitting::edit_headers(leg, &mut ack.request.headers, step.env.setting);
     }
     if let Some(index) = invite {
         sign_ack(step, index, &mut ack);

@@ -130,6 +130,8 @@ pub struct Setting {
     pub follows_routes: bool,
     /// The accounts with carriers.
     pub trunks: Arc<dyn trunk::Trunks>,
+    /// The trunks and groups of which no server answers OPTIONS. The engine learns them.
+    pub dead_trunks: BTreeSet<String>,
     /// `None` where no calls are signed.
     pub attests: Option<Arc<Attests>>,
     /// `None` without relays.
@@ -239,6 +241,7 @@ impl Setting {
             phones: PhoneSetting::default(),
             follows_routes: false,
             trunks: Arc::new(Vec::new()),
+            dead_trunks: BTreeSet::new(),
             attests: None,
             media: None,
             limits: CallLimits::default(),

@@ -74,6 +74,7 @@ impl Call {
                 } else if call.local.on_flow_reply(replied, env, effects).is_none()
                     && call.local.on_binding_reply(replied, env, effects).is_none()
                     && call.local.on_inviter_reply(replied, env, effects).is_none()
+                    && call.on_route_reply(replied, env, effects).is_none()
                     && call.on_other_edge_reply(replied, env, effects).is_none()
                 {
                     stepper.news.push_back(News::Replied(replied.clone()));

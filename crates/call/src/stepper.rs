@@ -5,11 +5,12 @@
 //!
 //! No transaction is removed before the step is over, so that an index into one stays good.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
 use bytes::Bytes;
 use interface::identity::Identity;
 use servlet::EndReason;
+use servlet::container::TrunkChoice;
 use sip_message::{Request, StatusCode, Uri};
 use vocab::{Instant, Peer};
 
@@ -66,6 +67,8 @@ pub(crate) struct Stepper<'a> {
     pub(crate) may_be_replaced: bool,
     /// [`Setting::stored_by`], which the setting of a tenant lacks.
     pub(crate) stored_by: vocab::SiteId,
+    /// [`Setting::dead_trunks`], which the setting of a tenant lacks.
+    pub(crate) dead_trunks: &'a BTreeSet<String>,
     /// What the applications of the chain have yet to hear.
     pub(crate) news: VecDeque<News>,
 }
@@ -86,10 +89,12 @@ impl Cause {
 }
 
 /// A servlet's choice of a next hop.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Routed {
     /// The place of the route among those of the B2BUA.
     pub(crate) route: Option<usize>,
+    /// The trunks of that route, if there is a choice.
+    pub(crate) trunks: Option<Box<TrunkChoice>>,
 }
 
 /// A session that ended.
@@ -112,6 +117,7 @@ pub(crate) fn stepper<'a>(call: &'a mut Call, now: Instant, setting: &'a Setting
     let may_have_copy = |since| call.crossing.begun_at < since || call.crossing.may_have_woken();
     let may_be_replaced =
         setting.may_be_replaced || setting.site_in_doubt_since.is_some_and(may_have_copy);
+    let dead_trunks = &setting.dead_trunks;
     let of_tenant = setting.of_tenant(&call.crossing.tenant);
     let is_of_former_customer =
         !call.crossing.legs.is_empty() && of_tenant.has_changed_hands(call.crossing.begun_at, now);
@@ -139,6 +145,7 @@ pub(crate) fn stepper<'a>(call: &'a mut Call, now: Instant, setting: &'a Setting
         has_glared: false,
         may_be_replaced,
         stored_by: setting.stored_by,
+        dead_trunks,
         news: VecDeque::new(),
     }
 }

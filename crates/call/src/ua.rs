@@ -10,6 +10,7 @@ pub(crate) mod flow_lookup;
 pub(crate) mod flow_recovery;
 pub(crate) mod invite;
 pub(crate) mod next_hop;
+pub(crate) mod next_trunk;
 pub(crate) mod prack;
 pub(crate) mod rebinding;
 pub(crate) mod refresh;

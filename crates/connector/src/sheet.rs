@@ -1,5 +1,5 @@
 //! Reads CSV as spreadsheets save it: any usual separator and encoding, and captions above the
-//! names of the columns. The caller says which columns there are; one of them is `name`.
+//! names of the columns. The caller says which columns there are.
 
 use std::borrow::Cow;
 
@@ -25,7 +25,8 @@ pub struct Sheet<'a> {
 
 impl<'a> Sheet<'a> {
     /// `keys_of` gives the key of each title, which it gets in lower case and with underscores.
-    /// Only the keys in `repeated` may have several columns. `example` is a valid first line.
+    /// Only the keys in `repeated` may have several columns. `example` is a valid first line,
+    /// and each file needs the first column of that.
     pub fn read(
         bytes: &[u8],
         keys_of: impl Fn(&[String]) -> Vec<Option<&'a str>>,
@@ -33,6 +34,7 @@ impl<'a> Sheet<'a> {
         example: &str,
     ) -> Result<Self, String> {
         let text = decode(bytes)?.replace("\r\n", "\n").replace('\r', "\n");
+        let needed = example.split(',').next().unwrap_or_default();
         let mut headers = Vec::new();
         for separator in *b"|\t;," {
             for (at, (_, titles)) in records(&text, separator).take(CAPTIONS_MAX).enumerate() {
@@ -42,10 +44,10 @@ impl<'a> Sheet<'a> {
         }
         let best = headers
             .into_iter()
-            .filter(|(_, _, keys, _)| keys.contains(&Some("name")))
+            .filter(|(_, _, keys, _)| keys.iter().flatten().any(|key| *key == needed))
             .max_by_key(|(_, at, keys, _)| (keys.iter().flatten().count(), CAPTIONS_MAX - at));
         let (separator, at, keys, titles) = best.ok_or_else(|| {
-            format!("no column is called `name`: begin the file with a line like {example}")
+            format!("no column is called `{needed}`: begin the file with a line like {example}")
         })?;
         let mut sheet = Self::default();
         for (index, (key, title)) in keys.iter().zip(&titles).enumerate() {

@@ -66,6 +66,7 @@ impl Config {
     /// Moves the tenants of `old` here, with all that the engine has learnt while it ran.
     pub(crate) fn succeed(&mut self, old: &mut Self) {
         self.setting.learn_from(&old.setting);
+        self.setting.dead_trunks.clone_from(&old.setting.dead_trunks);
         self.setting.tenants = std::mem::take(&mut old.setting.tenants);
         if self.setting.secret != old.setting.secret || self.setting.edges != old.setting.edges {
             for setting in self.setting.tenants.values_mut() {

@@ -118,6 +118,22 @@ pub struct Picture {
     pub news: Vec<News>,
 }
 
+impl Picture {
+    /// Brings the names of the groups up to date whose servers are all silent or unwilling.
+    pub(crate) fn note_dead(&self, dead: &mut BTreeSet<String>) {
+        for (group, servers) in &self.seen {
+            let mut standings = servers.iter().filter_map(|server| server.standing).peekable();
+            let is_dead = standings.peek().is_some()
+                && standings.all(|(it, _)| matches!(it, Standing::Silent | Standing::Unwilling));
+            if is_dead {
+                dead.insert(group.clone());
+            } else {
+                dead.remove(group);
+            }
+        }
+    }
+}
+
 /// One address of a next hop.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Seen {

@@ -142,9 +142,12 @@ pub(crate) fn serve(engine: &mut Engine, now: Instant) {
     while let Some(answer) = engine.own_answers.pop_front() {
         engine.on_datagram(now, (NOBODY.into(), None), answer, Origin::Outside);
     }
-    let Engine { hops, tier, .. } = engine;
+    let Engine { hops, tier, config, .. } = engine;
     let asked = hops.wake(now);
-    tier.out.extend(hops.take_picture().map(|picture| Output::NextHops(Box::new(picture))));
+    if let Some(picture) = hops.take_picture() {
+        picture.note_dead(&mut config.setting.dead_trunks);
+        tier.push(Output::NextHops(Box::new(picture)));
+    }
     for (to, bytes) in asked {
         tier.push(Output::Transmit { to: to.into(), name: hops.name_of(None, to), bytes });
     }

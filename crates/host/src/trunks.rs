@@ -242,7 +242,7 @@ impl Watched {
             problem,
             addresses: Vec::new(),
             challenges: 0,
-            logins_refused: 0,
+            ..TrunkStatus::default()
         }
     }
 }

@@ -55,6 +55,7 @@ impl Config {
         tls::read_tokens(&mut config, &mut findings);
         country::read(&mut config, &mut findings);
         tenant::check::read(&mut config, &mut findings);
+        crate::sections::route_table::read(&mut config, &mut findings);
         services::check(&mut config, &mut findings);
         storage::check(&mut config, &mut findings);
         config.application_names = applications::names(&config, compiled);

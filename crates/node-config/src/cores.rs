@@ -415,15 +415,17 @@ pub fn protection(config: &Resolved) -> call::Protection {
 /// The built-in applications. Each has its place among them as its number in every record.
 fn applications(office: &Office<'_>) -> Vec<Arc<dyn Application>> {
     let registrar = office.file.registrar.as_ref();
-    let b2bua = office.b2bua.as_ref().map(b2bua_config);
-    let b2bua = b2bua.map(|routes| applications::b2bua::Config { plan: office.plan, ..routes });
+    let b2bua = routes_of(office);
     // Without routes, calls that no other application takes are refused.
     let has_others = registrar.is_some()
         || office.file.notifier.is_some()
         || !office.file.installed.0.is_empty();
     let has_others = has_others || office.file.peer.iter().any(|peer| peer.ims);
     let closed = || applications::b2bua::Config { is_closed: true, ..Default::default() };
-    let Some(b2bua) = b2bua.or(has_others.then(closed)) else { return Vec::new() };
+    let Some(mut b2bua) = b2bua.or(has_others.then(closed)) else { return Vec::new() };
+    if let Some(rules) = crate::sections::admission::resolved(office) {
+        b2bua.emergency_numbers = rules.emergency_numbers().cloned().collect();
+    }
     let routes = B2bua::new(b2bua).with_trunks(office.file.trunks.view(office));
     let mut all: Vec<Arc<dyn Application>> = vec![Arc::new(routes)];
     all.extend(registrar.map(|section| -> Arc<dyn Application> {
@@ -439,6 +441,13 @@ fn applications(office: &Office<'_>) -> Vec<Arc<dyn Application>> {
     let Some(header) = office.file.test.panic_on.as_deref() else { return all };
     let faulty = |inner| -> Arc<dyn Application> { Arc::new(Faulty::new(inner, header)) };
     all.into_iter().map(faulty).collect()
+}
+
+/// What the B2BUA is told of the routes of an office.
+pub(crate) fn routes_of(office: &Office<'_>) -> Option<applications::b2bua::Config> {
+    let section = office.b2bua.as_ref()?;
+    let lists = crate::sections::trunk_lists::resolved(office.file, section);
+    Some(applications::b2bua::Config { plan: office.plan, lists, ..b2bua_config(section) })
 }
 
 pub(crate) fn b2bua_config(b2bua: &crate::sections::b2bua::B2bua) -> applications::b2bua::Config {
@@ -471,17 +480,32 @@ pub(crate) fn media(office: &Office<'_>) -> Option<MediaSetting> {
     let routes = (b2bua.iter().flat_map(|b2bua| &b2bua.routes))
         .map(|of| sound(&of.next_hop, of.relay, of.profile));
     let default = b2bua.and_then(|of| Some(sound(of.next_hop.as_ref()?, of.relay, of.profile)));
+    let mut routes: Vec<_> = routes.chain(default).collect();
+    // The further trunks of a list keep its options when they are called by their names.
+    let hops =
+        b2bua.iter().flat_map(|it| it.routes.iter().map(|of| &of.next_hop).chain(&it.next_hop));
+    for (place, list) in hops.enumerate().filter(|(_, hop)| hop.lists_trunks()) {
+        for trunk in list.texts().iter().skip(1) {
+            let to = call::Destination::host(trunk.clone().into(), SIP_PORT);
+            routes.push(RouteMedia { to, ..routes[place].clone() });
+        }
+    }
     Some(MediaSetting {
         relay: office.file.media.as_ref()?.relay,
-        routes: routes.chain(default).collect(),
+        routes,
         music: crate::sections::hearing::music(office),
         transcodes: crate::sections::hearing::transcodes(office.file),
         probes_direct_calls: crate::sections::hearing::probes_direct_calls(office.file),
     })
 }
 
-/// A group, and a list of several, is called by a name that [`hops`] knows.
+/// A group, and a list of hosts, is called by a name that [`hops`] knows.
 fn next_hop(hop: &crate::sections::next_hops::NextHop) -> NextHop {
+    if hop.lists_trunks()
+        && let Some(first) = hop.texts().first()
+    {
+        return NextHop::Host { host: Host::Name(first.clone().into()), port: SIP_PORT };
+    }
     let alone = match hop.texts() {
         [alone] => split_host_port(alone),
         _ => None,
@@ -521,7 +545,8 @@ pub(crate) fn hops(config: &Resolved) -> Vec<Group> {
     let routes =
         config.routing_tables().flat_map(|b2bua| &b2bua.routes).map(|route| &route.next_hop);
     let default = config.routing_tables().filter_map(|b2bua| b2bua.next_hop.as_ref());
-    let texts = default.chain(routes).map(crate::sections::next_hops::NextHop::texts);
+    let of_hosts = default.chain(routes).filter(|hop| !hop.lists_trunks());
+    let texts = of_hosts.map(crate::sections::next_hops::NextHop::texts);
     // A next hop with a transport, or without a port, is a list of one.
     let is_list = |texts: &&[String]| match texts {
         [alone] => split_host_port(alone).is_none() && Query::read(alone).is_some(),

@@ -115,6 +115,9 @@ pub struct File {
     /// The routing table (dial plan) of the built-in back-to-back user agent. It gets the calls
     /// that no user or application takes, and refuses those for which it has no next hop.
     pub b2bua: Option<B2bua>,
+    /// Tables of prefixes, from which the routes of any office can take their trunks.
+    #[serde(default)]
+    pub route_table: Vec<crate::sections::route_table::RouteTable>,
     /// How calls reach the users. The section is optional, and needs `[users]`.
     pub ring: Option<crate::sections::ring::Ring>,
     /// Which applications run, and in what order.

@@ -88,6 +88,7 @@ pub(crate) fn concerns(running: &Config, new: &Config, key: &[&str]) -> bool {
         ["storage"] | ["storage", "bytes_max" | "objects_max"] => role.is_of_site(),
         ["limits", name] if REPLICA_LIMITS.contains(name) => role.has_tier(),
         ["limits", name] if ENGINE_LIMITS.contains(name) => role.has_engine(),
+        ["route_table", ..] => role.has_engine(),
         ["region", ..] => role == Role::Balancer,
         [section, ..] if OF_ENGINES.contains(section) => role.has_engine(),
         [section, ..] if OF_SITES.contains(section) => role.is_of_site(),
@@ -160,6 +161,7 @@ pub(crate) fn is_live(running: &Config, new: &Config, key: &[&str]) -> bool {
             running.role.has_engine()
         }
         ["site", "secret" | "secret_file"] => keeps_names(running, new),
+        ["route_table", ..] => true,
         ["region", ..] => has_every_home(running, new),
         // These name peers and trunks, and so change with them.
         ["stir_shaken", "sign", "to" | "customers", ..] => both_have(|it| it.sign.is_some()),
@@ -195,6 +197,7 @@ pub fn merged(running: &Config, new: &Config) -> Config {
         storage.keep_days = new.storage.as_ref().and_then(|it| it.keep_days);
     }
     next.next_hops.clone_from(&new.next_hops);
+    next.route_table.clone_from(&new.route_table);
     next.peer.clone_from(&new.peer);
     if has_every_home(running, new) {
         next.region.clone_from(&new.region);

@@ -229,6 +229,8 @@ fn common_to_tenants(file: &Config) -> toml::Table {
     for key in lists.into_iter().chain(["b2bua", "peer", "tenant", "trunk", "user"]) {
         values.remove(key);
     }
+    let tables: Vec<_> = file.route_table.iter().map(|table| table.digest.clone()).collect();
+    values.insert("rows".into(), tables.into());
     values.insert("early".into(), file.b2bua.as_ref().is_some_and(|b2bua| b2bua.early).into());
     values
 }

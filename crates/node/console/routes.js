@@ -9,13 +9,28 @@ import { engines } from "./trunks.js";
 
 /** @typedef {(plan: DialPlan, saved: () => void) => Promise<void>} Save */
 
-/** @param {unknown} hop */
-const written = (hop) => [hop ?? []].flat().join(", ");
+/**
+ * A trunk with a weight is written `name=2`.
+ * @param {unknown} hop
+ */
+function written(hop) {
+  if (!Array.isArray(hop)) return String(hop ?? "");
+  return hop.map((it) => (it.trunk ? `${it.trunk}=${it.weight}` : it)).join(", ");
+}
+
+/** @param {string} text */
+function parsed(text) {
+  const all = items(text).map((item) => {
+    const [, trunk, weight] = item.match(/^([\w-]+)\s*=\s*(\d+)$/) ?? [];
+    return trunk ? { trunk, weight: Number(weight) } : item;
+  });
+  return all.length > 1 || typeof all[0] === "object" ? all : (all[0] ?? null);
+}
 
 /** @type {(old: unknown, required: boolean) => [HTMLElement, () => unknown]} */
 function nextHop(old, required) {
   const input = h("input", { value: written(old), required, autocapitalize: "off" });
-  const read = () => (input.value.includes(",") ? items(input.value) : input.value.trim() || null);
+  const read = () => parsed(input.value);
   return [field("Next hop: a trunk, a group, or host:port", input), read];
 }
 

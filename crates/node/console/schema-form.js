@@ -43,9 +43,10 @@ function list(schema, old) {
   const lines = [old ?? []].flat().map((it) => (typeof it === "string" ? it : JSON.stringify(it)));
   const hint = schema.items?.properties ? "one JSON object a line" : "one a line";
   return area(lines, hint, (written) => {
+    if (schema.items?.type === "integer") return written.map(Number);
     const items = written.map((line) => (line.startsWith("{") ? JSON.parse(line) : line));
     // A field that takes a text or a list gets a single line as a text.
-    return schema.anyOf && items.length === 1 ? items[0] : items;
+    return schema.anyOf && items.length === 1 && typeof items[0] === "string" ? items[0] : items;
   });
 }
 

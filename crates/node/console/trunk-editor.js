@@ -109,6 +109,8 @@ const RARE = [
   ["from", "Further addresses of the carrier", list],
   ["login", "Login, if not the account", text],
   ["realm", "Realm", text],
+  ["prefix", "Technical prefix", text],
+  ["drop_headers", "Headers that it must not get", list],
   ["bulk", "One registration for all numbers", yesOrNo],
   ["expires_s", "Seconds of a registration", number],
   [

@@ -63,6 +63,8 @@ pub(crate) use voicemail::Boxes;
 
 /// Bytes of a request body.
 const BODY_BYTES_MAX: usize = 64 * 1024;
+/// Bytes of a body with a file or a dial plan: the largest file, with each of its bytes escaped.
+pub(crate) const FILE_BODY_BYTES_MAX: usize = 7 << 20;
 /// Calls on a page, at most and unless asked.
 const PAGE_MAX: usize = 1_000;
 const PAGE: usize = 100;

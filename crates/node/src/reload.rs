@@ -31,14 +31,12 @@ use node_config::{Config, Mistake, Warning};
 use serde::de::DeserializeOwned;
 use tokio::task::spawn_blocking;
 
-use crate::admin::Refusal;
+use crate::admin::{FILE_BODY_BYTES_MAX, Refusal};
 use crate::file_age;
 use crate::offices::Keeper;
 
 /// A prepared change keeps others out for so long, in case its command has died.
 const RESERVED_FOR: Duration = Duration::from_secs(60);
-/// The largest file, with each of its bytes escaped.
-const BODY_BYTES_MAX: usize = 7 << 20;
 
 struct Changer {
     /// The configuration of the start, through which its copies find the running one.
@@ -84,9 +82,9 @@ where
         .route("/v1/config/prepare", route(&changer, Changer::prepare))
         .route("/v1/config/commit", route(&changer, Changer::commit))
         .route("/v1/config/abort", route(&changer, Changer::abort))
-        .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
-        .merge(trunks::routes(&changer))
         .merge(dial_plan::routes(&changer))
+        .layer(DefaultBodyLimit::max(FILE_BODY_BYTES_MAX))
+        .merge(trunks::routes(&changer))
 }
 
 fn route<S, T>(

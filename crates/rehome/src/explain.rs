@@ -60,8 +60,11 @@ fn sentences(way: &Way, catalog: &Catalog) -> Vec<String> {
         all.push(format!("Its destination is the trunk {trunk}."));
     } else if let Some(index) = way.route {
         let office = catalog.built(way.tenant.as_deref().unwrap_or(office::OPERATOR)).office;
-        all.push(route(index, office.and_then(|office| office.b2bua).as_ref()));
+        let b2bua = office.and_then(|office| office.b2bua);
+        all.push(route(index, b2bua.as_ref()));
+        all.extend(b2bua.and_then(|b2bua| table(index, &b2bua)));
     }
+    all.extend(choice(way));
     all.push(match &way.end {
         End::Sent { uri, from } => format!("It is sent to {uri}, from {from}."),
         End::Taken { by } if !by.starts_with("rehome.") => {
@@ -76,6 +79,24 @@ fn sentences(way: &Way, catalog: &Catalog) -> Vec<String> {
         && way.rings.is_empty()
     {
         all.push(format!("The caller may dial {:?}.", way.may_dial));
+    }
+    all
+}
+
+fn choice(way: &Way) -> Vec<String> {
+    let mut all = Vec::new();
+    if let Some(service) = &way.asks {
+        all.push(format!("The service {service} was not asked, and may name other trunks."));
+    }
+    if !way.trunks.is_empty() {
+        let names = way.trunks.iter().map(|trunk| match trunk.weight {
+            Some(weight) => format!("{} (weight {weight})", trunk.name),
+            None => trunk.name.clone(),
+        });
+        all.push(format!(
+            "The trunks for this number are: {}.",
+            names.collect::<Vec<_>>().join(", ")
+        ));
     }
     all
 }
@@ -98,6 +119,7 @@ fn route(index: usize, b2bua: Option<&B2bua>) -> String {
     let names = |hop: &NextHop| match hop {
         NextHop::One(name) => name.clone(),
         NextHop::InOrder(all) => all.join(", then "),
+        NextHop::ByWeight(_) => format!("{}, by weight", hop.texts().join(" or ")),
     };
     match (b2bua.and_then(|it| it.routes.get(index)), b2bua.and_then(|it| it.next_hop.as_ref())) {
         (Some(route), _) => {
@@ -109,4 +131,9 @@ fn route(index: usize, b2bua: Option<&B2bua>) -> String {
         }
         (None, None) => "No route matches, and there is no `b2bua.next_hop`.".into(),
     }
+}
+
+fn table(index: usize, b2bua: &B2bua) -> Option<String> {
+    let name = b2bua.routes.get(index).map_or(&b2bua.table, |route| &route.table).as_ref()?;
+    Some(format!("A prefix in the table {name} counts before that."))
 }

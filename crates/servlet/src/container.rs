@@ -10,6 +10,30 @@ use vocab::Instant;
 pub use crate::phone::PhoneChanges;
 use crate::{Decision, Hint, Limits, Reply, SessionId, SessionView};
 
+/// The trunks among which the built-in B2BUA lets the container choose for one call.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct TrunkChoice {
+    /// The trunks of the route. There are none if the route leads to an address.
+    pub listed: Vec<ListedTrunk>,
+    /// The further trunks that an emergency call tries, in their order.
+    pub spare: Vec<String>,
+    /// The service that may name other trunks, and the number that it is asked about.
+    pub ask: Option<(String, String)>,
+    /// The call moves on after any failure.
+    pub is_emergency: bool,
+}
+
+/// One trunk of a list.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ListedTrunk {
+    /// The name of the trunk.
+    pub name: String,
+    /// The trunk's share of the calls. A list without weights is tried in its order.
+    pub weight: Option<u32>,
+}
+
 /// The key under which the registrar keeps the phones of a user (RFC 3261 §10.3 step 5). A
 /// container needs it too, to find the phones of a domain that no registrar serves any more.
 #[must_use]

@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use vocab::Instant;
 
-use crate::container::{Action, PhoneChanges, Scene};
+use crate::container::{Action, PhoneChanges, Scene, TrunkChoice};
 use crate::{Decision, Hint, Phone, Reply, SessionId, SessionView};
 
 /// Bounds on what an application may keep in a call. What goes beyond is refused, never cut.
@@ -37,6 +37,7 @@ pub struct Cx<'a> {
     phones: Vec<&'a Phone>,
     phone_changes: PhoneChanges,
     route: Option<usize>,
+    trunks: Option<Box<TrunkChoice>>,
 }
 
 impl<'a> Cx<'a> {
@@ -53,6 +54,7 @@ impl<'a> Cx<'a> {
             phones: Vec::new(),
             phone_changes,
             route: None,
+            trunks: None,
         }
     }
 
@@ -71,6 +73,12 @@ impl<'a> Cx<'a> {
     #[doc(hidden)]
     pub fn route_mut(&mut self) -> &mut Option<usize> {
         &mut self.route
+    }
+
+    /// The trunks that this route offers, if there is a choice.
+    #[doc(hidden)]
+    pub fn trunks_mut(&mut self) -> &mut Option<Box<TrunkChoice>> {
+        &mut self.trunks
     }
 
     /// What the callback asked for, in order.

@@ -21,6 +21,7 @@ use crate::dialog::leg::{Leg, LegState};
 use crate::dialog::paid::Paid;
 use crate::dialog::refer::Refer;
 use crate::dialog::session_timer::{Refresher, SessionTimer};
+use crate::dialog::walk::Walk;
 use crate::dialog::{Dialog, StaleTarget};
 use crate::message::flow::PeerFlow;
 use crate::message::header_rules::Edit;
@@ -228,8 +229,7 @@ pub(super) fn write_leg(leg: &Leg, peer: Option<&Leg>, out: &mut Writer<'_>) {
     let Leg { answered_at, is_challenging, has_news, refers, newer, .. } = leg;
     let Leg { cdr, is_steered, keeps_origin, has_sound, glare_until, edits, streams, .. } = leg;
     let Leg { trunk, is_routed, duration_max_s, lacks_refer, remote_sdp, spares_peer, .. } = leg;
-    let demands_offer = &leg.demands_offer;
-    let paid = &leg.paid;
+    let Leg { demands_offer, walk, paid, .. } = leg;
     let is_ours = &(*side == Side::Uac);
     let hides_caller = &leg.hides_caller;
     write_each!(
@@ -253,7 +253,7 @@ pub(super) fn write_leg(leg: &Leg, peer: Option<&Leg>, out: &mut Writer<'_>) {
         has_sound: bool = 24, glare_until: Option<Instant> = 25, edits: Vec<Edit> = 26,
         streams: u8 = 27, trunk: String = 40, is_routed: bool = 72, duration_max_s: u32 = 73,
         lacks_refer: bool = 74, remote_sdp: Bytes = 75, spares_peer: bool = 76,
-        demands_offer: bool = 77, paid: Option<Box<Paid>> = 90,
+        demands_offer: bool = 77, walk: Option<Box<Walk>> = 78, paid: Option<Box<Paid>> = 90,
         hides_caller: bool = 95
     );
     out.put(newer);
@@ -272,7 +272,7 @@ pub(super) fn read_leg(from: &Reader<'_>, earlier: &[Leg]) -> Result<Leg, Decode
         has_sound: bool = 24, glare_until: Option<Instant> = 25, edits: Vec<Edit> = 26,
         streams: u8 = 27, trunk: String = 40, is_routed: bool = 72, duration_max_s: u32 = 73,
         lacks_refer: bool = 74, remote_sdp: Bytes = 75, spares_peer: bool = 76,
-        demands_offer: bool = 77, paid: Option<Box<Paid>> = 90,
+        demands_offer: bool = 77, walk: Option<Box<Walk>> = 78, paid: Option<Box<Paid>> = 90,
         hides_caller: bool = 95, newer: Bytes = 96 as Rest
     );
     if dialogs.is_empty() {
@@ -299,6 +299,7 @@ pub(super) fn read_leg(from: &Reader<'_>, earlier: &[Leg]) -> Result<Leg, Decode
         min_se_s,
         is_challenging,
         trunk,
+        walk,
         has_news,
         is_early,
         timer,

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use vocab::Instant;
 use wire::{Rest, message};
 
+use crate::dialog::walk::Walk;
 use crate::message::destination::Destination;
 use crate::state::trunk::{Answered, Login, Pings, Registration};
 
@@ -42,4 +43,18 @@ message! {
 
 message! {
     impl struct Pings { next_at: Option<Instant> = 1, unanswered: Option<u8> = 2 }
+}
+
+message! {
+    impl struct Walk {
+        invite: Bytes = 1,
+        untried: Vec<Bytes> = 2,
+        spare: Vec<Bytes> = 3,
+        is_emergency: bool = 4,
+        has_requeued: bool = 5,
+        route: Option<u32> = 6,
+        silent_at: Option<Instant> = 7,
+        awaits_service: bool = 8,
+        newer: Bytes = 9 as Rest,
+    }
 }

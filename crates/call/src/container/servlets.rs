@@ -28,7 +28,7 @@ pub(crate) struct Asked {
     pub(crate) reply: Option<Reply>,
     pub(crate) is_absorbed: bool,
     pub(crate) phones: PhoneChanges,
-    pub(crate) route: Option<usize>,
+    pub(crate) routed: Routed,
     end: bool,
     decision: Option<Decision>,
 }
@@ -76,9 +76,9 @@ impl Stepper<'_> {
             true => run(application, &mut cx),
             false => setting.watched(application.name(), &key, || run(application, &mut cx)),
         };
-        let route = *cx.route_mut();
+        let routed = Routed { route: *cx.route_mut(), trunks: cx.trunks_mut().take() };
         let (phones, actions) = (cx.take_phone_changes(), cx.into_actions());
-        (Some(answer), Asked { phones, route, ..state.keep(actions, &self.env) })
+        (Some(answer), Asked { phones, routed, ..state.keep(actions, &self.env) })
     }
 
     /// Runs a callback that is about no message, and carries out all it asks for.
@@ -206,7 +206,7 @@ impl Stepper<'_> {
         {
             decision = Decision::BackToBack(servlet::OutboundLeg::new(request.uri.clone()));
         }
-        self.routed = Some(Routed { route: asked.route });
+        self.routed = Some(std::mem::take(&mut asked.routed));
         self.decide(server_tx, request, decision);
         self.follow(application, asked);
     }
@@ -216,7 +216,8 @@ impl Stepper<'_> {
         let caller =
             self.call.local.server_tx(server_tx).and_then(|it| self.call.crossing.leg(it.leg?));
         let is_steered = caller.is_some_and(|caller| caller.is_steered);
-        let (mut decided, route) = (None, self.routed.take().and_then(|it| it.route));
+        let routed = self.routed.take().unwrap_or_default();
+        let mut decided = None;
         match decision {
             Decision::Respond(reply) if is_steered && reply.status.code() >= 300 => {
                 decided = Some(Decided::Refused(Box::new(reply.into())));
@@ -248,7 +249,7 @@ impl Stepper<'_> {
                 }
             }
             Decision::BackToBack(outbound) => {
-                self.routed = outbound.next_hop.as_ref().map(|_| Routed { route });
+                self.routed = outbound.next_hop.is_some().then_some(routed);
                 self.cause = Cause::of(request);
                 decided = self
                     .open_callee(server_tx, request, outbound, None)

@@ -10,6 +10,7 @@ use super::cdr::CdrData;
 use super::paid::Paid;
 use super::refer::Refer;
 use super::session_timer::SessionTimer;
+use super::walk::Walk;
 use crate::message::header_rules::Edit;
 
 /// RFC 3323 §4.1.1.3.
@@ -50,6 +51,8 @@ pub(crate) struct Leg {
     pub(crate) is_challenging: bool,
     /// The name of the trunk that its peer is; empty for any other peer.
     pub(crate) trunk: String,
+    /// The trunks that are tried if this leg fails before it is answered.
+    pub(crate) walk: Option<Box<Walk>>,
     /// The other leg's peer changed its session without an offer: this one is to be offered it.
     pub(crate) has_news: bool,
     /// It rings, and another site may go on with it: its INVITE's transaction crosses.
@@ -136,6 +139,7 @@ impl Leg {
             min_se_s: 0,
             is_challenging: false,
             trunk: String::new(),
+            walk: None,
             has_news: false,
             is_early: false,
             timer: None,

@@ -21,6 +21,7 @@ use crate::state::crossing::Crossing;
 use crate::stepper::Stepper;
 use crate::transaction::{Event, client, invite_client};
 use crate::ua::bye_retry;
+use crate::ua::next_trunk::Failure;
 use crate::ua::trunk_login::{self, Verdict};
 
 impl Stepper<'_> {
@@ -146,6 +147,10 @@ impl Stepper<'_> {
     fn on_answer_to_initial(&mut self, index: usize, server_tx: Option<u16>, response: &Response) {
         let client_tx = &self.call.local.client_txs[index];
         let (callee, first_fork) = (client_tx.leg, client_tx.fork);
+        let is_refusal = response.status.code() >= 300;
+        if !is_refusal && let Some(leg) = self.call.crossing.leg_mut(callee) {
+            leg.note_progress(response.status, &self.env, &mut self.effects);
+        }
         if response.status == StatusCode::TRYING {
             return;
         }
@@ -160,6 +165,11 @@ impl Stepper<'_> {
             return;
         }
         if response.status.code() >= 400 && self.ask_again(index, response) {
+            return;
+        }
+        if is_refusal
+            && self.try_next_trunk(index, Failure::of(response, self.heard.is_some())).is_some()
+        {
             return;
         }
         if response.status.is_provisional() {

@@ -20,6 +20,7 @@ use crate::transaction::server::Input;
 use crate::transaction::{Event, Outcome, Unacknowledged, client, invite_client, invite_server};
 use crate::ua::bye_retry;
 use crate::ua::ending::end_for_silence;
+use crate::ua::next_trunk::Failure;
 
 impl Stepper<'_> {
     /// Deadlines of requests of peers.
@@ -83,10 +84,14 @@ impl Stepper<'_> {
         for index in 0..self.call.local.client_txs.len() {
             self.fire_client_tx(index);
         }
+        if let Some(index) = self.call.take_silent_attempt(&self.env) {
+            self.try_next_trunk(index, Failure::Silent);
+        }
     }
 
     fn fire_client_tx(&mut self, index: usize) {
         if let Some(client_tx) = self.call.local.client_txs.get_mut(index)
+            && client_tx.withheld_at.is_some_and(|at| at <= self.env.now)
             && let Some(refusal) = client_tx.take_withheld(&self.call.crossing, self.env.setting)
         {
             fail_here(self, index, refusal);
@@ -130,6 +135,13 @@ impl Stepper<'_> {
 
     /// No final response came to a request of ours.
     pub(crate) fn on_timeout(&mut self, index: usize) {
+        let ClientTransaction { cancel, purpose, .. } = self.call.local.client_txs[index];
+        let failure = if cancel == Cancel::Sent { Failure::Unanswered } else { Failure::Silent };
+        if self.known().others(index, purpose).is_empty()
+            && self.try_next_trunk(index, failure).is_some()
+        {
+            return;
+        }
         let client_tx = &mut self.call.local.client_txs[index];
         let (id, purpose, is_in_dialog) =
             (client_tx.leg, client_tx.purpose, client_tx.is_in_dialog);

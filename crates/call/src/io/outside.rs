@@ -161,6 +161,12 @@ pub enum NoticeKind {
     TrunkChallenged,
     /// A request has failed at a challenge of a trunk.
     TrunkRefused,
+    /// A call has tried a trunk.
+    TrunkTried,
+    /// A call through a trunk was answered.
+    TrunkAnswered,
+    /// A trunk has failed a call that another carrier might connect. The text says how.
+    TrunkFailed,
     /// A request has reached its peer on another way, because a connection was gone.
     FlowMoved,
     /// A request has failed, because its peer did not come back in time.

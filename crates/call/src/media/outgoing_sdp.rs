@@ -5,6 +5,7 @@
 //! keep their order, so those behind a held one wait, too.
 
 use bytes::Bytes;
+use interface::Relay;
 use sip_message::{Headers, Message};
 
 use super::order::{Done, Task};
@@ -151,6 +152,16 @@ impl Media<'_> {
                 if let Some(route) = media.and_then(|media| media.routes.get(route?)) {
                     (phone.is_routed, phone.when) = (true, route.relay);
                     phone.profile = route.profile;
+                }
+                if media.is_some()
+                    && !leg.trunk.is_empty()
+                    && let Some(trunk) = self.env.setting.trunks.named(&leg.trunk)
+                    && trunk.outbound.relay.is_some()
+                {
+                    phone.is_routed = true;
+                    phone.profile = trunk.outbound.profile.or(phone.profile);
+                    // A profile needs a relay, whichever of the two has asked for it.
+                    phone.when = phone.profile.map(|_| Relay::Always).or(trunk.outbound.relay);
                 }
                 phone.guess_by_contact(&target);
                 if leg.is_hairpin() {

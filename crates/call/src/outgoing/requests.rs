@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use sip_message::{Method, Request};
 
-use super::{Launch, Staged, Withheld};
+use super::{Launch, Staged, Withheld, route_service};
 use crate::dialog::Dialog;
 use crate::message::destination::Destination;
 use crate::message::fields::CSEQ_MAX;
@@ -49,16 +49,19 @@ impl Stepper<'_> {
         let method = outgoing.request.method.clone();
         let begins_leg = method == Method::Invite && !is_in_dialog;
         let try_next_at = now + timers.t1 * FALLBACK_T1;
-        let fallback = if begins_leg && withheld != Some(Withheld::ByFullTrunk) {
-            Fallback::behind(&outgoing.to, try_next_at)
-        } else {
-            None
-        };
+        let has_fallback = begins_leg && withheld.is_none();
+        let fallback =
+            if has_fallback { Fallback::behind(&outgoing.to, try_next_at) } else { None };
+        let awaits_service = withheld == Some(Withheld::ForService);
+        let fails_at = if awaits_service { now + route_service::REPLY_WITHIN } else { now };
         let packet = Packet { bytes: outgoing.request.print(), to: outgoing.to };
         let key = ClientKey { branch, method: method.clone() };
         let udp = Reliability::Unreliable;
         let (machine, outcome, give_up_at) = if method == Method::Invite {
-            let (machine, outcome) = InviteClient::begin(key, packet, udp, now, timers);
+            let (mut machine, outcome) = InviteClient::begin(key, packet, udp, now, timers);
+            if awaits_service {
+                machine.rest();
+            }
             (ClientMachine::Invite(machine), outcome, Some(now + timers.ring_max))
         } else {
             let (machine, outcome) = Client::begin(key, packet, udp, now, timers);
@@ -82,7 +85,7 @@ impl Stepper<'_> {
             tried: None,
             cancelled_by: None,
             flow_recovery,
-            withheld_at: withheld.map(|_| now),
+            withheld_at: withheld.map(|_| fails_at),
             is_barred: withheld == Some(Withheld::ByPolicy),
             lost_ring: None,
             newer: Bytes::new(),

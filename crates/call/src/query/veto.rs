@@ -78,8 +78,9 @@ impl Veto {
             // A next hop that never answered is nothing to wait for when another one has.
             // Nor is a phone that was rung in vain, in a call that goes on without it.
             let crossing = &call.crossing;
-            let goes_on =
-                crossing.legs.iter().any(|leg| leg.is_steered) || !crossing.proxied.is_empty();
+            // The same holds for a trunk that another one has replaced.
+            let goes_on = crossing.legs.iter().any(|leg| leg.is_steered || leg.peer.is_some())
+                || !crossing.proxied.is_empty();
             let is_passed_over = move |one: &ClientTransaction| {
                 one.is_abandoned() && crossing.leg(one.leg).is_some()
                     || goes_on && !one.is_in_dialog && one.cancel != Cancel::No

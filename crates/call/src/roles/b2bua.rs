@@ -9,8 +9,8 @@ use interface::identity;
 use servlet::{EndReason, OutboundLeg, Side};
 use sip_message::{HeaderName, Headers, Method, Request, Response, StatusCode};
 
-use crate::dialog::Dialog;
 use crate::dialog::leg::{Leg, withheld};
+use crate::dialog::{Dialog, FORKS_APART};
 use crate::media::dtmf;
 use crate::message::answer::Answer;
 use crate::message::contact::Described;
@@ -28,9 +28,6 @@ use crate::state::client_transaction::Purpose;
 use crate::state::crossing::Crossing;
 use crate::state::legs::is_withheld_from;
 use crate::stepper::Stepper;
-
-/// Between the numbers of the first dialogs of two callees; more than `CallLimits::forks_max`.
-const FORKS_APART: u16 = 16;
 
 impl Known<'_> {
     /// Phones write their own transport into the URI that they call. A next hop would take that for

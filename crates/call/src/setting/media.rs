@@ -10,7 +10,8 @@ use crate::message::destination::Destination;
 pub struct MediaSetting {
     /// When sound is relayed, unless an application or a route says otherwise.
     pub relay: Relay,
-    /// The routes of the B2BUA in their order, and last its default next hop.
+    /// The routes of the B2BUA in their order, then its default next hop, and last the further
+    /// trunks of their lists.
     pub routes: Vec<RouteMedia>,
     /// The sound that a party hears while a user holds it; `None` leaves that to the phones.
     pub music: Option<String>,

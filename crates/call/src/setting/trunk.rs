@@ -8,8 +8,11 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use interface::Relay;
 use serde::Deserialize;
 use sip_message::{Request, Uri};
+
+use super::media::Profile;
 
 /// The trunks that the calls of one office can use.
 pub trait Trunks: Send + Sync {
@@ -50,6 +53,8 @@ pub struct Trunk {
     pub register: Option<Register>,
     /// How many calls it takes from us.
     pub capacity: Capacity,
+    /// What its carrier wants of the requests that it gets.
+    pub outbound: Arc<Outbound>,
     /// Which headers carry the caller's number.
     pub caller: CallerProfile,
     /// How it wants numbers, and how they are dialled; `None` if they leave as they are.
@@ -67,6 +72,36 @@ pub struct Capacity {
     pub channels: Option<u32>,
     /// Calls that begin within a second.
     pub calls_per_s: Option<u32>,
+}
+
+/// How requests are fitted to one carrier, and which of its refusals are its own failure.
+#[derive(Clone, Debug)]
+pub struct Outbound {
+    /// The technical prefix, which stands before the number in the Request-URI.
+    pub prefix: String,
+    /// The headers that each request gets.
+    pub headers: BTreeMap<String, String>,
+    /// The names of the headers that no request keeps. A name may end in `*`.
+    pub drop_headers: Vec<String>,
+    /// The statuses after which the next trunk is tried.
+    pub move_on: Vec<u16>,
+    /// When media is relayed, in place of what the route says.
+    pub relay: Option<Relay>,
+    /// The media profile, in place of the route's.
+    pub profile: Option<Profile>,
+}
+
+impl Default for Outbound {
+    fn default() -> Self {
+        Self {
+            prefix: String::new(),
+            headers: BTreeMap::new(),
+            drop_headers: Vec::new(),
+            move_on: vec![503],
+            relay: None,
+            profile: None,
+        }
+    }
 }
 
 /// How a trunk is registered.

@@ -256,6 +256,7 @@ impl Crossing {
             .filter(|leg| leg.state == LegState::Confirmed)
             .filter_map(|leg| leg.glare_until);
         let proxied = self.proxied.iter().map(|proxied| proxied.until);
+        let timers = timers.chain(self.legs.iter().filter_map(|leg| leg.walk.as_ref()?.silent_at));
         let timers = timers.chain(self.next_deadline_of_events()).chain(self.next_cut_off());
         sessions.chain(timers).chain(glares).chain(proxied).chain(self.chain.next_deadline()).min()
     }

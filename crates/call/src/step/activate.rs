@@ -80,6 +80,7 @@ impl Stepper<'_> {
             self.call.local = self.call.early_transactions().unwrap_or_default();
         }
         self.call.take_over(&self.env);
+        self.call.resume_walks(waking == Waking::Whole { is_overdue: true }, &self.env);
         // The carrier may know only a way to the site that is gone.
         registration::drive(self, |it| it.refresh());
         if !self.call.crossing.chain.is_empty() {

@@ -2,6 +2,7 @@
 //! here a challenge is a realm, and credentials say what they were made of.
 
 mod registering;
+mod walking;
 
 use super::*;
 use crate::setting::trunk::{CallerProfile, Carrier, Proof, Register, Trunk};
@@ -56,6 +57,7 @@ fn world() -> World {
         has_password: true,
         carrier: Arc::new(AtBob),
         register: Some(Register { expires_s: 600, is_bulk: false, ping_every: None }),
+        outbound: Arc::default(),
         caller: CallerProfile::Asserted,
         number: Some("0301000".into()),
         numbers: Arc::new([("alice@example.com".into(), "0301001".into())].into()),

@@ -25,7 +25,7 @@ impl Hops {
         if let Some(known) = self.groups.get(wanted.name) {
             let of_call = call_id(wanted.bytes);
             let weights: Vec<_> = known.group.hops.iter().map(|hop| hop.weight).collect();
-            let members = order::draw(&weights, secret, &of_call).into_iter();
+            let members = call::draw_by_weight(&weights, secret, &of_call).into_iter();
             for place in
                 members.flat_map(|at| order::of_servers(&known.addresses[at], secret, &of_call))
             {

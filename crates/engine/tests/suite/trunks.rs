@@ -40,6 +40,7 @@ fn registering() -> (World, Request) {
             has_password: false,
             carrier: Arc::new(NoPassword),
             register: Some(Register { expires_s: 600, is_bulk: false, ping_every: None }),
+            outbound: Arc::default(),
             caller: call::trunk::CallerProfile::From,
             number: None,
             numbers: Arc::default(),

@@ -32,6 +32,7 @@ pub(super) fn of(key: &[&str], value: &str) -> Agreement {
                 None => Agreement::Value,
             }
         }
+        ["route_table", _, "rows"] => Agreement::Value,
         // The password itself is compared, as it was read last.
         ["trunk", _, "password_file"] => Agreement::Free,
         ["admission", "emergency" | "md5_agents"]

@@ -46,6 +46,11 @@ impl Values {
         for (name, value) in &config.source.values().unwrap_or_default() {
             values.add(and(&[], name), and(&[], name), value);
         }
+        for (index, table) in config.route_table.iter().enumerate() {
+            let key = ["route_table", &table.name, "rows"].map(String::from);
+            let path = ["route_table", &index.to_string(), "prefixes_file"].map(String::from);
+            values.add(key.into(), path.into(), &format!("{:.16}", table.digest).into());
+        }
         values
     }
 

@@ -264,19 +264,23 @@ impl Builder<'_> {
         let stored = if is_all_stored { usize::MAX } else { self.routes.len() };
         let hops = table.routes.iter_mut().map(|it| &mut it.next_hop).chain(&mut table.next_hop);
         for (index, hop) in hops.take(stored).enumerate() {
-            if matches!(&*hop, NextHop::One(name) if is_usable(name)) {
+            let is_trunk = |name: &str| office.trunk(name).is_some();
+            let mut lacking = hop.texts().to_vec();
+            lacking.retain(|name| !is_trunk(name));
+            let is_whole = hop.lists_trunks() && lacking.is_empty();
+            if is_whole || matches!(&*hop, NextHop::One(name) if is_usable(name)) {
                 continue;
             }
             let what = format!(
                 "it needs the trunk `{}`, which this office cannot use",
-                hop.texts().join(", ")
+                lacking.join(", ")
             );
             let remedy = "name a trunk of this office, a shared one, or one \"host:port\"";
             match self.routes.get(index).cloned() {
                 Some(route) => self.mistake(Kind::Route, &route, "next_hop", what, remedy),
                 None => self.mistake(Kind::Tenant, "", "b2bua", what, remedy),
             }
-            *hop = NextHop::One(NOWHERE.into());
+            *hop = hop.with_only(is_trunk).unwrap_or_else(|| NextHop::One(NOWHERE.into()));
         }
         office.b2bua = Some(table);
     }

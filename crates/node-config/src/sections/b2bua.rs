@@ -47,9 +47,15 @@ use super::next_hops::NextHop;
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct B2bua {
-    /// Where calls go when no route matches: `"host:port"`, a list of those in the order in which
-    /// they are tried, or the name of a `[[trunk]]` or of one of `[[next_hops]]`.
+    /// Where calls go when no route matches: `"host:port"`, or the name of a `[[trunk]]` or of one
+    /// of `[[next_hops]]`. A list of hosts, or of trunks, is tried in its order. Trunks share the
+    /// calls if each is written as `{ trunk = "one", weight = 2 }`.
     pub next_hop: Option<NextHop>,
+    /// The `[[route_table]]` that names the trunks. `next_hop` takes the numbers that it lacks.
+    pub table: Option<String>,
+    /// The `[service]` that is asked for the trunks of each call. `table` and `next_hop` count if
+    /// it gives no reply within 2 s.
+    pub ask: Option<String>,
     /// The host that `next_hop` expects in the Request-URI, such as `"carrier.example"`; a port may
     /// follow. Default: the `domain` of a trunk; else the Request-URI stays as it came.
     pub host: Option<String>,
@@ -83,6 +89,10 @@ pub struct Route {
     pub domain: Option<String>,
     /// Where its calls go, written as `b2bua.next_hop`.
     pub next_hop: NextHop,
+    /// The `[[route_table]]` that names the trunks, as in `b2bua.table`.
+    pub table: Option<String>,
+    /// The `[service]` that is asked for the trunks, as in `b2bua.ask`.
+    pub ask: Option<String>,
     /// The host that this next hop expects in the Request-URI. With it, a `tel:` URI goes on as
     /// `sip:NUMBER@HOST;user=phone`.
     pub host: Option<String>,

@@ -25,6 +25,8 @@ pub enum Rule {
     /// An application chooses only those outside numbers that every user may dial, and no
     /// destination of an office leads to a barred one.
     ApplicationsAreBarred,
+    /// A call tries its next trunk after other failures of a carrier than 503, too.
+    MoreStatusesMoveOn,
     /// Voicemail and queues speak English in place of tones.
     SpokenPrompts,
     /// No user gets a password that is easy to guess.
@@ -79,6 +81,11 @@ const RULES: &[Entry] = &[
         rule: Rule::ApplicationsAreBarred,
         since: 2027,
         changes: super::spending::changes_for_applications,
+    },
+    Entry {
+        rule: Rule::MoreStatusesMoveOn,
+        since: 2027,
+        changes: super::trunk::outbound::changes_for_statuses,
     },
     Entry { rule: Rule::SpokenPrompts, since: 2027, changes: super::hearing::changes_for_words },
     Entry {

@@ -10,32 +10,36 @@ use engine::next_hops::Query;
 use serde::Deserialize;
 
 use super::b2bua::B2bua;
+use super::trunk_lists::{self, Shares};
 use crate::Office;
 use crate::Resolved;
 use crate::check::{Findings, split_host_port};
 
 /// Next hops of one group, or of one list.
-const HOPS_MAX: usize = 16;
+pub(super) const HOPS_MAX: usize = 16;
 /// Groups, and letters of their names.
 const GROUPS_MAX: usize = 16;
 const NAME_MAX: usize = 64;
 /// The longest pause between two OPTIONS.
 const WATCH_MAX_S: u64 = 3_600;
 /// As in an SRV record (RFC 2782).
-const WEIGHT_MAX: u32 = 65_535;
+pub(super) const WEIGHT_MAX: u32 = 65_535;
 
 /// What `next_hop` may be.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(
     untagged,
-    expecting = "expected \"host:port\", a list of those, or the name of one of [[next_hops]]"
+    expecting = "expected \"host:port\", the name of a trunk or group, a list of hosts or of \
+                 trunks, or [{ trunk = \"one\", weight = 2 }, ...]"
 )]
 pub enum NextHop {
     /// `host:port`, or the name of one of `[[next_hops]]`.
     One(String),
-    /// Each `host:port`, in the order in which they are tried.
+    /// Each `host:port`, or each the name of a trunk, in the order in which they are tried.
     InOrder(Vec<String>),
+    /// Trunks, each with its share of the calls.
+    ByWeight(Shares),
 }
 
 impl NextHop {
@@ -45,6 +49,7 @@ impl NextHop {
         match self {
             Self::One(text) => std::slice::from_ref(text),
             Self::InOrder(texts) => texts,
+            Self::ByWeight(shares) => &shares.trunks,
         }
     }
 }
@@ -187,6 +192,7 @@ pub(crate) fn check_routes(office: &Office<'_>, findings: &mut Findings<'_>) {
             );
         }
     }
+    trunk_lists::check(office, b2bua, findings);
     // A loop is a mistake to `rehome check`; a node that has other work starts all the same.
     for own in itself(office, &literal) {
         findings.warning(&own.path(), &format!("{}: {}", own.what, own.remedy));
@@ -248,13 +254,13 @@ pub(super) fn warn_if_unused(
     name: &str,
     findings: &mut Findings<'_>,
 ) {
-    if !config.routing_tables().flat_map(hops).any(|(_, hop, _)| hop.texts() == [name]) {
+    if !config.routes_to(name) {
         let what = "no `next_hop` names this group: no call goes there";
         findings.warning(&[section, &index.to_string(), "name"], what);
     }
 }
 
-fn is_hop(text: &str) -> bool {
+pub(super) fn is_hop(text: &str) -> bool {
     split_host_port(text).is_some() || Query::read(text).is_some()
 }
 
@@ -281,15 +287,16 @@ fn check_list(path: &[&str], hops: &[&str], findings: &mut Findings<'_>) {
 
 fn check_hop(office: &Office<'_>, path: &[&str], hop: &NextHop, findings: &mut Findings<'_>) {
     match hop {
-        NextHop::InOrder(hops) => {
+        NextHop::InOrder(hops) if !hop.lists_trunks() => {
             check_list(path, &hops.iter().map(String::as_str).collect::<Vec<_>>(), findings);
+        }
+        NextHop::InOrder(_) | NextHop::ByWeight(_) => {
+            trunk_lists::check_list(office, path, hop, findings);
         }
         NextHop::One(hop) if is_hop(hop) => {}
         NextHop::One(hop) if office.file.next_hops.iter().any(|group| group.name == *hop) => {}
         NextHop::One(hop) if office.trunk(hop).is_some_and(|it| it.misreads_numbers_of(office)) => {
-            let what =
-                format!("`{hop}` would take this tenant's numbers for those of your country");
-            findings.mistake(path, what, super::trunk::FORMAT_ABROAD);
+            trunk_lists::tell_misreading(path, hop, findings);
         }
         NextHop::One(hop) if office.trunk(hop).is_some() => {}
         NextHop::One(hop)
@@ -394,7 +401,11 @@ pub(crate) fn itself(
         let group = group.cloned().or(trunk.map(super::trunk::Trunk::group));
         let of_group = group.iter().flat_map(|group| &group.to).map(Hop::at);
         let texts = hop.texts().iter().map(String::as_str).filter(|_| group.is_none());
-        if let Some(own) = texts.chain(of_group).find(|text| is_own(text)) {
+        let further = hop.texts().iter().skip(1).filter_map(|name| office.trunk(name));
+        let further: Vec<Hop> = further.flat_map(|trunk| trunk.group().to).collect();
+        if let Some(own) =
+            texts.chain(of_group).chain(further.iter().map(Hop::at)).find(|text| is_own(text))
+        {
             found.push(Own {
                 path,
                 what: format!(

@@ -2,6 +2,7 @@
 
 pub mod carrier;
 mod check;
+pub(super) mod outbound;
 pub mod pbx;
 pub mod table;
 
@@ -86,6 +87,26 @@ pub struct Trunk {
     /// (`004930...`) or `national` (`030...`). Callee and caller are sent so, and arrive with `+`.
     /// It needs a `country`. Default: as dialled.
     pub format: Option<Format>,
+    /// The technical prefix that the carrier wants before the number in the Request-URI.
+    pub prefix: Option<String>,
+    /// Headers that each request of a call gets, such as `{ X-Account = "4711" }`.
+    #[serde(default)]
+    pub headers: BTreeMap<String, String>,
+    /// Headers that are taken out of each request of a call. `"X-*"` names all that begin so.
+    #[serde(default)]
+    pub drop_headers: Vec<String>,
+    /// The statuses after which a call tries the next trunk of its route. Default: `[503]`; with
+    /// the edition, also 402, 403, 408, 500, 502 and 504.
+    pub move_on: Option<Vec<u16>>,
+    /// Whether emergency calls may try it. Default: `true`.
+    pub emergency: Option<bool>,
+    /// When the media of calls to it is relayed. Default: as the route says.
+    #[cfg_attr(test, schemars(with = "Option<crate::foreign::Relay>"))]
+    pub relay: Option<interface::Relay>,
+    /// The media profile that it wants in SDP. With it, every call there is relayed. Default: as
+    /// the route says.
+    #[cfg_attr(test, schemars(with = "Option<crate::foreign::Profile>"))]
+    pub profile: Option<call::media::order::Profile>,
     /// The number of callers who have none of their own.
     pub number: Option<String>,
     /// The numbers of users, by `name` or `name@domain`.
@@ -266,6 +287,7 @@ impl Trunk {
                 is_bulk: self.bulk,
                 ping_every: (self.watch_s > 0).then(|| Duration::from_secs(self.watch_s)),
             }),
+            outbound: Arc::new(self.outbound(config)),
             caller: self.caller,
             format: self.format.map(|format| (format.into(), config.plan)),
             number: self.number.clone(),

@@ -21,7 +21,7 @@ use connector::http;
 use node_config::file::File;
 use tokio::time::timeout;
 
-use super::{ANSWER_WITHIN, BODY_BYTES_MAX, Refusal};
+use super::{ANSWER_WITHIN, BODY_BYTES_MAX, FILE_BODY_BYTES_MAX, Refusal};
 
 /// Bytes of an answer of a site.
 const ANSWER_BYTES_MAX: usize = 4 << 20;
@@ -154,9 +154,10 @@ async fn pass(
         let error = format!("a balancer does not pass this request on: ask {}", remote.at());
         return Err(Refusal { status: 403, error });
     }
-    let body = timeout(ANSWER_WITHIN, axum::body::to_bytes(body, BODY_BYTES_MAX)).await;
+    let bytes_max = if written == "dial-plan" { FILE_BODY_BYTES_MAX } else { BODY_BYTES_MAX };
+    let body = timeout(ANSWER_WITHIN, axum::body::to_bytes(body, bytes_max)).await;
     let body = body.ok().and_then(Result::ok).ok_or_else(|| {
-        Refusal::bad(format!("the body is late, or has more than {BODY_BYTES_MAX} bytes"))
+        Refusal::bad(format!("the body is late, or has more than {bytes_max} bytes"))
     })?;
     let query = head.uri.query().map_or_else(String::new, |query| format!("?{query}"));
     let path = format!("/v1/{written}{query}");

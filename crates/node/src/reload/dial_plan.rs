@@ -1,6 +1,8 @@
 //! `/v1/dial-plan`: shows and replaces the routes of the operator or of one tenant. A change takes
 //! the same way as that of a trunk: it is checked with the whole file, written, and read again.
 
+use std::collections::BTreeSet;
+
 use admin_api::{DialPlan, DialPlanReply, KeyChange, TrunkChange};
 use axum::Router;
 use axum::extract::rejection::QueryRejection;
@@ -90,6 +92,14 @@ impl Whose {
     }
 }
 
+/// The names in a `next_hop` of any form.
+fn names_in(next_hop: &Value) -> Vec<&str> {
+    match next_hop.as_array() {
+        Some(list) => list.iter().flat_map(names_in).collect(),
+        None => next_hop.as_str().or(next_hop["trunk"].as_str()).into_iter().collect(),
+    }
+}
+
 fn changes(old: &DialPlan, new: &DialPlan) -> Vec<KeyChange> {
     let change = |key, before, after| KeyChange { key, before: shown(before), after: shown(after) };
     (0..old.routes.len().max(new.routes.len()))
@@ -127,8 +137,8 @@ async fn replace(
     let changed = trunks::in_turn(changer, move |changer| {
         whose.must_be_no_object(changer)?;
         let hops = new.routes.iter().map(|route| &route["next_hop"]).chain([&new.next_hop]);
-        for hop in hops.filter_map(Value::as_str) {
-            trunks::must_be_no_object(changer, hop)?;
+        for name in hops.flat_map(names_in).collect::<BTreeSet<_>>() {
+            trunks::must_be_no_object(changer, name)?;
         }
         let key = whose.tenant.as_ref().map_or("b2bua".into(), |it| format!("tenant.{it}.b2bua"));
         let edit = trunks::Edit {

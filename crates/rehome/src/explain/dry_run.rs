@@ -49,8 +49,21 @@ pub(super) struct Way {
     /// The trunk that a destination has named, in place of a route.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) trunk: Option<String>,
+    /// The trunks that the call may try, where there is a choice.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) trunks: Vec<Candidate>,
+    /// The service that a real call would ask for its trunks.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) asks: Option<String>,
     #[serde(flatten)]
     pub(super) end: End,
+}
+
+#[derive(Clone, Serialize)]
+pub(super) struct Candidate {
+    pub(super) name: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) weight: Option<u32>,
 }
 
 #[derive(Serialize)]
@@ -67,6 +80,8 @@ struct Routed {
     tenant: Option<String>,
     route: Option<usize>,
     trunk: Option<String>,
+    trunks: Vec<Candidate>,
+    asks: Option<String>,
 }
 
 /// The B2BUA, and what it has done with the call.
@@ -80,10 +95,18 @@ impl Application for Watched {
     fn on_initial_request(&self, cx: &mut Cx<'_>, request: &Request) -> Decision {
         let decision = self.0.on_initial_request(cx, request);
         let tenant = interface::identity::Identity::of(&request.headers).and_then(|it| it.tenant);
-        self.1.get_or_init(|| match Asked::by(&request.uri) {
-            Some(Asked::Trunk(name)) => Routed { tenant, route: None, trunk: Some(name) },
-            Some(_) | None => Routed { tenant, route: *cx.route_mut(), trunk: None },
-        });
+        let mut routed = Routed { tenant, ..Routed::default() };
+        match Asked::by(&request.uri) {
+            Some(Asked::Trunk(name)) => routed.trunk = Some(name),
+            Some(_) | None => routed.route = *cx.route_mut(),
+        }
+        if let Some(choice) = cx.trunks_mut() {
+            routed.asks = choice.ask.take().map(|(service, _)| service);
+            let listed = choice.listed.iter().map(|trunk| (trunk.name.clone(), trunk.weight));
+            let all = listed.chain(choice.spare.iter().map(|name| (name.clone(), None)));
+            routed.trunks = all.map(|(name, weight)| Candidate { name, weight }).collect();
+        }
+        self.1.get_or_init(|| routed);
         decision
     }
 }
@@ -213,9 +236,9 @@ pub(super) fn play(catalog: &Catalog, from: &str, dialled: &str) -> Result<Way, 
     site.add_engine(ENGINE, Engine::new(core));
     let mut run = Run { site, directory, caller, uri, cseq: 0, seen: Seen::default() };
     let end = run.until_decided().ok_or("the call has come to no decision")?;
-    let Routed { tenant, route, trunk } = routed.get().cloned().unwrap_or_default();
+    let Routed { tenant, route, trunk, trunks, asks } = routed.get().cloned().unwrap_or_default();
     let Seen { rings, group_at, .. } = run.seen;
-    Ok(Way { not_run, may_dial, rings, group_at, tenant, route, trunk, end })
+    Ok(Way { not_run, may_dial, rings, group_at, tenant, route, trunk, trunks, asks, end })
 }
 
 impl Run {

@@ -25,7 +25,6 @@ fn each_has_its_numbers_menus_trunks_and_bounds() {
         (B100, "sip:500@b.test", B101, "100@b.test"),
         (B101, "sip:04022221@b.test", B100, "101@b.test"),
         (B100, "sip:+493011111@b.test", CarrierOfB, "494022221@"),
-        (B101, "urn:service:sos", CarrierOfB, "494022220@"),
         (A101, "sip:089123456@a.test", Shared, "493011110@"),
         (Shared, "sip:493011111@far.test", A100, "+4969555555@a.test"),
         (Shared, "sip:494022220@far.test", B101, "+4969555555@b.test"),
@@ -34,6 +33,11 @@ fn each_has_its_numbers_menus_trunks_and_bounds() {
         let status = all.ask(who, &format!("INVITE {uri}"), "");
         assert_eq!((status, all.heard.last().map(|it| it.0)), (486, Some(reached)), "{uri}");
         assert_has(header(&all.heard[0].1, "From"), &[shown]);
+    }
+    assert_eq!(all.ask(B101, "INVITE urn:service:sos", ""), 486);
+    assert_eq!(all.heard.iter().map(|it| it.0).collect::<Vec<_>>(), [CarrierOfB, Shared]);
+    for (_, invite) in &all.heard {
+        assert_has(header(invite, "From"), &["494022220@"]);
     }
     let file = all.stage.path("site.toml").display().to_string();
     let told = rehome(&["explain", "-c", &file, "--from", "100@b.test", "03011111"]).succeeded();

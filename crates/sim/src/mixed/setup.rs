@@ -21,6 +21,7 @@ use engine::Engine;
 use engine::next_hops::{Group, Query, Server};
 use interface::host::Deployed;
 use interface::{Relay, Value, json};
+use servlet::container::ListedTrunk;
 use servlet::{Application, NextHop};
 use sip_message::{Bytes, Host};
 use vocab::{EngineId, TokenSecret};
@@ -62,6 +63,8 @@ pub(super) struct Setup {
     pub(super) routes: Vec<(String, SocketAddr)>,
     /// The same where the next hop is a group or a host name.
     pub(super) named_routes: Vec<(String, String)>,
+    /// The trunks that all other calls try, in this order.
+    pub(super) carriers: Vec<String>,
     pub(super) groups: Vec<Group>,
     /// What the DNS has.
     pub(super) hosts: BTreeMap<Bytes, Vec<SocketAddr>>,
@@ -139,7 +142,7 @@ impl Setup {
         };
         let routes =
             self.routes.iter().map(route).chain(self.named_routes.iter().map(named)).collect();
-        let b2bua = B2bua::new(b2bua::Config { routes, is_closed: true, ..Default::default() });
+        let b2bua = self.b2bua(routes);
         let domains = vec![DOMAIN.to_owned()];
         let registrar =
             registrar::Config { domains: domains.clone(), redirects: false, ..Default::default() };
@@ -171,6 +174,17 @@ impl Setup {
         }
         bug.iter().for_each(|bug| bug.in_setting(site, &mut setting));
         setting
+    }
+
+    fn b2bua(&self, routes: Vec<Route>) -> B2bua {
+        let mut config = b2bua::Config { routes, is_closed: true, ..Default::default() };
+        if self.carriers.is_empty() {
+            return B2bua::new(config);
+        }
+        let names = self.carriers.iter().cloned();
+        let trunks = names.map(|name| ListedTrunk { name, weight: None }).collect();
+        config.lists.insert(config.routes.len(), b2bua::TrunkList { trunks, ..Default::default() });
+        B2bua::new(config).with_trunks(Arc::new(super::trunk::Domains))
     }
 
     fn media(&self) -> MediaSetting {

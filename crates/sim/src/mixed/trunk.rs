@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use admission::Challenge;
+use applications::b2bua::{Domain, TrunkDomains};
 use call::trunk::{CallerProfile, Proof, Register, Trunk};
 use sip_message::{Bytes, HeaderName, Method, Request, StatusCode};
 
@@ -15,6 +16,7 @@ use super::gateways::{Trouble, WATCH_EVERY, answer, group, request_in, screen, s
 use super::judge::{Activity, Cover, Rule};
 use super::layout::{EDGE, Front};
 use super::line::{Line, Manner, PASSWORD};
+use super::setup::Setup;
 use super::talk::Talk;
 
 const NAME: &str = "carrier";
@@ -48,6 +50,38 @@ impl call::trunk::Carrier for Account {
         let challenge = Challenge::read(challenge)?;
         let credentials = challenge.answer(("acme", PASSWORD), request, count, &cnonce.to_string());
         Some(Proof { realm: challenge.realm().into(), is_stale: false, credentials })
+    }
+}
+
+/// Adds a trunk whose carrier knows us by our address, and has one server.
+pub(super) fn add_static(setup: &mut Setup, name: &str, server: SocketAddr) {
+    setup.groups.push(group(name, &[server], None));
+    setup.trunks.push(Trunk {
+        name: name.into(),
+        account: format!("sip:acme@{name}.example").parse().expect("it is a URI"),
+        capacity: Default::default(),
+        has_password: false,
+        carrier: Arc::new(Account(server.ip())),
+        register: None,
+        outbound: Arc::default(),
+        caller: CallerProfile::default(),
+        format: None,
+        number: None,
+        numbers: Default::default(),
+    });
+}
+
+/// What routes know of the trunks of [`add_static`].
+#[derive(Debug)]
+pub(super) struct Domains;
+
+impl TrunkDomains for Domains {
+    fn domain_of(&self, trunk: &str) -> Option<Domain> {
+        Domain::read(&format!("{trunk}.example"))
+    }
+
+    fn carries_emergency_calls(&self, _: &str) -> bool {
+        true
     }
 }
 
@@ -86,6 +120,7 @@ impl Carrier {
             has_password: true,
             carrier: Arc::new(Account(servers[0].ip())),
             register: Some(Register { expires_s: EXPIRES_S, is_bulk: false, ping_every }),
+            outbound: Arc::default(),
             caller: CallerProfile::default(),
             number: Some("+4930123450".into()),
             format: None,

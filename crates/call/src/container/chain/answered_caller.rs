@@ -16,7 +16,7 @@ use crate::message::routing::{TargetRoute, at, destination};
 use crate::roles::third_party;
 use crate::setting::{NO_SERVLET, SCHEMA_SOUND, Setting};
 use crate::state::chain::{Applications, First, To};
-use crate::stepper::{Cause, Routed};
+use crate::stepper::Cause;
 
 /// In place of the name of a transaction.
 const NO_SERVER_TX: u16 = u16::MAX;
@@ -49,8 +49,7 @@ impl Chain<'_, '_> {
         let mut refusal = Answer::new(StatusCode::NOT_FOUND);
         match decision {
             Some(Decision::BackToBack(outbound)) => {
-                let routed = Routed { route: asked.route };
-                self.step.routed = outbound.next_hop.as_ref().map(|_| routed);
+                self.step.routed = outbound.next_hop.is_some().then_some(asked.routed);
                 let caller = self.all.phones(member, interface::CALLER).first().copied();
                 self.step.cause = Cause::of(request);
                 let called = self.call_for((first, caller), request, &outbound);

@@ -17,6 +17,7 @@ use crate::state::crossing::Crossing;
 use crate::state::local::Local;
 use crate::state::news::News;
 use crate::stepper::Stepper;
+use crate::ua::next_trunk::Failure;
 
 impl Stepper<'_> {
     pub(crate) fn on_ringing(
@@ -197,6 +198,8 @@ impl Crossing {
 /// Forgets a first INVITE that has not left. The status is the one that a 503 of the next hop
 /// would become (§16.7).
 pub(crate) fn fail_unsent(step: &mut Stepper<'_>, index: usize) {
+    // If another trunk takes the call, the transaction has no purpose left.
+    step.try_next_trunk(index, Failure::Unsent);
     let client_tx = step.call.local.client_txs.remove(index);
     let server_tx =
         if let Purpose::Relay { server_tx } = client_tx.purpose { Some(server_tx) } else { None };

@@ -42,7 +42,11 @@ pub(super) fn value(field: &Value, text: &str) -> Result<Value, &'static str> {
             .flat_map(|it| it.split("; "))
             .map(str::trim)
             .filter(|item| !item.is_empty());
-        items.collect::<Value>()
+        let typed = |item: &str| match item.parse::<u64>() {
+            Ok(number) if field["items"]["type"] == "integer" => Value::from(number),
+            Ok(_) | Err(_) => Value::from(item),
+        };
+        items.map(typed).collect::<Value>()
     };
     let bracketed = text.strip_prefix('[').and_then(|it| it.strip_suffix(']'));
     match (field["type"].as_str(), bracketed) {

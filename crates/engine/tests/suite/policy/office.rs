@@ -184,6 +184,7 @@ impl Office {
                 format: None,
                 name: "carrier".into(),
                 account: "sip:acme@carrier.test".parse().expect("a URI"),
+                outbound: Default::default(),
                 capacity: Default::default(),
                 has_password: false,
                 carrier: Arc::new(NoPassword),

@@ -72,6 +72,7 @@ pub(super) fn check_one(
         let remedy = "add a line like `country = \"DE\"` at the top of the file";
         wrong("format", "numbers cannot be converted without a country".into(), remedy);
     }
+    super::outbound::check(config, trunk, &mut wrong);
     check_account(trunk, &mut wrong);
     check_numbers(config, trunk, &mut wrong);
     super::pbx::check(trunk, &mut wrong);

@@ -261,4 +261,10 @@ impl TrunkDomains for View {
         let entry = lists.trunks.get(trunk)?;
         entry.peer.serves.has(self.tenant.as_deref()).then(|| entry.domain.clone())
     }
+
+    fn carries_emergency_calls(&self, trunk: &str) -> bool {
+        self.table.read().trunks.get(trunk).is_some_and(|entry| {
+            entry.peer.serves.has(self.tenant.as_deref()) && entry.section.carries_emergency_calls()
+        })
+    }
 }

@@ -134,7 +134,9 @@ fn kind(schema: &Value) -> String {
         return words.collect::<Vec<_>>().join(", ");
     }
     if let Some(forms) = schema["anyOf"].as_array() {
-        return forms.iter().map(kind).collect::<Vec<_>>().join(" or ");
+        let mut kinds: Vec<_> = forms.iter().map(kind).collect();
+        kinds.dedup();
+        return kinds.join(" or ");
     }
     match schema["type"].as_str() {
         Some("array") if schema["items"]["enum"].is_array() => {

@@ -19,6 +19,18 @@ pub(super) fn print(page: &mut Page, trunks: &[TrunkStatus]) {
     for trunk in registering() {
         page.sample("trunk_failures", &labels(trunk), u64::from(trunk.failures));
     }
+    page.family("trunk_attempts", "counter", "Calls that have tried a trunk.");
+    for trunk in trunks {
+        page.sample("trunk_attempts_total", &labels(trunk), trunk.attempts);
+    }
+    page.family("trunk_attempts_answered", "counter", "Calls that were answered through a trunk.");
+    for trunk in trunks {
+        page.sample("trunk_attempts_answered_total", &labels(trunk), trunk.attempts_answered);
+    }
+    page.family("trunk_attempts_failed", "counter", "Calls that a trunk has failed to carry.");
+    for trunk in trunks {
+        page.sample("trunk_attempts_failed_total", &labels(trunk), trunk.attempts_failed);
+    }
     page.family("trunk_challenges", "counter", "Challenges of a trunk that were answered.");
     for trunk in trunks {
         page.sample("trunk_challenges_total", &labels(trunk), trunk.challenges);

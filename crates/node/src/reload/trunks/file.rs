@@ -330,10 +330,7 @@ fn changes(name: &str, before: Option<&Keys>, order: Option<&TrunkOrder>) -> Vec
 
 /// Who adds a trunk may expect calls to leave through it.
 fn unused(config: &Config, name: &str) -> Option<String> {
-    let mut hops = config.routing_tables().flat_map(|b2bua| {
-        b2bua.next_hop.iter().chain(b2bua.routes.iter().map(|route| &route.next_hop))
-    });
-    (!hops.any(|hop| hop.texts() == [name])).then(|| {
+    (!config.routes_to(name)).then(|| {
         format!(
             "no route sends calls through this trunk: for that, write `next_hop = \"{name}\"` in \
              [b2bua] or in one of its routes"

@@ -44,6 +44,9 @@ pub(crate) struct Watched {
     edition: u64,
     challenges: u64,
     logins_refused: u64,
+    attempts: u64,
+    attempts_answered: u64,
+    attempts_failed: u64,
     log: LogBudget<2>,
 }
 
@@ -153,7 +156,7 @@ impl Trunks {
         (!changed.is_empty()).then_some(host::Input::Trunks(changed))
     }
 
-    /// Counts a notice about a challenge. Says whether it was one.
+    /// Counts a notice about a challenge or an attempt. Says whether it was one.
     pub(crate) fn counts(&mut self, now: Instant, notice: &Notice) -> bool {
         let Notice { application: name, call, kind, text: why } = notice;
         match (kind, self.all.get_mut(name)) {
@@ -165,6 +168,19 @@ impl Trunks {
                     tracing::warn!(trunk = name, call, why, left_out, "a login failed: {remedy}");
                 }
             }
+            (NoticeKind::TrunkTried, Some(trunk)) => trunk.attempts += 1,
+            (NoticeKind::TrunkAnswered, Some(trunk)) => trunk.attempts_answered += 1,
+            (NoticeKind::TrunkFailed, Some(trunk)) => {
+                trunk.attempts_failed += 1;
+                if let Some(left_out) = trunk.log.admit(now) {
+                    tracing::info!(trunk = name, call, why, left_out, "a trunk has failed a call");
+                }
+            }
+            // The trunk was removed while the call rang.
+            (
+                NoticeKind::TrunkTried | NoticeKind::TrunkAnswered | NoticeKind::TrunkFailed,
+                None,
+            ) => {}
             _ => return false,
         }
         true
@@ -201,6 +217,9 @@ impl Watched {
             edition: 0,
             challenges: 0,
             logins_refused: 0,
+            attempts: 0,
+            attempts_answered: 0,
+            attempts_failed: 0,
             log: LogBudget::default(),
         }
     }
@@ -225,6 +244,9 @@ impl Watched {
             addresses: addresses.iter().map(ToString::to_string).collect(),
             challenges: self.challenges,
             logins_refused: self.logins_refused,
+            attempts: self.attempts,
+            attempts_answered: self.attempts_answered,
+            attempts_failed: self.attempts_failed,
             ..of_host
         }
     }

@@ -113,6 +113,68 @@ fn every_kind_of_destination_reaches_every_other() {
 }
 
 #[test]
+fn whatever_calls_out_walks_the_trunks_of_its_route() {
+    let stage = Stage::new("destinations_carriers");
+    let silent = std::net::UdpSocket::bind("127.0.44.9:0").expect("it is loopback");
+    let more = format!(
+        "[[trunk]]\nname = 'dead'\ndomain = '{}'\nshared = true\nwatch_s = 1\n\
+         [[route_table]]\nname = 'rates'\nprefixes_file = {:?}\n\
+         [service.lcr]\nurl = 'sqlite:{}'\n\
+         statements.route = \"SELECT 'b' AS trunk WHERE :number = '+4969777777'\"\n",
+        silent.local_addr().expect("it is bound"),
+        stage.write("rates.csv", "prefix,trunks\n4969,a full shared\n49698,dead shared\n"),
+        stage.write("lcr.db", "").display(),
+    );
+    let (mut all, relay) = with_sound_on(stage, &more);
+    all.make("patch b.test calls_max:=null --adopt");
+    all.make("put b.test/users/away");
+    all.make(&format!("put b.test/trunks/full domain={} move_on=[486] watch_s:=0", all.at(A100)));
+    all.make("put b.test/routes/out user_prefix=+496 next_hop=[full,b] table=rates ask=lcr");
+    let invited = |all: &Provider| {
+        let invites = all.heard.iter().filter(|(_, request)| request.starts_with("INVITE"));
+        let mut parties: Vec<_> = invites.map(|(who, _)| *who).filter(|who| *who != B100).collect();
+        parties.dedup();
+        parties
+    };
+    // The table also names the trunk of another tenant.
+    assert_has(&all.explain("069123456"), &["lcr was not asked", "are: full, shared."]);
+    for (source, number) in SOURCES.iter().zip(2_000_u32..) {
+        let line = source.replace('N', &number.to_string()).replace("TO", "+4969123456");
+        all.make(&format!("put b.test/{line}"));
+        all.ask(B100, &format!("INVITE sip:{number}@b.test"), "");
+        wait_until(&line, PATIENCE, || {
+            all.listen();
+            all.has_rung(Shared)
+        });
+        assert_eq!(invited(&all), [A100, Shared], "{line}");
+        all.end_calls(&relay);
+    }
+    let operator = all.client("operator");
+    let status = || operator.get::<admin_api::StatusReply>("/v1/status").expect("it runs");
+    wait_until("the dead trunk", PATIENCE, || {
+        json!(status().next_hops).to_string().contains("silent")
+    });
+    for (number, expected) in [
+        ("0611234567", &[A100, CarrierOfB][..]),
+        ("069777777", &[CarrierOfB]),
+        ("069888888", &[Shared]),
+    ] {
+        assert_eq!(all.ask(B100, &format!("INVITE sip:{number}@b.test"), ""), 486);
+        assert_eq!(invited(&all), expected, "{number}");
+    }
+    let attempts =
+        |name| status().trunks.into_iter().find(|it| it.name == name).map(|it| it.attempts);
+    assert_eq!(["full", "dead"].map(attempts), [Some(7), Some(0)]);
+
+    all.make("patch b.test/routes/out table:=null");
+    all.make("put b.test/menus/help number=2100 otherwise=112");
+    for number in ["112", "2100"] {
+        all.ask(B100, &format!("INVITE sip:{number}@b.test"), "");
+        assert_eq!(invited(&all), [CarrierOfB, A100, Shared], "{number}");
+    }
+}
+
+#[test]
 fn a_caller_of_an_erased_tenant_reaches_nothing_of_the_next_one() {
     let (mut all, _relay) = with_sound_on(Stage::new("destinations_successor"), "");
     all.make("put c.test numbers=[0711333]");

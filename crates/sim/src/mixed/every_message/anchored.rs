@@ -1,22 +1,19 @@
 //! An office moves a call whose carrier takes no REFER, no Replaces and no INVITE without SDP.
 
 use std::collections::VecDeque;
-use std::sync::Arc;
 use std::time::Duration;
 
 use applications::lamp::Shown;
-use call::trunk::{CallerProfile, Trunk};
 use sip_message::{Bytes, HeaderName, Limits, Message, Method, StatusCode, parse_datagram};
 use user_agent::Dialog;
 
 use super::play::escaped;
 use crate::mixed::actor::{Actor, Cast, Seat, Stage};
 use crate::mixed::faults::OPENING;
-use crate::mixed::gateways::group;
 use crate::mixed::judge::{Activity, Cover, Rule};
 use crate::mixed::layout::DOMAIN;
 use crate::mixed::line::{Line, Manner, News, State, text};
-use crate::mixed::trunk::Account;
+use crate::mixed::trunk::add_static;
 use crate::mixed::users::Binding;
 
 /// A step is complete within this time, a failover included.
@@ -168,20 +165,8 @@ impl Office {
             Some(Shown { lamp_s: 600, in_dialog: true, in_presence: false, for_pickup: true })
                 .filter(|_| what == Move::PickUp);
         setup.carrier = vec![seat.phone(CUSTOMER), seat.phone(OUTSIDE)];
-        setup.groups.push(group("carrier", &[seat.phone(OUTSIDE)], None));
         setup.named_routes.push(("+".into(), "carrier".into()));
-        setup.trunks.push(Trunk {
-            name: "carrier".into(),
-            account: "sip:acme@carrier.example".parse().expect("it is a URI"),
-            capacity: Default::default(),
-            has_password: false,
-            carrier: Arc::new(Account(seat.phone(OUTSIDE).ip())),
-            register: None,
-            caller: CallerProfile::default(),
-            format: None,
-            number: None,
-            numbers: Default::default(),
-        });
+        add_static(setup, "carrier", seat.phone(OUTSIDE));
         let bindings = PHONES[ALICE..=BOB].iter().map(|(phone, user)| {
             setup.users.insert((*user).into(), Vec::new());
             Binding::new(user, seat.phone(*phone), seat, (OPENING, Duration::from_secs(3_600)))

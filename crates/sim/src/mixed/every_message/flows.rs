@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use interface::host::Deployed;
 use interface::{Application, Begin, Call, NoSettings, Refused, Request};
+use sip_message::StatusCode;
 
 use super::anchored::{Move, Office};
 use super::play::{Play, Step};
@@ -13,7 +14,7 @@ use crate::mixed::actor::{Cast, Seat};
 use crate::mixed::faults::OPENING;
 use crate::mixed::layout::{DOMAIN, EDGE, phone_address};
 use crate::mixed::users::Binding;
-use crate::mixed::watchers;
+use crate::mixed::{trunk, watchers};
 
 /// What phones and programs do in one run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,11 +51,14 @@ pub enum Flow {
     Queue(u8, u8),
     /// The two members of a group ring, and one answers.
     Group,
+    /// Of four carriers, the first is full and the second is silent. The third one connects the
+    /// callee, so the fourth must get no call.
+    Carriers,
 }
 
 impl Flow {
     /// Each one.
-    pub const ALL: [Self; 25] = [
+    pub const ALL: [Self; 26] = [
         Self::Plain,
         Self::Tcp,
         Self::Fork,
@@ -70,6 +74,7 @@ impl Flow {
         Self::Post,
         Self::Queue(2, 1),
         Self::Group,
+        Self::Carriers,
         Self::Trunk(Move::Blind),
         Self::Trunk(Move::Twice),
         Self::Trunk(Move::Outbound),
@@ -107,6 +112,7 @@ impl Flow {
             Self::Fork | Self::Register => vec![Dial(0, user("bob")), Bye(1)],
             Self::Forward => vec![Dial(0, user("absent")), Bye(0)],
             Self::ReInvite => vec![Dial(0, peer(1)), Hold(0), Hold(1), Bye(1)],
+            Self::Carriers => vec![Dial(0, format!("sip:+491701234567@{EDGE}")), Bye(0)],
             Self::Cancel => vec![Ring(0, peer(1)), Cancel(0)],
             Self::BlindTransfer => {
                 vec![Dial(0, peer(1)), Refer(peer(3), None), Follow(4), Notify(1), Bye(0), Bye(3)]
@@ -146,6 +152,15 @@ impl Flow {
             Self::Forward => play.lines[2].manner.rings_for = None,
             Self::Cancel => play.lines[1].manner.rings_for = None,
             Self::Prack => play.lines.iter_mut().for_each(|it| it.manner.is_reliable = true),
+            Self::Carriers => {
+                for (name, phone) in [("full", 2), ("silent", 4), ("working", 1), ("unused", 3)] {
+                    trunk::add_static(&mut cast.setup, name, seat.phone(phone));
+                    cast.setup.carriers.push(name.into());
+                }
+                let contact = format!("<sip:{}>", seat.phone(2));
+                play.lines[2].refusal = Some((StatusCode::SERVICE_UNAVAILABLE, contact));
+                play.switched_off = Some(4);
+            }
             Self::Proxied => cast.setup.chain.push(Deployed::of(Proxy)),
             _ => {}
         }

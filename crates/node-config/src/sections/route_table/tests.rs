@@ -1,0 +1,76 @@
+//! Tests of the files of route tables.
+
+use std::fmt::Write as _;
+
+use test_support::scratch::Scratch;
+
+use super::*;
+use crate::fixtures::node_config;
+use crate::live::{self, values::Values};
+
+fn table(text: &str) -> Result<PrefixTable, String> {
+    parse(text.as_bytes(), Plan::default()).map_err(|flaws| flaws[0].what.clone())
+}
+
+fn first_for<'a>(table: &'a PrefixTable, number: &str) -> Option<&'a str> {
+    Some(&table.find(number)?[0].name)
+}
+
+#[test]
+fn a_table_is_read_as_spreadsheets_save_it() {
+    let plain = table("prefix,trunks\n+49,a\n+49170,b a\n").unwrap();
+    for text in [
+        "\u{feff}Rates of May\r\n\r\nPrefix;Name;Trunks\r\n49;Germany;a\r\n49170.0;Mobile;b, a\r\n",
+        "Trunk 1,Trunk 2,prefix\na,,0049\nb,a,+49 170\nb,a,\"49,170\"\n",
+    ] {
+        assert_eq!(table(text), Ok(plain.clone()), "{text}");
+    }
+}
+
+#[test]
+fn a_wrong_row_is_told_by_its_line() {
+    for (row, told) in [
+        ("0170,a", "no prefix with a country code"),
+        ("4.917E+10,a", "lost digits"),
+        ("49,b", "other trunks for +49"),
+        ("43,", "0 trunks"),
+        ("43,a a", "twice"),
+        ("43,a:1 b", "only some"),
+        ("43,a:x", "no trunk"),
+        ("43,a,b", "more cells"),
+    ] {
+        let what = table(&format!("prefix,trunks\n49,a\n{row}\n")).unwrap_err();
+        assert!(what.starts_with("line 3: ") && what.contains(told), "{what}");
+    }
+    assert!(table("49,a\n").unwrap_err().contains("no column is called `prefix`"));
+}
+
+#[test]
+fn the_longest_of_100_000_prefixes_counts() {
+    let mut text = String::from("prefix,trunks\n49,rest\n");
+    for prefix in 100_000..200_000 {
+        writeln!(text, "49{prefix},t{}", prefix % 7).unwrap();
+    }
+    let table = table(&text).unwrap();
+    assert_eq!(first_for(&table, "+4914000312345"), Some("t3"));
+    assert_eq!(first_for(&table, "+4930123456"), Some("rest"));
+    assert_eq!(first_for(&table, "+4314000312345"), None);
+}
+
+#[test]
+fn new_rows_under_the_same_name_are_a_change_without_a_restart() {
+    let scratch = Scratch::new("route-table");
+    let config = |trunk: &str| {
+        let file = scratch.write("rates.csv", format!("prefix,trunks\n49,{trunk}\n"));
+        node_config(&format!(
+            "country = 'DE'\n[[route_table]]\nname = 'r'\nprefixes_file = {file:?}"
+        ))
+    };
+    let running = config("a");
+    assert!(Arc::ptr_eq(&running.route_table[0].prefixes, &config("a").route_table[0].prefixes));
+    let new = config("b");
+    let (differences, _) = Values::of(&running).compare(&running, &new);
+    assert!(matches!(&differences[..], [only] if !only.needs_restart));
+    let merged = live::merged(&running, &new);
+    assert_eq!(first_for(&merged.route_table[0].prefixes, "+4930"), Some("b"));
+}
