@@ -108,12 +108,29 @@ pub(crate) fn locate(
     let Some(location) = location::find(&config.locations, name.as_ref(), sender) else { return };
     // A PBX has chosen a number itself, which is better than a guess.
     let peer = caller.peer.as_ref().and_then(|name| config.peers.named(name));
-    let is_pbx = peer.is_some_and(|peer| !peer.is_for_phones);
+    let is_pbx = caller.is_checked || peer.is_some_and(|peer| !peer.is_for_phones);
     if location.is_default() && is_pbx {
         return;
     }
+    headers.remove(&HeaderName::Privacy);
     let address = user.map(|uri| format!(", <{uri}>")).unwrap_or_default();
     headers.set(HeaderName::PAssertedIdentity, format!("<tel:{}>{address}", location.number));
+}
+
+impl Config {
+    /// The number of the location that admission has asserted in a call to an emergency number.
+    #[must_use]
+    pub fn located_number(&self, request: &Request) -> Option<&String> {
+        if self.locations.is_empty() {
+            return None;
+        }
+        let dialled = Dialled::by(&request.uri);
+        self.emergency_numbers().find(|number| Some(number.as_str()) == dialled.number())?;
+        let asserted = request.headers.addresses(HeaderName::PAssertedIdentity).ok()?;
+        let asserted = Dialled::by(&asserted.first()?.uri);
+        let mut numbers = self.locations.iter().map(|location| &location.number);
+        numbers.find(|number| Some(number.as_str()) == asserted.number())
+    }
 }
 
 /// The emergency calls of strangers in the last minute: when each came, and its request.

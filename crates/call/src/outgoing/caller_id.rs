@@ -62,6 +62,7 @@ pub(super) fn present(
     if rules.is_some_and(|rules| rules.is_pbx(&trunk.name)) {
         return present_to_pbx(trunk, leg, request);
     }
+    let located = rules.and_then(|rules| rules.located_number(request));
     let is_local = |uri: &Uri| rules.is_some_and(|rules| rules.domain_of(uri).is_some());
     let headers = &mut request.headers;
     let from = headers.from().ok()?;
@@ -83,12 +84,12 @@ pub(super) fn present(
         .or_else(|| public_number(&from.uri).filter(|_| claim != Claim::OfStranger))
         .or_else(|| asserted().find_map(|uri| of_user(trunk, uri).or_else(|| public_number(uri))));
     let account = Some(trunk.account.clone()).filter(|it| it.user().is_some());
-    let own = own.and_then(|number| uri_of(trunk, &number));
-    let shown = shown.and_then(|number| uri_of(trunk, &number));
+    let own = located.or(own.as_ref()).and_then(|number| uri_of(trunk, number));
+    let shown = located.or(shown.as_ref()).and_then(|number| uri_of(trunk, number));
     let claimed = if claim == Claim::OfStranger { &trunk.account } else { &from.uri };
     let shown = shown.or(own.clone()).or(account).unwrap_or(claimed.clone());
 
-    let is_withheld = Privacy::of(headers).withholds_number();
+    let is_withheld = located.is_none() && Privacy::of(headers).withholds_number();
     if is_withheld {
         privacy::declare(headers);
     }

@@ -128,10 +128,9 @@ impl Resolved {
 impl Office<'_> {
     /// The trunks that an emergency call to this number tries, in their order. If its route leads
     /// to an address, that is tried before them.
-    pub fn emergency_trunks(&self, number: &str) -> Vec<String> {
+    pub fn emergency_trunks(&self, number: &str, domain: &str) -> Vec<String> {
         let Some(config) = cores::routes_of(self) else { return Vec::new() };
         let table = Table::new(config.routes.iter().map(|route| route.when.clone()), self.plan);
-        let domain = self.domains.first().map_or("invalid", String::as_str);
         let place = table.find(&Uri::sip(Some(number), domain, None));
         let may_carry = |name: &str| self.trunk(name).is_some_and(Trunk::carries_emergency_calls);
         let choice = config.emergency_choice(place.unwrap_or(config.routes.len()), may_carry);

@@ -18,3 +18,6 @@ pub(super) fn routes(config: &Config) -> Routes {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

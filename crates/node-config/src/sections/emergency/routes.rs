@@ -12,7 +12,7 @@ use crate::sections::{admission, country};
 
 /// What an operator can do about an emergency number without a route.
 pub(crate) const REMEDY: &str =
-    "add a route or a `next_hop`, or list others in `admission.emergency`";
+    "add a route to a trunk that carries it, or list others in `admission.emergency`";
 
 /// `rehome check` prints so many routes; with `--json` it has all.
 const LINES_MAX: usize = 20;
@@ -125,6 +125,7 @@ impl Office<'_> {
         let place = country::table(self).find(&Uri::sip(Some(number), domain, None));
         let hop = place.map(|place| &b2bua.routes[place].next_hop).or(b2bua.next_hop.as_ref());
         let named = hop.iter().flat_map(|hop| hop.texts());
-        named.filter(|name| *name != NOWHERE).cloned().collect()
+        let addresses = named.filter(|name| *name != NOWHERE && self.trunk(name).is_none());
+        addresses.cloned().chain(self.emergency_trunks(number, domain)).collect()
     }
 }

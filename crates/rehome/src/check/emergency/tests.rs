@@ -1,0 +1,68 @@
+//! No generated office passes `rehome check` and loses a user's emergency call. There is one office
+//! for each region of the world, and its user dials each emergency number in virtual time.
+
+mod drawn;
+mod stage;
+
+use node_config::sections::emergency::routes::{Route, Routes};
+use telephone::Plan;
+
+use drawn::{Drawn, LOCATED};
+use stage::Stage;
+
+fn regions() -> Vec<&'static str> {
+    let pairs = ('A'..='Z').flat_map(|one| ('A'..='Z').map(move |two| format!("{one}{two}")));
+    pairs.filter_map(|name| Plan::of(&name)?.country().filter(|it| *it == name)).collect()
+}
+
+/// Dials each number, and leaves the calls up, so that the later ones are beyond the bounds.
+fn dial_all(stage: &mut Stage, drawn: &Drawn, country: &str, routes: &[&Route]) {
+    let has_other_call = stage.dial("+4930123456").is_connected;
+    let mut calls = Vec::new();
+    for number in telephone::emergency_numbers(country).chain(["112", "911"]) {
+        let route = routes.iter().find(|it| it.numbers.iter().any(|it| it == number)).unwrap();
+        let call = stage.dial(number);
+        let context = format!("{number} beside {has_other_call}: {call:#?} {route:?}\n{drawn}");
+        let works = |trunk: &&String| *trunk == "second" || drawn.first_answers == Some(200);
+        let Some(trunk) = route.via.iter().find(works) else {
+            assert!(!call.is_connected, "check has missed a trunk for {context}");
+            continue;
+        };
+        assert!(call.is_connected, "{context}");
+        assert_eq!(call.reached, Some((trunk.clone(), number.to_owned())), "{context}");
+        assert_eq!(call.has_met_application, !route.applications.is_empty(), "{context}");
+        assert!(call.log.contains(&format!("calls sip:{number}@{}", drawn.domain)), "{context}");
+        assert_eq!(call.notice.is_some(), drawn.notifies, "{context}");
+        if drawn.is_located {
+            assert!(call.shown.iter().all(|it| it.ends_with(&LOCATED[3..])), "{context}");
+            assert!(call.notice.iter().all(|it| it["location"] == "here"), "{context}");
+        }
+        calls.push(call.id);
+    }
+    let ended = stage.ended_within_minutes();
+    assert!(calls.iter().all(|id| !ended.contains(id)), "{ended:?} were ended\n{drawn}");
+}
+
+#[test]
+fn no_office_passes_the_check_and_loses_an_emergency_call() {
+    let mut seeds = 0..;
+    let mut refused = 0;
+    let regions = regions();
+    assert_eq!(regions.len(), 245);
+    for country in regions {
+        loop {
+            let drawn = Drawn::new(seeds.next().unwrap(), country);
+            let checked = drawn.checked().map(|catalog| (Routes::of(&catalog), catalog));
+            let Some((routes, catalog)) = checked.filter(|(routes, _)| !routes.fail()) else {
+                refused += 1;
+                assert!(refused < 245, "most offices should pass\n{drawn}");
+                continue;
+            };
+            let own: Vec<_> = routes.0.iter().filter(|it| it.domain == drawn.domain).collect();
+            assert!(own.iter().all(|route| !route.via.is_empty()), "{own:?}\n{drawn}");
+            dial_all(&mut Stage::new(&catalog, &drawn), &drawn, country, &own);
+            break;
+        }
+    }
+    assert!(refused > 20, "only {refused} offices had a fault for the check to find");
+}
