@@ -43,7 +43,7 @@ impl Config {
     /// Whether an application with this `dial` may have a carrier dial a URI, whatever its host.
     #[must_use]
     pub fn lets_application_dial(&self, dial: &[String], uri: &Uri) -> bool {
-        allows(&[&self.home_prefixes, dial], uri, true, self.plan)
+        allows(&[&self.inherited, &self.home_prefixes, dial], uri, true, self.plan)
     }
 
     /// Whether a URI has no number, and leads whoever follows it back to the admission stage.

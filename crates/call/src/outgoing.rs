@@ -36,6 +36,7 @@ pub(crate) mod weights;
 use bytes::Bytes;
 use sip_message::{Headers, Method, Response};
 
+use crate::dialog::paid::Paid;
 use crate::io::outbox::{Negotiation, SdpRole};
 use crate::message::routing::Outgoing;
 use crate::message::{header_rules, sdp};
@@ -89,14 +90,14 @@ pub(crate) fn request(step: &mut Stepper<'_>, launch: &mut Launch) -> Staged {
         return Staged { withheld: Some(Withheld::ByPolicy), ..Staged::default() };
     }
     let is_first = !is_in_dialog && outgoing.request.method != Method::Cancel;
-    if !is_first && let Some(leg) = step.call.crossing.leg(leg) {
-        privacy::in_later_request(step.call, leg, outgoing, step.env.setting);
-    }
-    // A first request that goes to its trunk once more has the edits, and the trunk's on top.
-    if let Some(leg) = step.call.crossing.leg(leg)
-        && (is_in_dialog || leg.trunk.is_empty())
+    edit(step, leg, outgoing, is_in_dialog);
+    let meter =
+        if is_first && outgoing.request.method == Method::Invite { step.meter } else { None };
+    if meter.is_some()
+        && let Some(cause) = step.cause.take()
+        && let Some(callee) = step.call.crossing.leg_mut(leg)
     {
-        header_rules::apply(&leg.edits, &mut outgoing.request.headers);
+        callee.paid = Some(Box::new(Paid::of(*cause, step.env.setting)));
     }
     if let Some((choice, callee)) = trunks.as_ref().zip(step.call.crossing.leg_mut(leg)) {
         callee.begin_walk(choice, chosen, outgoing, step.dead_trunks, &step.env);
@@ -133,26 +134,44 @@ pub(crate) fn request(step: &mut Stepper<'_>, launch: &mut Launch) -> Staged {
         }
         stir_shaken::mark(step, leg, purpose, &mut outgoing.request);
     }
-    if !is_in_dialog
-        && outgoing.request.method == Method::Invite
-        && let Some(meter) = step.meter
-    {
+    if let Some(meter) = meter {
         let crossing = &mut step.call.crossing;
         let mut spending = Spending { crossing, meter, env: step.env, effects: &mut step.effects };
-        if let Some(withheld) = spending.judge(leg, step.cause.as_deref(), outgoing) {
+        if let Some(withheld) = spending.judge(leg, outgoing) {
             return Staged { withheld: Some(withheld), ..Staged::default() };
         }
     }
     let has_way = is_in_dialog || sips::secure(step.call, purpose, outgoing);
-    let request = &outgoing.request;
-    let negotiation = negotiation(step, leg, (&request.headers, &request.body), || {
-        if request.method == Method::Invite && !is_in_dialog {
-            let route = route::of_media(step, leg, chosen, outgoing);
+    let negotiation = negotiation_of_request(step, launch, chosen);
+    Staged { withheld: (!has_way).then_some(Withheld::ForWantOfTls), login, negotiation }
+}
+
+/// Keeps a withheld caller hidden in later requests, and adds the headers of applications.
+fn edit(step: &Stepper<'_>, leg: u16, outgoing: &mut Outgoing, is_in_dialog: bool) {
+    let Some(leg) = step.call.crossing.leg(leg) else { return };
+    if is_in_dialog || outgoing.request.method == Method::Cancel {
+        privacy::in_later_request(step.call, leg, outgoing, step.env.setting);
+    }
+    // A first request that goes to its trunk once more has the edits, and the trunk's on top.
+    if is_in_dialog || leg.trunk.is_empty() {
+        header_rules::apply(&leg.edits, &mut outgoing.request.headers);
+    }
+}
+
+/// The part that a request has in offer and answer. `chosen` is the place of its route.
+fn negotiation_of_request(
+    step: &Stepper<'_>,
+    launch: &Launch,
+    chosen: Option<usize>,
+) -> Option<Box<Negotiation>> {
+    let request = &launch.outgoing.request;
+    negotiation(step, launch.leg, (&request.headers, &request.body), || {
+        if request.method == Method::Invite && !launch.is_in_dialog {
+            let route = route::of_media(step, launch.leg, chosen, &launch.outgoing);
             return Some(SdpRole::FirstInvite { target: request.uri.clone(), route });
         }
         role_within_dialog(&request.method)
-    });
-    Staged { withheld: (!has_way).then_some(Withheld::ForWantOfTls), login, negotiation }
+    })
 }
 
 fn role_within_dialog(method: &Method) -> Option<SdpRole> {

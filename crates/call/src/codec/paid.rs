@@ -16,7 +16,10 @@ message! {
         answered_at: Option<Instant> = 6,
         buy_at: Option<Instant> = 7,
         is_spent: bool = 8,
-        newer: Bytes = 9 as Rest,
+        user: Option<String> = 9,
+        barred_for: Option<String> = 10,
+        is_judged: bool = 11,
+        newer: Bytes = 12 as Rest,
     }
 }
 

@@ -14,6 +14,12 @@ pub(crate) const MINUTES_KEY: &str = "outside_minutes_per_day";
 /// The payers of a leg, and what it takes of their bounds.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Paid {
+    /// The URI of the user who pays; `None` if the office alone does.
+    pub(crate) user: Option<String>,
+    /// The application that has chosen a number which its `dial` does not allow.
+    pub(crate) barred_for: Option<String>,
+    /// It was held against the bounds of its payers, which happens at its first carrier.
+    pub(crate) is_judged: bool,
     /// What the leg is counted and found by: its user, its tenant and its trunk.
     pub(crate) labels: Vec<Label>,
     /// The trunk that has had room for it. The name is empty for a next hop that is no trunk.

@@ -3,9 +3,9 @@
 //! The leg gets its payers, a user and a tenant, and has to fit their bounds once. Each trunk that
 //! it tries has to have room for it. An emergency call passes all of this, and takes a channel.
 
-use admission::{Bounds, Config, Reached, Serves};
+use admission::{Bounds, Reached, Serves};
 use bytes::Bytes;
-use interface::identity::OFFICE;
+use interface::identity::{Liability, OFFICE};
 use sip_message::StatusCode;
 use telephone::Number;
 use vocab::{Label, LabelKind};
@@ -53,7 +53,7 @@ pub(crate) fn refusal(leg: &Leg) -> Option<Answer> {
     let paid = leg.paid.as_ref()?;
     if !paid.refusal.is_empty() {
         Some(Answer { reason: Some(paid.refusal.clone()), ..Answer::new(StatusCode::FORBIDDEN) })
-    } else if paid.trunk.is_none() {
+    } else if paid.is_judged && paid.trunk.is_none() {
         let reason = Some("Trunk Is Full".into());
         Some(Answer { reason, ..Answer::new(StatusCode::SERVICE_UNAVAILABLE) })
     } else {
@@ -61,11 +61,11 @@ pub(crate) fn refusal(leg: &Leg) -> Option<Answer> {
     }
 }
 
-/// Whether a leg costs money: it goes to a trunk, or a route of users sends a number to a next hop
-/// that is no customer's PBX.
+/// Whether a leg costs money: it goes to a trunk, or a route of users sends a number to a next hop.
+/// A customer's PBX costs nothing either way.
 fn is_outside(leg: &Leg, outgoing: &Outgoing, setting: &Setting) -> bool {
     if !leg.trunk.is_empty() {
-        return true;
+        return !setting.rules.as_ref().is_some_and(|rules| rules.is_pbx(&leg.trunk));
     }
     if !leg.is_routed || !setting.has_users() || admission::is_name(&outgoing.request.uri) {
         return false;
@@ -73,6 +73,33 @@ fn is_outside(leg: &Leg, outgoing: &Outgoing, setting: &Setting) -> bool {
     let Destination::Peer(hop) = &outgoing.to else { return true };
     let peer = setting.rules.as_ref().and_then(|rules| rules.peers.at(hop.addr));
     peer.is_none_or(|peer| !matches!(peer.serves, Serves::Tenant(_)))
+}
+
+impl Paid {
+    /// What a leg keeps of its cause, because it may reach its carrier only in a later step.
+    pub(super) fn of(cause: Cause, setting: &Setting) -> Self {
+        let Cause { identity, target } = cause;
+        let Liability { payer, chosen_by } = identity.liability;
+        let user = payer.or(identity.user).filter(|payer| payer != OFFICE);
+        let mut paid = Self { user, is_emergency: identity.is_emergency, ..Self::default() };
+        let Some(rules) = &setting.rules else { return paid };
+        // Admission has not seen the number that a forward or an application dials.
+        if let Some(dialled) = Number::in_uri(&target, rules.plan) {
+            paid.is_emergency |= rules.emergency_numbers().any(|number| number == dialled.keys());
+        }
+        let dial = chosen_by.as_ref().and_then(|name| setting.dial_of_applications.get(name));
+        if dial.is_some_and(|dial| !rules.lets_application_dial(dial, &target)) {
+            paid.barred_for = chosen_by;
+        }
+        paid
+    }
+
+    /// Gives back all that the leg has taken of any bound.
+    fn release(&mut self) {
+        self.labels.clear();
+        self.allowances.clear();
+        self.trunk = None;
+    }
 }
 
 /// What the stage works with.
@@ -84,22 +111,29 @@ pub(super) struct Spending<'a> {
 }
 
 impl Spending<'_> {
-    /// Judges a first INVITE. Only the first one of its leg has a `cause`.
-    pub(super) fn judge(
-        &mut self,
-        id: u16,
-        cause: Option<&Cause>,
-        outgoing: &Outgoing,
-    ) -> Option<Withheld> {
+    /// Judges a first INVITE of the leg `id`.
+    pub(super) fn judge(&mut self, id: u16, outgoing: &Outgoing) -> Option<Withheld> {
         let leg = self.crossing.leg_mut(id)?;
         if !is_outside(leg, outgoing, self.env.setting) {
+            let mut paid = leg.paid.take()?;
+            // A route may list a customer's PBX before or behind a carrier.
+            if leg.walk.is_some() {
+                paid.release();
+                paid.is_judged = false;
+                leg.paid = Some(paid);
+            }
             return None;
         }
         let trunk = leg.trunk.clone();
-        let mut paid = match leg.paid.take() {
-            Some(paid) => paid,
-            None => Box::new(self.find_payers(cause)),
-        };
+        let mut paid = leg.paid.take().unwrap_or_default();
+        if !paid.is_judged
+            && !paid.is_emergency
+            && let Err(denial) = self.add_payers(&mut paid)
+        {
+            paid.release();
+            paid.refusal = Bytes::from(denial.reason());
+        }
+        paid.is_judged = true;
         let withheld = if !paid.refusal.is_empty() {
             Some(Withheld::ByPolicy)
         } else if paid.trunk.as_ref() == Some(&trunk) {
@@ -111,33 +145,12 @@ impl Spending<'_> {
         withheld
     }
 
-    fn find_payers(&mut self, cause: Option<&Cause>) -> Paid {
-        let mut paid = Paid::default();
-        if cause.is_some_and(|cause| self.is_emergency(cause)) {
-            paid.is_emergency = true;
-        } else if let Err(denial) = self.add_payers(&mut paid, cause) {
-            paid = Paid { refusal: Bytes::from(denial.reason()), ..Paid::default() };
+    fn add_payers(&mut self, paid: &mut Paid) -> Result<(), Denial> {
+        if let Some(application) = &paid.barred_for {
+            self.report_bar(application);
+            return Err(Denial::Barred);
         }
-        paid
-    }
-
-    /// Admission has not seen the number that a forward or an application dials.
-    fn is_emergency(&self, cause: &Cause) -> bool {
-        let dials_one = |rules: &Config| {
-            let dialled = Number::in_uri(&cause.target, rules.plan);
-            dialled.is_some_and(|it| rules.emergency_numbers().any(|number| number == it.keys()))
-        };
-        cause.identity.is_emergency || self.env.setting.rules.as_deref().is_some_and(dials_one)
-    }
-
-    fn add_payers(&mut self, paid: &mut Paid, cause: Option<&Cause>) -> Result<(), Denial> {
-        if let Some(cause) = cause {
-            self.check_application(cause)?;
-            let payer = cause.identity.liability.payer.as_ref().or(cause.identity.user.as_ref());
-            if let Some(user) = payer.filter(|payer| *payer != OFFICE) {
-                self.add_user(paid, user)?;
-            }
-        }
+        self.add_user(paid)?;
         let Some(rules) = &self.env.setting.rules else { return Ok(()) };
         let Some(tenant) = &rules.tenant else { return Ok(()) };
         if rules.tenant_bounds.calls_max == Some(0) {
@@ -146,27 +159,20 @@ impl Spending<'_> {
         self.add_payer(paid, tenant, rules.tenant_bounds, rules.tenant_minutes_per_day)
     }
 
-    fn check_application(&mut self, cause: &Cause) -> Result<(), Denial> {
-        let setting = self.env.setting;
-        let Some(name) = &cause.identity.liability.chosen_by else { return Ok(()) };
-        let Some(dial) = setting.dial_of_applications.get(name) else { return Ok(()) };
-        if setting.rules.clone().unwrap_or_default().lets_application_dial(dial, &cause.target) {
-            return Ok(());
-        }
+    fn report_bar(&mut self, name: &str) {
         let notice = if name == OFFICE {
             let text = "a leg got 403: a menu, group, queue or number leads to a barred number";
             Notice::effect("", self.env.key, NoticeKind::NotAllowed, text.into())
         } else {
-            let text = format!("a leg got 403: its `dial` does not allow {}", cause.target);
-            Notice::effect(name, self.env.key, NoticeKind::Refused, text)
+            let text = "a leg got 403: the `dial` of this application does not allow its number";
+            Notice::effect(name, self.env.key, NoticeKind::Refused, text.into())
         };
         self.effects.push(notice);
-        Err(Denial::Barred)
     }
 
     /// The office alone pays for a name that is no user's.
-    fn add_user(&mut self, paid: &mut Paid, uri: &str) -> Result<(), Denial> {
-        let Ok(uri) = uri.parse() else { return Ok(()) };
+    fn add_user(&mut self, paid: &mut Paid) -> Result<(), Denial> {
+        let Some(Ok(uri)) = paid.user.as_deref().map(str::parse) else { return Ok(()) };
         let user = self.meter.user(&uri).map_err(|DirectoryAway| Denial::DirectoryAway)?;
         let Some(user) = user else { return Ok(()) };
         if user.is_locked {

@@ -151,6 +151,7 @@ impl Crossing {
             walk: Some(walk),
             peer: old.peer,
             cdr: old.cdr.clone(),
+            paid: old.paid.clone(),
             edits: old.edits.clone(),
             is_steered: old.is_steered,
             hides_caller: old.hides_caller,

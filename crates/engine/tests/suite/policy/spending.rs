@@ -2,6 +2,7 @@
 
 mod tenant;
 
+use std::panic::{RefUnwindSafe, catch_unwind};
 use std::time::Duration;
 
 use call::NoticeKind;
@@ -32,8 +33,11 @@ const PAID_BY_OFFICE: [Cause; 9] = [
     Cause::Pbx,
 ];
 
-fn causes() -> impl Iterator<Item = Cause> {
-    PAID_BY_USER.into_iter().chain(PAID_BY_OFFICE)
+/// Names all causes that fail, because a hole is seldom in one alone.
+fn for_each_cause(test: impl Fn(Cause) + RefUnwindSafe) {
+    let all = PAID_BY_USER.into_iter().chain(PAID_BY_OFFICE);
+    let failed: Vec<Cause> = all.filter(|cause| catch_unwind(|| test(*cause)).is_err()).collect();
+    assert!(failed.is_empty(), "{failed:?}");
 }
 
 fn terms(change: impl FnOnce(&mut Terms)) -> Terms {
@@ -64,7 +68,7 @@ fn assert_emergency_passes(tenant: &mut Tenant) {
 
 #[test]
 fn every_leg_takes_the_room_of_its_payers_and_none_leaves_without_room() {
-    for cause in causes() {
+    for_each_cause(|cause| {
         for (terms, is_of_user) in bounds() {
             // Admission counts neither of these for that payer, so only the trunk leg can.
             let other = if is_of_user { Cause::Forward } else { Cause::Program };
@@ -81,12 +85,12 @@ fn every_leg_takes_the_room_of_its_payers_and_none_leaves_without_room() {
                 }
             }
         }
-    }
+    });
 }
 
 #[test]
 fn no_leg_passes_a_bar_a_lock_or_a_suspension() {
-    for cause in causes() {
+    for_each_cause(|cause| {
         for (number, terms, leaves) in [
             (BARRED, Terms::default(), false),
             (ALLOWED, terms(|it| it.tenant.calls_max = Some(0)), false),
@@ -96,13 +100,13 @@ fn no_leg_passes_a_bar_a_lock_or_a_suspension() {
             assert_eq!(tenant.call(cause).is_some(), leaves, "{cause:?} to {number}, {terms:?}");
             assert_emergency_passes(&mut tenant);
         }
-    }
+    });
 }
 
 #[test]
 fn each_leg_asserts_an_own_number_and_ends_with_the_user_who_pays() {
-    for cause in causes() {
-        let mut tenant = Tenant::new(ALLOWED, &Terms::default());
+    for_each_cause(|cause| {
+        let mut tenant = Tenant::new(ALLOWED, &terms(|it| it.user.bounds.calls_max = Some(4)));
         let invite = tenant.call(cause).unwrap_or_else(|| panic!("{cause:?} makes no leg"));
         assert!(text(&invite.headers, "P-Asserted-Identity").contains("+49301110"), "{cause:?}");
         assert!(!text(&invite.headers, "From").contains(FOREIGN), "{cause:?}");
@@ -113,7 +117,7 @@ fn each_leg_asserts_an_own_number_and_ends_with_the_user_who_pays() {
         assert_eq!(tenant.ends_within(&invite, 1), is_paid, "{cause:?}");
         let (_, heard) = tenant.office.world.heard.pop().unwrap();
         assert_eq!(Tally::of(&heard).unwrap().calls, u64::from(is_paid), "{cause:?}");
-    }
+    });
 }
 
 #[test]
@@ -134,12 +138,25 @@ fn minutes_end_a_running_call_and_come_back_with_a_higher_bound_or_after_a_day()
 }
 
 #[test]
+fn a_leg_keeps_its_payer_and_its_bars_behind_a_service_and_a_full_trunk() {
+    let mut terms = terms(|it| it.has_detour = true);
+    terms.user.bounds.calls_per_minute = Some(1);
+    for_each_cause(|cause| {
+        assert!(Tenant::new(BARRED, &terms).call(cause).is_none(), "{cause:?}");
+        let mut tenant = Tenant::new(ALLOWED, &terms);
+        assert!(tenant.call(cause).is_some(), "{cause:?}");
+        let is_paid = PAID_BY_USER.contains(&cause);
+        assert_eq!(tenant.call(Cause::Forward).is_none(), is_paid, "{cause:?}");
+    });
+}
+
+#[test]
 fn a_trunk_takes_calls_again_in_the_next_second() {
     let mut tenant = Tenant::new(ALLOWED, &terms(|it| it.trunk.calls_per_s = Some(1)));
     for _ in 0..2 {
         assert!(tenant.call(Cause::Phone).is_some());
         assert!(tenant.call(Cause::Phone).is_none());
-        assert_eq!(tenant.office.response_at(ANN).reason, "Trunk Is Full");
+        assert_eq!(tenant.office.response_at(ANN).status.code(), 500);
         tenant.office.world.advance(Duration::from_secs(1));
     }
 }

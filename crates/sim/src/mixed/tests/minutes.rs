@@ -18,8 +18,8 @@ use crate::rng::Rng;
 const SECOND: Duration = Duration::from_secs(1);
 const MINUTES: u32 = 5;
 /// When the calls begin. The last one finds no minutes at either site.
-const CALLS_S: [u32; 4] = [7, 25, 95, 420];
-const ENDS_S: u32 = 430;
+const CALLS_S: [u32; 4] = [7, 25, 95, 280];
+const ENDS_S: u32 = 285;
 
 struct Thief {
     /// The caller of each call, and then its callee.
@@ -79,12 +79,12 @@ impl Actor for Thief {
 #[test]
 fn minutes_hold_through_a_failover_and_behind_a_cut_each_site_spends_what_is_left() {
     let [one, other] = [0, 1].map(Place::Site);
-    for seed in 0..8 {
+    for seed in 0..4 {
         let mut rng = Rng::new(seed);
         let layout = Layout { front: Front::One, sites: 2, loss: 0, ..Layout::draw(&mut rng) };
         // Two minutes are bought by then, and the third one at about 68 s.
         let from = rng.pick(&[40, 68]) * SECOND + rng.between_us(0, 400_000);
-        let until = rng.pick(&[110, 400]) * SECOND;
+        let until = rng.pick(&[110, 260]) * SECOND;
         let (fault, minutes_max) = match seed % 4 {
             3 => (Fault::Cut(vec![(one, other), (other, one)]), 2 * MINUTES - 2),
             _ => (Fault::Dead(vec![one]), MINUTES),

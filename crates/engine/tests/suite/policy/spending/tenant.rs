@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use admission::{Bounds, Hashes, Serves, TrustedPeer, User};
+use applications::b2bua::{self, B2bua, Domain, TrunkDomains, TrunkList};
 use applications::group::{Group, Groups};
 use applications::menu::{Goal, Menu, Menus};
 use applications::queue::Queues;
@@ -13,9 +14,11 @@ use applications::transfer::Transfer;
 use call::trunk::{CallerProfile, Capacity, Trunk};
 use call::{Replied, Told, Whom};
 use engine::Input;
+use interface::USERS;
 use interface::host::Deployed;
 use interface::identity::OFFICE;
 use interface::{Application, Begin, CALLER, Call, Event, NoSettings, Refused, Target, json};
+use servlet::container::ListedTrunk;
 use sip_message::{Message, Method, Request};
 
 use crate::policy::office::{ANN, CARRIER, End, Office, PBX};
@@ -128,6 +131,26 @@ fn destinations(number: &str, rules: admission::Config) -> Vec<Deployed> {
     ]
 }
 
+#[derive(Debug)]
+struct Domains;
+
+impl TrunkDomains for Domains {
+    fn domain_of(&self, _: &str) -> Option<Domain> {
+        Domain::read("carrier.test")
+    }
+
+    fn carries_emergency_calls(&self, _: &str) -> bool {
+        true
+    }
+}
+
+fn route_with_detour() -> B2bua {
+    let trunks = ["full", "carrier"].map(|name| ListedTrunk { name: name.into(), weight: None });
+    let list = TrunkList { trunks: trunks.into(), table: None, service: Some("routes".into()) };
+    let config = b2bua::Config { lists: [(0, list)].into(), ..Default::default() };
+    B2bua::new(config).with_trunks(Arc::new(Domains))
+}
+
 /// The bounds of the user, the tenant and the trunk.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Terms {
@@ -135,6 +158,8 @@ pub(super) struct Terms {
     pub(super) tenant: Bounds,
     pub(super) tenant_minutes: Option<u32>,
     pub(super) trunk: Capacity,
+    /// The route asks a service, and then tries a trunk without channels before the carrier.
+    pub(super) has_detour: bool,
 }
 
 pub(super) struct Tenant {
@@ -154,7 +179,9 @@ impl Tenant {
         let peers = rules.peers.to_vec().into_iter();
         rules.peers = peers.map(|it| TrustedPeer { serves: serves.clone(), ..it }).collect();
         rules.domains = vec!["b.test".into()];
-        config.setting.chain = vec![Deployed::of(Agent), Deployed::of(Transfer::default())];
+        // The line of a queue, and a call that a program begins, are records of no tenant.
+        config.setting.chain = vec![Deployed::of(Agent)];
+        config.setting.chain.extend(destinations(number, rules.clone()));
         for engine in [1, 2] {
             office.world.input(engine, Input::Changed(Box::new(office.world.config.clone())));
         }
@@ -191,7 +218,13 @@ impl Tenant {
             probes_direct_calls: false,
         });
         let trunk = setting.trunks.named("carrier").expect("the office has it");
-        setting.trunks = Arc::new(vec![Trunk { capacity: terms.trunk, ..Trunk::clone(&trunk) }]);
+        let carrier = Trunk { capacity: terms.trunk, ..Trunk::clone(&trunk) };
+        let capacity = Capacity { channels: Some(0), calls_per_s: None };
+        let full = Trunk { name: "full".into(), capacity, ..carrier.clone() };
+        setting.trunks = Arc::new(vec![carrier, full]);
+        if terms.has_detour {
+            setting.applications[0] = Arc::new(route_with_detour());
+        }
         let tenant = engine::Tenant { domain: "a.test".into(), office: Some((setting, rules)) };
         for engine in [1, 2] {
             world.input(engine, Input::Tenants(vec![tenant.clone()]));
@@ -210,7 +243,7 @@ impl Tenant {
         world.advance(Duration::from_millis(20));
         while let Some(question) = world.questions.pop() {
             let mut result = Err("there is no relay".to_owned());
-            if matches!(&question.whom, Whom::Service { service, .. } if service == "users") {
+            if matches!(&question.whom, Whom::Service { service, .. } if service == USERS) {
                 let is_known = String::from_utf8_lossy(&question.body).contains(USER);
                 let forward = if self.forwards { vec![self.number] } else { Vec::new() };
                 result = Ok(json!({ "known": is_known, "forward": forward }).to_string().into());
