@@ -54,7 +54,14 @@ fn the_schemas_of_fitness_have_the_fields_of_the_types() {
 
 #[test]
 fn the_schemas_have_the_fields_of_the_types() {
-    check("StatusReply", &StatusReply { trunks_not_listed: Some(1), ..StatusReply::default() });
+    check(
+        "StatusReply",
+        &StatusReply {
+            trunks_not_listed: Some(1),
+            emergency_routes: Some(Default::default()),
+            ..StatusReply::default()
+        },
+    );
     check("ConnectionsStatus", &ConnectionsStatus::default());
     check("ListenerStatus", &ListenerStatus { certificate_life_s: Some(1), ..Default::default() });
     check("AtRisk", &AtRisk::default());

@@ -256,14 +256,7 @@ impl Admission {
         {
             request.uri = uri;
         }
-        if let Some(uri) = config.at_edge(&request.uri) {
-            request.uri = uri;
-        }
-        if !is_open {
-            claims::forget_routes(&mut request.headers);
-            claims::align_to(request, arrived.is_for_a_dialog, &config);
-        }
-        self.clean(&mut request.headers, arrived.source);
+        self.straighten(request, arrived, is_open);
         if let Some(came) = came
             && let Some(customer) = Customer::of(&admitted, peer, &config)
         {
@@ -283,6 +276,18 @@ impl Admission {
         }
         quota::add(&mut admitted, request, arrived, &config);
         Ok(admitted)
+    }
+
+    /// Takes from a first request what its sender may not choose or claim.
+    fn straighten(&self, request: &mut Request, arrived: &Arrived, is_open: bool) {
+        if let Some(uri) = self.config.at_edge(&request.uri) {
+            request.uri = uri;
+        }
+        if !is_open {
+            claims::forget_routes(&mut request.headers);
+            claims::align_to(request, arrived.is_for_a_dialog, &self.config);
+        }
+        self.clean(&mut request.headers, arrived.source);
     }
 
     /// Puts the numbers of a request from a trunk where and how the engine expects them.

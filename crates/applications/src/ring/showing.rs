@@ -13,8 +13,10 @@ impl Ring {
     pub fn deployed(self) -> Deployed {
         let more = self.shown.map(|_| [EventKind::Ringing, EventKind::Ended, EventKind::TakenOver]);
         let push = self.push.clone();
+        let told = self.emergency_notice.as_ref().map(|notice| notice.service.clone());
         let mut deployed = Deployed::of(self);
         deployed.services.extend(push);
+        deployed.services.extend(told);
         deployed.events.extend(more.into_iter().flatten());
         deployed
     }

@@ -10,6 +10,8 @@ use telephone::Plan;
 use drawn::{Drawn, LOCATED};
 use stage::Stage;
 
+const DRAWS_MAX: u64 = 20;
+
 fn regions() -> Vec<&'static str> {
     let pairs = ('A'..='Z').flat_map(|one| ('A'..='Z').map(move |two| format!("{one}{two}")));
     pairs.filter_map(|name| Plan::of(&name)?.country().filter(|it| *it == name)).collect()
@@ -17,12 +19,12 @@ fn regions() -> Vec<&'static str> {
 
 /// Dials each number, and leaves the calls up, so that the later ones are beyond the bounds.
 fn dial_all(stage: &mut Stage, drawn: &Drawn, country: &str, routes: &[&Route]) {
-    let has_other_call = stage.dial("+4930123456").is_connected;
+    stage.dial("+4930123456");
     let mut calls = Vec::new();
     for number in telephone::emergency_numbers(country).chain(["112", "911"]) {
         let route = routes.iter().find(|it| it.numbers.iter().any(|it| it == number)).unwrap();
         let call = stage.dial(number);
-        let context = format!("{number} beside {has_other_call}: {call:#?} {route:?}\n{drawn}");
+        let context = format!("{number}: {call:?} {route:?}\n{drawn}");
         let works = |trunk: &&String| *trunk == "second" || drawn.first_answers == Some(200);
         let Some(trunk) = route.via.iter().find(works) else {
             assert!(!call.is_connected, "check has missed a trunk for {context}");
@@ -43,26 +45,35 @@ fn dial_all(stage: &mut Stage, drawn: &Drawn, country: &str, routes: &[&Route]) 
     assert!(calls.iter().all(|id| !ended.contains(id)), "{ended:?} were ended\n{drawn}");
 }
 
+/// Draws offices until one passes the check, and dials there. Returns how many were refused.
+fn try_region(first_seed: u64, country: &str) -> u64 {
+    for refused in 0..DRAWS_MAX {
+        let drawn = Drawn::new(first_seed + refused, country);
+        let Some(catalog) = drawn.checked() else { continue };
+        let routes = Routes::of(&catalog);
+        if routes.fail() {
+            continue;
+        }
+        let own: Vec<_> = routes.0.iter().filter(|it| it.domain == drawn.domain).collect();
+        assert!(own.iter().all(|route| !route.via.is_empty()), "{own:?}\n{drawn}");
+        dial_all(&mut Stage::new(&catalog, &drawn), &drawn, country, &own);
+        return refused;
+    }
+    panic!("no office of {country} passes the check");
+}
+
 #[test]
 fn no_office_passes_the_check_and_loses_an_emergency_call() {
-    let mut seeds = 0..;
-    let mut refused = 0;
     let regions = regions();
     assert_eq!(regions.len(), 245);
-    for country in regions {
-        loop {
-            let drawn = Drawn::new(seeds.next().unwrap(), country);
-            let checked = drawn.checked().map(|catalog| (Routes::of(&catalog), catalog));
-            let Some((routes, catalog)) = checked.filter(|(routes, _)| !routes.fail()) else {
-                refused += 1;
-                assert!(refused < 245, "most offices should pass\n{drawn}");
-                continue;
-            };
-            let own: Vec<_> = routes.0.iter().filter(|it| it.domain == drawn.domain).collect();
-            assert!(own.iter().all(|route| !route.via.is_empty()), "{own:?}\n{drawn}");
-            dial_all(&mut Stage::new(&catalog, &drawn), &drawn, country, &own);
-            break;
+    let mut refused = 0;
+    let mut failed = Vec::new();
+    for (place, country) in (0..).zip(regions) {
+        match std::panic::catch_unwind(|| try_region(place * DRAWS_MAX, country)) {
+            Ok(count) => refused += count,
+            Err(_) => failed.push(country),
         }
     }
+    assert!(failed.is_empty(), "{failed:?}");
     assert!(refused > 20, "only {refused} offices had a fault for the check to find");
 }

@@ -222,7 +222,7 @@ fn locations(dice: &mut Dice) -> Value {
         json!([{ "networks": ["192.0.2.0/24"] }, {}]),
         json!([{ "users": ["al"] }, { "networks": ["198.51.100.0/24"] }]),
         json!([{ "networks": ["198.51.0.0/16"] }, { "networks": ["198.51.100.7"] }]),
-        json!([{ "networks": ["198.51.100.7"] }, { "networks": ["198.51.100.7"], "users": ["al"] }]),
+        json!([{ "networks": ["198.0.0.0/8"] }, { "networks": ["198.0.0.0/8"], "users": ["al"] }]),
     ]);
     for (place, name, number) in [(0, "there", "+49305550002"), (1, "here", LOCATED)] {
         pair[place]["name"] = json!(name);
