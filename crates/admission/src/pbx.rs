@@ -30,9 +30,9 @@ impl Config {
         self.pbxs.iter().find(|pbx| pbx.owns(&number.canonical()))
     }
 
-    /// Whether a PBX registers as this user.
-    pub(crate) fn is_user_of_pbx(&self, name: &Name) -> bool {
-        self.pbxs.iter().any(|pbx| pbx.user.as_ref() == Some(name))
+    /// The PBX that registers as this user.
+    pub(crate) fn pbx_of(&self, name: &Name) -> Option<&Pbx> {
+        self.pbxs.iter().find(|pbx| pbx.user.as_ref() == Some(name))
     }
 
     /// The user that a From means. A PBX writes one of its numbers there.
@@ -90,7 +90,7 @@ impl<'a> Customer<'a> {
         };
         if let Some(user) = &identity.user {
             let name = config.name_of(&user.parse().ok()?)?;
-            return config.pbxs.iter().find(|pbx| pbx.user.as_ref() == Some(&name)).map(of_pbx);
+            return config.pbx_of(&name).map(of_pbx);
         }
         let peer = peer?;
         let without_numbers =
@@ -140,8 +140,8 @@ impl<'a> Customer<'a> {
 
         if identity.user.is_none() {
             identity.asserted = Some(own.to_string());
-            identity.is_checked = true;
         }
+        identity.is_checked = true;
         let address = identity.uri().unwrap_or_default();
         admitted.asserted = Some(match number {
             Some(number) => format!("<tel:{number}>, <{address}>"),

@@ -383,7 +383,8 @@ impl Admission {
             let name = name.ok_or_else(|| forbidden("User Is Of Another Tenant"))?;
             let user = self.known.user(arrived, &name, stats)?;
             let user = user.ok_or_else(|| forbidden("User Is Gone"))?;
-            let number = user.number.as_ref().map(|it| format!(", <tel:{it}>")).unwrap_or_default();
+            let number = config.pbx_of(&name).map_or(&user.number, |pbx| &pbx.number);
+            let number = number.as_ref().map(|it| format!(", <tel:{it}>")).unwrap_or_default();
             request.headers.set(HeaderName::PAssertedIdentity, format!("<{uri}>{number}"));
             let is_counted = user.bounds != Bounds::default() && !identity.is_emergency;
             admitted
@@ -497,7 +498,7 @@ impl Admission {
             request.uri = uri;
         }
         let config = &*self.config;
-        if request.method == Method::Invite && config.is_user_of_pbx(&name) {
+        if request.method == Method::Invite && config.pbx_of(&name).is_some() {
             // The From of a PBX is compared with its blocks, by `Customer::vouch`.
             return Ok(admitted);
         }
@@ -597,8 +598,10 @@ impl Admission {
             .user_at(arrived.now, sender)
             .filter(|it| config.domains.contains(&it.domain) && config.peers.at(sender).is_none());
         let named = request.headers.from().ok().and_then(|it| config.user_named_by(&it.uri));
-        if let Some(name) =
-            named.filter(|it| it.name != "anonymous").or(at_port.map(User::own_name))
+        let at_port = at_port.map(User::own_name);
+        // A PBX may have any number in From.
+        let pbx = at_port.clone().filter(|name| config.pbx_of(name).is_some());
+        if let Some(name) = pbx.or(named.filter(|it| it.name != "anonymous")).or(at_port)
             && self.known.nearness(arrived, &name, sender, true, stats)? != Nearness::Elsewhere
         {
             by_address.identity.user = Some(name.uri().to_string());

@@ -266,6 +266,7 @@ pub(crate) fn aim(
     let aimed = catch_unwind(AssertUnwindSafe(|| {
         let (call, _) = decode(of, record, now)?;
         let aimed = call.aim(request, secret);
+        let aimed = aimed.map(|aimed| call.without_withheld_target(aimed, setting));
         let way = |aimed: &Request| match call.takes_itself(aimed, setting) {
             true => Some(vocab::HAIRPIN.into()),
             false => call.way_to(aimed, secret),

@@ -130,7 +130,7 @@ pub struct Identity {
     pub is_withheld: bool,
     /// The caller withholds its number, by the rule of [`Privacy`](crate::privacy::Privacy).
     pub is_private: bool,
-    /// The peer is a customer's, and admission has left it only the numbers that it may show.
+    /// The sender is a customer's PBX, and admission has left it only numbers that it may show.
     pub is_checked: bool,
     /// The call that has dialled it is of no tenant, so its tenant needs a CDR of this one.
     pub has_entered: bool,

@@ -161,11 +161,26 @@ impl Call {
     /// through the hairpin into this call.
     #[must_use]
     pub fn takes_itself(&self, aimed: &Request, setting: &Setting) -> bool {
-        let leg = Name::of(&aimed.headers, &NAMING[0]).and_then(|name| {
-            let (ours, token) = name.token(&setting.secret)?;
-            Some(self.end_of(&name, ours, &token, &setting.secret)?.0)
-        });
-        leg.is_some_and(|leg| is_replaced_here(leg, setting))
+        self.replaced_here(aimed, setting).is_some()
+    }
+
+    fn replaced_here(&self, aimed: &Request, setting: &Setting) -> Option<&Leg> {
+        let name = Name::of(&aimed.headers, &NAMING[0])?;
+        let (ours, token) = name.token(&setting.secret)?;
+        let (leg, _) = self.end_of(&name, ours, &token, &setting.secret)?;
+        is_replaced_here(leg, setting).then_some(leg)
+    }
+
+    /// Takes a withheld number out of the URI of an INVITE that this call takes itself. That URI
+    /// would stand in the CDR of the sender.
+    #[must_use]
+    pub fn without_withheld_target(&self, mut aimed: Request, setting: &Setting) -> Request {
+        if self.replaced_here(&aimed, setting).is_some_and(Leg::withholds_number)
+            && let Some(uri) = telephone::with_number(&aimed.uri, "anonymous")
+        {
+            aimed.uri = uri;
+        }
+        aimed
     }
 
     /// The leg that an INVITE from [`through_hairpin`] is for.

@@ -31,6 +31,23 @@ fn a_withheld_number_stays_withheld() {
 }
 
 #[test]
+fn whoever_takes_a_withheld_caller_over_has_no_cdr_with_its_number() {
+    let mut office =
+        Office::with(CallerProfile::Asserted, None, Some(Deployed::of(Transfer::default())));
+    let mut caller = End::calling(CARRIER, "sip:ann@a.test");
+    caller.contact = format!("<sip:+4969111111@{CARRIER}>");
+    let (ann, _) = office.talk(&mut caller, ANN, "Privacy: id\n");
+    let (_, tag) = ann.to.split_once(";tag=").expect("the dialog has a tag");
+    let replaces = format!("Replaces: {};to-tag={tag};from-tag=callee\n", ann.call_id);
+    office.ask(&mut End::calling(super::BEN, "sip:caller@a.test"), "INVITE", &replaces);
+    // Nobody answers the re-INVITE, which ends both calls.
+    office.world.advance(Duration::from_secs(100));
+    let mut cdrs = office.world.accounts.iter().map(|it| &it.0);
+    let of_ben = cdrs.find(|cdr| cdr.payer == "sip:ben@a.test").expect("ben has a CDR");
+    assert!(of_ben.dialled.starts_with(b"sip:anonymous@"), "{of_ben:?}");
+}
+
+#[test]
 fn both_calls_are_billed_until_the_last_bye_whatever_the_transferor_does() {
     for replaces in ["", "?Replaces=x%3Bto-tag%3D1%3Bfrom-tag%3D2"] {
         let (mut office, [mut caller, mut ann], _) = transferred(&format!("{OUTSIDE}{replaces}"));

@@ -59,7 +59,7 @@ fn shows_only_its_numbers(all: &mut Provider, pbx: Party, main: &str) {
         assert_has(header(&invite, "P-Asserted-Identity"), &[&format!("sip:{asserted}@")]);
         assert!(!invite.contains("402222"), "{invite}");
     }
-    for (from, shown) in [("+494022221@pbx.test", main), ("030111151@a.test", "4930111151")] {
+    for (from, shown) in [("+494022221@a.test", main), ("030111151@a.test", "4930111151")] {
         let invite = all.passed([pbx, CarrierOfA], from, "INVITE sip:112@a.test", own_diversion);
         assert_has(header(&invite, "From"), &[&format!("sip:{shown}@")]);
     }
