@@ -193,6 +193,11 @@ impl Leg {
         self.dialogs.iter().flat_map(|it| &it.stale_target).any(|stale| stale.tries > 0)
     }
 
+    /// Whether a response of its callee has formed a dialog.
+    pub(crate) fn has_rung(&self) -> bool {
+        self.dialogs.iter().any(|dialog| dialog.remote_tag.is_some())
+    }
+
     /// Whether it is a callee that has not answered.
     pub(crate) fn is_opening_callee(&self) -> bool {
         self.side == Side::Uac && self.state == LegState::Opening

@@ -80,7 +80,7 @@ pub(crate) fn offer_after_all(
 ) -> Option<()> {
     // FreeSWITCH refuses with 480. A phone that has rung does not mean it so, and neither does
     // Rehome when it has waited in vain for a phone's connection.
-    let has_rung = crossing.leg(client_tx.leg)?.dialogs.iter().any(|it| it.remote_tag.is_some());
+    let has_rung = crossing.leg(client_tx.leg)?.has_rung();
     let is_about_offer = match refusal.status.code() {
         400 | 406 | 415 | 488 | 606 => true,
         480 => !has_rung && refusal.reason != CONNECTION_GONE,

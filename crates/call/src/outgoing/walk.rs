@@ -57,7 +57,11 @@ pub(crate) fn through(trunk: &Trunk, mut request: Request) -> Outgoing {
     if let Some(uri) = telephone::at_host(&request.uri, &format!("{host}{port}")) {
         request.uri = uri.without_param("transport").without_param("maddr");
     }
-    Outgoing { request, to: Destination::host(trunk.name.clone().into(), SIP_PORT) }
+    Outgoing { request, to: servers_of(trunk) }
+}
+
+pub(crate) fn servers_of(trunk: &Trunk) -> Destination {
+    Destination::host(trunk.name.clone().into(), SIP_PORT)
 }
 
 impl Leg {

@@ -7,16 +7,40 @@
 //! request itself with a 503, which has no To tag because nobody was reached (RFC 3261 §8.1.3.1).
 
 use sip_message::{HeaderName, Response, StatusCode};
+use vocab::Instant;
 
 use crate::message::fields::{kept_request, to_tag};
 use crate::message::routing::Outgoing;
-use crate::outgoing::Launch;
+use crate::outgoing::{Launch, trunk, walk};
 use crate::query::Known;
 use crate::state::client_transaction::{Cancel, ClientMachine, Purpose};
 use crate::state::next_hop::Fallback;
 use crate::stepper::Stepper;
 
 impl Known<'_> {
+    /// The trunk's next server, if one of them has failed a call that has not rung.
+    fn next_server_of_trunk(
+        &self,
+        index: usize,
+        status: StatusCode,
+        now: Instant,
+    ) -> Option<Fallback> {
+        if !matches!(status.code(), 408 | 500..600) {
+            return None;
+        }
+        let invite = &self.call.local.client_txs[index];
+        let tried = invite.tried.as_ref().filter(|tried| tried.has_more)?;
+        let leg = self.call.crossing.leg(invite.leg).filter(|leg| !leg.has_rung())?;
+        let trunk = trunk::named(self.setting, leg.trunk.as_bytes())?;
+        let is_emergency =
+            self.call.is_emergency() || leg.paid.as_ref().is_some_and(|it| it.is_emergency);
+        if !is_emergency && !trunk.outbound.move_on.contains(&status.code()) {
+            return None;
+        }
+        let attempt = u8::try_from(tried.addresses.len()).ok()?;
+        Some(Fallback { attempt, ..Fallback::behind(&walk::servers_of(&trunk), now)? })
+    }
+
     /// Other requests for the same leg that have no final response.
     pub(crate) fn others(&self, index: usize, purpose: Purpose) -> Vec<usize> {
         let own = &self.call.local.client_txs[index];
@@ -43,12 +67,14 @@ impl Stepper<'_> {
         if purpose == Purpose::Ending {
             return false;
         }
-        if response.status != StatusCode::SERVICE_UNAVAILABLE {
+        let of_trunk = self.known().next_server_of_trunk(index, response.status, self.env.now);
+        if response.status != StatusCode::SERVICE_UNAVAILABLE && of_trunk.is_none() {
             self.give_up_others(index, purpose);
             return false;
         }
         let was_reached = to_tag(&response.headers).is_some_and(|tag| !tag.is_empty());
-        if let Some(fallback) = fallback.filter(|_| was_reached)
+        if was_reached
+            && let Some(fallback) = of_trunk.or(fallback)
             && self.call_next_hop(index, fallback)
         {
             self.call.local.client_txs[index].purpose = Purpose::Ending;

@@ -52,8 +52,7 @@ impl Failure {
             Self::Refused(status) => status.code(),
         };
         // Carriers also say 403 and 408 for a callee who has rejected the call, or let it ring.
-        let has_rung = leg.dialogs.iter().any(|dialog| dialog.remote_tag.is_some());
-        if has_rung && matches!(status, 403 | 408) {
+        if leg.has_rung() && matches!(status, 403 | 408) {
             return false;
         }
         let trunk = trunk::named(setting, leg.trunk.as_bytes());
@@ -66,7 +65,7 @@ impl Failure {
             Self::Refused(status) => status.code().to_string(),
             Self::Silent => "silent".into(),
             Self::Unanswered => "unanswered".into(),
-            Self::Unsent => "not sent".into(),
+            Self::Unsent => "unavailable".into(),
         }
     }
 }

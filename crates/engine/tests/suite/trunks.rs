@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use call::Heard;
-use call::trunk::{Carrier, Proof, Register, RegistrationStatus, Trunk, inquiry};
+use call::trunk::{Carrier, Outbound, Proof, Register, RegistrationStatus, Trunk, inquiry};
 use engine::Input;
 use sip_message::{Method, Request};
 
@@ -40,7 +40,7 @@ fn registering() -> (World, Request) {
             has_password: false,
             carrier: Arc::new(NoPassword),
             register: Some(Register { expires_s: 600, is_bulk: false, ping_every: None }),
-            outbound: Arc::default(),
+            outbound: Arc::new(Outbound { move_on: vec![403, 502, 503], ..Outbound::default() }),
             caller: call::trunk::CallerProfile::From,
             number: None,
             numbers: Arc::default(),
@@ -115,4 +115,22 @@ fn the_registration_of_an_earlier_account_counts_for_nothing() {
     world.input(1, Input::Changed(Box::new(world.config.clone())));
     let RegistrationStatus { registrar, expires_in_s, .. } = standing(&mut world, 1);
     assert_eq!((registrar, expires_in_s), (None, None));
+}
+
+#[test]
+fn a_failure_of_one_server_that_moves_on_tries_the_other_even_after_a_100() {
+    for (before, status, moves_on) in [
+        (100, 502, true),
+        (100, 503, true),
+        (100, 500, false),
+        (100, 403, false),
+        (180, 502, false),
+    ] {
+        let (mut world, _) = registering();
+        world.deliver(1, ALICE, new_invite("call"));
+        let invite = only(&mut world, A);
+        answer(&mut world, 1, A, &invite, before);
+        answer(&mut world, 2, A, &invite, status);
+        assert_eq!(world.take(B).len(), usize::from(moves_on), "{before} {status}");
+    }
 }

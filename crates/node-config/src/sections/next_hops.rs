@@ -255,7 +255,7 @@ pub(super) fn warn_if_unused(
     findings: &mut Findings<'_>,
 ) {
     if !config.routes_to(name) {
-        let what = "no `next_hop` names this group: no call goes there";
+        let what = "no `next_hop` has this name: no call goes there";
         findings.warning(&[section, &index.to_string(), "name"], what);
     }
 }
