@@ -16,6 +16,7 @@
 
 mod connections;
 mod fitness;
+mod line_check;
 mod observers;
 mod regions;
 mod routes;
@@ -471,6 +472,9 @@ impl Balancer {
         let scan = Scan::of(&bytes);
         let token = scan.token(&self.config.secret);
         self.consulted.note_sip(now, source, token.is_some() && scan.kind == Kind::Response);
+        if token.as_ref().is_some_and(line_check::is_its) {
+            return self.repeat_no_more(now, source, &bytes);
+        }
         let probed = token.and_then(|token| probe::aim(&scan, &token, &self.config.secret));
         let asker = token.filter(|token| token.kind == TokenKind::Probe);
         if let Some(token) = asker

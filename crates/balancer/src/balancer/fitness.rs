@@ -5,6 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use edge::Remote;
 use vocab::Instant;
 
+use super::line_check::LineCheck;
 use super::{Balancer, Input};
 use crate::fitness::{Advice, EdgeUse, Fitness, RelayChoice, RelayProof, Traffic};
 use crate::{Planted, health};
@@ -16,6 +17,7 @@ const SENT_AWAY_AT_ONCE: usize = 500;
 #[derive(Debug, Default)]
 pub(super) struct Consulted {
     traffic: Traffic,
+    line_check: LineCheck,
     /// The public address of this host. SIP from there, as of a drill, has passed no router.
     own_ip: Option<IpAddr>,
     /// What the pings pass on to the sites.
@@ -38,6 +40,7 @@ impl Consulted {
         self.traffic.sip_at = Some(now);
         if is_response {
             self.traffic.response_at = Some(now);
+            self.line_check.note_response(source.addr);
         }
     }
 }
@@ -66,7 +69,19 @@ impl Balancer {
         if fitness.has_handed_over() {
             self.edge.send_away(now, SENT_AWAY_AT_ONCE);
         }
+        self.check_line(now, fitness);
         self.drain_edge(now);
+    }
+
+    fn check_line(&mut self, now: Instant, fitness: &Fitness) {
+        let Some(unproven_for) = fitness.own_address_unproven_for() else { return };
+        let Some(own_name) = self.config.own_name.clone() else { return };
+        let site = fitness.config().own().site;
+        for peer in self.consulted.line_check.take_due(now, unproven_for) {
+            let request =
+                self.consulted.line_check.request(peer, site, &own_name, &self.config.secret);
+            self.send_outside(peer, request);
+        }
     }
 
     fn observe_traffic(&mut self, now: Instant) {

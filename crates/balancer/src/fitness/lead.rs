@@ -20,6 +20,8 @@ const NO_ENGINE_FOR: Duration = Duration::from_secs(2);
 const HOLDS_FOR: Duration = Duration::from_millis(500);
 /// BFD and the host's service report a cut line within this time.
 const BGP_FAILS_WITHIN: Duration = Duration::from_secs(2);
+/// A witness's report about the sites counts for so long with the slowest default timers.
+const REPORT_VALID_FOR: Duration = Duration::from_secs(5);
 /// A witness probes the moving address each second at least, so this silence is a fault.
 const NO_SIP_FOR: Duration = Duration::from_millis(2_500);
 /// Only the address itself can show that SIP arrives again, and each try may cost such a silence.
@@ -190,11 +192,11 @@ impl Fitness {
 
     /// Whether anybody has reached this edge since the other one fell silent. Otherwise this edge
     /// may be the one that is cut off, or may have started without its link.
-    fn has_outlived_rival(&self) -> bool {
+    pub(super) fn has_outlived_rival(&self) -> bool {
         let me = self.config.me;
         let silent_since = self.report(rival_of(me)).map(|report| report.at);
-        let beacon_at = self.others().filter_map(|other| self.exchange(me, other, Path::Public));
-        lags(silent_since, beacon_at.max().max(self.own.traffic.sip_at), SILENT_AFTER / 2)
+        let beacon_at = self.proof_by_beacon(me);
+        lags(silent_since, beacon_at.max(self.own.traffic.sip_at), SILENT_AFTER / 2)
     }
 
     /// The edge at which the SIP for the moving address arrives; `None` if that is not clear.
@@ -244,14 +246,25 @@ impl Fitness {
     /// edge must not give such a site up.
     pub(crate) fn served_elsewhere(&self) -> Option<Vec<SiteId>> {
         let me = self.config.me;
+        // A holder without a site is about to yield, and must not undo the other edge's takeover.
+        let is_outdone = self.own.traffic.reached.is_empty()
+            && self.rival_traffic().is_some_and(|rival| !rival.serving().is_empty());
+        let is_fittest = self.yields().is_none() && !is_outdone;
         // The address cannot go to a fitter edge whose host has no BGP session.
-        let keeps_address =
-            self.yields().is_none() || self.shortfall(rival_of(me)) == Some(Shortfall::NoBgp);
+        let keeps_address = is_fittest || self.shortfall(rival_of(me)) == Some(Shortfall::NoBgp);
         if self.holder() == Some(me) && keeps_address {
             return Some(Vec::new());
         }
         if self.is_last_with_own_address() {
             return Some(Vec::new());
+        }
+        let rival = self.report(rival_of(me))?;
+        // An edge that has just been cut off still has a witness's report from before the cut.
+        let may_be_misled = !self.config.shares_address
+            && !self.has_outlived_rival()
+            && self.is_within(Some(rival.at), REPORT_VALID_FOR);
+        if may_be_misled {
+            return Some(rival.traffic.serving());
         }
         self.rival_traffic().map(Traffic::serving)
     }

@@ -43,7 +43,7 @@ pub(super) enum State {
 pub(super) struct Line {
     pub(super) state: State,
     /// When a proof last ended a time without any.
-    proven_again_at: Instant,
+    pub(super) proven_again_at: Instant,
     /// The newest proof, which outlasts a restart of the other host.
     pub(super) proven_at: Option<Instant>,
 }
@@ -103,10 +103,23 @@ impl Fitness {
         }
     }
 
+    /// For how long no beacon has passed the line of this edge, once that is suspicious. `None`
+    /// also for a moving address, whose responses may reach the other edge.
+    pub(crate) fn own_address_unproven_for(&self) -> Option<Duration> {
+        let lasted = self.own.at.since(self.proof_by_beacon(self.config.me)?);
+        if self.config.shares_address || lasted < LATE_AFTER {
+            return None;
+        }
+        Some(lasted)
+    }
+
+    pub(super) fn proof_by_beacon(&self, edge: usize) -> Option<Instant> {
+        self.others_than(edge).filter_map(|other| self.exchange(edge, other, Path::Public)).max()
+    }
+
     /// When the line of an edge last carried packets in both directions.
     fn proof(&self, edge: usize) -> Option<Instant> {
-        let exchanges = self.others_than(edge).map(|it| self.exchange(edge, it, Path::Public));
-        let by_beacon = exchanges.max().flatten();
+        let by_beacon = self.proof_by_beacon(edge);
         let has_witness = self.witnesses().any(|witness| {
             let exchanges = EDGES.map(|edge| self.exchange(edge, witness, Path::Public));
             exchanges.into_iter().any(|at| self.is_within(at, SILENT_AFTER))

@@ -65,6 +65,10 @@ pub(super) struct Mover {
     reviewed_at: Instant,
     /// Since when SIP has been reaching this edge although all other members are gone.
     reached_alone_since: Option<Instant>,
+    /// Since when a majority of the members has been in touch without the other edge.
+    outvotes_since: Option<Instant>,
+    /// When the last run ended, if it failed.
+    failed_at: Option<Instant>,
     /// The newest `ran_at` of either edge with its `published`, which outlast the other's restart.
     last_run: Option<(Instant, u8)>,
     /// The edges that were last to be named as fit and as unfit.
@@ -95,6 +99,7 @@ impl Fitness {
         let pause = if is_awaited { MOVES_WITHIN } else { PAUSE };
         self.mover.next_at = now + pause * (1 << self.mover.tries.min(DOUBLINGS_MAX));
         self.mover.tries += 1;
+        self.mover.failed_at = if has_succeeded { None } else { Some(now) };
     }
 
     /// Whether a provider may still be carrying a run out.
@@ -106,6 +111,8 @@ impl Fitness {
         let now = self.own.at;
         let since = self.mover.reached_alone_since.unwrap_or(now);
         self.mover.reached_alone_since = self.is_reached_alone().then_some(since);
+        let since = self.mover.outvotes_since.unwrap_or(now);
+        self.mover.outvotes_since = self.outvotes_rival().then_some(since);
         let wish = if self.config.moves && EDGES.contains(&self.config.me) {
             self.review_wish()
         } else {
@@ -160,6 +167,12 @@ impl Fitness {
             self.mover.wish = wish;
             self.mover.tries = 0;
             self.mover.next_at = self.mover.next_at.min(now + PAUSE);
+        }
+        // Runs that failed while this host had no line say nothing about the provider.
+        if let Some(failed_at) = self.mover.failed_at
+            && failed_at < self.lines[self.config.me].proven_again_at
+        {
+            self.mover.next_at = self.mover.next_at.min(failed_at + PAUSE);
         }
         (!fit.is_empty() && now >= self.mover.next_at).then_some(Move { began_at: now, fit, unfit })
     }
@@ -246,10 +259,23 @@ impl Fitness {
         self.is_alone() && self.has_lost_others_in_turn() && rival_sip_at > self.own.traffic.sip_at
     }
 
-    /// Whether this edge has most likely outlived first the witness and then the other edge. It
-    /// then gives the other site up, as the holder of a moving address would.
+    /// Whether this edge has most likely outlived the other one, beside the witness or after it.
+    /// It then gives the other site up, as the holder of a moving address would.
     pub(super) fn is_last_with_own_address(&self) -> bool {
-        !self.config.shares_address && self.has_line_of_its_own() && self.has_lost_others_in_turn()
+        // When a cut ends, the witness may be heard before the other edge.
+        let is_witnessed = self.has_outlived_rival()
+            && self.mover.outvotes_since.is_some_and(|at| self.own.at.since(at) >= SILENT_AFTER);
+        let is_left_alone = self.has_line_of_its_own() && self.has_lost_others_in_turn();
+        !self.config.shares_address && (is_witnessed || is_left_alone)
+    }
+
+    /// Witnesses pass on each report that they hear, so they miss a silent edge too. Their beacons
+    /// need only one path, while their probes and reports need both.
+    fn outvotes_rival(&self) -> bool {
+        let rival = rival_of(self.config.me);
+        let has_fallen_silent = self.report(rival).is_some() && self.heard(rival).is_none();
+        let in_touch = 1 + self.witnesses().filter(|it| self.heard(*it).is_some()).count();
+        has_fallen_silent && 2 * in_touch > self.config.members.len()
     }
 
     fn is_alone(&self) -> bool {

@@ -148,3 +148,32 @@ fn sip_that_overtakes_the_beacons_after_a_cut_changes_no_record() {
     assert_eq!(runs(&mut hosts, 25, &EDGES, true), []);
     assert_eq!(runs(&mut hosts, 10, &EDGES, true), [(A, vec![A, B], vec![])]);
 }
+
+#[test]
+fn a_witness_with_one_path_confirms_a_death_but_no_cut_link() {
+    for path in [Path::Public, Path::Private] {
+        let mut hosts = moving(false);
+        hosts.pass(5_000);
+        hosts.cut(W, path);
+        hosts.cut(A, Path::Private);
+        hosts.pass(5_000);
+        assert_eq!(hosts.cores[B].served_elsewhere(), Some(vec![SiteId(1), SiteId(2)]));
+        hosts.stopped = vec![A];
+        runs(&mut hosts, 2, &[], true);
+        let has_given_up = hosts.cores[B].served_elsewhere() == Some(vec![]);
+        assert_eq!(has_given_up, path == Path::Private, "b needs a proof of its own line");
+        runs(&mut hosts, 1, &[B], true);
+        assert_eq!(hosts.cores[B].served_elsewhere(), Some(vec![]));
+    }
+}
+
+#[test]
+fn a_run_that_failed_for_want_of_a_line_is_repeated_when_the_line_is_back() {
+    let mut hosts = moving(false);
+    runs(&mut hosts, 40, &EDGES, true);
+    hosts.stopped = vec![A];
+    hosts.cut(B, Path::Public);
+    runs(&mut hosts, 40, &[], false);
+    hosts.cuts.clear();
+    assert_eq!(runs(&mut hosts, 1, &[], true), [(B, vec![B], vec![A])]);
+}

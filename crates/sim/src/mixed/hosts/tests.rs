@@ -119,3 +119,17 @@ fn a_site_that_was_cut_off_refuses_no_call_when_the_cut_ends() {
 fn a_floating_address_leaves_a_dead_host_while_the_witness_is_away() {
     assert_eq!(play("floating/w.link.cut,a.host.hangs@3.2+35", 0).complaints, []);
 }
+
+#[test]
+fn an_edge_without_a_witness_asks_its_phones_whether_its_line_works() {
+    for name in ["dns/w.host.dies,a.host.dies@10+35", "dns/a.line.cut,w.witness.dies@0.9+35"] {
+        assert_eq!(play(name, 0).complaints, [], "{name}");
+    }
+}
+
+#[test]
+fn an_edge_that_fails_behind_a_cut_link_gives_no_site_up() {
+    for name in ["dns/b.link.cut,a.host.cut@10+35", "floating/b.link.cut,a.relay.hangs@1.7+35"] {
+        assert_eq!(play(name, 0).complaints, [], "{name}");
+    }
+}
