@@ -25,12 +25,12 @@ CLASSES = {
 }
 OTHERS = ["voip", "pager", "uan", "voicemail"]
 
-# libphonenumber lacks these codes, or has them only within a rule that rewrites numbers.
+# libphonenumber lacks these codes, and counts most of Germany's televoting as shared cost.
 ADDED = {
     "AT": {"carrier": r"10\d\d"},
     "CA": {"carrier": r"101\d{4}", "short_free": "711"},
     "CH": {"carrier": r"10[78]\d\d"},
-    "DE": {"carrier": r"010(0\d\d|[1-9]\d)", "short_premium": r"118\d\d"},
+    "DE": {"carrier": r"010(0\d\d|[1-9]\d)", "premium": r"137\d{7}", "short_premium": r"118\d\d"},
     "GB": {"short_premium": r"118\d{3}"},
     "US": {"carrier": r"101\d{4}", "short_free": "711"},
 }

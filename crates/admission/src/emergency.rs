@@ -96,6 +96,28 @@ pub(crate) fn uri(number: &str, domain: Option<&str>, config: &Config) -> Option
     Some(Uri::sip(Some(number), host, None))
 }
 
+/// The user that the From of an emergency call names, also by an extension or a public number.
+///
+/// # Errors
+/// When the request has to wait, until the directory says who has that number.
+pub(crate) fn claimed_user(
+    request: &Request,
+    arrived: &Arrived,
+    config: &Config,
+    known: &Known,
+) -> Result<Option<Name>, Stop> {
+    let Ok(from) = request.headers.from() else { return Ok(None) };
+    let Some(name) = config.user_named_by(&from.uri) else { return Ok(None) };
+    if Dialled::by(&from.uri).number().is_some()
+        && known.is_user(arrived, &name)?
+        && let Some(owner) = known.last_heard_of(arrived, &name)?
+        && owner.domain == name.domain
+    {
+        return Ok(Some(owner.own_name()));
+    }
+    Ok(Some(name))
+}
+
 /// Asserts the number of the caller's location in an emergency call, if there is a location.
 pub(crate) fn locate(
     headers: &mut Headers,
@@ -104,11 +126,16 @@ pub(crate) fn locate(
     config: &Config,
 ) {
     let user = caller.user.as_ref();
-    let name = user.and_then(|uri| config.name_of(&uri.parse().ok()?));
-    let Some(location) = location::find(&config.locations, name.as_ref(), sender) else { return };
-    // A PBX has chosen a number itself, which is better than a guess.
     let peer = caller.peer.as_ref().and_then(|name| config.peers.named(name));
     let is_pbx = caller.is_checked || peer.is_some_and(|peer| !peer.is_for_phones);
+    let name = match user {
+        Some(uri) => uri.parse().ok().and_then(|uri| config.name_of(&uri)),
+        None if is_pbx => None,
+        // A phone that has lost its registration is still most likely where its user sits.
+        None => headers.parsed_from().and_then(|from| config.name_of(&from.uri)),
+    };
+    let Some(location) = location::find(&config.locations, name.as_ref(), sender) else { return };
+    // A PBX has chosen a number itself, which is better than a guess.
     if location.is_default() && is_pbx {
         return;
     }

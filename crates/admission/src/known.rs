@@ -99,6 +99,13 @@ impl Known {
         self.users.take(self.key(name));
     }
 
+    /// The phones of a tenant that is gone must not pass for those of the next one with its domain.
+    /// A phone whose user is forgotten may be one of them.
+    pub(crate) fn forget_phones_of(&mut self, domain: &str) {
+        let users = &self.users;
+        self.phones.retain(|key| users.get(key).is_some_and(|(_, user)| user.domain != domain));
+    }
+
     /// The user of this name. An old answer is used only when no new one comes in time: the user
     /// may have been removed since.
     pub(crate) fn user(

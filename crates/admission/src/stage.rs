@@ -65,6 +65,9 @@ impl Admission {
 
     /// Adds or replaces the admission rules of a tenant; `None` removes them.
     pub fn set_tenant(&mut self, domain: &str, rules: Option<Arc<Config>>) {
+        if rules.is_none() && self.config.tenants.contains_key(domain) {
+            self.known.forget_phones_of(domain);
+        }
         self.edit(|all| all.set_tenant(domain, rules));
     }
 
@@ -597,7 +600,7 @@ impl Admission {
             .known
             .user_at(arrived.now, sender)
             .filter(|it| config.domains.contains(&it.domain) && config.peers.at(sender).is_none());
-        let named = request.headers.from().ok().and_then(|it| config.user_named_by(&it.uri));
+        let named = emergency::claimed_user(request, arrived, &config, &self.known)?;
         let at_port = at_port.map(User::own_name);
         // A PBX may have any number in From.
         let pbx = at_port.clone().filter(|name| config.pbx_of(name).is_some());

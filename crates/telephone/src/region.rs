@@ -105,11 +105,12 @@ impl Region {
         self.emergency.split_ascii_whitespace()
     }
 
-    /// Whether a short code is free at every carrier.
+    /// Whether a short code is free at every carrier, and is no emergency number.
     pub(crate) fn is_free(&self, keys: &str) -> bool {
         self.short_free.has(keys, Length::Whole)
             && !self.short_of_carriers.has(keys, Length::Whole)
             && !self.short_premium.has(keys, Length::Whole)
+            && self.emergency_numbers().all(|number| number != keys)
             && keys.bytes().all(|key| key.is_ascii_digit())
     }
 

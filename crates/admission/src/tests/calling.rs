@@ -165,6 +165,49 @@ fn the_port_tells_who_makes_an_anonymous_emergency_call() {
 }
 
 #[test]
+fn a_caller_is_located_by_an_extension_and_without_a_registration() {
+    let bob = crate::Name { name: "bob".into(), domain: "d.test".into() };
+    let places = [("+4930100", Vec::new()), ("+4940200", vec![bob])];
+    let locations = places.map(|(number, users)| crate::Location {
+        number: number.into(),
+        users,
+        networks: Vec::new(),
+    });
+    let mut office = Office::new(Config { locations: locations.into(), ..config() });
+    office.register(DESK, "bob", RIGHT);
+    for (source, user, asserted) in [
+        (DESK, "77", "<tel:+4940200>, <sip:bob@d.test>"),
+        (ABROAD, "bob", "<tel:+4940200>\r"),
+        (ABROAD, "alice", "<tel:+4930100>\r"),
+    ] {
+        let text = office.request("INVITE tel:112", user);
+        assert_eq!(office.send(source, &text), PASSES);
+        assert!(office.shows(&format!("P-Asserted-Identity: {asserted}")), "{user}");
+    }
+    let text = office.request("INVITE tel:112", "bob");
+    assert_eq!(office.send(TRUNK, &text), PASSES);
+    assert!(!office.shows("tel:+49"), "a PBX keeps its own number");
+}
+
+#[test]
+fn the_phone_of_an_erased_tenant_is_a_stranger_to_the_next_one() {
+    let tenant = std::sync::Arc::new(Config {
+        domains: vec!["d.test".into()],
+        tenant: Some("d.test".into()),
+        emergency_strangers_per_minute: 0,
+        ..config()
+    });
+    let mut office = Office::new(Config { domains: vec!["e.test".into()], ..config() });
+    office.stage.set_tenant("d.test", Some(tenant.clone()));
+    office.register(DESK, "alice", RIGHT);
+    let text = office.request("INVITE tel:112", "alice");
+    assert_eq!(office.send(DESK, &text), PASSES);
+    office.stage.set_tenant("d.test", None);
+    office.stage.set_tenant("d.test", Some(tenant));
+    assert_eq!(office.send(DESK, &text), 407);
+}
+
+#[test]
 fn a_barred_number_reaches_the_trunk_in_no_other_place() {
     let home_prefixes = vec!["0".into(), "!118".into()];
     let mut office = Office::new(Config { home_prefixes, ..config() });

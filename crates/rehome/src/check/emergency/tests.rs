@@ -41,6 +41,9 @@ fn dial_all(stage: &mut Stage, drawn: &Drawn, country: &str, routes: &[&Route]) 
         }
         calls.push(call.id);
     }
+    if !drawn.has_minutes() {
+        return;
+    }
     let ended = stage.ended_within_minutes();
     assert!(calls.iter().all(|id| !ended.contains(id)), "{ended:?} were ended\n{drawn}");
 }

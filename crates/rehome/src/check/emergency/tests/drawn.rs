@@ -111,6 +111,13 @@ impl Drawn {
         self.file["user"][0]["locked"] == true
     }
 
+    /// Whether the caller or the tenant has a bound that ends calls in progress.
+    pub(super) fn has_minutes(&self) -> bool {
+        let mut payers =
+            [&self.file["user"][0], &self.file["tenant"][0]].into_iter().chain(&self.object);
+        payers.any(|payer| payer["outside_minutes_per_day"].is_number())
+    }
+
     /// The offices, unless `rehome check` refuses them or warns that a number is lost.
     pub(super) fn checked(&self) -> Option<Catalog> {
         let text = node_config::fixtures::node_text(&toml::to_string(&self.file).unwrap());

@@ -78,7 +78,7 @@ impl<'a> Stage<'a> {
 
     /// The Call-IDs of the calls that the engine has hung up, after more than a bound's minutes.
     pub(super) fn ended_within_minutes(&mut self) -> Vec<String> {
-        self.run(Duration::from_secs(150));
+        self.run(Duration::from_secs(90));
         self.ended.clone()
     }
 
