@@ -95,8 +95,12 @@ impl Tokens {
             }
             None => {
                 REFUSED_TOKEN.fetch_add(1, Ordering::Relaxed);
-                let error = "give the token as `Authorization: Bearer`".into();
-                Err(Refusal { status: 401, error })
+                let error = if given.is_empty() {
+                    "give the token as `Authorization: Bearer`"
+                } else {
+                    "this token is not valid here: it may have been replaced, or its tenant erased"
+                };
+                Err(Refusal { status: 401, error: error.into() })
             }
         }
     }

@@ -35,7 +35,7 @@ fn first_file() -> String {
          [[process.edge.listener]]\ntransport = 'tls'\nlisten = '127.0.9.1:5061'\n\
          certificate = 'old/{NAME}.pem'\nkey = 'old/{NAME}.key'\n\
          [admin]\ntoken = '{TOKEN}'\n[registrar]\ndomains = ['example.com']\n\
-         [[user]]\nname = 'ann'\npassword = 'first'\n"
+         [[user]]\nname = 'ann'\npassword = 'the first one'\n"
     )
 }
 
@@ -84,7 +84,7 @@ fn a_site_changes_at_all_its_processes_or_at_none() {
     ["s1", "e1", "e2", "edge"].into_iter().for_each(|name| rig.start(name));
     rig.wait_for_engines();
     assert_eq!([(); 6].map(|()| rig.call("0301")), [0; 6]);
-    assert_eq!(rig.log_in("ann", "first"), 200);
+    assert_eq!(rig.log_in("ann", "the first one"), 200);
 
     rig.stage.write("next.toml", &second_file());
     nothing_changes_unless_all_agree(&mut rig);
@@ -100,12 +100,12 @@ fn a_site_changes_at_all_its_processes_or_at_none() {
     assert_says(rig.run_under_calls("apply next.toml"), 0, &parts);
     assert_eq!([(); 4].map(|()| (rig.call("0301"), rig.call("0044"))), [(1, 2); 4]);
     assert_eq!(certificates.each_ref().map(is_shown), [false, true]);
-    assert_eq!(rig.log_in("bob", "first"), 200);
+    assert_eq!(rig.log_in("bob", "the first one"), 200);
     wait_until("the trunk to register", PATIENCE, || {
         rig.turn();
         rig.asked.contains(&(2, Method::Register))
     });
-    wait_until("ann to be gone", PATIENCE, || rig.log_in("ann", "first") != 200);
+    wait_until("ann to be gone", PATIENCE, || rig.log_in("ann", "the first one") != 200);
 
     let full = changed(&second_file(), &[("5000", "1\nengines_max = 9")]);
     rig.stage.write("full.toml", &full);

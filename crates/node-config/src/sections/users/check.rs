@@ -40,7 +40,7 @@ pub(crate) fn check(config: &Resolved, findings: &mut Findings<'_>) {
         ),
         None if config.member.is_some() => return,
         None if users.url.is_none() && users.ldap.is_none() && config.user.is_empty() => {
-            "there is no user yet: `rehome users add` makes one".into()
+            "this file has no user: `rehome users add` makes one".into()
         }
         Some(_) | None => return,
     };
