@@ -164,7 +164,8 @@ def at_home(number, region: str) -> str:
     metadata = PhoneMetadata.metadata_for_region(region)
     digits = phonenumbers.national_significant_number(number)
     fits = [
-        re.fullmatch(it.pattern, digits) and re.match("".join(it.leading_digits_pattern[-1:]), digits)
+        re.fullmatch(it.pattern, digits)
+        and re.match("".join(it.leading_digits_pattern[-1:]), digits)
         for it in metadata.number_format
     ]
     if fits and not any(fits):
