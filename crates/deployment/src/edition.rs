@@ -1,23 +1,20 @@
 //! What the key `edition` asks of a deployment beyond its file: that each host knows the edition,
-//! and that the users of the directory keep its rules. Each host must know the keys of
-//! `[deployment]`, too.
+//! and that the users of the directory keep its rules. Each host must know the keys of the file,
+//! too.
+
+mod newer_keys;
 
 use node_config::edition::{NEWEST, Rule};
 use node_config::sections::emergency::{self, CountryNumbers};
 use node_config::sections::users::domains::Domains;
 use node_stores::directory::Store;
 use node_stores::users::account_of;
-use serde_json::Value;
 
 use crate::Outcome;
 use crate::entries::{Kind as _, Member, State};
 use crate::install::Installed;
 use crate::proposal::Proposal;
 
-/// All that release 0.3 knows of `[deployment]`, of a host, and of its `bgp`.
-const SECTION_OF_0_3: &[&str] = &["address", "drill_every_s", "hosts", "site"];
-const HOST_OF_0_3: &[&str] = &["address", "bgp", "name", "public", "site"];
-const BGP_OF_0_3: &[&str] = &["as", "router", "router_as"];
 /// Each later release reports this edition or a newer one.
 const EDITION_AFTER_0_3: u16 = 2027;
 
@@ -42,36 +39,25 @@ pub(crate) fn refuse_older_hosts(store: &Store, old: &[Installed], new: &[Instal
     ))
 }
 
-/// A host reads `[deployment]` for each link that it opens. With a key that it lacks, it would
-/// reach neither the other hosts nor the far relay.
+/// A host that lacks a key misses every later change. If the key is one of `[deployment]`, it also
+/// reaches neither the other hosts nor the far relay.
 pub(crate) fn refuse_newer_keys(store: &Store, old: &Proposal, new: &Proposal) -> Outcome {
     let [old, new] = [old, new].map(|it| toml::from_str(&it.settings.text).unwrap_or_default());
-    if key_after_0_3(&old).is_some() {
+    if newer_keys::first_in(&old).is_some() {
         return Ok(());
     }
-    let Some(key) = key_after_0_3(&new) else { return Ok(()) };
-    let names = hosts_of(&new).filter_map(|host| host["name"].as_str());
+    let Some(key) = newer_keys::first_in(&new) else { return Ok(()) };
+    let hosts = newer_keys::tables(&new, "deployment.hosts");
+    let names = hosts.into_iter().filter_map(|host| host["name"].as_str());
     let older = older_hosts(store, names, EDITION_AFTER_0_3)?;
     if older.is_empty() {
         return Ok(());
     }
     Err(format!(
-        "these hosts do not run a release that knows `{key}` in [deployment]: {}\n  remedy: \
-         upgrade them and restart their service, or leave the key out until then",
+        "these hosts do not run a release that knows {key}: {}\n  remedy: upgrade them and \
+         restart their service, or leave the key out until then",
         older.join(", ")
     ))
-}
-
-fn hosts_of(file: &Value) -> impl Iterator<Item = &Value> {
-    file["deployment"]["hosts"].as_array().into_iter().flatten()
-}
-
-fn key_after_0_3(file: &Value) -> Option<&String> {
-    let mut tables = vec![(&file["deployment"], SECTION_OF_0_3)];
-    tables.extend(hosts_of(file).flat_map(|it| [(it, HOST_OF_0_3), (&it["bgp"], BGP_OF_0_3)]));
-    tables.into_iter().find_map(|(table, known)| {
-        table.as_object()?.keys().find(|key| !known.contains(&key.as_str()))
-    })
 }
 
 /// A host that is away counts as it last reported, and one that has not joined does not count.
