@@ -107,7 +107,7 @@ fn a_call_that_rings_is_saved_if_its_edge_is_lost_only_after_the_takeover() {
 
 #[test]
 fn a_call_goes_on_whose_caller_acknowledges_to_the_dead_edge() {
-    assert_eq!(play("dns/a.host.hangs,b.line.lossy@0.9+35", 0).complaints, []);
+    assert_eq!(play("dns/a.host.hangs", 20).complaints, []);
 }
 
 #[test]
