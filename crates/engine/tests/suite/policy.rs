@@ -8,6 +8,7 @@ mod transfer;
 
 use std::time::Duration;
 
+use admission::{Name, User};
 use call::NoticeKind;
 use call::trunk::CallerProfile;
 use office::{ANN, BEN, CARRIER, End, NUMBER_OF_BEN, OUTSIDER, Office, PBX, STRANGER, text};
@@ -81,7 +82,12 @@ fn a_users_number_is_asserted_for_that_user_alone() {
     ] {
         let mut near = End::calling(from, if from == BEN { OUTSIDE } else { "sip:112@a.test" });
         near.from = format!("<sip:{name}@a.test>;tag=1");
-        let (_, invite) = office().talk(&mut near, CARRIER, "");
+        let mut office = office();
+        // An emergency call asks the directory who has the number in its From.
+        let ben = User { name: "ben".into(), domain: "a.test".into(), ..User::default() };
+        let alias = Name { name: NUMBER_OF_BEN.into(), ..ben.own_name() };
+        office.world.users.insert(alias, ben.into());
+        let (_, invite) = office.talk(&mut near, CARRIER, "");
         for header in ["From", "P-Asserted-Identity"] {
             assert!(text(&invite.headers, header).contains(number), "{from} {name} {header}");
         }

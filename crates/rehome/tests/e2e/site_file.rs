@@ -98,7 +98,7 @@ fn a_site_changes_at_all_its_processes_or_at_none() {
         "applied to s1, e1, e2, edge",
     ];
     assert_says(rig.run_under_calls("apply next.toml"), 0, &parts);
-    assert_eq!([(); 4].map(|()| (rig.call("0301"), rig.call("0044"))), [(1, 2); 4]);
+    assert_eq!([(); 4].map(|()| (rig.call("0301"), rig.call("00442079460000"))), [(1, 2); 4]);
     assert_eq!(certificates.each_ref().map(is_shown), [false, true]);
     assert_eq!(rig.log_in("bob", "the first one"), 200);
     wait_until("the trunk to register", PATIENCE, || {
@@ -141,7 +141,7 @@ fn nothing_changes_unless_all_agree(rig: &mut Rig) {
     ["e1", "e2"].into_iter().for_each(|name| rig.start(name));
     rig.wait_for_engines();
     assert_eq!(rig.differences("next.toml"), before);
-    assert_eq!((rig.call("0301"), rig.call("0044")), (0, 0));
+    assert_eq!((rig.call("0301"), rig.call("00442079460000")), (0, 0));
 }
 
 /// Engine 2 is lost between the two steps, and engine 1 starts again after them.
@@ -165,7 +165,7 @@ fn a_repetition_heals(rig: &mut Rig) {
     let keys: Vec<_> = rig.differences("last.toml").iter().map(|keys| keys.join(" ")).collect();
     assert_eq!(keys, ["", "", "b2bua.next_hop", ""]);
     assert_says(rig.run_under_calls("apply last.toml"), 0, &["applied to s1, e1, e2, edge."]);
-    assert_eq!([(); 4].map(|()| (rig.call("0301"), rig.call("0044"))), [(0, 2); 4]);
+    assert_eq!([(); 4].map(|()| (rig.call("0301"), rig.call("00442079460000"))), [(0, 2); 4]);
 }
 
 #[test]

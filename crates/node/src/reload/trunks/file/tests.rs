@@ -136,7 +136,7 @@ fn a_mistake_is_refused_in_the_words_of_the_check_and_changes_nothing() {
         ("first", json!({ "settings": { "password_file": "x" } }), "cannot be set here"),
         ("first", json!({ "password": "two\nlines" }), "a password of one line"),
         ("a/b", json!({ "settings": account, "password": "p" }), "is no name"),
-        ("third", json!({}), "missing field `domain`"),
+        ("third", json!({}), "has no `domain`"),
     ] {
         let refused = office.put(name, order, false);
         assert!(matches!(&refused, Err(why) if why.contains(expected)), "{refused:?}");
