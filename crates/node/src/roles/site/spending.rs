@@ -7,8 +7,9 @@ use admin_api::SpendingStatus;
 use node_base::log::budget::LogBudget;
 use vocab::Instant;
 
-/// Tenants with counters of their own. The calls of further ones are counted under [`OTHERS`].
-const TENANTS_MAX: usize = 1_000;
+/// Pairs of a tenant and a trunk that have a counter; further ones count under [`OTHERS`]. The
+/// thread that carries SIP copies all counters for each status.
+const COUNTERS_MAX: usize = 500;
 const OTHERS: &str = "(others)";
 /// A reached bound is reported for this long after the last call that has met it.
 const REPORTED_FOR: Duration = Duration::from_secs(1_800);
@@ -20,6 +21,7 @@ const KEYS: [&str; 5] =
 #[derive(Debug, Default)]
 pub(crate) struct Spending {
     outside_calls: BTreeMap<String, BTreeMap<String, u64>>,
+    counters: usize,
     bounds_reached: BTreeMap<String, u64>,
     /// The oldest first.
     lately: Vec<Reached>,
@@ -34,9 +36,13 @@ struct Reached {
 }
 
 impl Spending {
-    pub(super) fn note_call(&mut self, mut tenant: String, trunk: String) {
-        if self.outside_calls.len() >= TENANTS_MAX && !self.outside_calls.contains_key(&tenant) {
+    pub(super) fn note_call(&mut self, mut tenant: String, mut trunk: String) {
+        let is_new = self.outside_calls.get(&tenant).is_none_or(|it| !it.contains_key(&trunk));
+        if is_new && self.counters < COUNTERS_MAX {
+            self.counters += 1;
+        } else if is_new {
             tenant = OTHERS.into();
+            trunk = OTHERS.into();
         }
         *self.outside_calls.entry(tenant).or_default().entry(trunk).or_default() += 1;
     }
@@ -77,15 +83,15 @@ mod tests {
     #[test]
     fn all_is_counted_and_only_the_newest_are_named_for_a_while() {
         let mut spending = Spending::default();
-        for number in 0..TENANTS_MAX + 2 {
-            spending.note_call(format!("{number}.test"), "carrier".into());
+        for number in 0..COUNTERS_MAX + 2 {
+            spending.note_call(format!("{number}.test"), format!("of-{number}"));
             spending.note_reached(Instant(0), format!("user {}", number / 2), "calls_max".into());
         }
         let status = spending.status(Instant(0));
-        assert_eq!(status.outside_calls[OTHERS]["carrier"], 2);
-        assert_eq!(status.bounds_reached["calls_max"], 1_002);
+        assert_eq!(status.outside_calls[OTHERS], [(OTHERS.to_owned(), 2)].into());
+        assert_eq!(status.bounds_reached["calls_max"], 502);
         assert_eq!(status.reached_lately.len(), REPORTED_MAX);
-        assert_eq!(status.reached_lately["user 500"], ["calls_max"]);
+        assert_eq!(status.reached_lately["user 250"], ["calls_max"]);
         assert!(spending.status(Instant(0) + REPORTED_FOR).reached_lately.is_empty());
     }
 }
