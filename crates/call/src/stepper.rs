@@ -81,7 +81,7 @@ pub(crate) struct Cause {
 }
 
 impl Cause {
-    /// That of a leg for a request which has come to a servlet; `None` without admission.
+    /// The cause of a leg for a request which has come to a servlet; `None` without admission.
     pub(crate) fn of(request: &Request) -> Option<Box<Self>> {
         let identity = Identity::of(&request.headers)?;
         Some(Box::new(Self { identity, target: request.uri.clone() }))

@@ -18,7 +18,7 @@ pub(crate) struct Paid {
     pub(crate) user: Option<String>,
     /// The application that has chosen a number which its `dial` does not allow.
     pub(crate) barred_for: Option<String>,
-    /// It was held against the bounds of its payers, which happens at its first carrier.
+    /// Whether the leg was checked against the bounds of its payers, at its first carrier.
     pub(crate) is_judged: bool,
     /// What the leg is counted and found by: its user, its tenant and its trunk.
     pub(crate) labels: Vec<Label>,
@@ -27,7 +27,7 @@ pub(crate) struct Paid {
     pub(crate) is_emergency: bool,
     /// The reason phrase of the 403 that its payer's rights have given it; empty if it may leave.
     pub(crate) refusal: Bytes,
-    /// One for each payer whose minutes are bounded.
+    /// The leg has an allowance for each payer whose minutes are bounded.
     pub(crate) allowances: Vec<Allowance>,
     /// When it was answered, if it has allowances.
     pub(crate) answered_at: Option<Instant>,
