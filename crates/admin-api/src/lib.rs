@@ -8,6 +8,7 @@
 pub mod application;
 pub mod backup;
 pub mod call;
+pub mod call_event;
 mod cdr;
 pub mod conference;
 mod config;
