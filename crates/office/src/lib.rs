@@ -22,6 +22,7 @@ pub mod life;
 mod object;
 mod refusal;
 pub mod succession;
+pub mod switch;
 pub mod tombstones;
 
 pub use change::{Base, EDITS_MAX, Edit, Judge, Order, Proposal, Step, Verb, change};

@@ -49,6 +49,8 @@ pub struct Office<'a> {
     pub(crate) conference: Vec<Room>,
     /// The office's own trunks that are objects, and the operator's.
     pub(crate) stored_trunks: Vec<StoredTrunks>,
+    /// How its switches stand.
+    pub switches: office::switch::Switches,
     pub(crate) life: Life,
     /// The office has used up its share of the storage.
     pub(crate) is_full: bool,
@@ -74,6 +76,7 @@ impl Resolved {
             call_queue: self.call_queue.clone(),
             conference: self.conference.clone(),
             stored_trunks: Vec::new(),
+            switches: office::switch::Switches::default(),
             life: Life::default(),
             is_full: false,
         }
@@ -103,6 +106,7 @@ impl Resolved {
             conference: std::mem::take(&mut tenant.conference),
             tenant: Some(tenant),
             stored_trunks: Vec::new(),
+            switches: office::switch::Switches::default(),
             life: Life::default(),
             is_full: false,
         }
