@@ -17,6 +17,7 @@ pub mod deployment;
 mod dial_plan;
 mod directory;
 mod end;
+pub mod feed;
 mod fitness;
 pub mod health;
 mod history;
