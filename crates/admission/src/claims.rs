@@ -4,7 +4,7 @@
 //! Which identity an outgoing message shows is decided in
 //! [`Peers::shown_to`](crate::Peers::shown_to).
 
-use interface::identity::Identity;
+use interface::identity::{CONNECTED, Identity};
 use interface::privacy::{self, Privacy};
 use sip_message::{HeaderName, Headers, Method, NameAddr, Request, Uri};
 
@@ -15,8 +15,9 @@ use crate::stats::Stats;
 use crate::user::Name;
 use crate::verdict::{Stop, forbidden};
 
-/// What a carrier shows or bills by, if it comes from us.
-const OF_PEERS: [&str; 10] = [
+/// What a carrier shows or bills by, if it comes from us. The first is what a phone shows.
+const OF_PEERS: [&str; 11] = [
+    CONNECTED,
     "P-Asserted-Identity",
     "P-Preferred-Identity",
     "Remote-Party-ID",
@@ -40,9 +41,10 @@ fn remove(headers: &mut Headers, names: &[&str]) {
     });
 }
 
-/// Removes what only a peer is believed.
-pub(crate) fn disbelieve(headers: &mut Headers) {
-    remove(headers, &OF_PEERS);
+/// Removes what only a peer is believed. Another call of Rehome may name a phone's partner.
+pub(crate) fn disbelieve(headers: &mut Headers, is_hairpin: bool) {
+    let names = if is_hairpin { &OF_PEERS[1..] } else { &OF_PEERS[..] };
+    remove(headers, names);
 }
 
 /// Removes credentials for our realms, from which the next hop could guess the password. Those for

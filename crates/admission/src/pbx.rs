@@ -112,7 +112,7 @@ impl<'a> Customer<'a> {
     pub(crate) fn vouch(&self, came: &Headers, request: &mut Request, admitted: &mut Admitted) {
         let identity = &mut admitted.identity;
         let headers = &mut request.headers;
-        claims::disbelieve(headers);
+        claims::disbelieve(headers, false);
         claims::forget_routes(headers);
         let mut from = came.from().unwrap_or_else(|_| NameAddr::new(self.uri_of(self.name)));
         // The emergency service calls back, and finds the address by the number.

@@ -8,6 +8,7 @@ use std::str::FromStr;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use interface::identity::CONNECTED;
 use ipnet::IpNet;
 use sip_message::Headers;
 use vocab::Peer;
@@ -217,8 +218,10 @@ impl Peers {
     /// it leaves, because the address behind the name of a next hop is not known earlier.
     #[must_use]
     pub fn shown_to(&self, address: SocketAddr, message: Bytes) -> Bytes {
-        let mut shown = Vec::new();
-        let (mut start, mut copied) = (0, 0);
+        let mut shown: Vec<&[u8]> = Vec::new();
+        let mut start = 0;
+        let mut copied = 0;
+        let is_trusted = || self.at(address).is_some_and(|peer| !peer.is_pbx);
         for end in memchr::memchr_iter(b'\n', &message) {
             let line = &message[start..end];
             if line == b"\r" {
@@ -227,13 +230,26 @@ impl Peers {
             let is_named = |name: &&[u8]| {
                 line.get(..name.len()).is_some_and(|it| it.eq_ignore_ascii_case(name))
             };
-            if matches!(line, [b'P' | b'p' | b'R' | b'r', ..]) && ASSERTING.iter().any(is_named) {
-                shown.push(&message[copied..start]);
-                copied = end + 1;
+            if matches!(line, [b'P' | b'p' | b'R' | b'r', ..]) {
+                if ASSERTING.iter().any(is_named) && !is_trusted() {
+                    shown.push(&message[copied..start]);
+                    copied = end + 1;
+                } else if is_named(&CONNECTED.as_bytes())
+                    && line.get(CONNECTED.len()) == Some(&b':')
+                {
+                    shown.push(&message[copied..start]);
+                    // A carrier bills by an asserted identity, so it is told of no new partner.
+                    if is_trusted() {
+                        copied = end + 1;
+                    } else {
+                        shown.push(b"P-Asserted-Identity");
+                        copied = start + CONNECTED.len();
+                    }
+                }
             }
             start = end + 1;
         }
-        if shown.is_empty() || self.at(address).is_some_and(|peer| !peer.is_pbx) {
+        if shown.is_empty() {
             return message;
         }
         shown.push(&message[copied..]);

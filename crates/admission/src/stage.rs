@@ -150,7 +150,7 @@ impl Admission {
     /// Removes from any message what its sender is not believed, and credentials that are for us.
     pub fn clean(&self, headers: &mut Headers, source: SocketAddr) {
         if self.config.peers.at(source).is_none_or(|peer| !peer.is_believed()) {
-            claims::disbelieve(headers);
+            claims::disbelieve(headers, source == vocab::HAIRPIN);
         }
         claims::consume_credentials(headers, &self.config);
     }

@@ -91,7 +91,11 @@ impl Lamp {
             is_callee: self.is_callee,
             is_answered: light.is_answered,
             caller: self.caller.as_ref(),
-            waiting: target.map(|target| Waiting { target, user: self.calling_user.clone() }),
+            waiting: target.map(|target| Waiting {
+                target,
+                user: self.calling_user.clone(),
+                shown: None,
+            }),
         };
         tell(call, shown, &id, &light, Some(dialog.body()));
         let _expires = call.timer(timer, Duration::from_secs(shown.life_s(&light).into()) / 3);

@@ -7,6 +7,7 @@
 use std::time::Duration;
 
 use interface::host::Part;
+use interface::identity::CONNECTED;
 use interface::{
     Application, Begin, CALLER, Event, EventKind, LegState, RESOURCES, Refused, Reply, Request,
     Value, json,
@@ -141,6 +142,10 @@ fn pick_up(call: &mut Call, state: &Value) -> Result<(), Refused> {
         return call.answer(CALLER, Reply::new(status).reason("No Call Rings There"));
     };
     call.state().far = waiting.user;
+    if let Some(shown) = &waiting.shown {
+        // A name that fits no header must not keep the call from being picked up.
+        let _unfit = call.header(CALLER, CONNECTED, Some(shown));
+    }
     call.dial(PICKED, waiting.target, ANSWER_WITHIN)?;
     call.link(CALLER, PICKED)
 }

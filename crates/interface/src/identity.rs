@@ -36,6 +36,10 @@ pub const DIALLED: &str = "Rehome-Dialled";
 /// [`DIALLED`] as the name of a header.
 pub static DIALLED_HEADER: HeaderName = HeaderName::Other(Bytes::from_static(DIALLED.as_bytes()));
 
+/// An application that sets this header for a leg tells its phone whom it now talks with. The
+/// value is an address as in From, and the phone gets it as `P-Asserted-Identity`.
+pub const CONNECTED: &str = "Rehome-Connected";
+
 /// The application that carries out a REFER in the place of a party that cannot.
 pub const TRANSFER: &str = "rehome.transfer";
 

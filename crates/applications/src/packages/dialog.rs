@@ -77,6 +77,9 @@ pub(crate) struct Waiting {
     pub(crate) target: Target,
     /// The caller, if that is a user.
     pub(crate) user: Option<String>,
+    /// The caller as the phone that picks up shows it.
+    #[serde(skip)]
+    pub(crate) shown: Option<String>,
 }
 
 /// One call of a user.
@@ -128,5 +131,18 @@ pub(crate) fn named_by(replaces: &str) -> Option<(&str, &str)> {
 pub(crate) fn waiting_in(state: &str, id: Option<&str>) -> Option<Waiting> {
     let all = Element::read(state, ROOT).ok()?;
     let mut named = all.children.iter().filter(|it| id.is_none() || it.attribute("id") == id);
-    named.find_map(|dialog| serde_json::from_str(dialog.text_at(&[HIDDEN])?).ok())
+    named.find_map(|dialog| {
+        let waiting = serde_json::from_str(dialog.text_at(&[HIDDEN])?).ok()?;
+        Some(Waiting { shown: caller_in(dialog), ..waiting })
+    })
+}
+
+/// The address of the caller that watchers of a ringing call see.
+fn caller_in(dialog: &Element) -> Option<String> {
+    let uri = dialog.text_at(&["remote", "identity"])?;
+    let remote = dialog.children.iter().find(|it| it.is("remote"))?;
+    let display = remote.children.iter().find_map(|it| it.attribute("display"));
+    let Some(display) = display else { return Some(format!("<{uri}>")) };
+    let quoted = display.replace('\\', "\\\\").replace('"', "\\\"");
+    Some(format!("\"{quoted}\" <{uri}>"))
 }

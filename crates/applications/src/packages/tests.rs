@@ -68,7 +68,7 @@ fn a_ringing_call_leads_and_watchers_do_not_learn_the_way_to_its_caller() {
         Dialog { id, user: "b.c@d.test", is_callee: true, is_answered, caller, waiting }.body().text
     };
     let party = Party { uri: "sip:a@d.test".into(), display: "\"/><x>".into() };
-    let waiting = Waiting { target: Target::new("sip:a@192.0.2.1"), user: None };
+    let waiting = Waiting { target: Target::new("sip:a@192.0.2.1"), user: None, shown: None };
     let (talks, rings) =
         (call("1", true, None, None), call("2", false, Some(&party), Some(waiting)));
     let told = merged(&Dialogs, &[&talks, &rings]);
@@ -78,6 +78,8 @@ fn a_ringing_call_leads_and_watchers_do_not_learn_the_way_to_its_caller() {
     assert!(told.contains("call-id=\"rehome-pickup.2.b.c@d.test\""));
     assert_eq!(dialog::named_by("rehome-pickup.2.b.c@d.test;to-tag=x"), Some(("2", "b.c@d.test")));
     assert_eq!(dialog::waiting_in(&rings, Some("2")).unwrap().target.uri, "sip:a@192.0.2.1");
+    let shown = dialog::waiting_in(&rings, None).unwrap().shown;
+    assert_eq!(shown.as_deref(), Some(r#""\"/><x>" <sip:a@d.test>"#));
     assert!(dialog::waiting_in(&rings, Some("1")).or(dialog::waiting_in(&talks, None)).is_none());
 }
 

@@ -54,7 +54,7 @@ fn privacy_of(leg: &leg::Leg) -> Option<Edit> {
     leg.withholds_number().then(|| Edit { name: "Privacy".into(), value: Some("id".into()) })
 }
 
-fn shown_as(leg: &leg::Leg, env: &Env<'_>) -> Bytes {
+pub(super) fn shown_as(leg: &leg::Leg, env: &Env<'_>) -> Bytes {
     leg::withheld(leg).or_else(|| with_plus(leg, env)).unwrap_or(leg.remote.clone())
 }
 

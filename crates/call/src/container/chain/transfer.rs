@@ -7,18 +7,20 @@
 //! ```
 //! So a charge or a recording goes on with the party that stays, and the lamps of the other go out.
 
-use interface::identity::{Identity, TRANSFER};
+use interface::identity::{CONNECTED, Identity, TRANSFER};
 use interface::protocol::Happened;
 use interface::{CALLER, LegState, Why};
 use sip_message::{HeaderName, NameAddr, Request, StatusCode, Uri};
 
 use super::Chain;
 use super::begin::{MEMBERS_MAX, origin_of};
+use super::dial::shown_as;
 use crate::dialog::leg;
 use crate::io::outbox::Outbox;
 use crate::io::outside::{Notice, NoticeKind};
 use crate::message::answer::Answer;
 use crate::message::fields::{MAX_FORWARDS, kept_request};
+use crate::message::header_rules::Edit;
 use crate::query::named_dialog::EARLY_ONLY;
 use crate::roles::third_party;
 use crate::setting::{Env, Setting};
@@ -93,6 +95,7 @@ impl Applications {
         let mut origin = origin_of(id);
         for leg in partner.into_iter().chain([stays]) {
             let leg = crossing.leg_mut(leg)?;
+            leg.edits.retain(|edit| edit.name != CONNECTED);
             leg.has_sound |= !std::mem::replace(&mut leg.is_steered, true) && is_answered;
             if let Some(cdr) = leg.cdr.as_mut().filter(|it| leg.id == stays || !it.is_unbilled) {
                 origin = *cdr.origin.get_or_insert(origin);
@@ -124,6 +127,19 @@ impl Applications {
             self.point(&joint[1], &joint[0]);
         }
         Some(at)
+    }
+}
+
+impl Crossing {
+    /// Tells the phone of the leg `to` who its new partner is, unless that is kept from anybody.
+    fn introduce(&mut self, partner: u16, to: u16, env: &Env<'_>) -> Option<()> {
+        let partner = self.leg(partner)?;
+        if partner.withholds_number() || self.legs.iter().any(|leg| leg.hides_caller) {
+            return None;
+        }
+        let edit = Edit { name: CONNECTED.into(), value: Some(shown_as(partner, env)) };
+        self.leg_mut(to).filter(|leg| leg.trunk.is_empty())?.edits.push(edit);
+        Some(())
     }
 }
 
@@ -187,6 +203,8 @@ impl Chain<'_, '_> {
         else {
             return self.step.respond(server_tx, Answer::new(StatusCode::BUSY_HERE));
         };
+        self.step.call.crossing.introduce(stays, new, &self.step.env);
+        self.step.call.crossing.introduce(new, stays, &self.step.env);
         self.cause = Some(answered_elsewhere());
         self.hang_up(at, OLD, if is_waiting { Why::Cancelled } else { Why::Application }, None);
         self.cause = None;

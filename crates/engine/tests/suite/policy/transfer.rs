@@ -8,7 +8,7 @@ use interface::host::Deployed;
 use sip_message::{Method, Request};
 
 use super::OUTSIDE;
-use super::office::{ANN, CARRIER, End, Office, PBX, STRANGER, text};
+use super::office::{ANN, BEN, CARRIER, End, Office, PBX, STRANGER, text};
 
 /// A caller that wants privacy is transferred by ann. Returns both ends, and the carrier's INVITE.
 fn transferred(target: &str) -> (Office, [End; 2], Request) {
@@ -39,7 +39,7 @@ fn whoever_takes_a_withheld_caller_over_has_no_cdr_with_its_number() {
     let (ann, _) = office.talk(&mut caller, ANN, "Privacy: id\n");
     let (_, tag) = ann.to.split_once(";tag=").expect("the dialog has a tag");
     let replaces = format!("Replaces: {};to-tag={tag};from-tag=callee\n", ann.call_id);
-    office.ask(&mut End::calling(super::BEN, "sip:caller@a.test"), "INVITE", &replaces);
+    office.ask(&mut End::calling(BEN, "sip:caller@a.test"), "INVITE", &replaces);
     // Nobody answers the re-INVITE, which ends both calls.
     office.world.advance(Duration::from_secs(100));
     let mut cdrs = office.world.accounts.iter().map(|it| &it.0);
@@ -83,4 +83,39 @@ fn a_strangers_refer_is_neither_carried_out_nor_passed_on() {
         assert_eq!(office.request_at(CARRIER), None);
         assert!(office.world.accounts.is_empty(), "the call goes on");
     }
+}
+
+fn office() -> Office {
+    Office::with(CallerProfile::Asserted, None, Some(Deployed::of(Transfer::default())))
+}
+
+fn tag_of(address: &str) -> &str {
+    address.split_once(";tag=").expect("the dialog has a tag").1
+}
+
+#[test]
+fn whoever_takes_a_call_over_is_told_its_caller_unless_that_is_hidden() {
+    for (more, expected) in
+        [("", "<sip:+4969111111@far.test>"), ("Privacy: id\n", ""), ("Show: sip:7@a.test\n", "")]
+    {
+        let mut office = office();
+        let (ann, _) = office.talk(&mut End::calling(CARRIER, "sip:ann@a.test"), ANN, more);
+        let named =
+            format!("Replaces: {};to-tag={};from-tag=callee\n", ann.call_id, tag_of(&ann.to));
+        office.ask(&mut End::calling(BEN, "sip:caller@a.test"), "INVITE", &named);
+        let reinvite = office.request_at(CARRIER).expect("the caller is moved");
+        assert_eq!(text(&reinvite.headers, "Rehome-Connected"), "");
+        office.answer(CARRIER, &reinvite, 200, "");
+        office.world.advance(Duration::from_millis(20));
+        let answer = office.response_at(BEN);
+        assert_eq!(answer.status.code(), 200);
+        assert_eq!(text(&answer.headers, "P-Asserted-Identity"), expected, "{more}");
+    }
+}
+
+#[test]
+fn a_phone_cannot_choose_what_its_partner_shows() {
+    let claim = "Rehome-Connected: <sip:boss@a.test>\n";
+    let (_, invite) = office().talk(&mut End::calling(ANN, "sip:ben@a.test"), BEN, claim);
+    assert!(!String::from_utf8_lossy(&invite.print()).contains("boss"));
 }
