@@ -24,6 +24,8 @@ const HANGS_UP_WITHIN: Duration = Duration::from_secs(3);
 const TONE: &str = "tone:425/1000";
 const TONE_EVERY: Duration = Duration::from_secs(4);
 const RINGBACK: &str = "ringback";
+/// A phone or a mobile network is busy for a moment after the CANCEL of a consultation.
+const CLEARS_WITHIN: Duration = Duration::from_secs(1);
 
 type Call<'a> = interface::Call<'a, Option<Order>>;
 
@@ -41,6 +43,9 @@ pub struct Order {
     /// The URI of the transferor.
     by: String,
     has_failed: bool,
+    /// The URI of a target that is dialled once its consultation has cleared.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    postponed: String,
 }
 
 impl Application for Transfer {
@@ -58,8 +63,19 @@ impl Application for Transfer {
     fn on_begin(&self, call: &mut Call, refer: &Request) -> Result<Begin, Refused> {
         let by = refer.header("Referred-By").unwrap_or_default();
         let cseq = refer.header("CSeq").and_then(|it| it.split_whitespace().next()).unwrap_or("0");
-        let order =
-            Order { cseq: cseq.into(), by: by.trim_matches(['<', '>']).into(), has_failed: false };
+        let order = Order {
+            cseq: cseq.into(),
+            by: by.trim_matches(['<', '>']).into(),
+            has_failed: false,
+            postponed: String::new(),
+        };
+        if call.leg(OLD).is_none() {
+            // The transferor has left while the target rang for it.
+            *call.state() = Some(Order { postponed: refer.uri.clone(), ..order });
+            call.timer(NEW, CLEARS_WITHIN)?;
+            self.ring_back(call)?;
+            return Ok(Begin::Hold);
+        }
         order.notify(call, 100);
         let mut target = Target::new(&refer.uri);
         target.replaces = replaces_in(refer);
@@ -84,6 +100,11 @@ impl Application for Transfer {
         };
         match event {
             Event::Timer(RINGBACK) => self.ring_back(call),
+            Event::Timer(NEW) => {
+                call.dial(NEW, &order.postponed, RING_FOR)?;
+                call.header(NEW, "Referred-By", Some(&format!("<{}>", order.by)))?;
+                call.link(CALLER, NEW)
+            }
             Event::Answered(leg) => {
                 if leg == NEW {
                     order.notify(call, 200);

@@ -19,7 +19,7 @@ pub(crate) fn search(
     shown: Option<&Range<Duration>>,
 ) -> bool {
     let (mut runs, violations) = (0, AtomicU64::new(0));
-    for (seed, flow) in seeds.flat_map(|seed| Flow::ALL.map(|flow| (seed, flow))) {
+    for (seed, flow) in seeds.flat_map(|seed| Flow::ALL.iter().map(move |flow| (seed, *flow))) {
         let calm = Trial { seed, flow, blow: None }.run(bug, None);
         let blows = (1..=calm.messages).flat_map(|after| {
             let in_turn = Blow::ALL[after as usize % Blow::ALL.len()];

@@ -203,6 +203,14 @@ impl Leg {
         self.side == Side::Uac && self.state == LegState::Opening
     }
 
+    /// Whether it is a user's unanswered call, which a transfer may cancel and dial anew.
+    pub(crate) fn is_consulting(&self) -> bool {
+        self.side == Side::Uas
+            && self.state == LegState::Opening
+            && !self.is_of_servlet()
+            && self.identity().is_some_and(|caller| caller.is_proven && !caller.is_emergency)
+    }
+
     /// Whether its caller withholds the number. Release 0.3 noted `Privacy: user` alone.
     pub(crate) fn withholds_number(&self) -> bool {
         self.identity().is_some_and(|caller| caller.is_private || caller.is_withheld)

@@ -30,6 +30,8 @@ static NAMING: [HeaderName; 3] = [HeaderName::Replaces, HeaderName::Join, Header
 const NO_TAG: &[u8] = b"0";
 
 pub(crate) const EARLY_ONLY: &str = "early-only";
+/// Rehome's own parameter of Replaces: the named leg is a transferor's, whose target still rings.
+pub(crate) const CONSULTING: &str = "rehome-consulting";
 
 /// What one of the headers says.
 struct Name<'a> {
@@ -141,6 +143,32 @@ impl Call {
         Some(aimed)
     }
 
+    /// As [`Self::aim`], for an INVITE that replaces a user's call whose callee still rings. No
+    /// callee may accept that (RFC 3891 §3), so this call takes the INVITE itself.
+    #[must_use]
+    pub fn aim_at_consultation(&self, invite: &Request, setting: &Setting) -> Option<Request> {
+        let secret = &setting.secret;
+        let name = Name::of(&invite.headers, &NAMING[0])?;
+        let (Ours::Receiver, token) = name.token(secret)? else { return None };
+        let mut params = name.params.clone();
+        params.retain(|(param, _)| !param.eq_ignore_ascii_case(EARLY_ONLY.as_bytes()));
+        params.push((CONSULTING.as_bytes(), None));
+        let swapped = [name.tag(1)?, name.tag(0)?];
+        let mut turned = invite.clone();
+        turned
+            .headers
+            .set(HeaderName::Replaces, Name { params, ..name }.rewritten(name.call_id, swapped));
+        if token.key != self.key || !self.replaced_here(&turned, setting)?.is_consulting() {
+            return None;
+        }
+        let mut aimed = self.aim(&turned, secret)?;
+        // The transferor leaves, so neither a lamp nor a CDR is to name its phone.
+        let sender = Identity::of(&aimed.headers)?;
+        Identity { replaces_at: None, ..sender }.rewrite(&mut aimed.headers);
+        aimed.uri = Uri::sip(Some("transfer"), "rehome.invalid", None);
+        Some(aimed)
+    }
+
     /// How the phone is reached that `aimed` was written for, by [`Self::aim`]: a phone behind NAT
     /// cannot be sent anything at its own address.
     #[must_use]
@@ -168,7 +196,8 @@ impl Call {
         let name = Name::of(&aimed.headers, &NAMING[0])?;
         let (ours, token) = name.token(&setting.secret)?;
         let (leg, _) = self.end_of(&name, ours, &token, &setting.secret)?;
-        is_replaced_here(leg, setting).then_some(leg)
+        let is_consulting = name.has(CONSULTING) && leg.is_consulting() && setting.moves_calls();
+        (is_consulting || is_replaced_here(leg, setting)).then_some(leg)
     }
 
     /// Takes a withheld number out of the URI of an INVITE that this call takes itself. That URI
@@ -282,9 +311,13 @@ fn is_replaced_here(leg: &Leg, setting: &Setting) -> bool {
 /// its CANCEL into the record of that dialog.
 pub(crate) fn through_hairpin(aimed: &Headers) -> Option<Uri> {
     let name = Name::of(aimed, &NAMING[0])?;
-    let uri = Uri::sip(Some(str::from_utf8(name.tag(1)?).ok()?), "rehome.invalid", None);
-    let is_early = name.params.iter().any(|(it, _)| it.eq_ignore_ascii_case(EARLY_ONLY.as_bytes()));
-    Some(if is_early { uri.with_param(EARLY_ONLY, None) } else { uri })
+    let mut uri = Uri::sip(Some(str::from_utf8(name.tag(1)?).ok()?), "rehome.invalid", None);
+    for flag in [EARLY_ONLY, CONSULTING] {
+        if name.has(flag) {
+            uri = uri.with_param(flag, None);
+        }
+    }
+    Some(uri)
 }
 
 /// A tag as it stands in these headers.
@@ -309,6 +342,10 @@ impl<'a> Name<'a> {
             false => ["to-tag", "from-tag"],
         };
         Some(Self { call_id, params: params.collect(), tags })
+    }
+
+    fn has(&self, flag: &str) -> bool {
+        self.params.iter().any(|(name, _)| name.eq_ignore_ascii_case(flag.as_bytes()))
     }
 
     fn tag(&self, which: usize) -> Option<&'a [u8]> {

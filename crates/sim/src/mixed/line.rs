@@ -94,6 +94,8 @@ pub(super) struct Line {
     pub(super) remote_sdp: Bytes,
     /// The status and the Contact with which it refuses each call.
     pub(super) refusal: Option<(StatusCode, String)>,
+    /// The dialog that a 180 to its INVITE has formed.
+    pub(crate) early: Option<Dialog>,
     /// When the last request was sent that has had a provisional response.
     pub(super) proceeding: Option<Duration>,
     /// The INVITE that rings here, and when it is answered.
@@ -124,6 +126,7 @@ impl Line {
             sdp: None,
             remote_sdp: Bytes::new(),
             refusal: None,
+            early: None,
             proceeding: None,
             ringing: None,
             reliable: None,
@@ -303,6 +306,12 @@ impl Line {
             prack.headers.push(HeaderName::parse(b"RAck"), format!("{rseq} {invite} INVITE"));
             dialog.cseq = early.cseq;
             self.agent.ask(now, &prack);
+        }
+        if is_awaited && is_invite && code > 100 {
+            self.early = None;
+            if code < 200 {
+                self.early.insert(dialog.clone()).confirm(response);
+            }
         }
         if is_awaited && code < 200 {
             self.proceeding = self.pending.as_ref().map(|pending| pending.since);

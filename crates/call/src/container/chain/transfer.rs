@@ -10,6 +10,7 @@
 use interface::identity::{CONNECTED, Identity, TRANSFER};
 use interface::protocol::Happened;
 use interface::{CALLER, LegState, Why};
+use servlet::EndReason;
 use sip_message::{HeaderName, NameAddr, Request, StatusCode, Uri};
 
 use super::Chain;
@@ -18,10 +19,10 @@ use super::dial::shown_as;
 use crate::dialog::leg;
 use crate::io::outbox::Outbox;
 use crate::io::outside::{Notice, NoticeKind};
-use crate::message::answer::Answer;
+use crate::message::answer::{Answer, trimmed};
 use crate::message::fields::{MAX_FORWARDS, kept_request};
 use crate::message::header_rules::Edit;
-use crate::query::named_dialog::EARLY_ONLY;
+use crate::query::named_dialog::{CONSULTING, EARLY_ONLY};
 use crate::roles::third_party;
 use crate::setting::{Env, Setting};
 use crate::state::chain::{Applications, End, First, Member, To};
@@ -89,8 +90,7 @@ impl Applications {
             crossing.leg(stays).map(|it| (it.peer, it.state == leg::LegState::Confirmed))?;
         let unchained = || Some((Vec::new(), Side::Outer(To::Leg { leg: partner? })));
         let (path, tail) = self.path_from(stays).or_else(unchained)?;
-        let parts = [&env.key.0[..], &crossing.fresh_ordinal().to_be_bytes()];
-        let id = env.setting.secret.authenticate(&parts);
+        let id = fresh_member_id(crossing, env);
         partner.and_then(|partner| cdr::hand_over(crossing, partner, stays));
         let mut origin = origin_of(id);
         for leg in partner.into_iter().chain([stays]) {
@@ -177,7 +177,17 @@ impl Chain<'_, '_> {
 
     /// Gives the leg that `uri` names the caller `new` as its partner (RFC 3891 §3).
     pub(super) fn take_replaces(&mut self, server_tx: u16, new: u16, uri: &Uri) {
-        let named = self.step.call.leg_named_by(uri, &self.step.env.setting.secret);
+        let mut named = self.step.call.leg_named_by(uri, &self.step.env.setting.secret);
+        if uri.has_param(CONSULTING) {
+            if let Some(transferor) = named.filter(|it| it.is_consulting()).map(|it| it.id) {
+                if self.take_consultation(server_tx, new, transferor).is_none() {
+                    self.step.respond(server_tx, Answer::new(StatusCode::CALL_DOES_NOT_EXIST));
+                }
+                return;
+            }
+            // The target has answered since this call was read.
+            named = named.and_then(|transferor| self.step.call.crossing.leg(transferor.peer?));
+        }
         let named =
             named.filter(|it| it.state != leg::LegState::Leaving && !it.is_opening_callee());
         let named = named.map(|it| (it.id, it.state == leg::LegState::Opening));
@@ -221,6 +231,52 @@ impl Chain<'_, '_> {
             third_party::answer_here(self.step, server_tx, &invite, Answer::new(StatusCode::OK));
         }
     }
+
+    /// Cancels the call of `transferor`, and has its target dialled for the caller `new`, as after
+    /// a blind transfer whose transferor has hung up.
+    fn take_consultation(&mut self, server_tx: u16, new: u16, transferor: u16) -> Option<()> {
+        if self.all.members.len() >= MEMBERS_MAX {
+            return None;
+        }
+        let call = &*self.step.call;
+        let invite = kept_request(call.local.server_tx(server_tx)?.request.as_ref()?)?;
+        let origin = call.crossing.leg(new)?.cdr.as_ref()?.origin?;
+        let leg = call.crossing.leg(transferor)?;
+        let consultation =
+            kept_request(call.local.open_invite_from(transferor)?.request.as_ref()?)?;
+        let mut refer = kept_request(&trimmed(&consultation))?;
+        leg.identity()?.write(&mut refer.headers);
+        refer.headers.set(HeaderName::ReferTo, format!("<{}>", consultation.uri));
+        let order = order_of(leg, &refer, self.step.env.setting)?;
+
+        if let Some((at, name)) = self.all.find(To::Leg { leg: transferor }) {
+            // The target's phones are about to ring again, so they are to list no missed call.
+            self.cause = Some(answered_elsewhere());
+            self.gone(at, &name, Why::Cancelled);
+            self.cause = None;
+        }
+        self.step.end_pair(transferor, EndReason::Cancelled);
+
+        third_party::answer_here(self.step, server_tx, &invite, Answer::new(StatusCode::OK));
+        let caller = End::calling(CALLER, To::Leg { leg: new }, None);
+        let first = First { answered: order.print(), forwards: MAX_FORWARDS, ..First::default() };
+        self.all.members.push(Member {
+            id: fresh_member_id(&mut self.step.call.crossing, &self.step.env),
+            origin,
+            name: TRANSFER.into(),
+            ends: vec![End { state: LegState::Answered, ..caller }],
+            first: Some(first),
+            had_legs: true,
+            ..Member::default()
+        });
+        let begin = Happened::Begin { request: (&order).into() };
+        self.all.queue(self.all.members.len() - 1, begin, &self.step.env);
+        Some(())
+    }
+}
+
+fn fresh_member_id(crossing: &mut Crossing, env: &Env<'_>) -> u64 {
+    env.setting.secret.authenticate(&[&env.key.0[..], &crossing.fresh_ordinal().to_be_bytes()])
 }
 
 /// A REFER as the transfer application gets it: with its target as the Request-URI, and with

@@ -45,6 +45,8 @@ pub enum Move {
     Attended,
     /// She consults an outside number first.
     AttendedOutside,
+    /// She dials bob, and transfers it while his phone still rings.
+    WhileRinging,
     /// Bob is busy, and she takes the call back.
     Refused,
     /// Bob is busy, and she transfers it to an outside number at once.
@@ -92,6 +94,15 @@ impl Move {
                 CUSTOMER,
             ),
             Self::AttendedOutside => (then(&consults(NUMBER, OUTSIDE)), CUSTOMER, OUTSIDE),
+            Self::WhileRinging => {
+                let transfers = [
+                    Dial(ALICE_2, "bob"),
+                    Is(BOB, &State::Ringing),
+                    Pass(Duration::from_secs(8)),
+                    Refer(ALICE, "bob", Some(ALICE_2)),
+                ];
+                (then(&transfers), BOB_2, CUSTOMER)
+            }
             Self::Refused => (then(&[blind, Pass(STEP_MAX)]), ALICE, CUSTOMER),
             Self::SecondTry => {
                 let again = [
@@ -123,6 +134,7 @@ impl Move {
 }
 
 pub(super) struct Office {
+    what: Move,
     lines: Vec<Line>,
     /// The newest SDP that each line has received, with its version.
     heard: [(u64, String); PHONES.len()],
@@ -155,7 +167,7 @@ impl Office {
             Move::ForwardKey => {
                 lines[ALICE].refusal = Some((StatusCode::MOVED_TEMPORARILY, outside))
             }
-            Move::Recalled => lines[BOB].manner.rings_for = None,
+            Move::Recalled | Move::WhileRinging => lines[BOB].manner.rings_for = None,
             Move::PickUp => lines[ALICE].manner.rings_for = None,
             _ => {}
         }
@@ -172,7 +184,7 @@ impl Office {
             Binding::new(user, seat.phone(*phone), seat, (OPENING, Duration::from_secs(3_600)))
         });
         let (bindings, heard) = (bindings.collect(), Default::default());
-        Self { lines: lines.into(), heard, bindings, steps: what.steps(), since: None }
+        Self { what, lines: lines.into(), heard, bindings, steps: what.steps(), since: None }
     }
 
     fn begin(&mut self, now: Duration, step: Step) {
@@ -180,8 +192,9 @@ impl Office {
         match step {
             Step::Dial(line, to) => self.lines[line].call(now, &uri(PHONES[line].1), &uri(to)),
             Step::Refer(line, to, replaced) => {
-                let named =
-                    replaced.and_then(|it| Some(self.lines[it].dialog.as_ref()?.replaces()));
+                let replaced = replaced.map(|it| &self.lines[it]);
+                let dialog = replaced.and_then(|it| it.early.as_ref().or(it.dialog.as_ref()));
+                let named = dialog.map(Dialog::replaces);
                 let query = named.map(|it| format!("?Replaces={}", escaped(&it, true)));
                 let target = format!("<{}{}>", uri(to), query.unwrap_or_default());
                 self.lines[line].ask(now, Method::Refer, vec![(HeaderName::ReferTo, target)]);
@@ -251,6 +264,11 @@ impl Actor for Office {
         for line in 0..self.lines.len() {
             self.lines[line].wake(now);
             let news = std::mem::take(&mut self.lines[line].news);
+            let is_consultation = self.what == Move::WhileRinging && line == ALICE_2;
+            if is_consultation && matches!(news[..], [News::Answered(_, 487, _)]) {
+                self.lines[line].end();
+                continue;
+            }
             let is_fine = |it: &&News| {
                 matches!(it, News::Answered(_, 200..300, _) | News::Asked(_) | News::Cancelled)
             };

@@ -58,7 +58,7 @@ pub enum Flow {
 
 impl Flow {
     /// Each one.
-    pub const ALL: [Self; 26] = [
+    pub const ALL: &[Self] = &[
         Self::Plain,
         Self::Tcp,
         Self::Fork,
@@ -80,6 +80,7 @@ impl Flow {
         Self::Trunk(Move::Outbound),
         Self::Trunk(Move::Attended),
         Self::Trunk(Move::AttendedOutside),
+        Self::Trunk(Move::WhileRinging),
         Self::Trunk(Move::Refused),
         Self::Trunk(Move::Recalled),
         Self::Trunk(Move::SecondTry),
