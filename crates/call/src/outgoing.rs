@@ -120,6 +120,7 @@ pub(crate) fn request(step: &mut Stepper<'_>, launch: &mut Launch) -> Staged {
         step.aimed_at.as_ref(),
         step.env.setting,
     );
+    fitting::hide_refer(&step.call.crossing, leg, &mut outgoing.request.headers, step.env.setting);
     if let Some(leg) = step.call.crossing.leg_mut(leg) {
         fitting::edit_headers(leg, &mut outgoing.request.headers, step.env.setting);
         if !is_in_dialog {

@@ -6,6 +6,7 @@ use super::trunk::named;
 use crate::dialog::leg::Leg;
 use crate::message::header_rules::{Fate, in_request};
 use crate::setting::Setting;
+use crate::state::crossing::Crossing;
 
 /// Whether a trunk may set or drop this header. Those of dialogs, bodies and logins are Rehome's.
 #[must_use]
@@ -36,6 +37,25 @@ pub(super) fn edit_headers(leg: &Leg, headers: &mut Headers, setting: &Setting) 
     for (name, value) in &trunk.outbound.headers {
         headers.set(HeaderName::parse(name.as_bytes()), value.clone());
     }
+}
+
+/// Takes REFER out of what a trunk is told that the far party allows, if that may be a trunk too.
+/// No trunk gets a REFER, and one such as Teams then transfers by itself.
+pub(super) fn hide_refer(
+    crossing: &Crossing,
+    leg: u16,
+    headers: &mut Headers,
+    setting: &Setting,
+) -> Option<()> {
+    let leg = crossing.leg(leg).filter(|leg| !leg.trunk.is_empty())?;
+    let is_partner = |far: &&Leg| leg.peer == Some(far.id) || far.peer == Some(leg.id);
+    crossing.legs.iter().filter(is_partner).find(|far| far.is_anchored() || far.is_hairpin())?;
+    if headers.has_option_tag(&HeaderName::Allow, "REFER") && setting.moves_calls() {
+        let all = headers.values(&HeaderName::Allow);
+        let others: Vec<_> = all.filter(|method| !method.eq_ignore_ascii_case(b"REFER")).collect();
+        headers.set(HeaderName::Allow, others.join(&b", "[..]));
+    }
+    Some(())
 }
 
 /// Writes the technical prefix into the Request-URI of a first INVITE. To keeps the number itself,

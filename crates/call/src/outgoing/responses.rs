@@ -5,7 +5,7 @@ use sip_message::{HeaderName, Method, Request, Response, StatusCode};
 use vocab::Peer;
 
 use super::compose::STATELESS_TAG;
-use super::{prack, sips};
+use super::{fitting, prack, sips};
 use crate::io::input_output::Effect;
 use crate::message::answer::{Answer, complete, trimmed};
 use crate::message::destination::Destination;
@@ -89,6 +89,12 @@ impl Stepper<'_> {
         complete(&mut response, answer, || self.known().tag(server_tx.site, tag));
         if let Some(leg) = server_tx.leg.and_then(|leg| self.call.crossing.leg(leg)) {
             super::privacy::in_response(self.call, leg, server_tx, &mut response, self.env.setting);
+            fitting::hide_refer(
+                &self.call.crossing,
+                leg.id,
+                &mut response.headers,
+                self.env.setting,
+            );
             header_rules::apply(&leg.edits, &mut response.headers);
         }
         let (leg, fork, is_initial) = (server_tx.leg, server_tx.fork, server_tx.is_initial);

@@ -154,3 +154,17 @@ fn a_transfer_while_its_target_rings_dials_anew_at_the_transferors_cost() {
     let payers: Vec<_> = outside.map(|it| it.payer.clone()).collect();
     assert_eq!(payers, ["sip:ann@a.test", "sip:ann@a.test"]);
 }
+
+#[test]
+fn a_trunk_is_invited_to_send_a_refer_only_if_the_far_party_follows_it() {
+    for (callee, uri, expected) in
+        [(ANN, "sip:ann@a.test", "INVITE, REFER"), (CARRIER, "sip:112@a.test", "INVITE")]
+    {
+        let mut office = office();
+        office.ask(&mut End::calling(CARRIER, uri), "INVITE", "Allow: INVITE, REFER\n");
+        let invite = office.request_at(callee).expect("the call arrives");
+        assert_eq!(text(&invite.headers, "Allow"), expected);
+        office.answer(callee, &invite, 200, "Allow: INVITE, REFER");
+        assert_eq!(text(&office.response_at(CARRIER).headers, "Allow"), expected);
+    }
+}
