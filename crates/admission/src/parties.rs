@@ -56,12 +56,9 @@ impl Config {
     /// phone by Replaces, so the number need not be one that the sender may dial.
     #[must_use]
     pub fn attended(&self, refer: &Request, target: &Uri) -> Option<String> {
-        refer.headers.to_tag().ok()??;
-        let headers = String::from_utf8_lossy(target.headers()?);
-        let replaces =
-            headers.split('&').any(|it| it.to_ascii_lowercase().starts_with("replaces="));
+        let headers = replacing_headers(refer, target)?;
         let uri = Uri::sip(Some("transfer"), target.host()?, target.port());
-        (replaces && self.is_ours(target)).then(|| format!("{uri}?{headers}"))
+        self.is_ours(target).then(|| format!("{uri}?{headers}"))
     }
 
     /// Whether a party that is heard from `source` may have the requests of its dialog sent to
@@ -79,6 +76,14 @@ impl Config {
             }
         }
     }
+}
+
+/// The headers within the target of a REFER, if that is an attended transfer.
+pub(crate) fn replacing_headers(refer: &Request, target: &Uri) -> Option<String> {
+    refer.headers.to_tag().ok()??;
+    let headers = String::from_utf8_lossy(target.headers()?);
+    let replaces = headers.split('&').any(|it| it.to_ascii_lowercase().starts_with("replaces="));
+    replaces.then(|| headers.into())
 }
 
 /// Whether a carrier finds no number in a URI.

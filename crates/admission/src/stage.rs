@@ -17,6 +17,7 @@ use crate::emergency::{self, Strangers};
 use crate::known::{Known, Nearness};
 use crate::login::Login;
 use crate::numbers::{self, Owners};
+use crate::parties::replacing_headers;
 use crate::pbx::Customer;
 use crate::peers::TrustedPeer;
 use crate::quota;
@@ -346,9 +347,9 @@ impl Admission {
         let target = referred_to(request)?;
         let mut identity = Identity { is_barred: true, ..Identity::default() };
         if !self.config.is_ours(&target) || Dialled::by(&target) != Dialled::Name {
-            let (_, admitted) = self.reach(request, &target, arrived, stats)?;
-            if let Some(uri) =
-                self.config.attended(request, &target).filter(|_| admitted.identity.is_barred)
+            let ((name, _), admitted) = self.reach(request, &target, arrived, stats)?;
+            if admitted.identity.is_barred
+                && let Some(uri) = self.attended(request, &target, &name.domain, arrived, stats)?
             {
                 request.headers.set(HeaderName::ReferTo, format!("<{uri}>"));
             }
@@ -356,6 +357,37 @@ impl Admission {
         }
         identity.write(&mut request.headers);
         Ok(())
+    }
+
+    /// What an attended transfer may name in place of a target that its sender may not dial. In a
+    /// proxied call that target is a colleague's own Contact (RFC 5589 §7.3).
+    fn attended(
+        &self,
+        refer: &Request,
+        target: &Uri,
+        domain: &str,
+        arrived: &Arrived,
+        stats: &mut Stats,
+    ) -> Result<Option<String>, Stop> {
+        let Some(headers) = replacing_headers(refer, target) else { return Ok(None) };
+        if self.config.is_ours(target) {
+            return Ok(self.config.attended(refer, target));
+        }
+        let ip = target.host().and_then(|host| host.ip());
+        let address = ip.map(|ip| SocketAddr::new(ip, target.port().unwrap_or(5060)));
+        let registered = address.and_then(|it| self.known.user_at(arrived.now, it));
+        let registered = registered.map(User::own_name).filter(|name| name.domain == domain);
+        let named = target.decoded_user().and_then(|user| Name::new(&user, domain));
+        for colleague in named.into_iter().chain(registered) {
+            let uri = colleague.uri();
+            // A carrier that follows the REFER must find no number in it that it would dial.
+            let is_harmless = Dialled::by(&uri) == Dialled::Name
+                || Dialled::by(&uri).number().is_some_and(|number| self.config.is_short(number));
+            if is_harmless && self.known.user(arrived, &colleague, stats)?.is_some() {
+                return Ok(Some(format!("{uri}?{headers}")));
+            }
+        }
+        Ok(None)
     }
 
     fn owners<'a>(&'a self, arrived: &'a Arrived) -> Owners<'a> {
@@ -536,12 +568,16 @@ impl Admission {
                     self.config.plan,
                 );
             let kind = (may_be_short, request.method == Method::Refer);
-            let is_inside = self.is_inside(target, &name.domain, kind, arrived, stats);
+            let mut is_inside = self.is_inside(target, &name.domain, kind, arrived, stats);
+            if matches!(is_inside, Ok(false)) {
+                let attended = self.attended(request, target, &name.domain, arrived, stats);
+                is_inside = attended.map(|uri| uri.is_some());
+            }
             if let Err(Stop::Waits(..)) = is_inside {
                 // The login is counted when the request is judged again.
                 *stats = before;
             }
-            if !is_inside? && self.config.attended(request, target).is_none() {
+            if !is_inside? {
                 stats.barred += 1;
                 return Err(forbidden("Destination Not Allowed"));
             }

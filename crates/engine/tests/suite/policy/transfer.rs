@@ -168,3 +168,19 @@ fn a_trunk_is_invited_to_send_a_refer_only_if_the_far_party_follows_it() {
         assert_eq!(text(&office.response_at(CARRIER).headers, "Allow"), expected);
     }
 }
+
+#[test]
+fn an_attended_transfer_may_name_the_contact_of_a_colleague() {
+    for (contact, expected) in [
+        ("sip:ann@10.0.0.9?Replaces=c", Some("<sip:ann@a.test?Replaces=c>")),
+        ("sip:ann@10.0.0.9", None),
+        ("sip:nobody@10.0.0.9?Replaces=c", None),
+    ] {
+        let mut office = office();
+        let mut ann = End::calling(ANN, "sip:ben@a.test");
+        office.talk(&mut ann, BEN, "");
+        office.ask(&mut ann, "REFER", &format!("Refer-To: <{contact}>\n"));
+        let passed = office.request_at(BEN).map(|refer| text(&refer.headers, "Refer-To"));
+        assert_eq!(passed.as_deref(), expected, "{contact}");
+    }
+}
