@@ -34,6 +34,10 @@ pub const ALLOW: &str = "REGISTER, OPTIONS, ACK, CANCEL";
 /// runs no more of them for a call.
 pub const CONTACTS_MAX: usize = 16;
 
+/// How long the binding of an app lasts that a push wakes, in seconds. A sleeping app refreshes
+/// nothing, and iOS allows no push that does not ring (compare RFC 8599 §5.5).
+const PUSH_BINDING_S: u32 = 30 * 24 * 3_600;
+
 /// Which users are registered here, and how.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Config {
@@ -88,6 +92,8 @@ struct Wanted {
     uri: Uri,
     q: Option<u16>,
     expires: u32,
+    /// A push wakes this contact.
+    sleeps: bool,
     instance: Bytes,
 }
 
@@ -105,7 +111,7 @@ impl Registrar {
     fn register(&self, cx: &mut Cx<'_>, request: &Request) -> Decision {
         let granted = outbound::granted(&request.headers);
         let mut reply = match granted.and_then(|ok| Ok((ok, self.registered(cx, request)?))) {
-            Ok((ok, bindings)) => with_bindings(ok, &bindings, self.config.refresh),
+            Ok((ok, bindings)) => with_bindings(ok, &bindings, self.interval_max(&request.headers)),
             Err(refusal) => return Decision::Respond(refusal),
         };
         if self.config.has_push
@@ -120,6 +126,16 @@ impl Registrar {
             reply.headers.push(HeaderName::Path, path.clone());
         }
         Decision::Respond(reply)
+    }
+
+    /// The longest interval that a 200 names. An app that is awake refreshes like any phone.
+    fn interval_max(&self, headers: &Headers) -> u32 {
+        if !self.config.has_push {
+            return self.config.refresh;
+        }
+        let wanted = self.wanted(headers).unwrap_or_default();
+        let of_app = wanted.iter().find(|it| it.sleeps && it.expires > 0);
+        of_app.map_or(self.config.expires_max, |it| it.expires).min(self.config.refresh)
     }
 
     /// §10.3, by its steps; 1 is [`Application::session_key`], 2 the container's.
@@ -220,7 +236,10 @@ impl Registrar {
             }
             let expires = expires.min(self.config.expires_max);
             let q = params.value("q").and_then(binding::thousandths);
-            Ok(Wanted { uri: contact.uri.clone(), q, expires, instance })
+            let sleeps = self.config.has_push
+                && contact.uri.has_param("pn-provider")
+                && push_token(&contact.uri).is_some();
+            Ok(Wanted { uri: contact.uri.clone(), q, expires, sleeps, instance })
         });
         wanted.collect()
     }
@@ -233,7 +252,7 @@ impl Registrar {
         cseq: u32,
     ) -> Result<Vec<Binding>, Reply> {
         let mut after = before.to_vec();
-        for Wanted { uri, q, expires, instance } in wanted {
+        for Wanted { uri, q, expires, sleeps, instance } in wanted {
             // "the registrar then searches the list of current bindings using the URI comparison
             // rules. … If the binding does exist, the registrar checks the Call-ID value. … if they
             // are the same and the value of CSeq is higher, the registrar MUST [update or remove].
@@ -245,10 +264,11 @@ impl Registrar {
             // A removal goes by the address alone: phones take their old address back after they
             // have registered the new one, both with the same instance.
             let is_replaced = |binding: &Binding| {
-                expires > 0
-                    && binding.age > 0
-                    && !instance.is_empty()
-                    && binding.instance == instance
+                let is_same_instance = !instance.is_empty() && binding.instance == instance;
+                let is_same_app = sleeps
+                    && push_token(&binding.uri) == push_token(&uri)
+                    && !outbound::are_two_flows(&binding.instance, &instance);
+                expires > 0 && binding.age > 0 && (is_same_instance || is_same_app)
             };
             let mut known = before.iter().filter(|it| is_named(it) || is_replaced(it));
             if known.any(|binding| !binding.yields_to(call_id, cseq)) {
@@ -261,7 +281,9 @@ impl Registrar {
             let slot = earlier.map_or(NO_SLOT, |earlier| earlier.slot);
             after.retain(|binding| !is_named(binding) && !is_replaced(binding));
             if expires > 0 {
-                let (left, call_id) = (Duration::from_secs(expires.into()), call_id.clone());
+                let lasts_s = if sleeps { expires.max(PUSH_BINDING_S) } else { expires };
+                let left = Duration::from_secs(lasts_s.into());
+                let call_id = call_id.clone();
                 let (age, is_silent) = (0, false);
                 after.push(Binding { slot, uri, q, call_id, cseq, left, instance, age, is_silent });
             }
@@ -334,6 +356,10 @@ impl Application for Registrar {
     fn on_timer(&self, cx: &mut Cx<'_>, name: &str) {
         cx.remove_attribute(name);
     }
+}
+
+fn push_token(contact: &Uri) -> Option<&Bytes> {
+    contact.param("pn-prid")?
 }
 
 /// Whether a phone subscribes to what only a server knows of its own user, such as the voicemail

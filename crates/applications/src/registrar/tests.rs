@@ -296,3 +296,22 @@ fn a_phone_that_is_told_to_refresh_early_stays_registered_if_it_is_late() {
     bench.advance(&eager, Duration::from_secs(90));
     assert_eq!(call(&mut bench, "sip:alice@home.test").0, 302);
 }
+
+#[test]
+fn an_app_that_a_push_wakes_stays_bound_for_a_month_and_only_once() {
+    let waking = Registrar::new(Config { has_push: true, ..registrar().config });
+    let day = Duration::from_secs(24 * 3_600);
+    let mut bench = Bench::new();
+    for host in ["192.0.2.1", "192.0.2.2"] {
+        let contact = format!("<sip:alice@{host};pn-provider=fcm;pn-prid=x>");
+        let said = Said { call_id: host, cseq: 1, contacts: &[&contact], expires: Some("600") };
+        let Decision::Respond(reply) = bench.initial(&waking, &register(&said)) else {
+            panic!("a REGISTER is answered");
+        };
+        assert_eq!(contacts_of(&reply), [format!("{contact};expires=600")]);
+    }
+    bench.advance(&waking, day * 29);
+    assert_eq!(call(&mut bench, "sip:alice@home.test").0, 302);
+    bench.advance(&waking, day * 2);
+    assert_eq!(call(&mut bench, "sip:alice@home.test").0, 404);
+}
