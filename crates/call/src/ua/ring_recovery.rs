@@ -55,7 +55,7 @@ impl ClientTransaction {
 }
 
 impl Local {
-    /// Sees a response before its transaction does. `true`: the recovery has caused this failure,
+    /// Sees a response before its transaction does. `true`: the recovery has caused or outdated it,
     /// and the call is not to hear of it.
     pub(crate) fn absorbs_for_lost_ring(
         &mut self,
@@ -97,6 +97,13 @@ impl Local {
             }
             return false;
         };
+        if ring.stage == RingStage::Clearing
+            && response.status.is_success()
+            && client_tx.cancel == Cancel::No
+        {
+            // Our BYE has ended the dialog of this 2xx, so the caller would talk with nobody.
+            return true;
+        }
         match ring.stage {
             _ if response.status.code() < 300 || client_tx.cancel != Cancel::No => return false,
             RingStage::Repeating | RingStage::Asking => ring.until = now,

@@ -111,6 +111,11 @@ fn a_call_goes_on_whose_caller_acknowledges_to_the_dead_edge() {
 }
 
 #[test]
+fn a_callee_rings_again_whose_answer_comes_after_our_bye() {
+    assert_eq!(play("dns/a.host.hangs,b.line.lossy@0.9+35", 6).complaints, []);
+}
+
+#[test]
 fn a_site_that_was_cut_off_refuses_no_call_when_the_cut_ends() {
     assert_eq!(play("dns/a.host.cut,b.disk.full@1.4+35", 0).complaints, []);
 }
