@@ -121,7 +121,7 @@ pub struct Attempted {
     pub call_id: String,
     /// The trunk that it goes through.
     pub trunk: Option<String>,
-    /// The next hop.
+    /// The next hop; empty for a trunk and for the hairpin.
     pub address: String,
     /// Rehome calls itself, and the conversation goes on in another record.
     pub hairpin: bool,
@@ -133,9 +133,12 @@ pub struct Attempted {
 pub struct Progress {
     /// The leg.
     pub leg: u16,
+    /// The first audio codec of a callee's answer.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub codec: Option<String>,
 }
 
-/// A party has asked for a transfer.
+/// The REFER of a party was accepted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Transferred {

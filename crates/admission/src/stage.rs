@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use interface::identity::{self, Identity};
+use interface::privacy::Privacy;
 use sip_message::{HeaderName, Headers, Method, NameAddr, Request, StatusCode, Uri};
 use vocab::{Instant, LabelKind, Peer, TokenSecret};
 
@@ -40,6 +41,8 @@ pub struct Admission {
     login: Login,
     known: Known,
     strangers: Strangers,
+    /// The user whose password the last first request has proven.
+    proven: Option<Arc<User>>,
 }
 
 impl Admission {
@@ -51,6 +54,7 @@ impl Admission {
             login: Login::new(config.clone(), secret.clone()),
             known: Known::new(secret.clone()),
             strangers: Strangers::default(),
+            proven: None,
             config,
         }
     }
@@ -92,6 +96,23 @@ impl Admission {
     /// The source that the last request has made wait for its wrong passwords.
     pub fn take_guesser(&mut self) -> Option<crate::Guesser> {
         self.login.take_guesser()
+    }
+
+    /// Who has sent the first request that was judged last, if that is a user or a trusted peer.
+    pub fn take_sender(&mut self, request: &Request, source: SocketAddr) -> Option<Identity> {
+        let mut sender = Identity::default();
+        if let Some(user) = self.proven.take() {
+            let uri = user.own_name().uri();
+            sender.tenant = self.config.tenant_at(&uri).and_then(|rules| rules.tenant.clone());
+            sender.user = Some(uri.to_string());
+            sender.is_proven = true;
+        } else if self.is_open_to(source) {
+            sender.peer = Some(self.config.peers.at(source)?.name.clone());
+            sender.is_private = Privacy::of(&request.headers).withholds_number();
+        } else {
+            return None;
+        }
+        Some(sender)
     }
 
     /// Forgets what the directory has said of a user, so that the next request asks again.
@@ -166,6 +187,7 @@ impl Admission {
         arrived: &Arrived,
         stats: &mut Stats,
     ) -> Result<Admitted, Stop> {
+        self.proven = None;
         let admitted = self.as_its_tenant(request, arrived, |stage, request| {
             stage.judge_first(request, arrived, stats)
         })?;
@@ -466,7 +488,9 @@ impl Admission {
             stats.not_peers += 1;
             return Err(forbidden("Not A Known Peer"));
         }
-        self.login.prove(request, arrived, &mut self.known, stats)
+        let (name, user) = self.login.prove(request, arrived, &mut self.known, stats)?;
+        self.proven = Some(user.clone());
+        Ok((name, user))
     }
 
     /// RFC 3261 §10.3, steps 3 and 4.

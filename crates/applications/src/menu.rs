@@ -10,7 +10,7 @@ use std::time::Duration;
 use interface::host::Part;
 use interface::{
     Application, Begin, CALLER, Event, EventKind, LegState, NoSettings, Refused, Reply, Request,
-    Verb,
+    Verb, Waypoint,
 };
 use office::Kind;
 use office::destination::Asked;
@@ -201,7 +201,9 @@ impl Menus {
             return Ok(Begin::Answer(Reply::new(482)));
         };
         *call.state() = Walk { menu: name.into(), entries, ..Walk::default() };
-        if !menu.hours.is_open(call.now()) {
+        let is_closed = !menu.hours.is_open(call.now());
+        note(call, is_closed.then(|| "closed".into()))?;
+        if is_closed {
             self.announce(call, &menu.closed_prompt, &menu.closed)
         } else if menu.keys.is_empty() {
             self.announce(call, &menu.prompt, &menu.otherwise)
@@ -231,9 +233,17 @@ impl Menus {
             }
         }
         walk.tries += 1;
-        match menu.keys.get(&typed) {
+        let goal = menu.keys.get(&typed);
+        // Keys that lead nowhere are left out, because they may be a PIN.
+        let outcome = match goal {
+            Some(_) => format!("key {typed}"),
+            None if typed.is_empty() => "no key".into(),
+            None => "wrong key".into(),
+        };
+        note(call, Some(outcome))?;
+        match goal {
             Some(goal) => self.go(call, goal),
-            None if walk.tries >= menu.tries => self.go(call, &menu.otherwise),
+            None if call.state().tries >= menu.tries => self.go(call, &menu.otherwise),
             None if typed.is_empty() => await_key(call, &menu.prompt, menu.wait),
             None => await_key(call, &[&menu.invalid[..], &menu.prompt].concat(), menu.wait),
         }
@@ -255,6 +265,13 @@ impl Menus {
             }
         }
     }
+}
+
+/// Adds the menu that the caller is in to the story of the call.
+fn note(call: &mut Call, outcome: Option<String>) -> Result<(), Refused> {
+    let key = call.state().menu.clone();
+    let (kind, name) = key.split_once(':').unwrap_or((Kind::Menu.word(), &key));
+    call.note_route(Waypoint { outcome, ..Waypoint::new(kind, name) })
 }
 
 fn await_key(call: &mut Call, sounds: &[String], within: Duration) -> Result<Begin, Refused> {

@@ -106,6 +106,8 @@ pub struct Visit {
     counts: u32,
     /// The message that was last marked as heard.
     last_heard: Option<String>,
+    /// The URI of the owner. An older release forgets it.
+    mailbox: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -169,6 +171,7 @@ impl Application for Voicemail {
             return Ok(Begin::Answer(Reply::new(404)));
         };
         call.state().prefix = prefix;
+        call.state().mailbox = Some(owner.uri());
         call.state().owner = self.has_lamps.then(|| owner.uri());
         call.ask("user", USERS, json!({ "user": owner.uri() }), ASK_WITHIN)?;
         Ok(Begin::Hold)
@@ -177,7 +180,10 @@ impl Application for Voicemail {
     fn on_event(&self, call: &mut Call, event: Event) -> Result<(), Refused> {
         let is_owner = call.state().from.is_none();
         match event {
-            Event::Recorded(_, _, ms) if ms >= self.message_min_ms.into() => lamp::count(call),
+            Event::Recorded(_, key, ms) if ms >= self.message_min_ms.into() => {
+                leaving::note_message(call, key, ms)?;
+                lamp::count(call);
+            }
             Event::Replied("delete", _) => lamp::count(call),
             Event::Replied(name, Ok(list)) if name != "user" => self.show(call, name, list),
             _ => {}

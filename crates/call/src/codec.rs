@@ -8,6 +8,7 @@
 mod cdrs;
 mod chain;
 mod crossing;
+mod events;
 mod flows;
 mod local;
 mod media;

@@ -2,6 +2,7 @@
 //! CDRs.
 
 pub(crate) mod cdr;
+pub mod events;
 pub(crate) mod input_output;
 pub(crate) mod outbox;
 pub(crate) mod outside;

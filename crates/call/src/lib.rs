@@ -52,6 +52,7 @@ mod ua;
 
 pub use codec::{DecodeError, Encoded};
 pub use io::cdr::Cdr;
+pub use io::events::{self, Events, Subject};
 pub use io::input_output::{Changed, Effect, Input, Step};
 pub use io::outside::{
     Affinity, Heard, News, Notice, NoticeKind, Question, QuestionId, REPLY_BYTES_MAX, Replied,
@@ -61,6 +62,7 @@ pub use message::contact::Edge;
 pub use message::destination::{
     Choice, Connection, Destination, Flow, Peer, Transport, TransportAddress,
 };
+pub use message::kind::MessageKind;
 pub use message::sdp::reader as sdp;
 pub use outgoing::address::{Chosen, Resolver, Unsent, Wanted};
 pub use outgoing::stir_shaken::telephone_number;
@@ -74,10 +76,12 @@ pub use query::veto::Veto;
 pub use records::resource::check_part;
 pub use records::resource::resource_key;
 pub use records::{registrations, trunk};
+pub use servlet::EndReason;
 pub use setting::edges::{Edges, FixedEdge};
 pub use setting::meter::{DirectoryAway, Meter};
 pub use setting::phones::{KeepAlive, Nat, PhoneSetting};
 pub use setting::{Attests, CallLimits, Protection, SCHEMA, SessionTimers, Setting, number_of};
 pub use state::call::Call;
+pub use state::journal::callers::Invite;
 pub use step::termination;
 pub use transaction::SipTimers;

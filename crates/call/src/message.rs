@@ -7,5 +7,6 @@ pub(crate) mod dialled;
 pub(crate) mod fields;
 pub(crate) mod flow;
 pub(crate) mod header_rules;
+pub(crate) mod kind;
 pub(crate) mod routing;
 pub(crate) mod sdp;

@@ -12,6 +12,7 @@
 //! they may hold a message for later steps; the [`Negotiation`] goes along with it.
 
 pub(crate) mod address;
+mod attempt;
 mod caller_id;
 pub(crate) mod compose;
 pub(crate) mod fitting;
@@ -38,6 +39,7 @@ use sip_message::{Headers, Method, Response};
 
 use crate::dialog::paid::Paid;
 use crate::io::outbox::{Negotiation, SdpRole};
+use crate::message::kind::MessageKind;
 use crate::message::routing::Outgoing;
 use crate::message::{header_rules, sdp};
 use crate::state::client_transaction::Purpose;
@@ -130,6 +132,9 @@ pub(crate) fn request(step: &mut Stepper<'_>, launch: &mut Launch) -> Staged {
     if !is_in_dialog {
         pbx::name_dialled_number(step.call, leg, outgoing, step.env.setting);
         hairpin::prepare(&mut step.call.crossing, leg, &mut step.dials_as, outgoing);
+        if step.env.setting.emits_events && outgoing.to == vocab::HAIRPIN.into() {
+            step.call.continue_in_invite(&mut outgoing.request.headers);
+        }
         if step.is_of_former_customer {
             hairpin::disown(outgoing);
         }
@@ -150,6 +155,9 @@ pub(crate) fn request(step: &mut Stepper<'_>, launch: &mut Launch) -> Staged {
 /// Keeps a withheld caller hidden in later requests, and adds the headers of applications.
 fn edit(step: &Stepper<'_>, leg: u16, outgoing: &mut Outgoing, is_in_dialog: bool) {
     let Some(leg) = step.call.crossing.leg(leg) else { return };
+    if outgoing.request.method == Method::Refer && step.call.crossing.journal.follows(leg.id) {
+        step.call.continue_in_refer(&mut outgoing.request.headers, &step.env.setting.secret);
+    }
     if is_in_dialog || outgoing.request.method == Method::Cancel {
         privacy::in_later_request(step.call, leg, outgoing, step.env.setting);
     }
@@ -203,7 +211,7 @@ pub(crate) fn ack(step: &mut Stepper<'_>, invite: Option<usize>, mut ack: Outgoi
     let role = || Some(SdpRole::Answer);
     let negotiation = negotiation(step, leg, (&request.headers, &request.body), role);
     let packet = Packet { to, bytes: request.print() };
-    step.effects.transmit(packet.to.clone(), packet.bytes.clone(), negotiation);
+    step.effects.transmit(packet.to.clone(), packet.bytes.clone(), MessageKind::Ack, negotiation);
     packet
 }
 

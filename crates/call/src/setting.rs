@@ -116,6 +116,8 @@ pub struct Setting {
     pub protection: Protection,
     /// Calls that end are written down.
     pub accounts: bool,
+    /// Steps tell what has happened in them, as [`Events`](crate::Events).
+    pub emits_events: bool,
     /// When peers are taken to be behind NAT.
     pub nat: Nat,
     /// What the policy stage goes by: the engine's rules of admission, if they bar anything.
@@ -235,6 +237,7 @@ impl Setting {
             early: BTreeSet::new(),
             protection: Protection::default(),
             accounts: false,
+            emits_events: false,
             nat: Nat::default(),
             rules: None,
             unpoliced: None,

@@ -10,6 +10,7 @@ pub(crate) mod client_transaction;
 pub(crate) mod crossing;
 pub(crate) mod early;
 pub(crate) mod flow_recovery;
+pub(crate) mod journal;
 pub(crate) mod legs;
 pub(crate) mod lingering;
 pub(crate) mod local;

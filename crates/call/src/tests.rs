@@ -308,7 +308,7 @@ pub(super) struct Sent {
 
 impl From<Effect> for Sent {
     fn from(effect: Effect) -> Self {
-        let Effect::Transmit { to, bytes } = effect else { panic!("no message: {effect:?}") };
+        let Effect::Transmit { to, bytes, .. } = effect else { panic!("no message: {effect:?}") };
         let message = parse_datagram(&bytes, &Limits::default());
         Self { to, message: message.expect("what is sent is well formed") }
     }
@@ -317,7 +317,11 @@ impl From<Effect> for Sent {
 fn is_account(effect: &Effect) -> bool {
     match effect {
         Effect::Transmit { .. } => false,
-        Effect::Cdr(_) | Effect::Ask(_) | Effect::Heard { .. } | Effect::Notice(_) => true,
+        Effect::Cdr(_)
+        | Effect::Events(_)
+        | Effect::Ask(_)
+        | Effect::Heard { .. }
+        | Effect::Notice(_) => true,
     }
 }
 

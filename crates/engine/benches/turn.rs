@@ -68,7 +68,8 @@ fn site(engines: u64) -> Site {
     let replica = Replica::new(now, replica_config(here, view.clone()));
     let mut site = Site::new(now, replica);
     for id in (0..engines).map(EngineId) {
-        let config = engine_config(id, view.clone(), setting(here, vec![b2bua()]));
+        let mut config = engine_config(id, view.clone(), setting(here, vec![b2bua()]));
+        config.setting.emits_events = true;
         site.add_engine(id, Engine::new(config));
     }
     carry(&mut site, |_| ());

@@ -1,11 +1,12 @@
-//! What an engine does with CDRs: it dates them, gives them to the replicas with their put, and
-//! has those of other sites written before their batch leaves the queue.
+//! What an engine does with CDRs and events: it dates them, gives them to the replicas with their
+//! put, and has those of other sites written before their batch leaves the queue.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use admission::Refusal;
 use bytes::{Bytes, BytesMut};
-use call::{Cdr, Effect, Setting};
+use call::{Cdr, Effect, Events, Invite, Setting};
 use servlet::EndReason;
 use sip_message::Method;
 use tier_protocol::{EngineMessage, batch};
@@ -21,6 +22,8 @@ use crate::tier::Tier;
 const DISK_WAIT: Duration = Duration::from_secs(4);
 /// Batches that may wait for the disk.
 const UNWRITTEN_MAX: usize = 4_096;
+/// The CDRs and events of few puts are larger.
+const USUAL_BYTES: usize = 768;
 
 /// Delayed datagrams that are awaited, and the longest of them.
 const DELAYED_MAX: usize = 1_024;
@@ -76,13 +79,17 @@ impl Delayed {
 
 /// Ends the CDRs that a BYE has caused when that BYE first came: it may have waited for a failover.
 /// `cause` is the BYE, or in a proxied call the response to it.
-pub(crate) fn backdate(effects: &mut [Effect], cause: &Arrival) {
+pub(crate) fn backdate(effects: &mut [Effect], cause: &Arrival, now: Instant) {
     let is_bye = cause.request().is_some_and(|request| request.method == Method::Bye);
     for effect in effects {
         if let Effect::Cdr(cdr) = effect
             && (is_bye || cdr.why == EndReason::Bye)
         {
             cdr.backdate(cause.came_at);
+        } else if let Effect::Events(events) = effect
+            && (is_bye || events.ends().any(|end| end.why == EndReason::Bye))
+        {
+            events.backdate(now.since(cause.came_at));
         }
     }
 }
@@ -96,23 +103,54 @@ pub(crate) fn date(cdr: &mut Cdr, now: Instant, setting: &Setting) {
     }
 }
 
-/// The CDRs among the effects of a put, as the replicas get them.
+/// The CDRs and events among the effects of a put, as the replicas get them.
 pub(crate) fn pack(effects: &mut [Effect], now: Instant, setting: &Setting) -> Option<Bytes> {
     let mut packed = None;
-    for effect in effects {
+    for effect in effects.iter_mut() {
         if let Effect::Cdr(cdr) = effect {
             date(cdr, now, setting);
-            cdr.pack(packed.get_or_insert_with(BytesMut::new));
+            cdr.pack(packed.get_or_insert_with(|| BytesMut::with_capacity(USUAL_BYTES)));
+        }
+    }
+    for effect in effects {
+        if let Effect::Events(events) = effect {
+            events.pack(packed.get_or_insert_with(|| BytesMut::with_capacity(USUAL_BYTES)));
         }
     }
     packed.map(BytesMut::freeze)
 }
 
-/// The CDRs of a batch; `None` if any makes no sense.
-pub(crate) fn of_batch(bytes: &[u8], bytes_max: usize) -> Option<Vec<(Cdr, Epoch)>> {
-    let mut all = Vec::new();
+/// Tells of a call that is refused without a record, and so without an epoch of its own.
+pub(crate) fn events_of_refusal(
+    invite: Invite<'_>,
+    refusal: &Refusal,
+    now: Instant,
+    setting: &Setting,
+) -> Option<Output> {
+    let events = invite.refused(refusal.status, &refusal.reason, now, setting)?;
+    Some(Output::Events { events, epoch: Epoch { n: 0, site: setting.here } })
+}
+
+/// What a batch brings to be written down.
+#[derive(Debug, Default)]
+pub(crate) struct Copies {
+    pub(crate) cdrs: Vec<(Cdr, Epoch)>,
+    events: Vec<(Events, Epoch)>,
+}
+
+impl Copies {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.cdrs.is_empty() && self.events.is_empty()
+    }
+}
+
+/// The CDRs and events of a batch; `None` if any makes no sense.
+pub(crate) fn of_batch(bytes: &[u8], bytes_max: usize) -> Option<Copies> {
+    let mut all = Copies::default();
     for put in batch::decode_cdrs(bytes, bytes_max).ok()? {
-        all.extend(Cdr::unpack(put.bytes).ok()?.into_iter().map(|cdr| (cdr, put.stamp.epoch)));
+        let epoch = put.stamp.epoch;
+        all.cdrs.extend(Cdr::unpack(put.bytes.clone()).ok()?.into_iter().map(|it| (it, epoch)));
+        all.events.extend(Events::unpack(put.bytes).ok()?.into_iter().map(|it| (it, epoch)));
     }
     Some(all)
 }
@@ -128,11 +166,11 @@ impl Unwritten {
         &mut self,
         (tier, stats): (&mut Tier, &mut Stats),
         (id, age): (u64, Duration),
-        cdrs: Vec<(Cdr, Epoch)>,
+        Copies { cdrs, events }: Copies,
         last: EngineMessage,
     ) {
         tier.push(Output::Gate(EngineMessage::BatchApplied { id }));
-        tier.push(Output::CdrCopies { batch: id, cdrs });
+        tier.push(Output::CdrCopies { batch: id, cdrs, events });
         self.0.insert(id, (age, last));
         if let Some(oldest) = self.0.keys().next().filter(|_| self.0.len() > UNWRITTEN_MAX) {
             stats.batches_unwritten += 1;

@@ -10,6 +10,7 @@ use vocab::{CallKey, Instant, LabelKind};
 
 use crate::arrival::Arrival;
 use crate::bounds::PATIENCE;
+use crate::cdrs;
 use crate::engine::Engine;
 use crate::input_output::Output;
 use crate::metering::{Lack, Metered};
@@ -55,6 +56,13 @@ pub(crate) fn refuse(engine: &mut Engine, invite: &Arrival, quota: &Quota, reach
     stats.bound_source += u64::from(label.is(LabelKind::Source));
     stats.bound_emergency += u64::from(label.is(LabelKind::Emergency));
     if let Some((request, (_, source))) = invite.request().zip(invite.sip()) {
+        if let Some(identity) = &Identity::of(&request.headers)
+            && (identity.user.is_some() || identity.peer.is_some())
+        {
+            let invite = call::Invite { request, identity, source: Some(source) };
+            let setting = &engine.config.setting;
+            engine.tier.out.extend(cdrs::events_of_refusal(invite, &refusal, engine.now, setting));
+        }
         let (to, bytes) =
             stateless::answer(request, source, refusal, &engine.config.setting.secret);
         engine.send(to, bytes);

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use admission::{Name, Question, Refusal, Stop, User};
-use sip_message::StatusCode;
+use call::Invite;
+use sip_message::{Method, StatusCode};
 use vocab::Instant;
 
 use crate::engine::Engine;
@@ -11,7 +12,7 @@ use crate::entrance::{self, Entry};
 use crate::find_call::Nameless;
 use crate::ingress::Incoming;
 use crate::input_output::Output;
-use crate::{counting, receipt, stateless};
+use crate::{cdrs, counting, receipt, stateless};
 
 /// `since` is when the request came.
 pub(crate) fn enter(engine: &mut Engine, now: Instant, mut incoming: Incoming, since: Instant) {
@@ -44,6 +45,14 @@ pub(crate) fn enter(engine: &mut Engine, now: Instant, mut incoming: Incoming, s
                 && let Some(name) = entrance.admission.expected_after(&incoming.request)
             {
                 engine.tier.push(Output::WhoIs(name));
+            }
+            let request = &incoming.request;
+            if request.method == Method::Invite
+                && matches!(request.headers.to_tag(), Ok(None))
+                && let Some(sender) = entrance.admission.take_sender(request, incoming.source.addr)
+            {
+                let invite = Invite { request, identity: &sender, source: Some(incoming.source) };
+                engine.tier.out.extend(cdrs::events_of_refusal(invite, &refusal, now, setting));
             }
             refusal
         }

@@ -118,6 +118,14 @@ impl Held {
         crate::cdrs::pack(&mut self.effects, now, setting)
     }
 
+    /// Whether a CDR or the end of a leg is among the effects.
+    pub(crate) fn has_bills(&self) -> bool {
+        self.effects.iter().any(|effect| {
+            matches!(effect, Effect::Cdr(_))
+                || matches!(effect, Effect::Events(events) if events.ends().next().is_some())
+        })
+    }
+
     pub(crate) fn arrivals(&self) -> &[Arrival] {
         &self.arrivals
     }

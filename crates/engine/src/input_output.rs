@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use admission::{Hashes, Name, User};
 use bytes::Bytes;
-use call::{Cdr, Heard, Notice, Peer, Question, Replied, Told};
+use call::{Cdr, Events, Heard, Notice, Peer, Question, Replied, Told};
 use tier_protocol::{Command, EngineMessage, GateMessage, PartitionView, Reply};
 use vocab::{
     CallKey, Epoch, Instant, Label, Mark, PartitionId, ReplicaId, SiteId, ViewNumber, WallTime,
@@ -176,12 +176,21 @@ pub enum Output {
     },
     /// The addresses of the groups of next hops, or what is known of them, have changed.
     NextHops(Box<Picture>),
-    /// Write these CDRs of another site down, and then say [`Input::CdrCopiesWritten`].
+    /// Write these CDRs and events of another site down, then say [`Input::CdrCopiesWritten`].
     CdrCopies {
         /// The batch that they came in.
         batch: u64,
         /// Each with its epoch, as in [`Output::Cdr`].
         cdrs: Vec<(Cdr, Epoch)>,
+        /// The events that came with them, as in [`Output::Events`].
+        events: Vec<(Events, Epoch)>,
+    },
+    /// Add these events to the feed. The same ones may come again, here or elsewhere.
+    Events {
+        /// The events of one step.
+        events: Events,
+        /// The home epoch of the state that they were decided on.
+        epoch: Epoch,
     },
     /// Write down that a call ended. The same record may come again, here or elsewhere.
     Cdr {

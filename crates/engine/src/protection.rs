@@ -8,7 +8,7 @@
 
 use std::collections::BTreeMap;
 
-use call::{Call, Changed, Effect, Heard, Setting, Whom};
+use call::{Call, Changed, Effect, Heard, MessageKind, Setting, Whom};
 use sip_message::{Message, Method};
 use tier_protocol::{RecordHeader, SCHEMA_WHOLE};
 use vocab::CallKey;
@@ -86,7 +86,7 @@ impl<'a> Outset<'a> {
         };
         if !is_acknowledged {
             let is_whole = self.is_answering_early && call.phase() == call::Phase::Talking;
-            let has_ack = || effects.clone().any(|it| begins_with(it, b"ACK "));
+            let has_ack = || effects.clone().any(is_ack);
             let waits = is_whole && has_ack() && !call.is_emergency();
             return Plan { is_whole, is_news: is_whole, waits, defers_trying: false };
         }
@@ -119,32 +119,30 @@ impl<'a> Outset<'a> {
         let arrivals = self.arrivals;
         let follows = |is: fn(&Arrival) -> bool| !arrivals.is_empty() && arrivals.iter().all(is);
         match effect {
-            Effect::Transmit { bytes, .. } if bytes.starts_with(b"SIP/2.0 18") => {
-                let is_reliable = bytes.split(|it| *it == b'\n').any(|it| it.starts_with(b"RSeq:"));
-                is_reliable || !follows(|it| matches!(it.sip(), Some((Message::Response(_), _))))
-            }
-            Effect::Transmit { bytes, .. } if bytes.starts_with(b"ACK ") => {
-                !follows(|it| it.request().is_some_and(|it| it.method == Method::Ack))
-            }
-            Effect::Transmit { bytes, .. } => {
-                let own: [&[u8]; 3] = [b"NOTIFY ", b"OPTIONS ", b"\r\n"];
-                !own.iter().any(|start| bytes.starts_with(start))
-                    || arrivals.iter().any(|it| it.request().is_some())
-            }
+            Effect::Transmit { kind, .. } => match kind {
+                MessageKind::Ringing => {
+                    !follows(|it| matches!(it.sip(), Some((Message::Response(_), _))))
+                }
+                MessageKind::Ack => {
+                    !follows(|it| it.request().is_some_and(|it| it.method == Method::Ack))
+                }
+                MessageKind::Recurring => arrivals.iter().any(|it| it.request().is_some()),
+                MessageKind::Trying | MessageKind::Response | MessageKind::Request => true,
+            },
             Effect::Ask(_) => !is_repeatable_question(effect),
             Effect::Heard { heard, .. } => matches!(heard, Heard::Taken { .. }),
             Effect::Cdr(_) => true,
-            Effect::Notice(_) => false,
+            Effect::Notice(_) | Effect::Events(_) => false,
         }
     }
 }
 
-fn begins_with(effect: &Effect, start: &[u8]) -> bool {
-    matches!(effect, Effect::Transmit { bytes, .. } if bytes.starts_with(start))
+fn is_ack(effect: &Effect) -> bool {
+    matches!(effect, Effect::Transmit { kind: MessageKind::Ack, .. })
 }
 
 fn is_trying(effect: &Effect) -> bool {
-    begins_with(effect, b"SIP/2.0 100 ")
+    matches!(effect, Effect::Transmit { kind: MessageKind::Trying, .. })
 }
 
 /// Whether it is a lookup or an order to a relay. Another site can ask those again under a new id.
@@ -157,9 +155,8 @@ fn is_repeatable_question(effect: &Effect) -> bool {
 /// What is sent again of the outbox of a call that has been resumed. A request whose transaction
 /// has ended at the waking is left out.
 pub(crate) fn is_replayed(effect: &Effect, call: &Call, is_overdue: bool) -> bool {
-    let Effect::Transmit { bytes, .. } = effect else { return true };
-    !is_overdue
-        && (bytes.starts_with(b"SIP/") || bytes.starts_with(b"ACK ") || call.retransmits(bytes))
+    let Effect::Transmit { bytes, kind, .. } = effect else { return true };
+    !is_overdue && (!kind.awaits_response() || call.retransmits(bytes))
 }
 
 /// The 100s of calls that look their callee up. One wait then serves the 100 and the onward INVITE.

@@ -12,12 +12,11 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
-use call::Cdr;
 use tier_protocol::batch::BadEntry;
 use tier_protocol::{Command, DormantOutcome, EngineMessage, Entry, StrikeKind, Superseded, batch};
-use vocab::{CallKey, EngineId, Epoch, LockToken, PartitionId, ReplicaId, ViewNumber};
+use vocab::{CallKey, EngineId, LockToken, PartitionId, ReplicaId, ViewNumber};
 
-use crate::cdrs::{self, Unwritten};
+use crate::cdrs::{self, Copies, Unwritten};
 use crate::config::Limits;
 use crate::input_output::Output;
 use crate::quarantine::strike;
@@ -43,7 +42,7 @@ struct Batch {
     /// Some of its entries could not be read: it is set aside in the end.
     poison: bool,
     /// They are written last, so that a batch that is put off does not write them twice.
-    cdrs: Vec<(Cdr, Epoch)>,
+    copies: Copies,
     waited: Duration,
 }
 
@@ -98,14 +97,14 @@ impl SiteInbox {
                 return to.tier.push(Output::Gate(EngineMessage::BatchPoison { id, superseded }));
             }
         };
-        let cdrs = cdrs::of_batch(bytes, to.limits.inbox_batch_bytes_max);
-        let poison = !bad.is_empty() || cdrs.is_none();
-        let cdrs = cdrs.unwrap_or_default();
+        let copies = cdrs::of_batch(bytes, to.limits.inbox_batch_bytes_max);
+        let poison = !bad.is_empty() || copies.is_none();
+        let copies = copies.unwrap_or_default();
         for entry in bad {
             set_aside(to, &entry);
         }
         let waiting = entries.into_iter().map(|entry| aged(entry, waited)).collect();
-        self.batches.insert(id, Batch { waiting, poison, cdrs, waited, ..Batch::default() });
+        self.batches.insert(id, Batch { waiting, poison, copies, waited, ..Batch::default() });
         self.go_on(to);
     }
 
@@ -233,11 +232,11 @@ fn end(to: &mut ToTier<'_>, unwritten: &mut Unwritten, id: u64, batch: Batch) {
         to.stats.batches_done += 1;
         EngineMessage::BatchDone { id, superseded: batch.superseded }
     };
-    if !batch.deferred && !batch.cdrs.is_empty() {
+    if !batch.deferred && !batch.copies.is_empty() {
         if to.writes_cdrs {
-            return unwritten.write((to.tier, to.stats), (id, batch.waited), batch.cdrs, message);
+            return unwritten.write((to.tier, to.stats), (id, batch.waited), batch.copies, message);
         }
-        to.stats.cdr_copies_ignored += batch.cdrs.len() as u64;
+        to.stats.cdr_copies_ignored += batch.copies.cdrs.len() as u64;
     }
     to.tier.push(Output::Gate(message));
 }

@@ -551,10 +551,11 @@ impl Job<'_> {
         }
         if arrival.quotas.is_empty() || arrival.request().is_none_or(|it| call.has_seen(it)) {
             // A balancer dates a BYE by the first one of its record, which may be a transferor's.
-            let is_backdated = self.setting.accounts && !call.outlives_a_bye();
+            let is_backdated =
+                (self.setting.accounts || self.setting.emits_events) && !call.outlives_a_bye();
             let mut step = self.step(call, before, input);
             if is_backdated {
-                crate::cdrs::backdate(&mut step.effects, arrival);
+                crate::cdrs::backdate(&mut step.effects, arrival, self.now);
             }
             return Ok(step);
         }
@@ -597,7 +598,7 @@ impl Job<'_> {
         let all = (resumed.is_some() || !unsent.is_empty()).then(|| {
             let unsent = unsent.iter().cloned();
             let mut all = [resumed.unwrap_or_default(), effects].concat();
-            all.extend(unsent.map(|Unsent { to, bytes, .. }| Effect::Transmit { to, bytes }));
+            all.extend(unsent.map(|Unsent { to, bytes, .. }| Effect::printed(to, bytes)));
             all
         });
         let unreleased = all.as_deref().unwrap_or(effects);

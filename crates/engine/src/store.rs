@@ -99,12 +99,13 @@ impl Engine {
         let wait = (now, self.config.limits.unlock_wait);
         self.stats.answers.note(answered);
         self.tier.out.extend(crate::receipt::all(held.arrivals()));
+        let has_bills = cdrs.is_some() && held.has_bills();
         self.transmit(held.release(&proof), what.epoch());
         match what {
             What::Put { record, flags, .. } => {
                 let goes_on = matches!(became, Became::Begun | Became::Stepped) && !flags.boundary;
                 // Only an unlock commits CDRs, and gives a lock back that the primary has handed.
-                let is_kept = goes_on && !flags.ended && cdrs.is_none() && number != 0;
+                let is_kept = goes_on && !flags.ended && !has_bills && number != 0;
                 self.tier.unlock_everywhere(wait, (key, token), is_kept.then_some((stamp, number)));
                 // A registration, or a call that has ended, is seldom needed again soon, and many
                 // would push all calls out.
@@ -292,7 +293,7 @@ impl Engine {
         self.stats.released += effects.len() as u64;
         for effect in effects {
             match effect {
-                Effect::Transmit { to, bytes } => self.send(to, bytes),
+                Effect::Transmit { to, bytes, .. } => self.send(to, bytes),
                 Effect::Ask(question) if is_lookup(&question) => self.lookups.ask(*question),
                 Effect::Ask(question) if is_for_resource(&question) || is_for_call(&question) => {
                     self.tellers.ask(*question)
@@ -311,6 +312,7 @@ impl Engine {
                     }
                     self.tier.push(Output::Notice(notice));
                 }
+                Effect::Events(events) => self.tier.push(Output::Events { events, epoch }),
                 Effect::Cdr(mut account) => {
                     crate::cdrs::date(&mut account, self.now, &self.config.setting);
                     self.stats.accounts += 1;

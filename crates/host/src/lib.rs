@@ -25,6 +25,7 @@ mod config;
 mod detour;
 mod doubt;
 mod engine_side;
+pub mod events;
 mod expiry;
 mod host;
 mod input_output;

@@ -6,6 +6,7 @@ use std::time::{Duration, SystemTime};
 use serde_json::Value;
 
 use crate::host::Container;
+use crate::note::{MessageLeft, Waypoint};
 use crate::protocol::{Action, Happened, Step};
 use crate::{Begin, Body, LegState, Refused, Reply, Target};
 
@@ -218,6 +219,18 @@ impl<S> Call<'_, S> {
     /// Names who pays in the CDR; it is the caller otherwise.
     pub fn charge_to(&mut self, payer: &str) -> Result<(), Refused> {
         self.container.act(Action::ChargeTo { payer: payer.into() })
+    }
+
+    /// Adds a step to the way of the call, as the event `routed` of the feed.
+    pub fn note_route(&mut self, waypoint: Waypoint) -> Result<(), Refused> {
+        let Waypoint { kind, name, outcome, waited_ms } = waypoint;
+        self.container.act(Action::NoteRoute { kind, name, outcome, waited_ms })
+    }
+
+    /// Tells that the caller has left a message, as the event `message_left` of the feed.
+    pub fn note_message(&mut self, message: MessageLeft) -> Result<(), Refused> {
+        let MessageLeft { mailbox, recording, from: caller, duration_ms } = message;
+        self.container.act(Action::NoteMessage { mailbox, recording, caller, duration_ms })
     }
 
     /// Ends all legs of the application, and stops its timers. Sounds of this callback come first.

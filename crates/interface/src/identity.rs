@@ -138,6 +138,10 @@ pub struct Identity {
     pub is_checked: bool,
     /// The call that has dialled it is of no tenant, so its tenant needs a CDR of this one.
     pub has_entered: bool,
+    /// The conversation of the call that has dialled it.
+    pub conversation: Option<u64>,
+    /// The caller of that call withholds its number from the tenant.
+    pub follows_withheld: bool,
 }
 
 impl Identity {
@@ -163,6 +167,8 @@ impl Identity {
                 ("chosen-by", name) => identity.liability.chosen_by = Some(name.into()),
                 ("hops", count) => identity.hops = count.parse().unwrap_or_default(),
                 ("source", address) => identity.source = address.parse().ok(),
+                ("conversation", number) => identity.conversation = number.parse().ok(),
+                ("follows-withheld", _) => identity.follows_withheld = true,
                 ("proven", _) => identity.is_proven = true,
                 ("emergency", _) => identity.is_emergency = true,
                 ("barred", _) => identity.is_barred = true,
@@ -180,6 +186,7 @@ impl Identity {
     pub fn write(&self, headers: &mut Headers) {
         let source = self.source.map(printed);
         let hops = (self.hops > 0).then(|| self.hops.to_string());
+        let conversation = self.conversation.map(|number| number.to_string());
         let [payer, chosen_by] = self.liability.words();
         let words = [
             ("user=", self.user.as_deref()),
@@ -192,6 +199,8 @@ impl Identity {
             chosen_by,
             ("hops=", hops.as_deref()),
             ("source=", source.as_deref()),
+            ("conversation=", conversation.as_deref()),
+            ("follows-withheld", self.follows_withheld.then_some("")),
             ("proven", self.is_proven.then_some("")),
             ("emergency", self.is_emergency.then_some("")),
             ("barred", self.is_barred.then_some("")),

@@ -13,6 +13,7 @@ pub mod host;
 pub mod identity;
 mod ims;
 mod message;
+mod note;
 mod package;
 pub mod privacy;
 pub mod protocol;
@@ -25,6 +26,7 @@ pub use call::{BACKUP, CALLER, CALLS, Call, NEXT, REGISTRATIONS, STORAGE, USERS}
 pub use event::{Event, EventKind, LegState, Unanswered, Why};
 pub use ims::Ims;
 pub use message::{Body, Caller, Reply, Request, Target};
+pub use note::{MessageLeft, Waypoint};
 pub use package::{Intervals, Package, user_resource};
 pub use refused::{Refused, RefusedKind};
 pub use serde_json::{Value, json};

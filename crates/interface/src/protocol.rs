@@ -334,6 +334,30 @@ pub enum Action {
         /// Any name.
         payer: String,
     },
+    /// Adds a step to the way of the call, as the event `routed` of the feed.
+    NoteRoute {
+        /// What the call has passed, such as `menu`.
+        kind: String,
+        /// The name or number of that.
+        name: String,
+        /// What came of it, such as `key 2`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        outcome: Option<String>,
+        /// How long the caller has waited there.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        waited_ms: Option<u64>,
+    },
+    /// Tells that the caller has left a message, as the event `message_left` of the feed.
+    NoteMessage {
+        /// The URI of the user whom it is for.
+        mailbox: String,
+        /// The key of the recording.
+        recording: String,
+        /// The caller, as that user may see it.
+        caller: String,
+        /// The length of the message.
+        duration_ms: u64,
+    },
     /// Ends all legs of the application, and stops its timers. Prompts of this step come first.
     End {},
     /// Says when the media goes through a relay.

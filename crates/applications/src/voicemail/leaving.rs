@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use interface::privacy::Privacy;
-use interface::{CALLER, Refused, Request};
+use interface::{CALLER, MessageLeft, Refused, Request, Waypoint};
 
 use super::mailbox::{self, Contents, Message};
 use super::{Call, Sound, Stage, Voicemail, play_stored};
@@ -19,6 +19,18 @@ pub(super) fn sender(request: &Request) -> String {
     }
 }
 
+fn mailbox_of(call: &mut Call) -> String {
+    let visit = call.state();
+    visit.mailbox.as_ref().or(visit.owner.as_ref()).cloned().unwrap_or_default()
+}
+
+/// Tells the feed of a recording, unless it is the owner's greeting.
+pub(super) fn note_message(call: &mut Call, key: &str, duration_ms: u64) -> Result<(), Refused> {
+    let Some(from) = call.state().from.clone() else { return Ok(()) };
+    let mailbox = mailbox_of(call);
+    call.note_message(MessageLeft { mailbox, recording: key.into(), from, duration_ms })
+}
+
 impl Voicemail {
     /// `has_more`: the box has more objects than fit into a list.
     pub(super) fn greet(
@@ -27,9 +39,12 @@ impl Voicemail {
         contents: &Contents,
         has_more: bool,
     ) -> Result<(), Refused> {
+        let waypoint = Waypoint::new("mailbox", mailbox_of(call).trim_start_matches("sip:"));
         if has_more || contents.messages.len() >= self.messages_max {
+            call.note_route(waypoint.outcome("full"))?;
             return self.conclude(call, Sound::Full);
         }
+        call.note_route(waypoint)?;
         call.state().stage = Stage::Greeting;
         match &contents.greeting {
             Some(own) => play_stored(call, own)?,

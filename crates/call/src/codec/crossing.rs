@@ -28,6 +28,7 @@ use crate::message::header_rules::Edit;
 use crate::state::binding::{Binding, Connected, SecondFlow};
 use crate::state::chain::Applications;
 use crate::state::crossing::Crossing;
+use crate::state::journal::Journal;
 use crate::state::media::MediaState;
 use crate::state::proxy::Proxied;
 use crate::state::resource::Resource;
@@ -52,7 +53,8 @@ message! {
         resource: Option<Box<Resource>> = 50,
         signing_key: u32 = 72 as UnlessDefault,
         tenant: String = 73,
-        newer: Bytes = 74 as Rest,
+        journal: Journal = 74 as UnlessDefault,
+        newer: Bytes = 75 as Rest,
     }
 }
 

@@ -12,6 +12,7 @@ use wire::{
 
 use super::outbox::{self, Address};
 use crate::io::cdr::Cdr;
+use crate::io::events::Events;
 use crate::io::input_output::Effect;
 use crate::message::destination::{Destination, TransportAddress};
 use crate::state::client_transaction::{Acked, Cancel, ClientMachine, ClientTransaction, Purpose};
@@ -47,6 +48,11 @@ pub(super) fn write(local: &Local, unreleased: &[Effect], out: &mut Writer<'_>) 
     }
     outbox::write_accounts(unreleased, 7, out);
     Plain::write_unless_absent(is_unheard, 8, out);
+    for effect in unreleased {
+        if let Effect::Events(events) = effect {
+            Plain::write(events, 9, out);
+        }
+    }
     out.put(newer);
 }
 
@@ -56,11 +62,13 @@ pub(super) fn read(from: &Reader<'_>) -> Result<(Local, Vec<Effect>), DecodeErro
         next_server_tx: u16 = 1, server_txs: Vec<ServerTransaction> = 2,
         client_txs: Vec<ClientTransaction> = 3,
         unreleased: Vec<outbox::Unreleased> = 4, last_at: Option<Instant> = 5, close: u8 = 6,
-        accounts: Vec<Cdr> = 7, is_unheard: bool = 8, newer: Bytes = 9 as Rest
+        accounts: Vec<Cdr> = 7, is_unheard: bool = 8, events: Vec<Events> = 9,
+        newer: Bytes = 10 as Rest
     );
     let recent = last_at.map(|last_at| Recent { last_at, close });
     let local = Local { next_server_tx, server_txs, client_txs, recent, is_unheard, newer };
-    let effects = outbox::read(&local, unreleased, accounts)?;
+    let mut effects = outbox::read(&local, unreleased, accounts)?;
+    effects.extend(events.into_iter().map(Effect::Events));
     Ok((local, effects))
 }
 

@@ -64,7 +64,7 @@ pub(super) fn write_messages(local: &Local, effects: &[Effect], number: u32, out
     }
     let held = stored(local);
     for effect in effects {
-        let Effect::Transmit { to, bytes } = effect else { continue };
+        let Effect::Transmit { to, bytes, .. } = effect else { continue };
         let at = held.iter().position(|held| *held == bytes);
         let at = at.and_then(|at| u32::try_from(at).ok());
         out.message(number, |out| {
@@ -81,8 +81,11 @@ pub(super) fn write_messages(local: &Local, effects: &[Effect], number: u32, out
 pub(super) fn write_accounts(effects: &[Effect], number: u32, out: &mut Writer<'_>) {
     for effect in effects {
         match effect {
-            Effect::Transmit { .. } | Effect::Ask(_) | Effect::Heard { .. } | Effect::Notice(_) => {
-            }
+            Effect::Transmit { .. }
+            | Effect::Ask(_)
+            | Effect::Heard { .. }
+            | Effect::Notice(_)
+            | Effect::Events(_) => {}
             Effect::Cdr(account) => Plain::write(&**account, number, out),
         }
     }
@@ -98,14 +101,14 @@ pub(super) fn read(
         let held = || usize::try_from(stored).ok().and_then(|at| held.get(at).copied().cloned());
         let bytes = bytes.or_else(held);
         let bytes = bytes.ok_or(DecodeError::Missing { what: "message of an effect" })?;
-        Ok(Effect::Transmit { to, bytes })
+        Ok(Effect::printed(to, bytes))
     });
     let accounts = accounts.into_iter().map(|account| Ok(Effect::Cdr(Box::new(account))));
     messages.chain(accounts).collect()
 }
 
 /// A key as its sixteen bytes.
-struct Sixteen;
+pub(super) struct Sixteen;
 
 impl Form<CallKey> for Sixteen {
     fn write(value: &CallKey, number: u32, out: &mut Writer<'_>) {
@@ -123,7 +126,7 @@ impl Form<CallKey> for Sixteen {
 }
 
 /// A reason by its number, and in the next field the status of a failure.
-struct End;
+pub(super) struct End;
 
 impl Form<EndReason> for End {
     const COUNT: u32 = 2;

@@ -215,10 +215,10 @@ fn a_trimmed_call_has_the_transactions_that_crossed() {
 #[test]
 fn what_is_written_is_what_is_read() {
     for (name, world) in kept() {
-        let effect = Effect::Transmit {
-            to: Destination::host("edge.example.com".into(), 5060),
-            bytes: Bytes::from(vec![7; 20_000]),
-        };
+        let effect = Effect::printed(
+            Destination::host("edge.example.com".into(), 5060),
+            Bytes::from(vec![7; 20_000]),
+        );
         let encoded = world.call.encode(world.now, &[effect]);
         let (crossing, local) = (&encoded.crossing, &encoded.local);
         let (call, effects) =

@@ -14,6 +14,7 @@ mod hairpin;
 mod legs;
 mod liability;
 mod media_verbs;
+mod notes;
 mod prompts;
 mod publishing;
 mod questions;

@@ -241,6 +241,11 @@ impl Stepper<'_> {
                 }
                 if !is_answered {
                     cdr::note_refusal(self, server_tx, request);
+                    if let Some(served) = self.call.local.server_tx(server_tx)
+                        && served.leg.is_none()
+                    {
+                        self.effects.note_refusal(request, served.peer(), &answer, &self.env);
+                    }
                 }
                 match request.method == Method::Register {
                     // They come by the thousand, and this saves parsing the request again.

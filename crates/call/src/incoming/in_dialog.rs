@@ -209,6 +209,11 @@ impl Local {
 }
 
 fn note_request(call: &mut Call, env: &Env<'_>, request: &Request, (leg, fork): (u16, u16)) {
+    if request.method == Method::Bye {
+        call.crossing.journal.note_bye(leg, &request.headers);
+    } else if request.method == Method::Refer {
+        call.crossing.note_refer(leg, request, env);
+    }
     // Both phones often refresh at the same moment, which announces no further request.
     if !is_refresh(request) {
         call.local.note_request(env.now, env.setting.timers.t1 * 2);

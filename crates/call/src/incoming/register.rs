@@ -72,7 +72,7 @@ pub(crate) fn on_register(step: &mut Stepper<'_>, request: &Request, key: Server
         Some(server_tx) => step.respond_to(server_tx, request, reply.into()),
         None => {
             let bytes = response(request, reply, made_by).print();
-            step.effects.push(Effect::Transmit { to: Destination::Peer(sender), bytes });
+            step.effects.push(Effect::printed(Destination::Peer(sender), bytes));
         }
     }
 }

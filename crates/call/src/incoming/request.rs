@@ -148,6 +148,7 @@ impl Stepper<'_> {
 
     fn on_request_that_begins(&mut self, request: &Request, key: ServerKey, source: Peer) {
         if let Some(answer) = self.known().objection(request) {
+            self.effects.note_refusal(request, Some(source), &answer, &self.env);
             return self.refuse(request, source, answer);
         }
         let setting = self.env.setting;

@@ -147,6 +147,7 @@ impl Stepper<'_> {
     fn on_answer_to_initial(&mut self, index: usize, server_tx: Option<u16>, response: &Response) {
         let client_tx = &self.call.local.client_txs[index];
         let (callee, first_fork) = (client_tx.leg, client_tx.fork);
+        self.call.crossing.note_response_from(callee, response, self.env.now);
         let is_refusal = response.status.code() >= 300;
         if !is_refusal && let Some(leg) = self.call.crossing.leg_mut(callee) {
             leg.note_progress(response.status, &self.env, &mut self.effects);

@@ -77,6 +77,7 @@ impl Stepper<'_> {
             LegState::Leaving => self.say_bye(id, None),
             LegState::Opening | LegState::Confirmed => end_for_silence(self, id, EndReason::Lost),
         }
+        self.call.crossing.journal.explain_end(id, "no ACK came");
     }
 
     /// Deadlines of requests of ours.
@@ -179,7 +180,10 @@ impl Stepper<'_> {
                 let left = timer.map(|it| it.expire_at.since(self.env.now)).unwrap_or_default();
                 self.call.crossing.refresh_again(id, left / 2, self.env.now);
             }
-            Purpose::Refresh => end_for_silence(self, id, EndReason::Lost),
+            Purpose::Refresh => {
+                end_for_silence(self, id, EndReason::Lost);
+                self.call.crossing.journal.explain_end(id, "a refresh got no response");
+            }
             Purpose::Subscription => subscription::on_response(self, index, None),
             Purpose::Ending => {}
         }

@@ -7,8 +7,10 @@ use sip_message::{Request, Response};
 use vocab::Peer;
 
 use super::cdr::Cdr;
+use super::events::Events;
 use super::outside::{Heard, News, Notice, NoticeKind, Question, Replied, Told};
 use crate::message::destination::Destination;
+use crate::message::kind::MessageKind;
 
 /// Everything that can happen to a call. A message stays its owner's: what is kept of it shares its
 /// bytes.
@@ -66,9 +68,13 @@ pub enum Effect {
         to: Destination,
         /// A whole message.
         bytes: Bytes,
+        /// What that message is.
+        kind: MessageKind,
     },
     /// Write this down. Behind all messages of the step.
     Cdr(Box<Cdr>),
+    /// Add these to the feed. They are stored with the state, as a CDR is.
+    Events(Events),
     /// Ask this. Like the two below it is not stored with the state: the call asks again by itself.
     Ask(Box<Question>),
     /// Answer the program that told an event.
@@ -101,6 +107,14 @@ pub enum Changed {
     Local,
     /// What another site needs.
     Crossing,
+}
+
+impl Effect {
+    /// Sends a message of which only the bytes were kept.
+    #[must_use]
+    pub fn printed(to: Destination, bytes: Bytes) -> Self {
+        Self::Transmit { to, kind: MessageKind::of_printed(&bytes), bytes }
+    }
 }
 
 impl Notice {

@@ -9,6 +9,7 @@ use sip_message::Uri;
 
 use super::input_output::Effect;
 use crate::message::destination::Destination;
+use crate::message::kind::MessageKind;
 use crate::transaction::{Outcome, Packet};
 
 /// A new message that takes part in offer and answer (RFC 3264).
@@ -51,11 +52,18 @@ impl Outbox {
         self.effects.push(effect);
     }
 
-    pub(crate) fn transmit(&mut self, to: Destination, bytes: Bytes, of: Option<Box<Negotiation>>) {
+    pub(crate) fn transmit(
+        &mut self,
+        to: Destination,
+        bytes: Bytes,
+        kind: MessageKind,
+        of: Option<Box<Negotiation>>,
+    ) {
+        debug_assert_eq!(kind, MessageKind::of_printed(&bytes), "a retransmission would differ");
         if let Some(negotiation) = of {
             self.negotiations.push((self.effects.len(), negotiation));
         }
-        self.effects.push(Effect::Transmit { to, bytes });
+        self.effects.push(Effect::Transmit { to, bytes, kind });
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -80,7 +88,7 @@ impl Outbox {
     }
 
     pub(crate) fn send(&mut self, packet: Packet) {
-        self.push(Effect::Transmit { to: packet.to, bytes: packet.bytes });
+        self.push(Effect::printed(packet.to, packet.bytes));
     }
 
     /// Sends what a machine wants sent; what it wants told is the caller's.

@@ -108,7 +108,7 @@ impl Media<'_> {
     /// Takes the messages that the step has made so far.
     pub(crate) fn hold_messages(&mut self, effects: Outbox) {
         for (effect, negotiation) in effects.drain() {
-            let Effect::Transmit { to, bytes } = effect else {
+            let Effect::Transmit { to, bytes, .. } = effect else {
                 self.out.push(effect);
                 continue;
             };
@@ -364,7 +364,7 @@ impl Media<'_> {
             }
         }
         if carries != Carries::Offer || !is_given_up(self.local, &bytes) {
-            self.out.extend(to.map(|to| Effect::Transmit { to, bytes }));
+            self.out.extend(to.map(|to| Effect::printed(to, bytes)));
         }
     }
 }

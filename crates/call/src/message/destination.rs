@@ -1,5 +1,6 @@
 //! Where a message is sent: to a [`Peer`], or to a name.
 
+use std::fmt;
 use std::net::SocketAddr;
 
 use bytes::Bytes;
@@ -69,5 +70,14 @@ impl Destination {
 impl From<SocketAddr> for Destination {
     fn from(addr: SocketAddr) -> Self {
         Self::Peer(addr.into())
+    }
+}
+
+impl fmt::Display for Destination {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Peer(peer) => peer.addr.fmt(f),
+            Self::Host { name, .. } => String::from_utf8_lossy(name).fmt(f),
+        }
     }
 }

@@ -119,3 +119,17 @@ pub(crate) fn fingerprint_of(request: &Request) -> u32 {
 pub(crate) fn lacks_refer(headers: &Headers) -> bool {
     headers.contains(&HeaderName::Allow) && !headers.has_option_tag(&HeaderName::Allow, "REFER")
 }
+
+/// `text` with the escapes of some ASCII characters undone.
+pub(crate) fn unescaped(text: &str, is_wanted: impl Fn(u8) -> bool) -> String {
+    let mut parts = text.split('%');
+    let mut plain = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let byte = part.get(..2).and_then(|digits| u8::from_str_radix(digits, 16).ok());
+        match byte.filter(|byte| is_wanted(*byte)) {
+            Some(byte) => plain.extend([char::from(byte)].into_iter().chain(part[2..].chars())),
+            None => plain.extend(["%", part]),
+        }
+    }
+    plain
+}

@@ -127,7 +127,7 @@ impl Call {
         let mut of_each = of_each.into_iter();
         effects.retain_mut(|effect| {
             let index = of_each.next().flatten();
-            let Effect::Transmit { to, bytes } = effect else { return true };
+            let Effect::Transmit { to, bytes, .. } = effect else { return true };
             let Some(index) = index else {
                 self.address_ack(now, resolver, to, bytes);
                 return true;
@@ -185,7 +185,7 @@ impl Call {
     #[must_use]
     pub fn unsent(&self, bytes: &Bytes) -> Option<Effect> {
         let Packet { to, bytes } = self.local.client_txs[self.sending(bytes)?].request().clone();
-        matches!(to, Destination::Host { at: None, .. }).then_some(Effect::Transmit { to, bytes })
+        matches!(to, Destination::Host { at: None, .. }).then_some(Effect::printed(to, bytes))
     }
 
     /// Whether an effect is a request whose transaction has to get an address before it leaves.
@@ -196,7 +196,9 @@ impl Call {
     }
 
     fn transaction_of(&self, effect: &Effect) -> Option<usize> {
-        let Effect::Transmit { to: Destination::Host { .. }, bytes } = effect else { return None };
+        let Effect::Transmit { to: Destination::Host { .. }, bytes, .. } = effect else {
+            return None;
+        };
         self.sending(bytes)
     }
 

@@ -6,6 +6,7 @@ use sip_message::{HeaderName, Headers, Request, Response};
 
 use crate::message::destination::Destination;
 use crate::message::fields::to_tag;
+use crate::message::kind::MessageKind;
 use crate::message::sdp;
 use crate::setting::rel100::{is_spoken, name_in, supports};
 use crate::state::client_transaction::ClientTransaction;
@@ -51,7 +52,7 @@ pub(crate) fn take(
     }
     name_in(&mut response.headers, HeaderName::Require);
     let negotiation = super::negotiation_of(step, id, response);
-    step.effects.transmit(to, response.print(), negotiation);
+    step.effects.transmit(to, response.print(), MessageKind::of_response(response), negotiation);
     Some(())
 }
 

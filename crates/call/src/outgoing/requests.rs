@@ -8,6 +8,7 @@ use crate::dialog::Dialog;
 use crate::message::destination::Destination;
 use crate::message::fields::CSEQ_MAX;
 use crate::message::flow::connected;
+use crate::message::kind::MessageKind;
 use crate::setting::Env;
 use crate::state::client_transaction::{Cancel, ClientMachine, ClientTransaction, Purpose};
 use crate::state::crossing::{Crossing, dialogs_of_leg};
@@ -48,6 +49,9 @@ impl Stepper<'_> {
         let (now, timers) = (self.env.now, &self.env.setting.timers);
         let method = outgoing.request.method.clone();
         let begins_leg = method == Method::Invite && !is_in_dialog;
+        if begins_leg && self.env.setting.emits_events {
+            self.call.crossing.note_attempt(leg, &outgoing, withheld, &self.env);
+        }
         let try_next_at = now + timers.t1 * FALLBACK_T1;
         let has_fallback = begins_leg && withheld.is_none();
         let fallback =
@@ -91,7 +95,12 @@ impl Stepper<'_> {
             newer: Bytes::new(),
         });
         if let (Some(packet), None) = (outcome.send, withheld) {
-            self.effects.transmit(packet.to, packet.bytes, negotiation);
+            self.effects.transmit(
+                packet.to,
+                packet.bytes,
+                MessageKind::of_request(&method),
+                negotiation,
+            );
         }
     }
 }

@@ -11,6 +11,7 @@ use crate::message::answer::{Answer, complete, trimmed};
 use crate::message::destination::Destination;
 use crate::message::fields::{from_tag, kept_request, names_target};
 use crate::message::header_rules;
+use crate::message::kind::MessageKind;
 use crate::message::routing::reply_peer;
 use crate::query::Known;
 use crate::query::forked_invite::asked_for;
@@ -31,7 +32,7 @@ impl Stepper<'_> {
         let tag = self.known().tag(self.env.setting.here, answer.tag.unwrap_or(STATELESS_TAG));
         complete(&mut response, answer, || tag);
         let to = Destination::Peer(reply_peer(request, source));
-        self.effects.push(Effect::Transmit { to, bytes: response.print() });
+        self.effects.push(Effect::printed(to, response.print()));
     }
 
     /// Refuses without a transaction, and invites to try again.
@@ -112,7 +113,11 @@ impl Stepper<'_> {
                 && let Some(dialog) = self.call.crossing.dialog_mut(leg, fork)
             {
                 dialog.accepted_refer = request.headers.cseq().ok().map(|cseq| cseq.number);
+                self.call.crossing.journal.note_refer_accepted(leg);
             }
+        }
+        if is_initial && let Some(leg) = leg {
+            self.call.crossing.note_response_to(leg, &response, self.env.now);
         }
         if prack::take(self, id, request, &mut response).is_none() {
             self.respond_with(id, &response);
@@ -145,7 +150,12 @@ impl Stepper<'_> {
             }
         }
         if let Some(packet) = outcome.send {
-            self.effects.transmit(packet.to, packet.bytes, negotiation);
+            self.effects.transmit(
+                packet.to,
+                packet.bytes,
+                MessageKind::of_response(response),
+                negotiation,
+            );
         }
     }
 }

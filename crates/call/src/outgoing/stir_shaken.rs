@@ -15,6 +15,7 @@ use sip_message::{HeaderName, Headers, Method, NameAddr, Request, Uri};
 use telephone::{Number, Plan};
 
 use crate::dialog::admitted::Admitted;
+use crate::message::fields::unescaped;
 use crate::message::flow::AIMED;
 use crate::message::header_rules::Edit;
 use crate::state::client_transaction::Purpose;
@@ -114,18 +115,4 @@ fn with_verstat(uri: &Uri, verstat: Option<&str>) -> Option<Uri> {
         false => [cleaned(user), cleaned(place), verstat],
     };
     parts.concat().parse().ok()
-}
-
-/// `text` with the escapes of some ASCII characters undone.
-fn unescaped(text: &str, is_wanted: impl Fn(u8) -> bool) -> String {
-    let mut parts = text.split('%');
-    let mut plain = parts.next().unwrap_or_default().to_owned();
-    for part in parts {
-        let byte = part.get(..2).and_then(|digits| u8::from_str_radix(digits, 16).ok());
-        match byte.filter(|byte| is_wanted(*byte)) {
-            Some(byte) => plain.extend([char::from(byte)].into_iter().chain(part[2..].chars())),
-            None => plain.extend(["%", part]),
-        }
-    }
-    plain
 }

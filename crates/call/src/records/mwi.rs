@@ -34,6 +34,6 @@ pub(crate) fn tell(user: &[u8], cause: u64, env: &Env<'_>, effects: &mut Outbox)
     headers.push(HeaderName::CSeq, "1 NOTIFY");
     headers.push(HeaderName::Event, PACKAGE);
     Identity { dialled_by: Some(MWI.into()), ..Identity::default() }.write(headers);
-    effects.push(Effect::Transmit { to: HAIRPIN.into(), bytes: request.print() });
+    effects.push(Effect::printed(HAIRPIN.into(), request.print()));
     Some(())
 }

@@ -10,6 +10,7 @@
 
 mod events;
 pub(crate) mod hang_up;
+mod journal;
 pub(crate) mod responses;
 
 use std::time::Duration;
@@ -111,6 +112,7 @@ pub(crate) fn begin(
         let to = next_route.clone().filter(|_| !way.is_the_only()).unwrap_or(way.to);
         launch(step, server_tx, Some(fork), request, to);
         if let Some(client_tx) = step.call.local.client_txs.last_mut() {
+            step.call.crossing.note_branch(client_tx, &step.env);
             client_tx.flow_recovery = way
                 .peer_flow
                 .map(|peer_flow| FlowRecovery::on(*peer_flow, step.env.now, step.env.setting));
@@ -290,6 +292,9 @@ fn end(
 ) {
     let proxied = crossing.proxied.remove(at);
     events::ended(&mut crossing.chain, &proxied, (why, by), env);
+    if let Some(account) = &proxied.account {
+        crossing.journal.note_proxied_end(account.leg, why, by);
+    }
     let account = proxied.account.filter(|_| env.setting.accounts);
     accounts.extend(account.map(|account| {
         let (ended_at, ended_ms) = (env.now, env.setting.wall_ms(env.now));

@@ -13,6 +13,7 @@ use servlet::{SessionState, SessionView, Side};
 use vocab::Instant;
 
 use super::chain::Applications;
+use super::journal::Journal;
 use super::media::MediaState;
 use super::proxy::Proxied;
 use super::resource::Resource;
@@ -53,6 +54,7 @@ pub(crate) struct Crossing {
     pub(crate) signing_key: u32,
     /// The domain of its tenant; empty if it is the operator's.
     pub(crate) tenant: String,
+    pub(crate) journal: Journal,
     /// Fields of a newer version, here and in the parts of the call: written again as they came.
     pub(crate) newer: Bytes,
 }
@@ -74,6 +76,7 @@ impl Crossing {
             resource: None,
             signing_key: 0,
             tenant: String::new(),
+            journal: Journal::default(),
             newer: Bytes::new(),
         }
     }

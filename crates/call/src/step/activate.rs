@@ -57,6 +57,7 @@ impl Call {
     fn take_over(&mut self, env: &Env<'_>) {
         self.local.is_unheard = true;
         self.step_over(env.setting);
+        self.adopt_legs(env.setting);
         self.local.doubt_rseqs(env.setting);
         self.crossing.spread_deadlines(env);
         self.await_lost_answers(env);

@@ -122,6 +122,8 @@ impl Call {
             |_| true,
             &trial.env,
         );
-        Some(trial.accounts.into_iter().map(|it| Effect::Cdr(Box::new(it))).collect())
+        let events = trial.call.take_events(&trial.env, trial.is_of_former_customer);
+        let cdrs = trial.accounts.into_iter().map(|it| Effect::Cdr(Box::new(it)));
+        Some(cdrs.chain(events.map(Effect::Events)).collect())
     }
 }

@@ -28,7 +28,7 @@ impl Call {
         (!source.is_hairpin() || !tenant.is_empty()).then(|| {
             let mut refusal = Response::to_request(request, StatusCode::FORBIDDEN);
             refusal.headers.add_to_tag(|| "tenant".into());
-            Effect::Transmit { to: crate::Destination::Peer(*source), bytes: refusal.print() }
+            Effect::printed(crate::Destination::Peer(*source), refusal.print())
         })
     }
 }

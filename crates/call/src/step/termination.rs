@@ -167,6 +167,7 @@ pub(crate) fn on_told(step: &mut Stepper<'_>, told: &Told) {
 
 fn end_calls(step: &mut Stepper<'_>, order: &Order) -> u64 {
     let (written, why) = (step.accounts.len(), EndReason::Ended);
+    let noted = step.call.crossing.journal.fresh.len();
     let is_spared = |leg: &Leg| match (leg.side, &leg.cdr) {
         (Side::Uas, Some(cdr)) => order.spares_caller(cdr.identity.stored(), cdr.origin),
         (Side::Uas, None) => order.spares_caller(b"", None),
@@ -198,6 +199,7 @@ fn end_calls(step: &mut Stepper<'_>, order: &Order) -> u64 {
         calls += 1;
     }
     blame(&mut step.accounts, written, "operator");
+    step.call.crossing.journal.blame(noted, "operator");
     calls as u64
 }
 
@@ -248,6 +250,7 @@ fn end_subscription(step: &mut Stepper<'_>, order: &Order) -> bool {
 /// heard of.
 pub(crate) fn fire(step: &mut Stepper<'_>) {
     let (now, written) = (step.env.now, step.accounts.len());
+    let noted = step.call.crossing.journal.fresh.len();
     let is_due = |at: Option<Instant>| at.is_some_and(|at| at <= now);
     let legs = step.call.crossing.legs.iter().filter(|leg| is_due(leg.cut_off_at()));
     for leg in legs.map(|leg| leg.id).collect::<Vec<_>>() {
@@ -255,9 +258,12 @@ pub(crate) fn fire(step: &mut Stepper<'_>) {
     }
     hang_up::all(step, EndReason::Expired, |proxied| is_due(proxied.cut_off_at()));
     blame(&mut step.accounts, written, "call_max_s");
+    step.call.crossing.journal.blame(noted, "call_max_s");
     let written = step.accounts.len();
+    let noted = step.call.crossing.journal.fresh.len();
     for leg in step.call.crossing.buy_minutes(&step.env, &mut step.effects) {
         step.end_pair(leg, EndReason::Expired);
     }
     blame(&mut step.accounts, written, MINUTES_KEY);
+    step.call.crossing.journal.blame(noted, MINUTES_KEY);
 }

@@ -10,7 +10,11 @@ use crate::Cdr;
 fn accounts(world: &World) -> Vec<Cdr> {
     let each = world.accounts.iter().map(|effect| match effect {
         Effect::Cdr(account) => (**account).clone(),
-        Effect::Ask(_) | Effect::Heard { .. } | Effect::Notice(_) | Effect::Transmit { .. } => {
+        Effect::Ask(_)
+        | Effect::Events(_)
+        | Effect::Heard { .. }
+        | Effect::Notice(_)
+        | Effect::Transmit { .. } => {
             panic!("a message was kept as a record")
         }
     });

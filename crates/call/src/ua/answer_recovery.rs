@@ -54,7 +54,7 @@ impl Local {
             && found.peer.transport == old.transport
         {
             let to = Destination::Peer(found.peer);
-            effects.push(Effect::Transmit { to, bytes: response.bytes.clone() });
+            effects.push(Effect::printed(to, response.bytes.clone()));
         }
         Some(())
     }

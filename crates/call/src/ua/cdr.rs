@@ -56,19 +56,22 @@ impl Cdr {
             payer: or(payer, &leg.remote),
             dialled,
             reached: callee.filter(|_| cdr.reached.is_empty()).unwrap_or(cdr.reached),
-            ended_by: match why {
-                EndReason::Cancelled if leg.side == Side::Uas => Bytes::from_static(b"caller"),
-                EndReason::Expired | EndReason::Lost => Bytes::from_static(b"rehome"),
-                EndReason::Bye | EndReason::Cancelled | EndReason::Failed(_) | EndReason::Ended => {
-                    refused_by(step)
-                }
-            },
+            ended_by: ended_by(why, leg.side, refused_by(step)),
             referred_by: cdr.referred_by,
             tenant: crossing.tenant.clone(),
             trunk: if cdr.trunk.is_empty() { leg.trunk.clone() } else { cdr.trunk },
             identity: cdr.identity.stored().clone(),
             transport: peer_flow.map(|peer_flow| peer_flow.peer.transport).unwrap_or_default(),
         }
+    }
+}
+
+/// Who has ended a leg. `cause` is who has caused the step.
+fn ended_by(why: EndReason, side: Side, cause: Bytes) -> Bytes {
+    match why {
+        EndReason::Cancelled if side == Side::Uas => Bytes::from_static(b"caller"),
+        EndReason::Expired | EndReason::Lost => Bytes::from_static(b"rehome"),
+        EndReason::Bye | EndReason::Cancelled | EndReason::Failed(_) | EndReason::Ended => cause,
     }
 }
 
@@ -149,7 +152,7 @@ impl Stepper<'_> {
         if leg.is_steered {
             self.news.push_back(News::Ended { leg: id, why });
         }
-        if !self.env.setting.accounts {
+        if !self.env.setting.accounts && !self.call.crossing.journal.follows(id) {
             return;
         }
         let is_callers = self.known().is_callers(leg);
@@ -157,6 +160,15 @@ impl Stepper<'_> {
         if why == EndReason::Bye && self.ended_by.is_empty() {
             self.ended_by = Bytes::from_static(if is_callers { b"caller" } else { b"callee" });
         }
+        let by = match (why, leg.side) {
+            (EndReason::Cancelled, Side::Uac) => Bytes::from_static(b"rehome"),
+            (why, side) => ended_by(why, side, refused_by(self)),
+        };
+        self.call.crossing.journal.note_end(id, why, &by);
+        if !self.env.setting.accounts {
+            return;
+        }
+        let Some(leg) = self.call.crossing.leg(id) else { return };
         if is_callers {
             if leg.cdr.as_ref().is_none_or(|cdr| !cdr.is_unbilled || !cdr.payer.is_empty()) {
                 self.accounts.push(Cdr::of(self, leg, why));

@@ -2,6 +2,7 @@
 //! §13.2.2.4; RFC 6026).
 
 use bytes::Bytes;
+use interface::identity::Identity;
 use servlet::Side;
 use sip_message::{HeaderName, Headers, Method, Request, Response, Uri};
 
@@ -17,6 +18,7 @@ use crate::outgoing::compose::aside;
 use crate::outgoing::trunk::of_caller;
 use crate::outgoing::{self, Launch};
 use crate::state::client_transaction::{Acked, Cancel, ClientMachine, ClientTransaction, Purpose};
+use crate::state::journal::callers::Invite;
 use crate::stepper::Stepper;
 use crate::transaction::{Packet, cancel_of};
 
@@ -50,12 +52,18 @@ impl Stepper<'_> {
             routes: forward_routes(headers, self.env.setting.limits.routes_max)?,
             ..Dialog::begin(served.tag, caller_target(headers).unwrap_or_default())
         };
-        if let Some(peer) = served.peer() {
+        let source = served.peer();
+        if let Some(peer) = source {
             dialog.hear_first(self.env.setting, peer, request);
         }
         let id = self.call.crossing.fresh_ordinal();
         let application = self.call.local.server_tx(server_tx)?.application;
         let addresses = (untagged(headers.parsed_to()?), untagged(headers.parsed_from()?));
+        if self.env.setting.emits_events && request.method == Method::Invite {
+            let nobody = Identity::default();
+            let identity = cdr.as_ref().map_or(&nobody, |cdr| cdr.identity.get());
+            self.call.crossing.note_caller(id, Invite { request, identity, source }, &self.env);
+        }
         self.call.crossing.legs.push(Leg {
             call_id: Some(headers.call_id().ok()?.clone()),
             dialogs: vec![dialog],

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use servlet::Side;
+use servlet::{EndReason, Side};
 use sip_message::{HeaderName, Response, StatusCode};
 
 use crate::dialog::leg::Leg;
@@ -59,6 +59,15 @@ impl Failure {
         trunk.is_some_and(|trunk| trunk.outbound.move_on.contains(&status))
     }
 
+    /// The status that the end of the attempt is told with, and who has decided it.
+    fn end(self) -> (StatusCode, &'static str) {
+        match self {
+            Self::Refused(status) => (status, "callee"),
+            Self::Silent | Self::Unanswered => (StatusCode::REQUEST_TIMEOUT, "rehome"),
+            Self::Unsent => (StatusCode::SERVICE_UNAVAILABLE, "rehome"),
+        }
+    }
+
     /// The word for the log.
     fn word(self) -> String {
         match self {
@@ -90,6 +99,8 @@ impl Stepper<'_> {
         let (next, mut outgoing) =
             self.call.crossing.next_attempt(old, failure, self.dead_trunks, &self.env)?;
 
+        let (status, by) = failure.end();
+        self.call.crossing.journal.note_end(old, EndReason::Failed(status), by.as_bytes());
         let abandoned = self.call.attempts_of(old);
         self.detach(old, StatusCode::REQUEST_TERMINATED);
         for index in abandoned {

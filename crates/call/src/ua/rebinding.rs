@@ -102,7 +102,7 @@ impl Local {
             && is_rebound(old, found.peer, client_tx)
         {
             let (to, bytes) = (Destination::Peer(found.peer), client_tx.request().bytes.clone());
-            effects.push(Effect::Transmit { to, bytes });
+            effects.push(Effect::printed(to, bytes));
         }
         Some(())
     }

@@ -391,12 +391,14 @@ impl Bench {
         self.out.extend(noted);
         for effect in &step.effects {
             match effect {
-                Effect::Transmit { to, bytes } => self.transmit(to, bytes),
+                Effect::Transmit { to, bytes, .. } => self.transmit(to, bytes),
                 Effect::Cdr(account) => self.out.push(account_line(account)),
                 Effect::Notice(notice) => {
                     self.out.push(format!("notice {:?} {}", notice.kind, notice.text))
                 }
-                Effect::Ask(_) | Effect::Heard { .. } => self.out.push(format!("{effect:?}")),
+                Effect::Ask(_) | Effect::Events(_) | Effect::Heard { .. } => {
+                    self.out.push(format!("{effect:?}"))
+                }
             }
         }
         if self.carrying == Carrying::Encoded {

@@ -46,6 +46,7 @@ pub(crate) struct World {
     pub(crate) bounced: Vec<(SiteId, Bytes)>,
     /// What was written down of calls that ended.
     pub(crate) accounts: Vec<(Cdr, Epoch)>,
+    pub(crate) events: Vec<call::Events>,
     pub(crate) questions: Vec<call::Question>,
     /// The directory. It says nothing of any other name.
     pub(crate) users: BTreeMap<admission::Name, Arc<admission::User>>,
@@ -126,6 +127,7 @@ impl World {
             messages: Vec::new(),
             bounced: Vec::new(),
             accounts: Vec::new(),
+            events: Vec::new(),
             questions: Vec::new(),
             users: BTreeMap::new(),
             logins: Vec::new(),
@@ -311,6 +313,7 @@ impl World {
         match output {
             engine::Output::Transmit { to, bytes, .. } => self.note_sent(to, &bytes),
             engine::Output::LookUp { query, .. } => self.look_ups.push((id, query)),
+            engine::Output::Events { events, .. } => self.events.push(events),
             engine::Output::NextHops(_) => {}
             engine::Output::Gate(message) => self.messages.push(message),
             engine::Output::Taken { source, mark } => self.taken.push((source, mark)),
@@ -319,7 +322,10 @@ impl World {
             engine::Output::Command { command, .. } => self.command(id, command),
             engine::Output::Ask(question) => self.questions.push(*question),
             engine::Output::Heard { ticket, heard } => self.heard.push((ticket, heard)),
-            engine::Output::CdrCopies { cdrs, .. } => self.accounts.extend(cdrs),
+            engine::Output::CdrCopies { cdrs, events, .. } => {
+                self.accounts.extend(cdrs);
+                self.events.extend(events.into_iter().map(|(events, _)| events));
+            }
             engine::Output::WhoIs(name) => {
                 if let Some(user) = self.users.get(&name) {
                     self.site.to_engine(id, Input::Is(name, Some(user.clone())));
@@ -423,6 +429,7 @@ pub(crate) fn drain(engine: &mut Engine) -> (Commands, Vec<(call::Peer, Bytes)>)
             engine::Output::Transmit { to, bytes, .. } => sent.push((to, bytes)),
             engine::Output::Command { to, command, .. } => commands.push((to, command)),
             engine::Output::Cdr { .. }
+            | engine::Output::Events { .. }
             | engine::Output::CdrCopies { .. }
             | engine::Output::Ask(_)
             | engine::Output::Heard { .. }

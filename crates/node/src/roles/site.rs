@@ -393,7 +393,8 @@ impl Site {
                     cdrs.own.write(&account, epoch);
                 }
             }
-            engine::Output::CdrCopies { batch, cdrs } => {
+            engine::Output::Events { .. } => {}
+            engine::Output::CdrCopies { batch, cdrs, .. } => {
                 shell.cdrs.iter().for_each(|files| files.write_copies(batch, &cdrs));
             }
             engine::Output::Heard { ticket, heard } => self.way_in.heard(ticket, heard),

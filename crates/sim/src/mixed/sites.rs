@@ -227,7 +227,7 @@ fn obey_engine(
             net.give(LOOK_UP, here, Mail::Host(Box::new(Input::Engine(setup.find(query)))));
         }
         engine::Output::Cdr { account, epoch } => net.bills.files[site].push((*account, epoch)),
-        engine::Output::CdrCopies { batch, cdrs } => {
+        engine::Output::CdrCopies { batch, cdrs, .. } => {
             net.give(SYNC, here, Mail::Synced(batch, cdrs))
         }
         engine::Output::Ask(question) if net.truth.are_joined(here, Place::Outside) => {

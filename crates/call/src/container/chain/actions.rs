@@ -5,7 +5,8 @@ use bytes::Bytes;
 use interface::host::Container;
 use interface::protocol::{Action, Happened};
 use interface::{
-    Body, CALLER, CopyOptions, EventKind, NEXT, RESOURCES, Refused, RefusedKind, Reply, Target, Why,
+    Body, CALLER, CopyOptions, EventKind, MessageLeft, NEXT, RESOURCES, Refused, RefusedKind,
+    Reply, Target, Waypoint, Why,
 };
 use sip_message::{HeaderName, Method, Request};
 
@@ -154,6 +155,12 @@ impl Hearing<'_, '_, '_> {
             }
             Action::ChargeTo { payer } => {
                 self.chain.all.charge_to(at, &payer, &mut self.chain.step.call.crossing)?;
+            }
+            Action::NoteRoute { kind, name, outcome, waited_ms } => {
+                self.scope().note_route(Waypoint { kind, name, outcome, waited_ms });
+            }
+            Action::NoteMessage { mailbox, recording, caller: from, duration_ms } => {
+                self.scope().note_message(MessageLeft { mailbox, recording, from, duration_ms });
             }
             Action::Relay { when } => self.scope().relay(when),
             Action::Play { leg, sound, repeat } => {

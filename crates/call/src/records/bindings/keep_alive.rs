@@ -74,7 +74,7 @@ pub(crate) fn fire(servlets: &mut [ApplicationState], env: &Env<'_>, effects: &m
             kept.ping_at = Some(now + pause);
             let to = Destination::Peer(source);
             let bytes = request.unwrap_or(Bytes::from_static(b"\r\n\r\n"));
-            effects.push(Effect::Transmit { to, bytes });
+            effects.push(Effect::printed(to, bytes));
         }
     }
     for (application, contact) in fell_silent {

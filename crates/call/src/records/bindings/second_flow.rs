@@ -115,10 +115,7 @@ fn ask(kept: &mut Binding, env: &Env<'_>) -> Option<Effect> {
     second.awaited = Some(keep_alive::ordinal_of(unique));
     second.misses = misses.saturating_add(1);
     second.due_at = Some(now + Duration::from_secs(1 << misses.min(DOUBLINGS_MAX)));
-    Some(Effect::Transmit {
-        to: Destination::Peer(second.peer.unwrap_or(first)),
-        bytes: request.print(),
-    })
+    Some(Effect::printed(Destination::Peer(second.peer.unwrap_or(first)), request.print()))
 }
 
 /// Makes a probe of a ping. `None` if this phone gets no probes.

@@ -315,6 +315,6 @@ fn confirm(
     response.headers.push(HeaderName::Contact, known.own_contact(None, 0));
     edit(&it.leg, &mut response.headers);
     let to = Destination::Peer(reply_peer(request, source));
-    step.effects.push(Effect::Transmit { to, bytes: response.print() });
+    step.effects.push(Effect::printed(to, response.print()));
     Some(())
 }

@@ -107,7 +107,7 @@ pub(crate) fn drive<T>(
         Some(Output::Register { attempt, wish }) => send_register(step, &registrant, attempt, wish),
         Some(Output::Ping(to)) => {
             let bytes = registrant.ping_request(step.known()).print();
-            step.effects.push(Effect::Transmit { to, bytes });
+            step.effects.push(Effect::printed(to, bytes));
         }
         Some(Output::Abandon) => step.call.local.client_txs.clear(),
         None => {}

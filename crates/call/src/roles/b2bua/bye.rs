@@ -16,7 +16,6 @@ use crate::dialog::leg::{Leg, LegState};
 use crate::io::outbox::Outbox;
 use crate::io::outside::{Notice, NoticeKind};
 use crate::message::answer::Answer;
-use crate::message::destination::Destination;
 use crate::message::fields::{has_credentials, is_challenge};
 use crate::query::Known;
 use crate::setting::Env;
@@ -45,7 +44,7 @@ impl Known<'_> {
         let to =
             |dialog: &Dialog| dialog.reach(&self.along_dialog(leg, dialog, Method::Bye, 0, 0)?.1);
         !hosts.is_empty()
-            && leg.dialogs.first().and_then(to).is_some_and(|to| hosts.contains(&host_of(&to)))
+            && leg.dialogs.first().and_then(to).is_some_and(|to| hosts.contains(&to.to_string()))
     }
 }
 
@@ -60,16 +59,9 @@ impl ClientTransaction {
     ) {
         if is_challenge(status) && *self.method() == Method::Bye && self.purpose == Purpose::Ending
         {
-            let host = host_of(&self.request().to);
+            let host = self.request().to.to_string();
             effects.push(Notice::effect("", env.key, NoticeKind::ByeChallenged, host));
         }
-    }
-}
-
-fn host_of(to: &Destination) -> String {
-    match to {
-        Destination::Peer(peer) => peer.addr.to_string(),
-        Destination::Host { name, .. } => String::from_utf8_lossy(name).into_owned(),
     }
 }
 

@@ -139,6 +139,10 @@ fn take(step: &mut Stepper<'_>, index: usize, server_tx: u16, mut response: Resp
         return forward(step, server_tx, &response);
     }
     let waiting = step.call.crossing.proxied.iter().position(|it| it.server_tx == Some(server_tx));
+    if let Some(at) = waiting {
+        let fork = step.call.local.client_txs[index].fork;
+        step.call.crossing.note_branch_response(at, fork, &response, &step.env);
+    }
     if response.status.code() >= 300 {
         return waiting
             .into_iter()

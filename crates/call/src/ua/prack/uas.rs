@@ -14,6 +14,7 @@ use crate::io::outside::{Notice, NoticeKind};
 use crate::message::answer::Answer;
 use crate::message::destination::Destination;
 use crate::message::fields::{from_tag, kept_message, to_tag};
+use crate::message::kind::MessageKind;
 use crate::message::sdp;
 use crate::setting::rel100::{requires, rseq_of};
 use crate::setting::{Env, PROXY};
@@ -158,7 +159,7 @@ impl ServerTransaction {
                 }),
             };
             if let Some(bytes) = bytes {
-                effects.transmit(to.clone(), bytes, None);
+                effects.transmit(to.clone(), bytes, MessageKind::Response, None);
             }
         }
         Some(())

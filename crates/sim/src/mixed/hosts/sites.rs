@@ -199,7 +199,7 @@ impl Process {
                 net.note(format_args!("{unit} bills {:?}: {:?}", account.call_id, account.why));
                 around.stores.ask(net, unit, Work::Cdrs(None, vec![(*account, epoch)]));
             }
-            engine::Output::CdrCopies { batch, cdrs } => {
+            engine::Output::CdrCopies { batch, cdrs, .. } => {
                 around.stores.ask(net, unit, Work::Cdrs(Some(batch), cdrs));
             }
             engine::Output::Notice(notice) if !notice.text.is_empty() => {

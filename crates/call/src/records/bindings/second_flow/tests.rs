@@ -95,7 +95,8 @@ impl User {
         let mut effects = Outbox::default();
         fire(&mut self.states, &env, &mut effects);
         keep_alive::fire(&mut self.states, &env, &mut effects);
-        let Effect::Transmit { to: Destination::Peer(to), bytes } = effects.into_effects().pop()?
+        let Effect::Transmit { to: Destination::Peer(to), bytes, .. } =
+            effects.into_effects().pop()?
         else {
             panic!("only pings leave")
         };

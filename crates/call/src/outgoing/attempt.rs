@@ -1,0 +1,88 @@
+//! The last stage of a first INVITE: it notes the attempt, with what a biller needs of a trunk leg.
+
+use sip_message::{HeaderName, Headers, NameAddr};
+
+use super::{Withheld, trunk};
+use crate::dialog::leg::Leg;
+use crate::io::events::{Bill, Callee, Event};
+use crate::message::routing::Outgoing;
+use crate::setting::Env;
+use crate::setting::trunk::{CallerProfile, Trunk};
+use crate::state::crossing::Crossing;
+use crate::state::journal::Entry;
+use crate::state::journal::words::{self, Spelling};
+
+impl Crossing {
+    /// An INVITE that goes to its next hop once more, as with credentials, is no new attempt.
+    pub(super) fn note_attempt(
+        &mut self,
+        id: u16,
+        outgoing: &Outgoing,
+        withheld: Option<Withheld>,
+        env: &Env<'_>,
+    ) -> Option<()> {
+        if let Some(entry) = self.journal.entry_mut(id) {
+            entry.reason = None;
+            return None;
+        }
+        if withheld == Some(Withheld::ForService) {
+            return None;
+        }
+        let leg = self.leg(id)?;
+        let headers = &outgoing.request.headers;
+        let trunk = trunk::named(env.setting, leg.trunk.as_bytes());
+        let spelling = Spelling::of(trunk.as_deref(), env.setting);
+        let called =
+            if is_named_by_to(leg) { &headers.parsed_to()?.uri } else { &outgoing.request.uri };
+        let paid = leg.paid.as_deref();
+        let carrier = match &trunk {
+            Some(trunk) => Some(trunk.name.clone()),
+            None => paid.is_some_and(|paid| paid.is_judged).then(|| outgoing.to.to_string()),
+        };
+        let callee = Callee {
+            leg: id,
+            to: spelling.party(called),
+            call_id: words::call_id(headers),
+            trunk: carrier.clone(),
+            hop: outgoing.to.clone(),
+        };
+        let mut entry = Entry { leg: id, ..Entry::default() };
+        // An INVITE that does not leave is in no carrier's books.
+        if let Some(carrier) = carrier
+            && withheld.is_none()
+        {
+            let user = paid.and_then(|paid| paid.user.clone());
+            entry.bill = Some(Box::new(Bill {
+                is_inbound: false,
+                trunk: carrier,
+                from: calling_number(headers, trunk.as_deref(), spelling).unwrap_or_default(),
+                to: callee.to.clone(),
+                payer: user.unwrap_or_else(|| self.tenant.clone()),
+                call_id: callee.call_id.clone(),
+                is_emergency: paid.is_some_and(|paid| paid.is_emergency),
+            }));
+        }
+        self.note_begun(entry, Event::Attempt(Box::new(callee)), env.now);
+        Some(())
+    }
+}
+
+/// The Request-URI of such a leg may have a technical prefix, or be the Contact of a phone.
+fn is_named_by_to(leg: &Leg) -> bool {
+    !leg.trunk.is_empty() || leg.is_steered && !leg.is_routed && !leg.is_hairpin()
+}
+
+/// The caller as the carrier is told it, wherever the trunk wants that written.
+fn calling_number(headers: &Headers, trunk: Option<&Trunk>, spelling: Spelling) -> Option<String> {
+    let from = &headers.parsed_from()?.uri;
+    let is_account = trunk.is_some_and(|trunk| {
+        matches!(trunk.caller, CallerProfile::Preferred | CallerProfile::Account)
+    });
+    if !is_account && let Some(number) = spelling.public(from) {
+        return Some(number);
+    }
+    let names = [HeaderName::parse(b"P-Preferred-Identity"), HeaderName::PAssertedIdentity];
+    let mut identities = names.iter().flat_map(|name| headers.values(name));
+    let number = identities.find_map(|value| spelling.public(&NameAddr::parse(&value).ok()?.uri));
+    Some(number.unwrap_or_else(|| words::name(from)))
+}

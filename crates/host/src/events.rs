@@ -1,0 +1,193 @@
+//! Turns the events of a step into those of the feed, with their ids and ranks (decision 63).
+//!
+//! Every site makes the same of them. A driver calls this away from its main loop.
+
+use std::hash::Hasher;
+
+use admin_api::call_event::{
+    Admitted, Attempted, CallEvent, Direction, Ended, Happened, MessageLeft, Progress, Routed,
+    Transferred, TrunkLeg,
+};
+use call::events::{Bill, Callee, Caller, End, Event, OUTAGE};
+use call::{EndReason, Events, Subject};
+use siphasher::sip::SipHasher13;
+use vocab::{Epoch, HAIRPIN};
+
+/// The payer of a trunk leg for which neither a user nor a tenant pays.
+const OPERATOR: &str = "operator";
+/// Ranks have twelve hexadecimal digits for a time.
+const TIME_MAX_MS: u64 = (1 << 48) - 1;
+
+/// The events of a step that was stored in this epoch.
+#[must_use]
+pub fn read(events: &Events, epoch: Epoch) -> Vec<CallEvent> {
+    let mut all = Vec::new();
+    for event in &events.list {
+        let (name, what) = describe(event, events);
+        let mut told = about(&events.subject, epoch, &name, events.at_ms, what);
+        let mut billed = None;
+        if let Event::Ended(end) = event {
+            told.rank = rank_of_end(end, epoch, events.at_ms);
+            billed = end.bill.as_deref().map(|bill| CallEvent {
+                id: id(&events.subject, &format!("{}-trunk", end.leg)),
+                what: Happened::TrunkLeg(Box::new(trunk_leg(end, bill, events))),
+                ..told.clone()
+            });
+        }
+        all.push(told);
+        all.extend(billed);
+    }
+    for (order, event) in (0..).zip(&mut all) {
+        event.order = order;
+        event.site = events.site.0;
+    }
+    all
+}
+
+/// An event of a record. `name` tells it from all other events of that record.
+#[must_use]
+pub fn about(subject: &Subject, epoch: Epoch, name: &str, at_ms: u64, what: Happened) -> CallEvent {
+    CallEvent {
+        id: id(subject, name),
+        // Whoever has seen it first is right, and a repetition at another site is no news.
+        rank: format!("{:012x}", TIME_MAX_MS.saturating_sub(at_ms)),
+        conversation: subject.conversation_id(),
+        key: subject.key.to_string(),
+        at_ms,
+        order: 0,
+        site: epoch.site.0,
+        tenant: Some(subject.tenant.clone()).filter(|tenant| !tenant.is_empty()),
+        drill: subject.is_drill,
+        withheld: subject.is_withheld,
+        what,
+    }
+}
+
+fn id(subject: &Subject, name: &str) -> String {
+    format!("{}-{:06x}-{name}", subject.key, subject.salt)
+}
+
+/// The precedence of CDRs, as in [`admin_api::CdrLine::rank`]. An estimate counts after the other
+/// ends of its class, and of two estimates the later one is nearer to the truth.
+fn rank_of_end(end: &End, epoch: Epoch, at_ms: u64) -> String {
+    // A caller that answers the challenge of a next hop takes the same leg up again.
+    let is_challenge = matches!(end.why, EndReason::Failed(it) if matches!(it.code(), 401 | 407));
+    let is_decided = !matches!(end.why, EndReason::Expired | EndReason::Lost) && !is_challenge;
+    let class = 4 * u8::from(is_decided)
+        + 2 * u8::from(end.times.answered_ms.is_some())
+        + u8::from(end.why == EndReason::Bye);
+    if end.by == OUTAGE {
+        return format!("{class}{:020x}{at_ms:012x}", 0);
+    }
+    let earliness = TIME_MAX_MS.saturating_sub(at_ms);
+    format!("{class}{:016x}{:04x}{earliness:012x}", epoch.n, u16::MAX - epoch.site.0)
+}
+
+/// The name of an event within its record, and what it says.
+fn describe(event: &Event, events: &Events) -> (String, Happened) {
+    match event.clone() {
+        Event::Admitted(caller) => (format!("{}-admitted", caller.leg), admitted(*caller)),
+        Event::Attempt(callee) => (format!("{}-attempt", callee.leg), attempt(*callee)),
+        Event::Rang { leg } => {
+            (format!("{leg}-rang"), Happened::Rang(Progress { leg, codec: None }))
+        }
+        Event::Answered { leg, codec } => {
+            (format!("{leg}-answered"), Happened::Answered(Progress { leg, codec }))
+        }
+        Event::Transferred { leg, cseq, to, replaces } => {
+            let what = Happened::Transferred(Transferred { leg, to, replaces });
+            (format!("{leg}-transferred-{cseq}"), what)
+        }
+        Event::Ended(end) => (format!("{}-ended", end.leg), Happened::Ended(ended(&end, events))),
+        Event::Routed { number, application, waypoint } => {
+            // A copy that wakes from an older state may take another way under the same number.
+            let outcome = waypoint.outcome.as_deref().unwrap_or_default();
+            let digest = digest(&[&waypoint.kind, &waypoint.name, outcome]);
+            let routed = Routed {
+                application,
+                kind: waypoint.kind,
+                name: waypoint.name,
+                outcome: waypoint.outcome,
+                waited_ms: waypoint.waited_ms,
+            };
+            (format!("routed-{number}-{digest:08x}"), Happened::Routed(routed))
+        }
+        Event::MessageLeft(left) => {
+            let digest = digest(&[&left.mailbox, &left.recording]);
+            let message = MessageLeft {
+                mailbox: left.mailbox,
+                recording: left.recording,
+                from: left.from,
+                duration_ms: left.duration_ms,
+            };
+            (format!("message-{digest:08x}"), Happened::MessageLeft(message))
+        }
+    }
+}
+
+fn digest(texts: &[&str]) -> u32 {
+    let mut hasher = SipHasher13::new();
+    hasher.write(texts.join("\n").as_bytes());
+    hasher.finish() as u32
+}
+
+fn admitted(caller: Caller) -> Happened {
+    let hairpin = caller.source == Some(HAIRPIN);
+    let source = caller.source.filter(|source| *source != HAIRPIN);
+    Happened::Admitted(Admitted {
+        leg: caller.leg,
+        from: caller.from,
+        to: caller.to,
+        call_id: caller.call_id,
+        user: caller.user,
+        trunk: caller.peer,
+        source: source.map(|source| source.to_string()).unwrap_or_default(),
+        hairpin,
+        emergency: caller.is_emergency,
+    })
+}
+
+fn attempt(callee: Callee) -> Happened {
+    let Callee { leg, to, call_id, trunk, hop } = callee;
+    let hairpin = hop == HAIRPIN.into();
+    let address = if hairpin || trunk.is_some() { String::new() } else { hop.to_string() };
+    Happened::Attempt(Attempted { leg, to, call_id, trunk, address, hairpin })
+}
+
+fn ended(end: &End, events: &Events) -> Ended {
+    let (why, status) = match end.why {
+        EndReason::Bye => ("bye", None),
+        EndReason::Cancelled => ("cancelled", None),
+        EndReason::Failed(status) => ("failed", Some(status)),
+        EndReason::Expired => ("expired", None),
+        EndReason::Lost => ("lost", None),
+        EndReason::Ended => ("ended", None),
+    };
+    Ended {
+        leg: end.leg,
+        why: why.into(),
+        status: status.map(|status| status.code()),
+        reason: end.reason.clone().or_else(|| Some(status?.default_reason().into())),
+        ended_by: end.by.clone(),
+        duration_ms: end.times.answered_ms.map(|at| events.age_ms.saturating_sub(at)),
+    }
+}
+
+fn trunk_leg(end: &End, bill: &Bill, events: &Events) -> TrunkLeg {
+    let Bill { is_inbound, trunk, from, to, payer, call_id, is_emergency } = bill.clone();
+    TrunkLeg {
+        end: ended(end, events),
+        direction: if is_inbound { Direction::In } else { Direction::Out },
+        trunk,
+        from,
+        to,
+        payer: if payer.is_empty() { OPERATOR.into() } else { payer },
+        call_id,
+        begun_ms: events.wall_ms(end.times.begun_ms),
+        rang_ms: end.times.rang_ms.map(|at| events.wall_ms(at)),
+        answered_ms: end.times.answered_ms.map(|at| events.wall_ms(at)),
+        ended_ms: events.at_ms,
+        emergency: is_emergency,
+        estimated: end.by == OUTAGE,
+    }
+}
