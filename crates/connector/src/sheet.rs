@@ -53,7 +53,12 @@ impl<'a> Sheet<'a> {
         for (index, (key, title)) in keys.iter().zip(&titles).enumerate() {
             match key {
                 Some(key) if !repeated.contains(key) && keys[..index].contains(&Some(key)) => {
-                    return Err(format!("two columns give `{key}`: rename or delete {title:?}"));
+                    let first = keys.iter().position(|it| *it == Some(*key)).unwrap_or(index);
+                    let other = &titles[first];
+                    return Err(format!(
+                        "two columns give `{key}`: of {other:?} and {title:?}, keep the one that \
+                         has the values"
+                    ));
                 }
                 None if !title.trim().is_empty() => sheet.ignored.push(title.trim().into()),
                 _ => {}

@@ -1,6 +1,7 @@
 //! `rehome users import`: adds and changes the users of a spreadsheet, all of them or none.
 
 mod cells;
+mod exports;
 mod sheet;
 
 use std::collections::BTreeMap;
@@ -22,6 +23,8 @@ pub struct Imported {
     pub added: Vec<String>,
     /// Those of the users who were different.
     pub changed: Vec<String>,
+    /// Those of the new and the changed users who are locked.
+    pub locked: Vec<String>,
     /// How many were as the sheet says.
     pub unchanged: usize,
     /// How many of the new ones cannot log in.
@@ -70,7 +73,11 @@ impl Manager {
             } else {
                 let is_new = change.verb == Verb::Add;
                 let has_hash = account.md5.is_some() || account.sha256.is_some();
-                done.without_password += usize::from(is_new && !has_hash);
+                if account.locked {
+                    done.locked.push(address.clone());
+                } else if is_new && !has_hash {
+                    done.without_password += 1;
+                }
                 (if is_new { &mut done.added } else { &mut done.changed }).push(address.clone());
                 changes.push(change);
                 users.push((address, account));

@@ -40,13 +40,16 @@ pub(super) fn import(
     }
     let sheet = Sheet::read(&bytes).map_err(|why| format!("{name}: {why}"))?;
     let done = users.import(&sheet, config.plan, is_dry_run)?;
-    let Imported { added, changed, unchanged, without_password, weak_passwords, mistakes } = &done;
-    let mut lines: Vec<_> =
-        sheet.ignored.iter().map(|it| format!("warning: the column {it:?} is not read")).collect();
+    let Imported { added, changed, locked, unchanged, without_password, weak_passwords, mistakes } =
+        &done;
+    let mut lines = warnings(&sheet, file);
     lines
         .extend(mistakes.iter().take(SHOWN_MAX).map(|(line, why)| format!("{name}:{line}: {why}")));
     if mistakes.is_empty() {
-        for (what, all) in [("added", added), ("changed", changed)] {
+        for (what, all) in [("added", added), ("changed", changed), ("locked", locked)] {
+            if what == "locked" && all.is_empty() {
+                continue;
+            }
             let more = if all.len() > SHOWN_MAX { " ..." } else { "" };
             let first = all[..all.len().min(SHOWN_MAX)].join(" ");
             lines.push(format!("{what}: {}  {first}{more}", all.len()).trim_end().into());
@@ -65,8 +68,30 @@ pub(super) fn import(
     let (mut json, is_good) = (json!(done), mistakes.is_empty());
     json["mistakes"] =
         mistakes.iter().map(|(line, why)| json!({ "line": line, "what": why })).collect();
-    (json["ignored"], json["written"]) = (json!(sheet.ignored), json!(is_good && !is_dry_run));
+    json["lost"] =
+        sheet.lost.iter().map(|(line, what)| json!({ "line": line, "what": what })).collect();
+    json["ignored"] = json!(sheet.ignored);
+    json["written"] = json!(is_good && !is_dry_run);
     Ok(Report { text: lines.join("\n"), json, is_good })
+}
+
+/// Tells what the import passes over. The export of a PBX has a hundred such columns.
+fn warnings(sheet: &Sheet, file: &Path) -> Vec<String> {
+    let mut lines = Vec::new();
+    let count = sheet.ignored.len();
+    if count > 0 {
+        let first: Vec<_> =
+            sheet.ignored.iter().take(SHOWN_MAX).map(|title| format!("{title:?}")).collect();
+        let more = if count > SHOWN_MAX { " ..." } else { "" };
+        lines.push(format!(
+            "warning: columns that are not read: {count}  {}{more}",
+            first.join(" ")
+        ));
+    }
+    for (line, what) in &sheet.lost {
+        lines.push(format!("warning: {}:{line}: {what}", file.display()));
+    }
+    lines
 }
 
 pub(super) fn export(users: Vec<Value>) -> Report {

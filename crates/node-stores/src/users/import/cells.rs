@@ -47,17 +47,23 @@ fn value(key: &str, cell: &str, plan: Plan) -> Result<Value, String> {
         "name" | "login" if text.chars().any(|it| it.is_numeric() && !it.is_ascii()) => {
             return Err(format!("{text:?} has digits that no phone dials: type them as 0 to 9"));
         }
-        "locked" => match truth(whole(text)) {
-            Some(true) => true.into(),
-            Some(false) => Value::Null,
-            None => return Err(format!("{text:?} is neither yes nor no")),
-        },
+        "locked" if yes_or_no(whole(text))? => true.into(),
+        "locked" => Value::Null,
         "calls_max" | "calls_per_minute" | "outside_minutes_per_day" | "ring_s" => {
             whole(text).parse::<u32>().map_err(|_| format!("{text:?} is no whole number"))?.into()
         }
         "ring" | "relay" => text.to_lowercase().into(),
         _ => whole(text).into(),
     })
+}
+
+/// A spreadsheet saves `true` and `false` in the language of its user.
+pub(super) fn yes_or_no(text: &str) -> Result<bool, String> {
+    match text.to_lowercase().as_str() {
+        "t" | "y" | "wahr" | "vrai" | "verdadero" | "verdadeiro" | "vero" | "waar" => Ok(true),
+        "f" | "n" | "falsch" | "faux" | "falso" | "onwaar" => Ok(false),
+        _ => truth(text).ok_or_else(|| format!("{text:?} is neither yes nor no")),
+    }
 }
 
 /// A spreadsheet saves the prefixes `+44` and `0044` as the number 44.

@@ -1,5 +1,6 @@
 //! Finds the columns of users in a spreadsheet, also under the names that other products give them.
 
+use super::exports;
 use crate::users::rows::COLUMNS;
 
 /// What other products call the keys of a user.
@@ -18,6 +19,8 @@ pub struct Sheet {
     pub(super) mistakes: Vec<(u64, String)>,
     /// The titles of the columns that are not read.
     pub ignored: Vec<String>,
+    /// The settings of another product that are not taken over, each with its line.
+    pub lost: Vec<(u64, &'static str)>,
 }
 
 impl Sheet {
@@ -25,7 +28,17 @@ impl Sheet {
     pub fn read(bytes: &[u8]) -> Result<Self, String> {
         let connector::sheet::Sheet { rows, mistakes, ignored } =
             connector::sheet::Sheet::read(bytes, keys, &["numbers"], "name,password,numbers")?;
-        Ok(Self { rows, mistakes, ignored })
+        let mut sheet = Self { mistakes, ignored, ..Self::default() };
+        for (line, cells) in rows {
+            match exports::translate(cells) {
+                Ok(row) => {
+                    sheet.rows.push((line, row.cells));
+                    sheet.lost.extend(row.lost.into_iter().map(|what| (line, what)));
+                }
+                Err(why) => sheet.mistakes.push((line, why)),
+            }
+        }
+        Ok(sheet)
     }
 }
 
@@ -37,5 +50,7 @@ fn keys(titles: &[String]) -> Vec<Option<&'static str>> {
         let own = COLUMNS.split(", ").chain(["password"]).find(|key| *key == title);
         synonym.or(own.filter(|key| *key != "name" || !has_other_name))
     };
-    titles.iter().map(|title| key(title)).collect()
+    let mut keys: Vec<_> = titles.iter().map(|title| key(title)).collect();
+    exports::correct_keys(titles, &mut keys);
+    keys
 }

@@ -76,3 +76,61 @@ fn weak_passwords_are_counted_and_the_edition_refuses_them() {
     let added = office.manager().put("201", false, Default::default(), weak);
     assert!(added.is_err_and(|why| why.contains("easy to guess")));
 }
+
+#[test]
+fn the_exports_of_other_pbxs_keep_their_passwords() {
+    for (export, key, value) in [
+        (
+            "extension,password,name,ringtimer,tech,dial,user,secret\n\
+             201,,Desk,15,pjsip,PJSIP/201,201,sesame\n202,4711,Lab,0,pjsip,PJSIP/202,202,open\n",
+            "ring_s",
+            "15",
+        ),
+        (
+            "Number,FirstName,AuthID,AuthPassword,Disabled,DID\n\
+             201,Desk,a1B2,sesame,0,+4930123456:4930123457\n202,Lab,c3D4,open,0,\n",
+            "numbers",
+            r#"["+4930123456","+4930123457"]"#,
+        ),
+        (
+            "extension,number_alias,password,enabled\n201,21,sesame,true\n202,,open,WAHR\n",
+            "numbers",
+            r#"["21"]"#,
+        ),
+    ] {
+        let office = Office::new("import-exports", "users.file = 'FOLDER/users.toml'");
+        let done = import(&office, export, false);
+        assert_eq!((done.added.len(), done.locked.len()), (2, 0), "{done:?}");
+        assert!(office.manager().has_password("201", "sesame").unwrap());
+        assert!(office.manager().has_password("202", "open").unwrap());
+        assert_eq!(office.manager().find("201").unwrap().unwrap()[key].to_string(), value);
+        assert_eq!(import(&office, export.replace(',', ";"), false).unchanged, 2);
+    }
+}
+
+#[test]
+fn an_extension_that_was_turned_off_or_barred_is_not_set_free_in_silence() {
+    for export in [
+        "extension,password,enabled\n201,sesame,false\n",
+        "extension;password;enabled\n201;sesame;FALSCH\n",
+        "extension,password,enabled\n201,sesame,\n",
+        "Number,AuthID,AuthPassword,Disabled\n201,a1B2,sesame,1.0\n",
+    ] {
+        let office = Office::new("import-disabled", "users.file = 'FOLDER/users.toml'");
+        assert_eq!(import(&office, export, false).locked, ["201@a.example"], "{export}");
+        assert!(!office.manager().has_password("201", "sesame").unwrap());
+    }
+    let barred = Sheet::read(b"Number,AuthPassword,DisableExternalCalls\n201,a,0\n202,b,1\n");
+    assert!(matches!(barred.unwrap().lost[..], [(3, _)]));
+}
+
+#[test]
+fn an_export_loses_its_thousands_and_keeps_its_choice_of_mail() {
+    let office = Office::new("import-mail", "users.file = 'FOLDER/users.toml'");
+    let export = "Number;Auth Password;Email Address;VM Email Options\n\
+                  8.001;a;ann@example.com;2\n8 002;b;bob@example.com;0\n";
+    assert_eq!(import(&office, export, false).added, ["8001@a.example", "8002@a.example"]);
+    let email = |name| office.manager().find(name).unwrap().unwrap()["email"].take();
+    assert_eq!(email("8001"), "ann@example.com");
+    assert!(email("8002").is_null());
+}
