@@ -69,7 +69,7 @@ pub use numbers::{Census, Need, Process, Takeover};
 pub use objects::{
     ObjectBatch, ObjectChange, ObjectChanges, ObjectEdit, ObjectKind, ObjectKinds, ObjectMistake,
     ObjectSource, ObjectVerb, ObjectsChanged, ObjectsPage, ObjectsRefused, OfficeObject,
-    TenantFile, TenantFiles,
+    TenantFile, TenantFiles, TokenHolder,
 };
 pub use overview::{Finding, Level, Overview, ProcessOverview, SiteNumbers, SiteOverview, Work};
 pub use partitions::{
@@ -140,6 +140,7 @@ pub const ROUTES: &[(&str, &str)] = &[
     ("delete", "/v1/tenants/{tenant}/files/{name}"),
     ("delete", "/v1/tenants/{tenant}/former"),
     ("get", "/v1/kinds"),
+    ("get", "/v1/token"),
     ("get", "/v1/tenants/{tenant}/prompts/{name}/sound"),
     ("put", "/v1/tenants/{tenant}/prompts/{name}/sound"),
     ("post", "/v1/batch"),

@@ -182,3 +182,10 @@ pub struct TenantFile {
     /// When it was stored, in ms since 1970.
     pub stored_ms: Option<u64>,
 }
+
+/// Whose token a request has.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TokenHolder {
+    /// The domain of the tenant; null for a token of the operator.
+    pub tenant: Option<String>,
+}

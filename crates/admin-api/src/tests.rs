@@ -258,6 +258,7 @@ fn the_schemas_of_objects_have_the_fields_of_the_types() {
     check("ObjectMistake", &ObjectMistake::default());
     check("ObjectChanges", &ObjectChanges::default());
     check("ObjectChange", &ObjectChange::default());
+    check("TokenHolder", &TokenHolder::default());
     check("ObjectKinds", &ObjectKinds::default());
     check("ObjectKind", &ObjectKind::default());
     check("TenantFiles", &TenantFiles::default());

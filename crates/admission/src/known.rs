@@ -8,6 +8,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
+use hashbrown::HashMap;
 use sip_message::StatusCode;
 use vocab::{Instant, TokenSecret};
 
@@ -40,13 +41,24 @@ pub(crate) enum Nearness {
     SamePort,
 }
 
+/// The phones of one user.
+struct Phones {
+    domain: u64,
+    /// The phones count for as long as the domain has had so many departures.
+    departures: u32,
+    /// Where each phone is, and until when.
+    places: Vec<(SocketAddr, Instant)>,
+}
+
 pub(crate) struct Known {
     secret: TokenSecret,
     /// Each with the moment of the answer.
     users: Recent<(Instant, Arc<User>)>,
     nobodies: Recent<Instant>,
-    /// By user: where a phone is, and until when.
-    phones: Recent<Vec<(SocketAddr, Instant)>>,
+    /// By user.
+    phones: Recent<Phones>,
+    /// By domain: how many tenants have left it. Only the operator can add to this.
+    departures: HashMap<u64, u32>,
     /// By host, and by host and port: the user who has registered from there last.
     hosts: Recent<u64>,
     /// By user: when the record was asked for, and whether it has been read since.
@@ -62,6 +74,7 @@ impl Known {
             users: Recent::new(USERS_LEAST),
             nobodies: Recent::new(OTHERS_LEAST),
             phones: Recent::new(USERS_LEAST),
+            departures: HashMap::new(),
             hosts: Recent::new(2 * USERS_LEAST),
             readings: Recent::new(OTHERS_LEAST),
             lanes: vec![Instant(0); 2 * LANES],
@@ -100,10 +113,21 @@ impl Known {
     }
 
     /// The phones of a tenant that is gone must not pass for those of the next one with its domain.
-    /// A phone whose user is forgotten may be one of them.
     pub(crate) fn forget_phones_of(&mut self, domain: &str) {
-        let users = &self.users;
-        self.phones.retain(|key| users.get(key).is_some_and(|(_, user)| user.domain != domain));
+        let domain = self.domain_key(domain);
+        *self.departures.entry(domain).or_default() += 1;
+    }
+
+    fn domain_key(&self, domain: &str) -> u64 {
+        self.secret.authenticate(&[b"domain", domain.as_bytes()])
+    }
+
+    fn departures_from(&self, domain: u64) -> u32 {
+        self.departures.get(&domain).copied().unwrap_or_default()
+    }
+
+    fn are_current(&self, phones: &Phones) -> bool {
+        phones.departures == self.departures_from(phones.domain)
     }
 
     /// The user of this name. An old answer is used only when no new one comes in time: the user
@@ -160,10 +184,18 @@ impl Known {
 
     pub(crate) fn note_phone(&mut self, name: &Name, at: SocketAddr, until: Instant) {
         let (key, at) = (self.key(name), SocketAddr::new(at.ip().to_canonical(), at.port()));
-        let mut phones = self.phones.take(key).unwrap_or_else(|| Vec::with_capacity(1));
-        phones.retain(|(other, _)| *other != at);
-        phones.truncate(PHONES_MAX - 1);
-        phones.insert(0, (at, until));
+        let known = self.phones.take(key).filter(|phones| self.are_current(phones));
+        let mut phones = known.unwrap_or_else(|| {
+            let domain = self.domain_key(&name.domain);
+            Phones {
+                domain,
+                departures: self.departures_from(domain),
+                places: Vec::with_capacity(1),
+            }
+        });
+        phones.places.retain(|(other, _)| *other != at);
+        phones.places.truncate(PHONES_MAX - 1);
+        phones.places.insert(0, (at, until));
         self.phones.put(key, phones);
         let host = self.host_key(at.ip());
         self.hosts.put(host, key);
@@ -181,7 +213,8 @@ impl Known {
     }
 
     fn remembered(&self, now: Instant, user: u64, sender: SocketAddr) -> Nearness {
-        let phones = self.phones.get(user).into_iter().flatten();
+        let known = self.phones.get(user).filter(|phones| self.are_current(phones));
+        let phones = known.into_iter().flat_map(|phones| &phones.places);
         let near =
             phones.filter(|(at, until)| now < *until && at.ip() == sender.ip().to_canonical());
         let nearness = near.map(|(at, _)| match at.port() == sender.port() {

@@ -32,11 +32,6 @@ impl<V> Recent<V> {
         self.young.insert(key, value);
     }
 
-    pub(crate) fn retain(&mut self, stays: impl Fn(u64) -> bool) {
-        self.young.retain(|key, _| stays(*key));
-        self.old.retain(|key, _| stays(*key));
-    }
-
     /// Whether the next [`Self::put`] forgets the older half.
     pub(crate) fn is_full(&self) -> bool {
         self.young.len() >= self.least

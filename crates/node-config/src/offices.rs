@@ -6,6 +6,7 @@
 
 mod building;
 mod fields;
+mod forwards;
 mod judging;
 mod own_numbers;
 mod roster;
@@ -23,6 +24,7 @@ use crate::sections::trunk::Trunk;
 pub use building::Built;
 pub(crate) use building::NOWHERE;
 pub use fields::{Prompt, entries_of, typed};
+use forwards::Forwards;
 pub use roster::Roster;
 use trunks::{Mentions, Trunks};
 use updates::Outdated;
@@ -47,6 +49,7 @@ pub struct Catalog {
     /// The same trunks by their names.
     trunks_by_name: BTreeMap<String, Arc<Trunk>>,
     mentions: Mentions,
+    forwards: Forwards,
     /// The tenants that have used up their share of the storage.
     full: BTreeSet<String>,
     outdated: Outdated,
@@ -65,6 +68,7 @@ impl Catalog {
             trunks: BTreeMap::new(),
             trunks_by_name: BTreeMap::new(),
             mentions: Mentions::default(),
+            forwards: Forwards::default(),
             full: BTreeSet::new(),
             outdated: Outdated::default(),
         };
@@ -103,6 +107,9 @@ impl Catalog {
             if self.file.role.has_engine() {
                 self.mentions.replace(self.offices.get(&office.tenant), &office);
             }
+            if self.office(&office.tenant).life.number != office.life.number {
+                self.forwards.forget(&office.tenant);
+            }
             self.offices.insert(office.tenant.clone(), office);
         }
         self.settle(tenants);
@@ -119,6 +126,9 @@ impl Catalog {
             tenants.extend(self.claims.set(&tenant, claims));
         }
         tenants.remove(FILE);
+        if tenants.contains(OPERATOR) {
+            self.outdated.offices.extend(self.forwards.to_trunks.iter().cloned());
+        }
         for tenant in tenants {
             let office = self.office(&tenant);
             let stored = self.stored_tenant(&office, &mut Vec::new());

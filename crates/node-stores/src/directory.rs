@@ -221,6 +221,15 @@ fn entry(row: &Row<'_>) -> rusqlite::Result<Entry> {
 }
 
 impl Tables<'_> {
+    /// The keys and rows of the users who have a forward like `menu:main`.
+    pub(crate) fn users_who_forward_by_kind(
+        &self,
+    ) -> rusqlite::Result<Vec<(String, Option<String>)>> {
+        let sql = "SELECT key, value FROM entries WHERE key >= ?1 AND key < ?1 || char(1114111)
+            AND CASE WHEN json_valid(value) THEN instr(value -> 'forward', ':') END";
+        self.0.prepare(sql)?.query_map([USER], |row| row.try_into())?.collect()
+    }
+
     pub(crate) fn write(
         &mut self,
         key: &str,

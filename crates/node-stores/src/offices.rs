@@ -1,6 +1,7 @@
 //! The offices of a process, kept level with its directory (decision 58). Every method blocks.
 
 mod backup;
+mod coming;
 mod erasure;
 pub mod holdings;
 mod listing;
@@ -11,8 +12,8 @@ use node_config::Config;
 use node_config::offices::Catalog;
 use office::{Address, Cause, Fields, Kind, Mistake, Office, Order, Proposal, Refusal, Step};
 
-use crate::directory::Store;
 use crate::directory::offices::{LONE, folder};
+use crate::directory::{Store, Tables};
 use crate::users::judging;
 pub use backup::Backup;
 pub use listing::shown;
@@ -58,7 +59,13 @@ impl Offices {
         let store = folder(config).map(|folder| Store::open(&folder)).transpose()?;
         let read = store.as_ref().map(|it| it.read(|log| Ok((Office::read_all(log)?, log.end()?))));
         let (offices, position) = read.transpose()?.unwrap_or_default();
-        Ok(Self { catalog: Catalog::new(config, offices), file_author: None, store, position })
+        let mut catalog = Catalog::new(config, offices);
+        if let Some(store) = &store
+            && config.role.has_engine()
+        {
+            catalog.start_with_users(&store.read(|log| log.users_who_forward_by_kind())?);
+        }
+        Ok(Self { catalog, file_author: None, store, position })
     }
 
     /// The same for a process that starts. A lone node that can take objects makes its directory.
@@ -101,10 +108,7 @@ impl Offices {
     /// Takes what has been stored since the last time.
     pub fn catch_up(&mut self) -> Result<(), String> {
         let Some(store) = &self.store else { return Ok(()) };
-        let (offices, position) = store.read(|log| office::changed_offices(log, self.position))?;
-        self.catalog.take(offices);
-        self.position = position;
-        Ok(())
+        store.read(|log| take_news(log, &mut self.catalog, &mut self.position))
     }
 
     /// Takes a changed file, also if the directory fails.
@@ -153,10 +157,15 @@ impl Offices {
         let Self { catalog, store, position, .. } = self;
         let store = writable(catalog, store.as_ref())?;
         let changed = store.change(|log| {
-            let (offices, end) = office::changed_offices(log, *position)?;
-            catalog.take(offices);
-            *position = end;
+            take_news(log, catalog, position)?;
             let is_by_tenant = order.scope.is_some();
+            if let Some(catalog) = &coming::catalog(log, catalog, order)? {
+                let mut judge = Judge { catalog, is_by_tenant, adopts, warnings: Vec::new() };
+                let trial = Order { is_dry_run: true, ..order.clone() };
+                if let Err(refusal) = office::change(log, catalog.claims(), &mut judge, &trial)? {
+                    return Ok(Err(refusal));
+                }
+            }
             let mut judge = Judge { catalog, is_by_tenant, adopts, warnings: Vec::new() };
             let steps = office::change(log, catalog.claims(), &mut judge, order)?;
             let position = log.end()?;
@@ -169,6 +178,15 @@ impl Offices {
         self.catch_up().map_err(ChangeError::Store)?;
         Ok(changed)
     }
+}
+
+/// Gives the catalog what has been stored behind `position`, and moves that on.
+fn take_news(log: &Tables<'_>, catalog: &mut Catalog, position: &mut u64) -> rusqlite::Result<()> {
+    let news = office::News::behind(log, *position)?;
+    catalog.take(news.offices);
+    catalog.take_users(&news.users);
+    *position = news.position;
+    Ok(())
 }
 
 /// The directory, if it takes changes of objects as things stand.

@@ -205,6 +205,7 @@ pub(crate) fn report(status: &mut admin_api::StatusReply) {
         ("admin_refused_tls", &stream::REFUSED),
         ("admin_refused_token", &tokens::REFUSED_TOKEN),
         ("admin_refused_role", &tokens::REFUSED_ROLE),
+        ("admin_refused_name", &scope::REFUSED_NAME),
         ("admin_evicted", &bounded::EVICTED),
         ("admin_too_large", &bounded::TOO_LARGE),
     ] {
@@ -262,6 +263,7 @@ fn router(owner: Owner, more: Router<Owner>, boxes: Option<Boxes>, tokens: Arc<T
         .route("/v1/test/forget", post(forget))
         .route("/v1/openapi.json", get(openapi::document))
         .route("/v1/kinds", get(openapi::kinds))
+        .route("/v1/token", get(scope::holder))
         .fallback(unknown)
         .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
         .layer(middleware::from_fn_with_state(tokens.clone(), tokens::want_operator))

@@ -19,7 +19,8 @@ use tokio::sync::{Notify, OwnedMutexGuard, mpsc, oneshot};
 use crate::admin::Refusal;
 use crate::event::Event;
 
-const REPLICATED_WITHIN: Duration = Duration::from_secs(2);
+/// An answer waits so long for another host to store its change.
+pub(crate) const REPLICATED_WITHIN: Duration = Duration::from_secs(2);
 const LOOK_FOR_COPY_EVERY: Duration = Duration::from_millis(20);
 /// The warning of a change for which [`Keeper::await_second_host`] has waited in vain.
 pub(crate) const NOT_REPLICATED: &str =

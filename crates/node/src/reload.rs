@@ -68,7 +68,7 @@ where
     let running = config.clone();
     forget_outdated(&first);
     file_age::note_reading(Instant::now());
-    let changer = Changer { first, running, values: None, prepared: None, keeper };
+    let changer = Changer { first, running, values: None, prepared: None, keeper: keeper.clone() };
     let changer = Arc::new(Mutex::new(changer));
     let at_order = changer.clone();
     tokio::spawn(async move {
@@ -80,7 +80,7 @@ where
     });
     Router::new()
         .route("/v1/config/prepare", route(&changer, Changer::prepare))
-        .route("/v1/config/commit", route(&changer, Changer::commit))
+        .route("/v1/config/commit", commit_route(&changer, keeper))
         .route("/v1/config/abort", route(&changer, Changer::abort))
         .merge(dial_plan::routes(&changer))
         .layer(DefaultBodyLimit::max(FILE_BODY_BYTES_MAX))
@@ -99,6 +99,23 @@ where
     post(move |body: crate::admin::Given| async move {
         let body = crate::admin::given(body)?;
         with(changer, move |changer| step(changer, body)).await?.map(Json)
+    })
+}
+
+/// A commit takes its turn among the changes of objects, so that none comes after its last check.
+fn commit_route<S>(changer: &Shared, keeper: Keeper) -> MethodRouter<S>
+where
+    S: Clone + Send + Sync + 'static,
+{
+    let changer = changer.clone();
+    post(move |body: crate::admin::Given| async move {
+        let ticket = crate::admin::given(body)?;
+        let turn = keeper.take_turn().await;
+        let committed = with(changer, move |changer| {
+            let _turn = turn;
+            changer.commit(ticket)
+        });
+        committed.await?.map(Json)
     })
 }
 
@@ -287,6 +304,10 @@ impl Changer {
             return Err(Refusal::conflict(error.into()));
         };
         let Prepared { config, copy, is_staged, at, .. } = prepared;
+        if let Some(ConfigNote { what, remedy, .. }) = self.harm_to_objects(&config) {
+            copy.unstage();
+            return Err(Refusal::conflict(format!("{what}; {remedy}")));
+        }
         let kept = if is_staged { copy.keep() } else { copy.forget().map(drop) };
         kept.map_err(|error| unwritable(&copy, &error))?;
         let (differences, kept_in) = (self.take(&config), is_staged.then(|| shown(&copy)));

@@ -148,7 +148,7 @@ pub fn change<L: Ledger>(
     if order.scope.is_some() {
         let addresses = proposal.steps.iter().map(|step| &step.address);
         if let Some(mistake) = tombstones::objection(ledger, addresses)? {
-            return Ok(Err(mistake.refusal(Cause::Conflict)));
+            return Ok(Err(mistake.refusal(Cause::NamesUsedUp)));
         }
     }
     if order.is_dry_run {

@@ -30,5 +30,5 @@ pub use claims::{Claim, Claims};
 pub use erasure::{begin_life, erase, erase_earlier, forget_erased, merge};
 pub use kind::{Address, Fields, Kind, OPERATOR};
 pub use ledger::{Ledger, USER};
-pub use object::{Object, Office, changed_offices};
+pub use object::{News, Object, Office};
 pub use refusal::{Cause, Mistake, Refusal};

@@ -140,19 +140,37 @@ impl Office {
     }
 }
 
-/// The offices that have changed behind `position`, and the position to ask with next time.
-pub fn changed_offices<L: Ledger>(
-    ledger: &L,
-    mut position: u64,
-) -> Result<(Vec<Office>, u64), L::Error> {
-    let mut tenants = BTreeSet::new();
-    loop {
-        let page = ledger.after(position)?;
-        let Some((last, _)) = page.last() else { break };
-        position = *last;
-        let owners = page.iter().filter_map(|(_, it)| owner(&it.key, &[OBJECT, life::ENDED]));
-        tenants.extend(owners.map(|(tenant, _)| tenant.to_owned()));
+/// What has changed in a ledger behind a position.
+#[derive(Debug, Default)]
+pub struct News {
+    /// The offices that have changed, as they are now.
+    pub offices: Vec<Office>,
+    /// The key and the row of each user who has changed. A removed user has no row.
+    pub users: Vec<(String, Option<String>)>,
+    /// The position to ask with next time.
+    pub position: u64,
+}
+
+impl News {
+    /// Reads what has changed behind `position`.
+    pub fn behind<L: Ledger>(ledger: &L, position: u64) -> Result<Self, L::Error> {
+        let mut news = Self { position, ..Self::default() };
+        let mut tenants = BTreeSet::new();
+        loop {
+            let page = ledger.after(news.position)?;
+            let Some((last, _)) = page.last() else { break };
+            news.position = *last;
+            for (_, entry) in page {
+                if let Some((tenant, _)) = owner(&entry.key, &[OBJECT, life::ENDED]) {
+                    tenants.insert(tenant.to_owned());
+                } else if entry.key.starts_with(USER) {
+                    news.users.push((entry.key, entry.value));
+                }
+            }
+        }
+        for tenant in tenants {
+            news.offices.push(Office::read(ledger, &tenant)?);
+        }
+        Ok(news)
     }
-    let offices: Result<_, _> = tenants.iter().map(|tenant| Office::read(ledger, tenant)).collect();
-    Ok((offices?, position))
 }

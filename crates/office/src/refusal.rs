@@ -62,6 +62,8 @@ pub enum Cause {
     Conflict,
     /// The object is not the version that the writer has seen.
     Outdated,
+    /// The tenant has removed so many names that it gets no new one.
+    NamesUsedUp,
 }
 
 /// A change of which nothing was made.

@@ -103,9 +103,13 @@ pub(super) fn propose(
     layout.host(&home.name()?).map_err(|why| format!("{why}: remove it at another host"))?;
     refuse_harm_to_hosts(home, &store, &Layout::of(&old.settings)?, &layout)?;
     let before = trial.check(old, compiled).unwrap_or_default();
-    refuse_harm_to_objects(&store, &before, &after)?;
-    refuse_harm_to_users(&store, &after)?;
-    refuse_early_successor(&store, old, new)?;
+    let refuse_harm_to_offices = || {
+        refuse_harm_to_objects(&store, &before, &after)?;
+        refuse_harm_to_users(&store, &after)?;
+        refuse_early_successor(&store, old, new)
+    };
+    let checked_until = store.end()?;
+    refuse_harm_to_offices()?;
     warn_of_tenants(&store, old, new, &after)?;
     edition::refuse_older_hosts(&store, &before, &after)?;
     edition::refuse_newer_keys(&store, old, new)?;
@@ -122,7 +126,12 @@ pub(super) fn propose(
         let json = json!({ "outcome": "dry_run", "differences": differences });
         return Ok(Report { text: text + "Nothing was changed.", json, status: 0 });
     };
-    store.publish(&old.settings, &new.settings, &new.contents).about(&new.name)?;
+    // The check can take seconds, so it holds other writers up only if one has come between.
+    let check_again =
+        || if store.end()? == checked_until { Ok(()) } else { refuse_harm_to_offices() };
+    home.store()?
+        .publish_if(&old.settings, &new.settings, &new.contents, check_again)
+        .about(&new.name)?;
     for (name, gone) in Member::all(&store)?.iter().filter(|(it, _)| layout.host(it).is_err()) {
         store.write(vec![Retired(name.clone()).entry(&gone.token), Member::removal(name)])?;
     }

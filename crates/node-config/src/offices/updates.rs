@@ -120,7 +120,10 @@ impl Catalog {
 
     /// Builds an office that is about to be put in force, and keeps its mistakes for the alarm.
     fn built_for_use(&self, tenant: &str) -> Option<Office<'_>> {
-        let built = self.built(tenant);
+        let mut built = self.built(tenant);
+        if let Some(office) = &built.office {
+            built.mistakes.extend(self.dangling_forwards(office));
+        }
         self.file.roster.set_mistakes(tenant, built.mistakes);
         let routes = built.office.as_ref().map(Office::emergency_routes);
         self.file.roster.set_emergency_routes(tenant, routes.unwrap_or_default());

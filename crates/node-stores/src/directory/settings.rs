@@ -125,6 +125,18 @@ impl Store {
         settings: &Settings,
         contents: &Contents,
     ) -> Result<(), PublishError> {
+        self.publish_if(base, settings, contents, || Ok(()))
+    }
+
+    /// The same, if `check` passes. Nobody can write between that check and the new settings. It
+    /// runs within the transaction of this store, so it has to read through another one.
+    pub fn publish_if(
+        &self,
+        base: &Settings,
+        settings: &Settings,
+        contents: &Contents,
+        check: impl FnOnce() -> Result<(), String>,
+    ) -> Result<(), PublishError> {
         let before = Filed::of_settings(base);
         let after = Filed::of_settings(settings);
         let published = self.change(|log| {
@@ -134,6 +146,9 @@ impl Store {
                 && edition != settings.edition()
             {
                 return Ok(Err(PublishError::Outdated));
+            }
+            if let Err(why) = check() {
+                return Ok(Err(PublishError::Refused(why)));
             }
             for (digest, content) in contents {
                 let key = format!("{CONTENT}{digest}");
@@ -154,6 +169,11 @@ impl Store {
 }
 
 impl Tables<'_> {
+    /// The text of the deployment's file.
+    pub(crate) fn text_of_file(&self) -> rusqlite::Result<Option<String>> {
+        Ok(read(self)?.map(|settings| settings.text))
+    }
+
     /// Whether the deployment's file has a tenant with this domain.
     pub(crate) fn is_tenant_of_file(&self, domain: &str) -> rusqlite::Result<bool> {
         let tenants = read(self)?.unwrap_or_default().tenants_missing_in(&Settings::default());
@@ -175,6 +195,8 @@ pub(super) fn write(log: &mut Tables<'_>, settings: &Settings) -> rusqlite::Resu
 pub enum PublishError {
     /// Another change was stored after the writer had read the settings.
     Outdated,
+    /// The check of the writer has failed.
+    Refused(String),
     /// The directory cannot be read or written.
     Store(String),
 }
@@ -186,7 +208,7 @@ impl fmt::Display for PublishError {
                 "another change was stored while this one was checked, so this one is not made\n  \
                  remedy: look at the deployment's file as it is now, and make your change again",
             ),
-            Self::Store(why) => f.write_str(why),
+            Self::Refused(why) | Self::Store(why) => f.write_str(why),
         }
     }
 }
@@ -194,6 +216,19 @@ impl fmt::Display for PublishError {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn nobody_writes_between_the_check_of_settings_and_their_storing() {
+        let folder = test_support::scratch::Scratch::new("checked-settings");
+        let [store, other] = [(); 2].map(|()| Store::open(folder.path()).unwrap());
+        other.connection.busy_timeout(std::time::Duration::ZERO).unwrap();
+        let settings = Settings::default();
+        let write = || other.write(vec![("user/11@a.test".into(), Some("{}".into()))]);
+
+        let published = store.publish_if(&settings, &settings, &Contents::new(), write);
+        assert!(matches!(published, Err(PublishError::Refused(why)) if why.contains("locked")));
+        assert_eq!(store.end(), Ok(0));
+    }
 
     #[test]
     fn of_two_changes_with_one_base_the_second_is_refused_whole() {

@@ -472,6 +472,50 @@ fn a_customer_who_comes_at_a_start_gets_no_user_of_the_last_one_from_any_host() 
 }
 
 #[test]
+fn a_forward_that_a_merge_leaves_dangling_is_told_until_it_is_mended() {
+    let told = |offices: &mut Offices| {
+        while offices.catalog.next_update(&Default::default()).is_some() {}
+        offices.catalog.file().roster.mistakes(10).concat()
+    };
+    let mut a = Host::with_customer("objects-dangling-a");
+    let mut b = Host::new("objects-dangling-b");
+    a.meet(&mut b);
+    a.make(json!({ "a.test/schedules/day": null }));
+    b.make(json!({ "a.test/users/12": { "forward": ["schedule:day"] } }));
+    assert_eq!(told(&mut a.offices) + &told(&mut b.offices), "");
+
+    a.meet(&mut b);
+    let mut restarted = Offices::open(&config(&a.folder, FILE)).unwrap();
+    restarted.catalog.engine(vocab::EngineId(0), 0, &Default::default());
+    for offices in [&mut a.offices, &mut b.offices, &mut restarted] {
+        assert!(told(offices).starts_with("a.test/users/12, `forward`"));
+    }
+
+    a.make(json!({ "a.test/users/12": null }));
+    b.make(json!({ "a.test/schedules/day": { "open": "11" } }));
+    assert_eq!(told(&mut a.offices) + &told(&mut b.offices), "");
+}
+
+#[test]
+fn an_object_has_to_fit_the_file_that_is_stored_and_not_in_force_yet() {
+    use node_config::sections::member::DERIVED_BEGINS;
+
+    use crate::directory::{Contents, Settings};
+
+    let mut host = Host::new("objects-coming");
+    let file = config(&host.folder, &format!("{FILE}{DERIVED_BEGINS}"));
+    host.offices = Offices::open(&file).unwrap();
+    let (text, _) = file.source.whole().rsplit_once(DERIVED_BEGINS).unwrap();
+    let coming = Settings { text: text.replace("'carrier'", "'other'"), ..Settings::default() };
+    host.store().publish(&Settings::default(), &coming, &Contents::new()).unwrap();
+
+    let (_, told) =
+        host.refusal(None, &json!({ "b.test": { "b2bua": { "next_hop": "carrier" } } }));
+    assert!(told.contains("needs the trunk `carrier`"), "{told}");
+    host.make(json!({ "b.test": {} }));
+}
+
+#[test]
 fn a_tenants_token_leaves_a_bounded_number_of_tombstones() {
     let mut host = Host::with_customer("objects-tombstones");
     let removed = (1..office::tombstones::MAX).map(|id| (format!("user/u{id}@a.test"), None));
@@ -484,7 +528,9 @@ fn a_tenants_token_leaves_a_bounded_number_of_tombstones() {
         host.ask(Some("a.test"), &edits).unwrap();
     }
     for path in ["a.test/menus/new", "a.test/users/new"] {
-        let (_, text) = host.refusal(Some("a.test"), &json!({ "a.test/menus/last": {}, path: {} }));
+        let (cause, text) =
+            host.refusal(Some("a.test"), &json!({ "a.test/menus/last": {}, path: {} }));
+        assert_eq!(cause, Cause::NamesUsedUp);
         assert!(text.starts_with(path) && text.contains("gets no new name"), "{text}");
     }
     let users = crate::users::Manager::of(host.offices.catalog.file()).unwrap();

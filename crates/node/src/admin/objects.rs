@@ -109,6 +109,10 @@ impl From<ChangeError> for Refused {
             Cause::Missing => 404,
             Cause::Conflict => 409,
             Cause::Outdated => 412,
+            Cause::NamesUsedUp => {
+                scope::count_refused_name();
+                409
+            }
         };
         mistakes.truncate(MISTAKES_MAX);
         let lines: Vec<_> = mistakes.iter().map(ToString::to_string).collect();

@@ -47,6 +47,7 @@ const READ: &[&str] = &[
     "statistics",
     "status",
     "tenants",
+    "token",
     "trunks",
     "users",
 ];

@@ -2,11 +2,26 @@
 //!
 //! A route that is not listed here is closed to tenants. Each listed one reads the [`Scope`].
 
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use axum::extract::{Extension, Json};
 use axum::http::{HeaderMap, header};
 use node_config::Config;
 use node_config::source::applied::digest;
 
 use super::Refusal;
+
+/// The changes that were refused by the bound of [`office::tombstones`].
+pub(super) static REFUSED_NAME: AtomicU64 = AtomicU64::new(0);
+
+pub(super) fn count_refused_name() {
+    REFUSED_NAME.fetch_add(1, Ordering::Relaxed);
+}
+
+/// `/v1/token`, by which the console learns whose office it is to show.
+pub(super) async fn holder(Extension(scope): Extension<Scope>) -> Json<admin_api::TokenHolder> {
+    Json(admin_api::TokenHolder { tenant: scope.tenant().map(Into::into) })
+}
 
 /// Whose things a request may see and change.
 #[derive(Clone, Debug)]
@@ -58,7 +73,7 @@ impl Scope {
             {
                 Ok(())
             }
-            ["", "v1", "batch" | "kinds"] => Ok(()),
+            ["", "v1", "batch" | "kinds" | "token"] => Ok(()),
             _ => Err(refusal("opens only /v1/users, /v1/voicemail, /v1/cdrs and its own objects")),
         }
     }

@@ -10,6 +10,7 @@ use axum::Router;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Extension, Json, Path, Query, State};
 use axum::http::{HeaderMap, StatusCode};
+use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
 use node_config::Config;
 use node_stores::directory::LOOK_EVERY;
@@ -22,7 +23,7 @@ use tokio::time::timeout;
 
 use super::scope::{self, Scope};
 use super::{ANSWER_WITHIN, Given, PAGE, PAGE_MAX, Refusal, given};
-use crate::offices::Keeper;
+use crate::offices::{Keeper, REPLICATED_WITHIN};
 
 const PASSWORD_BYTES_MAX: usize = 256;
 const READ_ONLY: &str = "users are changed here only when this process has `admin.token`; \
@@ -33,6 +34,8 @@ pub(super) struct Users {
     /// Its lock lets one request at a time read or write them.
     config: Arc<Mutex<Config>>,
     may_change: bool,
+    /// The users are in the directory of a deployment.
+    are_replicated: bool,
     /// The offices that users are checked against.
     keeper: Option<Keeper>,
 }
@@ -43,6 +46,8 @@ impl Users {
         (config.role.has_engine() && config.users.is_some()).then(|| Self {
             config: Arc::new(Mutex::new(config.clone())),
             may_change,
+            are_replicated: config.member.is_some()
+                && config.users.as_ref().is_some_and(|users| users.url.is_none()),
             keeper,
         })
     }
@@ -57,11 +62,22 @@ impl Users {
         Ok(Some(turn))
     }
 
-    /// Has the engine read the directory now, so that a change is in force with its answer.
-    async fn put_in_force(&self) {
-        let Some(keeper) = &self.keeper else { return };
-        // If the offices are busy for longer, the follower of the users has looked by itself.
-        drop(timeout(2 * LOOK_EVERY, keeper.with(|_| ())).await);
+    /// Answers a change when it is in force here and stored at the other site. The answer has never
+    /// had a body, so a header says whether that site was reached.
+    async fn once_in_force(&self) -> Response {
+        let Some(keeper) = &self.keeper else { return StatusCode::NO_CONTENT.into_response() };
+        let caught_up = keeper.with(|offices| offices.position());
+        if !self.are_replicated {
+            // If the offices are busy for longer, the follower of the users has looked by itself.
+            drop(timeout(2 * LOOK_EVERY, caught_up).await);
+            return StatusCode::NO_CONTENT.into_response();
+        }
+        let stored = timeout(REPLICATED_WITHIN, async {
+            let Ok(position) = caught_up.await else { return false };
+            keeper.await_second_host(position).await
+        });
+        let is_replicated = stored.await.unwrap_or(false);
+        (StatusCode::NO_CONTENT, [("rehome-replicated", is_replicated.to_string())]).into_response()
     }
 
     /// Runs `job` on a thread of its own, since disks and databases block.
@@ -209,7 +225,7 @@ async fn set(
     Path(user): Path<String>,
     headers: HeaderMap,
     body: Given,
-) -> Result<StatusCode, Refusal> {
+) -> Result<Response, Refusal> {
     let (users, UserOrder { settings, password }) = (writable(users)?, given(body)?);
     if password.as_ref().is_some_and(|it| !(1..=PASSWORD_BYTES_MAX).contains(&it.len())) {
         return Err(Refusal::bad(format!("give a password of 1 to {PASSWORD_BYTES_MAX} bytes")));
@@ -236,6 +252,7 @@ async fn set(
                 }
                 let objection = manager.objection_to_name(&user);
                 if let Some(mistake) = objection.map_err(|why| scope.unreadable(why))? {
+                    scope::count_refused_name();
                     return Err(Refusal::conflict(mistake.to_string()));
                 }
             }
@@ -243,12 +260,14 @@ async fn set(
             manager.put(&user, exists, fields(&settings), password).map_err(Refusal::bad)
         };
         // The console asks all sites, so the same user may arrive from another one in between.
-        put().or_else(|_| put())
+        match put() {
+            Err(Refusal { status: 400, .. }) => put(),
+            done => done,
+        }
     });
     let source = written.await?.source;
-    users.put_in_force().await;
     tracing::info!(source, by, "a user was added or changed through the admin API");
-    Ok(StatusCode::NO_CONTENT)
+    Ok(users.once_in_force().await)
 }
 
 /// A user who is not there counts as removed: several engines may share one database.
@@ -257,7 +276,7 @@ async fn remove(
     users: Shared,
     Path(user): Path<String>,
     headers: HeaderMap,
-) -> Result<StatusCode, Refusal> {
+) -> Result<Response, Refusal> {
     let (users, user) = (writable(users)?, scope.user(&user)?);
     let removed = users.with(scope, move |manager, scope| {
         manager.by = scope.author(&headers);
@@ -274,6 +293,5 @@ async fn remove(
         Ok(())
     });
     removed.await?;
-    users.put_in_force().await;
-    Ok(StatusCode::NO_CONTENT)
+    Ok(users.once_in_force().await)
 }

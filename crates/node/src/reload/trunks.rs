@@ -215,7 +215,9 @@ fn carry_out_in_directory(
         match stored.publish(&settings, &contents) {
             Ok(()) => change.written = true,
             Err(PublishError::Outdated) => continue,
-            Err(PublishError::Store(why)) => return Err(Refusal::conflict(why)),
+            Err(PublishError::Refused(why) | PublishError::Store(why)) => {
+                return Err(Refusal::conflict(why));
+            }
         }
         if stored.await_files(&settings) {
             changer.read_again();

@@ -161,6 +161,7 @@ fn no_admin_route_shows_or_changes_what_is_the_others() {
                     "cdrs",
                     "batch",
                     "kinds",
+                    "token",
                     "health",
                     "ready",
                     "openapi.json",

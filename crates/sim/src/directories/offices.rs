@@ -122,7 +122,8 @@ struct Host {
 
 impl Host {
     fn follow(&mut self, takes_claims: bool) {
-        let Ok((offices, position)) = office::changed_offices(&self.disk, self.position);
+        let Ok(office::News { offices, position, .. }) =
+            office::News::behind(&self.disk, self.position);
         self.position = position;
         if takes_claims {
             for office in offices {

@@ -150,3 +150,17 @@ fn a_slow_request_of_an_erased_tenant_changes_nothing_of_the_next_one() {
     }
     assert_eq!(all.make("list c.test"), "");
 }
+
+#[test]
+fn a_prepared_file_is_refused_if_an_object_has_come_to_need_what_it_lacks() {
+    let all = Provider::start("objects_race", true);
+    let operator = all.client("operator");
+    let order = json!({ "text": all.stage.read("site.toml").replace("'shared'", "'other'") });
+    let prepared = operator.text("POST", "/v1/config/prepare", &order.to_string());
+    let prepared: Value = prepared.expect("nothing needs the trunk").parse().expect("it is JSON");
+
+    all.make("put c.test b2bua.next_hop=shared");
+    let ticket = json!({ "ticket": prepared["ticket"] }).to_string();
+    let refusal = operator.text("POST", "/v1/config/commit", &ticket).expect_err("c.test needs it");
+    assert_has(&refusal.to_string(), &["this would break c.test"]);
+}

@@ -62,7 +62,9 @@ fn a_file_is_in_force_when_apply_says_that_a_host_serves_with_it() {
             stage.write("d.toml", &text);
             assert_has(&a.rehome("apply d.toml").printed(), &["a: serves with it"]);
             let user = format!("/v1/users/11@t{round}-0.test");
+            let began = std::time::Instant::now();
             api("PUT", &user, json!({ "settings": {} })).expect("the tenant is known at once");
+            assert!(began.elapsed().as_secs() >= 2, "the answer waits for host b, which is away");
         }
     });
 }
