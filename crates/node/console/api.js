@@ -6,13 +6,15 @@ import { reason } from "./dom.js";
 const TOKEN = "rehome-token";
 /** Longer than a balancer waits for a site, so that its own answer arrives. */
 const WAIT_MS = 10_000;
+/** A sound may have megabytes, and travel over a mobile line. */
+const SOUND_WAIT_MS = 120_000;
 
 /** An answer that is no success; status 0 if none came. */
 export class Refused extends Error {
   /**
    * @param {number} status
    * @param {string} message
-   * @param {{ path: string, field: string }[]} [mistakes] The fields of objects that are wrong.
+   * @param {{ path: string, field: string, what: string, remedy: string }[]} [mistakes] Of objects.
    */
   constructor(status, message, mistakes = []) {
     super(message);
@@ -29,6 +31,11 @@ export const hasToken = () => sessionStorage.getItem(TOKEN) !== null;
 export const setToken = (token) => sessionStorage.setItem(TOKEN, token);
 export const forgetToken = () => sessionStorage.removeItem(TOKEN);
 
+export function signOut() {
+  forgetToken();
+  location.reload();
+}
+
 /**
  * @template T
  * @param {string} path
@@ -37,13 +44,23 @@ export const forgetToken = () => sessionStorage.removeItem(TOKEN);
  * @returns {Promise<T>}
  */
 export async function ask(path, method = "GET", body = undefined) {
+  const response = await send(path, method, body, body instanceof Blob ? SOUND_WAIT_MS : WAIT_MS);
+  return response.status === 204 ? /** @type {T} */ (null) : response.json();
+}
+
+/** @param {string} path */
+export const fetchSound = async (path) =>
+  (await send(path, "GET", undefined, SOUND_WAIT_MS)).blob();
+
+/** @type {(path: string, method: string, body: unknown, waitMs: number) => Promise<Response>} */
+async function send(path, method, body, waitMs) {
   const headers = new Headers({ "Content-Type": "application/json" });
   if (hasToken()) {
     // A header holds bytes, so a pasted character beyond Latin-1 would throw before it is refused.
     const bytes = new TextEncoder().encode(sessionStorage.getItem(TOKEN) ?? "");
     headers.set("Authorization", `Bearer ${String.fromCharCode(...bytes)}`);
   }
-  const signal = AbortSignal.timeout(WAIT_MS);
+  const signal = AbortSignal.timeout(waitMs);
   const sent = fetch(`.${path}`, {
     method,
     headers,
@@ -55,7 +72,7 @@ export async function ask(path, method = "GET", body = undefined) {
     const doubt = method === "GET" ? "" : " The order may have arrived all the same.";
     throw new Refused(0, `No answer came from ${location.host}.${doubt}`);
   });
-  if (response.ok) return response.status === 204 ? /** @type {T} */ (null) : response.json();
+  if (response.ok) return response;
   const said = await response.json().catch(() => null);
   const message = said?.error ?? `The answer has status ${response.status}.`;
   throw new Refused(response.status, message, said?.mistakes);

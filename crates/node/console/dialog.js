@@ -6,7 +6,7 @@ import { button, form, h, reason } from "./dom.js";
 let fading = 0;
 
 /** @param {string} text */
-function say(text) {
+export function say(text) {
   const line = document.getElementById("said");
   line?.replaceChildren(text);
   clearTimeout(fading);
@@ -35,7 +35,7 @@ export function confirm(title, content, verb, act) {
       }
     } catch (refusal) {
       error.replaceChildren(reason(refusal));
-      footer.scrollIntoView({ block: "nearest" });
+      error.scrollIntoView({ block: "center" });
       // Escape may have closed the dialog meanwhile, and a failure must not go unseen.
       if (!dialog.open) say(reason(refusal));
     }

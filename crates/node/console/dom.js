@@ -151,5 +151,8 @@ export function span(ms) {
   return `${Math.floor(ms / 86_400_000)} days`;
 }
 
+/** @param {string} selector */
+export const part = (selector) => /** @type {HTMLElement} */ (document.querySelector(selector));
+
 /** @param {unknown} error */
 export const reason = (error) => (error instanceof Error ? error.message : String(error));

@@ -1,10 +1,10 @@
 // Starts the console: asks for the overview every second, and shows the page that the URL names.
 
 /** @import { Overview, Page } from "./types.js" */
-import { ask, forgetToken, hasToken, isRefusal, setToken } from "./api.js";
+import { ask, forgetToken, hasToken, isRefusal, setToken, signOut } from "./api.js";
 import { calls } from "./calls.js";
 import { remember } from "./charts.js";
-import { button, card, field, form, h, note, reason, show, span } from "./dom.js";
+import { button, card, field, form, h, note, part, reason, show, span } from "./dom.js";
 import { machines } from "./machines.js";
 import { offices } from "./offices.js";
 import { overview } from "./overview.js";
@@ -20,9 +20,6 @@ const STALE_MS = 5000;
 const PAGES = new Map(
   Object.entries({ overview, calls, offices, users, routes, trunks, machines }),
 );
-
-/** @param {string} selector */
-const part = (selector) => /** @type {HTMLElement} */ (document.querySelector(selector));
 
 /** @type {Overview | undefined} */
 let latest;
@@ -64,16 +61,12 @@ function frame() {
   show(part("#notice"), notice);
   const role = latest?.route ? "balancer" : `site ${latest?.sites[0]?.site}`;
   const who = latest?.deployment ? `host ${latest.deployment.seen_from}` : role;
-  const leave = () => {
-    forgetToken();
-    location.reload();
-  };
   show(
     part("#where"),
     latest && [
       h("span", {}, `${who} · ${latest.address}`),
       hasToken() && h("span", {}, `role: ${latest.token_role}`),
-      hasToken() && button("Sign out", leave, "quiet"),
+      hasToken() && button("Sign out", signOut, "quiet"),
     ],
   );
 }
@@ -95,8 +88,9 @@ function signIn() {
     const submit = () => resolve(setToken(input.value.trim()));
     const content = card(
       "Sign in",
+      h("p", {}, "Enter the token that your provider has given you."),
       note(
-        ["At a host of ", h("code", {}, "rehome init"), ", the token is in "],
+        ["For operators: at a host of ", h("code", {}, "rehome init"), ", the token is in "],
         [h("code", {}, "/var/lib/rehome/host/admin.token"), ". Elsewhere, "],
         [h("code", {}, "[admin]"), " in the file of this process names it."],
       ),
@@ -109,9 +103,16 @@ function signIn() {
   });
 }
 
-setInterval(frame, EVERY_MS);
+const framing = setInterval(frame, EVERY_MS);
 for (;;) {
   try {
+    const { tenant } = latest ? { tenant: null } : await ask("/v1/token");
+    if (tenant) {
+      const { customerConsole } = await import("./customer/main.js");
+      clearInterval(framing);
+      customerConsole(tenant);
+      break;
+    }
     latest = /** @type {Overview} */ (await ask("/v1/overview"));
     [heardAt, trouble] = [Date.now(), ""];
     remember(latest);

@@ -12,7 +12,7 @@ import { schemaForm } from "./schema-form.js";
 export const route = (path) => `/v1/tenants/${path.split("/").map(encodeURIComponent).join("/")}`;
 
 /** @param {Kind} kind */
-export const singular = (kind) => kind.name.slice(0, -1);
+export const singular = (kind) => String(kind.schema.title).toLowerCase();
 
 /** @type {(value: unknown) => string} */
 export function written(value) {

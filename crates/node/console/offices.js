@@ -68,7 +68,7 @@ async function listed(view, kind, tenant) {
     next && button("Next page", turnTo(next)),
   ];
   return card(
-    `${kind.schema.title}s`,
+    kind.name.replace(/^./, (first) => first.toUpperCase()),
     h("div", { class: "objects" }, table(["Name", "Fields", ""], rows)),
     (cursor || next) && h("div", { class: "buttons" }, turns),
   );

@@ -9,8 +9,8 @@ use axum::routing::get;
 /// The page runs only its own files, speaks only to its own address, and stands in no frame.
 /// Trusted Types make the browser refuse every assignment of text as HTML.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; \
-    connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; \
-    require-trusted-types-for 'script'; trusted-types 'none'";
+    media-src blob:; connect-src 'self'; base-uri 'none'; form-action 'none'; \
+    frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'";
 
 macro_rules! files {
     ($($kind:literal: $($name:literal)+;)+) => {
@@ -30,7 +30,11 @@ macro_rules! files {
 /// Path, media type and content.
 const FILES: &[(&str, &str, &str)] = files! {
     "image/svg+xml": "icon.svg";
-    "text/css; charset=utf-8": "console.css";
+    "text/css; charset=utf-8": "console.css" "customer/customer.css";
+    "text/javascript; charset=utf-8": "customer/controls.js" "customer/destinations.js"
+        "customer/editor.js" "customer/forms.js" "customer/hours.js" "customer/lists.js"
+        "customer/main.js" "customer/map.js" "customer/office.js" "customer/sounds.js"
+        "customer/switches.js" "customer/voicemail.js" "customer/ways.js" "customer/week.js";
     "text/javascript; charset=utf-8": "api.js" "calls.js" "charts.js" "dialog.js" "dom.js"
         "end.js" "machines.js" "main.js" "orders.js" "overview.js" "story.js" "trunk-editor.js"
         "hosts.js" "recent.js" "routes.js" "trunks.js" "users.js" "offices.js" "object-editor.js"

@@ -1,5 +1,6 @@
 //! Two tenants with equal extensions: each has a working office, and no way into the other's.
 
+mod customer;
 mod destinations;
 mod file;
 mod holdings;

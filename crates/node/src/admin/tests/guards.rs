@@ -17,8 +17,10 @@ async fn exchange(address: SocketAddr, line: &str, headers: &str) -> String {
 #[tokio::test(flavor = "current_thread")]
 async fn every_file_of_the_page_is_served_without_a_token_and_with_its_policy() {
     let address = server(Some("open sesame")).await;
-    let folder = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/console")).unwrap();
-    let names = folder.map(|file| file.unwrap().file_name().into_string().unwrap());
+    let names = ["", "customer/"].into_iter().flat_map(|folder| {
+        let files = std::fs::read_dir(format!("{}/console/{folder}", env!("CARGO_MANIFEST_DIR")));
+        files.unwrap().map(move |file| format!("{folder}{}", file.unwrap().file_name().display()))
+    });
     let names = names.filter(|name| [".js", ".css", ".svg"].iter().any(|end| name.ends_with(end)));
     for path in names.map(|name| format!("/console/{name}")).chain(["/".into()]) {
         let reply = exchange(address, &format!("GET {path}"), "").await;

@@ -1,0 +1,89 @@
+// Draws where each number leads. The drawing is a nested list, so it fits any width and can be
+// read aloud.
+
+/** @import { Office, Thing } from "./types.js" */
+/** @import { Way } from "./ways.js" */
+import { button, card, h, note } from "../dom.js";
+import { isGone, numbersOf, resolve, titleOf, worded } from "./destinations.js";
+import { edit } from "./editor.js";
+import { formOf } from "./forms.js";
+import { actions, heading } from "./lists.js";
+import { fresh, texts } from "./office.js";
+import { ofOffice, toggle } from "./switches.js";
+import { waysOf } from "./ways.js";
+
+/** A number with so many digits is no extension. */
+const PUBLIC = /^\+?\d{7,}$/;
+
+/** @type {(office: Office, thing: Thing, isRepeated: boolean) => HTMLElement} */
+function box(office, thing, isRepeated) {
+  const lines = isRepeated ? ["Goes on as above"] : formOf(thing.kind).summary(thing, office);
+  const content = [h("b", {}, titleOf(thing)), ...lines.map((it) => it && h("small", {}, it))];
+  if (thing.source === "file") return h("div", { class: "box" }, content);
+  return h("button", { type: "button", class: "box", onclick: () => edit(office, thing) }, content);
+}
+
+/**
+ * A thing is followed once for each number, so a loop ends.
+ * @type {(office: Office, ways: Way[], seen: Set<Thing>) => HTMLElement}
+ */
+function branches(office, ways, seen) {
+  const items = ways.map(({ when, to, isIdle }) => {
+    const thing = resolve(office, to);
+    const onward = thing ? waysOf(office, thing) : [];
+    const isRepeated = thing !== undefined && onward.length > 0 && seen.has(thing);
+    if (thing) seen.add(thing);
+    const end = h("div", { class: isGone(office, to) ? "box alarm" : "box" }, worded(office, to));
+    const label = when && h("span", {}, when, isIdle && " (not now)");
+    return h(
+      "li",
+      { class: isIdle && "idle" },
+      h("div", { class: "way" }, label, thing ? box(office, thing, isRepeated) : end),
+      !isRepeated && branches(office, onward, seen),
+    );
+  });
+  return h("ul", { class: "tree" }, items);
+}
+
+/** @type {(office: Office, numbers: string[], thing: Thing) => HTMLElement} */
+function drawing(office, numbers, thing) {
+  const title = numbers.join(", ");
+  const isNumber = thing.kind === "number";
+  const direct = { when: "", to: `${thing.kind}:${thing.name}`, isIdle: false };
+  return h(
+    "section",
+    { class: "card", "aria-label": title },
+    h("div", { class: "title" }, h("h2", {}, title), isNumber && actions(office, thing)),
+    branches(office, isNumber ? waysOf(office, thing) : [direct], new Set()),
+  );
+}
+
+/** @type {(office: Office, isWanted: (number: string, thing: Thing) => boolean) => HTMLElement[]} */
+const drawings = (office, isWanted) =>
+  office.things.flatMap((thing) => {
+    const numbers = numbersOf(thing).filter((number) => isWanted(number, thing));
+    return numbers.length > 0 ? [drawing(office, numbers, thing)] : [];
+  });
+
+/** @param {Office} office */
+export function map(office) {
+  const switches = ofOffice(office).map(({ name }) => toggle(office, name, name));
+  const outside = drawings(office, (number) => PUBLIC.test(number));
+  const inside = drawings(office, (number, { kind }) => !PUBLIC.test(number) && kind !== "user");
+  if (outside.length === 0) {
+    const main = fresh("number", texts(office.settings.number ?? office.settings.numbers)[0]);
+    const start = h(
+      "div",
+      {},
+      button("Choose where calls go", () => edit(office, main)),
+    );
+    outside.push(card("Calls from outside", note("No public number is set up here yet."), start));
+  }
+  return [
+    heading(office, "number"),
+    switches.length > 0 && card("Switches", h("div", { class: "toggles" }, switches)),
+    ...outside,
+    inside.length > 0 && h("h2", {}, "Short numbers for colleagues"),
+    h("div", { class: "things" }, inside),
+  ];
+}
