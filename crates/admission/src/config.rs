@@ -1,6 +1,5 @@
 //! What the stage is told at its start. It has to be the same at all engines of all sites.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,6 +12,10 @@ use crate::location::Location;
 use crate::ownership::{Blocks, Pbx};
 use crate::peers::Peers;
 use crate::user::{Bounds, Name};
+
+/// Something of each tenant, by its domain. Each message looks here several times, and a tree of
+/// thousands would miss the processor's cache at each level. Nothing may depend on the order.
+pub type ByTenant<T> = hashbrown::HashMap<String, T>;
 
 /// A shorter number may be an extension, or a short code such as 116117.
 const LOCAL_DIGITS_MIN: usize = 7;
@@ -87,7 +90,7 @@ pub struct Config {
     /// What stands before a local number of that tenant's town, such as `+4930`.
     pub area_code: Option<String>,
     /// The rules of each tenant, by its domain. Only the operator's rules have any.
-    pub tenants: BTreeMap<String, Arc<Self>>,
+    pub tenants: ByTenant<Arc<Self>>,
     /// The public numbers of those tenants.
     pub blocks: Blocks,
 }
@@ -136,7 +139,7 @@ impl Default for Config {
             tenant_numbers: Vec::new(),
             pbxs: Vec::new(),
             area_code: None,
-            tenants: BTreeMap::new(),
+            tenants: ByTenant::new(),
             blocks: Blocks::default(),
         }
     }

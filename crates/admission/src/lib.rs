@@ -37,7 +37,7 @@ mod user;
 mod verdict;
 
 pub use challenge::Challenge;
-pub use config::{Config, WrongFrom};
+pub use config::{ByTenant, Config, WrongFrom};
 pub use destination::{is_word, read_destination};
 pub use digest::{Algorithm, answer, hex};
 pub use guesses::Guesser;

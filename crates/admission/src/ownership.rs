@@ -62,6 +62,9 @@ impl Blocks {
     /// Replaces the blocks of a tenant without a check. A block that moves may come to its new
     /// tenant before it leaves the old one.
     pub fn replace(&mut self, tenant: &str, before: &[String], after: &[String]) {
+        if before == after {
+            return;
+        }
         for prefix in before {
             if self.0.get(prefix).is_some_and(|owner| owner == tenant) {
                 self.0.remove(prefix);

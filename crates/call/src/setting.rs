@@ -143,7 +143,7 @@ pub struct Setting {
     /// When this tenant's domain has passed to its present customer; zero for its first one.
     pub customer_since: WallTime,
     /// The settings of the tenants, by their domains.
-    pub tenants: BTreeMap<String, Box<Self>>,
+    pub tenants: admission::ByTenant<Box<Self>>,
 }
 
 /// The levels of protection: `acknowledged`, or else `steady`.
@@ -249,7 +249,7 @@ impl Setting {
             media: None,
             limits: CallLimits::default(),
             customer_since: WallTime(0),
-            tenants: BTreeMap::new(),
+            tenants: admission::ByTenant::new(),
         }
     }
 

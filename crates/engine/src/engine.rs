@@ -206,7 +206,7 @@ impl Engine {
                 self.config.setting.update(|it| it.edges.lost.clone_from(&lost))
             }
             Input::StoodStill => self.tellers.outdate(),
-            Input::Clock(wall) => self.config.setting.update(|it| it.wall = (now, wall)),
+            Input::Clock(wall) => self.config.setting.note_clock(now, wall),
             Input::Drain(true) => self.takes = Takes::Nothing,
             Input::Drain(false) => self.takes = Takes::All,
             Input::TakeOnlyEmergencies => self.takes = Takes::Emergencies,

@@ -29,6 +29,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use call::TransportAddress;
+use hashbrown::HashMap;
 use vocab::{EngineId, Instant, Peer, SiteId, TokenSecret, Transport};
 
 use groups::Known;
@@ -175,13 +176,13 @@ struct Mark {
 #[derive(Debug)]
 pub(crate) struct Hops {
     asker: Asker,
-    groups: BTreeMap<Bytes, Known>,
+    groups: HashMap<Bytes, Known>,
     /// When groups are renewed or forgotten, each with its name.
     due: BTreeSet<(Instant, Bytes)>,
     /// The groups that have each host name.
     members: BTreeMap<Query, BTreeSet<Bytes>>,
     /// The groups of trunks that are registered, each with the server that has the registration.
-    registrars: BTreeMap<Bytes, Registrar>,
+    registrars: HashMap<Bytes, Registrar>,
     names: Names,
     watches: Watches,
     marks: BTreeMap<TransportAddress, Mark>,
@@ -197,10 +198,10 @@ impl Hops {
     pub(crate) fn new(asker: Asker, groups: &[Group], counts: Counts) -> Self {
         let mut hops = Self {
             asker,
-            groups: BTreeMap::new(),
+            groups: HashMap::new(),
             due: BTreeSet::new(),
             members: BTreeMap::new(),
-            registrars: BTreeMap::new(),
+            registrars: HashMap::new(),
             names: Names::default(),
             watches: Watches::default(),
             marks: BTreeMap::new(),

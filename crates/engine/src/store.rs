@@ -307,7 +307,9 @@ impl Engine {
                     self.tier.out.extend(self.tellers.answer(ticket, heard));
                 }
                 Effect::Notice(notice) => {
-                    if notice.kind == call::NoticeKind::ByeChallenged {
+                    if notice.kind == call::NoticeKind::ByeChallenged
+                        && !self.config.setting.bye_challengers.contains(&notice.text)
+                    {
                         self.config.setting.update(|it| it.note_bye_challenger(&notice.text));
                     }
                     self.tier.push(Output::Notice(notice));

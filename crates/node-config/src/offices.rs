@@ -13,7 +13,7 @@ mod roster;
 mod trunks;
 mod updates;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use office::{Address, Claim, Claims, Fields, Kind, Mistake, OPERATOR, Office};
@@ -45,7 +45,7 @@ pub struct Catalog {
     offices: BTreeMap<String, Office>,
     claims: Claims,
     /// The trunks of the offices that have any.
-    trunks: BTreeMap<String, Trunks>,
+    trunks: HashMap<String, Trunks>,
     /// The same trunks by their names.
     trunks_by_name: BTreeMap<String, Arc<Trunk>>,
     mentions: Mentions,
@@ -65,7 +65,7 @@ impl Catalog {
             entries: BTreeMap::new(),
             offices: BTreeMap::new(),
             claims: Claims::default(),
-            trunks: BTreeMap::new(),
+            trunks: HashMap::new(),
             trunks_by_name: BTreeMap::new(),
             mentions: Mentions::default(),
             forwards: Forwards::default(),

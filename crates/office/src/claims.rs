@@ -66,11 +66,16 @@ pub struct Claims {
     /// The tenants that make each claim, each with its time.
     claimants: BTreeMap<Claim, BTreeMap<String, u64>>,
     of_tenants: BTreeMap<String, BTreeMap<Claim, u64>>,
+    /// The lengths that claims have had. A wider rival is looked for only at these.
+    lengths: BTreeSet<usize>,
 }
 
 impl Claims {
     /// Replaces the claims of a tenant. Returns the other tenants that may gain or lose by that.
     pub fn set(&mut self, tenant: &str, claims: BTreeMap<Claim, u64>) -> BTreeSet<String> {
+        if self.of_tenants.get(tenant) == Some(&claims) {
+            return BTreeSet::new();
+        }
         let before = self.of_tenants.remove(tenant).unwrap_or_default();
         for claim in before.keys() {
             let claimants = self.claimants.entry(claim.clone()).or_default();
@@ -82,6 +87,7 @@ impl Claims {
         let rivals = before.keys().chain(claims.keys()).flat_map(|claim| self.rivals(claim));
         let affected = rivals.map(|(_, rival)| rival.to_owned()).collect();
         for (claim, since_ms) in &claims {
+            self.lengths.insert(claim.0.len());
             self.claimants.entry(claim.clone()).or_default().insert(tenant.into(), *since_ms);
         }
         self.of_tenants.insert(tenant.into(), claims);
@@ -90,7 +96,8 @@ impl Claims {
 
     /// The time and the tenant of each claim that overlaps with this one.
     pub(crate) fn rivals(&self, claim: &Claim) -> Vec<(u64, &str)> {
-        let shorter = claim.0.char_indices().map(|(end, _)| Claim(claim.0[..end].into()));
+        let ends = self.lengths.range(..claim.0.len());
+        let shorter = ends.filter_map(|end| Some(Claim(claim.0.get(..*end)?.into())));
         let wider = shorter.filter_map(|prefix| self.claimants.get(&prefix));
         let narrower =
             self.claimants.range(claim..).take_while(|(it, _)| it.0.starts_with(&claim.0));

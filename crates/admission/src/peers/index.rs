@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
+use hashbrown::HashMap;
 use ipnet::IpNet;
 
 use super::TrustedPeer;
@@ -14,7 +15,7 @@ use crate::ownership::Serves;
 #[derive(Default)]
 pub struct PeerIndex {
     by_name: BTreeMap<String, Filed>,
-    by_network: BTreeMap<IpNet, BTreeMap<Naming, Rivals>>,
+    by_network: HashMap<IpNet, BTreeMap<Naming, Rivals>>,
     /// How many of those networks have each length of prefix.
     lengths: BTreeMap<u8, usize>,
     called_in_to: usize,
@@ -43,7 +44,7 @@ type Ranked = BTreeMap<(usize, String), Arc<TrustedPeer>>;
 struct Rivals {
     all: Ranked,
     /// The same peers, by [`Serves::key`].
-    by_office: BTreeMap<String, Ranked>,
+    by_office: HashMap<String, Ranked>,
 }
 
 impl PeerIndex {

@@ -2,9 +2,12 @@
 
 use interface::identity::{self, TENANT};
 use sip_message::{Request, Uri};
-use vocab::Instant;
+use vocab::{Instant, WallTime};
 
 use super::Setting;
+
+/// Two clocks are never read at the same moment, so a smaller difference means nothing.
+const DRIFT_MS_MAX: u64 = 5;
 
 /// The tenant that a request was admitted to; empty for the operator's own domains.
 pub(crate) fn admitted_to(request: &Request) -> Option<&str> {
@@ -40,7 +43,14 @@ impl Setting {
         self.bye_challengers.clone_from(&running.bye_challengers);
     }
 
-    /// Changes what an engine learns while it runs, for all tenants.
+    /// Takes a reading of the wall clock, if that has drifted or was set.
+    pub fn note_clock(&mut self, now: Instant, wall: WallTime) {
+        if self.wall_ms(now).abs_diff(wall.0) > DRIFT_MS_MAX {
+            self.update(|it| it.wall = (now, wall));
+        }
+    }
+
+    /// Changes what an engine learns while it runs. This visits all tenants, so it must be rare.
     pub fn update(&mut self, change: impl Fn(&mut Self)) {
         change(self);
         self.tenants.values_mut().for_each(|tenant| change(tenant));

@@ -43,7 +43,8 @@ impl Group {
 impl Hops {
     /// The groups that are configured.
     pub(crate) fn groups(&self) -> Vec<Group> {
-        let configured = self.groups.values().filter(|known| known.retired_until.is_none());
+        let in_order = std::collections::BTreeMap::from_iter(&self.groups);
+        let configured = in_order.into_values().filter(|known| known.retired_until.is_none());
         configured.map(|known| known.group.clone()).collect()
     }
 

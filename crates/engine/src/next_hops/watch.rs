@@ -144,7 +144,9 @@ impl Watch {
 
     /// An answer came.
     pub(super) fn answered(&mut self, now: Instant, status: u16) {
-        (self.is_answered, self.missed) = (true, 0);
+        self.is_answered = true;
+        self.missed = 0;
+        self.wake_at = self.next_at;
         self.judge(now, if status == 503 { Standing::Unwilling } else { Standing::Alive });
     }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use call::TransportAddress;
+use hashbrown::HashMap;
 use vocab::Instant;
 
 use super::watch::Watch;
@@ -21,7 +22,7 @@ pub(super) struct Watches {
     pub(super) all: BTreeMap<TransportAddress, Watch>,
     due: BTreeSet<(Instant, TransportAddress)>,
     /// An answer may come from another address than was asked, so its branch finds the watch.
-    branches: BTreeMap<Bytes, TransportAddress>,
+    branches: HashMap<Bytes, TransportAddress>,
     /// OPTIONS sent, repetitions aside.
     number: u64,
     /// The addresses that are judged anew, or have begun or ceased to be watched.
@@ -131,14 +132,19 @@ impl Watches {
 
     /// Changes a watch, and files it anew. `change` also gets the count of OPTIONS.
     fn change(&mut self, address: TransportAddress, change: impl FnOnce(&mut Watch, &mut u64)) {
-        let Some(mut watch) = self.take(address) else { return };
+        let Some(watch) = self.all.get_mut(&address) else { return };
         let before = watch.standing();
-        change(&mut watch, &mut self.number);
+        self.due.remove(&(watch.wake_at(), address));
+        for branch in watch.branches() {
+            self.branches.remove(branch);
+        }
+        change(watch, &mut self.number);
+        self.due.insert((watch.wake_at(), address));
+        self.branches.extend(watch.branches().map(|branch| (branch.clone(), address)));
         if watch.standing() != before {
             self.changed.push(address);
             self.news.push(watch.news(address));
         }
-        self.put(address, watch);
     }
 
     fn take(&mut self, address: TransportAddress) -> Option<Watch> {

@@ -1,6 +1,6 @@
 //! The tenants that are objects, for all parts of a process that only look one up.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -20,15 +20,15 @@ pub struct Roster(Arc<Mutex<Lists>>);
 
 #[derive(Default)]
 struct Lists {
-    tenants: BTreeMap<String, Arc<Tenant>>,
+    tenants: HashMap<String, Arc<Tenant>>,
     /// The domains that are not in their first life.
     lives: BTreeMap<String, Life>,
     blocks: Blocks,
     /// The domain of each token's hash.
-    tokens: BTreeMap<String, String>,
+    tokens: HashMap<String, String>,
     mistakes: BTreeMap<String, Vec<Mistake>>,
     /// The offices whose emergency numbers all have a route.
-    routed: BTreeSet<String>,
+    routed: HashSet<String>,
     /// A missing route of each other office.
     unrouted: BTreeMap<String, Route>,
     refuses_tokens: bool,

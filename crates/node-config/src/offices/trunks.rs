@@ -42,14 +42,19 @@ pub(super) struct Mentions(BTreeMap<String, BTreeSet<String>>);
 
 impl Mentions {
     pub(super) fn replace(&mut self, before: Option<&Office>, after: &Office) {
-        for name in before.into_iter().flat_map(fields::next_hops) {
+        let old = before.map(fields::next_hops).unwrap_or_default();
+        let new = fields::next_hops(after);
+        if old == new {
+            return;
+        }
+        for name in old {
             let Some(offices) = self.0.get_mut(name) else { continue };
             offices.remove(&after.tenant);
             if offices.is_empty() {
                 self.0.remove(name);
             }
         }
-        for name in fields::next_hops(after) {
+        for name in new {
             self.0.entry(name.into()).or_default().insert(after.tenant.clone());
         }
     }

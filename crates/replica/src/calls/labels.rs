@@ -39,7 +39,7 @@ enum Rank {
 #[derive(Debug)]
 pub(crate) struct Labels {
     by_key: HashMap<CallKey, Box<[Label]>>,
-    counts: BTreeMap<Label, Count>,
+    counts: HashMap<Label, Count>,
     /// The subscriptions of each user. One change of the directory may ask for those of thousands.
     subscriptions: BTreeSet<(Label, CallKey)>,
     /// The calls that began in the last minute, the oldest first.
@@ -59,7 +59,7 @@ impl Labels {
     pub(super) fn new() -> Self {
         Self {
             by_key: HashMap::new(),
-            counts: BTreeMap::new(),
+            counts: HashMap::new(),
             subscriptions: BTreeSet::new(),
             begun: VecDeque::new(),
             begun_at_trunks: VecDeque::new(),

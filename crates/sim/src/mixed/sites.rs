@@ -103,9 +103,10 @@ impl Sites {
             }
             Mail::Reload => {
                 let config = Box::new(self.setup.engine(net, site));
-                let rules = config.admission.iter().flat_map(|all| all.tenants.values());
+                let rules = config.admission.iter().flat_map(|all| &all.tenants);
                 let mut tenants = Vec::new();
-                for ((domain, setting), rules) in config.setting.tenants.iter().zip(rules) {
+                for (domain, rules) in rules {
+                    let setting = &config.setting.tenants[domain];
                     let rules = admission::Config::clone(rules);
                     tenants.push(engine::Tenant {
                         domain: domain.clone(),

@@ -4,7 +4,7 @@
 //! change of a trunk costs the same however many tenants share it. Once the process runs, only the
 //! thread that carries SIP writes to the table.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeSet, HashMap};
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
@@ -81,9 +81,9 @@ struct Lists {
     peers: PeerIndex,
     /// The names of the `[[peer]]` entries.
     listed: Vec<String>,
-    trunks: BTreeMap<String, Arc<Entry>>,
+    trunks: HashMap<String, Arc<Entry>>,
     /// The [`Entry::key`] of the trunks, by [`Serves::key`].
-    of_offices: BTreeMap<String, BTreeSet<(usize, String)>>,
+    of_offices: HashMap<String, BTreeSet<(usize, String)>>,
 }
 
 impl Table {
@@ -157,9 +157,11 @@ impl Table {
         Some(peer)
     }
 
-    /// Every trunk.
+    /// Every trunk, in the order of the names.
     pub fn entries(&self) -> Vec<Arc<Entry>> {
-        self.read().trunks.values().cloned().collect()
+        let mut all: Vec<_> = self.read().trunks.values().cloned().collect();
+        all.sort_by(|one, other| one.section.name.cmp(&other.section.name));
+        all
     }
 
     /// The table as admission sees it.

@@ -1,7 +1,7 @@
 //! What a process knows of its trunks beside their registrations, which the host keeps: passes on
 //! their addresses from the DNS, has their passwords read again, and counts their challenges.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::PathBuf;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -23,7 +23,7 @@ const LISTED_OF_TENANTS_MAX: usize = 100;
 #[derive(Default)]
 pub(crate) struct Trunks {
     table: Table,
-    all: BTreeMap<String, Watched>,
+    all: HashMap<String, Watched>,
     /// The [`Entry::key`] of each trunk.
     in_order: BTreeSet<(usize, String)>,
     /// The trunks with a `password_file`.
