@@ -11,12 +11,16 @@ pub mod menu;
 pub mod mwi;
 pub mod notifier;
 pub mod packages;
+pub mod parking;
 pub mod queue;
+pub mod recording;
 pub mod redirect;
 pub mod registrar;
 pub mod ring;
+pub mod team;
 pub mod transfer;
 pub mod voicemail;
+mod waiting;
 
 /// How long a call that was handed to another destination may ring there.
 const HANDED_OVER_RINGS: std::time::Duration = std::time::Duration::from_secs(180);

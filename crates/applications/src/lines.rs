@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::lamp::{Lamp, Light, Shown};
 use crate::packages::dialog;
+use crate::recording::Recordings;
 use crate::ring::Address;
 
 /// Longer than an engine looks for a record at other sites.
@@ -37,6 +38,9 @@ pub struct Lines {
     pub pickup: Option<String>,
     /// The domains of the users, in lower case.
     pub domains: Vec<String>,
+    /// How a call that is picked up is recorded.
+    #[serde(skip)]
+    pub recordings: Recordings,
 }
 
 /// What is remembered of a call.
@@ -55,7 +59,7 @@ pub struct Line {
 impl Application for Lines {
     const NAME: &'static str = "rehome.lines";
     const PART: Part = Part::CallingPhone;
-    const SERVICES: &'static [&'static str] = &[RESOURCES];
+    const SERVICES: &'static [&'static str] = &[RESOURCES, interface::USERS];
     const EVENTS: &'static [EventKind] = &[
         EventKind::Replied,
         EventKind::Answered,
@@ -100,6 +104,14 @@ impl Application for Lines {
     }
 
     fn on_event(&self, call: &mut Call, event: Event) -> Result<(), Refused> {
+        if event == Event::Answered(PICKED)
+            && let Some(user) = call.state().near.clone()
+        {
+            self.recordings.start_for_user(call, &format!("sip:{user}"));
+        }
+        if self.recordings.take(call, event) {
+            return Ok(());
+        }
         match event {
             Event::Replied(..) if call.leg(CALLER).is_none() => {}
             Event::Replied(_, Ok(state)) => pick_up(call, state)?,

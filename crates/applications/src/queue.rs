@@ -1,4 +1,4 @@
-//! Call queues: callers hear music, and the free agents ring for the one who has waited longest.
+//! Call queues: a queue is a [group](crate::group) whose callers hear music until an agent is free.
 //!
 //! Each caller is a call of its own, and knows since when it waits. The *line* is the state under
 //! the queue's name, and has only what the callers report to it. They repeat their reports, so a
@@ -7,14 +7,18 @@
 mod caller;
 mod line;
 
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use interface::host::Part;
 use interface::{Application, Begin, CALLS, Event, Refused, Request};
 use office::Kind;
 use office::destination::is_open_to;
+use office::switch::Switches;
 use serde::{Deserialize, Serialize};
 use telephone::{Number, Plan};
+
+use crate::recording::Recordings;
+use crate::team::Strategy;
 
 /// With these, the names of the busy agents fit the line's state and its offer.
 pub const AGENTS_MAX: usize = 50;
@@ -28,13 +32,23 @@ type Call<'a> = interface::Call<'a, State>;
 pub struct Queue {
     /// What callers dial; a menu can lead there.
     pub number: String,
-    /// Up to 50 users of the first domain, or numbers. 12 ring at a time.
+    /// Up to 50 users of the first domain, or numbers.
     pub agents: Vec<String>,
+    /// Who rings for a caller: up to 12 free agents at once, or one at a time, from the top of the
+    /// list or by who has been idle longest. Default: `"all"`.
+    #[serde(default)]
+    pub strategy: Strategy,
+    /// Only agents who have logged in ring.
+    #[serde(default)]
+    pub login: bool,
+    /// The conversations of its callers with its agents are recorded.
+    #[serde(default)]
+    pub record: bool,
     /// A prompt that is played first. Default: words, or without a language none.
     pub welcome: Option<String>,
     /// The music on hold, which repeats. Default: that of `media.music`, or else three tones.
     pub music: Option<String>,
-    /// How long an agent rings. One who has refused or missed the call rings again within 10 s.
+    /// How long an agent rings. One who has refused or missed the call rings again after 10 s.
     /// Default: `20`.
     #[serde(default = "seconds::<20>")]
     pub ring_s: u16,
@@ -44,8 +58,8 @@ pub struct Queue {
     /// How long a caller waits. Default: `3600`.
     #[serde(default = "seconds::<3_600>")]
     pub wait_s: u16,
-    /// The destination of a caller after `wait_s`, or when 150 wait already. Default: the call
-    /// ends.
+    /// The destination of a caller after `wait_s`, when 150 wait already, or when no agent is
+    /// logged in. Default: the call ends, but waits for a login.
     pub otherwise: Option<String>,
 }
 
@@ -54,7 +68,7 @@ fn seconds<const COUNT: u16>() -> u16 {
 }
 
 /// The application.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Queues {
     /// Its queues.
     pub queues: Vec<Queue>,
@@ -66,6 +80,10 @@ pub struct Queues {
     pub music: Option<String>,
     /// The language in which callers are asked to wait; `None` for not at all.
     pub language: Option<String>,
+    /// They say which agents are logged in, and which pause.
+    pub switches: Switches,
+    /// How the queues with `record` do that.
+    pub recordings: Recordings,
 }
 
 /// A caller, or else a line.
@@ -85,21 +103,34 @@ struct Report {
     agent: Option<String>,
     has_left: bool,
     wrap_up_s: u16,
+    /// A caller of release 0.3 sends none.
+    roster: Option<Roster>,
+}
+
+/// What a caller knows of the agents. The line belongs to no tenant, and so has no settings.
+#[derive(Debug, Default, Serialize, Deserialize)]
+struct Roster {
+    strategy: Strategy,
+    /// The agents who may be rung, in the order of the queue.
+    available: Vec<String>,
+    /// Those who ring for this caller.
+    ringing: Vec<String>,
+    /// The last offer that this caller has acted on.
+    offer_ms: Option<u64>,
 }
 
 /// What a line tells a caller.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Offer {
-    /// It is the first, and may ring all agents but these.
+    /// The caller may ring agents.
     Turn {
+        /// Release 0.3 knows only this field, and rings all agents but these.
         busy: Vec<String>,
+        ring: Option<Vec<String>>,
+        at_ms: Option<u64>,
     },
     Full,
-}
-
-fn now_ms(call: &Call) -> u64 {
-    call.now().duration_since(SystemTime::UNIX_EPOCH).map_or(0, |it| it.as_millis() as u64)
 }
 
 impl Application for Queues {
@@ -111,7 +142,7 @@ impl Application for Queues {
     type State = State;
 
     fn new((domain, queues): Self::Settings) -> Result<Self, String> {
-        Ok(Self { queues, plan: Plan::default(), domain, music: None, language: None })
+        Ok(Self { queues, domain, ..Self::default() })
     }
 
     fn on_begin(&self, call: &mut Call, request: &Request) -> Result<Begin, Refused> {
@@ -126,6 +157,9 @@ impl Application for Queues {
     }
 
     fn on_event(&self, call: &mut Call, event: Event) -> Result<(), Refused> {
+        if self.recordings.take(call, event) {
+            return Ok(());
+        }
         if let Some(mut caller) = call.state().caller.take() {
             let result = caller.on_event(call, self, event);
             call.state().caller = Some(caller);

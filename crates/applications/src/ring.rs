@@ -10,6 +10,7 @@ mod forward;
 mod hunt;
 mod pbx;
 mod phones;
+mod recorded;
 mod showing;
 
 use std::collections::BTreeMap;
@@ -27,6 +28,7 @@ use serde::Deserialize;
 use telephone::Plan;
 
 use crate::lamp::{Lamp, Shown};
+use crate::recording::Recordings;
 pub(crate) use address::is_voicemail;
 pub use address::{Address, VOICEMAIL};
 pub use emergency::EmergencyNotice;
@@ -72,6 +74,9 @@ pub struct Ring {
     pub has_relays: bool,
     /// What calls show of the users who get them; see [`Ring::deployed`].
     pub shown: Option<Shown>,
+    /// How calls are recorded.
+    #[serde(skip)]
+    pub recordings: Recordings,
     /// The service that wakes a sleeping app (RFC 8599).
     pub push: Option<String>,
     /// Who is told of emergency calls.
@@ -124,12 +129,19 @@ impl Application for Ring {
         match Asked::by_text(&request.uri) {
             None => {}
             Some(Asked::Object(Kind::User)) => hunt.is_for_user = !is_voicemail(&request.uri),
+            Some(Asked::Trunk(_)) if self.recordings.are_of_all_calls => {
+                *call.state() = Some(Hunt { is_recorded: true, only_records: true, ..hunt });
+                return Ok(Begin::Next);
+            }
             // The routes take a call for a trunk, and refuse one for anything else that is gone.
             Some(_) => return Ok(Begin::Pass),
         }
         if self.shown.is_some() && !hunt.is_message {
             let user = self.local(&request.caller.uri).filter(|_| request.caller.proven);
             hunt.lamp = Some(Lamp::of_callee(request, user.map(|user| user.resource())));
+        }
+        if self.recordings.domain.is_some() {
+            hunt.replaces_at.clone_from(&request.replaces_at);
         }
         hunt.from = self.caller_id(request);
         hunt.called = called.as_ref().map(Address::uri).unwrap_or_default();
@@ -147,6 +159,9 @@ impl Application for Ring {
     }
 
     fn on_event(&self, call: &mut Call, event: Event) -> Result<(), Refused> {
+        if self.recordings.take(call, event) {
+            return Ok(());
+        }
         self.show(call, event);
         let Some(hunt) = call.state().take().filter(|_| call.leg(CALLER).is_some()) else {
             return Ok(());
@@ -155,6 +170,7 @@ impl Application for Ring {
             Turn { ring: self, call, hunt, is_420: matches!(event, Event::Failed(_, 420)) };
         if let Event::Answered(leg) = event {
             let result = turn.on_answered(leg);
+            turn.record(leg);
             let Hunt { at, rung, lamp, .. } = turn.hunt;
             *call.state() = lamp.is_some().then(|| Hunt { at, rung, lamp, ..Hunt::default() });
             return result;
@@ -182,11 +198,17 @@ impl Turn<'_, '_> {
     fn on_event(&mut self, event: Event) -> Result<(), Refused> {
         let entry = |reply: Result<&Value, _>| Entry::deserialize(reply.ok()?).ok();
         match event {
+            _ if self.hunt.only_records => Ok(()),
             Event::Replied("caller", reply) => {
-                self.wants_relay(entry(reply).and_then(|entry| entry.relay))?;
+                let caller = entry(reply).unwrap_or_default();
+                self.wants_relay(caller.relay)?;
+                self.wants_recording(caller.record)?;
+                if let Some(partner) = self.hunt.replaces_at.take() {
+                    return ask_user(self.call, "caller", &partner);
+                }
                 match self.hunt.ahead.first() {
                     Some(first) => ask_user(self.call, "first", &first.to),
-                    None => self.call.decide(Begin::Pass),
+                    None => self.pass_on(),
                 }
             }
             Event::Replied("first", reply) => {
@@ -216,6 +238,7 @@ impl Turn<'_, '_> {
 
     /// `None`: the directory does not say. Whoever has a phone registered is a user all the same.
     fn on_user(&mut self, entry: Option<Entry>) -> Result<(), Refused> {
+        self.wants_recording(entry.as_ref().is_some_and(|entry| entry.record))?;
         if let Some((pbx, called)) = self.pbx_of_target() {
             return self.call_pbx(pbx, called);
         }

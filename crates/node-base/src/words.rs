@@ -1,4 +1,4 @@
-//! What voicemail and queues say: the sounds `word:LANGUAGE/NAME`.
+//! What voicemail, queues and parking say: the sounds `word:LANGUAGE/NAME`.
 //!
 //! Rehome has no recordings. It knows where Debian's packages `asterisk-core-sounds-*-wav` have
 //! them, and has a text for a speech server. The texts were written by a language model.
@@ -22,7 +22,22 @@ struct Entry {
     texts: [&'static str; LANGUAGES.len()],
 }
 
+/// A speech server reads a digit in its own language.
+const fn digit(name: &'static str, files: &'static [&'static str]) -> Entry {
+    Entry { name, files, tone: "880/150", texts: [name; LANGUAGES.len()] }
+}
+
 const WORDS: &[Entry] = &[
+    digit("0", &["digits/0"]),
+    digit("1", &["digits/1"]),
+    digit("2", &["digits/2"]),
+    digit("3", &["digits/3"]),
+    digit("4", &["digits/4"]),
+    digit("5", &["digits/5"]),
+    digit("6", &["digits/6"]),
+    digit("7", &["digits/7"]),
+    digit("8", &["digits/8"]),
+    digit("9", &["digits/9"]),
     Entry {
         name: "greeting",
         files: &["vm-nobodyavail", "vm-intro"],

@@ -92,7 +92,8 @@ impl<'a> Findings<'a> {
         match path {
             _ if self.unsure.contains("tenant") => None,
             ["b2bua" | "ring" | "menu" | "ring_group" | "conference" | "call_queue", ..]
-            | ["sip"] => Some(within(path)),
+            | ["parking", ..]
+            | ["record" | "sip"] => Some(within(path)),
             [_, "home_prefixes" | "emergency" | "music" | "language", ..]
             | ["admission", "location" | "emergency_notify", ..] => Some(within(&path[1..])),
             _ => None,

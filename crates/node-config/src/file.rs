@@ -228,6 +228,10 @@ pub struct File {
     #[serde(default)]
     #[cfg_attr(test, schemars(with = "Vec<crate::foreign::CallQueue>"))]
     pub call_queue: Vec<applications::queue::Queue>,
+    /// Call parking (park orbits).
+    #[serde(default)]
+    #[cfg_attr(test, schemars(with = "Vec<crate::foreign::ParkingLot>"))]
+    pub parking: Vec<applications::parking::Lot>,
     /// The hosts of two data centres, from which Rehome derives all their processes.
     #[cfg_attr(test, schemars(with = "Option<crate::foreign::Deployment>"))]
     pub deployment: Option<IgnoredAny>,

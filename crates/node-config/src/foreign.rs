@@ -36,11 +36,13 @@ stand_ins! {
     KeyHeader = words::<interface::host::KeyHeader>();
     Profile = words::<call::media::order::Profile>();
     Relay = words::<interface::Relay>();
+    Strategy = words::<applications::team::Strategy>();
     WhenAway = words::<interface::host::WhenAway>();
     CallQueue = fields("applications/src/queue.rs", "Queue");
     Definition = fields("diameter-client/src/dictionary.rs", "Definition");
     Deployment = fields(LAYOUT, "Layout");
     Identity = fields("node-tls/src/sip.rs", "Identity");
+    ParkingLot = fields("applications/src/parking.rs", "Lot");
     Room = fields("applications/src/conference.rs", "Room");
     Template = fields("diameter-client/src/template.rs", "Template");
     Tls = fields("node-tls/src/own.rs", "Section");
@@ -120,6 +122,7 @@ fn of_type(kind: &str) -> Value {
         ("Host" | "Bgp", _) => fields(LAYOUT, kind),
         ("Sounds", _) => fields("applications/src/voicemail/sounds.rs", kind),
         ("Kind", _) => words::<diameter_client::Kind>(),
+        ("Strategy", _) => words::<applications::team::Strategy>(),
         ("Command", _) => words::<diameter_client::Command>(),
         _ => panic!("{} does not know the type {kind}", file!()),
     }

@@ -18,7 +18,7 @@ use crate::sections::{stir_shaken, voicemail};
 use crate::{Config, Resolved, Role};
 
 /// Sections that only an engine reads.
-const OF_ENGINES: [&str; 19] = [
+const OF_ENGINES: [&str; 20] = [
     "accounting",
     "admission",
     "b2bua",
@@ -28,6 +28,7 @@ const OF_ENGINES: [&str; 19] = [
     "edition",
     "menu",
     "next_hops",
+    "parking",
     "peer",
     "ring",
     "ring_group",
@@ -149,7 +150,7 @@ pub(crate) fn is_live(running: &Config, new: &Config, key: &[&str]) -> bool {
         ["capture", ..] | ["storage", "keep_days"] => true,
         ["application", name, ..] => applications::is_live(running, new, name),
         ["application"] | ["applications", ..] => applications::can_change(running, new),
-        ["call_queue" | "conference" | "menu" | "ring_group", ..] => {
+        ["call_queue" | "conference" | "menu" | "parking" | "ring_group", ..] => {
             takes_destinations(running, new)
         }
         ["admission", "nonce_s" | "wrong_passwords_max" | "wait_s"] => false,
@@ -260,6 +261,7 @@ fn take_applications(next: &mut Resolved, running: &Config, new: &Config) {
         next.menu.clone_from(&new.menu);
         next.menus.clone_from(&new.menus);
         next.ring_group.clone_from(&new.ring_group);
+        next.parking.clone_from(&new.parking);
         next.call_queue.clone_from(&new.call_queue);
     }
     applications::take(next, running, new);

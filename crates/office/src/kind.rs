@@ -31,6 +31,8 @@ pub enum Kind {
     Group,
     /// A call queue.
     Queue,
+    /// A lot with slots in which calls are parked.
+    Parking,
     /// A conference room.
     Room,
     /// A sound that was uploaded.
@@ -43,7 +45,7 @@ pub enum Kind {
 
 impl Kind {
     /// Every kind.
-    pub const ALL: [Self; 11] = [
+    pub const ALL: [Self; 12] = [
         Self::Tenant,
         Self::User,
         Self::Number,
@@ -51,6 +53,7 @@ impl Kind {
         Self::Schedule,
         Self::Group,
         Self::Queue,
+        Self::Parking,
         Self::Room,
         Self::Prompt,
         Self::Route,
@@ -68,6 +71,7 @@ impl Kind {
             Self::Schedule => "schedule",
             Self::Group => "group",
             Self::Queue => "queue",
+            Self::Parking => "parking",
             Self::Room => "room",
             Self::Prompt => "prompt",
             Self::Route => "route",
@@ -93,6 +97,7 @@ impl Kind {
         match self {
             Self::Tenant => &["token_sha256"],
             Self::User => &["password", "md5", "sha256"],
+            Self::Parking => &[],
             Self::Room => &["pin"],
             Self::Trunk => &["password"],
             Self::Number | Self::Menu | Self::Schedule | Self::Group | Self::Queue => &[],
@@ -118,13 +123,13 @@ impl Kind {
     #[must_use]
     pub fn lets_tenant_change(self, field: &str) -> bool {
         match self {
-            Self::Tenant => ["time_zone", "language", "music"].contains(&field),
+            Self::Tenant => ["time_zone", "language", "music", "record"].contains(&field),
             Self::User => {
                 !["dial", "calls_max", "calls_per_minute", "outside_minutes_per_day", "locked"]
                     .contains(&field)
             }
             Self::Number | Self::Menu | Self::Schedule | Self::Group | Self::Queue => true,
-            Self::Room | Self::Prompt => true,
+            Self::Parking | Self::Room | Self::Prompt => true,
             Self::Route | Self::Trunk => false,
         }
     }

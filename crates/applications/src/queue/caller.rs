@@ -1,23 +1,26 @@
-//! One caller of a queue: waits, reports to the line, and rings agents when it is its turn.
+//! One caller of a queue: waits, reports to the line, and rings the agents that the line names.
 
 use std::time::Duration;
 
-use interface::{Begin, CALLER, CALLS, Event, Refused, Verb, json};
+use interface::{Begin, CALLER, CALLS, Event, Refused, Verb, Waypoint, json};
 use office::destination::Destination;
+use office::switch::LOGIN;
 use serde::{Deserialize, Serialize};
 
-use super::{ASK_WITHIN, Call, Offer, Queue, Queues, Report, now_ms};
+use super::{ASK_WITHIN, Call, Offer, Queue, Queues, Report, Roster};
+use crate::team::{self, RINGING_MAX};
+use crate::waiting::{self, MUSIC, now_ms};
 
-/// It also sets how soon an agent who has refused is rung again.
+/// It also sets how soon an agent who has logged in rings for a caller who waits already.
 const REPORT_EVERY: Duration = Duration::from_secs(10);
-/// Agents that ring at one time. The others get their turn when these have failed.
-const RINGING_MAX: usize = 12;
-const MUSIC: &str = "tone:523/300+659/300+784/400+0/2500";
+/// Agents who fail within this time share a report.
+const GATHER_FOR: Duration = Duration::from_millis(20);
 /// A caller is told so often that all agents are busy.
 const ANNOUNCE_EVERY: Duration = Duration::from_secs(60);
 const AGENT: &str = "agent:";
 
 #[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub(super) struct Caller {
     number: String,
     domain: String,
@@ -26,10 +29,12 @@ pub(super) struct Caller {
     wrap_up_s: u16,
     agent: Option<String>,
     has_left: bool,
-    /// The place among the agents at which ringing goes on.
+    /// The place among the agents at which ringing goes on, while release 0.3 runs the line.
     next_agent: usize,
-    /// How often a sound has failed, as while the relay restarts. Each try waits twice as long.
+    /// How often a sound has failed.
     silences: u8,
+    /// When the line has made the last offer that named agents.
+    offer_ms: Option<u64>,
 }
 
 pub(super) fn begin(call: &mut Call, all: &Queues, queue: &Queue) -> Result<(), Refused> {
@@ -40,26 +45,15 @@ pub(super) fn begin(call: &mut Call, all: &Queues, queue: &Queue) -> Result<(), 
         wrap_up_s: queue.wrap_up_s,
         ..Caller::default()
     };
-    // The line knows a caller only after the welcome, so that no agent cuts it off.
-    let begun = match &queue.welcome {
-        Some(welcome) => call.play(CALLER, welcome),
-        None => caller.report(call),
-    };
+    waiting::note(call, Waypoint::new("queue", &queue.number));
+    let result = caller.enter(call, all, queue);
     call.state().caller = Some(caller);
-    begun?;
-    if all.language.is_some() {
-        call.timer("busy", ANNOUNCE_EVERY)?;
-    }
-    if queue.welcome.is_none() {
-        say(call, all, "hold")?;
-    }
-    play_music(call, all, Some(queue))?;
-    call.timer("wait", Duration::from_secs(queue.wait_s.into()))
+    result
 }
 
 fn play_music(call: &mut Call, all: &Queues, queue: Option<&Queue>) -> Result<(), Refused> {
-    let own = queue.and_then(|it| it.music.as_deref());
-    call.play_repeating(CALLER, own.or(all.music.as_deref()).unwrap_or(MUSIC))
+    let own = queue.and_then(|it| it.music.as_ref());
+    waiting::play_music(call, own.or(all.music.as_ref()))
 }
 
 /// Agents go on ringing meanwhile, and one who answers cuts it off.
@@ -68,107 +62,195 @@ fn say(call: &mut Call, all: &Queues, word: &str) -> Result<(), Refused> {
     call.play(CALLER, &format!("word:{language}/{word}"))
 }
 
+fn leg_of(agent: &str) -> String {
+    format!("{AGENT}{agent}")
+}
+
+/// The agents who rang when this callback began.
+fn ringing(call: &Call, queue: &Queue) -> Vec<String> {
+    queue.agents.iter().filter(|agent| call.leg(&leg_of(agent)).is_some()).cloned().collect()
+}
+
 impl Caller {
+    fn enter(&mut self, call: &mut Call, all: &Queues, queue: &Queue) -> Result<(), Refused> {
+        if self.is_deserted(all) {
+            return self.give_up(call, all, "no_agents");
+        }
+        // The line knows a caller only after the welcome, so that no agent cuts it off.
+        if let Some(welcome) = &queue.welcome {
+            call.play(CALLER, welcome)?;
+        } else {
+            self.report(call, all)?;
+            say(call, all, "hold")?;
+        }
+        if all.language.is_some() {
+            call.timer("busy", ANNOUNCE_EVERY)?;
+        }
+        play_music(call, all, Some(queue))?;
+        call.timer("wait", Duration::from_secs(queue.wait_s.into()))
+    }
+
     pub(super) fn on_event(
         &mut self,
         call: &mut Call,
         all: &Queues,
         event: Event,
     ) -> Result<(), Refused> {
-        // The queue may have been taken out of the configuration meanwhile.
-        let queue = all.queues.iter().find(|queue| queue.number == self.number);
         let waits = self.agent.is_none() && call.leg(CALLER).is_some();
         match event {
             _ if self.has_left => Ok(()),
-            Event::Ended(CALLER, _) => self.leave(call),
-            Event::Played(_) if self.sequence == 0 => self.report(call),
-            Event::SoundFailed(..) => {
-                self.silences = self.silences.saturating_add(1);
-                call.timer("music", Duration::from_secs(1 << self.silences.min(6)))?;
-                if self.sequence == 0 { self.report(call) } else { Ok(()) }
+            Event::Ended(CALLER, _) => self.leave(call, "abandoned"),
+            Event::Played(_) if self.sequence == 0 => self.report(call, all),
+            Event::SoundFailed(..) if waits => {
+                waiting::retry_music(call, &mut self.silences)?;
+                if self.sequence == 0 { self.report(call, all) } else { Ok(()) }
             }
-            Event::Timer("music") if waits => play_music(call, all, queue),
+            Event::Timer(MUSIC) if waits => play_music(call, all, self.queue(all)),
             Event::Timer("busy") if waits => {
                 say(call, all, "busy")?;
                 call.timer("busy", ANNOUNCE_EVERY)
             }
-            Event::Timer("report") | Event::TakenOver => self.report(call),
-            Event::Answered(leg) => {
-                self.agent = leg.strip_prefix(AGENT).map(str::to_owned);
-                call.cancel_timer("wait")?;
-                call.stop(CALLER, Verb::Play)?;
-                self.report(call)
+            Event::Timer("report") if waits && self.is_deserted(all) => {
+                self.give_up(call, all, "no_agents")
             }
-            Event::Timer("wait") if waits => self.give_up(call, queue),
-            Event::Told(body) if waits => match (Offer::deserialize(body), queue) {
-                (Ok(Offer::Turn { busy }), Some(queue)) => self.ring(call, queue, &busy),
-                (Ok(_), _) => self.give_up(call, queue),
-                (Err(_), _) => Ok(()),
+            Event::Timer("report") | Event::TakenOver => self.report(call, all),
+            Event::Answered(leg) => self.on_answered(call, all, leg),
+            Event::Timer("wait") if waits => self.give_up(call, all, "timeout"),
+            Event::Told(body) if waits => match Offer::deserialize(body) {
+                Ok(offer) => self.on_offer(call, all, offer),
+                Err(_) => Ok(()),
             },
-            Event::Failed(..) | Event::Ended(..) if waits => call.decide(Begin::Hold),
+            Event::Failed(..) | Event::Ended(..) if waits => {
+                self.report_soon(call)?;
+                call.decide(Begin::Hold)
+            }
             _ => Ok(()),
         }
     }
 
-    fn message(&mut self, call: &Call) -> interface::Value {
+    /// `None` if the queue has been taken out of the configuration meanwhile.
+    fn queue<'a>(&self, all: &'a Queues) -> Option<&'a Queue> {
+        all.queues.iter().find(|queue| queue.number == self.number)
+    }
+
+    /// Whether the queue is gone, or has nobody logged in and another place for its callers.
+    fn is_deserted(&self, all: &Queues) -> bool {
+        let Some(queue) = self.queue(all) else { return true };
+        let is_in = |agent: &String| all.switches.of_user(LOGIN, &self.uri(agent)).is_some();
+        queue.login && queue.otherwise.is_some() && !queue.agents.iter().any(is_in)
+    }
+
+    fn available(&self, all: &Queues, queue: &Queue) -> Vec<String> {
+        let mut agents = queue.agents.clone();
+        agents.retain(|agent| all.switches.is_available(&self.uri(agent), queue.login));
+        agents
+    }
+
+    fn uri(&self, text: &str) -> String {
+        Destination::parse(text).unwrap_or(Destination::Dialled(text)).uri(&self.domain)
+    }
+
+    fn message(&mut self, call: &Call, roster: Option<Roster>) -> interface::Value {
         self.sequence += 1;
-        let Self { since_ms, sequence, has_left, wrap_up_s, .. } = *self;
-        let (call, agent) = (call.id().into(), self.agent.clone());
-        let report = Report { call, since_ms, sequence, agent, has_left, wrap_up_s };
+        let report = Report {
+            call: call.id().into(),
+            since_ms: self.since_ms,
+            sequence: self.sequence,
+            agent: self.agent.clone(),
+            has_left: self.has_left,
+            wrap_up_s: self.wrap_up_s,
+            roster,
+        };
         json!({ "key": format!("{}@{}", self.number, self.domain), "body": report })
     }
 
-    fn report(&mut self, call: &mut Call) -> Result<(), Refused> {
-        let message = self.message(call);
-        call.ask(&self.sequence.to_string(), CALLS, message, ASK_WITHIN)?;
+    fn report(&mut self, call: &mut Call, all: &Queues) -> Result<(), Refused> {
+        let roster = self.queue(all).map(|queue| Roster {
+            strategy: queue.strategy,
+            available: self.available(all, queue),
+            ringing: ringing(call, queue),
+            offer_ms: self.offer_ms,
+        });
+        let message = self.message(call, roster);
+        let _repeated_later = call.ask(&self.sequence.to_string(), CALLS, message, ASK_WITHIN);
         call.timer("report", REPORT_EVERY)
     }
 
-    fn leave(&mut self, call: &mut Call) -> Result<(), Refused> {
-        self.has_left = true;
-        let message = self.message(call);
-        call.tell("left", CALLS, message)
+    /// Asks for further agents. The line of release 0.3 would offer the same ones without end.
+    fn report_soon(&self, call: &mut Call) -> Result<(), Refused> {
+        if self.offer_ms.is_some() { call.timer("report", GATHER_FOR) } else { Ok(()) }
     }
 
-    fn target(&self, text: &str) -> interface::Target {
-        let destination = Destination::parse(text).unwrap_or(Destination::Dialled(text));
-        crate::in_office(&destination.uri(&self.domain))
-    }
-
-    fn ring(&mut self, call: &mut Call, queue: &Queue, busy: &[String]) -> Result<(), Refused> {
-        let rings = |agent: &String| call.leg(&format!("{AGENT}{agent}")).is_some();
-        let room = RINGING_MAX.saturating_sub(queue.agents.iter().filter(|it| rings(it)).count());
-        let all = queue.agents.iter().enumerate().cycle().skip(self.next_agent);
-        let free = all.take(queue.agents.len()).filter(|(_, it)| !busy.contains(it) && !rings(it));
-        for (place, agent) in free.take(room).collect::<Vec<_>>() {
-            let leg = format!("{AGENT}{agent}");
-            // A call without room for another leg rings that agent with a later offer.
-            if call.dial(&leg, self.target(agent), Duration::from_secs(queue.ring_s.into())).is_ok()
-            {
-                self.next_agent = place + 1;
-                crate::ask_for_person(call, &leg)?;
-                call.link(CALLER, &leg)?;
+    fn on_offer(&mut self, call: &mut Call, all: &Queues, offer: Offer) -> Result<(), Refused> {
+        let Offer::Turn { busy, ring, at_ms } = offer else {
+            return self.give_up(call, all, "full");
+        };
+        let Some(queue) = self.queue(all) else { return self.give_up(call, all, "no_agents") };
+        self.offer_ms = at_ms;
+        let available = self.available(all, queue);
+        let time = Duration::from_secs(queue.ring_s.into());
+        for agent in ring.unwrap_or_else(|| self.choose(call, queue, &busy)) {
+            let target = crate::in_office(&self.uri(&agent));
+            if !available.contains(&agent) || !team::ring(call, &leg_of(&agent), target, time)? {
+                self.report_soon(call)?;
             }
         }
         Ok(())
     }
 
-    fn give_up(&mut self, call: &mut Call, queue: Option<&Queue>) -> Result<(), Refused> {
-        self.leave(call)?;
-        let Some(Queue { agents, otherwise: Some(otherwise), .. }) = queue else {
-            return call.end();
-        };
-        for leg in agents.iter().map(|agent| format!("{AGENT}{agent}")) {
-            if call.leg(&leg).is_some() {
-                call.drop_leg(&leg)?;
+    /// The line of release 0.3 names only who is busy, and leaves the choice to its caller.
+    fn choose(&mut self, call: &Call, queue: &Queue, busy: &[String]) -> Vec<String> {
+        let ringing = ringing(call, queue);
+        let agents = queue.agents.iter().enumerate().cycle().skip(self.next_agent);
+        let mut chosen = Vec::new();
+        for (place, agent) in agents.take(queue.agents.len()) {
+            let is_free = !busy.contains(agent) && !ringing.contains(agent);
+            if is_free && chosen.len() + ringing.len() < RINGING_MAX {
+                chosen.push(agent.clone());
+                self.next_agent = place + 1;
             }
         }
+        chosen
+    }
+
+    fn on_answered(&mut self, call: &mut Call, all: &Queues, leg: &str) -> Result<(), Refused> {
+        self.note_end(call, "answered");
+        self.agent = leg.strip_prefix(AGENT).map(str::to_owned);
+        call.cancel_timer("wait")?;
+        call.stop(CALLER, Verb::Play)?;
+        // Where all calls are recorded, the agent's own call does that.
+        if self.queue(all).is_some_and(|queue| queue.record) && !all.recordings.are_of_all_calls {
+            all.recordings.start(call, &self.number);
+        }
+        self.report(call, all)
+    }
+
+    fn note_end(&self, call: &mut Call, outcome: &str) {
+        waiting::note_end(call, Waypoint::new("queue", &self.number), outcome, self.since_ms);
+    }
+
+    /// `outcome` counts for a caller whom no agent has taken.
+    fn leave(&mut self, call: &mut Call, outcome: &str) -> Result<(), Refused> {
+        if self.agent.is_none() {
+            self.note_end(call, outcome);
+        }
+        self.has_left = true;
+        let message = self.message(call, None);
+        call.tell("left", CALLS, message)
+    }
+
+    fn give_up(&mut self, call: &mut Call, all: &Queues, outcome: &str) -> Result<(), Refused> {
+        self.leave(call, outcome)?;
+        let Some(queue @ Queue { otherwise: Some(otherwise), .. }) = self.queue(all) else {
+            return call.end();
+        };
+        for agent in ringing(call, queue) {
+            call.drop_leg(&leg_of(&agent))?;
+        }
         // With a timer, the music would keep the caller when that target fails.
-        ["report", "wait", "music", "busy"]
-            .into_iter()
-            .try_for_each(|name| call.cancel_timer(name))?;
-        // A leg of its own also reaches menus and queues, which the caller has passed already.
-        call.dial("otherwise", self.target(otherwise), crate::HANDED_OVER_RINGS)?;
-        call.link(CALLER, "otherwise")
+        for timer in ["report", "wait", MUSIC, "busy"] {
+            call.cancel_timer(timer)?;
+        }
+        waiting::hand_over(call, &self.uri(otherwise))
     }
 }

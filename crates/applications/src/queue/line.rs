@@ -1,12 +1,14 @@
-//! The line of a queue: orders its callers, and tells the first one which agents are busy.
+//! The line of a queue: orders its callers, and shares the free agents out among the first ones.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use interface::{CALLS, Event, Refused, Unanswered, json};
 use serde::{Deserialize, Serialize};
 
-use super::{ASK_WITHIN, Call, Offer, Report, now_ms};
+use super::{ASK_WITHIN, Call, Offer, Report, Roster};
+use crate::team::{IDLE_KEPT_FOR, Strategy, Team};
+use crate::waiting::now_ms;
 
 /// Callers who wait. With those who talk, they fit the state.
 const WAITING_MAX: usize = 150;
@@ -14,14 +16,21 @@ const WAITING_MAX: usize = 150;
 const LEASE_MS: u64 = 35_000;
 /// After a take-over the line may lack callers, who report within this time.
 const SETTLE_MS: u64 = 1_500;
+/// An agent who has refused or missed a call is left alone for so long.
+const AFTER_MISS_MS: u64 = 10_000;
 
 #[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub(super) struct Line {
     /// In the order of their arrival.
     callers: Vec<Entry>,
     /// Until when each agent wraps up.
     resting: BTreeMap<String, u64>,
-    /// The last offer: the call, the sequence of its report, and the busy agents.
+    /// The available agents; `None` while only callers of release 0.3 have reported.
+    team: Option<Team>,
+    /// The time of the last offer. No two offers have the same one.
+    offer_ms: u64,
+    /// The last offer without a team: the call, the sequence of its report, and the busy agents.
     offered: Option<(String, u32, Vec<String>)>,
     settled_ms: u64,
     questions: u32,
@@ -43,36 +52,61 @@ impl Line {
             }
             Event::TakenOver => {
                 self.callers.iter_mut().for_each(|Entry(.., lease, _)| *lease = now + LEASE_MS);
-                (self.settled_ms, self.offered) = (now + SETTLE_MS, None);
+                self.settled_ms = now + SETTLE_MS;
+                self.offered = None;
             }
             _ => {}
         }
         self.callers.retain(|Entry(.., lease, _)| *lease > now);
         self.resting.retain(|_, until| *until > now);
         if now >= self.settled_ms {
-            self.offer(call);
+            if let Some(mut team) = self.team.take() {
+                self.share_out(call, &mut team);
+                self.team = Some(team);
+            } else {
+                self.offer_without_team(call);
+            }
         }
-        let leases = self.callers.iter().map(|Entry(.., lease, _)| lease);
-        let times = leases.chain(self.resting.values()).chain([&self.settled_ms]);
-        match times.filter(|at| **at > now).min() {
+        if self.team.as_ref().is_some_and(|team| team.strategy == Strategy::LongestIdle) {
+            call.remember(IDLE_KEPT_FOR)?;
+        }
+        match self.deadlines().filter(|at| *at > now).min() {
             Some(at) => call.timer("due", Duration::from_millis(at - now)),
             None => call.cancel_timer("due"),
         }
     }
 
+    fn deadlines(&self) -> impl Iterator<Item = u64> {
+        let leases = self.callers.iter().map(|Entry(.., lease, _)| *lease);
+        let agents = self.team.iter().flat_map(|team| &team.members);
+        let misses = agents.filter_map(|agent| Some(agent.missed_ms? + AFTER_MISS_MS));
+        leases.chain(misses).chain(self.resting.values().copied()).chain([self.settled_ms])
+    }
+
     fn note(&mut self, call: &mut Call, report: Report) {
-        let Report { call: id, since_ms, sequence, agent, has_left, wrap_up_s } = report;
+        let now = now_ms(call);
+        let Report { call: id, since_ms, sequence, agent, has_left, wrap_up_s, roster } = report;
         if !has_left
             && self.callers.iter().any(|Entry(its, _, newest, ..)| *its == id && *newest > sequence)
         {
             return;
         }
         self.callers.retain(|Entry(its, ..)| *its != id);
+        if let Some(roster) = &roster {
+            self.team.get_or_insert_default().set(roster.strategy, roster.available.clone());
+        }
+        match (&mut self.team, &agent) {
+            (Some(team), Some(agent)) => team.note_idle(agent, now),
+            (Some(team), None) if !has_left => {
+                note_ringing(team, &id, roster.unwrap_or_default(), now)
+            }
+            _ => {}
+        }
         if has_left {
-            let until = now_ms(call) + 1_000 * u64::from(wrap_up_s);
+            let until = now + 1_000 * u64::from(wrap_up_s);
             return self.resting.extend(agent.map(|agent| (agent, until)));
         }
-        self.callers.push(Entry(id, since_ms, sequence, now_ms(call) + LEASE_MS, agent));
+        self.callers.push(Entry(id, since_ms, sequence, now + LEASE_MS, agent));
         self.callers.sort_by(|one, other| (one.1, &one.0).cmp(&(other.1, &other.0)));
         let mut waiting =
             self.callers.iter().enumerate().filter(|(_, Entry(.., agent))| agent.is_none());
@@ -82,23 +116,86 @@ impl Line {
         }
     }
 
-    fn offer(&mut self, call: &mut Call) {
+    fn busy(&self) -> BTreeSet<String> {
+        let talking = self.callers.iter().filter_map(|Entry(.., agent)| agent.as_ref());
+        talking.chain(self.resting.keys()).cloned().collect()
+    }
+
+    /// Gives each free agent to the first caller who has room for one.
+    fn share_out(&mut self, call: &mut Call, team: &mut Team) {
+        let now = now_ms(call);
+        let busy = self.busy();
+        let waiting = self.callers.iter().filter(|Entry(.., agent)| agent.is_none());
+        let waiting: Vec<_> = waiting.map(|Entry(id, since, ..)| (id.clone(), *since)).collect();
+        for agent in &mut team.members {
+            if !waiting.iter().any(|(id, _)| agent.rings_for(id)) {
+                agent.rings = None;
+            }
+            if waiting.is_empty() || busy.contains(&agent.name) {
+                agent.missed_ms = None;
+            }
+        }
+        for (id, since_ms) in waiting {
+            let chosen = team.next(&id, since_ms, |agent| {
+                !busy.contains(&agent.name)
+                    && agent.missed_ms.is_none_or(|at| at + AFTER_MISS_MS <= now)
+            });
+            if chosen.is_empty() {
+                continue;
+            }
+            let mut others = team.names();
+            others.retain(|agent| !chosen.contains(agent));
+            self.offer_ms = now.max(self.offer_ms + 1);
+            let ring = Some(chosen.clone());
+            let offer = Offer::Turn { busy: others, ring, at_ms: Some(self.offer_ms) };
+            if !self.send(call, &id, &offer) {
+                return;
+            }
+            for agent in chosen {
+                team.note_ringing(&agent, &id, self.offer_ms);
+            }
+        }
+    }
+
+    /// Tells the first caller who is busy, once for each of its reports.
+    fn offer_without_team(&mut self, call: &mut Call) {
         let first = self.callers.iter().find(|Entry(.., agent)| agent.is_none());
         let Some(Entry(id, _, sequence, ..)) = first else { return };
-        let talking = self.callers.iter().filter_map(|Entry(.., agent)| agent.as_ref());
-        let busy: std::collections::BTreeSet<_> =
-            talking.chain(self.resting.keys()).cloned().collect();
-        let offer = (id.clone(), *sequence, Vec::from_iter(busy));
+        let offer = (id.clone(), *sequence, Vec::from_iter(self.busy()));
         if self.offered.as_ref() != Some(&offer) {
-            self.send(call, &offer.0, &Offer::Turn { busy: offer.2.clone() });
+            let turn = Offer::Turn { busy: offer.2.clone(), ring: None, at_ms: None };
+            self.send(call, &offer.0, &turn);
             self.offered = Some(offer);
         }
     }
 
-    /// An offer that finds no room or no answer is made again after the caller's next report.
-    fn send(&mut self, call: &mut Call, to: &str, offer: &Offer) {
+    /// `false`: too many offers are under way. The reply to one of them lets the line try again.
+    fn send(&mut self, call: &mut Call, to: &str, offer: &Offer) -> bool {
         self.questions = self.questions.wrapping_add(1);
         let name = format!("{to}/{}", self.questions);
-        let _full = call.ask(&name, CALLS, json!({ "key": to, "body": offer }), ASK_WITHIN);
+        call.ask(&name, CALLS, json!({ "key": to, "body": offer }), ASK_WITHIN).is_ok()
+    }
+}
+
+/// Compares who was given to a caller with who rings for it.
+fn note_ringing(team: &mut Team, id: &str, roster: Roster, now: u64) {
+    let mut missed = Vec::new();
+    for agent in &team.members {
+        let Some(given) = &agent.rings else { continue };
+        if given.call != id || roster.ringing.contains(&agent.name) {
+            continue;
+        }
+        if roster.offer_ms >= Some(given.at_ms) {
+            missed.push((agent.name.clone(), now));
+        } else if Duration::from_millis(now.saturating_sub(given.at_ms)) > ASK_WITHIN {
+            // The offer was lost, or went to a caller of release 0.3, which reports no failures.
+            missed.push((agent.name.clone(), given.at_ms));
+        }
+    }
+    for (agent, at_ms) in missed {
+        team.note_miss(&agent, at_ms);
+    }
+    for agent in roster.ringing {
+        team.note_ringing(&agent, id, roster.offer_ms.unwrap_or(now));
     }
 }

@@ -102,7 +102,7 @@ impl Turn<'_, '_> {
             let miss = if self.hunt.is_unsure { Miss::Unreadable } else { Miss::NoSuchUser };
             return if by.is_some() { self.missed(miss) } else { self.refuse(miss) };
         } else if is_dialled {
-            return self.call.decide(Begin::Pass);
+            return self.pass_on();
         } else if is_barred {
             return self.missed(Miss::Barred);
         }

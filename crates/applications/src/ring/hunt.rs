@@ -25,6 +25,7 @@ pub(super) struct Entry {
     pub(super) ring_s: Option<u32>,
     pub(super) relay: Option<Relay>,
     pub(super) dial: Vec<String>,
+    pub(super) record: bool,
 }
 
 /// The state of a call until it is answered.
@@ -46,6 +47,14 @@ pub struct Hunt {
     pub(super) caller: Option<u32>,
     pub(super) contact: Option<u32>,
     pub(super) relay: Option<Relay>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_recorded: bool,
+    /// The call is for no user, and whatever becomes of it is passed to the caller as it is.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) only_records: bool,
+    /// The user whose call this one replaces, until it is known whether that user is recorded.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) replaces_at: Option<String>,
     /// The targets that were reached, in their order. The last one is `at`.
     pub(super) behind: Vec<Stop>,
     pub(super) at: Stop,
@@ -94,12 +103,15 @@ pub(super) struct Stop {
 impl Hunt {
     pub(super) fn of(request: &Request) -> Self {
         let contact = request.header("Contact").unwrap_or_default().to_owned();
+        let is_referred = request.header("Referred-By").is_some();
+        // A destination may bring a call back to the user who has transferred it there.
+        let is_brought_back = is_referred && !request.caller.proven;
         Self {
             is_message: request.method == "MESSAGE",
             is_sips: request.uri.get(..5).is_some_and(|it| it.eq_ignore_ascii_case("sips:")),
-            is_from_user: request.caller.proven && request.header("Referred-By").is_none(),
+            is_from_user: request.caller.proven && !is_referred,
             wants_person: crate::wants_person(request),
-            caller: mark(&request.caller.uri),
+            caller: if is_brought_back { None } else { mark(&request.caller.uri) },
             contact: NameAddr::parse(&contact.into()).ok().and_then(|it| mark(&it.uri.to_string())),
             ..Self::default()
         }

@@ -23,6 +23,7 @@ fn chain(office: &Office<'_>) -> Vec<Deployed> {
         office.menus.clone().map(Deployed::of),
         (!office.ring_group.is_empty()).then(|| groups(office)),
         (!office.call_queue.is_empty()).then(|| queues(office)),
+        (!office.parking.is_empty()).then(|| parking(office)),
         // The number of a conference is no user's.
         (!office.conference.is_empty()).then(|| rooms(office)),
         // The phones of a user ring.
@@ -48,13 +49,17 @@ fn queues(office: &Office<'_>) -> Deployed {
     Deployed::of(crate::sections::call_queue::application(office))
 }
 
+fn parking(office: &Office<'_>) -> Deployed {
+    Deployed::of(crate::sections::parking::application(office))
+}
+
 fn rooms(office: &Office<'_>) -> Deployed {
     let suffix = office.tenant_domain().into_iter().flat_map(|domain| ["@", domain]).collect();
     Deployed::of(Conference { rooms: office.conference.clone(), plan: office.plan, suffix })
 }
 
 /// The applications that have no objects. They still serve the callers of the last one that was
-/// removed, and the operator's runs the lines of the tenants' queues.
+/// removed, and the operator's runs what the calls of a tenant's group, queue or lot share.
 fn idle(office: &Office<'_>) -> impl Iterator<Item = Deployed> {
     let has_relays = office.file.media.is_some();
     let has_users = office.file.users.is_some();
@@ -63,6 +68,7 @@ fn idle(office: &Office<'_>) -> impl Iterator<Item = Deployed> {
         ((has_relays || has_users) && office.menus.is_none())
             .then(|| Deployed::of(applications::menu::Menus::default())),
         (has_relays && office.call_queue.is_empty()).then(|| queues(office)),
+        (has_relays && office.parking.is_empty()).then(|| parking(office)),
         (has_relays && office.conference.is_empty()).then(|| rooms(office)),
     ];
     all.into_iter().flatten()

@@ -40,7 +40,7 @@ pub(super) fn of(key: &[&str], value: &str) -> Agreement {
         | ["users", "home_prefixes"] => Agreement::Members,
         ["voicemail" | "notifier", ..] => Agreement::Presence(1),
         ["country" | "admission" | "applications" | "conference" | "menu", ..]
-        | ["call_queue" | "edition" | "peer" | "ring" | "ring_group" | "trunk", ..]
+        | ["call_queue" | "edition" | "parking" | "peer" | "ring" | "ring_group" | "trunk", ..]
         | ["registrar", "domains"]
         | ["media", "relay"]
         | ["sip", "advertise"]

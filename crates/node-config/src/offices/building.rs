@@ -128,6 +128,7 @@ impl Catalog {
             tenant.menu.clone_from(&section.menu);
             tenant.ring_group.clone_from(&section.ring_group);
             tenant.call_queue.clone_from(&section.call_queue);
+            tenant.parking.clone_from(&section.parking);
             tenant.conference.clone_from(&section.conference);
         }
         Some(tenant)
@@ -164,6 +165,7 @@ impl Builder<'_> {
         office.menu.retain(|menu| self.stored.get(Kind::Menu, &menu.name).is_none());
         office.ring_group.retain(|group| self.stored.get(Kind::Group, &group.name).is_none());
         office.call_queue.retain(|queue| self.stored.get(Kind::Queue, &queue.number).is_none());
+        office.parking.retain(|lot| self.stored.get(Kind::Parking, &lot.number).is_none());
         office.conference.retain(|room| self.stored.get(Kind::Room, &room.number).is_none());
         for kind in [Kind::Menu, Kind::Schedule, Kind::Number] {
             for mut menu in self.values::<menu::Section>(kind) {
@@ -173,6 +175,7 @@ impl Builder<'_> {
         }
         office.ring_group.append(&mut self.values(Kind::Group));
         office.call_queue.append(&mut self.values(Kind::Queue));
+        office.parking.append(&mut self.values(Kind::Parking));
         office.conference.append(&mut self.values(Kind::Room));
     }
 
@@ -235,6 +238,9 @@ impl Builder<'_> {
             ["call_queue", index, field @ ..] => {
                 (Kind::Queue, &*office.call_queue.get(at(index)?)?.number, field)
             }
+            ["parking", index, field @ ..] => {
+                (Kind::Parking, &*office.parking.get(at(index)?)?.number, field)
+            }
             ["conference", index, field @ ..] => {
                 (Kind::Room, &*office.conference.get(at(index)?)?.number, field)
             }
@@ -243,7 +249,7 @@ impl Builder<'_> {
             }
             _ if self.stored.tenant == OPERATOR => return None,
             ["b2bua", "routes", ..] => (Kind::Tenant, "", &path[..2]),
-            ["b2bua" | "ring", ..] => (Kind::Tenant, "", &path[..]),
+            ["b2bua" | "record" | "ring", ..] => (Kind::Tenant, "", &path[..]),
             [_, "home_prefixes" | "emergency" | "music" | "language", ..]
             | ["admission", "location" | "emergency_notify", ..] => (Kind::Tenant, "", &path[1..]),
             ["sip"] => (Kind::Tenant, "", &path[1..]),

@@ -25,10 +25,11 @@ pub(super) const SOUNDS: [&str; 9] = [
 pub(super) const DESTINATIONS: [&str; 7] =
     ["keys", "otherwise", "closed", "open", "to", "agents", "members"];
 /// The lists of the file whose entries can be objects.
-pub(super) const LISTS: [(&str, Kind); 4] = [
+pub(super) const LISTS: [(&str, Kind); 5] = [
     ("menu", Kind::Menu),
     ("ring_group", Kind::Group),
     ("call_queue", Kind::Queue),
+    ("parking", Kind::Parking),
     ("conference", Kind::Room),
 ];
 /// This tone is played in place of a prompt that is gone.
@@ -62,7 +63,7 @@ impl Prompt {
 pub(super) fn naming_key(kind: Kind) -> Option<&'static str> {
     match kind {
         Kind::Tenant => Some("domain"),
-        Kind::Queue | Kind::Room => Some("number"),
+        Kind::Queue | Kind::Parking | Kind::Room => Some("number"),
         Kind::User | Kind::Number | Kind::Menu | Kind::Schedule | Kind::Group | Kind::Trunk => {
             Some("name")
         }

@@ -194,7 +194,7 @@ fn beyond_rights(step: &Step, built: &Built<'_>) -> Option<Mistake> {
         Some(Destination::Object(..)) => true,
         Some(Destination::Mailbox(user)) => !user.contains('@'),
         Some(Destination::Dialled("hang_up")) => {
-            !matches!(step.address.kind, Kind::Queue | Kind::Group)
+            !matches!(step.address.kind, Kind::Queue | Kind::Group | Kind::Parking)
         }
         Some(number @ Destination::Dialled(_)) => {
             number.uri(&step.address.tenant).parse().is_ok_and(|uri| rules.may_dial(&[], &uri))

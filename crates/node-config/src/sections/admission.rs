@@ -257,10 +257,16 @@ pub(super) fn internal_numbers<'a>(
     let config = office.file;
     let rung = office.ring.iter().flat_map(|ring| ring.numbers.keys());
     let listed = config.admission.iter().flat_map(|section| &section.internal);
-    numbers_of_office(&office.conference, &office.call_queue, &office.ring_group, &office.menu)
-        .chain(config.voicemail.iter().map(|voicemail| ("voicemail", &voicemail.number)))
-        .chain(rung.map(|number| ("ring.numbers", number)))
-        .chain(listed.map(|number| ("admission.internal", number)))
+    numbers_of_office(
+        &office.conference,
+        &office.call_queue,
+        &office.ring_group,
+        &office.menu,
+        &office.parking,
+    )
+    .chain(config.voicemail.iter().map(|voicemail| ("voicemail", &voicemail.number)))
+    .chain(rung.map(|number| ("ring.numbers", number)))
+    .chain(listed.map(|number| ("admission.internal", number)))
 }
 
 /// The part of [`internal_numbers`] that each tenant has for itself.
@@ -269,12 +275,14 @@ pub(super) fn numbers_of_office<'a>(
     queues: &'a [Queue],
     groups: &'a [super::ring_group::Section],
     menus: &'a [super::menu::Section],
+    lots: &'a [applications::parking::Lot],
 ) -> impl Iterator<Item = (&'static str, &'a String)> {
     let rooms = rooms.iter().map(|room| ("conference", &room.number));
     let queues = queues.iter().map(|queue| ("call_queue", &queue.number));
     let groups = groups.iter().flat_map(|group| &group.number.0).map(|it| ("ring_group", it));
     let menus = menus.iter().flat_map(|menu| &menu.number.0).map(|number| ("menu", number));
-    rooms.chain(queues).chain(groups).chain(menus)
+    let lots = lots.iter().flat_map(|lot| lot.numbers()).map(|number| ("parking", number));
+    rooms.chain(queues).chain(groups).chain(menus).chain(lots)
 }
 
 pub(crate) fn check(config: &Resolved, findings: &mut Findings<'_>) {

@@ -12,6 +12,8 @@ pub(crate) fn application(office: &Office<'_>) -> Queues {
     Queues {
         queues: office.call_queue.clone(),
         plan: office.plan,
+        switches: office.switches.clone(),
+        recordings: super::recording::of_office(office),
         music: super::hearing::music(office),
         language: super::hearing::language(office),
         domain: office.domains.first().cloned().unwrap_or_default(),

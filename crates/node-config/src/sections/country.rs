@@ -30,13 +30,14 @@ pub(crate) fn read(config: &mut Resolved, findings: &mut Findings<'_>) {
     let mut office = config.office();
     reader.of_applications(&mut office);
     reader.of_routes(&mut office);
-    let Office { b2bua, ring, menu, ring_group, call_queue, conference, .. } = office;
+    let Office { b2bua, ring, menu, ring_group, call_queue, parking, conference, .. } = office;
     config.b2bua = b2bua;
     config.ring = ring;
     config.menu = menu;
     config.ring_group = ring_group;
     config.call_queue = call_queue;
     config.conference = conference;
+    config.parking = parking;
 }
 
 /// Reads the numbers of a tenant, or of an office that has objects.
@@ -211,6 +212,7 @@ impl Reader<'_, '_> {
             );
             queue.agents.iter_mut().chain(&mut queue.otherwise).for_each(tidy_target);
         }
+        office.parking.iter_mut().flat_map(|lot| &mut lot.otherwise).for_each(tidy_target);
         let Some(ring) = &mut office.ring else { return };
         ring.last.iter_mut().chain(ring.numbers.values_mut()).for_each(tidy_target);
         for written in ring.numbers.keys().cloned().collect::<Vec<_>>() {

@@ -19,9 +19,10 @@ pub fn resolver(office: &Office<'_>) -> Resolver {
     let groups = office.ring_group.iter().map(super::ring_group::Section::extension);
     let queues = office.call_queue.iter().map(|queue| numbered(Kind::Queue, &queue.number));
     let rooms = office.conference.iter().map(|room| numbered(Kind::Room, &room.number));
+    let lots = office.parking.iter().map(super::parking::extension);
     Resolver {
         plan: office.plan,
-        extensions: menus.chain(groups).chain(queues).chain(rooms).collect(),
+        extensions: menus.chain(groups).chain(queues).chain(lots).chain(rooms).collect(),
     }
 }
 
@@ -44,6 +45,11 @@ pub fn lack(office: &Office<'_>, resolver: &Resolver, text: &str) -> Option<Stri
                 Some(near) => format!("did you mean `{}:{near}`?", kind.word()),
                 None => format!("the office needs a {} `{name}` for that", kind.word()),
             })
+        }
+        Destination::Dialled(number)
+            if office.parking.iter().any(|lot| lot.numbers().any(|own| own == number)) =>
+        {
+            Some("only users park calls; a queue lets callers wait".into())
         }
         Destination::Trunk { name, .. } => match office.trunk(name) {
             Some(trunk) if trunk.misreads_numbers_of(office) => Some(FORMAT_ABROAD.into()),

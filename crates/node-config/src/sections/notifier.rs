@@ -110,6 +110,7 @@ pub(crate) fn lines(office: &Office<'_>) -> Option<Lines> {
     let for_pickup = in_dialog && !section.pickup.is_empty();
     (in_dialog || in_presence).then(|| Lines {
         shown: Shown { lamp_s: section.lamp_s, in_dialog, in_presence, for_pickup },
+        recordings: super::recording::of_office(office),
         pickup: for_pickup.then(|| section.pickup.clone()),
         domains: office.domains.clone(),
     })

@@ -46,6 +46,7 @@ pub struct Office<'a> {
     pub(crate) menus: Option<Menus>,
     pub(crate) ring_group: Vec<ring_group::Section>,
     pub(crate) call_queue: Vec<Queue>,
+    pub(crate) parking: Vec<applications::parking::Lot>,
     pub(crate) conference: Vec<Room>,
     /// The office's own trunks that are objects, and the operator's.
     pub(crate) stored_trunks: Vec<StoredTrunks>,
@@ -74,6 +75,7 @@ impl Resolved {
             menus: self.menus.clone(),
             ring_group: self.ring_group.clone(),
             call_queue: self.call_queue.clone(),
+            parking: self.parking.clone(),
             conference: self.conference.clone(),
             stored_trunks: Vec::new(),
             switches: office::switch::Switches::default(),
@@ -103,6 +105,7 @@ impl Resolved {
             menus: tenant.menus.take(),
             ring_group: std::mem::take(&mut tenant.ring_group),
             call_queue: std::mem::take(&mut tenant.call_queue),
+            parking: std::mem::take(&mut tenant.parking),
             conference: std::mem::take(&mut tenant.conference),
             tenant: Some(tenant),
             stored_trunks: Vec::new(),
@@ -155,6 +158,8 @@ impl Office<'_> {
         tap::conferences(self, findings);
         call_queue::check(self, findings);
         ring_group::check(self, findings);
+        super::parking::check(self, findings);
+        super::recording::check(self, findings);
         if let Some(tenant) = &self.tenant {
             hearing::check(self.file, &["media"], [&tenant.music, &tenant.language], findings);
         }
@@ -171,6 +176,7 @@ impl Office<'_> {
             menus: self.menus,
             ring_group: self.ring_group,
             call_queue: self.call_queue,
+            parking: self.parking,
             conference: self.conference,
             ..self.tenant?
         })

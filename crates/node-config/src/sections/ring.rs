@@ -72,6 +72,7 @@ pub fn application(office: &Office<'_>) -> Option<ring::Ring> {
         push,
         emergency_notice: super::emergency::location::notice(office),
         has_voicemail: office.file.voicemail.is_some(),
+        recordings: super::recording::of_office(office),
         has_relays: office.file.media.is_some(),
         shown: super::notifier::lines(office).map(|lines| lines.shown),
         may_dial: Some(Arc::new(move |dial, uri| {

@@ -1,8 +1,9 @@
-//! `[[ring_group]]`: users who ring together.
+//! `[[ring_group]]`: users who ring together or in turn.
 
 use std::time::Duration;
 
 use applications::group::{Group, Groups, MEMBERS_MAX};
+use applications::team::Strategy;
 use office::Kind;
 use office::destination::{Destination, Extension, Resolver};
 use serde::Deserialize;
@@ -27,7 +28,12 @@ pub struct Section {
     pub(super) number: Texts,
     /// Who rings: 1 to 12 users or outside numbers. Their mailboxes do not answer.
     pub(super) members: Vec<String>,
-    /// How long the members ring, 1 to 170.
+    /// The members ring at once, or one at a time: from the top of the list, or by who has been
+    /// idle longest.
+    #[serde(default)]
+    #[cfg_attr(test, schemars(with = "crate::foreign::Strategy"))]
+    strategy: Strategy,
+    /// How long a member rings, 1 to 170.
     #[serde(default = "ring_s")]
     ring_s: u32,
     /// The destination of a call that no member takes. Default: the call is refused.
@@ -50,11 +56,17 @@ pub(crate) fn application(office: &Office<'_>) -> Groups {
     let group = |section: &Section| Group {
         numbers: section.number.0.clone(),
         members: section.members.iter().filter_map(uri).collect(),
+        strategy: section.strategy,
         ring: Duration::from_secs(section.ring_s.into()),
         otherwise: section.otherwise.as_ref().and_then(uri),
     };
     let groups = office.ring_group.iter().map(|section| (section.name.clone(), group(section)));
-    Groups { groups: groups.collect(), plan: office.plan }
+    Groups {
+        groups: groups.collect(),
+        plan: office.plan,
+        domain: office.domains.first().cloned().unwrap_or_default(),
+        switches: office.switches.clone(),
+    }
 }
 
 pub(super) fn check(office: &Office<'_>, findings: &mut Findings<'_>) {

@@ -122,6 +122,8 @@ pub(crate) fn check(config: &Resolved, findings: &mut Findings<'_>) {
         conferences(&office, findings);
         super::call_queue::check(&office, findings);
         super::ring_group::check(&office, findings);
+        super::parking::check(&office, findings);
+        super::recording::check(&office, findings);
     }
 }
 

@@ -40,6 +40,9 @@ pub struct Tenant {
     pub storage_bytes_max: Option<u64>,
     /// Its voicemail and recordings are deleted after so many days. Default: `storage.keep_days`.
     pub keep_days: Option<std::num::NonZeroU16>,
+    /// All its conversations are recorded, but for emergency calls and conferences.
+    #[serde(default)]
+    pub(crate) record: bool,
     /// Its calls at once: in, out and inside together. More get 403; emergency calls pass.
     pub calls_max: Option<u32>,
     /// Its calls that begin within a minute.
@@ -85,6 +88,10 @@ pub struct Tenant {
     #[serde(default)]
     #[cfg_attr(test, schemars(with = "Vec<crate::foreign::CallQueue>"))]
     pub(crate) call_queue: Vec<applications::queue::Queue>,
+    /// Its parking lots, with the keys of `[[parking]]`.
+    #[serde(default)]
+    #[cfg_attr(test, schemars(with = "Vec<crate::foreign::ParkingLot>"))]
+    pub(crate) parking: Vec<applications::parking::Lot>,
     #[serde(skip)]
     pub(super) menus: Option<Menus>,
 }
@@ -110,6 +117,7 @@ impl Tenant {
             &self.call_queue,
             &self.ring_group,
             &self.menu,
+            &self.parking,
         )
     }
 

@@ -163,8 +163,12 @@ impl Setup {
             let pbxs = self.pbxs.clone();
             let ring =
                 Ring { domains, host: EDGE.ip().to_string(), routed, pbxs, ..Ring::default() };
-            let lines =
-                |shown| Lines { shown, pickup: Some("**".into()), domains: ring.domains.clone() };
+            let lines = |shown| Lines {
+                shown,
+                pickup: Some("**".into()),
+                domains: ring.domains.clone(),
+                recordings: Default::default(),
+            };
             setting.chain.extend(self.shown.map(lines).map(Deployed::of));
             setting.chain.push(
                 Ring { ring_s: self.ring_s.unwrap_or(RING_S), shown: self.shown, ..ring }

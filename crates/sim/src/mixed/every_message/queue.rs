@@ -67,7 +67,7 @@ impl CallCentre {
             numbers: vec!["700".into()],
             members: agent_names(members).into_iter().map(uri).collect(),
             ring: STEP_MAX,
-            otherwise: None,
+            ..Group::default()
         };
         let groups = Groups { groups: [("all".into(), group)].into(), ..Groups::default() };
         cast.setup.chain.push(Deployed::of(groups));

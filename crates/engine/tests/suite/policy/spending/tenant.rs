@@ -109,7 +109,10 @@ fn destinations(number: &str, rules: admission::Config) -> Vec<Deployed> {
     let menus = [("night".to_owned(), menu)].into();
     let groups = [("502", number), ("505", "ann")].map(|(own, member)| {
         let members = vec![uri(member)];
-        (own.to_owned(), Group { numbers: vec![own.into()], members, ring: RINGS, otherwise: None })
+        (
+            own.to_owned(),
+            Group { numbers: vec![own.into()], members, ring: RINGS, ..Group::default() },
+        )
     });
     let queues = json!(["a.test", [{ "number": "503", "agents": [number] }]]);
     let queues = Queues::new(serde_json::from_value(queues).expect("they are its settings"));
