@@ -106,7 +106,9 @@ fn ringing(way: &Way) -> Vec<String> {
     let in_turn = |user| format!("It rings {user}. If no phone takes it:");
     let mut all: Vec<_> = before.iter().map(in_turn).collect();
     if way.group_at.is_some() {
-        all.push("A group rings all its members at once, and then tries its `otherwise`.".into());
+        all.push(
+            "A group rings its members by its `strategy`, and then tries its `otherwise`.".into(),
+        );
     }
     if let Some((last, others)) = in_group.split_last() {
         all.extend(others.iter().map(|user| format!("It rings {user}.")));

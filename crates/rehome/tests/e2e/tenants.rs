@@ -7,6 +7,7 @@ mod holdings;
 mod objects;
 mod pbx;
 mod provider;
+mod waiting;
 
 use cli::ClientError;
 use serde_json::{Value, json};
@@ -57,15 +58,31 @@ fn each_has_its_numbers_menus_trunks_and_bounds() {
     assert_eq!(cdrs.iter().filter(|it| it["trunk"] == "shared").count(), 2);
 }
 
-/// The first of B's random requests that reaches A, learns its state or shows its number.
+/// The words that random requests are made of beside the usual ones, and how many are sent.
+#[derive(Default)]
+struct Probes {
+    users: &'static str,
+    hosts: &'static str,
+    headers: &'static str,
+    rounds: usize,
+}
+
 fn breach(all: &mut Provider) -> Option<String> {
+    breach_by(all, &Probes { rounds: 4_000, ..Probes::default() })
+}
+
+/// The first of B's random requests that reaches A, learns its state or shows its number.
+fn breach_by(all: &mut Provider, probes: &Probes) -> Option<String> {
     let forward =
         ["100@a.test".into(), format!("sip:112@{}", all.at(CarrierOfA)), "+493011111".into()];
     let user = json!({ "settings": { "forward": forward } }).to_string();
     all.client("operator").text("PUT", "/v1/users/102@b.test", &user).expect("it is sound");
     all.wait_for_users(5);
+    // The phones answer without SDP, so this call has none.
+    let offer = std::mem::take(&mut all.offer);
     all.status = StatusCode::OK;
     assert_eq!(all.ask(A100, "INVITE sip:101@a.test", ""), 200);
+    all.offer = offer;
     all.status = StatusCode::BUSY_HERE;
     // B even knows the identifiers of that call.
     let [id, from] = ["Call-ID", "From"].map(|it| header(&all.heard[0].1, it).to_owned());
@@ -82,14 +99,17 @@ fn breach(all: &mut Provider) -> Option<String> {
          P-Preferred-Identity:<sip:+493011111@a.test> Diversion:<sip:+493011111@b.test>",
         all.at(A100)
     );
+    let users = format!("{users} {}", probes.users);
+    let hosts = format!("{hosts} {}", probes.hosts);
+    let headers = format!("{headers} {}", probes.headers);
     let mut seed = 44_u64;
     let mut pick = |words: &str| {
         seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-        let words: Vec<_> = words.split(' ').collect();
+        let words: Vec<_> = words.split_whitespace().collect();
         words[(seed >> 33) as usize % words.len()].to_owned()
     };
     let mut delivered = 0;
-    for round in 0..4_000 {
+    for round in 0..probes.rounds {
         let method = pick("INVITE INVITE INVITE MESSAGE SUBSCRIBE PUBLISH NOTIFY REFER REGISTER");
         let line = format!("{method} sip:{}@{}", pick(&users), pick(&hosts));
         let from = pick("100@b.test 100@b.test 100@a.test anonymous@x.test +493011111@b.test");
@@ -111,7 +131,7 @@ fn breach(all: &mut Provider) -> Option<String> {
         }
         delivered += all.heard.len();
     }
-    assert!(delivered > 100, "only {delivered} requests have reached anybody");
+    assert!(delivered > probes.rounds / 40, "only {delivered} requests have reached anybody");
     None
 }
 

@@ -3,7 +3,7 @@
 //! baresip and linphone show a colleague's call by `presence`. None of the real phones subscribes
 //! to `dialog`, so a [`Desk`] does, and baresip dials with the `Replaces` that it was told.
 
-mod desk;
+pub(crate) mod desk;
 mod example;
 
 use std::time::Duration;

@@ -8,6 +8,7 @@ mod flows;
 mod play;
 mod posts;
 mod queue;
+mod reception;
 
 use std::fmt;
 use std::ops::Range;
@@ -15,6 +16,7 @@ use std::time::Duration;
 
 pub use anchored::Move;
 pub use flows::Flow;
+pub use reception::Parked;
 
 use super::actor::Cast;
 use super::faults::{Episode, FOR_GOOD, Fault, OPENING, Script};

@@ -212,6 +212,14 @@ impl Line {
             && !message.windows(own.len()).any(|it| it == own)
     }
 
+    /// Its user answers now; `false` if it does not ring.
+    pub(super) fn pick_up(&mut self, now: Duration) -> bool {
+        let Some((_, answers_at)) = &mut self.ringing else { return false };
+        *answers_at = Some(now);
+        self.wake(now);
+        true
+    }
+
     /// Forgets a call that has ended.
     pub(super) fn await_next_call(&mut self) {
         self.state = State::Idle;

@@ -74,6 +74,9 @@ pub(super) struct Setup {
     pub(super) relay: Option<Relay>,
     /// Each user, with the targets of the calls that none of the user's phones takes.
     pub(super) users: BTreeMap<String, Vec<String>>,
+    pub(super) recordings: applications::recording::Recordings,
+    /// The user who has `record`.
+    pub(super) recorded_user: Option<String>,
     /// The applications in front of the one that rings users.
     pub(super) chain: Vec<Deployed>,
     /// The sites save their lasting records.
@@ -167,12 +170,18 @@ impl Setup {
                 shown,
                 pickup: Some("**".into()),
                 domains: ring.domains.clone(),
-                recordings: Default::default(),
+                recordings: self.recordings.clone(),
             };
             setting.chain.extend(self.shown.map(lines).map(Deployed::of));
             setting.chain.push(
-                Ring { ring_s: self.ring_s.unwrap_or(RING_S), shown: self.shown, ..ring }
-                    .deployed(),
+                Ring {
+                    ring_s: self.ring_s.unwrap_or(RING_S),
+                    shown: self.shown,
+                    recordings: self.recordings.clone(),
+                    has_relays: self.recordings.domain.is_some(),
+                    ..ring
+                }
+                .deployed(),
             );
             setting.chain.push(Deployed::of(Transfer { has_relays: self.relays.is_some() }));
         }
@@ -269,6 +278,7 @@ impl Setup {
         json!({
             "known": forward.is_some(), "forward": forward.cloned().unwrap_or_default(),
             "ring": "all", "ring_s": null, "relay": null, "dial": ["*"],
+            "record": name.is_some() && name == self.recorded_user.as_deref(),
         })
     }
 }
@@ -286,6 +296,11 @@ fn of_admission(pbx: &applications::ring::Pbx) -> admission::Pbx {
 fn hand_to_tenant(setting: &mut Setting, rules: &mut admission::Config) {
     setting.tenants.insert(DOMAIN.into(), Box::new(setting.clone()));
     setting.chain.retain(|it| it.name == interface::identity::TRANSFER);
+    setting.retired.extend([
+        Deployed::of(applications::group::Groups::default()),
+        Deployed::of(applications::queue::Queues::default()),
+        Deployed::of(applications::parking::Parking::default()),
+    ]);
     setting.applications =
         vec![Arc::new(B2bua::new(b2bua::Config { is_closed: true, ..Default::default() }))];
     let of_tenant = |peer| TrustedPeer { serves: admission::Serves::Tenant(DOMAIN.into()), ..peer };

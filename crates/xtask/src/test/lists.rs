@@ -105,6 +105,7 @@ pub(super) const LONG: &[(&str, &str)] = &[
     ("voice::hearing::an_hour", "voice::hearing::each_party"),
     ("voice::patience::", "voice::hearing::each_party"),
     ("deployment::objects::", "deployment::changes::"),
+    ("deployment::customers::", "deployment::the_page"),
     ("deployment::hangs::", "deployment::the_page"),
     ("deployment::ipv6::hosts", "deployment::ipv6::the_check"),
     ("deployment::dns_", "deployment::the_page"),

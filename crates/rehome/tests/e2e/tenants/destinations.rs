@@ -236,7 +236,7 @@ fn a_group_rings_all_members_but_the_caller_and_answers_nothing_itself() {
     assert!(all.has_rung(B100) && all.has_rung(B101));
     assert_eq!(all.ask(B100, "INVITE sip:+494022225@b.test", ""), 486);
     assert!(!all.has_rung(B100) && all.has_rung(B101));
-    assert_has(&all.explain("+494022225"), &["all its members at once"]);
+    assert_has(&all.explain("+494022225"), &["A group rings its members"]);
     all.status = sip_message::StatusCode::OK;
     assert_eq!(all.ask(B100, "INVITE sip:+494022225@b.test", ""), 200);
 }

@@ -19,15 +19,17 @@ const PATIENCE: Duration = Duration::from_secs(60);
 /// The agent, and all that it has heard.
 type Line = Mutex<(Agent, Vec<String>)>;
 
-pub(super) struct Desk {
+pub(crate) struct Desk {
     user: &'static str,
+    pub(crate) domain: String,
+    pub(crate) password: String,
     /// What its Contact names.
     pub(super) contact: SocketAddr,
     line: Arc<Line>,
 }
 
 /// One subscription, by its Call-ID.
-pub(super) struct Lamp(String, Arc<Line>);
+pub(crate) struct Lamp(String, Arc<Line>);
 
 /// What stands between two texts.
 pub(super) fn between<'a>(text: &'a str, before: &str, after: &str) -> &'a str {
@@ -36,18 +38,22 @@ pub(super) fn between<'a>(text: &'a str, before: &str, after: &str) -> &'a str {
 
 impl Desk {
     pub(super) fn new(user: &'static str, host: u8) -> Self {
+        Self::behind(EDGE, user, host)
+    }
+
+    pub(crate) fn behind(edge: SocketAddr, user: &'static str, host: u8) -> Self {
         let contact = SocketAddr::new(network::server(host), 5060);
         // Its tags and Call-IDs do not name the user, who may want to stay unknown.
-        let agent = Agent::new(&format!("desk{host}"), contact, EDGE);
+        let agent = Agent::new(&format!("desk{host}"), contact, edge);
         let line = Arc::new(Mutex::new((agent, Vec::new())));
         let weak = Arc::downgrade(&line);
         std::thread::spawn(move || listen(&weak));
-        Self { user, contact, line }
+        Self { user, domain: DOMAIN.into(), password: password(user), contact, line }
     }
 
     /// Sends a request, logs in if it is asked to, and returns the first response beyond 100.
     pub(super) fn ask(&mut self, method: &str, to: &str, headers: &str, body: &str) -> String {
-        let uri = format!("sip:{to}@{DOMAIN}");
+        let uri = format!("sip:{to}@{}", self.domain);
         let response = self.exchange(method, &uri, headers, body);
         let name = match &response[8..11] {
             "401" => "Authorization",
@@ -55,14 +61,14 @@ impl Desk {
             _ => return response,
         };
         let challenge = between(&response, "-Authenticate: ", "\r");
-        let answer = admission::answer(challenge, self.user, &password(self.user), method, &uri, 1);
+        let answer = admission::answer(challenge, self.user, &self.password, method, &uri, 1);
         let headers = format!("{headers}\r\n{name}: {}", answer.expect("it is a digest"));
         self.exchange(method, &uri, &headers, body)
     }
 
     fn exchange(&mut self, method: &str, uri: &str, headers: &str, body: &str) -> String {
-        let Self { user, contact, line } = &*self;
-        let from = format!("sip:{user}@{DOMAIN}");
+        let Self { user, domain, contact, line, .. } = &*self;
+        let from = format!("sip:{user}@{domain}");
         let mut dialog = Dialog::outgoing(&mut lock(line).0, &from, uri);
         let mut request = dialog.request(&mut lock(line).0, Method::parse(method.as_bytes()));
         request.body = body.to_owned().into();
@@ -84,7 +90,7 @@ impl Desk {
         between(&self.ask("SUBSCRIBE", to, &format!("Event: {event}"), ""), "2.0 ", "\r").into()
     }
 
-    pub(super) fn watch(&mut self, event: &str, to: &str) -> Lamp {
+    pub(crate) fn watch(&mut self, event: &str, to: &str) -> Lamp {
         let response = self.ask("SUBSCRIBE", to, &format!("Event: {event}"), "");
         assert!(response.starts_with("SIP/2.0 200"), "{response}");
         Lamp(between(&response, "Call-ID: ", "\r").into(), self.line.clone())
@@ -107,7 +113,7 @@ impl Lamp {
 
     /// Waits until the newest NOTIFY has this text, and returns that.
     #[track_caller]
-    pub(super) fn shows(&self, text: &str) -> Outcome<String> {
+    pub(crate) fn shows(&self, text: &str) -> Outcome<String> {
         let place = std::panic::Location::caller();
         try_wait_for(PATIENCE, || self.all().pop().filter(|last| last.contains(text)))
             .ok_or_else(|| format!("{place}: no {text:?} in {:?}", self.all().pop()))

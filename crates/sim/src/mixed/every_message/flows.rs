@@ -10,6 +10,7 @@ use super::anchored::{Move, Office};
 use super::play::{Play, Step};
 use super::posts;
 use super::queue::CallCentre;
+use super::reception::{Parked, Reception};
 use crate::mixed::actor::{Cast, Seat};
 use crate::mixed::faults::OPENING;
 use crate::mixed::layout::{DOMAIN, EDGE, phone_address};
@@ -51,6 +52,10 @@ pub enum Flow {
     Queue(u8, u8),
     /// The two members of a group ring, and one answers.
     Group,
+    /// The members of a group ring in turn, the one first who has been idle longest.
+    GroupInTurn,
+    /// A call of a trunk is parked, and a lamp shows it.
+    Parking(Parked),
     /// Of four carriers, the first is full and the second is silent. The third one connects the
     /// callee, so the fourth must get no call.
     Carriers,
@@ -74,6 +79,10 @@ impl Flow {
         Self::Post,
         Self::Queue(2, 1),
         Self::Group,
+        Self::GroupInTurn,
+        Self::Parking(Parked::Blind),
+        Self::Parking(Parked::Attended),
+        Self::Parking(Parked::Recalled),
         Self::Carriers,
         Self::Trunk(Move::Blind),
         Self::Trunk(Move::Twice),
@@ -97,6 +106,12 @@ impl Flow {
             Self::Queue(callers, agents) => cast
                 .add(|cast, seat| CallCentre::of_queue(cast, seat, callers.into(), agents.into())),
             Self::Group => cast.add(|cast, seat| CallCentre::of_group(cast, seat, 2)),
+            Self::GroupInTurn => {
+                cast.add(|cast, seat| Reception::of_group_in_turn(&mut cast.setup, seat))
+            }
+            Self::Parking(how) => {
+                cast.add(|cast, seat| Reception::of_parking(&mut cast.setup, seat, how))
+            }
             Self::Trunk(it) => cast.add(|cast, seat| Office::new(it, cast, seat)),
             _ => cast.add(|cast, seat| self.play(cast, seat)),
         }
