@@ -80,6 +80,7 @@ pub use servlet::EndReason;
 pub use setting::edges::{Edges, FixedEdge};
 pub use setting::meter::{DirectoryAway, Meter};
 pub use setting::phones::{KeepAlive, Nat, PhoneSetting};
+pub use setting::reach::Reach;
 pub use setting::{Attests, CallLimits, Protection, SCHEMA, SessionTimers, Setting, number_of};
 pub use state::call::Call;
 pub use state::journal::callers::Invite;

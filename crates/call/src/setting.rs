@@ -8,6 +8,7 @@ pub(crate) mod media;
 pub(crate) mod meter;
 mod packages;
 pub(crate) mod phones;
+pub(crate) mod reach;
 pub(crate) mod rel100;
 pub(crate) mod tenants;
 pub(crate) mod trunk;
@@ -83,6 +84,12 @@ pub struct Setting {
     pub servlets: Vec<Arc<dyn Application>>,
     /// The applications that a new request passes, in their order.
     pub chain: Vec<Deployed>,
+    /// Which requests each of them gets. One that is not named gets all.
+    pub reaches: BTreeMap<String, reach::Reach>,
+    /// A linked `dial` waits for the prompts that its step has named before it.
+    pub dials_after_prompts: bool,
+    /// The language of `say:`, where a tenant has its own.
+    pub language: Option<String>,
     /// The names of those that emergency calls pass by.
     pub skipped_in_emergency: BTreeSet<String>,
     /// What each application may dial outside besides the home prefixes. One that is not named
@@ -223,6 +230,9 @@ impl Setting {
             applications,
             servlets: Vec::new(),
             chain: Vec::new(),
+            reaches: BTreeMap::new(),
+            dials_after_prompts: false,
+            language: None,
             skipped_in_emergency: BTreeSet::new(),
             dial_of_applications: BTreeMap::new(),
             retired: Vec::new(),

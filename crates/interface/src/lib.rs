@@ -19,6 +19,7 @@ pub mod privacy;
 pub mod protocol;
 mod refused;
 mod sound;
+mod sound_options;
 mod subscription;
 
 pub use application::{Application, Begin, Key, NoSettings};
@@ -31,4 +32,5 @@ pub use package::{Intervals, Package, user_resource};
 pub use refused::{Refused, RefusedKind};
 pub use serde_json::{Value, json};
 pub use sound::{CopyOptions, RecordingEnd, Relay, StreamFormat, Verb};
+pub use sound_options::{Connection, Seat, Voice};
 pub use subscription::RESOURCES;

@@ -221,7 +221,7 @@ impl Reply {
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct Target {
-    /// The Request-URI.
+    /// The Request-URI. `dial` also takes a number, which goes where the routes say.
     pub uri: String,
     /// The next hop: `host:port`, or the name of a group of next hops. Without it, the URI's host.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -235,7 +235,7 @@ pub struct Target {
     /// The callee is a phone behind NAT, and `via` is its public address.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub behind_nat: bool,
-    /// The From header of a dialled leg. Without it, the address of the leg that it is linked with.
+    /// The From of a dialled leg, or a number. Without it, that of the leg that it is linked with.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub caller_id: Option<String>,
     /// The URI in the To header of a dialled leg. Without it, the Request-URI.

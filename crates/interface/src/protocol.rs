@@ -374,6 +374,12 @@ pub enum Action {
         /// It repeats until the leg talks with somebody. Other prompts interrupt it.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         repeat: bool,
+        /// The voice of `say:`, as the speech server names it.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        voice: Option<String>,
+        /// The language of `say:`, such as `de`. Without it, that of the office.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        language: Option<String>,
     },
     /// Collects keys. A key stops what is played.
     Collect {
@@ -429,13 +435,28 @@ pub enum Action {
         /// The `customParameters` of the message `start`.
         #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
         parameters: BTreeMap<String, String>,
+        /// Further headers of the WebSocket's handshake, such as `Authorization`.
+        #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+        headers: BTreeMap<String, String>,
+        /// Signs each URL in the header `X-Twilio-Signature`, as Twilio's auth token does.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        secret: Option<String>,
+        /// How long a server whose host lives may be silent; 30000 without it.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        patience_ms: Option<u64>,
     },
-    /// Takes a leg that is linked with no other into a conference.
+    /// Takes a leg that is linked with no other into a conference, or changes its seat there.
     Join {
         /// The name of the leg.
         leg: String,
         /// The name of the conference.
         room: String,
+        /// The conference does not hear the leg.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        muted: bool,
+        /// Legs of one conference that give the same name here hear each other also when muted.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        whisper: Option<String>,
     },
     /// Stops a verb of a leg, if it runs.
     Stop {
@@ -505,6 +526,29 @@ impl Action {
             Self::Stop { to, .. } => to.is_some(),
             _ => false,
         }
+    }
+
+    /// The action as the event `refused` repeats it. That event is stored, and an engine of release
+    /// 0.3 cannot read a record with these options.
+    #[must_use]
+    pub fn without_newer_options(mut self) -> Self {
+        match &mut self {
+            Self::Play { voice, language, .. } => {
+                *voice = None;
+                *language = None;
+            }
+            Self::Copy { headers, secret, patience_ms, .. } => {
+                headers.clear();
+                *secret = None;
+                *patience_ms = None;
+            }
+            Self::Join { muted, whisper, .. } => {
+                *muted = false;
+                *whisper = None;
+            }
+            _ => {}
+        }
+        self
     }
 
     /// Whether it is one of the actions for subscriptions and other requests outside a call.

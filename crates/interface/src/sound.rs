@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::call::ms;
 use crate::protocol::{Action, Happened};
-use crate::{Call, Refused};
+use crate::{Call, Connection, Refused, Seat, Voice};
 
 /// When the media of a call goes through a relay.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -88,6 +88,10 @@ pub struct CopyOptions {
     pub parameters: BTreeMap<String, String>,
 }
 
+fn play(leg: &str, sound: String, repeat: bool, voice: Voice) -> Action {
+    Action::Play { leg: leg.into(), sound, repeat, voice: voice.name, language: voice.language }
+}
+
 impl<S> Call<'_, S> {
     /// Says when the media goes through a relay, in place of `media.relay` and the route.
     pub fn relay(&mut self, when: Relay) -> Result<(), Refused> {
@@ -98,12 +102,17 @@ impl<S> Call<'_, S> {
     /// `http(s)://` URL, `say:TEXT`, `keys:123#`, `stored:KEY` or `tone:HERTZ/MILLISECONDS`.
     /// [`Event::Played`](crate::Event::Played) follows the last one.
     pub fn play(&mut self, leg: &str, sound: &str) -> Result<(), Refused> {
-        self.container.act(Action::Play { leg: leg.into(), sound: sound.into(), repeat: false })
+        self.container.act(play(leg, sound.into(), false, Voice::default()))
+    }
+
+    /// As [`Self::play`] with `say:TEXT`, in another voice or language.
+    pub fn say(&mut self, leg: &str, text: &str, voice: Voice) -> Result<(), Refused> {
+        self.container.act(play(leg, format!("say:{text}"), false, voice))
     }
 
     /// Repeats a sound until the leg talks with somebody. Other prompts interrupt it.
     pub fn play_repeating(&mut self, leg: &str, sound: &str) -> Result<(), Refused> {
-        self.container.act(Action::Play { leg: leg.into(), sound: sound.into(), repeat: true })
+        self.container.act(play(leg, sound.into(), true, Voice::default()))
     }
 
     /// Collects up to `digits` keys of a leg (RFC 4733 and INFO), until one of the keys in `end` is
@@ -172,9 +181,30 @@ impl<S> Call<'_, S> {
 
     /// As [`Self::copy`], for a voice agent or another server behind a WebSocket.
     pub fn copy_with(&mut self, leg: &str, to: &str, options: CopyOptions) -> Result<(), Refused> {
+        self.copy_over(leg, to, options, Connection::default())
+    }
+
+    /// As [`Self::copy_with`], for a server that checks who connects, or that thinks for long.
+    pub fn copy_over(
+        &mut self,
+        leg: &str,
+        to: &str,
+        options: CopyOptions,
+        connection: Connection,
+    ) -> Result<(), Refused> {
         let CopyOptions { speak, format, fallback, parameters } = options;
-        let (leg, to) = (leg.into(), to.into());
-        self.container.act(Action::Copy { leg, to, speak, format, fallback, parameters })
+        let Connection { headers, secret, patience_ms } = connection;
+        self.container.act(Action::Copy {
+            leg: leg.into(),
+            to: to.into(),
+            speak,
+            format,
+            fallback,
+            parameters,
+            headers,
+            secret,
+            patience_ms,
+        })
     }
 
     /// Stops the one copy of a leg that has this URL.
@@ -185,7 +215,14 @@ impl<S> Call<'_, S> {
     /// Takes a leg that is linked with no other into the conference of this name.
     /// [`Event::Joined`](crate::Event::Joined) follows.
     pub fn join(&mut self, leg: &str, room: &str) -> Result<(), Refused> {
-        self.container.act(Action::Join { leg: leg.into(), room: room.into() })
+        self.join_with(leg, room, Seat::default())
+    }
+
+    /// As [`Self::join`], for a leg that is muted or whispers. A leg that is in this conference
+    /// already stays there, and gets the new seat.
+    pub fn join_with(&mut self, leg: &str, room: &str, seat: Seat) -> Result<(), Refused> {
+        let Seat { muted, whisper } = seat;
+        self.container.act(Action::Join { leg: leg.into(), room: room.into(), muted, whisper })
     }
 
     /// Stops a verb of a leg, if it runs. Only a recording has an event after that.

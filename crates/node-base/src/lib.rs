@@ -6,6 +6,7 @@
 pub mod allowed;
 pub mod audio_file;
 pub mod clock;
+pub mod espeak;
 pub mod files;
 pub mod keyring;
 pub mod log;

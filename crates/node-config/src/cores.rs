@@ -303,6 +303,10 @@ pub fn setting_of(office: &Office<'_>, stir: &StirShaken) -> Setting {
     setting.early = is_early.then(|| call::number_of("b2bua")).into_iter().collect();
     setting.protection = protection(config);
     install(config, &mut setting);
+    setting.reaches = crate::sections::applications::reach::of(office);
+    setting.dials_after_prompts = config.follows(crate::sections::edition::Rule::DialsAfterPrompts);
+    let language = office.tenant.as_ref().and_then(|tenant| tenant.language.clone());
+    setting.language = language.filter(|language| !language.is_empty());
     built_in::install(office, stir.verification.clone(), &mut setting);
     setting.accounts = config.accounting.is_some();
     setting.trunks = config.trunks.view(office);

@@ -14,6 +14,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use hyper::header::HOST;
 use hyper::http::request::Builder;
+use interface::Voice;
 use node_base::audio_file::{BYTES_MAX, Playable, file, playable, tone, too_long};
 use node_base::log::limiter::LogLimiter;
 use node_base::words::Word;
@@ -23,7 +24,7 @@ use node_config::sections::media::Media;
 use node_config::sections::services::HttpUrl;
 use node_config::sections::speech::Speech;
 use node_stores::objects::Storage;
-use tokio::sync::{Mutex, OnceCell};
+use tokio::sync::Mutex;
 
 pub(crate) use speech::Cache;
 
@@ -43,6 +44,10 @@ pub(crate) struct Sounds {
     /// The language of `say:`.
     language: String,
     spoken: Cache,
+    /// The texts that were played, without their audio.
+    played: Cache,
+    /// One espeak-ng runs at a time, so that speech takes at most one core from the calls.
+    espeak_turn: Arc<Mutex<()>>,
     uploaded: Cache,
     unspoken_log: LogLimiter,
     pub(crate) storage: Option<Storage>,
@@ -59,21 +64,30 @@ impl Sounds {
             speech: section.and_then(|it| it.speech.clone()),
             language: language.unwrap_or_else(|| "en".into()),
             spoken: Cache::default(),
+            played: Cache::default(),
+            espeak_turn: Arc::default(),
             uploaded: Cache::default(),
             unspoken_log: LogLimiter::default(),
             servers: Mutex::default(),
         }
     }
 
-    /// Whether a sound is a text that was not spoken before, and so may never be again.
+    /// Notes that a sound is played. Says whether it is a text that was not played before, and so
+    /// may never be again.
     pub(crate) fn is_new_speech(&self, sound: &str) -> bool {
         sound
             .strip_prefix("say:")
-            .is_some_and(|text| !self.spoken(&self.language, text).initialized())
+            .is_some_and(|text| self.played.entry(text).set(Bytes::new()).is_ok())
     }
 
-    fn spoken(&self, language: &str, text: &str) -> Arc<OnceCell<Bytes>> {
-        self.spoken.entry(&format!("{language} {text}"))
+    /// The file of a text.
+    pub(crate) async fn speak(&self, text: &str, voice: Option<&Voice>) -> Result<Bytes, Failure> {
+        let language = voice.and_then(|it| it.language.as_ref()).unwrap_or(&self.language);
+        let name = voice.and_then(|it| it.name.as_deref());
+        let said = tokio::time::timeout(SPEECH_MAX, Box::pin(self.say(language, name, text))).await;
+        let said = said.unwrap_or_else(|_| Err(format!("it takes over {SPEECH_MAX:?}")));
+        // The text may be personal, so no error quotes it.
+        said.map_err(|why| Failure::Rejected(format!("[media.speech]: {why}")))
     }
 
     /// The file of a sound, if neither a web server nor a speech server has to be asked for it.
@@ -91,15 +105,7 @@ impl Sounds {
                 let which = which.to_owned();
                 aside(move || tone(&which)).await
             }
-            Some(("say", text)) => {
-                let late = |_| Err(format!("it takes over {SPEECH_MAX:?}"));
-                let said =
-                    tokio::time::timeout(SPEECH_MAX, Box::pin(self.say(&self.language, text)))
-                        .await;
-                // The text may be personal, so no error quotes it.
-                let failed = |why| Failure::Rejected(format!("[media.speech]: {why}"));
-                Ok(said.unwrap_or_else(late).map_err(failed)?)
-            }
+            Some(("say", text)) => Ok(self.speak(text, None).await?),
             Some(("http" | "https", _)) => {
                 let download = tokio::time::timeout(
                     DOWNLOAD_MAX,
@@ -139,8 +145,10 @@ impl Sounds {
         if let Some(file) = self.recorded(word.clone()).await {
             return Ok(file);
         }
-        if let Some(text) = word.text()
-            && let Ok(Ok(file)) = tokio::time::timeout(DOWNLOAD_MAX, self.say(language, text)).await
+        if self.speech.is_some()
+            && let Some(text) = word.text()
+            && let Ok(Ok(file)) =
+                tokio::time::timeout(DOWNLOAD_MAX, self.say(language, None, text)).await
         {
             return Ok(file);
         }
@@ -151,14 +159,31 @@ impl Sounds {
         tone(word.tone())
     }
 
-    async fn say(&self, language: &str, text: &str) -> Result<Bytes, String> {
-        let section = self.speech.as_ref().ok_or("add this section with a `url`, for `say:`")?;
+    async fn say(&self, language: &str, voice: Option<&str>, text: &str) -> Result<Bytes, String> {
         let speak = || async {
-            let (url, head, body) = speech::request(section, language, text)?;
-            let file = self.download(&url, head, body).await?;
+            let file = match &self.speech {
+                Some(section) => {
+                    let (url, head, body) = speech::request(section, language, voice, text)?;
+                    self.download(&url, head, body).await?
+                }
+                None => self.say_here(language.into(), text.into()).await?,
+            };
             aside(|| playable(file.clone()).map(move |_| file)).await
         };
-        self.spoken(language, text).get_or_try_init(speak).await.cloned()
+        let kept = self.spoken.entry(&format!("{language} {} {text}", voice.unwrap_or_default()));
+        kept.get_or_try_init(speak).await.cloned()
+    }
+
+    async fn say_here(&self, language: String, text: String) -> Result<Bytes, String> {
+        let turn = self.espeak_turn.clone().lock_owned().await;
+        aside(move || {
+            let file = node_base::espeak::speak(&text, &language);
+            drop(turn);
+            file.map(Bytes::from).map_err(|error| {
+                format!("add this section with a `url`, or install espeak-ng ({error})")
+            })
+        })
+        .await
     }
 
     async fn download(&self, url: &str, head: Builder, body: Bytes) -> Result<Bytes, String> {

@@ -46,13 +46,14 @@ use watch::Watch;
 
 /// The kinds of orders, and how many of each may be on their way. Callers who are waited for to
 /// press a key, and slow downloads, must not keep a new call from its session.
-const LANES: [(&str, usize); 6] = [
+const LANES: [(&str, usize); 7] = [
     ("sessions", 256),
     ("ends", 256),
     ("sounds", 64),
     ("taps", 256),
     ("digits", 4_096),
     ("checks", 256),
+    ("prefetches", 64),
 ];
 /// An order is dropped after this, so that the call's repetition gets a new attempt.
 const WAIT_MAX: Duration = Duration::from_secs(30);
@@ -190,10 +191,13 @@ impl Media {
     }
 
     fn lane(&self, order: &Order) -> &Arc<InFlight> {
-        let [sessions, ends, sounds, taps, digits, checks] = &self.lanes;
+        let [sessions, ends, sounds, taps, digits, checks, prefetches] = &self.lanes;
         match &order.task {
             Task::Check if order.sound_check.is_some() => checks,
             Task::Count => checks,
+            Task::Check if order.verb.as_ref().is_some_and(|it| it.next_text.is_some()) => {
+                prefetches
+            }
             Task::Offer { .. }
             | Task::Answer { .. }
             | Task::Meet { .. }

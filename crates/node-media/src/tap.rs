@@ -27,6 +27,7 @@ mod recording;
 mod relay;
 mod rtp;
 mod rtp_receiver;
+mod seating;
 mod server;
 mod shelf;
 mod stream;
@@ -34,6 +35,7 @@ mod stream_format;
 mod streams;
 mod tape;
 mod task;
+mod watchdog;
 mod websocket;
 
 use std::io;

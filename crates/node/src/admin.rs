@@ -17,6 +17,7 @@ mod openapi;
 mod origin;
 mod overview;
 mod page;
+mod recordings;
 mod remote;
 pub(crate) mod resources;
 mod roles;
@@ -231,6 +232,7 @@ pub(crate) fn start(
 }
 
 fn router(owner: Owner, more: Router<Owner>, boxes: Option<Boxes>, tokens: Arc<Tokens>) -> Router {
+    let storage = boxes.as_ref().map(|boxes| boxes.storage.clone());
     Router::new()
         .route("/v1/sites", get(sites))
         .route("/v1/calls", get(calls))
@@ -270,7 +272,8 @@ fn router(owner: Owner, more: Router<Owner>, boxes: Option<Boxes>, tokens: Arc<T
         .merge(page::routes())
         .route("/v1/health", get(health))
         .route("/v1/ready", get(ready))
-        // The layers above do not hold for this route, which checks tokens and sizes itself.
+        // The layers above do not hold for these routes, which check tokens and sizes themselves.
+        .merge(recordings::routes(storage, tokens.clone()))
         .route(
             "/v1/applications/{name}/{key}",
             post(tell::tell).get(tell::state).with_state((owner.clone(), tokens)),

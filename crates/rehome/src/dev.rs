@@ -8,6 +8,7 @@
 mod application;
 mod echo;
 mod layout;
+mod mixer;
 mod print;
 mod web;
 
@@ -51,7 +52,10 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), String> {
     };
     let (layout, [page, bot]) = Layout::new(arguments.ip)?;
     let (layout, config) = (Arc::new(layout), format!("{FOLDER}/node.toml"));
-    layout.write(&config, arguments.add.as_deref())?;
+    let mut mixer = start_mixer(&layout)
+        .inspect_err(|why| print::notice(&format!("`join` needs a mixer, and {why}")))
+        .ok();
+    layout.write(&config, arguments.add.as_deref(), mixer.is_some())?;
     web::start(page, layout.clone()).map_err(|error| format!("the page is not served: {error}"))?;
     echo::start(bot);
     let mut application = Application::start(&line, &arguments.command, &layout)?;
@@ -63,12 +67,21 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), String> {
     loop {
         std::thread::sleep(LOOK_EVERY);
         application.follow_changes()?;
-        for (name, child) in [("rtpengine", &mut relay), ("node", &mut node)] {
+        let janus = mixer.as_mut().map(|child| ("janus", child));
+        for (name, child) in
+            [("rtpengine", &mut relay), ("node", &mut node)].into_iter().chain(janus)
+        {
             if let Ok(Some(status)) = child.try_wait() {
                 return Err(format!("{name} has ended ({status}): see {FOLDER}/{name}.log"));
             }
         }
     }
+}
+
+fn start_mixer(layout: &Layout) -> Result<Child, String> {
+    let program = installed("janus").ok_or_else(|| lacks("Janus", "janus"))?;
+    let options = mixer::prepare(&program, layout).map_err(|error| error.to_string())?;
+    start(&program, &options, Stdio::null(), layout.mixer)
 }
 
 fn start(program: &Path, options: &str, log: Stdio, at: SocketAddr) -> Result<Child, String> {

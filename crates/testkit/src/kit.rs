@@ -39,7 +39,10 @@ pub struct Kit {
     waived: Vec<Guarantee>,
     kills_max: usize,
     progress: Box<dyn Fn(usize, usize)>,
+    audit: Option<Audit>,
 }
+
+type Audit = fn(&[Asked]) -> Result<(), String>;
 
 impl Default for Kit {
     fn default() -> Self {
@@ -56,10 +59,18 @@ impl Kit {
             services: BTreeMap::new(),
             packages: applications::packages::all(),
             has_registrar: false,
+            is_acknowledged: false,
+            dials_after_prompts: false,
             sounds: BTreeMap::new(),
             begins_at: MONDAY_NOON,
         };
-        Self { cast, waived: Vec::new(), kills_max: 500, progress: Box::new(|_, _| ()) }
+        Self {
+            cast,
+            waived: Vec::new(),
+            kills_max: 500,
+            progress: Box::new(|_, _| ()),
+            audit: None,
+        }
     }
 
     /// Adds an application to the end of the chain. `settings` is its section of the configuration,
@@ -150,6 +161,25 @@ impl Kit {
         self
     }
 
+    /// Follows the `edition` of a configuration. From 2027 on, a linked `dial` waits for prompts.
+    pub fn edition(mut self, edition: u16) -> Self {
+        self.cast.dials_after_prompts = edition >= 2027;
+        self
+    }
+
+    /// Runs the sites at the level of protection `acknowledged`, in place of `steady`.
+    pub fn acknowledged(mut self) -> Self {
+        self.cast.is_acknowledged = true;
+        self
+    }
+
+    /// Gives `audit` all that the services have heard, at the end of every run. That includes the
+    /// runs in which a step was lost with its site. An error is reported as a miss.
+    pub fn audit(mut self, audit: Audit) -> Self {
+        self.audit = Some(audit);
+        self
+    }
+
     /// Does not report this guarantee, which the application misses on purpose.
     pub fn waive(mut self, guarantee: Guarantee) -> Self {
         self.waived.push(guarantee);
@@ -203,6 +233,7 @@ impl Kit {
             world.pass_until(world.now + AFTERMATH);
         }
         found.extend(judge::mistakes(&world).into_iter().chain(judge::unsteady(&world)));
+        found.extend(self.audited(&world, Guarantee::AsWritten));
         let ladder = world.ladder.to_string();
         let mut report = Report { steps: world.steps.len(), ladder, ..Report::default() };
         let repeated = self.cast.subjects.iter().flat_map(|it| purity::examine(it, &world.steps));
@@ -227,6 +258,7 @@ impl Kit {
         let mut world = World::new(&self.cast, None);
         world.server_kills_left = SERVER_KILLS_MAX;
         let mut found = plain.play_again(&mut world);
+        found.extend(self.audited(&world, Guarantee::Survives));
         report.server_kills = world.server_kills;
         // Steps that differ in any case say nothing about what a server forgets.
         if repeated.iter().all(|(guarantee, _)| *guarantee != Guarantee::Pure) {
@@ -244,7 +276,8 @@ impl Kit {
             // Each stretch gives another one of its kills, so that no kind is always passed over.
             let stretch = &kills[run * kills.len() / runs..(run + 1) * kills.len() / runs];
             let mut world = World::new(&self.cast, Some(stretch[run % stretch.len()]));
-            let found = plain.play_again(&mut world);
+            let mut found = plain.play_again(&mut world);
+            found.extend(self.audited(&world, Guarantee::Survives));
             let death = world.sites.death;
             report.engine_kills += usize::from(death.is_some_and(|it| it.victim == Victim::Engine));
             report.site_kills += usize::from(death.is_some_and(|it| it.victim == Victim::Site));
@@ -253,6 +286,11 @@ impl Kit {
             self.note(report, &world, &when, found);
             (self.progress)(run + 1, runs);
         }
+    }
+
+    fn audited(&self, world: &World, guarantee: Guarantee) -> Option<Finding> {
+        let audit = self.audit?;
+        Some((guarantee, audit(&world.services.heard).err()?))
     }
 
     fn note(&self, report: &mut Report, world: &World, when: &str, found: Vec<Finding>) {

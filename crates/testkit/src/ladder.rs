@@ -50,6 +50,7 @@ pub(crate) fn brief(tagged: &impl Serialize) -> String {
     let kind = kind.as_str().unwrap_or_default();
     let field = |(name, value): (&String, &Value)| match name.as_str() {
         "request" => format!("method: {}", value["method"]),
+        "secret" | "headers" if kind == "copy" => format!("{name}: ..."),
         "reply" if value["body"]["text"] == "" && value["body"]["headers"][0].is_null() => {
             format!("status: {}", value["status"])
         }

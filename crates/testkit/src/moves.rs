@@ -40,6 +40,7 @@ pub(crate) enum Expected {
     Ended,
     Hearing(String),
     InRoom(String),
+    Seated(interface::Seat),
     CopiedTo(String),
     Notified(String),
     Unsubscribed,
@@ -138,6 +139,9 @@ impl Expected {
             }
             Self::Hearing(sound) => seat.and_then(|it| it.playing(world.now)) == Some(sound),
             Self::InRoom(room) => seat.and_then(|it| it.room.as_ref()) == Some(room),
+            Self::Seated(wanted) => {
+                seat.is_some_and(|it| it.room.is_some() && it.in_room == *wanted)
+            }
             Self::CopiedTo(to) => seat.is_some_and(|it| it.copies_to.values().any(|its| its == to)),
         }
     }
@@ -152,6 +156,7 @@ impl Expected {
             Self::Unsubscribed => "be at the end of a subscription".into(),
             Self::Hearing(sound) => format!("hear {sound}"),
             Self::InRoom(room) => format!("be in the room {room}"),
+            Self::Seated(seat) => format!("have the {seat:?}"),
             Self::CopiedTo(to) => format!("be copied to {to}"),
         }
     }

@@ -33,6 +33,8 @@ pub(crate) struct Seat {
     /// By the id of the verb.
     pub(crate) copies_to: BTreeMap<u32, String>,
     pub(crate) room: Option<String>,
+    /// Who hears the phone in that room.
+    pub(crate) in_room: interface::Seat,
     keys: Vec<(Duration, char)>,
     /// The latest question for keys, while it has no reply.
     listener: Option<Question>,
@@ -125,6 +127,7 @@ impl Relay {
     ) -> Option<Reply> {
         let mut done = Done { relay: self.name(), ..Done::default() };
         let (seat, other) = (&mut self.seats[at], at ^ 1);
+        let in_room = order.verb.as_ref().and_then(|verb| verb.seat.clone());
         let verb = order.verb.map_or(0, |verb| verb.id);
         done.instance = self.deaths as u64 + 1;
         match order.task {
@@ -174,7 +177,12 @@ impl Relay {
                 done.url = to;
             }
             Task::Uncopy => drop(seat.copies_to.remove(&verb)),
-            Task::Join { room, .. } => (seat.room, done.mixer) = (Some(room), "mixer".into()),
+            Task::Join { room, .. } => {
+                seat.room = Some(room);
+                seat.in_room = in_room.unwrap_or_default();
+                done.mixer = "mixer".into();
+                done.knows_seats = true;
+            }
             Task::Leave => seat.room = None,
         }
         Some(Ok(done))

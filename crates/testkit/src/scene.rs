@@ -199,6 +199,12 @@ impl<'a> Scene<'a> {
         self.play(Move::Expect(phone.into(), Expected::InRoom(room.into())));
     }
 
+    /// The phone is in a conference, and is muted and whispers as this seat says.
+    #[track_caller]
+    pub fn expect_seated(&mut self, phone: &str, seat: interface::Seat) {
+        self.play(Move::Expect(phone.into(), Expected::Seated(seat)));
+    }
+
     /// What the phone says is being copied to this URL.
     #[track_caller]
     pub fn expect_copied(&mut self, phone: &str, to: &str) {

@@ -102,9 +102,17 @@ pub(crate) struct Sites<'a> {
 }
 
 impl<'a> Sites<'a> {
-    pub(crate) fn new(setting: Box<dyn Fn(SiteId) -> Setting + 'a>, kill: Option<Kill>) -> Self {
+    pub(crate) fn new(
+        setting: Box<dyn Fn(SiteId) -> Setting + 'a>,
+        kill: Option<Kill>,
+        awaits_backup: bool,
+    ) -> Self {
         let mut both = Self {
-            sites: [(HOME, site(HOME, BACKUP)), (BACKUP, site(BACKUP, HOME))].into(),
+            sites: [
+                (HOME, site(HOME, BACKUP, awaits_backup)),
+                (BACKUP, site(BACKUP, HOME, awaits_backup)),
+            ]
+            .into(),
             setting,
             engines_started: 0,
             kill,
@@ -244,9 +252,10 @@ impl<'a> Sites<'a> {
     }
 }
 
-fn site(here: SiteId, other: SiteId) -> Hosts {
+fn site(here: SiteId, other: SiteId, awaits_backup: bool) -> Hosts {
     let view = PartitionView::alone(PARTITION, ViewNumber(1), ReplicaId(here.0.into()));
-    let replica = replica::Config { backup_to: Some(other), ..replica_config(here, view) };
+    let mut replica = replica::Config { backup_to: Some(other), ..replica_config(here, view) };
+    replica.pace.awaits_backup = awaits_backup;
     let gate = GateConfig {
         heartbeat_every: HEARTBEAT,
         silent_after: SILENT_AFTER,

@@ -40,6 +40,8 @@ pub(crate) struct Cast {
     pub(crate) services: BTreeMap<String, Box<dyn Fn() -> Handler>>,
     pub(crate) packages: Vec<Arc<dyn interface::Package>>,
     pub(crate) has_registrar: bool,
+    pub(crate) is_acknowledged: bool,
+    pub(crate) dials_after_prompts: bool,
     pub(crate) sounds: Sounds,
     pub(crate) begins_at: WallTime,
 }
@@ -74,6 +76,8 @@ impl Cast {
         // Overdue timers of a servlet would else be later than a scenario waits.
         setting.limits.activation_spread = TAKE_OVER;
         setting.accounts = true;
+        setting.protection.is_acknowledged = self.is_acknowledged;
+        setting.dials_after_prompts = self.dials_after_prompts;
         setting.media = Some(MediaSetting::default());
         setting.wall = (START, self.begins_at);
         setting
@@ -124,7 +128,11 @@ impl<'a> World<'a> {
         Self {
             cast,
             now: Duration::ZERO,
-            sites: Sites::new(Box::new(move |here| cast.setting(here, &sender)), kill),
+            sites: Sites::new(
+                Box::new(move |here| cast.setting(here, &sender)),
+                kill,
+                cast.is_acknowledged,
+            ),
             phones: Phones::default(),
             services,
             relay: Relay::new(cast.sounds.clone()),

@@ -51,6 +51,7 @@ pub(crate) const TEST: &[Program] = &[
     Program { name: "snmpwalk", package: "snmp", what_for: "a manager that reads" },
     Program { name: "snmptrapd", package: "snmptrapd", what_for: "a manager that is notified" },
     Program { name: "janus", package: "janus", what_for: "the mixer of conferences" },
+    Program { name: "espeak-ng", package: "espeak-ng", what_for: "speech without a server" },
     Program { name: "nft", package: "nftables", what_for: "the NAT of a phone" },
     Program { name: "chromium", package: "chromium", what_for: "a phone, and click to call" },
     Program { name: "dnsmasq", package: "dnsmasq-base", what_for: "the names of two edges" },
@@ -311,6 +312,8 @@ pub(crate) fn ensure_kernel(root: &Path) -> Result<(), String> {
 
 /// Leaves the stacks of the phones in `target/tools/phones`, unless just these are there.
 pub(crate) fn ensure_phones(root: &Path) -> Result<(), String> {
+    let of_bot = "crates/rehome/tests/phones/voice/hearing/requirements.txt";
+    ensure_python(root, of_bot, "target/tools/twilio")?;
     ensure_python(root, PHONES, "target/tools/phones")
 }
 

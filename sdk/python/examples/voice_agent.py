@@ -5,6 +5,7 @@ import os
 from rehome import CALLER, Application, Begin, Call, SoundFailed, Told
 
 BOT, *SPARES = os.environ["BOT_URLS"].split()
+SECRET = os.environ.get("TWILIO_AUTH_TOKEN")
 DOMAIN = os.environ["SIP_DOMAIN"]
 # A caller can talk a bot into naming any number, so only these are dialled.
 PERSONS = ("alice", "bob")
@@ -17,7 +18,9 @@ def begin(call: Call, event: Begin) -> None:
         call.pass_on()
         return
     about = {"from_number": event.request.caller.user}
-    call.copy(CALLER, BOT, speak=True, format="twilio", fallback=SPARES, parameters=about)
+    call.copy(
+        CALLER, BOT, speak=True, format="twilio", fallback=SPARES, parameters=about, secret=SECRET
+    )
 
 
 def hand_over(call: Call, person: str) -> None:

@@ -101,7 +101,7 @@ class Handlers(unittest.TestCase):
             call.charge_to("alice")
             call.end()
             call.relay("always")
-            call.play("caller", "hello.wav", repeat=True)
+            call.play("caller", "say:Hallo", repeat=True, voice="ann", language="de")
             call.collect("caller", 4, hide=True)
             call.record("caller", "box/1.wav", at_most=1.5, both=True)
             call.pause("caller")
@@ -112,9 +112,9 @@ class Handlers(unittest.TestCase):
                 speak=True,
                 format="twilio",
                 fallback="ws://b/",
-                parameters={"a": "1"},
+                parameters={"a": "1"}, headers={"X-Key": "k"}, secret="s", patience=9,
             )
-            call.join("caller", "sales")
+            call.join("caller", "sales", muted=True, whisper="desk")
             call.stop("caller", "record")
             call.watch("box-7")
             call.take_publication("bob@x")

@@ -12,7 +12,10 @@ export const CALLS = "rehome.calls";
 export const BACKUP = "rehome.backup";
 
 /** How a copy to a WebSocket works. */
-export type CopyOptions = Omit<Extract<Action, { type: "copy" }>, "type" | "leg" | "to">;
+export type CopyOptions = Omit<Extract<Action, { type: "copy" }>, "type" | "leg" | "to" | "patience_ms"> & {
+  /** How long a server whose host lives may be silent; 30000 without it. */
+  patienceMs?: number;
+};
 
 /** What goes into a SIP message. A text needs a Content-Type among the headers. */
 export interface Content {
@@ -81,7 +84,7 @@ export class Call<State = Record<string, unknown>> {
     this.actions.push({ type: "retarget", uri });
   }
 
-  /** Calls `to` as a new leg. Without an answer within `ringMs` it fails with 408. */
+  /** Calls a URI or a number as a new leg. Without an answer within `ringMs` it fails with 408. */
   dial(leg: string, to: string | Target, { ringMs = 30_000 } = {}): void {
     this.actions.push({ type: "dial", leg, to: target(to), ring_ms: whole(ringMs) });
   }
@@ -179,7 +182,7 @@ export class Call<State = Record<string, unknown>> {
    * `stored:KEY` or `tone:HERTZ/MILLISECONDS`. Like each verb of sound, it answers a caller that
    * still waits. With `repeat` it goes on until the leg talks with somebody.
    */
-  play(leg: string, sound: string, options: { repeat?: boolean } = {}): void {
+  play(leg: string, sound: string, options: { repeat?: boolean; voice?: string; language?: string } = {}): void {
     this.actions.push({ type: "play", leg, sound, ...options });
   }
 
@@ -219,13 +222,17 @@ export class Call<State = Record<string, unknown>> {
   }
 
   /** Copies what a leg says to `rtp://HOST:PORT` or a `ws(s)://` URL. "copying" follows. */
-  copy(leg: string, to: string, options: CopyOptions = {}): void {
-    this.actions.push({ type: "copy", leg, to, ...options });
+  copy(leg: string, to: string, { patienceMs, ...options }: CopyOptions = {}): void {
+    const patience = patienceMs ? { patience_ms: whole(patienceMs) } : {};
+    this.actions.push({ type: "copy", leg, to, ...options, ...patience });
   }
 
-  /** Takes a leg that is linked with no other into a conference. "joined" follows. */
-  join(leg: string, room: string): void {
-    this.actions.push({ type: "join", leg, room });
+  /**
+   * Takes a leg that is linked with no other into a conference. "joined" follows.
+   * Legs with the same `whisper` hear each other also when `muted`. Join again to change either.
+   */
+  join(leg: string, room: string, options: { muted?: boolean; whisper?: string } = {}): void {
+    this.actions.push({ type: "join", leg, room, ...options });
   }
 
   /** Stops a verb of a leg, if it runs. Only a recording has an event after that. */

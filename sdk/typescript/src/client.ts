@@ -1,7 +1,14 @@
 // The way in: tells an application something from outside a call.
 
 import { randomUUID } from "node:crypto";
+import { readFileSync } from "node:fs";
+import type { IncomingMessage } from "node:http";
+import * as https from "node:https";
+import { buffer } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
+
+/** An edge passes on 16 MiB in one answer. */
+const PART_BYTES = 8 << 20;
 
 /** Rehome has stored the event. */
 export interface Taken {
@@ -22,6 +29,7 @@ export interface Snapshot {
   answer?: unknown;
 }
 
+type Outgoing = { method: string; headers: Headers; body: string | null; signal: AbortSignal };
 type Patience = { idempotencyKey?: string; withinMs?: number };
 
 /**
@@ -40,14 +48,21 @@ export class NotTaken extends Error {
   }
 }
 
-/** Posts events to one application, at the admin addresses of one or more engines. */
+/** Posts events to one application, at the admin addresses of one or more hosts or engines. */
 export class Client {
   readonly #urls: string[];
+  readonly #path: string;
+  readonly #ca: Buffer | undefined;
   readonly #headers: Record<string, string> = { "Content-Type": "application/json" };
 
-  constructor(url: string | string[], application: string, { token }: { token?: string } = {}) {
-    const path = `/v1/applications/${encodeURIComponent(application)}/`;
-    this.#urls = [url].flat().map((one) => one.replace(/\/$/, "") + path);
+  /**
+   * `caFile`, by default $REHOME_CA_FILE, has the certificates that are trusted for `https`, such
+   * as the `ca.pem` of a deployment.
+   */
+  constructor(url: string | string[], application: string, { token, caFile = process.env.REHOME_CA_FILE }: { token?: string; caFile?: string } = {}) {
+    this.#ca = caFile ? readFileSync(caFile) : undefined;
+    this.#path = `/v1/applications/${encodeURIComponent(application)}/`;
+    this.#urls = [url].flat().map((one) => one.replace(/\/$/, ""));
     if (this.#urls.length === 0 || !this.#urls.every((one) => /^https?:\/\//.test(one))) {
       throw new TypeError(`"${url}" is no address like http://127.0.0.1:8080`);
     }
@@ -73,7 +88,37 @@ export class Client {
     return this.#request(encodeURIComponent(key), null, options);
   }
 
+  /** The WAV file under a key. The token of NAME opens the keys below `applications/NAME/`. */
+  async recording(key: string, { withinMs = 30_000 } = {}): Promise<Uint8Array> {
+    const path = `/v1/recordings/${key.split("/").map(encodeURIComponent).join("/")}`;
+    const parts: Buffer[] = [];
+    for (;;) {
+      const query = `?offset=${parts.length * PART_BYTES}&length=${PART_BYTES}`;
+      const part = await this.#exchange(path + query, null, { withinMs });
+      parts.push(part);
+      if (part.length < PART_BYTES) return Buffer.concat(parts);
+    }
+  }
+
   async #request<T>(target: string, body: string | null, options: Patience): Promise<T> {
+    return JSON.parse(String(await this.#exchange(this.#path + target, body, options))) as T;
+  }
+
+  /** `fetch` cannot be given certificates. */
+  async #send(url: string, request: Outgoing): Promise<[number, Buffer]> {
+    if (!this.#ca || !url.startsWith("https:")) {
+      const response = await fetch(url, request);
+      return [response.status, Buffer.from(await response.arrayBuffer())];
+    }
+    const { method, headers, body, signal } = request;
+    const options = { method, headers: Object.fromEntries(headers), signal, ca: this.#ca };
+    const response = await new Promise<IncomingMessage>((resolve, reject) => {
+      https.request(url, options, resolve).on("error", reject).end(body);
+    });
+    return [response.statusCode ?? 502, await buffer(response)];
+  }
+
+  async #exchange(target: string, body: string | null, options: Patience): Promise<Buffer> {
     const { idempotencyKey = randomUUID(), withinMs = 10_000 } = options;
     const headers = new Headers({ ...this.#headers, "Idempotency-Key": idempotencyKey });
     const request = { method: body === null ? "GET" : "POST", headers, body };
@@ -85,10 +130,10 @@ export class Client {
       const signal = AbortSignal.timeout(Math.ceil(Math.min(left(), withinMs / this.#urls.length)));
       let status: number | undefined;
       try {
-        const response = await fetch(url, { ...request, signal });
-        if (response.ok) return (await response.json()) as T;
-        status = response.status;
-        reason = `${url} answered ${status}: ${await response.text()}`;
+        const [code, answer] = await this.#send(url, { ...request, signal });
+        if (code < 300) return answer;
+        status = code;
+        reason = `${url} answered ${status}: ${answer}`;
       } catch (error) {
         reason = `${url}: ${(error as Error).cause ?? error}`;
       }

@@ -65,7 +65,7 @@ test("every action is written as Rehome reads it", async () => {
     call.chargeTo("alice");
     call.end();
     call.relay("always");
-    call.play("caller", "hello.wav", { repeat: true });
+    call.play("caller", "say:Hallo", { repeat: true, voice: "ann", language: "de" });
     call.collect("caller", 4, { hide: true });
     call.record("caller", "box/1.wav", { maxMs: 1500, both: true });
     call.pause("caller");
@@ -75,8 +75,11 @@ test("every action is written as Rehome reads it", async () => {
       format: "twilio",
       fallback: ["ws://b/"],
       parameters: { a: "1" },
+      headers: { "X-Key": "k" },
+      secret: "s",
+      patienceMs: 9000,
     });
-    call.join("caller", "sales");
+    call.join("caller", "sales", { muted: true, whisper: "desk" });
     call.stop("caller", "record");
     call.watch("box-7");
     call.takePublication("bob@x");
@@ -182,4 +185,16 @@ test("the client repeats under one key, but not after a refusal", async (t) => {
   assert.match([...seen].join(), /^\/v1\/applications\/click\/a%20b%2Fc Bearer t [\w-]{36}$/);
   await assert.rejects(client.tell("key", {}, patient), { status: 404 });
   await assert.rejects(client.tell("key", {}, { withinMs: 100 }), { status: undefined });
+});
+
+test("a long recording is fetched in parts", async (t) => {
+  const file = Buffer.alloc(9 << 20, "RIFF\xff");
+  const admin = createServer(({ url }, response) => {
+    const { pathname, searchParams } = new URL(url ?? "", "http://admin");
+    const offset = Number(searchParams.get("offset"));
+    response.writeHead(pathname === "/v1/recordings/applications/a/1%202.wav" ? 200 : 404);
+    response.end(file.subarray(offset, offset + Number(searchParams.get("length"))));
+  });
+  await once(admin.listen(0, "127.0.0.1"), "listening");
+  assert.ok(file.equals(await new Client(urlOf(t, admin), "a").recording("applications/a/1 2.wav")));
 });

@@ -89,6 +89,8 @@ message! {
         state: LegState = 3 as Standing,
         until: Option<Instant> = 4,
         uri: Bytes = 5,
+        deferred: Bytes = 6,
+        deferred_ring: Duration = 7,
     }
 }
 

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use interface::{CopyOptions, RecordingEnd, Relay};
+use interface::{Connection, CopyOptions, RecordingEnd, Relay, Seat, Voice};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use vocab::{CallKey, Instant};
@@ -166,7 +166,13 @@ message! {
         instance: u64 = 22,
         end: Option<RecordingEnd> = 23 as Word,
         takes: u16 = 24,
-        newer: Bytes = 25 as Rest,
+        voice: Option<Voice> = 40 as Word,
+        connection: Option<Connection> = 41 as Word,
+        seat: Option<Seat> = 42 as Word,
+        is_reseated: bool = 43,
+        is_ringback: bool = 44,
+        is_prefetched: bool = 45,
+        newer: Bytes = 46 as Rest,
     }
 }
 

@@ -15,10 +15,12 @@ mod legs;
 mod liability;
 mod media_verbs;
 mod notes;
+mod numbers;
 mod prompts;
 mod publishing;
 mod questions;
 mod scope;
+mod speech;
 mod status;
 mod subscriptions;
 #[cfg(test)]

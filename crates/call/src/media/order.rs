@@ -6,7 +6,7 @@
 
 use std::net::IpAddr;
 
-use interface::CopyOptions;
+use interface::{Connection, CopyOptions, Seat, Voice};
 use serde::{Deserialize, Serialize};
 
 pub use crate::setting::media::Profile;
@@ -73,7 +73,7 @@ pub enum Reception {
     Heard,
 }
 
-/// How a recording, a copy or a place in a conference is to be now.
+/// How a recording, a copy, a text or a place in a conference is to be now.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Verb {
@@ -99,6 +99,18 @@ pub struct Verb {
     pub takes: u16,
     /// The call is about to give up a [`Task::Keep`], so what the storage has must do.
     pub is_overdue: bool,
+    /// How the WebSocket of a copy is opened and watched.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub connection: Option<Connection>,
+    /// Who hears the party in its conference. An older engine names none, which changes nothing.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub seat: Option<Seat>,
+    /// How a text is spoken.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub voice: Option<Voice>,
+    /// The text that is played next. Such an order only has it fetched, and needs no reply.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub next_text: Option<String>,
 }
 
 /// The phone whose SDP goes to the relay, and the *hearer*, which gets the SDP that comes out.
@@ -238,6 +250,9 @@ pub struct Done {
     pub url: String,
     /// The server has closed the copy, or the tap had no room for the end of the recording.
     pub has_ended: bool,
+    /// The tap has followed [`Verb::seat`], which an older one does not.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub knows_seats: bool,
     /// What the relay receives of the parties A and B.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reception: Option<[Reception; 2]>,

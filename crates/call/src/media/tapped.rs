@@ -30,6 +30,9 @@ impl Media<'_> {
 
     pub(super) fn verb_for_tap(&self, id: u32, session: &Session) -> Option<Box<Verb>> {
         let doing = self.sound.doings.iter().find(|doing| doing.id == id)?;
+        if doing.voice.is_some() {
+            return Some(Box::new(Verb { voice: doing.voice.clone(), ..Verb::default() }));
+        }
         let flow = self.flow(doing, session).or(doing.keys().map(|_| Flow::On))?;
         Some(Box::new(Verb {
             id,
@@ -42,7 +45,9 @@ impl Media<'_> {
             erase_ms: doing.erase_from.map(|_| 0),
             options: doing.options.clone().unwrap_or_default(),
             takes: doing.takes,
-            is_overdue: false,
+            connection: doing.connection.clone(),
+            seat: (doing.kind == Kind::Join).then(|| doing.seat.clone().unwrap_or_default()),
+            ..Verb::default()
         }))
     }
 
@@ -78,6 +83,25 @@ impl Media<'_> {
         }
         doing.erase_from = None;
         self.tell(member, Happened::Paused { leg });
+    }
+
+    pub(super) fn on_join(&mut self, at: usize, is_new: bool, done: &Done) {
+        let doing = &mut self.sound.doings[at];
+        if doing.is_reseated && doing.ordered.is_none() {
+            // This reply is about the seat that the leg had before.
+            return;
+        }
+        let is_reseated = std::mem::take(&mut doing.is_reseated);
+        let member = doing.member;
+        let leg = doing.name.clone();
+        if doing.seat.is_some() && !done.knows_seats {
+            // Whoever is to be muted must not stay where the others hear it.
+            doing.is_stopped = true;
+            let reason = "the tap is too old to mute or whisper: upgrade it".into();
+            self.tell(member, Happened::SoundFailed { leg, verb: Kind::Join.verb(), reason });
+        } else if is_new || is_reseated {
+            self.tell(member, Happened::Joined { leg });
+        }
     }
 
     pub(super) fn on_copy(&mut self, at: usize, is_new: bool, done: Done) {

@@ -6,7 +6,8 @@ use std::time::Duration;
 use interface::RecordingEnd;
 use interface::protocol::Happened;
 
-use super::order::{Done, Task};
+use super::order::{Done, Ends, Task, Verb};
+use super::ordering::{printed, question};
 use super::{Media, ms};
 use crate::dialog::leg;
 use crate::io::outside::NoticeKind;
@@ -18,6 +19,7 @@ use crate::state::news::News;
 const MISSES_MAX: u8 = 4;
 /// A sound repeats no faster than this, because each round is a step of the call.
 const ROUND_MIN: Duration = Duration::from_secs(1);
+const PREFETCH_WITHIN: Duration = Duration::from_secs(15);
 
 impl Media<'_> {
     pub(crate) fn work_verbs(&mut self) {
@@ -65,6 +67,9 @@ impl Media<'_> {
                 }
                 Some(session) if doing.repeats && self.sound.has_room_or_bot(leg, &session) => {}
                 Some(session) if self.is_next(at) => self.begin(at, &session),
+                Some(session) if self.is_spoken_next(&doing, leg) => {
+                    self.prefetch(at, &session, leg)
+                }
                 None if doing.has_begun && doing.repeats => {}
                 None if waits && (1..=MISSES_MAX).contains(&self.sound.misses) => {}
                 None if doing.kind == Kind::Record && doing.has_begun && lack.is_some() => {
@@ -130,6 +135,30 @@ impl Media<'_> {
             Kind::Play | Kind::Record => first.is_none_or(|first| first.id >= doing.id),
             Kind::Collect | Kind::Copy | Kind::Join => true,
         }
+    }
+
+    /// Whether this is a text that follows the prompt which sounds now, and has yet to be fetched.
+    fn is_spoken_next(&self, doing: &Doing, leg: u16) -> bool {
+        let mut prompts = self.plays(leg);
+        doing.text().is_some()
+            && !doing.is_prefetched
+            && prompts.next().is_some_and(|first| first.has_begun)
+            && prompts.next().is_some_and(|second| second.id == doing.id)
+    }
+
+    /// This order is not kept, because its loss only costs a pause between two sentences.
+    fn prefetch(&mut self, at: usize, session: &Session, leg: u16) {
+        let mut order = self.make_order(Aim::Verb, 0, (session, leg), Task::Check, Ends::default());
+        let doing = &mut self.sound.doings[at];
+        doing.is_prefetched = true;
+        let next_text = doing.text().map(str::to_owned);
+        order.verb =
+            Some(Box::new(Verb { next_text, voice: doing.voice.clone(), ..Verb::default() }));
+        let number = doing.id.to_be_bytes();
+        let id =
+            self.env.setting.secret.call_key(&[b"prefetch", order.session.as_bytes(), &number]);
+        let call = self.call_id();
+        self.out.push(question(self.env.key, id, call, printed(&order), PREFETCH_WITHIN));
     }
 
     fn begin(&mut self, at: usize, session: &Session) {
@@ -230,7 +259,6 @@ impl Media<'_> {
         };
         let (now, doing) = (self.env.now, &mut self.sound.doings[at]);
         let is_new = !std::mem::replace(&mut doing.has_begun, true);
-        let (member, leg) = (doing.member, doing.name.clone());
         doing.mixer.clone_from(&done.mixer);
         if is_new && (doing.kind == Kind::Join || doing.speaks()) {
             let phone = doing.leg;
@@ -245,8 +273,7 @@ impl Media<'_> {
             Kind::Collect => _ = self.on_dtmf(at, &done),
             Kind::Record => self.on_recording(at, order, &done),
             Kind::Copy => self.on_copy(at, is_new, done),
-            Kind::Join if is_new => self.tell(member, Happened::Joined { leg }),
-            Kind::Join => {}
+            Kind::Join => self.on_join(at, is_new, &done),
         }
     }
 

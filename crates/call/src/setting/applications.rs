@@ -42,6 +42,9 @@ impl Setting {
     pub(crate) fn key_of_application(&self, request: &Request) -> Option<(&str, Bytes)> {
         let of_chain =
             self.takers(&request.method).filter(|_| !is_of_invite(request)).find_map(|it| {
+                if !self.is_reached(it.name.as_bytes(), request) {
+                    return None;
+                }
                 let hosted = match &it.runs {
                     Runs::Here(hosted) => hosted,
                     Runs::Remote(remote) => {

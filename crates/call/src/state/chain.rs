@@ -122,6 +122,9 @@ pub(crate) struct End {
     pub(crate) until: Option<Instant>,
     /// What was dialled.
     pub(crate) uri: Bytes,
+    /// The JSON of the target that is dialled once the prompts have ended, and how long it rings.
+    pub(crate) deferred: Bytes,
+    pub(crate) deferred_ring: Duration,
 }
 
 /// What is behind an [`End`].
@@ -439,6 +442,14 @@ impl To {
 
 impl End {
     pub(crate) fn calling(name: &str, to: To, until: Option<Instant>) -> Self {
-        Self { name: name.into(), to, state: LegState::Calling, until, uri: Bytes::new() }
+        Self {
+            name: name.into(),
+            to,
+            state: LegState::Calling,
+            until,
+            uri: Bytes::new(),
+            deferred: Bytes::new(),
+            deferred_ring: Duration::ZERO,
+        }
     }
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use interface::{CopyOptions, RecordingEnd, Relay};
+use interface::{Connection, CopyOptions, RecordingEnd, Relay, Seat, Voice};
 use serde::{Deserialize, Serialize};
 use vocab::{CallKey, Instant};
 
@@ -264,6 +264,16 @@ pub(crate) struct Doing {
     pub(crate) end: Option<RecordingEnd>,
     /// How many instances of a recording taps have confirmed.
     pub(crate) takes: u16,
+    /// The further options of `say:`, `copy` and `join`.
+    pub(crate) voice: Option<Voice>,
+    pub(crate) connection: Option<Connection>,
+    pub(crate) seat: Option<Seat>,
+    /// The seat has changed, and the tap has yet to confirm that.
+    pub(crate) is_reseated: bool,
+    /// Rehome has added this sound for as long as a phone is called.
+    pub(crate) is_ringback: bool,
+    /// The speech server was asked for this text ahead of its turn.
+    pub(crate) is_prefetched: bool,
     pub(crate) newer: Bytes,
 }
 
@@ -301,6 +311,11 @@ impl Doing {
 
     pub(crate) fn speaks(&self) -> bool {
         self.options.as_ref().is_some_and(|options| options.speak)
+    }
+
+    /// The text that it speaks.
+    pub(crate) fn text(&self) -> Option<&str> {
+        if self.kind == Kind::Play { self.what.strip_prefix("say:") } else { None }
     }
 
     /// The DTMF that it sends.

@@ -19,6 +19,7 @@ const ADDED: &[(&str, &str)] = &[
     ("call_queue", "login record strategy"),
     ("tenant.call_queue", "login record strategy"),
     ("tenant", "parking record"),
+    ("media.speech", "voice"),
     ("listener", "client_names"),
     ("media", "language music probe_direct_calls transcode"),
     ("peer", "check_caller"),
@@ -49,6 +50,12 @@ pub(super) fn first_in(file: &Value) -> Option<String> {
 }
 
 fn added_key(part: &Value) -> Option<String> {
+    // An application in Rust, which has no `url`, may have settings of these names.
+    for server in tables(part, "application.*").into_iter().filter(|it| !it["url"].is_null()) {
+        if let Some(key) = ["numbers", "tenant"].into_iter().find(|key| !server[*key].is_null()) {
+            return Some(format!("`application.*.{key}`"));
+        }
+    }
     for (path, keys) in ADDED.iter().copied().chain(ROUTES.map(|path| (path, "ask table"))) {
         let found = tables(part, path);
         if let Some(key) = keys.split(' ').find(|key| found.iter().any(|it| !it[*key].is_null())) {
@@ -96,6 +103,8 @@ mod tests {
             ("b2bua.next_hop = 'a'", None),
             ("b2bua.next_hop = ['192.0.2.1:5060', '192.0.2.2:5060']", None),
             ("b2bua.next_hop = ['a', 'b']", Some("a list of trunks in `next_hop`")),
+            ("application.own = { url = 'x', numbers = [] }", Some("`application.*.numbers`")),
+            ("application.own.numbers = []", None),
             ("route_table = []", Some("`route_table`")),
             ("application.own.dial = []", Some("`application.*.dial`")),
             ("tenant = [{ b2bua.routes = [{ ask = 'x' }] }]", Some("`tenant.b2bua.routes.ask`")),

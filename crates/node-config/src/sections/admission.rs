@@ -265,6 +265,7 @@ pub(super) fn internal_numbers<'a>(
         &office.parking,
     )
     .chain(config.voicemail.iter().map(|voicemail| ("voicemail", &voicemail.number)))
+    .chain(super::applications::reach::numbers_in(office).map(|number| ("application", number)))
     .chain(rung.map(|number| ("ring.numbers", number)))
     .chain(listed.map(|number| ("admission.internal", number)))
 }

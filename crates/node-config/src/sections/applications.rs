@@ -5,6 +5,7 @@
 //! after the rest of the file, and only by a process that has an engine.
 
 mod compiled;
+pub(crate) mod reach;
 mod remote;
 mod section;
 
@@ -198,6 +199,9 @@ pub(crate) fn install(
         let is_barred = config.follows(super::edition::Rule::ApplicationsAreBarred);
         if !compiled.has(name) || is_barred && !servlets.contains(name) {
             common.dial = section.take_dial(config, findings);
+        }
+        if !servlets.contains(name) {
+            reach::take(&mut section, &mut common, compiled, config, findings);
         }
         let mut services = services.clone();
         services.extend(common.may_order_backup.then(|| interface::BACKUP.to_owned()));

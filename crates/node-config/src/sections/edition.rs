@@ -20,6 +20,8 @@ pub enum Rule {
     MusicOnHold,
     /// Relays convert codecs and DTMF between parties that have no form in common.
     Transcoding,
+    /// An application's linked `dial` waits for the prompts that were named before it.
+    DialsAfterPrompts,
     /// A call ends after four hours.
     LongestCall,
     /// An application chooses only those outside numbers that every user may dial, and no
@@ -86,6 +88,11 @@ const RULES: &[Entry] = &[
         rule: Rule::MoreStatusesMoveOn,
         since: 2027,
         changes: super::trunk::outbound::changes_for_statuses,
+    },
+    Entry {
+        rule: Rule::DialsAfterPrompts,
+        since: 2027,
+        changes: super::hearing::changes_for_dials,
     },
     Entry { rule: Rule::SpokenPrompts, since: 2027, changes: super::hearing::changes_for_words },
     Entry {

@@ -230,15 +230,16 @@ pub(crate) fn examine(config: &Resolved, findings: &mut Findings<'_>) {
         }
     }
     for entry in takers_of_calls(config) {
-        let why = if entry.common.takes_emergency_calls == Some(true) {
-            continue;
-        } else if entry.kind.deployed().is_none() {
-            "a servlet takes the place of the routes"
-        } else if !super::admission::is_configured(config) {
-            "only a file with [admission] tells them from other calls"
-        } else {
-            continue;
-        };
+        let why =
+            if entry.common.takes_emergency_calls == Some(true) || entry.common.numbers.is_some() {
+                continue;
+            } else if entry.kind.deployed().is_none() {
+                "a servlet takes the place of the routes"
+            } else if !super::admission::is_configured(config) {
+                "only a file with [admission] tells them from other calls"
+            } else {
+                continue;
+            };
         let what = format!(
             "`{}` can swallow emergency calls, because {why}: if it handles them, say so with \
              `takes_emergency_calls = true`",

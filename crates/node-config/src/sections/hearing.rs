@@ -81,6 +81,15 @@ pub(super) fn changes_for_words(config: &Resolved) -> Vec<Change> {
     change(is_unset && is_used, "media.language", "voicemail and queues would speak English")
 }
 
+pub(super) fn changes_for_dials(config: &Resolved) -> Vec<Change> {
+    let has_applications = config.installed.0.iter().any(|it| it.kind.deployed().is_some());
+    if config.media.is_none() || !has_applications {
+        return Vec::new();
+    }
+    let what = "an application's linked `dial` would wait for the prompts named before it".into();
+    vec![Change { key: "application".into(), what }]
+}
+
 pub(super) fn changes_for_codecs(config: &Resolved) -> Vec<Change> {
     let is_unset = config.media.as_ref().is_some_and(|media| media.transcode.is_none());
     change(is_unset, "media.transcode", "relays would convert codecs and DTMF")

@@ -11,6 +11,7 @@ use super::*;
 #[derive(Deserialize)]
 struct Prepaid {
     cents: u32,
+    tenant: Option<u32>,
 }
 
 impl Application for Prepaid {
@@ -20,7 +21,11 @@ impl Application for Prepaid {
     type State = ();
 
     fn new(settings: Self) -> Result<Self, String> {
-        if settings.cents == 0 { Err("calls would be free".into()) } else { Ok(settings) }
+        if settings.cents == 0 || settings.tenant == Some(0) {
+            Err("calls would be free".into())
+        } else {
+            Ok(settings)
+        }
     }
 
     fn on_begin(&self, _: &mut Call<()>, _: &Request) -> Result<Begin, Refused> {
@@ -101,6 +106,27 @@ fn the_chain_is_the_program_and_then_the_file_unless_an_order_is_given() {
     assert_eq!(names(&ordered.chain), ["a", "prepaid"]);
     assert_eq!(names(&ordered.retired), ["screening", "z"]);
     assert_eq!(ordered.servlets.len(), 1);
+}
+
+#[test]
+fn numbers_and_a_tenant_limit_any_application_that_has_no_such_setting() {
+    let more = format!(
+        "{PREPAID}numbers = ['1']\ntenant = 7\n[application.screening]\nnumbers = []\n\
+         [application.all]\n{URL}[application.theirs]\n{URL}tenant = 'T.test'\n\
+         [registrar]\ndomains = ['own.test']\n[users]\nhome_prefixes = ['0']\n\
+         [[tenant]]\ndomain = 't.test'\n"
+    );
+    let own = setting(&more);
+    let counts = |office: &call::Setting| {
+        ["prepaid", "screening", "all", "theirs"]
+            .map(|name| office.reaches.get(name)?.numbers.as_ref().map(Vec::len))
+    };
+    assert_eq!(counts(&own), [Some(1), Some(0), None, Some(0)]);
+    assert_eq!(counts(&own.tenants["t.test"]), [Some(0), Some(0), None, None]);
+    assert!(own.skipped_in_emergency.contains("theirs"));
+    for (right, wrong) in [("T.test", "own.test"), ("['1']", "['sip:1@x']"), ("= 7", "= 0")] {
+        assert!(checked(&(whole() + &more.replace(right, wrong))).is_err(), "{wrong}");
+    }
 }
 
 #[test]

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use bytes::Bytes;
 use hyper::header::{AUTHORIZATION, CONTENT_TYPE};
 use hyper::http::request::Builder;
-use node_config::sections::speech::{LANGUAGE, Speech, TEXT};
+use node_config::sections::speech::{LANGUAGE, Speech, TEXT, VOICE};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use tokio::sync::OnceCell;
 
@@ -38,20 +38,36 @@ impl Cache {
 pub(super) fn request(
     speech: &Speech,
     language: &str,
+    voice: Option<&str>,
     text: &str,
 ) -> Result<(String, Builder, Bytes), String> {
+    let voice = voice.or(speech.voice.as_deref()).unwrap_or_default();
     let url = speech
         .url
+        .replace(VOICE, &utf8_percent_encode(voice, NON_ALPHANUMERIC).to_string())
         .replace(LANGUAGE, language)
         .replace(TEXT, &utf8_percent_encode(text, NON_ALPHANUMERIC).to_string());
     let mut head = Builder::new();
     if let Some(token) = speech.token()? {
         head = head.header(AUTHORIZATION, format!("Bearer {token}"));
     }
-    let Some(body) = speech.body() else { return Ok((url, head, Bytes::new())) };
-    let quoted = serde_json::Value::from(text).to_string();
-    let body = body.replace(LANGUAGE, language).replace(TEXT, &quoted[1..quoted.len() - 1]);
+    let Some(mut body) = speech.body() else { return Ok((url, head, Bytes::new())) };
+    if !voice.is_empty() && !speech.places_voice() {
+        let mut fields = body.parse::<serde_json::Value>().map_err(|error| error.to_string())?;
+        fields["voice"] = VOICE.into();
+        body = fields.to_string();
+    }
+    let body = body
+        .replace(VOICE, &escaped(voice))
+        .replace(LANGUAGE, language)
+        .replace(TEXT, &escaped(text));
     Ok((url, head.method("POST").header(CONTENT_TYPE, "application/json"), body.into()))
+}
+
+/// A text as it stands between the quotes of JSON.
+fn escaped(text: &str) -> String {
+    let quoted = serde_json::Value::from(text).to_string();
+    quoted[1..quoted.len() - 1].into()
 }
 
 #[cfg(test)]
@@ -63,7 +79,8 @@ mod tests {
     #[test]
     fn text_stays_text_in_a_url_and_in_json() {
         let text = "\"a\" & {text}\n";
-        let ask = |section| request(&serde_json::from_value(section).unwrap(), "fr", text).unwrap();
+        let ask =
+            |section| request(&serde_json::from_value(section).unwrap(), "fr", None, text).unwrap();
         let (url, _, body) = ask(json!({ "url": "http://s/{language}?q={text}" }));
         assert_eq!((&*url, body.len()), ("http://s/fr?q=%22a%22%20%26%20%7Btext%7D%0A", 0));
         let (.., body) = ask(json!({ "url": "http://s/", "body": { "input": "{text}", "n": 1 } }));
@@ -71,6 +88,21 @@ mod tests {
             serde_json::from_slice::<Value>(&body).unwrap(),
             json!({ "input": text, "n": 1 })
         );
+    }
+
+    #[test]
+    fn a_voice_goes_to_its_place_or_else_into_the_field_voice() {
+        let ask = |section: &Value, voice| {
+            let section = serde_json::from_value(section.clone()).unwrap();
+            let (url, _, body) = request(&section, "fr", voice, "a").unwrap();
+            format!("{url} {}", serde_json::from_slice::<Value>(&body).unwrap()["voice"])
+        };
+        let placed = json!({ "url": "http://s/{voice}", "voice": "ann" });
+        assert_eq!(ask(&placed, None), "http://s/ann null");
+        assert_eq!(ask(&placed, Some("bo")), "http://s/bo null");
+        let fixed = json!({ "url": "http://s/", "body": { "input": "{text}", "voice": "ann" } });
+        assert_eq!(ask(&fixed, None), "http://s/ \"ann\"");
+        assert_eq!(ask(&fixed, Some("bo")), "http://s/ \"bo\"");
     }
 
     #[test]

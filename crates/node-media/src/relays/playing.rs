@@ -36,7 +36,11 @@ impl Playing<'_> {
     /// Begins to play, and gives the length of the sound in milliseconds.
     pub(super) async fn begin(&self, relay: &Relay, tap: Option<&Client>) -> Result<u64, Error> {
         let may_repeat = !self.sounds.is_new_speech(self.sound);
-        let file = self.sounds.fetch(self.sound).await?;
+        let voice = self.order.verb.as_ref().and_then(|verb| verb.voice.as_ref());
+        let file = match self.sound.strip_prefix("say:") {
+            Some(text) => self.sounds.speak(text, voice).await?,
+            None => self.sounds.fetch(self.sound).await?,
+        };
         if may_repeat
             && file.len() > SMALL_MAX
             && let Some(tap) = tap

@@ -41,6 +41,12 @@ impl Relays {
     }
 
     pub(super) async fn carry(&self, id: QuestionId, order: &Order) -> Result<Done, Failure> {
+        if let Some(verb) = &order.verb
+            && let Some(text) = &verb.next_text
+        {
+            self.sounds.speak(text, verb.voice.as_ref()).await?;
+            return Ok(Done::default());
+        }
         let mut errand = self.health().errand(order);
         while let Some(index) = errand.relay() {
             let result = self.at(index, id, order).await;

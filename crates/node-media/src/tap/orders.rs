@@ -19,6 +19,7 @@ use super::mixers::Mixers;
 use super::recording::Recordings;
 use super::relay::AtRelay;
 use super::rtp_receiver::RtpReceiver;
+use super::seating::{Seating, Side};
 use super::shelf::Shelf;
 use super::streams::Streams;
 use super::task::{Outcome, Report, Running, lock};
@@ -46,6 +47,8 @@ struct Heard {
     ear: RtpReceiver,
     dtmf: Slot,
     conference: Slot,
+    whisper: Slot,
+    seating: Arc<Seating>,
 }
 
 impl Heard {
@@ -59,6 +62,46 @@ impl Heard {
         let hears_room = order.verb.as_ref().is_none_or(|verb| verb.flow == Flow::On);
         self.ear.mouth.hears_room.send_replace(hears_room);
         self.conference.fill(room, || start(&self.ear)).outcome()
+    }
+
+    fn join(
+        &mut self,
+        order: &Order,
+        mixers: &Arc<Mixers>,
+        room: &str,
+        who: &str,
+    ) -> impl Future<Output = Outcome> + use<> {
+        let seating = self.seating.clone();
+        let mixers = mixers.clone();
+        let who = who.to_owned();
+        if let Some(seat) = order.verb.as_ref().and_then(|verb| verb.seat.as_ref()) {
+            seating.set_muted(seat.muted);
+            if let Some(name) = &seat.whisper {
+                let aside = format!("{room} (whisper {name})");
+                self.whisper.fill(&aside, || {
+                    participant::join(
+                        mixers.clone(),
+                        aside.clone(),
+                        who.clone(),
+                        &self.ear,
+                        seating.clone(),
+                        Side::Whisper,
+                    )
+                });
+            } else {
+                self.whisper = Slot::default();
+            }
+        }
+        let name = room.to_owned();
+        self.enter(order, room, move |ear| {
+            participant::join(mixers, name, who, ear, seating, Side::Conference)
+        })
+    }
+
+    fn leave(&mut self) {
+        self.conference = Slot::default();
+        self.whisper = Slot::default();
+        self.seating = Arc::default();
     }
 
     fn send_keys(&mut self, order: &Order, keys: &str) -> impl Future<Output = Outcome> + use<> {
@@ -133,10 +176,7 @@ impl Orders {
                 "add [[media.mixers]] to the configuration of the tap".into(),
             )),
             Task::Join { room, who } => {
-                let join = |ear: &RtpReceiver| {
-                    participant::join(self.mixers.clone(), room.clone(), who.clone(), ear)
-                };
-                self.hear(&order, |heard| Ok(heard.enter(&order, room, join))).await
+                self.hear(&order, |heard| Ok(heard.join(&order, &self.mixers, room, who))).await
             }
             Task::Overhear { session } => {
                 let of_callee = Order { session: session.clone(), ..order.clone() };
@@ -151,7 +191,7 @@ impl Orders {
                 self.streams.end(&order);
                 Ok(Done::default())
             }
-            Task::Leave => Ok(self.change(&order, |heard| heard.conference = Slot::default())),
+            Task::Leave => Ok(self.change(&order, Heard::leave)),
             Task::Delete => {
                 self.streams.end_session(&session);
                 for party in [Party::A, Party::B] {
@@ -207,7 +247,13 @@ impl Orders {
         Ok(work(parties.entry(name).or_insert_with(|| {
             let at = AtRelay { ng: self.ng.clone(), session: order.session.clone(), party };
             let ear = RtpReceiver::open(at, Duration::from_secs(self.section.silent_s.get()));
-            Heard { ear, dtmf: Slot::default(), conference: Slot::default() }
+            Heard {
+                ear,
+                dtmf: Slot::default(),
+                conference: Slot::default(),
+                whisper: Slot::default(),
+                seating: Arc::default(),
+            }
         })))
     }
 

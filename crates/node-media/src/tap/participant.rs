@@ -15,6 +15,7 @@ use super::counters;
 use super::mixers::Mixers;
 use super::rtp::{self, Frame, PACKET_BYTES_MAX, PACKET_SAMPLES, Stream};
 use super::rtp_receiver::{Listener, Mouth, RtpReceiver};
+use super::seating::{Seating, Side};
 use super::task::{Report, Running};
 
 /// Well within the `session_timeout` of Janus.
@@ -28,15 +29,26 @@ struct Participant {
     mixers: Arc<Mixers>,
     room: String,
     who: String,
+    seating: Arc<Seating>,
+    side: Side,
     ear: Listener,
     mouth: Mouth,
     to_party: Stream,
     report: Report,
 }
 
-pub(super) fn join(mixers: Arc<Mixers>, room: String, who: String, ear: &RtpReceiver) -> Running {
+pub(super) fn join(
+    mixers: Arc<Mixers>,
+    room: String,
+    who: String,
+    ear: &RtpReceiver,
+    seating: Arc<Seating>,
+    side: Side,
+) -> Running {
     let (ear, mouth, to_party) = (ear.listen(), ear.mouth.clone(), Stream::new());
-    Running::start(|report| Participant { mixers, room, who, ear, mouth, to_party, report }.run())
+    Running::start(|report| {
+        Participant { mixers, room, who, seating, side, ear, mouth, to_party, report }.run()
+    })
 }
 
 impl Participant {
@@ -80,7 +92,7 @@ impl Participant {
         counters::SEATS_TAKEN.count();
         socket.connect(there).await.map_err(no_way)?;
         let mixer = self.mixers.name(mixer).into();
-        self.report.send_replace(Some(Ok(Done { mixer, ..Done::default() })));
+        self.report.send_replace(Some(Ok(Done { mixer, knows_seats: true, ..Done::default() })));
         let stay = async {
             loop {
                 janus.stay(KEEP_ALIVE_EVERY).await?;
@@ -101,13 +113,15 @@ impl Participant {
         loop {
             tokio::select! {
                 frame = self.ear.next() => match frame {
-                    Some(frame) => to_mixer.send(&frame, socket, mixer).await,
+                    Some(frame) => {
+                        to_mixer.send(&self.seating.towards(self.side, frame), socket, mixer).await;
+                    }
                     None => return,
                 },
                 read = socket.recv(&mut area) => {
                     let frame = read.ok().and_then(|read| Frame::parse(&area[..read]));
                     is_heard |= frame.is_some();
-                    if let Some(frame) = frame {
+                    if let Some(frame) = frame.and_then(|it| self.seating.mix(self.side, it)) {
                         self.mouth.pass(frame, &mut self.to_party).await;
                     }
                 }

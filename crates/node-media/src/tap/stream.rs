@@ -3,12 +3,14 @@
 //! The phone's side and the server's side run side by side, so that each outlives a change of the
 //! other: a new session, or a new connection.
 
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Mutex;
 use std::time::Duration;
 
 use call::media::order::{Done, Flow, Verb};
 use futures_util::{SinkExt, StreamExt};
+use interface::Connection;
 use node_clients::failure::Failure;
 use tokio::sync::{Notify, broadcast, mpsc, watch};
 use tokio::time::{Instant, interval, sleep, timeout};
@@ -22,12 +24,18 @@ use super::rtp::{self, Frame, PACKET_SAMPLES};
 use super::rtp_receiver::{Listener, Mouth, RtpReceiver};
 use super::stream_format::{Format, Said};
 use super::task::{Report, Running, lock};
+use super::watchdog::Watchdog;
 use super::websocket::{Dialler, WebSocket};
 
 const PACKET_TIME: Duration = Duration::from_millis(20);
 const DIAL_AGAIN_AFTER: Duration = Duration::from_millis(500);
-/// A connection that takes nothing for this long, or has stopped answering pings, is broken.
-const SILENT_MAX: Duration = Duration::from_secs(5);
+/// How long a server whose host lives may take nothing, or leave pings unanswered.
+const PATIENCE: Duration = Duration::from_secs(30);
+const CLOSE_WITHIN: Duration = Duration::from_secs(5);
+/// A server that fails sooner than this after each start has not come back.
+const BACK_AFTER: Duration = Duration::from_secs(10);
+/// A connection that has lasted for this long makes up for the breaks before it.
+const FORGIVEN_AFTER: Duration = Duration::from_secs(300);
 const PING_EVERY: Duration = Duration::from_secs(1);
 /// How long servers are dialled in vain. A caller waits in silence for a bot, so that has less.
 const AWAY_MAX: Duration = Duration::from_secs(15);
@@ -157,15 +165,23 @@ impl Stream {
         let away_max = if self.verb.options.speak { BOT_AWAY_MAX } else { AWAY_MAX };
         let mut away_since = self.verb.has_begun.then(Instant::now);
         let (mut tries, mut why) = (0, String::new());
+        let connection = self.verb.connection.clone().unwrap_or_default();
+        let patience = connection.patience_ms.map_or(PATIENCE, Duration::from_millis);
+        let mut breaks = 0;
         for url in urls.iter().cycle() {
-            match open(url.clone(), ca_file.clone()).await {
-                Ok(socket) => {
+            match open(url.clone(), ca_file.clone(), &connection).await {
+                Ok((socket, server)) => {
                     let (instance, opened) = (rtp::random().max(1), Instant::now());
                     let done = Done { instance, url: url.clone(), ..Done::default() };
                     self.report.send_replace(Some(Ok(done.clone())));
-                    let mut open =
-                        Open { socket: Some(socket), format: Format::new(&self.verb, instance) };
-                    if self.talk(&mut open, away_since.is_some(), &mut heard).await.is_some() {
+                    let watchdog = Watchdog::default();
+                    let format = Format::new(&self.verb, instance);
+                    let mut open = Open { socket: Some(socket), format, watchdog: &watchdog };
+                    let is_closed = tokio::select! {
+                        end = self.talk(&mut open, away_since.is_some(), &mut heard) => end.is_some(),
+                        () = watchdog.wait_for_death(server, patience) => false,
+                    };
+                    if is_closed {
                         drop(open);
                         // The last words of a bot are heard before its call learns of the end.
                         while !lock(&self.playout).is_empty() {
@@ -179,8 +195,13 @@ impl Stream {
                     *lock(&self.playout) = Playout::default();
                     let shown = url.split('?').next().unwrap_or_default();
                     why = format!("the WebSocket to {shown} breaks again and again");
-                    // A server that fails right after each start has not come back.
-                    if away_since.is_none() || opened.elapsed() > 2 * SILENT_MAX {
+                    if away_since.is_none() || opened.elapsed() > BACK_AFTER {
+                        breaks = if opened.elapsed() > FORGIVEN_AFTER { 1 } else { breaks + 1 };
+                        // A bot that ends its talk without a Close would begin anew for ever.
+                        if self.verb.options.speak && breaks > urls.len() {
+                            why += "; a bot that is done has to call `close()`";
+                            break;
+                        }
                         (away_since, tries) = (Some(Instant::now()), 0);
                         continue;
                     }
@@ -200,15 +221,14 @@ impl Stream {
     }
 
     /// `None` when the connection breaks, and `Some` when the server closes it in good form.
-    async fn talk(&self, open: &mut Open, is_resumed: bool, heard: &mut Heard) -> Option<()> {
+    async fn talk(&self, open: &mut Open<'_>, is_resumed: bool, heard: &mut Heard) -> Option<()> {
         for message in open.format.start(&self.verb, is_resumed) {
             open.send(Some(message)).await?;
         }
-        let pings = self.verb.options != interface::CopyOptions::default();
+        let pings = self.verb.options != interface::CopyOptions::default()
+            || self.verb.connection.is_some();
         let (mut ping, mut spoke_at) = (interval(PING_EVERY), Instant::now());
         ping.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-        // Only a server that has answered a ping is judged by them.
-        let mut unanswered: Option<u32> = None;
         loop {
             let message = tokio::select! {
                 frame = heard.frames.next() => {
@@ -220,19 +240,13 @@ impl Stream {
                     let is_silent = spoke_at.elapsed() > FILL_AFTER;
                     is_silent.then(|| open.format.media(&[0; PACKET_SAMPLES])).flatten()
                 }
-                _ = ping.tick(), if pings => {
-                    unanswered = unanswered.map(|count| count + 1);
-                    if unanswered.is_some_and(|count| PING_EVERY * count > SILENT_MAX) {
-                        return None;
-                    }
-                    Some(Message::Ping(bytes::Bytes::new()))
-                }
+                _ = ping.tick(), if pings => Some(Message::Ping(bytes::Bytes::new())),
                 message = open.socket.as_mut()?.next() => {
                     let message = message?.ok()?;
                     if let Message::Close(frame) = message {
                         return frame.is_none_or(|it| it.code == CloseCode::Normal).then_some(());
                     }
-                    unanswered = (unanswered.is_some() || message.is_pong()).then_some(0);
+                    open.watchdog.note_message(pings && message.is_pong());
                     self.take(&message, &mut open.format);
                     None
                 }
@@ -259,32 +273,40 @@ impl Stream {
     }
 }
 
-async fn open(url: String, ca_file: Option<PathBuf>) -> Result<WebSocket, String> {
+async fn open(
+    url: String,
+    ca_file: Option<PathBuf>,
+    connection: &Connection,
+) -> Result<(WebSocket, SocketAddr), String> {
     let made = tokio::task::spawn_blocking(move || Dialler::new(&url, ca_file.as_deref())).await;
     let dialler = (made.map_err(|error| error.to_string()).flatten())
         .map_err(|why| format!("the URL of a copy cannot be used: {why}"))?;
-    Ok(dialler.open(None).await?.0)
+    dialler.proving(connection).map_err(|error| error.to_string())?.open(None).await
 }
 
 /// A connection that is closed in good form when it is dropped.
-struct Open {
+struct Open<'a> {
     socket: Option<WebSocket>,
     format: Format,
+    watchdog: &'a Watchdog,
 }
 
-impl Open {
+impl Open<'_> {
     /// An error is left to the reading side, which may still find the server's Close.
     async fn send(&mut self, message: Option<Message>) -> Option<()> {
         let Some(message) = message else { return Some(()) };
-        timeout(SILENT_MAX, self.socket.as_mut()?.send(message)).await.ok().map(drop)
+        self.watchdog.note_sending(true);
+        drop(self.socket.as_mut()?.send(message).await);
+        self.watchdog.note_sending(false);
+        Some(())
     }
 }
 
-impl Drop for Open {
+impl Drop for Open<'_> {
     fn drop(&mut self) {
         let (Some(mut socket), stop) = (self.socket.take(), self.format.stop()) else { return };
         let normal = CloseFrame { code: CloseCode::Normal, reason: "".into() };
-        tokio::spawn(timeout(SILENT_MAX, async move {
+        tokio::spawn(timeout(CLOSE_WITHIN, async move {
             if let Some(stop) = stop {
                 drop(socket.send(stop).await);
             }

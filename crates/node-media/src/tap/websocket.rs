@@ -4,9 +4,12 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
 
-use hyper::header::{HeaderValue, SEC_WEBSOCKET_PROTOCOL};
+use base64::Engine as _;
+use hyper::header::{HeaderMap, HeaderName, HeaderValue, SEC_WEBSOCKET_PROTOCOL};
+use interface::Connection;
 use node_clients::http::Connections;
 use node_config::sections::tap::websocket_url;
+use ring::hmac;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::timeout;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
@@ -25,13 +28,34 @@ pub(super) type WebSocket = WebSocketStream<Box<dyn Transport>>;
 /// A `ws` or `wss` URL, and the certificates that are trusted there.
 pub(super) struct Dialler {
     url: String,
+    headers: HeaderMap,
     pub(super) way: Connections,
 }
 
 impl Dialler {
     /// It reads the certificates from the disk.
     pub(super) fn new(url: &str, ca_file: Option<&Path>) -> Result<Self, String> {
-        Ok(Self { url: url.into(), way: Connections::new(websocket_url(url)?, ca_file)? })
+        Ok(Self {
+            url: url.into(),
+            headers: HeaderMap::new(),
+            way: Connections::new(websocket_url(url)?, ca_file)?,
+        })
+    }
+
+    /// Adds the headers by which a bot knows who connects.
+    pub(super) fn proving(mut self, connection: &Connection) -> Result<Self, hyper::http::Error> {
+        for (name, value) in &connection.headers {
+            self.headers
+                .insert(HeaderName::from_bytes(name.as_bytes())?, HeaderValue::from_str(value)?);
+        }
+        if let Some(secret) = &connection.secret {
+            // Twilio signs a URL and the fields of a form, of which a handshake has none.
+            let key = hmac::Key::new(hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, secret.as_bytes());
+            let signature =
+                base64::prelude::BASE64_STANDARD.encode(hmac::sign(&key, self.url.as_bytes()));
+            self.headers.insert("x-twilio-signature", HeaderValue::from_str(&signature)?);
+        }
+        Ok(self)
     }
 
     /// A connection, and the address of its other end. An error does not show the URL's query.
@@ -53,6 +77,7 @@ impl Dialler {
         request
             .headers_mut()
             .insert("user-agent", HeaderValue::from_static(connector::http::PRODUCT));
+        request.headers_mut().extend(self.headers.clone());
         if let Some(name) = protocol {
             request.headers_mut().insert(SEC_WEBSOCKET_PROTOCOL, HeaderValue::from_static(name));
         }

@@ -71,6 +71,7 @@ impl Forwarder {
             Some("route") => (is_balancer, false),
             Some("resources") if route == "resources" => (Role::has_tier, false),
             Some("calls") if method == Method::DELETE => (Role::has_engine, false),
+            Some("recordings") => (Role::has_engine, false),
             Some("calls" | "registrations") => (Role::has_tier, false),
             Some("dial-plan" | "tenants" | "batch") => (Role::has_engine, false),
             Some("users" | "trunks" | "end" | "applications" | "resources" | "voicemail") => {
@@ -100,13 +101,20 @@ async fn pass(
     if candidates.is_empty() {
         return Ok(next.run(request).await);
     }
-    let (_, scope) = tokens::check(&forwarder.tokens, &request)?;
-    if scope.tenant().is_some() && forwarder.site.is_none() {
-        return Err(super::scope::refusal("is not passed on by this balancer: ask an engine"));
+    // Only engines know the tokens of applications, so they alone judge such a request.
+    let is_unchecked = forwarder.site.is_some() && is_for_application(&request);
+    if !is_unchecked {
+        let (_, scope) = tokens::check(&forwarder.tokens, &request)?;
+        if scope.tenant().is_some() && forwarder.site.is_none() {
+            return Err(super::scope::refusal("is not passed on by this balancer: ask an engine"));
+        }
     }
     let (head, body) = request.into_parts();
-    let body = axum::body::to_bytes(body, BODY_BYTES_MAX).await;
-    let body = body.map_err(|error| Refusal::bad(format!("the body cannot be read: {error}")))?;
+    let bytes_max = if is_unchecked { call::REPLY_BYTES_MAX } else { BODY_BYTES_MAX };
+    let body = axum::body::to_bytes(body, bytes_max).await.map_err(|error| Refusal {
+        status: if is_unchecked { 413 } else { 400 },
+        error: format!("the body cannot be read: {error}"),
+    })?;
     let (mut refused, mut silent) = (None, Vec::new());
     // Another host may not know yet why this one refuses a change of objects.
     let is_final = ["/v1/tenants", "/v1/batch"].iter().any(|it| head.uri.path().starts_with(it));
@@ -131,6 +139,16 @@ async fn pass(
         }
     }
     refused.ok_or_else(|| unanswered(&silent))
+}
+
+/// Whether a request has a token, and is for a route that the token of an application opens.
+fn is_for_application(request: &Request) -> bool {
+    let segments: Vec<&str> = request.uri().path().split('/').collect();
+    request.headers().contains_key(header::AUTHORIZATION)
+        && matches!(
+            segments[..],
+            ["", "v1", "applications", _, _] | ["", "v1", "recordings", _, ..]
+        )
 }
 
 fn unanswered(by: &[SocketAddr]) -> Refusal {

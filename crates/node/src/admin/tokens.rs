@@ -1,7 +1,7 @@
 //! Checks the bearer tokens of requests to the admin API.
 //!
 //! `admin.token` opens every route. A token with a role opens the routes of that role (see
-//! `roles`). An application's token opens only the route that posts events to that application.
+//! `roles`). An application's token opens only its events and its recordings.
 
 use std::path::PathBuf;
 use std::sync::Arc;

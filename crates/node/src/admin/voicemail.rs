@@ -26,7 +26,7 @@ use super::{Owner, Refusal, resources};
 
 /// The boxes of all users.
 pub(crate) struct Boxes {
-    storage: Storage,
+    pub(super) storage: Storage,
     config: Config,
 }
 

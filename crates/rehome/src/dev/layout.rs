@@ -20,6 +20,7 @@ pub(super) struct Layout {
     pub(super) bot: SocketAddr,
     pub(super) application: SocketAddr,
     pub(super) relay: SocketAddr,
+    pub(super) mixer: SocketAddr,
     tap: SocketAddr,
     /// Of all users. It stays from run to run, for phones that are set up by hand.
     pub(super) password: String,
@@ -60,6 +61,7 @@ impl Layout {
             application: local(8000)?.0,
             relay: local(8160)?.0,
             tap: local(8180)?.0,
+            mixer: local(8240)?.0,
             page,
             bot,
             password,
@@ -77,12 +79,18 @@ impl Layout {
         )
     }
 
-    pub(super) fn write(&self, path: &str, added: Option<&Path>) -> Result<(), String> {
+    pub(super) fn write(
+        &self,
+        path: &str,
+        added: Option<&Path>,
+        has_mixer: bool,
+    ) -> Result<(), String> {
         let Self { sip, websocket, admin, page, relay, tap, password, .. } = self;
         let url = |route| format!("http://{page}/{route}");
         // Without a handler for it, `refused` would only hide a mistake.
         let events: Vec<_> =
             EventKind::ALL.iter().filter(|it| **it != EventKind::Refused).collect();
+        let speech = json!({ "text": "{text}", "language": "{language}" });
         let mut config = json!({
             "edition": node_config::edition::NEWEST,
             "site": { "id": 1, "data_dir": format!("{FOLDER}/data") },
@@ -96,7 +104,7 @@ impl Layout {
             "tap": { "listen": tap, "relay": relay },
             "media": {
                 "relay": "always", "sounds": ".", "dead_after_ms": 5_000,
-                "speech": { "url": url("say") },
+                "speech": { "url": url("say"), "body": speech },
                 "relays": [{ "name": "dev", "control": relay, "http": relay, "tap": tap }],
             },
             "service": { "log": { "url": url("log") } },
@@ -107,7 +115,16 @@ impl Layout {
         if let Some(file) = added {
             let text = connector::text_file::read(file).map_err(|error| error.to_string());
             let keys = text.and_then(|text| toml::from_str(&text).map_err(|it| it.to_string()));
-            merge(&mut config, keys.map_err(|why| format!("{}: {why}", file.display()))?);
+            let keys: Value = keys.map_err(|why| format!("{}: {why}", file.display()))?;
+            if !keys["media"]["speech"]["url"].is_null() {
+                // The body above is not meant for the author's own speech server.
+                config["media"]["speech"] = json!({});
+            }
+            merge(&mut config, keys);
+        }
+        if has_mixer && config["media"].is_object() && config["media"]["mixers"].is_null() {
+            let url = format!("ws://{}", self.mixer);
+            config["media"]["mixers"] = json!([{ "name": "dev", "url": url, "secret": password }]);
         }
         let text = toml::to_string(&config).map_err(|error| error.to_string())?;
         std::fs::write(path, text).map_err(|error| format!("{path}: {error}"))

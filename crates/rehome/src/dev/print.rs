@@ -29,6 +29,7 @@ fn line(item: &Value) -> String {
     let fields = fields.filter(|(name, value)| *name != "type" && !value.is_null());
     let fields = fields.map(|(name, it)| match name.as_str() {
         "request" => format!(" {} to={} from={}", it["method"], it["uri"], it["caller"]["uri"]),
+        "secret" | "headers" if item["type"] == "copy" => format!(" {name}=..."),
         _ => format!(" {name}={it}"),
     });
     format!("{}{}", style(item["type"].as_str().unwrap_or("?")).bold(), String::from_iter(fields))

@@ -1,7 +1,6 @@
 //! The web server of `rehome dev`: the page with the phones, the way of the steps, and speech.
 
-use std::io::{self, Write as _};
-use std::process::{Command, Stdio};
+use std::io;
 use std::sync::Arc;
 
 use axum::extract::{Request, State};
@@ -82,7 +81,7 @@ async fn step(
 }
 
 async fn say(Json(asked): Json<Value>) -> Bytes {
-    let spoken = tokio::task::spawn_blocking(move || espeak(asked["text"].as_str()?)).await;
+    let spoken = tokio::task::spawn_blocking(move || espeak(&asked)).await;
     spoken
         .ok()
         .flatten()
@@ -90,10 +89,7 @@ async fn say(Json(asked): Json<Value>) -> Bytes {
         .unwrap_or_default()
 }
 
-fn espeak(text: &str) -> Option<Bytes> {
-    let mut command = Command::new("espeak-ng");
-    let mut child =
-        command.arg("--stdout").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().ok()?;
-    drop(writeln!(child.stdin.as_mut()?, "{text}"));
-    Some(child.wait_with_output().ok().filter(|it| it.status.success())?.stdout.into())
+fn espeak(asked: &Value) -> Option<Bytes> {
+    let file = node_base::espeak::speak(asked["text"].as_str()?, asked["language"].as_str()?);
+    file.ok().map(Bytes::from)
 }

@@ -163,11 +163,18 @@ fn is_built_in(name: &str) -> bool {
     name.starts_with("rehome.")
 }
 
+/// An application that has numbers is a destination.
+fn is_left_out(name: &str, reaches: &std::collections::BTreeMap<String, call::Reach>) -> bool {
+    !is_built_in(name) && reaches.get(name).is_none_or(|reach| reach.numbers.is_none())
+}
+
 /// No call passes the operator's applications. One that is a destination is asked as if it were on
 /// a server, and that question ends the run.
 fn stand_in_for_applications(setting: &mut call::Setting) {
-    setting.retired.extend(setting.chain.extract_if(.., |it| !is_built_in(&it.name)));
-    for application in setting.retired.iter_mut().filter(|it| !is_built_in(&it.name)) {
+    let reaches = &setting.reaches;
+    setting.retired.extend(setting.chain.extract_if(.., |it| is_left_out(&it.name, reaches)));
+    let all = setting.retired.iter_mut().chain(&mut setting.chain);
+    for application in all.filter(|it| !is_built_in(&it.name)) {
         application.runs = interface::host::Runs::Remote(Default::default());
     }
 }
@@ -189,7 +196,11 @@ pub(super) fn play(catalog: &Catalog, from: &str, dialled: &str) -> Result<Way, 
         .iter()
         .map(|it| &it.name[..])
         .chain(setting.servlets.iter().map(|it| it.name()));
-    let not_run = all.filter(|name| !is_built_in(name)).map(Into::into).collect();
+    let has_numbers = |name: &str| {
+        config.installed.0.iter().any(|it| it.name == name && it.common.numbers.is_some())
+    };
+    let not_run =
+        all.filter(|name| !is_built_in(name) && !has_numbers(name)).map(Into::into).collect();
     setting.applications.first().ok_or("this file has no [b2bua]")?;
     setting.update(|it| {
         (it.protection, it.servlets) = Default::default();

@@ -8,3 +8,4 @@ mod mid_call;
 mod roles;
 pub(crate) mod script;
 mod site;
+mod virtual_time;

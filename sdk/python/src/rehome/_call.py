@@ -71,7 +71,7 @@ class Call(Generic[State]):
         self.actions.append({"type": "retarget", "uri": uri})
 
     def dial(self, leg: str, to: str | Target, *, ring: float = 30) -> None:
-        """Calls `to` as a new leg. Without an answer within `ring` seconds it fails with 408."""
+        """Calls a URI or a number as a new leg. After `ring` seconds it fails with 408."""
         self.actions.append({"type": "dial", "leg": leg, "to": _target(to), "ring_ms": _ms(ring)})
 
     def link(self, one: str, other: str, *, keep: Iterable[str] = ()) -> None:
@@ -159,14 +159,15 @@ class Call(Generic[State]):
         """Says when the media goes through a relay, in place of `media.relay` and the route."""
         self.actions.append({"type": "relay", "when": when})
 
-    def play(self, leg: str, sound: str, *, repeat: bool = False) -> None:
+    def play(self, leg: str, sound: str, *, repeat: bool = False, voice: str = "", language: str = "") -> None:
         """Plays a sound, after those that were named before. `Played` follows the last one.
 
         A sound is a file below `media.sounds`, an `http(s)://` URL, `say:TEXT`, `keys:123#`,
         `stored:KEY` or `tone:HERTZ/MILLISECONDS`. Like each verb of sound, it answers a caller that
-        still waits. With `repeat` it goes on until the leg talks with somebody.
+        still waits. With `repeat` it goes on until the leg talks with somebody. `voice` and
+        `language` say how a text is spoken.
         """
-        self._act({"type": "play", "leg": leg, "sound": sound}, repeat=repeat)
+        self._act({"type": "play", "leg": leg, "sound": sound}, repeat=repeat, voice=voice, language=language)
 
     def collect(
         self, leg: str, digits: int = 1, *, end: str = "#", within: float = 5, hide: bool = False
@@ -206,11 +207,17 @@ class Call(Generic[State]):
         format: StreamFormat | None = None,
         fallback: Iterable[str] = (),
         parameters: Mapping[str, str] | None = None,
+        headers: Mapping[str, str] | None = None,
+        secret: str | None = None,
+        patience: float | None = None,
     ) -> None:
         """Copies what a leg says to `rtp://HOST:PORT` or a `ws(s)://` URL. `Copying` follows.
 
         With `speak` the leg hears what the server sends. The URLs of `fallback` take over when a
         server fails. In the format `twilio`, the message `start` has the `parameters`.
+
+        The handshake has the `headers`, and with a `secret` also `X-Twilio-Signature`. A server
+        whose host lives may be silent for `patience`, by default 30 seconds.
         """
         self._act(
             {"type": "copy", "leg": leg, "to": to},
@@ -218,11 +225,17 @@ class Call(Generic[State]):
             format=format,
             fallback=_list(fallback),
             parameters=dict(parameters or {}),
+            headers=dict(headers or {}),
+            secret=secret,
+            patience_ms=_ms(patience or 0),
         )
 
-    def join(self, leg: str, room: str) -> None:
-        """Takes a leg that is linked with no other into a conference. `Joined` follows."""
-        self.actions.append({"type": "join", "leg": leg, "room": room})
+    def join(self, leg: str, room: str, *, muted: bool = False, whisper: str = "") -> None:
+        """Takes a leg that is linked with no other into a conference. `Joined` follows.
+
+        Legs with the same `whisper` hear each other also when `muted`. Join again to change either.
+        """
+        self._act({"type": "join", "leg": leg, "room": room}, muted=muted, whisper=whisper)
 
     def stop(self, leg: str, verb: Verb, *, to: str | None = None) -> None:
         """Stops a verb of a leg, or only the copy `to` one URL. Only a recording has an event."""

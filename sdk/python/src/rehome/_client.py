@@ -2,6 +2,8 @@
 
 import contextlib
 import json
+import os
+import ssl
 import time
 import uuid
 from collections.abc import Sequence
@@ -9,6 +11,9 @@ from dataclasses import dataclass
 from http.client import HTTPConnection, HTTPException, HTTPSConnection
 from typing import Any
 from urllib.parse import SplitResult, quote, urlsplit
+
+# An edge passes on 16 MiB in one answer.
+_PART_BYTES = 8 << 20
 
 
 @dataclass(frozen=True)
@@ -48,16 +53,22 @@ class NotTaken(Exception):
 
 
 class Client:
-    """Posts events to one application, at the admin addresses of one or more engines."""
+    """Posts events to one application, at the admin addresses of one or more hosts or engines.
+
+    `ca_file`, by default $REHOME_CA_FILE, has the certificates that are trusted for `https`, such
+    as the `ca.pem` of a deployment. Without either, those of the system are.
+    """
 
     def __init__(
-        self, url: str | Sequence[str], application: str, *, token: str | None = None
+        self, url: str | Sequence[str], application: str, *, token: str | None = None, ca_file: str | os.PathLike[str] | None = None
     ) -> None:
         self._urls = [urlsplit(one) for one in ([url] if isinstance(url, str) else url)]
         if not self._urls or any(one.scheme not in ("http", "https") for one in self._urls):
             raise ValueError(f"{url!r} is no address like http://127.0.0.1:8080")
         self._path = f"/v1/applications/{quote(application, safe='')}/"
         self._headers = {"Content-Type": "application/json"}
+        ca_file = ca_file or os.environ.get("REHOME_CA_FILE")
+        self._tls = ssl.create_default_context(cafile=ca_file) if ca_file else None
         if token:
             self._headers["Authorization"] = f"Bearer {token.strip()}"
 
@@ -83,7 +94,20 @@ class Client:
         read = self._request(quote(key, safe=""), None, None, within)
         return Snapshot(read["call"], read["state"], read["legs"])
 
+    def recording(self, key: str, *, within: float = 30) -> bytes:
+        """The WAV file under a key. The token of NAME opens the keys below `applications/NAME/`."""
+        file = bytearray()
+        while True:
+            path = f"/v1/recordings/{quote(key)}?offset={len(file)}&length={_PART_BYTES}"
+            part = self._exchange(path, None, None, within)
+            file += part
+            if len(part) < _PART_BYTES:
+                return bytes(file)
+
     def _request(self, target: str, data: bytes | None, once: str | None, within: float) -> Any:
+        return json.loads(self._exchange(self._path + target, data, once, within))
+
+    def _exchange(self, target: str, data: bytes | None, once: str | None, within: float) -> bytes:
         once = once or uuid.uuid4().hex
         deadline, reason, attempt = time.monotonic() + within, "no time to try", 0
         while (left := deadline - time.monotonic()) > 0:
@@ -96,8 +120,8 @@ class Client:
                 reason = f"{url.netloc}: {error}"
             else:
                 if status in (200, 202):
-                    return json.loads(answer)
-                reason = f"{url.netloc} answered {status}: {answer}"
+                    return answer
+                reason = f"{url.netloc} answered {status}: {answer.decode(errors='replace')}"
                 if status < 500 and status not in (408, 429):
                     raise NotTaken(reason, status, once)
             attempt += 1
@@ -107,14 +131,18 @@ class Client:
 
     def _send(
         self, url: SplitResult, target: str, once: str, data: bytes | None, timeout: float
-    ) -> tuple[int, str]:
-        connect = HTTPSConnection if url.scheme == "https" else HTTPConnection
-        with contextlib.closing(connect(url.netloc, timeout=timeout)) as connection:
-            path = url.path.rstrip("/") + self._path + target
+    ) -> tuple[int, bytes]:
+        connection: HTTPConnection
+        if url.scheme == "https":
+            connection = HTTPSConnection(url.netloc, timeout=timeout, context=self._tls)
+        else:
+            connection = HTTPConnection(url.netloc, timeout=timeout)
+        with contextlib.closing(connection):
+            path = url.path.rstrip("/") + target
             method = "GET" if data is None else "POST"
             connection.request(method, path, data, self._headers | {"Idempotency-Key": once})
             response = connection.getresponse()
-            return response.status, response.read().decode(errors="replace")
+            return response.status, response.read()
 
 
 def _json(body: object) -> bytes:

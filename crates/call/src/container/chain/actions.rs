@@ -5,13 +5,13 @@ use bytes::Bytes;
 use interface::host::Container;
 use interface::protocol::{Action, Happened};
 use interface::{
-    Body, CALLER, CopyOptions, EventKind, MessageLeft, NEXT, RESOURCES, Refused, RefusedKind,
-    Reply, Target, Waypoint, Why,
+    Body, CALLER, Connection, CopyOptions, EventKind, MessageLeft, NEXT, RESOURCES, Refused,
+    RefusedKind, Reply, Seat, Target, Voice, Waypoint, Why,
 };
 use sip_message::{HeaderName, Method, Request};
 
 use super::dial::Plan;
-use super::scope::{Did, Scope, TIMER_MIN};
+use super::scope::{Did, LateDial, Scope, TIMER_MIN};
 use super::{Chain, questions};
 use crate::io::valid::{self, at_most};
 use crate::message::fields::kept_request;
@@ -113,6 +113,8 @@ impl Hearing<'_, '_, '_> {
             Action::Proxy { to, stay } => self.proxy(&to, stay)?,
             Action::Retarget { uri } => {
                 self.free_caller()?;
+                let Scope { all, crossing, env, .. } = self.scope();
+                let uri = all.uri_of_number(at, &uri, crossing, env.setting).unwrap_or(uri);
                 self.chain.all.member(at).next_uri = valid::uri(&uri)?.as_bytes().clone();
             }
             Action::Dial { leg, to, ring_ms } => self.dial(leg, &to, ring_ms)?,
@@ -163,8 +165,12 @@ impl Hearing<'_, '_, '_> {
                 self.scope().note_message(MessageLeft { mailbox, recording, from, duration_ms });
             }
             Action::Relay { when } => self.scope().relay(when),
-            Action::Play { leg, sound, repeat } => {
-                self.scope().verb(Doing { repeats: repeat, ..Doing::of(Kind::Play, leg, sound) })?
+            Action::Play { leg, sound, repeat, voice: name, language } => {
+                let mut voice = Voice::default();
+                voice.name = name;
+                voice.language = language;
+                let prompt = Doing { repeats: repeat, ..Doing::of(Kind::Play, leg, sound) };
+                self.scope().play(prompt, voice)?;
             }
             Action::Collect { leg, digits, end, within_ms, hide } => {
                 self.scope().hears(EventKind::Collected, "collected")?;
@@ -186,10 +192,29 @@ impl Hearing<'_, '_, '_> {
             }
             Action::Pause { leg } => self.scope().pause(&leg, true)?,
             Action::Resume { leg } => self.scope().pause(&leg, false)?,
-            Action::Copy { leg, to, speak, format, fallback, parameters } => {
-                self.scope().copy(leg, to, CopyOptions { speak, format, fallback, parameters })?;
+            Action::Copy {
+                leg,
+                to,
+                speak,
+                format,
+                fallback,
+                parameters,
+                headers,
+                secret,
+                patience_ms,
+            } => {
+                let mut connection = Connection::default();
+                connection.headers = headers;
+                connection.secret = secret;
+                connection.patience_ms = patience_ms;
+                let options = CopyOptions { speak, format, fallback, parameters };
+                self.scope().copy(leg, to, options, connection)?;
             }
-            Action::Join { leg, room } => self.scope().verb(Doing::of(Kind::Join, leg, room))?,
+            Action::Join { leg, room, muted, whisper } => {
+                let mut seat = Seat::default().muted(muted);
+                seat.whisper = whisper;
+                self.scope().join(leg, room, seat)?;
+            }
             Action::Stop { leg, verb, to } => self.scope().stop(&leg, verb, to.as_deref())?,
             Action::Watch { name } => self.watch(&name)?,
             Action::TakePublication { name } => self.take_publication(&name)?,
@@ -260,7 +285,8 @@ impl Hearing<'_, '_, '_> {
 
     pub(super) fn has_room_for(&mut self, legs: usize) -> Result<(), Refused> {
         let step = &mut *self.chain.step;
-        let legs = legs + self.plans.len();
+        let ends = self.chain.all.members[self.at].ends.iter();
+        let legs = legs + self.plans.len() + ends.filter(|end| !end.deferred.is_empty()).count();
         at_most(step.call.crossing.legs.len() + legs, LEGS_MAX, "legs in one call")?;
         let max = step.env.setting.limits.transactions_max;
         step.call.local.make_room(max.saturating_sub(legs));
@@ -305,12 +331,16 @@ impl Hearing<'_, '_, '_> {
 
     fn dial(&mut self, leg: String, to: &Target, ring_ms: u64) -> Result<(), Refused> {
         valid::leg(&leg)?;
-        let plan = Plan::Dial(Box::new(
-            self.chain.all.members[self.at].callee(to, self.chain.step.env.setting)?,
-        ));
+        let step = &*self.chain.step;
+        let plan = self.chain.all.plan_dial(self.at, to, &step.call.crossing, step.env.setting)?;
         let until = self.chain.step.env.now + valid::time(ring_ms)?.max(TIMER_MIN);
         self.has_room_for(1)?;
         self.plan(End::calling(&leg, To::Planned, Some(until)), plan)?;
+        self.did.late_dials.retain(|late| late.leg != leg);
+        if !self.did.prompted.is_empty() && self.chain.step.env.setting.dials_after_prompts {
+            let prompted = self.did.prompted.clone();
+            self.did.late_dials.push(LateDial { leg, to: to.clone(), prompted });
+        }
         self.chain.all.member(self.at).had_legs = true;
         self.did.holds = true;
         Ok(())
@@ -336,6 +366,10 @@ impl Hearing<'_, '_, '_> {
             } else if member.is_calling(leg) && !partners.is_empty() {
                 return not_now(format!("the leg {leg:?} rings for {:?}", partners[0]));
             }
+        }
+        if !self.did.late_dials.is_empty() {
+            self.defer_dial(&one, &other)?;
+            self.defer_dial(&other, &one)?;
         }
         for (leg, with) in sides {
             let member = self.chain.all.member(at);

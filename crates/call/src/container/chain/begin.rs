@@ -101,10 +101,13 @@ impl Chain<'_, '_> {
     }
 
     fn offer(&mut self, mut offer: Offer, request: &Request) {
+        let setting = self.step.env.setting;
+        while offer.first.rest.first().is_some_and(|name| !setting.is_reached(name, request)) {
+            offer.first.rest.remove(0);
+        }
         if offer.first.rest.is_empty() {
             return self.give_to_servlet(&offer, request);
         }
-        let setting = self.step.env.setting;
         let name = String::from_utf8_lossy(&offer.first.rest.remove(0)).into_owned();
         let id = setting.secret.authenticate(&[&offer.seed.to_be_bytes(), name.as_bytes()]);
         let key = setting.key_of_application(request).filter(|(by, _)| *by == name);

@@ -27,9 +27,16 @@ pub(super) const ANONYMOUS: &[u8] = b"<sip:anonymous@anonymous.invalid>";
 /// What becomes of a leg that is [`To::Planned`].
 pub(super) enum Plan {
     Dial(Box<Callee>),
-    Next { leaves: bool },
+    /// A number for the routes, where no hairpin leads to them.
+    Route(Box<Callee>),
+    Next {
+        leaves: bool,
+    },
     AfterPrompts,
-    Proxy { to: Vec<Callee>, stay: bool },
+    Proxy {
+        to: Vec<Callee>,
+        stay: bool,
+    },
 }
 
 /// The headers of an INVITE that replaces a dialog. A callee that cannot do that is to refuse it,
@@ -100,6 +107,7 @@ impl Chain<'_, '_> {
                 self.step.dials_as = None;
                 begun
             }
+            Plan::Route(callee) => return self.dial_by_routes(at, name, callee),
             Plan::Next { leaves } => self.pass_on(at, leaves),
             Plan::AfterPrompts => Some(()),
             Plan::Proxy { to, stay } => self.proxy(at, to, stay),

@@ -342,7 +342,7 @@ impl Hearing<'_, '_, '_> {
             let schema = self.chain.step.env.setting.schema_max;
             let is_readable = (!action.is_outside_calls() || schema >= SCHEMA_FLOWS)
                 && (!action.needs_schema_5() || schema >= SCHEMA_STREAMS);
-            let event = Happened::Refused { action, refused };
+            let event = Happened::Refused { action: action.without_newer_options(), refused };
             let is_told = hears
                 && is_readable
                 && self.chain.all.has_room(

@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 use interface::host::Part;
-use interface::identity::{APPLICATION, Identity, KIND, MWI, OFFICE, TRANSFER};
+use interface::identity::{Identity, MWI, OFFICE, TRANSFER};
 use interface::{Refused, Target};
 use sip_message::Uri;
 use vocab::HAIRPIN;
@@ -12,6 +12,7 @@ use crate::container::identity;
 use crate::io::valid::{self, Callee};
 use crate::message::routing::TargetRoute;
 use crate::setting::Setting;
+use crate::setting::reach::application_in;
 use crate::state::call::Call;
 use crate::state::chain::Member;
 
@@ -99,6 +100,5 @@ pub(super) fn skip_applications(
 
 /// The name of the application that a destination leads to. Other calls need not pass that one.
 fn application_at(called: &Uri, setting: &Setting) -> Option<Bytes> {
-    let name = str::from_utf8(called.param(KIND)??).ok()?.strip_prefix(APPLICATION)?;
-    Some(setting.deployed(name)?.name.clone().into())
+    Some(setting.deployed(application_in(called)?)?.name.clone().into())
 }

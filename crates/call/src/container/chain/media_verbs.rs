@@ -5,29 +5,35 @@ use std::time::Duration;
 
 use interface::protocol::Happened;
 use interface::{
-    CALLER, CopyOptions, LegState, RecordingEnd, Refused, RefusedKind, Relay, StreamFormat, Verb,
+    CALLER, Connection, CopyOptions, LegState, RecordingEnd, Refused, RefusedKind, Relay, Seat,
+    StreamFormat, Verb,
 };
 
 use super::actions::not_now;
 use super::scope::Scope;
 use crate::io::outbox::Outbox;
 use crate::io::outside::NoticeKind;
-use crate::io::valid::at_most;
+use crate::io::valid::{self, at_most};
 use crate::media::dtmf::DTMF_DIGITS;
 use crate::setting::{Env, SCHEMA_SOUND, SCHEMA_STREAMS};
-use crate::state::chain::{Applications, Waiting};
+use crate::state::chain::{Applications, Member, Waiting};
 use crate::state::crossing::Crossing;
 use crate::state::media::{Doing, Kind, MediaState, OWN};
 
-/// Verbs that run or wait in one call.
+/// Verbs that run or wait in one call. Prompts take no room from the other verbs, whose refusal
+/// would end the call.
 const VERBS_MAX: usize = 32;
 /// Bytes of a sound's name, a key, a URL or a room.
-const WHAT_BYTES_MAX: usize = 1024;
+pub(super) const WHAT_BYTES_MAX: usize = 1024;
 /// With these, an order still fits a datagram of the tap.
 const OPTIONS_BYTES_MAX: usize = 4096;
 const COPIES_MAX: usize = 4;
 const FALLBACKS_MAX: usize = 3;
 const KEYS_MAX: usize = 64;
+const PATIENCE_MS: std::ops::RangeInclusive<u64> = 2_000..=600_000;
+/// The headers of a handshake that the tap writes itself, beside those of `Sec-WebSocket-`.
+const OWN_HEADERS: [&str; 5] =
+    ["connection", "content-length", "host", "transfer-encoding", "upgrade"];
 
 impl Doing {
     pub(super) fn of(kind: Kind, name: String, what: String) -> Self {
@@ -35,8 +41,37 @@ impl Doing {
     }
 }
 
-fn invalid(reason: &str) -> Result<(), Refused> {
+pub(super) fn invalid(reason: &str) -> Result<(), Refused> {
     Err(Refused::new(RefusedKind::Invalid, reason))
+}
+
+/// No reason quotes the value of a header, which may be a password.
+fn check_connection(connection: &Connection) -> Result<(), Refused> {
+    for (name, value) in &connection.headers {
+        let name = name.to_ascii_lowercase();
+        if name.is_empty()
+            || !name.bytes().all(|it| it.is_ascii_alphanumeric() || b"-_".contains(&it))
+        {
+            return invalid(&format!("{name:?} is no name of a header"));
+        } else if OWN_HEADERS.contains(&name.as_str()) || name.starts_with("sec-websocket-") {
+            return invalid(&format!("Rehome writes the header {name} itself"));
+        } else if !value.bytes().all(|byte| matches!(byte, b' '..=b'~')) {
+            return invalid(&format!("the value of the header {name} is not one line of ASCII"));
+        }
+    }
+    if connection.patience_ms.is_some_and(|ms| !PATIENCE_MS.contains(&ms)) {
+        return invalid("the patience of a copy is from 2 s to 10 minutes");
+    }
+    Ok(())
+}
+
+impl Member {
+    /// Whether a sound that repeats has nothing left to wait for. Ringing goes on while the
+    /// application may still answer a failure with the next phone.
+    fn outlasts(&self, music: &Doing) -> bool {
+        self.is_talking(&music.name)
+            || music.is_ringback && self.waiting.is_empty() && self.partners(&music.name).is_empty()
+    }
 }
 
 impl Scope<'_> {
@@ -74,7 +109,8 @@ impl Scope<'_> {
         let member = self.all.member(self.at);
         (member.has_used_sound, new.member) = (true, member.id);
         let sound = self.crossing.sound.get_or_insert_default();
-        let full = at_most(sound.doings.len() + 1, VERBS_MAX, "verbs of sound in one call");
+        let rivals = sound.doings.iter().filter(|it| kind == Kind::Play || it.kind != Kind::Play);
+        let full = at_most(rivals.count() + 1, VERBS_MAX, "verbs of sound in one call");
         let unplayed = match full {
             Err(full) if kind != Kind::Play => return Err(full),
             Err(full) => Some(full.reason),
@@ -82,10 +118,7 @@ impl Scope<'_> {
                 .then(|| "a sound repeats only for a leg that is alone: `unlink` it first".into()),
         };
         if let Some(reason) = unplayed {
-            let event = Happened::SoundFailed { leg: name, verb: Verb::Play, reason };
-            if member.waiting.iter().all(|waiting| waiting.event != event) {
-                self.all.on_sound(new.member, (event, false), self.env, self.effects);
-            }
+            self.leave_unplayed(name, reason);
             return Ok(());
         }
         let has_many_copies = self.env.setting.schema_max >= SCHEMA_STREAMS;
@@ -112,26 +145,70 @@ impl Scope<'_> {
         Ok(())
     }
 
+    pub(super) fn leave_unplayed(&mut self, leg: String, reason: String) {
+        let member = self.all.member(self.at);
+        member.has_used_sound = true;
+        let id = member.id;
+        let event = Happened::SoundFailed { leg, verb: Verb::Play, reason };
+        if member.waiting.iter().all(|waiting| waiting.event != event) {
+            self.all.on_sound(id, (event, false), self.env, self.effects);
+        }
+    }
+
     pub(super) fn copy(
         &mut self,
         leg: String,
         to: String,
         options: CopyOptions,
+        connection: Connection,
     ) -> Result<(), Refused> {
-        let options = Some(options).filter(|it| *it != CopyOptions::default());
-        if let Some(options) = &options {
-            let mut urls = options.fallback.iter().chain([&to]);
-            if !urls.all(|url| url.starts_with("ws://") || url.starts_with("wss://")) {
-                return invalid("the options of a copy need URLs that begin with ws:// or wss://");
-            } else if !options.parameters.is_empty() && options.format != Some(StreamFormat::Twilio)
-            {
-                return invalid("`parameters` need the format `twilio`: put them into the URL");
-            }
-            at_most(options.fallback.len(), FALLBACKS_MAX, "URLs in `fallback`")?;
-            let bytes = serde_json::to_vec(options).map_or(0, |json| json.len());
-            at_most(bytes, OPTIONS_BYTES_MAX, "bytes in the options of a copy")?;
+        let has_options = options != CopyOptions::default();
+        let has_connection = connection != Connection::default();
+        let mut urls = options.fallback.iter().chain(std::iter::once(&to));
+        let is_websocket = urls.all(|url| url.starts_with("ws://") || url.starts_with("wss://"));
+        if (has_options || has_connection) && !is_websocket {
+            return invalid("the options of a copy need URLs that begin with ws:// or wss://");
+        } else if !options.parameters.is_empty() && options.format != Some(StreamFormat::Twilio) {
+            return invalid("`parameters` need the format `twilio`: put them into the URL");
         }
-        self.verb(Doing { options, ..Doing::of(Kind::Copy, leg, to) })
+        at_most(options.fallback.len(), FALLBACKS_MAX, "URLs in `fallback`")?;
+        let mut bytes = serde_json::to_vec(&options).map_or(0, |json| json.len());
+        if has_connection {
+            check_connection(&connection)?;
+            bytes += serde_json::to_vec(&connection).map_or(0, |json| json.len());
+        }
+        at_most(bytes, OPTIONS_BYTES_MAX, "bytes in the options of a copy")?;
+        let options = has_options.then_some(options);
+        let connection = has_connection.then_some(connection);
+        self.verb(Doing { options, connection, ..Doing::of(Kind::Copy, leg, to) })
+    }
+
+    /// A leg that is in this room already stays there, so that muting it makes no gap.
+    pub(super) fn join(&mut self, leg: String, room: String, seat: Seat) -> Result<(), Refused> {
+        self.end(&leg)?;
+        if let Some(name) = &seat.whisper {
+            valid::name(name)?;
+        }
+        let seat = (seat != Seat::default()).then_some(seat);
+        let member = self.all.member(self.at).id;
+        let is_there = |it: &&mut Doing| {
+            it.member == member
+                && it.name == leg
+                && it.kind == Kind::Join
+                && it.what == room
+                && !it.is_stopped
+        };
+        let sound = self.crossing.sound.as_mut();
+        match sound.and_then(|sound| sound.doings.iter_mut().find(is_there)) {
+            Some(doing) if seat.is_some() || doing.seat.is_some() => {
+                doing.seat = seat;
+                doing.is_reseated = true;
+                doing.ordered = None;
+                self.hold();
+                Ok(())
+            }
+            Some(_) | None => self.verb(Doing { seat, ..Doing::of(Kind::Join, leg, room) }),
+        }
     }
 
     /// A leg without a recording is as a pause wants it. One that has ended may still have one.
@@ -213,8 +290,7 @@ impl Applications {
             if at.is_none() || doing.place.is_some() && doing.leg != leg {
                 doing.is_stopped = true;
                 doing.end.get_or_insert(RecordingEnd::LegEnded);
-            } else if doing.repeats && at.is_some_and(|at| self.members[at].is_talking(&doing.name))
-            {
+            } else if doing.repeats && at.is_some_and(|at| self.members[at].outlasts(doing)) {
                 doing.is_stopped = true;
             } else {
                 doing.leg = leg;

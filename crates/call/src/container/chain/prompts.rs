@@ -1,15 +1,17 @@
-//! `end` and `next` wait for the prompts that the same step has named before them, as in "goodbye"
-//! and "this call is recorded".
+//! `end`, `next` and a linked `dial` wait for the prompts that the same step has named before them,
+//! as in "goodbye" and "this call is recorded".
 
-use interface::{CALLER, NEXT, Refused, Reply, Why};
+use interface::{CALLER, NEXT, Refused, Reply, Target, Why};
+use sip_message::StatusCode;
 
 use super::Chain;
 use super::actions::Hearing;
 use super::dial::Plan;
 use super::scope::Scope;
+use crate::message::answer::Answer;
 use crate::roles::proxy::hang_up;
 use crate::setting::SCHEMA_STREAMS;
-use crate::state::chain::To;
+use crate::state::chain::{End, To};
 use crate::state::media::{Doing, Kind, RINGBACK};
 
 impl Scope<'_> {
@@ -31,6 +33,41 @@ impl Hearing<'_, '_, '_> {
         }
         self.answer(CALLER, &Reply::new(200))?;
         self.give_away(Plan::AfterPrompts)?;
+        self.add_ringback()
+    }
+
+    /// Lets the leg `dialled` wait, if it was dialled after prompts to its new partner.
+    pub(super) fn defer_dial(&mut self, dialled: &str, partner: &str) -> Result<(), Refused> {
+        let mut late_dials = self.did.late_dials.iter();
+        let late =
+            late_dials.find(|it| it.leg == dialled && it.prompted.iter().any(|leg| leg == partner));
+        let Some(late) = late else { return Ok(()) };
+        let target = serde_json::to_vec(&late.to).expect("a target has only text as keys");
+        if !self.scope().has_prompted(partner) || self.chain.step.call.is_emergency() {
+            return Ok(());
+        }
+        let member = &self.chain.all.members[self.at];
+        if member.is_open(partner) {
+            // An answer would cancel the phones that ring for this caller already.
+            if !member.partners(partner).is_empty() {
+                return Ok(());
+            }
+            self.answer(CALLER, &Reply::new(200))?;
+            self.add_ringback()?;
+        }
+        self.plans.retain(|(name, _)| name != dialled);
+        let now = self.chain.step.env.now;
+        if let Some(end) = self.chain.all.member(self.at).end_mut(dialled)
+            && let Some(until) = end.until.take()
+        {
+            end.deferred = target.into();
+            end.deferred_ring = until.since(now);
+        }
+        Ok(())
+    }
+
+    /// A caller who was answered only for a prompt hears ringing after it, unless it has music.
+    fn add_ringback(&mut self) -> Result<(), Refused> {
         self.chain.all.member(self.at).needs_schema_5 = true;
         let mut doings = self.chain.all.doings(self.at, &self.chain.step.call.crossing);
         let has_music = doings.any(|it| it.repeats && it.name == CALLER);
@@ -39,6 +76,7 @@ impl Hearing<'_, '_, '_> {
             true => Ok(()),
             false => self.scope().verb(Doing {
                 repeats: true,
+                is_ringback: true,
                 ..Doing::of(Kind::Play, CALLER.into(), RINGBACK.into())
             }),
         }
@@ -73,6 +111,20 @@ impl Chain<'_, '_> {
         self.because(reason, |chain| chain.hang_up(at, leg, Why::Application, None));
     }
 
+    fn dial_deferred(&mut self, at: usize, index: usize) {
+        let end = &mut self.all.members[at].ends[index];
+        let target = serde_json::from_slice::<Target>(&std::mem::take(&mut end.deferred)).ok();
+        end.until = Some(self.step.env.now + std::mem::take(&mut end.deferred_ring));
+        let name = end.name.clone();
+        let crossing = &self.step.call.crossing;
+        match target
+            .and_then(|to| self.all.plan_dial(at, &to, crossing, self.step.env.setting).ok())
+        {
+            Some(plan) => self.carry_out(at, &name, plan),
+            None => self.failed(at, &name, Answer::new(StatusCode::SERVER_INTERNAL_ERROR)),
+        }
+    }
+
     /// Does one thing that has waited for prompts; `false` if there is none.
     pub(super) fn go_on_after_prompts(&mut self) -> bool {
         for at in 0..self.all.members.len() {
@@ -87,6 +139,13 @@ impl Chain<'_, '_> {
                 return true;
             } else if member.end(NEXT).is_some_and(|it| it.to == To::Planned) && is_quiet(CALLER) {
                 self.carry_out(at, NEXT, Plan::Next { leaves: false });
+                return true;
+            }
+            let is_due = |end: &End| {
+                !end.deferred.is_empty() && member.partners(&end.name).iter().all(|it| is_quiet(it))
+            };
+            if let Some(index) = member.ends.iter().position(is_due) {
+                self.dial_deferred(at, index);
                 return true;
             }
             self.all.member(at).is_ending &= !member.ends.is_empty();

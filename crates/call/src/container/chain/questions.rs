@@ -27,6 +27,10 @@ use crate::state::chain::{Applications, Member, Open, OpenKind};
 pub(super) const TELL_FOR: Duration = Duration::from_secs(86_400);
 /// Open questions of one application in one record; as many things may wait to be told.
 const OPEN_MAX: usize = 16;
+/// The same for its other calls, so that one step reaches a whole meeting or queue.
+const OPEN_FOR_CALLS_MAX: usize = 256;
+/// Both together hold no more than [`OPEN_MAX`] of the largest questions.
+const OPEN_BYTES_MAX: usize = 128 * 1024;
 /// The last names that an application has told are remembered, to refuse a second use.
 const NAMES_KEPT: usize = 32;
 
@@ -75,12 +79,22 @@ impl Applications {
         let member = &mut self.members[at];
         member.check_service(&service, env.setting)?;
         let body = valid::printed(body, "bytes in a question")?;
+        let is_for_calls = service == interface::CALLS;
         let questions = self.questions.iter();
         let mut open = questions
             .filter(|it| it.kind == kind && it.application == member.name && !it.is_status());
-        at_most(open.clone().count() + 1, OPEN_MAX, "open questions in one call")?;
+        let alike = open.clone().filter(|it| (it.service == interface::CALLS) == is_for_calls);
+        let max = if is_for_calls { OPEN_FOR_CALLS_MAX } else { OPEN_MAX };
+        at_most(alike.count() + 1, max, "open questions in one call")?;
+        let bytes: usize = open.clone().map(|it| it.body.len()).sum();
+        at_most(bytes + body.len(), OPEN_BYTES_MAX, "bytes in the open questions of one call")?;
         let is_taken = match kind {
-            OpenKind::Tell => member.told.iter().any(|told| *told == name),
+            OpenKind::Tell => {
+                // More names may be open than are remembered.
+                member.told.iter().any(|told| *told == name)
+                    || member.told.len() >= NAMES_KEPT
+                        && open.any(|it| it.member == member.id && it.name == name)
+            }
             OpenKind::Ask | OpenKind::Step => {
                 open.any(|it| it.member == member.id && it.name == name)
             }

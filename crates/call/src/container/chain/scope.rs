@@ -28,10 +28,19 @@ pub(super) struct Did {
     pub(super) has_verb_for_caller: bool,
     /// The legs to which it has played a prompt.
     pub(super) prompted: Vec<String>,
+    /// The legs that it has dialled after such prompts.
+    pub(super) late_dials: Vec<LateDial>,
     /// The timers that it has set.
     pub(super) timers: Vec<String>,
     /// The legs for which it has set a header.
     edited: Vec<String>,
+}
+
+/// A `dial` that waits if it is linked with a leg which had been given a prompt before.
+pub(super) struct LateDial {
+    pub(super) leg: String,
+    pub(super) to: interface::Target,
+    pub(super) prompted: Vec<String>,
 }
 
 pub(super) struct Scope<'a> {

@@ -15,12 +15,13 @@ use crate::mistake::nearest;
 /// The applications that a program was built with.
 #[derive(Clone, Default)]
 pub struct Compiled {
-    applications: Vec<(&'static str, Make)>,
+    applications: Vec<(&'static str, Make, Reads)>,
     servlets: Vec<Arc<dyn servlet::Application>>,
     pub(crate) packages: Vec<Arc<dyn interface::Package>>,
 }
 
 type Make = fn(&Section<'_>) -> Result<Kind, Unmade>;
+type Reads = fn(&Section<'_>, &str) -> bool;
 
 /// Why an application could not be made.
 enum Unmade {
@@ -35,7 +36,7 @@ enum Unmade {
 impl Compiled {
     /// Adds an application at the end of the chain.
     pub fn add<A: Application>(&mut self) {
-        self.applications.push((A::NAME, make::<A>));
+        self.applications.push((A::NAME, make::<A>, reads::<A>));
     }
 
     /// Adds an application that is written on `servlet`.
@@ -54,7 +55,7 @@ impl Compiled {
     }
 
     pub(super) fn applications(&self) -> impl Iterator<Item = &str> {
-        self.applications.iter().map(|(name, _)| *name)
+        self.applications.iter().map(|(name, ..)| *name)
     }
 
     pub(super) fn servlets(&self) -> impl Iterator<Item = &str> {
@@ -65,6 +66,13 @@ impl Compiled {
         self.names().any(|known| known == name)
     }
 
+    /// Whether a key of the section is one of the settings of an application in Rust.
+    pub(super) fn reads(&self, section: &Section<'_>, key: &str) -> bool {
+        self.applications
+            .iter()
+            .any(|(name, _, reads)| *name == section.name && reads(section, key))
+    }
+
     /// Makes the application that `section` is named after.
     pub(super) fn make(
         &self,
@@ -73,8 +81,8 @@ impl Compiled {
         findings: &mut Findings<'_>,
     ) -> Option<Kind> {
         let name = section.name;
-        let made = match self.applications.iter().find(|(known, _)| *known == name) {
-            Some((_, make)) => make(section),
+        let made = match self.applications.iter().find(|(known, ..)| *known == name) {
+            Some((_, make, _)) => make(section),
             None if section.table.get_ref().is_empty() => {
                 let servlet = self.servlets.iter().find(|servlet| servlet.name() == name)?;
                 Ok(Kind::Servlet(servlet.clone()))
@@ -97,6 +105,22 @@ impl Compiled {
         }
         None
     }
+}
+
+/// Serde names no fields of a type, so the settings are offered this one key.
+fn reads<A: Application>(section: &Section<'_>, key: &str) -> bool {
+    let mut alone = section.table.clone();
+    for other in section.table.get_ref().keys() {
+        let other: &str = other.get_ref();
+        if other != key {
+            alone.get_mut().remove(other);
+        }
+    }
+    let mut is_ignored = false;
+    let read: Result<A::Settings, _> =
+        serde_ignored::deserialize(toml::de::Deserializer::from(alone), |_| is_ignored = true);
+    let is_unknown = read.is_err_and(|error| error.message().starts_with("unknown field"));
+    !is_ignored && !is_unknown && size_of::<A::Settings>() > 0
 }
 
 fn make<A: Application>(section: &Section<'_>) -> Result<Kind, Unmade> {

@@ -34,7 +34,7 @@ pub struct Common {
     #[cfg_attr(test, schemars(!skip, with = "serde_json::Value"))]
     pub protection: Option<Protection>,
     /// It gets emergency calls too, and must let them through. Default: `false` with
-    /// `edition = 2027`, else `true`.
+    /// `edition = 2027`, `numbers` or `tenant`, else `true`.
     pub takes_emergency_calls: Option<bool>,
     /// The outside numbers that it may choose besides `users.home_prefixes`, as in the `dial` of a
     /// user. For a servlet, and for an application in Rust without `edition = 2027`, this key is a
@@ -42,7 +42,18 @@ pub struct Common {
     #[serde(skip)]
     #[cfg_attr(test, schemars(!skip))]
     pub dial: Option<Vec<String>>,
-    /// Lets a program tell it events, and do nothing else. One line of ASCII.
+    /// It gets only the calls to these numbers, and those with the destination `application:NAME`.
+    /// The numbers are those of `tenant`, or else of your own domains. An application in Rust that
+    /// has a setting of this name keeps it. Default: it gets every call.
+    #[serde(skip)]
+    #[cfg_attr(test, schemars(!skip))]
+    pub numbers: Option<Vec<String>>,
+    /// It gets only the calls of the tenant with this domain, and those with the destination
+    /// `application:NAME`. An application in Rust that has a setting of this name keeps it.
+    #[serde(skip)]
+    #[cfg_attr(test, schemars(!skip))]
+    pub tenant: Option<String>,
+    /// Lets a program tell it events and fetch its recordings, and nothing else. One line of ASCII.
     pub token: Option<Secret>,
     /// A file that holds `token`; read at the start, and for a server also at `rehome apply`.
     token_file: Option<PathBuf>,
@@ -58,6 +69,8 @@ impl Default for Common {
             protection: None,
             takes_emergency_calls: None,
             dial: None,
+            numbers: None,
+            tenant: None,
             token: None,
             token_file: None,
             told_per_s: 100,

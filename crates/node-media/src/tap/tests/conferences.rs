@@ -164,3 +164,39 @@ async fn the_secret_of_a_mixer_changes_without_a_restart() {
     let _phone = tap.alone("a", 0).await;
     assert_eq!(tap.done("a", join("700", "a")).await.mixer, "m");
 }
+
+#[tokio::test]
+async fn a_muted_supervisor_hears_all_and_whispers_to_the_agent_also_at_the_next_mixer() {
+    let scratch = Scratch::new("tap-whisper");
+    let mut janus = Janus::start(scratch.path(), "m");
+    let tap = Tapped::start(&scratch, "r", &janus.section());
+    let sit = async |who: &str, seat: Value| {
+        let verb = json!({ "flow": "on", "seat": seat });
+        let task = join("700", who);
+        let order =
+            json!({ "relay": "", "session": who, "party": "a", "task": task, "verb": verb });
+        let order = serde_json::from_value(order).unwrap();
+        assert!(until("a seat", async || tap.client.carry(&order).await.ok()).await.knows_seats);
+    };
+    let caller = tap.alone("caller", 500).await;
+    let agent = tap.alone("agent", 900).await;
+    let supervisor = tap.alone("supervisor", 1300).await;
+    sit("caller", json!({})).await;
+    sit("agent", json!({ "whisper": "desk" })).await;
+    sit("supervisor", json!({ "muted": true })).await;
+    supervisor.wait(500, PACKETS);
+    supervisor.wait(900, PACKETS);
+    assert_eq!(agent.heard(1300).packets, 0);
+
+    sit("supervisor", json!({ "muted": true, "whisper": "desk" })).await;
+    agent.wait(1300, PACKETS);
+    janus.start_again();
+    agent.forget();
+    agent.wait(1300, PACKETS);
+    agent.wait(500, PACKETS);
+    caller.wait(900, PACKETS);
+    assert_eq!(caller.heard(1300).packets, 0);
+
+    sit("supervisor", json!({})).await;
+    caller.wait(1300, PACKETS);
+}

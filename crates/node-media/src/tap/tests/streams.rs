@@ -29,7 +29,9 @@ async fn a_stream_lasts_over_sessions_and_servers_until_its_bot_closes_it() {
     let [to, spare] = [0, 1].map(|at| format!("ws://{}/", servers[at].local_addr().unwrap()));
     let (format, fallback) = (Some(StreamFormat::Twilio), vec![spare.clone()]);
     let options = CopyOptions { speak: true, format, fallback, ..CopyOptions::default() };
-    let verb = Verb { id: 1, call: "c".into(), flow: Flow::On, options, ..Verb::default() };
+    let connection = Some(interface::Connection::default().patience(Duration::from_secs(5)));
+    let verb =
+        Verb { id: 1, call: "c".into(), flow: Flow::On, options, connection, ..Verb::default() };
     let order = async |session: &str| {
         let task = Task::Copy { to: to.clone() };
         let order =

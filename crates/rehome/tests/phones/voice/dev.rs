@@ -33,10 +33,13 @@ fn a_browser_calls_a_file_that_changes_in_mid_call() {
             [r#"collected digits="7""#, "Farewell, alice", r#"state {"who""#, "has said `end`"];
         assert_has(&stage.read("dev.log"), &shown);
 
+        let has_mixer = || stage.read(".rehome-dev/node.log").contains("a mixer is up");
+        wait_for("Janus", PATIENCE, || has_mixer().then_some(()));
+
         dev.kill();
         let is_closed = |port: &u16| TcpStream::connect(("127.0.0.1", *port)).is_err();
         wait_for("its children to end", PATIENCE, || {
-            [8000, 8080, 8160].iter().all(is_closed).then_some(())
+            [8000, 8080, 8160, 8240].iter().all(is_closed).then_some(())
         });
     });
 }

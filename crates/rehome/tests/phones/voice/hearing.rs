@@ -14,6 +14,11 @@ fn an_hour_of_pieces_is_joined_and_mirrored_in_little_memory() {
     run("long_recording", "hearing/long_recording.py");
 }
 
+#[test]
+fn a_bot_that_checks_with_twilios_library_accepts_our_streams() {
+    run("signed_bot", "hearing/signed_bot.py");
+}
+
 fn run(name: &'static str, script: &'static str) {
     office::test(name, |stage| {
         let mut script = super::script(script);

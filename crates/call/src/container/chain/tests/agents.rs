@@ -16,7 +16,7 @@ pub(super) fn music() -> Value {
 
 impl Stage {
     /// The newest order of this kind, as it was sent.
-    fn ordered(&self, task: &str) -> Value {
+    pub(super) fn ordered(&self, task: &str) -> Value {
         let mut all = self
             .questions()
             .into_iter()

@@ -38,6 +38,8 @@ impl Dice {
             vec![sound::record()],
             vec![sound::play(), just("next")],
             vec![sound::play(), just("end")],
+            vec![sound::play(), dial(phone), link("caller", phone)],
+            vec![json!({ "type": "join", "leg": leg, "room": "r", "muted": true })],
             vec![agents::music()],
             vec![agents::bot()],
             vec![json!({ "type": "play", "leg": leg, "sound": "keys:1" })],
@@ -59,6 +61,7 @@ fn play(stage: &mut Stage, dice: &mut Dice, answered: &mut BTreeSet<Bytes>) -> O
             (900.into(), "1".into(), dice.pick(&[1, 2]).into());
         (done["instance"], done["has_ended"]) =
             (dice.pick(&[1, 1, 2]).into(), dice.pick(&[false, false, true]).into());
+        done["knows_seats"] = dice.pick(&[true, true, false]).into();
         let done = match dice.pick(&[0, 1, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2]) {
             0 => sound::gone(),
             1 => json!("no reply of a relay"),
@@ -124,6 +127,7 @@ fn whatever_servers_and_phones_do_the_caller_is_answered_once_and_the_record_end
     for seed in 0..SEEDS {
         let (mut dice, mut answered) = (Dice(seed), BTreeSet::new());
         let mut stage = Stage::called(&["a", "b"]);
+        stage.world.setting.dials_after_prompts = true;
         for deployed in &mut stage.world.setting.chain {
             deployed.events.insert(EventKind::Refused);
         }

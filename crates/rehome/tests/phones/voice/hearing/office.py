@@ -50,7 +50,8 @@ language = "fr"
 class Office:
     """Calls use the first relay for as long as that lives."""
 
-    def __init__(self, program: str, folder: Path) -> None:
+    def __init__(self, program: str, folder: Path, more: str = "") -> None:
+        self.more = more
         self.program = program
         self.folder = folder
         self.processes: dict[str, subprocess.Popen[bytes]] = {}
@@ -96,7 +97,7 @@ class Office:
             )
             text += f'[[media.relays]]\nname = "r{site}"\nsite = {site}\ntap = "{tap}"\n'
             text += f'control = "{control}"\nhttp = "{control}"\n'
-        self.serve("office", text)
+        self.serve("office", text + self.more)
         await until(lambda: "the office", self.is_ready, 120)
 
     def get(self, path: str, port: int = 8080) -> bytes:

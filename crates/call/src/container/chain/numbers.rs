@@ -1,0 +1,105 @@
+//! An application may write a plain number for a callee and for a caller id. Such a number is
+//! dialled in the domain of the call, as that domain's users would dial it.
+
+use interface::{Refused, Target};
+use servlet::{Decision, NextHop};
+use sip_message::{Method, Request, StatusCode, Uri};
+use telephone::Number;
+use vocab::HAIRPIN;
+
+use super::Chain;
+use super::dial::Plan;
+use crate::io::valid::Callee;
+use crate::message::answer::Answer;
+use crate::message::routing;
+use crate::setting::{Setting, number_of};
+use crate::state::chain::Applications;
+use crate::state::crossing::Crossing;
+
+impl Applications {
+    /// Reads the target of a `dial`.
+    pub(super) fn plan_dial(
+        &self,
+        at: usize,
+        to: &Target,
+        crossing: &Crossing,
+        setting: &Setting,
+    ) -> Result<Plan, Refused> {
+        let member = &self.members[at];
+        if member.is_built_in() {
+            return Ok(Plan::Dial(Box::new(member.callee(to, setting)?)));
+        }
+        let uri_of = |text: &str| self.uri_of_number(at, text, crossing, setting);
+        let mut target = to.clone();
+        if let Some(uri) = to.caller_id.as_deref().and_then(uri_of) {
+            target.caller_id = Some(format!("<{uri}>"));
+        }
+        let names_way = to.via.is_some() || !to.path.is_empty() || to.edge.is_some();
+        let number = match to.uri.strip_prefix("tel:") {
+            Some(rest) if !names_way => rest.split(';').next().and_then(uri_of),
+            Some(_) | None => uri_of(&to.uri),
+        };
+        let takes_routes = number.is_some() && !names_way;
+        if let Some(uri) = number {
+            target.uri = uri;
+        }
+        let callee = Box::new(member.callee(&target, setting)?);
+        if takes_routes && callee.way.to != HAIRPIN.into() {
+            return Ok(Plan::Route(callee));
+        }
+        Ok(Plan::Dial(callee))
+    }
+
+    /// The URI of a number in the domain of the call; `None` for any other text.
+    pub(super) fn uri_of_number(
+        &self,
+        at: usize,
+        text: &str,
+        crossing: &Crossing,
+        setting: &Setting,
+    ) -> Option<String> {
+        if text.contains([':', '@']) {
+            return None;
+        }
+        let plan = setting.rules.as_ref().map(|rules| rules.plan).unwrap_or_default();
+        let number = Number::typed(text, plan).ok()?;
+        let domain = self.domain(at, crossing, setting);
+        let domain = domain.map_or_else(|| setting.edge.host.to_string(), str::to_owned);
+        Some(format!("sip:{}", interface::user_resource(number.keys(), &domain)))
+    }
+
+    fn domain<'s>(&self, at: usize, crossing: &Crossing, setting: &'s Setting) -> Option<&'s str> {
+        let member = &self.members[at];
+        let tenant = setting.reaches.get(&member.name).and_then(|reach| reach.tenant.as_deref());
+        if member.first.is_none() && tenant.is_some() {
+            return tenant;
+        }
+        let rules = setting.rules.as_ref()?;
+        let caller = self.cdr_leg(at, crossing).and_then(|leg| crossing.leg(leg)?.identity());
+        let user = caller.and_then(|caller| caller.user.as_ref()?.parse::<Uri>().ok());
+        let own = user.and_then(|user| rules.domain_of(&user));
+        own.or(rules.domains.first().map(String::as_str))
+    }
+}
+
+impl Chain<'_, '_> {
+    /// Asks the routes for the next hop of a number, and dials it there.
+    pub(super) fn dial_by_routes(&mut self, at: usize, name: &str, mut callee: Box<Callee>) {
+        let request = Request::new(Method::Invite, callee.outbound.target.clone());
+        let (decision, asked) = self.step.consult(number_of("b2bua"), None, |routes, cx| {
+            routes.on_initial_request(cx, &request)
+        });
+        let Some(Decision::BackToBack(outbound)) = decision else {
+            return self.failed(at, name, Answer::new(StatusCode::NOT_FOUND));
+        };
+        callee.way.to = match &outbound.next_hop {
+            Some(NextHop::Addr(address)) => (*address).into(),
+            Some(NextHop::Host { host, port }) => routing::at(host.clone(), *port),
+            None => return self.failed(at, name, Answer::new(StatusCode::NOT_FOUND)),
+        };
+        callee.outbound = outbound;
+        self.step.routed = Some(asked.routed);
+        self.carry_out(at, name, Plan::Dial(callee));
+        self.step.routed = None;
+    }
+}
