@@ -5,16 +5,20 @@
 //!
 //! A store answers a cursor with [`read`]. A [`Reading`] puts that question to one store after the
 //! other. A store that lags is brought up to date with the same answers, by [`Span::extend`].
-//! Nothing here looks into an event.
+//! None of these looks into an event.
 
 mod cursor;
+pub mod figures;
 mod memory;
+mod query;
 mod reading;
 
 use serde::{Deserialize, Serialize};
 
 pub use cursor::{Cursor, NoCursor};
+pub use figures::{Figures, FiguresQuery};
 pub use memory::MemoryLogs;
+pub use query::{FeedQuery, Found, Search, TYPES, conversations, show_to_tenant, type_of};
 pub use reading::{OutOfReach, Page, Reading, TooLate};
 
 /// The copy of an event that has crossed with its call waits so long for the log of its origin.

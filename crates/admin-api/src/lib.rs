@@ -152,6 +152,8 @@ pub const ROUTES: &[(&str, &str)] = &[
     ("post", "/v1/calls/{key}/round-trip"),
     ("get", "/v1/history"),
     ("get", "/v1/trace"),
+    ("get", "/v1/events"),
+    ("get", "/v1/events/stream"),
     ("get", "/v1/cdrs"),
     ("post", "/v1/cdrs/ranks"),
     ("get", "/v1/registrations"),

@@ -125,6 +125,8 @@ pub struct Setting {
     pub accounts: bool,
     /// Steps tell what has happened in them, as [`Events`](crate::Events).
     pub emits_events: bool,
+    /// Events cross to the backup site even where no CDRs are written.
+    pub copies_events: bool,
     /// When peers are taken to be behind NAT.
     pub nat: Nat,
     /// What the policy stage goes by: the engine's rules of admission, if they bar anything.
@@ -248,6 +250,7 @@ impl Setting {
             protection: Protection::default(),
             accounts: false,
             emits_events: false,
+            copies_events: false,
             nat: Nat::default(),
             rules: None,
             unpoliced: None,

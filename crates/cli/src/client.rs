@@ -181,6 +181,24 @@ impl Client {
         let (status, body) = self
             .exchange(method, path, body)
             .map_err(|error| ClientError::Unreachable { host: self.host.clone(), error })?;
+        self.body_of_success(status, body)
+    }
+
+    /// Asks for something that may be gone, in which case the answer is a `G`.
+    pub(crate) fn get_or_gone<T: DeserializeOwned, G: DeserializeOwned>(
+        &self,
+        path: &str,
+    ) -> Result<Result<T, G>, ClientError> {
+        let (status, body) = self
+            .exchange("GET", path, &[])
+            .map_err(|error| ClientError::Unreachable { host: self.host.clone(), error })?;
+        if status == 410 {
+            return read(&String::from_utf8_lossy(&body)).map(Err);
+        }
+        read(&String::from_utf8_lossy(&self.body_of_success(status, body)?)).map(Ok)
+    }
+
+    fn body_of_success(&self, status: u16, body: Vec<u8>) -> Result<Vec<u8>, ClientError> {
         match status {
             200..=299 => Ok(body),
             401 => {

@@ -4,6 +4,7 @@ mod applications;
 mod calls;
 pub(crate) mod cdrs;
 mod end;
+pub(crate) mod feed;
 mod objects;
 pub(crate) mod partitions;
 pub(crate) mod quarantine;
@@ -126,6 +127,16 @@ pub enum Command {
         rehome cdrs --from 2026-11-01 --to 2026-12-01 --csv > november.csv\n  \
         rehome cdrs --admin http://10.0.0.5:8080,http://10.1.0.5:8080")]
     Cdrs(CdrsArguments),
+    /// The events of calls from all sites, the oldest first; exits with 3 if some may be missing.
+    #[command(after_help = "Examples:\n  rehome events --from 10m --follow\n  \
+        rehome events --types message_left --tenant example.com --json\n  \
+        rehome events --follow --json --cursor-file crm.cursor")]
+    Events(feed::EventsArguments),
+    /// Each leg to or from a trunk, for billing; exits with 3 if some may be missing.
+    #[command(after_help = "Examples:\n  rehome legs --from 2h\n  \
+        rehome legs --from 2026-11-01 --to 2026-12-01 --csv > november.csv\n  \
+        rehome legs --csv --plain --cursor-file billing.cursor > new.csv")]
+    Legs(feed::LegsArguments),
     /// Ends a call, a registration or a subscription, or all of a user's. Any engine takes it.
     ///
     /// Both sides of a call get a BYE, and its CDR is written. A phone that still has a valid
@@ -387,7 +398,9 @@ pub(crate) fn run(command: &Command) -> Result<String, ClientError> {
             let order = RouteOrder { version: None, serves, weights };
             target.post::<RouteReply>("/v1/route", &order, print::route)
         }
-        Command::Cdrs(_) | Command::Demo(_) => Ok(String::new()),
+        Command::Cdrs(_) | Command::Events(_) | Command::Legs(_) | Command::Demo(_) => {
+            Ok(String::new())
+        }
     }
 }
 

@@ -39,6 +39,12 @@ pub fn run(command: Command) -> ExitCode {
     if let Command::Cdrs(arguments) = command {
         return command::cdrs::run(&arguments);
     }
+    if let Command::Events(arguments) = command {
+        return command::feed::events(&arguments);
+    }
+    if let Command::Legs(arguments) = command {
+        return command::feed::legs(&arguments);
+    }
     match command::run(&command) {
         Ok(text) => {
             print!("{text}");

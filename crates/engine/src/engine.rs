@@ -492,7 +492,11 @@ impl Engine {
         let Self { tier, stats, config, inbox, turns, .. } = self;
         let (limits, engine) = (&config.limits, config.engine);
         let (is_pressed, writes_cdrs) = (turns.is_pressed(limits), config.setting.accounts);
-        work(inbox, &mut ToTier { tier, stats, limits, engine, is_pressed, writes_cdrs });
+        let writes_events = config.setting.copies_events;
+        work(
+            inbox,
+            &mut ToTier { tier, stats, limits, engine, is_pressed, writes_cdrs, writes_events },
+        );
     }
 
     /// Asks for the lock of the turn's call.

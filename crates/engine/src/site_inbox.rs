@@ -74,6 +74,7 @@ pub(crate) struct ToTier<'a> {
     /// Calls need the engine's room: batches yield.
     pub(crate) is_pressed: bool,
     pub(crate) writes_cdrs: bool,
+    pub(crate) writes_events: bool,
 }
 
 impl SiteInbox {
@@ -233,10 +234,12 @@ fn end(to: &mut ToTier<'_>, unwritten: &mut Unwritten, id: u64, batch: Batch) {
         EngineMessage::BatchDone { id, superseded: batch.superseded }
     };
     if !batch.deferred && !batch.copies.is_empty() {
-        if to.writes_cdrs {
+        if !to.writes_cdrs {
+            to.stats.cdr_copies_ignored += batch.copies.cdrs.len() as u64;
+        }
+        if to.writes_cdrs || to.writes_events {
             return unwritten.write((to.tier, to.stats), (id, batch.waited), batch.copies, message);
         }
-        to.stats.cdr_copies_ignored += batch.copies.cdrs.len() as u64;
     }
     to.tier.push(Output::Gate(message));
 }

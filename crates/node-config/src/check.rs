@@ -172,6 +172,7 @@ pub fn check(config: &Resolved, findings: &mut Findings<'_>) {
     }
     main_loop(config, findings);
     accounting(config, findings);
+    events(config, findings);
     tier(config, findings);
     replicas::check(config, findings);
     coordination::check(config, findings);
@@ -338,6 +339,25 @@ fn main_loop(config: &Resolved, findings: &mut Findings<'_>) {
             &["limits", "gather_ms"],
             "a longer pause than 20 ms saves little, and every message waits for it".into(),
             "16 suits an engine and 2 a balancer; 0, the default, answers each datagram at once",
+        );
+    }
+}
+
+fn events(config: &Resolved, findings: &mut Findings<'_>) {
+    let Some(events) = &config.events else { return };
+    if events.bytes_max.is_some_and(|bytes| bytes < crate::sections::events::BYTES_MIN) {
+        findings.mistake(
+            &["events", "bytes_max"],
+            "so few bytes would hold hardly any call".to_owned(),
+            "write at least 1048576 (1 MiB); a call takes about 1 KB",
+        );
+    }
+    if events.keep_days.is_some() && config.role.has_engine() && config.folder_of_events().is_none()
+    {
+        findings.mistake(
+            &["events", "keep_days"],
+            "this engine has no folder, so its events end with the process".to_owned(),
+            "add `folder`, which no other process may use",
         );
     }
 }

@@ -309,6 +309,8 @@ pub fn setting_of(office: &Office<'_>, stir: &StirShaken) -> Setting {
     setting.language = language.filter(|language| !language.is_empty());
     built_in::install(office, stir.verification.clone(), &mut setting);
     setting.accounts = config.accounting.is_some();
+    setting.emits_events = config.has_events();
+    setting.copies_events = config.has_events() && config.folder_of_events().is_some();
     setting.trunks = config.trunks.view(office);
     setting.media = media(office);
     setting.attests.clone_from(&stir.attests);

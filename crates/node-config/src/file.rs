@@ -155,6 +155,9 @@ pub struct File {
     /// Where roles `all` and `engine` write a call detail record (CDR) of each call that has ended.
     /// Without it no CDRs are written, nor copies of those of other sites.
     pub accounting: Option<Accounting>,
+    /// Where roles `all` and `engine` store the events of calls. They are on a disk in a
+    /// deployment, and with this section, `[accounting]` or `edition`; otherwise in memory.
+    pub events: Option<crate::sections::events::Events>,
     /// Roles `all` and `engine` send a copy of each SIP message to Homer, as HEP 3 over UDP.
     pub capture: Option<crate::sections::capture::Capture>,
     /// The machine's SNMP daemon, through which a process of any role is watched.

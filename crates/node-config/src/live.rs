@@ -18,7 +18,7 @@ use crate::sections::{stir_shaken, voicemail};
 use crate::{Config, Resolved, Role};
 
 /// Sections that only an engine reads.
-const OF_ENGINES: [&str; 20] = [
+const OF_ENGINES: [&str; 21] = [
     "accounting",
     "admission",
     "b2bua",
@@ -26,6 +26,7 @@ const OF_ENGINES: [&str; 20] = [
     "capture",
     "conference",
     "edition",
+    "events",
     "menu",
     "next_hops",
     "parking",

@@ -19,6 +19,7 @@ pub mod database;
 pub mod destinations;
 pub mod edition;
 pub mod emergency;
+pub mod events;
 pub(crate) mod hearing;
 pub mod limits;
 pub mod listeners;

@@ -1,5 +1,5 @@
 //! Writes accounting records to a disk: a line of JSON for each call that has ended, in files that
-//! are rotated by size and never removed.
+//! are rotated by size.
 //!
 //! One thread writes many lines at a time and syncs them, so that no turn waits for the disk. A
 //! line counts as written when the name of its file is durable too, for which the folder has to be
@@ -10,6 +10,7 @@
 //! that.
 
 mod index;
+mod retention;
 mod tail;
 
 use std::fs::File;
@@ -30,6 +31,7 @@ use tokio::sync::oneshot;
 use vocab::Epoch;
 
 pub use index::CdrIndex;
+pub use retention::start_retention;
 pub use tail::newest;
 
 /// Ends the name of the file with the CDRs of other sites.

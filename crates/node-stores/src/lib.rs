@@ -7,6 +7,7 @@ pub mod cdr;
 pub mod coordination;
 pub mod database;
 pub mod directory;
+pub mod events;
 pub mod generated_secret;
 pub mod lasting;
 pub mod objects;

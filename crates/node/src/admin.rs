@@ -9,6 +9,7 @@ mod cdrs;
 mod conditions;
 pub(crate) mod conferences;
 pub(crate) mod end;
+pub(crate) mod feed;
 mod forward;
 pub(crate) mod history;
 pub(crate) mod metrics;
@@ -190,9 +191,11 @@ pub(crate) fn console(
     owner: &Owner,
 ) -> Router<Owner> {
     let remotes = inside.remotes();
+    let feed = inside.feed();
     inside
         .routes()
         .route("/metrics", get(metrics).with_state((owner.clone(), inside.clone())))
+        .merge(feed.routes())
         .merge(cdrs::routes(config, remotes.clone()))
         .merge(history::routes(owner.clone(), remotes.clone()))
         .merge(remote::routes(remotes))
@@ -207,6 +210,7 @@ pub(crate) fn report(status: &mut admin_api::StatusReply) {
         ("admin_refused_token", &tokens::REFUSED_TOKEN),
         ("admin_refused_role", &tokens::REFUSED_ROLE),
         ("admin_refused_name", &scope::REFUSED_NAME),
+        ("feed_readers_refused", &feed::REFUSED_READERS),
         ("admin_evicted", &bounded::EVICTED),
         ("admin_too_large", &bounded::TOO_LARGE),
     ] {

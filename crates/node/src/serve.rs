@@ -18,6 +18,7 @@ use node_clients::reports::Reports;
 use node_config::{Config, Role};
 use node_stores::coordination::{Coordination, EtcdSetting};
 use node_stores::database::Database;
+use node_stores::events::EventStore;
 use node_stores::lasting::{self, LastingFile};
 use node_stores::offices::Offices;
 use node_stores::registration_file::RegistrationFile;
@@ -63,6 +64,8 @@ const RECEIVES_PER_TURN: usize = 4;
 const UNYIELDED_MAX: usize = 16;
 /// After SIGTERM, what is on its way may leave for this long.
 const DRAIN_FOR: Duration = Duration::from_millis(300);
+/// At its end, a process waits so long for the disk to take its last events.
+const EVENTS_WRITTEN_WITHIN: Duration = Duration::from_secs(2);
 /// Links of other sites that may be open: each site needs one, and one while it comes back.
 const SITE_LINKS_MAX: usize = 64;
 /// Threads that look up host names, or work for a service in an SQLite file.
@@ -440,9 +443,11 @@ async fn serve_site(config: Config, life: Life) -> Result<(), StartError> {
         .has_engine()
         .then(|| engine_shell(&config, &offices, &sender, clock, id, start));
     let (shell, engine) = engine.transpose()?.unzip();
+    let event_store = shell.as_ref().and_then(|shell| shell.events.clone());
     let users = shell.as_ref().and_then(|shell| shell.responders.directory.follower.clone());
     let servers = shell.as_ref().map(|shell| shell.responders.services.servers.clone());
-    start_admin_with(&config, Keeper::start(offices, users, servers, &sender), &sender).await?;
+    let keeper = Keeper::start(offices, users, servers, &sender);
+    start_admin_with(&config, keeper, event_store.clone(), &sender).await?;
     // The listener stands before any other process can hear of this one.
     listen(&config, &links, &site_links).await?;
     let tier = disk.as_ref().map(|_| tier(&config, start, &sender));
@@ -457,6 +462,9 @@ async fn serve_site(config: Config, life: Life) -> Result<(), StartError> {
     }
     let gathering = Gathering::of(&site.config);
     run(&mut site, clock, events, life, gathering).await;
+    if let Some(store) = event_store {
+        store.flush(EVENTS_WRITTEN_WITHIN).await;
+    }
     drop(disk.map(|disk| disk.lock));
     Ok(())
 }
@@ -559,7 +567,7 @@ fn engine_shell(
     )
     .named(|| "the thread of the engine cannot be started".into())?;
     let cdrs = config.accounting.as_ref().map(|accounting| {
-        let opened = CdrFiles::open(accounting, sender.clone());
+        let opened = CdrFiles::open(accounting);
         opened.named(|| format!("accounting.file {}", accounting.file.display()))
     });
     let names = Names::new(sender.clone(), node_config::cores::family(sip), &sip.dns_servers)
@@ -568,6 +576,8 @@ fn engine_shell(
         EngineShell::new(callbacks, id, transport, (names, responders), cdrs.transpose()?);
     shell.capture = crate::net::capture::Capture::start(config)
         .named(|| "[capture] cannot be started".into())?;
+    let store = node_stores::events::Settings::of(config).map(EventStore::start).transpose();
+    shell.events = store.named(|| "the threads for events cannot be started".into())?;
     shell.flood = flood;
     shell.history = admin::history::log(config);
     shell.trunks = crate::roles::site::trunks::Trunks::of(config.trunks.clone());
@@ -641,17 +651,20 @@ fn open_offices(config: &Config) -> Result<Offices, StartError> {
 
 /// A role without an engine needs the offices for the tokens of the tenants.
 async fn start_admin(config: &Config, sender: &mpsc::Sender<Event>) -> Result<(), StartError> {
-    start_admin_with(config, Keeper::start(open_offices(config)?, None, None, sender), sender).await
+    let keeper = Keeper::start(open_offices(config)?, None, None, sender);
+    start_admin_with(config, keeper, None, sender).await
 }
 
 async fn start_admin_with(
     config: &Config,
     keeper: Keeper,
+    event_store: Option<EventStore>,
     sender: &mpsc::Sender<Event>,
 ) -> Result<(), StartError> {
     let changes = crate::reload::start(config, keeper.clone());
     let objects = admin::objects::start(config, keeper.clone(), sender).map_err(io::Error::other);
     let changes = changes.merge(objects.named(|| "[storage] cannot be used".into())?);
+    let feed = admin::feed::Feed::start(config, event_store);
     if config.admin.is_none() && config.snmp.is_none() {
         return Ok(());
     }
@@ -660,7 +673,7 @@ async fn start_admin_with(
     let listen = config.admin.as_ref().map_or(([0; 4], 0).into(), |admin| admin.listen);
     let inner = config.balancer.as_ref().map_or(listen, |balancer| balancer.inner);
     let address = crate::roles::balancer::runbook::reachable(listen, inner);
-    let inside = admin::Inside::of(config, address, sender);
+    let inside = admin::Inside::of(config, address, sender, feed);
     inside.watch(config, mixers.clone());
     admin::snmp::start(config, inside.clone());
     let Some(admin) = &config.admin else { return Ok(()) };

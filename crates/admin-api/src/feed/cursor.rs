@@ -41,8 +41,13 @@ impl Cursor {
 
     /// Moves the position of a log, but never back.
     pub fn advance(&mut self, log: &str, position: u64) {
-        let known = self.0.entry(log.to_owned()).or_default();
-        *known = position.max(*known);
+        if position > self.position(log) {
+            self.0.insert(log.to_owned(), position);
+        }
+    }
+
+    pub(super) fn forget(&mut self, log: &str) {
+        self.0.remove(log);
     }
 
     /// Whether it has read all that the other cursor has.

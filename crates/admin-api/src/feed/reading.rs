@@ -1,6 +1,6 @@
 //! Makes one page of the feed from the answers of the stores that can be reached.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -51,6 +51,10 @@ pub struct Reading<E> {
     /// The earliest beginning of each log that a store no longer holds from the cursor on.
     gaps: BTreeMap<String, u64>,
     silent: BTreeMap<u16, String>,
+    /// The logs of the cursor that no store has spoken of.
+    unknown: BTreeSet<String>,
+    /// The time, once all stores have been asked.
+    all_asked_ms: Option<u64>,
 }
 
 impl<E> Reading<E> {
@@ -59,6 +63,8 @@ impl<E> Reading<E> {
     pub fn new(given: Option<Cursor>, limit: usize) -> Self {
         Self {
             cursor: given.clone().unwrap_or_default(),
+            unknown: given.iter().flat_map(Cursor::logs).map(str::to_owned).collect(),
+            all_asked_ms: None,
             given,
             limit,
             events: Vec::new(),
@@ -78,6 +84,7 @@ impl<E> Reading<E> {
     pub fn take(&mut self, runs: Vec<Run<E>>) {
         for Run { span, events, more } in runs {
             self.more |= more;
+            self.unknown.remove(&span.log);
             let position = self.cursor.position(&span.log);
             let may_skip = self.given.is_none() && position == 0;
             if span.after > position && !may_skip {
@@ -99,16 +106,35 @@ impl<E> Reading<E> {
         self.silent.entry(site).or_insert(why);
     }
 
+    /// Notes that no further store exists. If all have answered, a log that none of them knows has
+    /// been lost, with whatever followed the cursor in it.
+    pub fn note_all_asked(&mut self, now_ms: u64) {
+        self.all_asked_ms = Some(now_ms);
+    }
+
+    fn too_late(&self) -> Option<TooLate> {
+        let mut resume = self.given.clone()?;
+        let mut missed_until_ms = None;
+        for (log, after) in self.gaps.iter().filter(|(_, after)| **after > 0) {
+            resume.advance(log, *after);
+            missed_until_ms = missed_until_ms.max(Some(after / 1_000));
+        }
+        if self.all_asked_ms.is_some() && self.silent.is_empty() {
+            for log in &self.unknown {
+                resume.forget(log);
+                missed_until_ms = self.all_asked_ms;
+            }
+        }
+        Some(TooLate { missed_until_ms: missed_until_ms?, resume })
+    }
+
     /// The page, unless no store holds what follows the cursor.
     pub fn finish(mut self) -> Result<Page<E>, TooLate> {
-        self.gaps.retain(|_, after| *after > 0);
-        if let Some(latest) = self.gaps.values().max()
-            && let Some(mut resume) = self.given
-        {
-            for (log, after) in &self.gaps {
-                resume.advance(log, *after);
-            }
-            return Err(TooLate { missed_until_ms: latest / 1_000, resume });
+        if let Some(late) = self.too_late() {
+            return Err(late);
+        }
+        for site in self.unknown.iter().filter_map(|log| site_of(log)) {
+            self.silent.entry(site).or_insert_with(|| "no store in reach has its log".into());
         }
         let mut out_of_reach = Vec::new();
         for (site, why) in self.silent {

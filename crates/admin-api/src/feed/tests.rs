@@ -32,7 +32,8 @@ fn a_reader_that_changes_hosts_gets_each_event_once() {
         let mut cursor = None;
         let mut all = Vec::new();
         for turn in 0..90 {
-            let stores: &[&Store] = [&[&a][..], &[&b], &[&b, &a]][turn % 3];
+            let reachable: [&[&Store]; 3] = [&[&a], &[&b], &[&b, &a]];
+            let stores = reachable[turn % 3];
             let page = page(stores, cursor.as_ref(), limit).expect("nothing was deleted");
             assert!(page.events.len() <= limit);
             all.extend(page.events);
@@ -79,4 +80,16 @@ fn a_reader_is_too_late_only_if_no_store_has_what_follows() {
 fn a_cursor_that_was_cut_short_is_refused() {
     let text = filled(1, 1..10).held().to_string();
     assert!((0..text.len()).all(|end| text[..end].parse::<Cursor>().is_err()));
+}
+
+#[test]
+fn a_log_that_nobody_has_is_out_of_reach_until_all_stores_have_denied_it() {
+    let cursor = filled(1, 1..3).held();
+    let other = filled(2, 3..4);
+    let named = page(&[&other], Some(&cursor), 9).expect("a page").out_of_reach;
+    assert_eq!(named[0].logs, ["1-1"]);
+    let mut reading = Reading::new(Some(cursor.clone()), 9);
+    reading.take(other.read(&cursor, 9));
+    reading.note_all_asked(7);
+    assert_eq!(reading.finish(), Err(TooLate { missed_until_ms: 7, resume: Cursor::default() }));
 }

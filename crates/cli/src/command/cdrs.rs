@@ -15,7 +15,7 @@ use crate::print::{harmless_json, steers};
 use crate::sheet;
 
 /// The exit status when some of those that were asked did not answer.
-const INCOMPLETE: u8 = 3;
+pub(super) const INCOMPLETE: u8 = 3;
 /// Every release has these words in its answer while it indexes new CDRs.
 const INDEXING: &str = "still being indexed";
 /// A node holds each request for 3 s while it indexes, so the command waits for ten minutes.
@@ -69,7 +69,7 @@ pub struct CdrsArguments {
 }
 
 /// A time as people write it, in ms since 1970.
-fn moment(text: &str, now: Timestamp) -> Result<u64, &'static str> {
+pub(super) fn moment(text: &str, now: Timestamp) -> Result<u64, &'static str> {
     let in_utc = |_| TimeZone::UTC.to_timestamp(text.parse::<civil::DateTime>()?);
     let ago = |_| {
         let span = text.parse::<Span>()?.abs();
@@ -174,7 +174,9 @@ fn list(arguments: &CdrsArguments, sources: &mut Sources, out: &mut impl Write) 
             page.cdrs.iter_mut().for_each(CdrLine::honour_privacy);
         }
         if csv && query.cursor.is_none() {
-            out.write_all(sheet::titles(&COLUMNS).as_bytes())?;
+            out.write_all(
+                sheet::titles(&[&COLUMNS[..], &["begun", "answered"]].concat()).as_bytes(),
+            )?;
         }
         for cdr in &page.cdrs {
             if csv {
@@ -237,8 +239,9 @@ fn row_of(cdr: &CdrLine) -> String {
 fn csv_of(cdr: &CdrLine) -> String {
     let mut fields = serde_json::json!(cdr);
     fields["seconds"] = duration_ms(cdr).map(|ms| ms.div_ceil(1_000)).into();
-    let ended = Timestamp::from_second((cdr.ended_ms / 1_000) as i64).unwrap_or_default();
-    format!("{},{}", ended.strftime("%F %T"), sheet::row(&COLUMNS[1..], &fields))
+    let [ended, begun, answered] =
+        ["ended_ms", "begun_ms", "answered_ms"].map(|name| super::feed::lines::time(&fields[name]));
+    format!("{ended},{},{begun},{answered}\n", sheet::row(&COLUMNS[1..], &fields).trim_end())
 }
 
 #[cfg(test)]
@@ -269,7 +272,10 @@ mod tests {
         let line = r#"{"id": "a", "epoch": {"n": 1, "site": 2}, "why": "bye", "ended_ms": 62050,
             "answered_ms": 1000, "from": "=1+1"}"#;
         let row = csv_of(&serde_json::from_str(line).unwrap());
-        assert_eq!(row.trim_end(), r#"1970-01-01 00:01:02,62,,"'=1+1",,,"bye",,,,"a",,"#);
+        assert_eq!(
+            row.trim_end(),
+            r#"1970-01-01 00:01:02,62,,"'=1+1",,,"bye",,,,"a",,,,1970-01-01 00:00:01"#
+        );
     }
 
     #[test]

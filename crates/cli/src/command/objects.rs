@@ -110,7 +110,7 @@ pub enum ObjectsCommand {
         #[command(flatten)]
         target: Target,
     },
-    /// Writes a tenant's objects, prompts, voicemail, recordings and CDRs into a new folder.
+    /// Writes a tenant's objects, sounds, voicemail, CDRs and events into a new folder.
     #[command(after_help = "Examples:\n  rehome objects export acme.example acme")]
     Export {
         /// The domain of the tenant.

@@ -20,6 +20,8 @@ const ADDED: &[(&str, &str)] = &[
     ("tenant.call_queue", "login record strategy"),
     ("tenant", "parking record"),
     ("media.speech", "voice"),
+    ("", "events"),
+    ("accounting", "bytes_max keep_days"),
     ("listener", "client_names"),
     ("media", "language music probe_direct_calls transcode"),
     ("peer", "check_caller"),

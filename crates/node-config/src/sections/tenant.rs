@@ -73,7 +73,7 @@ pub struct Tenant {
     /// Its music on hold, or `""` for none. Default: `media.music`.
     pub(super) music: Option<String>,
     /// The language of its voicemail and queues. Default: `media.language`.
-    pub(super) language: Option<String>,
+    pub(crate) language: Option<String>,
     /// Its voice menus (IVR), with the keys of `[[menu]]`.
     #[serde(default)]
     pub(crate) menu: Vec<menu::Section>,

@@ -30,9 +30,10 @@ const ALIKE: [Key<String>; 9] = [
 ];
 
 /// What one process of a machine has to itself.
-const OWN: [Key<PathBuf>; 2] = [
+const OWN: [Key<PathBuf>; 3] = [
     ("site.data_dir", |it| it.site.data_dir.clone().filter(|_| it.role.has_tier())),
     ("accounting.file", |it| Some(it.accounting.as_ref()?.file.clone())),
+    ("events.folder", |it| it.role.has_engine().then_some(it.events.as_ref()?.folder.clone()?)),
 ];
 
 fn of_state(config: &File) -> Option<&File> {

@@ -43,6 +43,7 @@ struct Gatherer {
     address: SocketAddr,
     ca_file: Option<String>,
     remotes: Arc<Remotes>,
+    feed: super::feed::Feed,
     /// The other balancers.
     peers: Vec<Remote>,
     /// The witnesses of a deployment.

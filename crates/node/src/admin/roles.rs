@@ -32,6 +32,7 @@ const READ: &[&str] = &[
     "cdrs",
     "conferences",
     "dial-plan",
+    "events",
     "history",
     "kinds",
     "openapi.json",
@@ -101,8 +102,8 @@ pub(super) fn needed(method: &Method, path: &str) -> Access {
         Access::Operate
     } else if is_read && route.first().is_some_and(|first| READ.contains(first)) {
         Access::Look
-    } else if method == Method::POST && fits("cdrs/ranks") {
-        // It only reads, but its ids do not fit into a query.
+    } else if method == Method::POST && (fits("cdrs/ranks") || fits("event-store/question")) {
+        // These only read, but their questions do not fit into a query.
         Access::Look
     } else if ORDERS.iter().any(|(of, pattern)| *of == method.as_str() && fits(pattern)) {
         Access::Operate

@@ -10,6 +10,12 @@ use super::*;
 const DIALOG: &str =
     "<dialog-info><dialog id='shown'><rehome-caller>to-tag</rehome-caller></dialog></dialog-info>";
 
+fn feed_in_memory() -> feed::Feed {
+    let config = node_config::fixtures::node_config("");
+    let settings = node_stores::events::Settings::of(&config).unwrap();
+    feed::Feed::start(&config, node_stores::events::EventStore::start(settings).ok())
+}
+
 /// A server whose owner has a state for every resource, and answers all else with `{}`.
 async fn server(token: Option<&str>) -> std::net::SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -17,7 +23,8 @@ async fn server(token: Option<&str>) -> std::net::SocketAddr {
     let (owner, mut events) = crate::event::channel();
     let config = node_config::fixtures::node_config("");
     let mixers = node_media::tap::Mixers::of(&config).unwrap();
-    let console = console(&config, &Inside::of(&config, address, &owner), None, &owner);
+    let console =
+        console(&config, &Inside::of(&config, address, &owner, feed_in_memory()), None, &owner);
     start(
         listener,
         owner,
@@ -84,6 +91,7 @@ async fn every_route_of_the_document_is_served() {
     // Those of the configuration need a running process, which the test of the site file has.
     // Those of objects need a directory, which their own tests have.
     // Those of CDRs need accounting files, which the tests of accounting have.
+    // The stream of events has no end, and its own test.
     let needs_more = |path: &str| {
         [
             "voicemail",
@@ -95,6 +103,7 @@ async fn every_route_of_the_document_is_served() {
             "{site}",
             "/config/",
             "cdrs",
+            "events/stream",
         ]
         .iter()
         .any(|it| path.contains(it))
@@ -141,6 +150,11 @@ async fn bad_requests_are_told_so() {
     for (method, path, body, want) in [
         ("GET", "/v1/calls/xyz", "", 400),
         ("GET", "/v1/calls?limit=many", "", 400),
+        ("GET", "/v1/events?cursor=1", "", 400),
+        ("GET", "/v1/events?types=rung", "", 400),
+        ("GET", "/v1/events?type=rang", "", 400),
+        ("GET", "/v1/events?cursor=v1.1-lost_1.z", "", 410),
+        ("POST", "/v1/event-store/chunks/1-other", "[]\n", 400),
         ("GET", "/v1/calls?cursor=1", "", 400),
         ("POST", "/v1/backup/activate", "{}", 400),
         ("POST", "/v1/backup/activate", "not json", 400),

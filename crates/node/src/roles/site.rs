@@ -114,6 +114,7 @@ pub(crate) struct EngineShell {
     pub(crate) responders: Responders,
     /// Where calls that ended are written down.
     pub(crate) cdrs: Option<CdrFiles>,
+    pub(crate) events: Option<node_stores::events::EventStore>,
     /// Who gets a copy of each SIP message.
     pub(crate) capture: Option<Capture>,
     pub(crate) history: history::Log,
@@ -138,6 +139,7 @@ impl EngineShell {
             hops: BTreeMap::new(),
             responders,
             cdrs,
+            events: None,
             has_admission: false,
             capture: None,
             history: history::Log::default(),
@@ -393,9 +395,13 @@ impl Site {
                     cdrs.own.write(&account, epoch);
                 }
             }
-            engine::Output::Events { .. } => {}
-            engine::Output::CdrCopies { batch, cdrs, .. } => {
-                shell.cdrs.iter().for_each(|files| files.write_copies(batch, &cdrs));
+            engine::Output::Events { events, epoch } => {
+                if let Some(store) = &shell.events {
+                    store.append_packed(Box::new(move || host::events::read(&events, epoch)));
+                }
+            }
+            engine::Output::CdrCopies { batch, cdrs, events } => {
+                shell.write_copies(batch, &cdrs, events, self.links.of_sites.events.clone());
             }
             engine::Output::Heard { ticket, heard } => self.way_in.heard(ticket, heard),
             engine::Output::WhoIs(name) => give(host, now, shell.responders.directory.who_is(name)),

@@ -344,6 +344,7 @@ fn engine_counters(shell: &EngineShell, core: &EngineCore, map: &mut BTreeMap<St
     map.insert("udp_floods".into(), shell.flood.count);
     map.insert("refusal_lines_left_out".into(), shell.refusals.all_left_out());
     shell.cdrs.iter().for_each(|cdrs| cdrs.count(map));
+    shell.events.iter().for_each(|store| store.count(map));
 }
 
 fn tier_counters(

@@ -5,6 +5,7 @@ use std::io::Write as _;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Component, Path};
 
+use admin_api::feed::{FeedQuery, Page, TooLate};
 use admin_api::{
     CdrQuery, CdrsReply, ObjectBatch, ObjectEdit, OfficeObject, TenantFile, TenantFiles, UsersReply,
 };
@@ -40,7 +41,8 @@ pub(super) fn run(tenant: &str, folder: &Path, target: &Target) -> Result<String
     }
     export.files()?;
     export.batches(objects)?;
-    export.cdrs()?;
+    // Each of the two writes what it can get, even if the other one is incomplete.
+    export.cdrs().and(export.events())?;
     target.print(&export.counts, |counts| {
         counts.iter().map(|(sort, count)| format!("{sort}: {count}\n")).collect()
     })
@@ -152,6 +154,39 @@ impl Export<'_> {
         }
         self.count(name.split('/').next().unwrap_or_default(), 1);
         Ok(())
+    }
+
+    /// The events of its calls, as its own token would get them.
+    fn events(&mut self) -> Result<(), ClientError> {
+        let tenant = Some(self.tenant.into());
+        let mut query = FeedQuery { tenant, as_tenant: true, ..FeedQuery::default() };
+        loop {
+            let page: Page<serde_json::Value> = match self.client.get_or_gone(&query.path()) {
+                Ok(Ok(page)) => page,
+                // The oldest events have expired since the page before.
+                Ok(Err(TooLate { resume, .. })) => {
+                    query.cursor = Some(resume);
+                    continue;
+                }
+                Err(ClientError::Refused { status: 404 | 409, error }) => {
+                    eprintln!("warning: no events are exported: {error}");
+                    return Ok(());
+                }
+                Err(error) => return Err(error),
+            };
+            self.count("events", page.events.len());
+            let lines: String = page.events.iter().map(|event| format!("{event}\n")).collect();
+            self.append("events.jsonl", lines.as_bytes())?;
+            query.cursor = Some(page.cursor);
+            if page.more {
+                continue;
+            }
+            let Some(silent) = page.out_of_reach.first() else { return Ok(()) };
+            return Err(ClientError::Declined(format!(
+                "the export is written, but may lack events of site {}: {}",
+                silent.site, silent.why
+            )));
+        }
     }
 
     /// The export is for the customer, so it has what the tenant's own token would get.

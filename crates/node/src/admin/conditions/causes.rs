@@ -68,6 +68,7 @@ const WRITES_FAIL: &[C] = &[
     C::QueueAway,
     C::QueueDamaged,
     C::AccountingFails,
+    C::EventsNotStored,
     C::RecordsNotSaved,
     C::RecordingsLost,
     C::UsersStale,

@@ -60,6 +60,13 @@ const RISES: &[(C, Level, &[&str], &str, &str)] = &[
         "Look at its disk.",
     ),
     (
+        C::EventsNotStored,
+        Level::Alarm,
+        &["feed_failures", "feed_dropped"],
+        "cannot store the events of calls",
+        "Look at its disk, and at its log.",
+    ),
+    (
         C::RecordsNotSaved,
         Level::Warning,
         &["replica_disk_failed", "replica_disk_dropped"],

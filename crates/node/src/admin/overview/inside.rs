@@ -16,6 +16,7 @@ use tokio::sync::Mutex;
 
 use super::{Gatherer, overview};
 use crate::admin::conditions::{Condition, Monitor};
+use crate::admin::feed::Feed;
 use crate::admin::roles::Access;
 use crate::admin::{Ask, Owner, Refusal, answer_to, remote};
 
@@ -28,7 +29,7 @@ pub(crate) struct Inside(Arc<Gatherer>);
 
 impl Inside {
     /// Of a process that is reached at `address`.
-    pub(crate) fn of(config: &Config, address: SocketAddr, owner: &Owner) -> Self {
+    pub(crate) fn of(config: &Config, address: SocketAddr, owner: &Owner, feed: Feed) -> Self {
         let others =
             (config.role == Role::Balancer).then(|| (remote::of(config), remote::peers(config)));
         let (remotes, peers) = others.unwrap_or_default();
@@ -37,6 +38,7 @@ impl Inside {
             address,
             ca_file: config.admin_ca_file(),
             remotes: Arc::new(remotes),
+            feed,
             peers,
             witnesses: remote::witnesses(config),
             counted: Mutex::default(),
@@ -50,6 +52,10 @@ impl Inside {
     /// Begins to watch for the conditions that a single status does not show.
     pub(crate) fn watch(&self, config: &Config, mixers: Arc<Mixers>) {
         self.0.monitor.start(config, mixers);
+    }
+
+    pub(in crate::admin) fn feed(&self) -> Feed {
+        self.0.feed.clone()
     }
 
     pub(in crate::admin) fn remotes(&self) -> Arc<remote::Remotes> {

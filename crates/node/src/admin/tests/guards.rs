@@ -72,7 +72,8 @@ async fn a_process_without_a_token_changes_no_user() {
     let (address, (owner, _events)) = (listener.local_addr().unwrap(), crate::event::channel());
     let config =
         node_config::fixtures::node_config("[registrar]\ndomains = ['a.example']\n[users]");
-    let routes = console(&config, &Inside::of(&config, address, &owner), None, &owner);
+    let routes =
+        console(&config, &Inside::of(&config, address, &owner, feed_in_memory()), None, &owner);
     start(
         listener,
         owner,

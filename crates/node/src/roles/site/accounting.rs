@@ -4,34 +4,26 @@ use std::collections::BTreeMap;
 use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use call::Cdr;
+use call::{Cdr, Events};
 use node_config::sections::accounting::Accounting;
 use node_stores::cdr::CdrWriter;
 use tokio::sync::mpsc;
 use vocab::Epoch;
 
+use super::EngineShell;
 use crate::event::Event;
 
 /// The writers of this engine's own CDRs, and of those that other sites send.
 pub(crate) struct CdrFiles {
     pub(super) own: CdrWriter,
     copies: CdrWriter,
-    owner: mpsc::Sender<Event>,
 }
 
 impl CdrFiles {
-    pub(crate) fn open(config: &Accounting, owner: mpsc::Sender<Event>) -> io::Result<Self> {
+    pub(crate) fn open(config: &Accounting) -> io::Result<Self> {
         let own = CdrWriter::open(&config.file, config.rotate_bytes)?;
-        Ok(Self { own, copies: CdrWriter::of_copies(&config.file, config.rotate_bytes)?, owner })
-    }
-
-    /// Writes the CDRs of a batch, and tells the main loop when the disk has them.
-    pub(super) fn write_copies(&self, batch: u64, cdrs: &[(Cdr, Epoch)]) {
-        let (written, owner) = (self.copies.write_all(cdrs), self.owner.clone());
-        tokio::spawn(async move {
-            written.await.ok()?;
-            owner.send(Event::CdrCopiesWritten { batch }).await.ok()
-        });
+        node_stores::cdr::start_retention(config)?;
+        Ok(Self { own, copies: CdrWriter::of_copies(&config.file, config.rotate_bytes)? })
     }
 
     pub(crate) fn count(&self, counters: &mut BTreeMap<String, u64>) {
@@ -43,5 +35,38 @@ impl CdrFiles {
             ("accounting_dropped".into(), read(&own.dropped) + read(&copies.dropped)),
             ("accounting_failures".into(), read(&own.failures) + read(&copies.failures)),
         ]);
+    }
+}
+
+impl EngineShell {
+    /// Writes the CDRs and events of a batch, and tells the main loop when the disk has them.
+    pub(super) fn write_copies(
+        &self,
+        batch: u64,
+        cdrs: &[(Cdr, Epoch)],
+        steps: Vec<(Events, Epoch)>,
+        owner: mpsc::Sender<Event>,
+    ) {
+        let mut writes = Vec::new();
+        if let Some(files) = &self.cdrs
+            && !cdrs.is_empty()
+        {
+            writes.push(files.copies.write_all(cdrs));
+        }
+        if let Some(store) = &self.events
+            && !steps.is_empty()
+        {
+            let count = steps.len() as u64;
+            let read = move || -> Vec<_> {
+                steps.iter().flat_map(|(step, epoch)| host::events::read(step, *epoch)).collect()
+            };
+            writes.push(store.keep_copies(count, Box::new(read)));
+        }
+        tokio::spawn(async move {
+            for written in writes {
+                written.await.ok()?;
+            }
+            owner.send(Event::CdrCopiesWritten { batch }).await.ok()
+        });
     }
 }

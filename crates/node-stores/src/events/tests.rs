@@ -1,0 +1,353 @@
+//! Stores whose writers are stepped by hand, in virtual time.
+
+use admin_api::call_event::{Admitted, Ended, Happened, TrunkLeg};
+use admin_api::feed::{self, Cursor, Figures, FiguresQuery, Page, Reading, Search, TooLate};
+use serde::de::DeserializeOwned;
+use test_support::scratch::Scratch;
+
+use super::*;
+
+/// A whole hour, long before any clock that runs these tests.
+const START_MS: u64 = 1_440_000_000_000;
+const HOUR_MS: u64 = 3_600_000;
+const MOBILE: &str = "+491712345678";
+
+struct Store {
+    shared: Arc<Shared>,
+    writer: Writer,
+    lives: Arc<Mutex<BTreeMap<String, Life>>>,
+    scratch: Scratch,
+}
+
+fn settings(site: u16, scratch: &Scratch) -> Settings {
+    Settings {
+        site,
+        folder: Some(scratch.path().into()),
+        keep_ms: 30 * DAY_MS,
+        bytes_max: 256 << 10,
+        lives: Box::new(BTreeMap::new),
+    }
+}
+
+impl Store {
+    fn new(site: u16, name: &str) -> Self {
+        Self::in_folder(site, Scratch::new(&format!("events-{name}-{site}")))
+    }
+
+    fn in_folder(site: u16, scratch: Scratch) -> Self {
+        let lives = Arc::new(Mutex::new(BTreeMap::new()));
+        let told = lives.clone();
+        let mut settings = settings(site, &scratch);
+        settings.lives = Box::new(move || locked(&told).clone());
+        let shared = Arc::new(Shared::new(settings));
+        Self { writer: Writer::new(shared.clone()), shared, lives, scratch }
+    }
+
+    fn stop(self) -> Scratch {
+        self.scratch
+    }
+
+    /// `ms` counts from [`START_MS`], like all times below.
+    fn append(&mut self, ms: u64, events: Vec<CallEvent>) {
+        self.writer.take(START_MS + ms, Job::Own(Box::new(move || events)));
+        self.writer.write(START_MS + ms).unwrap();
+    }
+
+    fn bytes(&self, question: &Question) -> Bytes {
+        self.shared.read(|database| question.answer(database)).unwrap()
+    }
+
+    fn ask<T: DeserializeOwned>(&self, question: &Question) -> T {
+        serde_json::from_slice(&self.bytes(question)).unwrap()
+    }
+
+    fn fetch(&mut self, other: &Self) {
+        let held: Held = self.ask(&Question::Held);
+        let chunks = other.bytes(&Question::Chunks(held.cursor));
+        self.writer.extend(START_MS, &held.log, &chunks).unwrap();
+    }
+
+    fn page(&self, filter: &Filter, cursor: Option<Cursor>) -> Result<Page<CallEvent>, TooLate> {
+        let mut reading = Reading::new(cursor, 7);
+        let (cursor, limit) = reading.question();
+        reading.take(self.ask(&Question::Events(filter.clone(), cursor.clone(), limit)));
+        reading.finish()
+    }
+
+    fn rest(&self, filter: &Filter, cursor: Option<Cursor>) -> Vec<CallEvent> {
+        let mut page = self.page(filter, cursor).unwrap();
+        if page.more {
+            page.events.extend(self.rest(filter, Some(page.cursor)));
+        }
+        page.events
+    }
+
+    fn all(&self) -> Vec<CallEvent> {
+        self.rest(&Filter::default(), None)
+    }
+
+    fn search(&self, viewer: &Viewer, text: &str, time: std::ops::Range<u64>) -> Vec<String> {
+        let search = Search {
+            text: Some(text.into()),
+            from_ms: Some(START_MS + time.start),
+            to_ms: Some(START_MS + time.end),
+            limit: 100,
+            ..Search::default()
+        };
+        let found = feed::conversations(self.ask(&Question::Search(viewer.clone(), search)), 100);
+        found.iter().map(|events| events[0].conversation.clone()).collect()
+    }
+}
+
+/// A call from a trunk to the tenant `a.test`: its admission, its end and its leg.
+fn call(name: &str, from: &str, time: std::ops::Range<u64>) -> Vec<CallEvent> {
+    let event = |part: &str, ms: u64, what| CallEvent {
+        id: format!("{name}-{part}"),
+        rank: "5".into(),
+        conversation: name.into(),
+        at_ms: START_MS + ms,
+        tenant: Some("a.test".into()),
+        what,
+        ..CallEvent::default()
+    };
+    let admitted = Admitted {
+        from: from.into(),
+        to: "11".into(),
+        trunk: Some("carrier".into()),
+        call_id: format!("{from}@carrier"),
+        source: "carrier:5060".into(),
+        ..Admitted::default()
+    };
+    let leg = TrunkLeg {
+        trunk: "carrier".into(),
+        from: from.into(),
+        call_id: admitted.call_id.clone(),
+        begun_ms: START_MS + time.start,
+        answered_ms: Some(START_MS + time.start),
+        ended_ms: START_MS + time.end,
+        ..TrunkLeg::default()
+    };
+    vec![
+        event("admitted", time.start, Happened::Admitted(admitted)),
+        event("ended", time.end, Happened::Ended(Ended::default())),
+        event("leg", time.end, Happened::TrunkLeg(leg.into())),
+    ]
+}
+
+fn tenant(domain: &str, since_ms: u64) -> Filter {
+    Filter { viewer: Viewer::Tenant { domain: domain.into(), since_ms }, ..Filter::default() }
+}
+
+#[test]
+fn a_cursor_goes_on_at_a_replaced_host_and_after_a_restart() {
+    let mut a = Store::new(1, "cursor");
+    let mut written = Vec::new();
+    for ms in 0..70 {
+        written.extend(call(&format!("c{ms}"), MOBILE, ms..ms));
+        a.append(ms, written.clone());
+    }
+    let first = a.page(&Filter::default(), None).unwrap();
+    let mut b = Store::new(2, "cursor");
+    b.fetch(&a);
+    let mut replaced = Store::new(1, "replaced");
+    replaced.fetch(&Store::in_folder(2, b.stop()));
+    let rest = replaced.rest(&Filter::default(), Some(first.cursor));
+    assert_eq!([first.events, rest].concat(), written);
+    assert_eq!(replaced.search(&Viewer::Operator, MOBILE, 0..99).len(), 70);
+}
+
+#[test]
+fn a_copy_joins_the_feed_only_if_its_origin_died_with_it() {
+    let mut a = Store::new(1, "copies");
+    let mut b = Store::new(2, "copies");
+    let both = [call("told", MOBILE, 0..1), call("untold", MOBILE, 0..1)].concat();
+    let events = both.clone();
+    b.writer.take(START_MS, Job::Copies { steps: 0, events: Box::new(|| events), written: None });
+    b.append(1, Vec::new());
+    let mut b = Store::in_folder(2, b.stop());
+    a.append(1, both[..3].into());
+    b.fetch(&a);
+    b.append(1_000, Vec::new());
+    assert_eq!(b.all(), both[..3]);
+    b.append(6_000, Vec::new());
+    assert_eq!(b.all(), both);
+}
+
+#[test]
+fn a_number_is_found_in_any_spelling_and_at_any_time_of_its_call() {
+    let mut store = Store::new(1, "search");
+    for event in call("long", MOBILE, 0..HOUR_MS) {
+        store.append(event.at_ms - START_MS, vec![event]);
+    }
+    store.append(HOUR_MS, call("other", "+49302345678", HOUR_MS..HOUR_MS));
+    store.append(9 * HOUR_MS, call("late", MOBILE, 2 * HOUR_MS..2 * HOUR_MS));
+    let find = |text, time| store.search(&Viewer::Operator, text, time);
+    for text in ["0171 234-5678", "00491712345678", "+49 (0)171 2345678", "011491712345678", "0171"]
+    {
+        assert_eq!(find(text, 0..DAY_MS), ["late", "long"], "{text}");
+    }
+    for text in ["2345678", "11", "Carrier", ""] {
+        assert_eq!(find(text, 0..DAY_MS), ["late", "other", "long"], "{text}");
+    }
+    assert_eq!(find(MOBILE, 600_000..700_000), ["long"]);
+    assert_eq!(find(MOBILE, HOUR_MS + 1..3 * HOUR_MS), ["late"]);
+    assert!(find("+431712345678", 0..DAY_MS).is_empty());
+    assert!(find("\" OR *", 0..DAY_MS).is_empty());
+}
+
+#[test]
+fn both_stores_count_the_same_one_of_the_legs_with_one_id() {
+    let mut a = Store::new(1, "rank");
+    let mut b = Store::new(2, "rank");
+    let better = call("c", MOBILE, 0..9_000).remove(2);
+    let worse = CallEvent { rank: "1".into(), ..call("c", MOBILE, 0..70_000).remove(2) };
+    let drill = CallEvent { drill: true, ..call("d", MOBILE, 0..1).remove(2) };
+    a.append(70_000, vec![worse, better.clone()]);
+    b.append(9_000, vec![better.clone(), drill.clone()]);
+    a.fetch(&b);
+    b.fetch(&a);
+    for (store, to_ms) in [(a, START_MS + HOUR_MS), (b, START_MS + 120_000)] {
+        assert_eq!(store.all().len(), 4);
+        let once = store.rest(&Filter { once: true, ..Filter::default() }, None);
+        assert_eq!(once, [better.clone(), drill.clone()]);
+        let of = "trunk".into();
+        let query = FiguresQuery { of, tenant: None, from_ms: START_MS, to_ms, step_ms: HOUR_MS };
+        let figures: Vec<Figures> = store.ask(&Question::Figures(query, 0));
+        assert_eq!(["out_legs", "out_talk_ms"].map(|name| figures[0].sums[name]), [1, 9_000]);
+    }
+}
+
+#[test]
+fn a_tenant_sees_no_withheld_number_no_carrier_and_no_other_tenant() {
+    let mut store = Store::new(1, "tenant");
+    let mut events = call("c", MOBILE, 0..1);
+    events.iter_mut().for_each(|event| event.withheld = true);
+    store.append(1, events);
+    let own = tenant("a.test", 0);
+    let seen = store.rest(&own, None);
+    assert_eq!(seen.len(), 3);
+    for secret in [MOBILE, "1712", "carrier"] {
+        assert!(!serde_json::json!(seen).to_string().contains(secret), "{seen:?}");
+        assert!(store.search(&own.viewer, secret, 0..9).is_empty(), "{secret}");
+    }
+    assert_eq!(store.search(&own.viewer, "11", 0..9), ["c"]);
+    let other = tenant("test", 0);
+    assert!(store.rest(&other, None).is_empty());
+    let by_id = Question::Conversations(other.viewer, vec!["c".into()]);
+    assert!(store.ask::<Vec<CallEvent>>(&by_id).is_empty());
+}
+
+#[test]
+fn a_call_that_outlasts_its_tenant_is_hidden_from_the_next_one_and_erased() {
+    let mut a = Store::new(1, "erased");
+    let mut b = Store::new(2, "erased");
+    let outlasting = call("old", MOBILE, 0..200);
+    let next = call("new", "+4930999", 150..160);
+    a.append(0, outlasting[..1].into());
+    b.append(200, [&outlasting[1..], &next].concat());
+    b.fetch(&a);
+    let since_ms = START_MS + 100;
+    let life = Life { number: 1, since_ms, erased: 1, erased_ms: since_ms };
+    locked(&a.lives).insert("a.test".into(), life);
+    a.append(100, Vec::new());
+    a.fetch(&b);
+    a.append(300, Vec::new());
+    for store in [&a, &b] {
+        let seen = store.rest(&tenant("a.test", since_ms), None);
+        assert_eq!(Vec::from_iter(seen.iter().map(|it| &it.conversation)), ["new"; 3]);
+    }
+    let left = a.all();
+    assert_eq!(left[1..], next);
+    let leg = serde_json::json!(left[0]).to_string();
+    assert!(leg.contains("carrier") && !leg.contains(MOBILE) && !leg.contains("a.test"), "{leg}");
+}
+
+#[test]
+fn a_reader_is_told_when_days_or_bytes_have_taken_what_it_lacks() {
+    let mut store = Store::new(1, "retention");
+    let all = Filter::default();
+    store.append(0, call("read", MOBILE, 0..0));
+    let cursor = store.page(&all, None).unwrap().cursor;
+    store.append(DAY_MS, call("unread", MOBILE, DAY_MS..DAY_MS));
+    store.append(30 * DAY_MS + 9, Vec::new());
+    assert_eq!(store.rest(&all, Some(cursor.clone())).len(), 3);
+    let now = 32 * DAY_MS;
+    store.append(now, Vec::new());
+    let late = store.page(&all, Some(cursor)).unwrap_err();
+    assert_eq!(late.missed_until_ms, START_MS + DAY_MS);
+    assert!(store.page(&all, Some(late.resume.clone())).is_ok());
+    let recent = Filter { from_ms: Some(START_MS + now), ..Filter::default() };
+    assert!(store.page(&recent, Some(Cursor::default())).is_ok());
+
+    for round in 0..60_u64 {
+        let name = |n: u64| (n + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15).to_string();
+        let calls = (100 * round..).take(100).map(|n| call(&name(n), &name(!n / 2), now..now));
+        store.append(now + round, calls.flatten().collect());
+    }
+    assert!(store.page(&all, Some(late.resume)).is_err());
+    assert!(store.page(&all, None).unwrap().more, "the newest events stay");
+    let bytes = store.stop().path().join("events.sqlite").metadata().unwrap().len();
+    assert!(bytes < 400 << 10, "{bytes}");
+}
+
+#[test]
+fn a_full_disk_is_counted_and_loses_nothing_once_it_has_room() {
+    let mut store = Store::new(1, "full");
+    let allow = |store: &Store, pages: u32| {
+        store.shared.write(|it| Ok(it.sql.pragma_update(None, "max_page_count", pages)?)).unwrap();
+    };
+    allow(&store, 1);
+    let events: Vec<_> = (0..300).flat_map(|n| call(&n.to_string(), MOBILE, 0..n)).collect();
+    let given = events.clone();
+    store.writer.take(START_MS, Job::Own(Box::new(|| given)));
+    assert!(store.writer.write(START_MS).is_err());
+    assert_eq!(store.shared.counts.failures.load(Ordering::Relaxed), 1);
+    assert!(store.all().is_empty());
+    allow(&store, 1_000);
+    store.append(1, Vec::new());
+    assert_eq!(store.all(), events);
+}
+
+#[test]
+fn a_damaged_store_is_set_aside_and_damaged_chunks_are_refused() {
+    let mut a = Store::new(1, "damage");
+    a.append(0, call("c", MOBILE, 0..0));
+    let mut b = Store::new(2, "damage");
+    std::fs::write(b.scratch.path().join("events.sqlite"), [7; 8_192]).unwrap();
+    assert!(matches!(b.writer.write(START_MS), Err(StoreError::Damaged(_))));
+    assert!(b.scratch.path().join("damaged.sqlite").exists());
+    let log = b.ask::<Held>(&Question::Held).log;
+    let mut chunks = a.bytes(&Question::Chunks(Cursor::default())).to_vec();
+    assert!((0..chunks.len()).all(|end| b.writer.extend(0, &log, &chunks[..end]).is_err()));
+    *chunks.last_mut().unwrap() ^= 1;
+    assert!(b.writer.extend(0, &log, &chunks).is_err());
+    assert_eq!(b.ask::<Held>(&Question::Held).log, log);
+    b.fetch(&a);
+    assert_eq!(b.all(), a.all());
+}
+
+#[test]
+fn a_reader_in_the_process_skips_the_past_and_goes_on_from_its_commit() {
+    let scratch = Scratch::new("events-reader");
+    let store = EventStore::start(settings(1, &scratch)).unwrap();
+    let mut reader = store.reader("test", "ended");
+    let now = node_base::clock::wall_time().0 - START_MS;
+    let ids = |reader: &mut Reader| -> Vec<String> {
+        reader.next(Duration::from_secs(60)).unwrap().into_iter().map(|it| it.id).collect()
+    };
+    store.append([call("past", MOBILE, 0..0), call("one", MOBILE, now..now)].concat());
+    assert_eq!(ids(&mut reader), ["one-ended"]);
+    reader.commit().unwrap();
+    store.append(call("two", MOBILE, now..now));
+    assert_eq!(ids(&mut reader), ["two-ended"]);
+    assert_eq!(ids(&mut store.reader("test", "ended")), ["two-ended"]);
+}
+
+#[test]
+fn events_beyond_the_bound_are_dropped_while_the_disk_hangs() {
+    let scratch = Scratch::new("events-hanging");
+    let store = EventStore::start(settings(1, &scratch)).unwrap();
+    let _hanging = locked(&store.shared.writing);
+    (0..WAITING_MAX + 5).for_each(|_| store.append(Vec::new()));
+    assert_eq!(store.shared.counts.dropped.load(Ordering::Relaxed), 5);
+}

@@ -1,0 +1,279 @@
+//! The thread that writes. It gathers what has come into one transaction, ten times a second.
+//!
+//! An event reaches the backup site twice: as a copy with its call, and a moment later in the log
+//! of its origin. The copy is kept aside, and joins the own log only if the log has not brought it.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::sync::mpsc::{Receiver, RecvTimeoutError};
+use std::time::{Duration, Instant};
+
+use admin_api::call_event::CallEvent;
+use admin_api::feed::ADOPTED_AFTER_MS;
+use bytes::Bytes;
+use node_base::clock::wall_time;
+use tokio::sync::oneshot;
+
+use super::chunk::{self, Chunk};
+use super::database::{Database, signed};
+use super::erasure::Erasures;
+use super::filing::{Filed, Filing, fingerprint};
+use super::{Packed, Shared, StoreError, locked, retention};
+
+const WRITE_EVERY: Duration = Duration::from_millis(100);
+/// An idle writer looks for work so often, and so often it tries a disk that has failed.
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// A transaction takes no further events when it has so many.
+const AT_ONCE_MAX: usize = 4_096;
+/// At least so many stored events are remembered. One that comes again later is stored again.
+const RECENT_MAX: usize = 100_000;
+
+pub(super) enum Job {
+    Own(Packed),
+    Copies {
+        steps: u64,
+        events: Packed,
+        written: Option<oneshot::Sender<()>>,
+    },
+    Extend {
+        log: String,
+        chunks: Bytes,
+        done: oneshot::Sender<Result<(), StoreError>>,
+    },
+    /// Its sender is dropped after the next try to write.
+    Flush(oneshot::Sender<()>),
+}
+
+/// As how many steps waiting chunks count.
+pub(super) fn weight_of(chunks: &Bytes) -> u64 {
+    1 + chunks.len() as u64 / 256
+}
+
+pub(super) struct Writer {
+    shared: Arc<Shared>,
+    unwritten: Unwritten,
+    /// The fingerprints of the newest stored events, and of those before them.
+    recent: [HashSet<u64>; 2],
+    erasures: Erasures,
+    /// When another store last had more than it could send. The copies' logs are on their way then.
+    lagged_ms: u64,
+    flushes: Vec<oneshot::Sender<()>>,
+    /// Whether the next round should begin without a pause.
+    is_behind: bool,
+}
+
+#[derive(Default)]
+struct Unwritten {
+    own: Vec<CallEvent>,
+    copies: Vec<CallEvent>,
+    steps: u64,
+    listeners: Vec<oneshot::Sender<()>>,
+}
+
+impl Writer {
+    pub(super) fn new(shared: Arc<Shared>) -> Self {
+        Self {
+            shared,
+            unwritten: Unwritten::default(),
+            recent: Default::default(),
+            erasures: Erasures::default(),
+            lagged_ms: wall_time().0,
+            flushes: Vec::new(),
+            is_behind: false,
+        }
+    }
+
+    pub(super) fn run(mut self, jobs: &Receiver<Job>) {
+        loop {
+            let began = Instant::now();
+            let now_ms = wall_time().0;
+            while !self.is_full()
+                && began.elapsed() < WRITE_EVERY
+                && let Ok(job) = jobs.try_recv()
+            {
+                self.take(now_ms, job);
+            }
+            self.is_behind |= self.is_full();
+            let has_failed = self.write(now_ms).is_err();
+            self.flushes.clear();
+            if has_failed {
+                if Arc::strong_count(&self.shared) == 1 {
+                    return;
+                }
+                std::thread::sleep(LOOK_EVERY);
+            } else if !std::mem::take(&mut self.is_behind) {
+                std::thread::sleep(WRITE_EVERY.saturating_sub(began.elapsed()));
+                match jobs.recv_timeout(LOOK_EVERY) {
+                    Ok(job) => self.take(wall_time().0, job),
+                    Err(RecvTimeoutError::Timeout) => {}
+                    Err(RecvTimeoutError::Disconnected) => return,
+                }
+            }
+        }
+    }
+
+    fn is_full(&self) -> bool {
+        self.unwritten.own.len() + self.unwritten.copies.len() >= AT_ONCE_MAX
+    }
+
+    pub(super) fn take(&mut self, now_ms: u64, job: Job) {
+        match job {
+            Job::Own(events) => {
+                self.unwritten.steps += 1;
+                self.unwritten.own.extend(events());
+            }
+            Job::Copies { steps, events, written } => {
+                self.unwritten.steps += steps;
+                self.unwritten.listeners.extend(written);
+                // No log comes to a store in memory, so its copies have nothing to wait for.
+                match self.shared.settings.folder {
+                    Some(_) => self.unwritten.copies.extend(events()),
+                    None => self.unwritten.own.extend(events()),
+                }
+            }
+            Job::Extend { log, chunks, done } => {
+                drop(done.send(self.extend(now_ms, &log, &chunks)));
+                self.shared.counts.waiting.fetch_sub(weight_of(&chunks), Ordering::Relaxed);
+            }
+            Job::Flush(tried) => self.flushes.push(tried),
+        }
+    }
+
+    pub(super) fn extend(
+        &mut self,
+        now_ms: u64,
+        log: &str,
+        bytes: &[u8],
+    ) -> Result<(), StoreError> {
+        let refused = |why: &str| StoreError::Refused(why.into());
+        let runs = chunk::decode(bytes).ok_or_else(|| refused("these are no chunks"))?;
+        let lags = runs.iter().any(|run| run.more);
+        let filed = self.shared.write(|database| {
+            if database.spans()?[0].log != log {
+                return Err(refused("the chunks are meant for another store"));
+            }
+            let mut filing = Filing::new(database);
+            runs.into_iter().try_for_each(|run| filing.extend(run))?;
+            filing.finish()
+        })?;
+        if lags {
+            self.lagged_ms = now_ms;
+        }
+        self.note(filed);
+        Ok(())
+    }
+
+    /// Stores what has come, and does a part of the upkeep. After an error, all is tried again.
+    pub(super) fn write(&mut self, now_ms: u64) -> Result<(), StoreError> {
+        let shared = self.shared.clone();
+        let mut taken = HashSet::new();
+        for events in [&mut self.unwritten.own, &mut self.unwritten.copies] {
+            events.retain(|event| {
+                let print = fingerprint(event);
+                !self.recent.iter().any(|set| set.contains(&print)) && taken.insert(print)
+            });
+        }
+        let (filed, adopted, deleted_early) = shared.write(|database| {
+            let deleted_early = retention::trim(database, &shared.settings, now_ms)?;
+            let adopted = self.take_due_copies(database, now_ms)?;
+            keep_aside(database, now_ms, &self.unwritten.copies)?;
+            let mut filing = Filing::new(database);
+            filing.append(now_ms, &adopted)?;
+            filing.append(now_ms, &self.unwritten.own)?;
+            Ok((filing.finish()?, adopted.len(), deleted_early))
+        })?;
+        self.note(filed);
+        let written = std::mem::take(&mut self.unwritten);
+        shared.counts.waiting.fetch_sub(written.steps, Ordering::Relaxed);
+        shared.counts.adopted.fetch_add(adopted as u64, Ordering::Relaxed);
+        if shared.settings.folder.is_some() {
+            shared.counts.deleted_early.fetch_add(deleted_early, Ordering::Relaxed);
+        }
+        for listener in written.listeners {
+            // Nobody listens while the process ends.
+            let _ended = listener.send(());
+        }
+        self.is_behind |= adopted >= AT_ONCE_MAX;
+        self.erase()
+    }
+
+    fn note(&mut self, filed: Filed) {
+        self.shared.counts.written.fetch_add(filed.prints.len() as u64, Ordering::Relaxed);
+        // A store in memory waits for no log, and so needs to remember only a few seconds.
+        let is_durable = self.shared.settings.folder.is_some();
+        let recent_max = if is_durable { RECENT_MAX } else { AT_ONCE_MAX };
+        for print in filed.prints {
+            if self.recent[0].len() >= recent_max {
+                self.recent.swap(0, 1);
+                self.recent[0].clear();
+            }
+            self.recent[0].insert(print);
+        }
+        self.erasures.note_stored(filed.tenants);
+    }
+
+    /// Removes the copies that a log has brought, and those that have waited long enough for that.
+    /// Returns the latter.
+    fn take_due_copies(
+        &self,
+        database: &Database,
+        now_ms: u64,
+    ) -> Result<Vec<CallEvent>, StoreError> {
+        let is_stored = |print: u64| self.recent.iter().any(|set| set.contains(&print));
+        // The clock may have been set back since.
+        let is_long_ago = |ms: u64| now_ms.abs_diff(ms) >= ADOPTED_AFTER_MS;
+        let mut select = database.sql.prepare_cached("SELECT * FROM copies ORDER BY id")?;
+        let mut rows = select.query([])?;
+        let mut due = Vec::new();
+        let mut taken = HashSet::new();
+        let mut last = None;
+        while due.len() < AT_ONCE_MAX
+            && let Some(row) = rows.next()?
+        {
+            let (id, came_ms, prints, body): (i64, i64, Vec<u8>, Vec<u8>) = row.try_into()?;
+            if !prints.as_chunks().0.iter().all(|print| is_stored(u64::from_le_bytes(*print))) {
+                if !is_long_ago(came_ms as u64) || !is_long_ago(self.lagged_ms) {
+                    break;
+                }
+                for (_, event) in Chunk::inflate(0, &body)?.events_with("") {
+                    let print = fingerprint(&event);
+                    if !is_stored(print) && taken.insert(print) {
+                        due.push(event);
+                    }
+                }
+            }
+            last = Some(id);
+        }
+        drop(rows);
+        if let Some(id) = last {
+            database.execute("DELETE FROM copies WHERE id <= ?", [id])?;
+        }
+        Ok(due)
+    }
+
+    fn erase(&mut self) -> Result<(), StoreError> {
+        self.erasures.note_lives((self.shared.settings.lives)());
+        if self.erasures.is_done() {
+            return Ok(());
+        }
+        let mut further = self.erasures.clone();
+        let has_changed = self.shared.write(|database| further.go_on(database))?;
+        self.is_behind |= !further.is_done();
+        self.erasures = further;
+        if has_changed && let Some(database) = &*locked(&self.shared.writing) {
+            // The journal still has the pages as they were before.
+            database.sql.query_row("PRAGMA wal_checkpoint(TRUNCATE)", [], |_| Ok(()))?;
+        }
+        Ok(())
+    }
+}
+
+fn keep_aside(database: &Database, now_ms: u64, copies: &[CallEvent]) -> Result<(), StoreError> {
+    for some in copies.chunks(chunk::EVENTS_MAX) {
+        let prints: Vec<u8> = some.iter().flat_map(|it| fingerprint(it).to_le_bytes()).collect();
+        let values = (signed(now_ms), prints, chunk::pack(some)?);
+        database.execute("INSERT INTO copies VALUES (NULL, ?, ?, ?)", values)?;
+    }
+    Ok(())
+}
