@@ -150,7 +150,7 @@ pub struct Transferred {
     pub replaces: Option<String>,
 }
 
-/// The sound of one leg, as its relay has measured it.
+/// The sound of one leg during one stretch of time, as its relay has measured it.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Quality {
@@ -158,17 +158,27 @@ pub struct Quality {
     pub leg: u16,
     /// The trunk of the leg.
     pub trunk: Option<String>,
-    /// The codec.
+    /// The name of the relay.
+    pub relay: String,
+    /// The codec that the party sent.
     pub codec: Option<String>,
+    /// The length of the stretch.
+    pub duration_ms: u64,
+    /// The part of that time in which the party should have sent sound, and none came.
+    pub silent_ms: u64,
     /// The RTP packets that came from the party.
     pub packets_in: u64,
-    /// The RTP packets that went to the party.
+    /// The RTP packets that were passed on to it.
     pub packets_out: u64,
-    /// The share of the party's packets that was lost, in percent.
+    /// The share of the party's packets that did not reach the relay.
     pub loss_percent: Option<f64>,
+    /// That loss is inferred from the rate of the packets alone.
+    pub estimated: bool,
+    /// The share of packets that was lost between the relay and the party, by its RTCP.
+    pub loss_out_percent: Option<f64>,
     /// The jitter of the party's packets.
     pub jitter_ms: Option<f64>,
-    /// The mean opinion score, from 1 to 5.
+    /// The mean opinion score, from 1 to 4.4.
     pub mos: Option<f64>,
 }
 

@@ -5,32 +5,34 @@ use serde::{Deserialize, Serialize};
 use crate::CdrLine;
 
 /// Answer to `GET /v1/history` and `GET /v1/trace`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct HistoryReply {
     /// Calls and refused logins, the newest first.
     pub attempts: Vec<Attempt>,
     /// Of a trace, or with `local`: the messages, the oldest first.
     pub messages: Vec<SipLine>,
-    /// With `local`: the newest CDRs, which tell what an engine that has ended had seen.
+    /// Only an engine of an older release fills this, with `local`.
     pub cdrs: Vec<CdrLine>,
-    /// Calls before this time are forgotten by some engine; 0 if none is.
+    /// Of a trace, or with `local`: some engine has forgotten messages before this time.
     pub since_ms: u64,
+    /// The store of events was asked. An older release has none, and cannot search by time.
+    pub has_conversations: bool,
     /// There is more than the answer has room for.
     pub is_cut: bool,
     /// The processes that have not answered, each with the reason.
     pub missing: Vec<String>,
 }
 
-/// A call, or a login that was refused.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// A conversation, or a call or login that was refused before it had a record.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Attempt {
     /// Since 1970.
     pub began_ms: u64,
     /// Its record, if it got one.
     pub key: Option<String>,
-    /// The user and host of From.
+    /// The user who called, with its domain, or else the calling number.
     pub from: String,
     /// What was dialled; empty for a login.
     pub to: String,
@@ -48,13 +50,76 @@ pub struct Attempt {
     pub codec: Option<String>,
     /// From the answer to the BYE.
     pub duration_ms: Option<u64>,
+    /// The id of its events. A line without one is made from SIP messages, and lacks what follows.
+    pub conversation: Option<String>,
+    /// All its records.
+    pub keys: Vec<String>,
+    /// The domain of its tenant.
+    pub tenant: Option<String>,
+    /// The menus, queues and mailboxes that it has passed, each with what came of it.
+    pub way: Vec<String>,
+    /// All that has happened in it.
+    pub steps: Vec<StoryStep>,
+    /// The sound of each party that used a relay.
+    pub sound: Vec<LegSound>,
+    /// What was wrong with the sound. Each begins with `one-way sound:`, `no sound:`, `loss:` or
+    /// `jitter:`.
+    pub sound_faults: Vec<String>,
+    /// The line of a scanner also stands for so many earlier refusals of its address.
+    pub earlier_refusals: u64,
+}
+
+/// One event of a conversation, for people.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct StoryStep {
+    /// When it happened, in ms since 1970.
+    pub at_ms: u64,
+    /// The site that ran the call then.
+    pub site: u16,
+    /// What has happened.
+    pub text: String,
+}
+
+/// The sound of one party, summed over its events of the type `quality`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct LegSound {
+    /// Its number or user.
+    pub party: String,
+    /// Its trunk, or else its address.
+    pub via: String,
+    /// The relays that have carried the sound, in order.
+    pub relays: Vec<String>,
+    /// The last codec that the party sent.
+    pub codec: Option<String>,
+    /// The time that was measured.
+    pub duration_ms: u64,
+    /// The part of that time in which the party should have sent sound, and none came.
+    pub silent_ms: u64,
+    /// The RTP packets that came from the party.
+    pub packets_in: u64,
+    /// The RTP packets that were passed on to it.
+    pub packets_out: u64,
+    /// The share of the party's packets that did not reach the relay.
+    pub loss_percent: Option<f64>,
+    /// That share in the worst stretch.
+    pub worst_loss_percent: Option<f64>,
+    /// The loss is inferred from the rate of the packets alone.
+    pub estimated: bool,
+    /// The share of packets that was lost between the relay and the party.
+    pub loss_out_percent: Option<f64>,
+    /// The jitter of the party's packets.
+    pub jitter_ms: Option<f64>,
+    /// The mean opinion score, from 1 to 4.4.
+    pub mos: Option<f64>,
 }
 
 /// One INVITE that a call has sent.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Tried {
-    /// The user and host of its Request-URI.
+    /// The number or user that was called.
     pub to: String,
     /// The trunk, peer or next hop, or else the address.
     pub via: String,
@@ -74,6 +139,8 @@ pub struct SipLine {
     pub site: u16,
     /// It was received.
     pub is_inbound: bool,
+    /// The other end has proven nothing: the engine has only ever refused it.
+    pub is_stranger: bool,
     /// Rehome's IP address and port.
     pub ours: String,
     /// Those of the other end.

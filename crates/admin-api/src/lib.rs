@@ -42,6 +42,7 @@ pub mod steer;
 pub mod storage;
 pub mod trunk;
 mod trunk_entry;
+mod trunk_figures;
 pub mod user;
 
 pub use application::{Application, ApplicationState, ApplicationsReply, Callbacks, ToldReply};
@@ -63,7 +64,7 @@ pub use directory::DirectoryStatus;
 pub use end::{EndKind, EndOrder, EndReply};
 pub use fitness::{Announce, BgpOrder, BgpReply, BgpSession, Grade, HostFitness};
 pub use health::{HealthState, Observation, ProbedSite, SiteHealth, Step, WitnessStatus};
-pub use history::{Attempt, HistoryReply, SipLine, Tried};
+pub use history::{Attempt, HistoryReply, LegSound, SipLine, StoryStep, Tried};
 pub use next_hop::{HopState, NextHop};
 pub use numbers::{Census, Need, Process, Takeover};
 pub use objects::{
@@ -97,6 +98,7 @@ pub use steer::{
 pub use storage::{StorageStatus, VoicemailMessage, VoicemailReply};
 pub use trunk::{TrunkState, TrunkStatus};
 pub use trunk_entry::{KeyChange, TrunkChange, TrunkEntry, TrunkOrder, TrunksReply};
+pub use trunk_figures::{TrunkFigures, TrunkFiguresReply, TrunkSeries};
 pub use user::{UserLine, UserOrder, UserSettings, UsersReply};
 
 use serde::{Deserialize, Serialize};
@@ -151,6 +153,7 @@ pub const ROUTES: &[(&str, &str)] = &[
     ("delete", "/v1/calls/{key}"),
     ("post", "/v1/calls/{key}/round-trip"),
     ("get", "/v1/history"),
+    ("get", "/v1/trunk-figures"),
     ("get", "/v1/trace"),
     ("get", "/v1/events"),
     ("get", "/v1/events/stream"),

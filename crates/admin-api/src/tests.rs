@@ -46,6 +46,17 @@ fn the_schemas_of_protection_have_the_fields_of_the_types() {
 }
 
 #[test]
+fn the_schemas_of_the_history_have_the_fields_of_the_types() {
+    check("HistoryReply", &HistoryReply::default());
+    check("Attempt", &Attempt::default());
+    check("StoryStep", &StoryStep::default());
+    check("LegSound", &LegSound::default());
+    check("TrunkFiguresReply", &TrunkFiguresReply::default());
+    check("TrunkSeries", &TrunkSeries::default());
+    check("TrunkFigures", &TrunkFigures::default());
+}
+
+#[test]
 fn the_schemas_of_fitness_have_the_fields_of_the_types() {
     check("HostFitness", &HostFitness::default());
     check("BgpOrder", &BgpOrder { stand_back_s: Some(1), ..Default::default() });

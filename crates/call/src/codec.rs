@@ -12,6 +12,7 @@ mod events;
 mod flows;
 mod local;
 mod media;
+mod meter;
 mod outbox;
 mod paid;
 mod prack;

@@ -6,4 +6,5 @@ pub mod events;
 pub(crate) mod input_output;
 pub(crate) mod outbox;
 pub(crate) mod outside;
+pub(crate) mod quality;
 pub(crate) mod valid;

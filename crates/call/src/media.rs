@@ -6,6 +6,7 @@
 //! for, and `source` says which of them a phone hears. `hold` and `early_media` add verbs of the
 //! call's own. `codecs` and `dtmf` fit two parties to each other. `sound_check` follows each move,
 //! `held_behind_nat` finds a phone that it does not hear, and `missing_rtp` watches from then on.
+//! `metering` and `quality` tell how good the sound was.
 
 pub(crate) mod codecs;
 pub(crate) mod dtmf;
@@ -13,11 +14,13 @@ mod early_media;
 mod held_behind_nat;
 mod hold;
 pub(crate) mod incoming_sdp;
+mod metering;
 pub(crate) mod missing_rtp;
 pub mod order;
 mod ordering;
 mod outgoing_sdp;
 pub(crate) mod profiles;
+mod quality;
 mod refusals;
 mod sessions;
 mod sound_check;

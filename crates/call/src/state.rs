@@ -15,6 +15,7 @@ pub(crate) mod legs;
 pub(crate) mod lingering;
 pub(crate) mod local;
 pub(crate) mod media;
+pub(crate) mod meter;
 pub(crate) mod news;
 pub(crate) mod next_hop;
 pub(crate) mod prack;

@@ -14,6 +14,7 @@ mod statistics;
 pub(crate) mod steer;
 mod tell;
 mod trace;
+mod trunks;
 mod watch;
 
 use std::collections::BTreeMap;
@@ -87,9 +88,10 @@ pub enum Command {
     #[command(after_help = "Examples:\n  rehome resources\n  rehome resources firmware --wait\n  \
         rehome resources presence:bob@example.com --json")]
     Resources(ResourcesArguments),
-    /// Calls that go on, recent ones and refused logins, or one call's whole story.
+    /// Calls that go on, past ones with their way and their sound, and refused logins.
     #[command(after_help = "Examples:\n  rehome calls --limit 20\n  \
         rehome calls --number 4711\n  rehome calls --marked\n  \
+        rehome calls --number 01711234567 --at 2026-11-02T14:00+01:00 --steps\n  \
         rehome calls 2f1c0a9b8d7e6f504132a3b4c5d6e7f8")]
     Calls {
         /// The call: 32 hexadecimal digits, or its id as applications know it.
@@ -109,10 +111,17 @@ pub enum Command {
         /// Only calls in which this is a part of a party's number or name, or the caller's Call-ID.
         #[arg(long, conflicts_with_all = ["key", "marked"])]
         number: Option<String>,
+        /// Which past calls.
+        #[command(flatten)]
+        past: calls::Past,
         /// Which node.
         #[command(flatten)]
         target: Target,
     },
+    /// Answer ratio, duration, post-dial delay and quality of sound for each trunk.
+    #[command(after_help = "Examples:\n  rehome trunks\n  rehome trunks carrier --from 2h\n  \
+        rehome trunks --from 2026-11-01 --to 2026-12-01 --json")]
+    Trunks(trunks::TrunksArguments),
     /// The SIP messages of a user, number or trunk as a ladder: recent ones, and then live.
     ///
     /// Times are in UTC. Digests, keys of SRTP and private bodies are masked.
@@ -357,7 +366,11 @@ pub(crate) fn run(command: &Command) -> Result<String, ClientError> {
         Command::Calls { key: Some(key), target, .. } => {
             target.get::<CallStory>(&format!("/v1/calls/{key}"), print::call)
         }
-        Command::Calls { key: None, limit, cursor, marked, records, number, target } => {
+        Command::Trunks(arguments) => trunks::run(arguments),
+        Command::Calls { limit, number, past, target, .. } if past.is_asked() => {
+            calls::run_past(past, *limit, number.as_deref(), target)
+        }
+        Command::Calls { key: None, limit, cursor, marked, records, number, target, .. } => {
             let (is_raw, recent) = (*marked || *records, cursor.is_none().then_some(*limit));
             let cursor = cursor.as_ref().map_or_else(String::new, |at| format!("&cursor={at}"));
             let marked = if *marked { "&marked=true" } else { "" };

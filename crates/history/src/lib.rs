@@ -1,20 +1,28 @@
-//! Says what has become of recent calls and logins, from the SIP messages that engines have kept.
+//! Tells what has become of calls and logins.
 //!
-//! A call pays only for the copy into the [`Log`]; all reading is done when somebody asks. What was
-//! refused before it had a record, or could not be parsed, is told like everything else. An
-//! engine that ends forgets its messages, and CDRs then fill the gaps.
+//! A conversation is folded from its typed events (`conversation`). The SIP messages that engines
+//! keep in their [`Log`] serve the trace, and tell of requests that have no events, such as those
+//! that were refused before they had a record (`requests`). All reading is done when somebody asks.
 
-mod attempts;
-mod cdrs;
+mod conversation;
+mod legs;
+mod line;
 mod log;
 mod mask;
-mod read;
+mod peek;
+mod requests;
+mod selection;
+mod sound;
+mod steps;
+mod trunks;
 
-pub use attempts::{calls, concerning, is_of_call, refused_logins};
-pub use cdrs::as_line;
+pub use conversation::{call_id_of, conversation, name_peers};
+pub use line::line;
 pub use log::{Log, Logged};
 pub use mask::masked;
-pub use read::read;
+pub use requests::{is_of_call, refused_logins, untold_calls};
+pub use selection::concerning;
+pub use trunks::trunk_series;
 
 #[cfg(test)]
 mod tests;

@@ -1,15 +1,22 @@
 //! The newest SIP messages of an engine, within a bound of bytes.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use crate::read::cseq;
+use crate::peek;
 
-/// The eighths of the bound for calls, for REGISTER and for the rest. Each kind has its own, so
-/// that the refreshes of idle phones do not push out the last call.
-const EIGHTHS: [usize; 3] = [5, 2, 1];
+/// The sixteenths of the bound for each ring. Each kind of message has its own, so that neither
+/// the refreshes of idle phones nor a scanner push out the last call.
+const SIXTEENTHS: [usize; 4] = [10, 3, 1, 2];
 const CALLS: usize = 0;
+const REGISTRATIONS: usize = 1;
+const OTHERS: usize = 2;
+const STRANGERS: usize = 3;
+/// The addresses in each of the two generations of [`Known`].
+const KNOWN_MAX: usize = 16_384;
+/// The login of an address that becomes known is sought among so many messages of strangers.
+const LOOK_BACK: usize = 64;
 
 /// A message as it was on the wire.
 #[derive(Clone, Debug)]
@@ -20,6 +27,8 @@ pub struct Logged {
     pub address: SocketAddr,
     /// It was received.
     pub is_inbound: bool,
+    /// Rehome has neither accepted a request of the other end, nor sent it one.
+    pub is_stranger: bool,
     /// The message.
     pub bytes: Arc<[u8]>,
 }
@@ -32,11 +41,13 @@ struct Ring {
     bytes: VecDeque<u8>,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Copy, Debug)]
 struct Entry {
     at_us: u64,
     address: SocketAddr,
     is_inbound: bool,
+    /// The message has a copy in another ring, which counts in its place.
+    is_moved: bool,
     len: usize,
 }
 
@@ -45,25 +56,69 @@ impl Ring {
         self.bytes.len() + self.entries.len() * size_of::<Logged>()
     }
 
-    fn newest_first(&self) -> impl Iterator<Item = Logged> {
-        let ((front, back), mut end) = (self.bytes.as_slices(), self.bytes.len());
-        self.entries.iter().rev().map(move |&Entry { at_us, address, is_inbound, len }| {
-            end -= len;
-            let bytes = match end.checked_sub(front.len()) {
+    /// Copies the wanted messages among the newest `count`, the newest first.
+    fn copies(&self, count: usize, is_wanted: impl Fn(&Entry) -> bool) -> Vec<Logged> {
+        let (front, back) = self.bytes.as_slices();
+        let mut start = self.bytes.len();
+        let mut copies = Vec::new();
+        for entry in self.entries.iter().rev().take(count) {
+            let Entry { at_us, address, is_inbound, is_moved, len } = *entry;
+            start -= len;
+            if is_moved || !is_wanted(entry) {
+                continue;
+            }
+            let bytes = match start.checked_sub(front.len()) {
                 Some(at) => back[at..at + len].into(),
-                None if end + len <= front.len() => front[end..end + len].into(),
-                None => self.bytes.range(end..end + len).copied().collect(),
+                None if start + len <= front.len() => front[start..start + len].into(),
+                None => self.bytes.range(start..start + len).copied().collect(),
             };
-            Logged { at_us, address, is_inbound, bytes }
-        })
+            copies.push(Logged { at_us, address, is_inbound, is_stranger: false, bytes });
+        }
+        copies
     }
 }
 
-/// Three ring buffers.
+/// The addresses that are no strangers. Those that were not served for longest are forgotten.
+#[derive(Debug, Default)]
+struct Known {
+    newer: BTreeSet<SocketAddr>,
+    older: BTreeSet<SocketAddr>,
+}
+
+impl Known {
+    fn has(&self, address: SocketAddr) -> bool {
+        self.newer.contains(&address) || self.older.contains(&address)
+    }
+
+    /// Says whether the address was a stranger.
+    fn add(&mut self, address: SocketAddr) -> bool {
+        if self.newer.len() >= KNOWN_MAX {
+            self.older = std::mem::take(&mut self.newer);
+        }
+        self.newer.insert(address) && !self.older.contains(&address)
+    }
+}
+
+/// The ring for a message of a known address; `None` for a keep-alive, and for OPTIONS.
+fn ring_for(message: &[u8]) -> Option<usize> {
+    match peek::method(message)? {
+        b"OPTIONS" => None,
+        b"INVITE" | b"ACK" | b"BYE" | b"CANCEL" | b"PRACK" | b"UPDATE" | b"REFER" => Some(CALLS),
+        b"REGISTER" => Some(REGISTRATIONS),
+        _ => Some(OTHERS),
+    }
+}
+
+fn is_refusal(message: &[u8]) -> bool {
+    matches!(message.strip_prefix(b"SIP/2.0 "), Some([b'4'..=b'6', ..]))
+}
+
+/// Four ring buffers.
 #[derive(Debug, Default)]
 pub struct Log {
     bytes_max: usize,
-    rings: [Ring; 3],
+    rings: [Ring; 4],
+    known: Known,
     last_us: u64,
     /// The time of the newest message of a call that was pushed out.
     pub forgotten_us: u64,
@@ -86,28 +141,52 @@ impl Log {
 
     /// Keeps a message, unless it is a keep-alive or of an OPTIONS.
     pub fn note(&mut self, at_us: u64, address: SocketAddr, is_inbound: bool, bytes: &[u8]) {
-        let Some((_, method)) = self.is_on().then(|| cseq(bytes)).flatten() else { return };
-        let kind = match method {
-            b"OPTIONS" => return,
-            b"INVITE" | b"ACK" | b"BYE" | b"CANCEL" | b"PRACK" | b"UPDATE" | b"REFER" => CALLS,
-            b"REGISTER" => 1,
-            _ => 2,
-        };
+        if !self.is_on() {
+            return;
+        }
+        let Some(mut kind) = ring_for(bytes) else { return };
+        if is_inbound || is_refusal(bytes) {
+            if !self.known.has(address) {
+                kind = STRANGERS;
+            }
+        } else if self.known.add(address) {
+            self.move_from_strangers(address);
+        }
         self.last_us = at_us.max(self.last_us + 1);
-        let (ring, room) = (&mut self.rings[kind], self.bytes_max / 8 * EIGHTHS[kind]);
-        ring.entries.push_back(Entry {
-            at_us: self.last_us,
-            address,
-            is_inbound,
-            len: bytes.len(),
-        });
+        self.keep(kind, self.last_us, address, is_inbound, bytes);
+    }
+
+    /// The request by which a sender has proven itself came while it was a stranger.
+    fn move_from_strangers(&mut self, address: SocketAddr) {
+        let strangers = &mut self.rings[STRANGERS];
+        let moved = strangers.copies(LOOK_BACK, |entry| entry.address == address);
+        for entry in strangers.entries.iter_mut().rev().take(LOOK_BACK) {
+            entry.is_moved |= entry.address == address;
+        }
+        for Logged { at_us, is_inbound, bytes, .. } in moved.into_iter().rev() {
+            self.keep(ring_for(&bytes).unwrap_or(OTHERS), at_us, address, is_inbound, &bytes);
+        }
+    }
+
+    fn keep(
+        &mut self,
+        kind: usize,
+        at_us: u64,
+        address: SocketAddr,
+        is_inbound: bool,
+        bytes: &[u8],
+    ) {
+        let ring = &mut self.rings[kind];
+        let room = self.bytes_max / 16 * SIXTEENTHS[kind];
+        let len = bytes.len();
+        ring.entries.push_back(Entry { at_us, address, is_inbound, is_moved: false, len });
         while ring.used() + bytes.len() > room
             && let Some(oldest) = ring.entries.pop_front()
         {
             ring.bytes.drain(..oldest.len.min(ring.bytes.len()));
-            self.evicted += 1;
+            self.evicted += u64::from(!oldest.is_moved);
             if kind == CALLS {
-                self.forgotten_us = oldest.at_us;
+                self.forgotten_us = self.forgotten_us.max(oldest.at_us);
             }
         }
         if !ring.entries.is_empty() {
@@ -119,8 +198,12 @@ impl Log {
     /// The messages from this time on, in no order.
     #[must_use]
     pub fn since(&self, at_us: u64) -> Vec<Logged> {
-        let rings = self.rings.iter().map(Ring::newest_first);
-        rings.flat_map(|ring| ring.take_while(|it| it.at_us >= at_us)).collect()
+        let mut all = Vec::new();
+        for (kind, ring) in self.rings.iter().enumerate() {
+            let copies = ring.copies(usize::MAX, |entry| entry.at_us >= at_us).into_iter();
+            all.extend(copies.map(|copy| Logged { is_stranger: kind == STRANGERS, ..copy }));
+        }
+        all
     }
 }
 
@@ -135,7 +218,7 @@ mod tests {
             format!("BYE\r\nCSeq: {nth} BYE\r\n{}", "x".repeat(nth as usize * 37 % 1_100))
         };
         for nth in 1..500 {
-            log.note(nth, address, true, text(nth).as_bytes());
+            log.note(nth, address, false, text(nth).as_bytes());
             let kept = log.since(0);
             assert!(kept.iter().all(|it| *it.bytes == *text(it.at_us).as_bytes()));
             assert_eq!(kept.len() as u64 + log.evicted, nth);

@@ -3,7 +3,7 @@
 
 use memchr::memmem;
 
-use crate::read::header;
+use crate::peek::header;
 
 /// What stands before a digest, a bearer or push token, and the keys of SRTP and ICE.
 const BEFORE_SECRETS: [&str; 10] = [

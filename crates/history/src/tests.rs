@@ -1,6 +1,8 @@
 //! Calls and logins from scripts of messages, the bounds of the log, and masking.
 
-use admin_api::{CdrLine, SipLine};
+use std::collections::BTreeSet;
+
+use admin_api::{Attempt, SipLine};
 use vocab::{CallKey, SiteId, Token, TokenKind, TokenSecret};
 
 use super::*;
@@ -22,10 +24,19 @@ fn lines(script: &[&str]) -> Vec<SipLine> {
             ("b", _) => (format!("<sip:acme@d>{tag}"), ""),
             (_, is_response) => ("<sip:ann@d>".into(), if is_response { &tag[..] } else { "" }),
         };
-        let text = format!("{first}\nf: {from}\nt: <sip:030@d>{to}\ni: {leg}\ncseq: {rest}\n\n");
-        let address = ([10, 0, 0, if leg == "b" { 2 } else { 1 }], 5060).into();
-        let (is_inbound, bytes) = (line.starts_with('>'), text.as_bytes().into());
-        read(&Logged { at_us: second * SECOND, address, is_inbound, bytes }, &secret)
+        let version = if first.starts_with("SIP") { "" } else { " SIP/2.0" };
+        let text = format!(
+            "{first}{version}\nv: SIP/2.0/UDP h;branch=z9hG4bK1\nf: {from}\nt: <sip:030@d>{to}\n\
+             i: {leg}\ncseq: {rest}\n\n"
+        );
+        let logged = Logged {
+            at_us: second * SECOND,
+            address: ([10, 0, 0, if leg == "b" { 2 } else { 1 }], 5060).into(),
+            is_inbound: line.starts_with('>'),
+            is_stranger: false,
+            bytes: text.replace('\n', "\r\n").as_bytes().into(),
+        };
+        super::line(&logged, &secret)
     });
     all.collect()
 }
@@ -37,8 +48,12 @@ const SENT_ON: [&str; 4] = [
     "<b INVITE sip:+4930@c;pn-prid=s|1 INVITE",
 ];
 
+fn calls(lines: &[SipLine], now_us: u64) -> Vec<Attempt> {
+    untold_calls(lines, &BTreeSet::new(), now_us)
+}
+
 #[test]
-fn a_call_is_told_once_with_who_refused_or_ended_it() {
+fn a_call_is_listed_by_its_messages_only_if_no_event_tells_of_it() {
     let ok = "<a SIP/2.0 200 OK|2 INVITE\n\nm=audio 4 RTP/AVP 96 0\na=rtpmap:96 opus/48000";
     for (rest, state, reason) in [
         (
@@ -48,34 +63,56 @@ fn a_call_is_told_once_with_who_refused_or_ended_it() {
         ),
         (&["<a SIP/2.0 408 Late|2 INVITE"], "failed", "Rehome: 408 Late"),
         (&[ok, "<a SIP/2.0 488 No|3 INVITE"], "talking", ""),
-        (&[ok, ">b BYE x|1 BYE", "<a BYE x|1 BYE"], "ended", "acme@d hung up"),
-        (&[ok, ok, "<a BYE x|1 BYE\nReason: timer"], "ended", "Rehome hung up (timer)"),
+        (&[ok, ">a BYE sip:x|3 BYE"], "ended", "ann@d hung up"),
     ] {
-        let [call] = &calls(&lines(&[&SENT_ON, rest].concat()), &[], LATER)[..] else {
-            panic!("{rest:?}")
-        };
-        assert_eq!([&call.state, &call.reason, &call.tried[0].to], [state, reason, "+4930@c"]);
-        assert_eq!(call.duration_ms, (state == "ended").then_some(2_000));
+        let lines = lines(&[&SENT_ON, rest].concat());
+        let [call] = &calls(&lines, LATER)[..] else { panic!("{rest:?}") };
+        assert_eq!([&call.state, &call.reason], [state, reason]);
         assert_eq!(call.codec.as_deref(), (state != "failed").then_some("opus"));
+        assert_eq!(untold_calls(&lines, &["a".to_owned()].into(), LATER), []);
     }
 }
 
 #[test]
-fn a_call_that_ends_for_want_of_an_ack_says_so() {
-    let script = [&SENT_ON[..], &["<a SIP/2.0 200 OK|2 INVITE"; 32], &["<a BYE x|1 BYE"]].concat();
-    let told = calls(&lines(&script), &[], LATER);
-    assert_eq!(told[0].reason, "Rehome hung up (no ACK came from 10.0.0.1:5060)");
+fn a_request_that_the_parser_refuses_is_listed_with_its_parties() {
+    for broken in [">a INVITE sip:030@d|1 INVITE\nm: <sip:a@b:port>", ">a INVITE <030>|1 INVITE"] {
+        let told = calls(&lines(&[broken, "<a SIP/2.0 400 Malformed|1 INVITE"]), LATER);
+        let Attempt { from, to, reason, .. } = &told[0];
+        assert_eq!([from, to, reason], ["ann@d", "030@d", "Rehome: 400 Malformed"]);
+    }
+}
+
+#[test]
+fn a_scanner_pushes_out_nothing_of_a_user_and_has_one_line() {
+    let mut log = Log::new(64_000);
+    let mut call = |host: u8, port: u16, status: &str| {
+        let address = ([10, 0, 0, host], port).into();
+        for (is_inbound, first) in [(true, "INVITE sip:1@d SIP/2.0"), (false, status)] {
+            let text = format!("{first}\r\ni: {host}-{port}\r\nCSeq: 1 INVITE\r\n\r\n");
+            log.note(1, address, is_inbound, text.as_bytes());
+        }
+    };
+    call(1, 1, "SIP/2.0 200 OK");
+    (0..1_000).for_each(|port| call(66, port, "SIP/2.0 407 Who"));
+    call(2, 1, "SIP/2.0 200 OK");
+    let mut kept = log.since(0);
+    assert_eq!(kept.len() as u64 + log.evicted, 2_004);
+    kept.sort_by_key(|logged| logged.at_us);
+    let secret = TokenSecret::new([1; 32]);
+    let told = calls(&Vec::from_iter(kept.iter().map(|logged| line(logged, &secret))), LATER);
+    assert_eq!(Vec::from_iter(told.iter().map(|it| &it.state)), ["talking", "talking", "failed"]);
+    assert!(told[2].earlier_refusals > 20, "{told:?}");
 }
 
 #[test]
 fn a_challenge_is_a_failure_only_if_nothing_follows() {
     let challenged = lines(&SENT_ON[..2]);
     for (now_us, state) in [(2 * SECOND, "challenged"), (LATER, "failed")] {
-        let [call] = &calls(&challenged, &[], now_us)[..] else { panic!("no call is {state}") };
+        let [call] = &calls(&challenged, now_us)[..] else { panic!("no call is {state}") };
         assert_eq!([&call.state, &call.reason], [state, "Rehome: 407 Who (no password followed)"]);
     }
     let anew = lines(&[SENT_ON[0], SENT_ON[1], &SENT_ON[2].replace(">a", ">c")]);
-    assert!(matches!(&calls(&anew, &[], 3 * SECOND)[..], [call] if call.state == "ringing"));
+    assert_eq!(calls(&anew, LATER), []);
     let login = lines(&[
         ">a REGISTER sip:d|1 REGISTER",
         "<a SIP/2.0 401 Who|1 REGISTER",
@@ -83,89 +120,6 @@ fn a_challenge_is_a_failure_only_if_nothing_follows() {
         "<a SIP/2.0 200 OK|2 REGISTER",
     ]);
     assert_eq!([2, 4].map(|seen| refused_logins(&login[..seen], LATER).len()), [1, 0]);
-}
-
-#[test]
-fn an_invite_that_another_site_has_taken_does_not_ring_here() {
-    let listed = |copies, now_us| calls(&lines(&[SENT_ON[0]].repeat(copies)), &[], now_us).len();
-    assert_eq!([listed(1, SECOND), listed(1, LATER), listed(2, LATER)], [1, 0, 1]);
-}
-
-/// The CDR of the caller's leg of [`lines`], which was answered at 5 s and hung up by the caller.
-fn cdr(ended_s: u64) -> CdrLine {
-    let fields = serde_json::json!({
-        "id": format!("{}-000000-0", CallKey([2; 16])), "epoch": { "n": 1, "site": 1 },
-        "from": "\"Ann\" <sip:ann@d>", "to": "<sip:x@d>", "dialled": "sip:030@d", "call_id": "a",
-        "begun_ms": 1_000, "answered_ms": 5_000, "ended_ms": ended_s * 1_000,
-        "why": "bye", "status": null, "ended_by": "caller",
-    });
-    serde_json::from_value(fields).unwrap()
-}
-
-#[test]
-fn a_cdr_tells_what_a_dead_engine_had_seen_of_a_call() {
-    let [invite, challenge, proof, leg] = SENT_ON;
-    let ok = "<a SIP/2.0 200 OK|2 INVITE";
-    for (left, legs) in [
-        (&[][..], 0),
-        (&[invite], 0),
-        (&[invite, challenge], 0),
-        (&[proof, leg], 1),
-        (&[proof, leg, ok], 1),
-        (&[leg], 1),
-        (&[">a BYE x|3 BYE"], 0),
-    ] {
-        let [call] = &calls(&lines(left), &[cdr(9)], LATER)[..] else { panic!("{left:?}") };
-        let told = [&call.state, &call.from, &call.to, &call.reason];
-        assert_eq!(told, ["ended", "ann@d", "030@d", "ann@d hung up, says its CDR"], "{left:?}");
-        assert_eq!((call.duration_ms, call.tried.len()), (Some(4_000), legs), "{left:?}");
-    }
-}
-
-#[test]
-fn a_cdr_corrects_the_duration_of_a_call_and_does_not_repeat_it() {
-    let whole = [&SENT_ON[..], &["<a SIP/2.0 200 OK|2 INVITE", ">a BYE x|3 BYE"]].concat();
-    let [call] = &calls(&lines(&whole), &[cdr(7)], LATER)[..] else { panic!("not one call") };
-    assert_eq!((call.reason.as_str(), call.duration_ms), ("ann@d hung up", Some(2_000)));
-}
-
-#[test]
-fn an_earlier_end_is_that_of_another_attempt_only_if_it_is_a_refusal_and_more_followed() {
-    let mut refused = cdr(0);
-    refused.rest.insert("status".into(), 422.into());
-    let retried = [SENT_ON[2], "<a SIP/2.0 200 OK|2 INVITE"];
-    for (script, end, states) in [
-        (retried, &refused, &["talking", "failed"][..]),
-        ([SENT_ON[2], "<a SIP/2.0 422 Short|2 INVITE"], &refused, &["failed"]),
-        ([SENT_ON[2]; 2], &refused, &["failed"]),
-        ([SENT_ON[2], "<a SIP/2.0 100 Trying|2 INVITE"], &cdr(0), &["ended"]),
-    ] {
-        let all = calls(&lines(&script), std::slice::from_ref(end), LATER);
-        assert_eq!(Vec::from_iter(all.iter().map(|it| &it.state)), states, "{script:?}");
-    }
-}
-
-#[test]
-fn a_call_whose_responses_another_site_has_sent_names_its_record() {
-    let [call] = &calls(&lines(&[SENT_ON[2]; 2]), &[], LATER)[..] else { panic!("not one call") };
-    assert_eq!(call.key, Some(TokenSecret::new([1; 32]).call_key(&[b"a", b""]).to_string()));
-}
-
-#[test]
-fn who_has_transferred_a_call_just_before_its_end_has_not_ended_it() {
-    let end = ["<a SIP/2.0 200 OK|2 INVITE", ">b BYE x|1 BYE", ">b BYE x|2 BYE", "<a BYE x|1 BYE"];
-    let mut all = lines(&[&SENT_ON[..], &end].concat());
-    (all[5].from, all[5].at_us) = ("bob@d".into(), all[6].at_us - 1);
-    assert_eq!(calls(&all, &[], LATER)[0].reason, "acme@d hung up");
-}
-
-#[test]
-fn a_cdr_and_the_legs_of_its_call_are_found_together() {
-    let mut all = lines(&SENT_ON[3..]);
-    all.push(as_line(&cdr(9)));
-    for (sought, found) in [("ann", true), ("acme", true), ("bob", false)] {
-        assert_eq!(concerning(&all, sought, |_| false), [found; 2], "{sought}");
-    }
 }
 
 #[test]
@@ -186,7 +140,7 @@ fn a_call_that_reached_no_phone_is_found_by_the_number_of_its_user() {
 fn registrations_do_not_push_out_a_call() {
     let (mut log, address) = (Log::new(8_000), ([10, 0, 0, 1], 5060).into());
     for method in ["INVITE"].into_iter().chain(["REGISTER", "OPTIONS"].repeat(500)) {
-        log.note(1, address, true, format!("x\r\nCSeq: 1 {method}\r\n\r\n").as_bytes());
+        log.note(1, address, false, format!("x\r\nCSeq: 1 {method}\r\n\r\n").as_bytes());
     }
     let kept = log.since(0);
     assert!(kept.len() < 30 && kept.iter().any(|it| it.at_us == 1));

@@ -5,8 +5,8 @@
 use std::hash::Hasher;
 
 use admin_api::call_event::{
-    Admitted, Attempted, CallEvent, Direction, Ended, Happened, MessageLeft, Progress, Routed,
-    Transferred, TrunkLeg,
+    Admitted, Attempted, CallEvent, Direction, Ended, Happened, MessageLeft, Progress, Quality,
+    Routed, Transferred, TrunkLeg,
 };
 use call::events::{Bill, Callee, Caller, End, Event, OUTAGE};
 use call::{EndReason, Events, Subject};
@@ -112,6 +112,10 @@ fn describe(event: &Event, events: &Events) -> (String, Happened) {
             };
             (format!("routed-{number}-{digest:08x}"), Happened::Routed(routed))
         }
+        Event::Quality(sound) => (
+            format!("{}-quality-{:x}-{}", sound.leg, sound.session, sound.stretch),
+            quality(*sound),
+        ),
         Event::MessageLeft(left) => {
             let digest = digest(&[&left.mailbox, &left.recording]);
             let message = MessageLeft {
@@ -152,6 +156,25 @@ fn attempt(callee: Callee) -> Happened {
     let hairpin = hop == HAIRPIN.into();
     let address = if hairpin || trunk.is_some() { String::new() } else { hop.to_string() };
     Happened::Attempt(Attempted { leg, to, call_id, trunk, address, hairpin })
+}
+
+fn quality(sound: call::events::Quality) -> Happened {
+    let of_tenths = |tenths: u16| f64::from(tenths) / 10.0;
+    Happened::Quality(Quality {
+        leg: sound.leg,
+        trunk: Some(sound.trunk).filter(|name| !name.is_empty()),
+        relay: sound.relay,
+        codec: Some(sound.codec).filter(|name| !name.is_empty()),
+        duration_ms: sound.ms,
+        silent_ms: sound.silent_ms,
+        packets_in: sound.packets_in,
+        packets_out: sound.packets_out,
+        loss_percent: sound.loss.map(of_tenths),
+        estimated: sound.is_estimated,
+        loss_out_percent: sound.loss_out.map(of_tenths),
+        jitter_ms: sound.jitter_ms.map(f64::from),
+        mos: sound.mos.map(of_tenths),
+    })
 }
 
 fn ended(end: &End, events: &Events) -> Ended {

@@ -57,13 +57,21 @@ struct Stream {
     ssrc: u32,
 }
 
+/// The audio of a party in the reply to a `query`.
+pub(crate) fn audio_of(reply: &Value, party: Party) -> Option<&Value> {
+    let medias = reply["tags"][tag(party)]["medias"].as_array()?;
+    medias.iter().find(|it| it["type"] == "audio" && it["streams"][0]["local port"].is_u64())
+}
+
+/// What the relay has counted of a party since the session began, by the reply to a `query`.
+pub(crate) fn packets_of(reply: &Value, party: Party) -> Packets {
+    Counts::of(reply, party).packets()
+}
+
 impl Counts {
     /// Reads the reply to a `query`.
     fn of(reply: &Value, party: Party) -> Self {
-        let mut medias = reply["tags"][tag(party)]["medias"].as_array().into_iter().flatten();
-        let is_audio =
-            |it: &&Value| it["type"] == "audio" && it["streams"][0]["local port"].is_u64();
-        let Some(audio) = medias.find(is_audio) else { return Self::default() };
+        let Some(audio) = audio_of(reply, party) else { return Self::default() };
         let count = |at: usize, name: &str| audio["streams"][at]["stats"][name].as_u64();
         Self {
             accepted: count(0, "packets").unwrap_or(0),
@@ -136,12 +144,6 @@ impl Receiver<'_> {
     pub(crate) async fn so_far(&self) -> Result<[Reception; 2], Error> {
         let reply = self.query().await?;
         Ok([Party::A, Party::B].map(|party| Counts::of(&reply, party).reception()))
-    }
-
-    /// What the relay has counted since the session began.
-    pub(crate) async fn packets(&self) -> Result<[Packets; 2], Error> {
-        let reply = self.query().await?;
-        Ok([Party::A, Party::B].map(|party| Counts::of(&reply, party).packets()))
     }
 
     /// The host that the relay takes for the order's party.

@@ -17,6 +17,7 @@ mod new_port;
 mod own_keys;
 mod playing;
 mod pool;
+mod readings;
 mod session;
 mod sound_check;
 pub mod trial;

@@ -11,7 +11,6 @@
 
 mod index;
 mod retention;
-mod tail;
 
 use std::fs::File;
 use std::io::{self, Write as _};
@@ -32,7 +31,6 @@ use vocab::Epoch;
 
 pub use index::CdrIndex;
 pub use retention::start_retention;
-pub use tail::newest;
 
 /// Ends the name of the file with the CDRs of other sites.
 const COPIES: &str = "-copies";

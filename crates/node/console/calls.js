@@ -3,6 +3,7 @@
 /** @import { CallLine, Overview, Page, Story } from "./types.js" */
 /** @import { Source } from "./api.js" */
 import { absent, ask, askAll, primaries } from "./api.js";
+import { conversation } from "./conversation.js";
 import {
   badge,
   button,
@@ -17,7 +18,7 @@ import {
   span,
   table,
 } from "./dom.js";
-import { recent } from "./recent.js";
+import { finder } from "./recent.js";
 import { party } from "./story.js";
 
 /** Calls that each primary adds to the list at a time. Each costs a further request. */
@@ -93,11 +94,14 @@ function filterOf(overview, text, onlyAtRisk) {
 
 /** @type {Page} */
 export function calls(root, argument) {
+  if (argument.startsWith("c-")) {
+    conversation(root, argument.slice(2));
+    return () => {};
+  }
   /** @type {Overview} */
   let latest;
   let asked = 0;
-  const hint = "Number, user, Call-ID or key";
-  const search = h("input", { type: "search", placeholder: hint, "aria-label": hint });
+  const past = finder(argument, "Number, user, Call-ID or key");
   const which = choice(
     [
       ["", "All calls"],
@@ -107,7 +111,6 @@ export function calls(root, argument) {
   );
   which.ariaLabel = "Which calls";
   const list = h("div", { class: "stack" }, note("Asking…"));
-  const past = h("div", { class: "stack" });
 
   /** @type {(readers: Reader[], filter: Filter, before: Row[]) => Promise<void>} */
   async function load(readers, filter, before) {
@@ -139,17 +142,21 @@ export function calls(root, argument) {
   }
 
   const reload = () => {
-    const text = search.value.trim();
+    const text = past.number.value.trim();
     if (/^[0-9a-f]{32}$/i.test(text)) return location.assign(`#calls/${text.toLowerCase()}`);
     const readers = primaries(latest).map((it) => ({ ...it, cursor: null }));
-    // Each search has its own element, so a late answer cannot replace a newer one.
-    const place = h("div", {});
-    past.replaceChildren(place);
-    if (which.value === "") recent(text).then((it) => place.append(it));
+    if (which.value === "") past.search();
+    else past.results.replaceChildren();
+    if (which.value === "" && past.around.value !== "") {
+      // The calls that go on now are not those of that time.
+      asked++;
+      return list.replaceChildren();
+    }
     return load(readers, filterOf(latest, text, which.value !== ""), []);
   };
   which.onchange = reload;
-  root.append(form("search", reload, search, which, h("button", {}, "Search")), list, past);
+  const search = form("search", reload, past.fields, which, h("button", {}, "Search"));
+  root.append(search, list, past.results);
   return (overview) => {
     latest = overview;
     if (asked === 0) reload();

@@ -32,7 +32,7 @@ function lag(now, before) {
  * The next of 1, 2, 5, 10, 20 and so on, so that the scale seldom changes.
  * @param {number} value
  */
-function roundedUp(value) {
+export function roundedUp(value) {
   const power = 10 ** Math.floor(Math.log10(value));
   return power * ([1, 2, 5].find((step) => step * power >= value) ?? 10);
 }

@@ -1,50 +1,116 @@
-// Recent calls and refused logins, each with the reason for its end.
+// Finds conversations by number and time. It asks only /v1/history, which a tenant's token opens.
 
+/** @import { Attempt, History } from "./conversation.js" */
 import { ask } from "./api.js";
-import { badge, card, h, note, problems, span, table } from "./dom.js";
+import { conversation, outcome, score } from "./conversation.js";
+import { badge, card, counted, form, h, note, problems, reason, table } from "./dom.js";
 
-/** @typedef {{ to: string, via: string, status: number, reason: string }} Tried */
-/**
- * @typedef {{ began_ms: number, from: string, to: string, source: string, state: string,
- *   reason: string, tried: Tried[], codec: string | null, duration_ms: number | null }} Attempt
- */
-
-const TITLE = "Recent calls and refused logins";
-const COLUMNS = ["Began", "From", "To", "Outcome", "Sent to"];
-
-/** @param {number} ms */
-const time = (ms) => new Date(ms).toLocaleString();
-
-/** @param {Tried} leg */
-const sent = ({ to, via, status, reason }) =>
-  h("div", {}, `${to.split("@")[0]} via ${via}: ${status || ""} ${reason}`);
+const COLUMNS = ["Began", "From", "To", "Outcome", "Way", "Sound"];
+/** People remember the time of a call only roughly. */
+const AROUND_MS = 30 * 60_000;
+/** A queue may call dozens of phones. The conversation's own page has them all. */
+const TRIED_SHOWN = 3;
 
 /** @param {Attempt} attempt */
-function cells({ began_ms, from, to, source, state, reason, tried, codec, duration_ms }) {
-  const facts = [reason, duration_ms !== null && span(duration_ms), codec].filter(Boolean);
+function wayOf({ way = [], tried }) {
+  const sent = tried
+    .slice(-TRIED_SHOWN)
+    .map((it) => `${it.to}${it.via && ` via ${it.via}`}: ${it.status || ""} ${it.reason}`);
+  const lines = way.length > 0 ? way : sent;
+  return lines.length > 0 ? lines.map((line) => h("div", {}, line)) : "–";
+}
+
+/** @param {Attempt} attempt */
+function soundOf({ sound = [], sound_faults = [] }) {
+  const kinds = new Set(sound_faults.map((fault) => fault.slice(0, fault.indexOf(":"))));
+  const badges = [...kinds].map((kind) => badge("alarm", kind));
+  const scores = sound.flatMap((it) => it.mos ?? []);
+  // The good score of the other party must not stand beside one-way sound.
+  if (scores.length > 0 && !kinds.has("one-way sound")) {
+    badges.push(score(Math.min(...scores), "MOS "));
+  }
+  return badges.length > 0 ? badges : "–";
+}
+
+/** @param {Attempt} attempt */
+function cells(attempt) {
+  const { began_ms, from, to, source, earlier_refusals } = attempt;
+  const began = new Date(began_ms).toLocaleString();
   return [
-    time(began_ms),
+    attempt.conversation ? h("a", { href: `#calls/c-${attempt.conversation}` }, began) : began,
     h("div", {}, from, source && note(source)),
     to.split("@")[0] || "–",
-    [badge(/failed|refused/.test(state) ? "alarm" : "", state), facts.join(", ")],
-    tried.length > 0 ? tried.map(sent) : "–",
+    [
+      ...outcome(attempt),
+      earlier_refusals > 0 &&
+        note(`This address had ${counted(earlier_refusals, "earlier refusal")}.`),
+    ],
+    wayOf(attempt),
+    soundOf(attempt),
   ];
 }
 
-/** @param {string} sought */
-export async function recent(sought) {
-  const query = sought && `&number=${encodeURIComponent(sought)}`;
+/** @type {(number: string, around: string) => Promise<HTMLElement>} */
+async function found(number, around) {
+  const query = new URLSearchParams({ limit: "50" });
+  let title = "Recent calls";
+  if (number) query.set("number", number);
+  if (around) {
+    const at = new Date(around);
+    query.set("from_ms", String(Math.max(0, at.getTime() - AROUND_MS)));
+    query.set("to_ms", String(Math.max(1, at.getTime() + AROUND_MS)));
+    title = `Calls within half an hour of ${at.toLocaleString()}`;
+  }
   try {
-    /** @type {{ attempts: Attempt[], since_ms: number, is_cut: boolean, missing: string[] }} */
-    const { attempts, since_ms, is_cut, missing } = await ask(`/v1/history?limit=50${query}`);
+    /** @type {History} */
+    const { attempts, is_cut, missing } = await ask(`/v1/history?${query}`);
     return card(
-      TITLE,
+      title,
       problems(missing.map((why) => `Left out is ${why}.`)),
-      table(COLUMNS, attempts.map(cells)),
-      is_cut && note("Older ones are left out. Search for a number."),
-      since_ms > 0 && note(`Calls before ${time(since_ms)} are forgotten.`),
+      table(COLUMNS, attempts.map(cells), "No such call is known."),
+      is_cut && note("Older ones are left out. Search for a number, or give a time."),
     );
   } catch (error) {
-    return card(TITLE, note(error instanceof Error ? error.message : String(error)));
+    return card(title, problems([reason(error)]));
   }
+}
+
+/**
+ * The fields of a search, and its results. The search stands in the URL, so that the way back from
+ * a conversation leads to it.
+ * @param {string} argument What follows `#calls/`.
+ * @param {string} hint
+ */
+export function finder(argument, hint) {
+  const given = new URLSearchParams(argument.startsWith("q-") ? argument.slice(2) : "");
+  const number = h("input", { type: "search", placeholder: hint, "aria-label": hint });
+  const around = h("input", { type: "datetime-local" });
+  number.value = given.get("number") ?? "";
+  around.value = given.get("around") ?? "";
+  const results = h("div", { class: "stack" });
+  const search = () => {
+    const wanted = { number: number.value.trim(), around: around.value };
+    const query = wanted.number || wanted.around ? `/q-${new URLSearchParams(wanted)}` : "";
+    history.replaceState(null, "", `#calls${query}`);
+    // Each search has its own element, so a late answer cannot replace a newer one.
+    const place = h("div", {});
+    results.replaceChildren(place);
+    found(wanted.number, wanted.around).then((it) => place.append(it));
+  };
+  const fields = [number, h("label", { class: "beside" }, h("span", {}, "Around"), around)];
+  return { number, around, fields, results, search };
+}
+
+/**
+ * The page of calls for a customer.
+ * @type {(root: HTMLElement, argument: string) => void}
+ */
+export function conversations(root, argument) {
+  if (argument.startsWith("c-")) {
+    conversation(root, argument.slice(2));
+    return;
+  }
+  const { fields, results, search } = finder(argument, "Number or user");
+  root.append(form("search", search, fields, h("button", {}, "Search")), results);
+  search();
 }

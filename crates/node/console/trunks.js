@@ -4,6 +4,7 @@
 import { absent, ask, askAll, may, processes } from "./api.js";
 import { badge, button, card, h, note, problems, show, span, table } from "./dom.js";
 import { edit, remove } from "./trunk-editor.js";
+import { trunkFigures } from "./trunk-figures.js";
 
 /** @type {Record<string, string>} */
 const LEVELS = {
@@ -112,7 +113,7 @@ export function trunks(root) {
     const made = await accounts(() => latest, reload);
     if (mine === asked) list.replaceChildren(...made);
   };
-  root.append(list, live);
+  root.append(list, trunkFigures(), live);
   return (overview) => {
     latest = overview;
     show(live, states(overview));

@@ -29,6 +29,7 @@ mod stream;
 mod strict;
 mod tell;
 mod tokens;
+mod trunk_figures;
 mod users;
 mod voicemail;
 
@@ -197,7 +198,8 @@ pub(crate) fn console(
         .route("/metrics", get(metrics).with_state((owner.clone(), inside.clone())))
         .merge(feed.routes())
         .merge(cdrs::routes(config, remotes.clone()))
-        .merge(history::routes(owner.clone(), remotes.clone()))
+        .merge(history::routes(owner.clone(), remotes.clone(), feed.clone()))
+        .merge(trunk_figures::routes(feed.clone()))
         .merge(remote::routes(remotes))
         .merge(users::routes(users::Users::of(config, keeper)))
 }
@@ -349,7 +351,9 @@ async fn metrics(
     let is_classic = accept.is_some_and(metrics::forms::wants_classic);
     let page = answer_to(&owner, Ask::Metrics).await?;
     let content_type = if is_classic { metrics::forms::CLASSIC_TYPE } else { page.content_type };
-    let text = metrics::conditions::print(&inside.findings().await) + &page.text;
+    let text = metrics::conditions::print(&inside.findings().await)
+        + &metrics::trunk_figures::print(&inside.trunks())
+        + &page.text;
     let text = metrics::forms::reform(&text, is_classic, scrape.old_names.unwrap_or(true));
     Ok(respond(Ok(Body { content_type, text })))
 }

@@ -88,7 +88,15 @@ fn of_leg(leg: &TrunkLeg) -> Vec<(String, u64)> {
     sums.into_iter().map(|(name, value)| (format!("{direction}_{name}"), value)).collect()
 }
 
+/// Each stretch of sound counts by its length.
 fn of_quality(quality: &Quality) -> Vec<(String, u64)> {
-    let Some(mos) = quality.mos else { return Vec::new() };
-    vec![("rated".into(), 1), ("mos_x100".into(), (mos * 100.0).round() as u64)]
+    let ms = quality.duration_ms;
+    let weighted = |value: f64| (value * ms as f64).round() as u64;
+    let mut sums = vec![("measurements", 1), ("measured_ms", ms), ("silent_ms", quality.silent_ms)];
+    if let Some(mos) = quality.mos {
+        sums.push(("rated_ms", ms));
+        sums.push(("mos_by_ms", weighted(mos)));
+        sums.push(("loss_percent_by_ms", weighted(quality.loss_percent.unwrap_or(0.0))));
+    }
+    sums.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
 }

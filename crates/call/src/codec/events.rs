@@ -12,7 +12,7 @@ use wire::{
 };
 
 use super::outbox::{Address, End as Why, Sixteen};
-use crate::io::events::{Bill, Callee, Caller, End, Event, Events, Subject, Times};
+use crate::io::events::{Bill, Callee, Caller, End, Event, Events, Quality, Subject, Times};
 use crate::message::destination::Destination;
 use crate::state::journal::{Entry, Journal};
 
@@ -127,6 +127,7 @@ message! {
             number: u32 = 2, application: String = 3, waypoint: Box<Waypoint> = 4 as Noted,
         },
         MessageLeft(left: Box<MessageLeft> = 2 as Noted) = 8,
+        Quality(quality: Box<Quality> = 2) = 9,
     }
 }
 

@@ -16,6 +16,7 @@ use crate::state::media::{
     Aim, Carries, Doing, Flow, Held, Kind, MediaState, Ordered, Packets, Phone, Session, Watch,
     Watched,
 };
+use crate::state::meter::Meter;
 
 message! {
     impl struct MediaState {
@@ -29,7 +30,8 @@ message! {
         without_until: Option<Instant> = 8,
         misses: u8 = 9,
         watch: Option<Watch> = 10,
-        newer: Bytes = 11 as Rest,
+        meters: Vec<Meter> = 11,
+        newer: Bytes = 12 as Rest,
     }
 }
 

@@ -9,6 +9,7 @@ use interface::{MessageLeft, Waypoint};
 use servlet::EndReason;
 use vocab::{CallKey, SiteId};
 
+pub use super::quality::Quality;
 use crate::message::destination::Destination;
 
 /// Who has ended a call that all sites have lost, in events and CDRs.
@@ -89,6 +90,8 @@ pub enum Event {
     },
     /// An application tells of a message.
     MessageLeft(Box<MessageLeft>),
+    /// A relay has measured the sound of a leg.
+    Quality(Box<Quality>),
 }
 
 /// Who has called. Public numbers are in E.164.

@@ -10,7 +10,7 @@ use interface::Relay;
 use vocab::CallKey;
 
 use super::Media;
-use super::order::{Done, Ends, Packets, Task};
+use super::order::{Done, Ends, Task};
 use super::ordering::{printed, question};
 use crate::dialog::leg::{Leg, LegState};
 use crate::io::outside::Replied;
@@ -135,7 +135,9 @@ impl Media<'_> {
             watched.is_asked = false;
             let session = self.settled_session(watched.leg).filter(|it| it.id == watched.session);
             let Some(session) = session else { continue };
-            let Some([of_a, of_b]) = packets_in(replied) else { continue };
+            let Some(done) = done_in(replied) else { continue };
+            self.read_meters(session.id, &done);
+            let Some([of_a, of_b]) = done.packets else { continue };
             let packets = if session.a == watched.leg { of_a } else { of_b };
             let before = std::mem::replace(&mut watched.packets, packets);
             let is_dropped = packets.rejected.saturating_sub(before.rejected) >= STREAM_MIN;
@@ -189,7 +191,7 @@ impl Media<'_> {
     }
 
     /// Whether a phone has agreed to audio in both directions.
-    fn is_talking(&self, leg: u16) -> bool {
+    pub(super) fn is_talking(&self, leg: u16) -> bool {
         self.sound.known(leg).is_some_and(|it| it.takes_audio() && Sdp(&it.sent).takes_audio())
     }
 
@@ -218,6 +220,6 @@ impl Watch {
     }
 }
 
-fn packets_in(replied: &Replied) -> Option<[Packets; 2]> {
-    serde_json::from_slice::<Done>(replied.result.as_ref().ok()?).ok()?.packets
+fn done_in(replied: &Replied) -> Option<Done> {
+    serde_json::from_slice(replied.result.as_ref().ok()?).ok()
 }

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 pub use crate::setting::media::Profile;
 pub use crate::state::media::{Flow, Packets};
+pub use crate::state::meter::{Reading, Report};
 
 /// What the reason begins with when an order is rejected for its SDP. No other relay would take
 /// that SDP, and the session is as it was.
@@ -259,4 +260,7 @@ pub struct Done {
     /// What the relay has counted of the parties A and B.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub packets: Option<[Packets; 2]>,
+    /// What the relay knows of their sound, in the reply to `Count` and to `Delete`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub readings: Option<Box<[Reading; 2]>>,
 }

@@ -252,7 +252,8 @@ impl Media<'_> {
 
     fn close(&mut self, order: &Ordered, result: Result<Done, String>) {
         match (order.aim, result) {
-            (Aim::Delete | Aim::Silence, _) => {}
+            (Aim::Delete | Aim::Silence, Ok(done)) => self.read_meters(order.session, &done),
+            (Aim::Delete | Aim::Silence, Err(_)) => {}
             (Aim::Keep, Ok(done)) if done.is_gone => {
                 self.on_verb_done(order, Err("the relay died with the recording".into()));
             }

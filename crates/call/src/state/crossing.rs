@@ -230,6 +230,10 @@ impl Crossing {
             && let Some(newer) = &self.sound
         {
             told.watch.clone_from(&newer.watch);
+            // The backup must know of each stretch that was told, or it would tell that one again.
+            if told.stretches_told() == newer.stretches_told() {
+                told.meters.clone_from(&newer.meters);
+            }
         }
         told == *self
     }

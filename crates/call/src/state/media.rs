@@ -10,6 +10,7 @@ use vocab::{CallKey, Instant};
 use crate::message::destination::Destination;
 use crate::message::sdp;
 use crate::setting::media::{MediaSetting, Profile};
+use crate::state::meter::Meter;
 
 /// The sound of one record.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -31,6 +32,7 @@ pub(crate) struct MediaState {
     pub(crate) misses: u8,
     /// `None` while no phone is watched.
     pub(crate) watch: Option<Watch>,
+    pub(crate) meters: Vec<Meter>,
     pub(crate) newer: Bytes,
 }
 
@@ -435,6 +437,10 @@ impl MediaState {
         [(one, other), (other, one)].into_iter().any(|(hearer, speaker)| {
             self.verbs(hearer).any(|it| it.keys().is_some() || it.is_prompt() && is_tapped(speaker))
         })
+    }
+
+    pub(crate) fn stretches_told(&self) -> u32 {
+        self.meters.iter().map(|meter| meter.stretch.number).sum()
     }
 
     /// How many prompts have yet to end.

@@ -6,6 +6,7 @@ use sip_message::{Method, StatusCode};
 use crate::container::chain;
 use crate::dialog::leg::LegState;
 use crate::incoming::response;
+use crate::io::events::Event;
 use crate::io::input_output::{Effect, Input};
 use crate::io::outside::NoticeKind;
 use crate::media::missing_rtp::Probe;
@@ -74,6 +75,9 @@ pub(crate) fn around(step: &mut Stepper<'_>, input: Input<'_>, sip: impl FnOnce(
             None => {}
         }
         stage.settle();
+    }
+    for quality in stage.media().tend_meters() {
+        stage.step.call.crossing.journal.fresh.push(Event::Quality(Box::new(quality)));
     }
     let Stage { step, sound, out, .. } = stage;
     let is_over = step.call.crossing.legs.is_empty() && !sound.is_relayed();

@@ -1,6 +1,6 @@
 //! Calls as people mean them, and SIP messages as a ladder. Nearly all of this text is a peer's.
 
-use admin_api::{Attempt, CallsReply, HistoryReply, SipLine};
+use admin_api::{Attempt, CallsReply, HistoryReply, LegSound, SipLine};
 use jiff::Timestamp;
 
 use super::{span, steers};
@@ -9,35 +9,84 @@ use super::{span, steers};
 const ARROW: usize = 34;
 const PARTY: usize = 21;
 
-fn time(us: u64, format: &str) -> String {
+pub(crate) fn time(us: u64, format: &str) -> String {
     Timestamp::from_microsecond(us as i64).unwrap_or_default().strftime(format).to_string()
 }
 
-fn text_of(lines: impl IntoIterator<Item = String>) -> String {
+pub(crate) fn text_of(lines: impl IntoIterator<Item = String>) -> String {
     lines.into_iter().map(|line| line.trim_end().replace(steers, "?") + "\n").collect()
 }
 
-fn details(attempt: &Attempt) -> impl Iterator<Item = String> {
+fn details(attempt: &Attempt, has_steps: bool) -> impl Iterator<Item = String> {
     let Attempt { reason, source, tried, codec, duration_ms, .. } = attempt;
     let facts = [
         Some(reason.clone()).filter(|it| !it.is_empty()),
         duration_ms.map(span),
         codec.clone(),
         (!source.is_empty()).then(|| format!("from {source}")),
+        (attempt.earlier_refusals > 0)
+            .then(|| format!("{} earlier refusals of this address", attempt.earlier_refusals)),
     ];
     let facts = facts.into_iter().flatten().collect::<Vec<_>>().join("; ");
-    let tried = tried.iter().map(|it| match it.status {
-        0 => format!("sent to {} via {}: {}", it.to, it.via, it.reason),
-        status => format!("sent to {} via {}: {status} {}", it.to, it.via, it.reason),
+    let tried = tried.iter().map(|it| {
+        let via = if it.via.is_empty() { String::new() } else { format!(" via {}", it.via) };
+        match it.status {
+            0 => format!("sent to {}{via}: {}", it.to, it.reason),
+            status => format!("sent to {}{via}: {status} {}", it.to, it.reason),
+        }
     });
-    [facts].into_iter().filter(|it| !it.is_empty()).chain(tried).map(|it| format!("    {it}"))
+    let mut lines = vec![facts];
+    lines.extend(attempt.sound_faults.iter().map(|fault| format!("! {fault}")));
+    if has_steps {
+        for step in &attempt.steps {
+            lines.push(format!("{} {}", time(step.at_ms * 1_000, "%T%.3f"), step.text));
+        }
+        lines.extend(attempt.conversation.iter().map(|id| format!("conversation {id}")));
+    } else {
+        lines.push(attempt.way.join(" -> "));
+        lines.extend(tried);
+    }
+    lines.extend(attempt.sound.iter().map(sound));
+    lines.into_iter().filter(|line| !line.is_empty()).map(|line| format!("    {line}"))
+}
+
+fn sound(sound: &LegSound) -> String {
+    let about = if sound.estimated { "about " } else { "" };
+    let mut facts = vec![format!("{} packets in", sound.packets_in)];
+    // Some relays do not count what they play, so 0 would mislead.
+    if sound.packets_out > 0 {
+        facts.push(format!("{} out", sound.packets_out));
+    }
+    facts.extend(sound.loss_percent.map(|loss| format!("loss {about}{loss} %")));
+    facts.extend(sound.loss_out_percent.map(|loss| format!("{loss} % towards it")));
+    facts.extend(sound.jitter_ms.map(|jitter| format!("jitter {jitter} ms")));
+    facts.extend(sound.mos.map(|mos| format!("MOS {mos:.1}")));
+    format!("sound of {}: {}", sound.party, facts.join(", "))
 }
 
 pub(crate) fn calls(held: &CallsReply, recent: &HistoryReply) -> String {
+    list(held, recent, false)
+}
+
+pub(crate) fn with_steps(recent: &HistoryReply) -> String {
+    list(&CallsReply::default(), recent, true)
+}
+
+fn list(held: &CallsReply, recent: &HistoryReply, has_steps: bool) -> String {
     let (mut lines, mut rest) = (Vec::new(), Vec::from_iter(&recent.attempts));
     for call in &held.calls {
         let [from, to] = [&call.from, &call.to].map(|it| it.as_deref().unwrap_or("?"));
         if call.phase.as_deref().is_some_and(|it| !["talking", "ringing"].contains(&it)) {
+            continue;
+        }
+        // The records behind hairpins are told with the caller's.
+        let is_part_of = |it: &Attempt| {
+            let is_first = |key: &String| it.key.as_ref() == Some(key);
+            it.keys.contains(&call.key)
+                && !is_first(&call.key)
+                && matches!(&*it.state, "talking" | "ringing")
+        };
+        if recent.attempts.iter().any(is_part_of) {
             continue;
         }
         // A refusal under the same key is an earlier attempt, and has a line of its own.
@@ -47,13 +96,13 @@ pub(crate) fn calls(held: &CallsReply, recent: &HistoryReply) -> String {
         let told = own.first().map_or("dormant", |it| it.state.as_str());
         let phase = call.phase.as_deref().unwrap_or(told);
         lines.push(format!("{}  home {}  {phase:<8} {from} -> {to}", call.key, call.home));
-        lines.extend(own.into_iter().flat_map(details));
+        lines.extend(own.into_iter().flat_map(|attempt| details(attempt, has_steps)));
     }
     for attempt in rest {
         let Attempt { began_ms, state, from, to, .. } = attempt;
         let arrow = if to.is_empty() { "" } else { "->" };
         lines.push(format!("{}  {state:<9} {from} {arrow} {to}", time(began_ms * 1_000, "%FT%TZ")));
-        lines.extend(details(attempt));
+        lines.extend(details(attempt, has_steps));
     }
     let (others, since) =
         (held.partitions.saturating_sub(1), time(recent.since_ms * 1_000, "%FT%TZ"));
@@ -65,10 +114,10 @@ pub(crate) fn calls(held: &CallsReply, recent: &HistoryReply) -> String {
         ),
         (others > 0, format!("not searched: {others} other partitions; see `rehome partitions`")),
         (recent.since_ms > 0, format!("calls before {since} are forgotten; see `rehome cdrs`")),
-        (recent.is_cut, "older ones are left out: narrow with --number, or raise --limit".into()),
+        (recent.is_cut, "older ones are left out: give --number or --at, or raise --limit".into()),
     ];
     lines.extend(notes.into_iter().filter_map(|(holds, note)| holds.then_some(note)));
-    lines.extend(recent.missing.iter().map(|why| format!("no recent calls: {why}")));
+    lines.extend(recent.missing.iter().map(|why| format!("left out: {why}")));
     lines.extend(held.next.iter().map(|next| format!("more: --cursor {next}")));
     text_of(lines)
 }

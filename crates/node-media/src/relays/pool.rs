@@ -4,9 +4,10 @@
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Mutex, MutexGuard};
+use std::time::Duration;
 
 use call::QuestionId;
-use call::media::order::{Done, Order, SILENCE, Task};
+use call::media::order::{Done, Order, Party, SILENCE, Task};
 use host::relays::{Outcome, PAUSE, Patience, gone};
 use node_base::clock::Clock;
 use node_clients::failure::Failure;
@@ -16,12 +17,15 @@ use super::guard::{Guard, Sender};
 use super::playing::Playing;
 use super::session::{Said, Session, other};
 use super::sound_check;
-use super::{lone, new_port};
+use super::{lone, new_port, readings};
 use crate::ng::Error;
 use crate::pieces::Pieces;
 use crate::prompts::Sounds;
-use crate::reception::Receiver;
+use crate::reception::packets_of;
 use crate::tap_protocol::Client;
+
+/// The end of a session waits so long for the last reading of its sound.
+const LAST_READING_WITHIN: Duration = Duration::from_millis(500);
 
 pub(super) struct Relays {
     pub(super) clock: Clock,
@@ -136,8 +140,9 @@ impl Relays {
             Task::Check => drop(session.query().await?),
             Task::Delete => {
                 // The session ends also when its tap is away.
-                let (deleted, _) = tokio::join!(session.delete(), self.at_tap(relay, order));
-                deleted?;
+                let (deleted, _) =
+                    tokio::join!(self.delete(index, &session), self.at_tap(relay, order));
+                done = deleted?;
             }
             Task::Play { sound, .. } if sound == SILENCE => {
                 relay.player.play_silence(id, order).await?
@@ -154,7 +159,11 @@ impl Relays {
                 }
             }
             Task::Hide { is_hidden } => session.hide_dtmf(order.party, *is_hidden).await?,
-            Task::Count => done.packets = Some(Receiver { ng: &relay.ng, order }.packets().await?),
+            Task::Count => {
+                let reply = session.query().await?;
+                done.packets = Some([Party::A, Party::B].map(|party| packets_of(&reply, party)));
+                done.readings = Some(readings::of(&reply));
+            }
             Task::Relearn => new_port::follow(&session).await?,
             Task::Press { keys, is_stretched } => session.press(id, keys, *is_stretched).await?,
             Task::Keep { key } => done = Box::pin(self.keep(index, order, key)).await?,
@@ -168,6 +177,20 @@ impl Relays {
             | Task::Join { .. }
             | Task::Leave => done = self.at_tap(relay, order).await?,
         }
+        Ok(done)
+    }
+
+    /// The reply to `delete` has no figures in rtpengine 10.5, so the session is queried first.
+    /// A relay that seems dead gets only a moment, which the deletion needs.
+    async fn delete(&self, index: usize, session: &Session<'_>) -> Result<Done, Error> {
+        let mut done = Done::default();
+        let patience = self.health().patience(index, &Task::Delete);
+        if patience != Patience::Brief
+            && let Ok(Ok(reply)) = tokio::time::timeout(LAST_READING_WITHIN, session.query()).await
+        {
+            done.readings = Some(readings::of(&reply));
+        }
+        session.delete().await?;
         Ok(done)
     }
 

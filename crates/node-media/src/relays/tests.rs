@@ -1,6 +1,7 @@
 //! Orders as an engine gives them, with real relays and real sound.
 
 mod moving;
+mod quality;
 mod sessions;
 mod sounds;
 mod watching;

@@ -10,7 +10,7 @@ use test_support::disk::Disk;
 use test_support::scratch::Scratch;
 use vocab::{CallKey, Epoch, Instant, SiteId};
 
-use super::{CdrIndex, CdrWriter, line, newest};
+use super::{CdrIndex, CdrWriter, line};
 
 const NOW: Instant = Instant(1_000_000_000_000);
 const EPOCH: Epoch = Epoch { n: 65_538, site: SiteId(2) };
@@ -39,26 +39,6 @@ fn account(leg: u16) -> Cdr {
         referred_by: "".into(),
         identity: "".into(),
     }
-}
-
-#[test]
-fn the_newest_lines_are_whole_and_come_from_rotated_files_and_copies_too() {
-    let scratch = Scratch::new("cdr_newest");
-    let lines = |legs: &[u16]| legs.iter().map(|leg| line(&account(*leg), EPOCH)).collect();
-    let files: [(&str, String); 5] = [
-        ("calls.jsonl.9", lines(&[1])),
-        ("calls.jsonl.10", lines(&[2, 3])),
-        ("calls.jsonl", lines(&[4]) + "{\"id\":"),
-        ("calls.jsonl-copies.11", lines(&[5])),
-        ("calls.jsonl.12.gz", lines(&[6])),
-    ];
-    for (name, text) in files {
-        std::fs::write(scratch.path().join(name), text).unwrap();
-    }
-    let bytes = lines(&[1]).len() as u64 * 5 / 2;
-    let all = newest(&scratch.path().join("calls.jsonl"), bytes).unwrap();
-    let legs: Vec<_> = all.iter().filter_map(|it| it.id.rsplit('-').next()).collect();
-    assert_eq!(legs, ["4", "3", "5"]);
 }
 
 #[test]

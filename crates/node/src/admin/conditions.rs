@@ -12,6 +12,7 @@ mod edge;
 mod hosts;
 mod list;
 mod monitor;
+mod poor_trunks;
 mod probes;
 mod process;
 pub(super) mod settings;

@@ -1,17 +1,18 @@
-//! `/v1/history` and `/v1/trace`. An engine reads its own log, away from the thread of its calls. A
-//! balancer joins the messages of all engines, because those of one call may pass several.
+//! `/v1/history` and `/v1/trace`. Conversations come from the store of events. For the rest, an
+//! engine reads its own log, away from the thread of its calls, and a balancer joins the messages
+//! of all engines, because those of one call may pass several.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddr};
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
-use admin_api::{Attempt, CdrLine, CdrsReply, ErrorReply, HistoryReply, SipLine};
-use axum::Router;
+use admin_api::feed::Search;
+use admin_api::{Attempt, ErrorReply, HistoryReply, SipLine};
 use axum::extract::{Json, Query, State};
 use axum::http::{Method, StatusCode, Uri};
 use axum::routing::get;
+use axum::{Extension, Router};
 use bytes::Bytes;
 use engine::next_hops::Seen;
 use futures_util::future::join_all;
@@ -23,7 +24,9 @@ use tokio::sync::{Mutex, oneshot};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
+use super::feed::Feed;
 use super::remote::{Remote, Remotes};
+use super::scope::Scope;
 use super::{Answer, Ask, Body, Owner, PAGE, PAGE_MAX, Refusal, answer_to, search};
 
 /// What a balancer adds to the query, so that the question does not come back to it.
@@ -32,8 +35,6 @@ const TRACE: &str = "/v1/trace";
 const HISTORY_MIB: u8 = 8;
 /// Bytes of the messages in one engine's answer.
 const ANSWER_BYTES_MAX: usize = 2 << 20;
-/// Bytes at the end of each CDR file that are read: about as many calls as the history holds.
-const CDR_BYTES: u64 = 384 << 10;
 const ASKED_WITHIN: Duration = Duration::from_secs(2);
 
 pub(crate) fn log(config: &Config) -> Log {
@@ -49,8 +50,30 @@ struct Wanted {
     number: Option<String>,
     limit: Option<usize>,
     last_ms: Option<u64>,
+    from_ms: Option<u64>,
+    to_ms: Option<u64>,
+    conversation: Option<String>,
+    tenant: Option<String>,
     #[serde(default)]
     local: bool,
+}
+
+impl Wanted {
+    fn read(uri: &Uri) -> Result<Self, Refusal> {
+        let Query::<Self>(mut wanted) =
+            Query::try_from_uri(uri).map_err(|it| Refusal::bad(it.body_text()))?;
+        wanted.number = wanted.number.as_deref().map(search::as_dialled).transpose()?;
+        let back_to_ms = wanted.last_ms.map(|ms| (now_us() / 1_000).saturating_sub(ms));
+        wanted.from_ms = wanted.from_ms.max(back_to_ms);
+        if wanted.to_ms.is_some() && wanted.to_ms <= wanted.from_ms {
+            return Err(Refusal::bad("the time must begin before it ends".into()));
+        }
+        Ok(wanted)
+    }
+
+    fn limit(&self) -> usize {
+        self.limit.unwrap_or(PAGE).clamp(1, PAGE_MAX)
+    }
 }
 
 /// Asks the owner for the messages from a time on.
@@ -61,10 +84,6 @@ pub(crate) struct Request(u64, oneshot::Sender<Snapshot>);
 struct Snapshot {
     logged: Vec<Logged>,
     forgotten_us: u64,
-    /// Calls that ended before this time are not asked for.
-    since_us: u64,
-    /// `accounting.file`.
-    cdr_file: Option<PathBuf>,
     site: u16,
     ours: SocketAddr,
     plan: telephone::Plan,
@@ -88,15 +107,15 @@ impl Request {
         let (log, hops) =
             engine.ok_or_else(|| Refusal::wrong_role("it sees no SIP; ask a balancer"))?;
         if !log.is_on() {
-            return Err(Refusal::conflict("no history is kept: `limits.history_mib` is 0".into()));
+            return Err(Refusal::conflict(
+                "no messages are kept: `limits.history_mib` is 0".into(),
+            ));
         }
         let ours = config.sip.as_ref().and_then(|sip| sip.advertise.parse().ok().or(sip.listen));
         let hops = hops.values().flatten().filter(|it| !it.group.is_empty());
         let _client_gone = self.1.send(Snapshot {
             logged: log.since(self.0),
             forgotten_us: log.forgotten_us,
-            since_us: self.0.max(log.forgotten_us),
-            cdr_file: config.accounting.as_ref().map(|it| it.file.clone()),
             site: config.site.id,
             ours: ours.unwrap_or((Ipv4Addr::UNSPECIFIED, 5060).into()),
             plan: config.plan,
@@ -132,36 +151,23 @@ impl Snapshot {
     }
 
     fn line(&self, logged: &Logged) -> SipLine {
-        let line = history::read(logged, &self.secret);
+        let line = history::line(logged, &self.secret);
         let peer = self.peer(logged.address, &line);
         let peer = peer.as_ref().map(|peer| &peer.name);
         let peer = peer.or(self.next_hops.get(&logged.address)).unwrap_or(&line.peer).clone();
         SipLine { site: self.site, ours: self.ours.to_string(), peer, ..line }
     }
 
-    fn cdrs(&self) -> Result<Vec<CdrLine>, String> {
-        let Some(file) = &self.cdr_file else { return Ok(Vec::new()) };
-        let mut all = node_stores::cdr::newest(file, CDR_BYTES)
-            .map_err(|error| format!("the CDRs in {}: {error}", file.display()))?;
-        all.retain(|it| it.ended_ms >= self.since_us / 1_000);
-        Ok(all)
-    }
-
-    /// The refused logins and the messages and CDRs of calls, or all messages with their text.
+    /// The refused logins and the messages of calls, or all messages with their text.
     fn read(mut self, sought: &str, is_trace: bool) -> HistoryReply {
         for entry in self.trunks.entries() {
             let trunk = &entry.section;
             self.accounts.extend(trunk.user.clone().map(|user| (user, trunk.name.clone())));
         }
         self.logged.sort_by_key(|it| it.at_us);
-        let cdrs = if is_trace { Ok(Vec::new()) } else { self.cdrs() };
-        let (missing, cdrs) = (cdrs.as_ref().err().cloned(), cdrs.unwrap_or_default());
-        let lines = self.logged.iter().map(|it| self.line(it));
-        let all: Vec<_> = lines.chain(cdrs.iter().map(history::as_line)).collect();
+        let all: Vec<_> = self.logged.iter().map(|it| self.line(it)).collect();
         let rings = search::rings(&self.numbers, sought, self.plan);
         let found = history::concerning(&all, search::in_every_spelling(sought, self.plan), rings);
-        let cdrs = cdrs.into_iter().zip(&found[self.logged.len()..]);
-        let cdrs = cdrs.filter_map(|(it, is)| is.then_some(it)).collect();
         let all =
             all.into_iter().zip(&self.logged).zip(found).filter_map(|(it, is)| is.then_some(it));
         let with_text = |(line, logged): (SipLine, &Logged)| SipLine {
@@ -178,10 +184,9 @@ impl Snapshot {
         HistoryReply {
             attempts: history::refused_logins(&others, now_us()),
             messages: messages.split_off(too_old.map_or(0, |at| at + 1)),
-            cdrs,
             since_ms: self.forgotten_us / 1_000,
             is_cut: too_old.is_some(),
-            missing: missing.into_iter().collect(),
+            ..HistoryReply::default()
         }
     }
 }
@@ -189,39 +194,33 @@ impl Snapshot {
 struct Sources {
     owner: Owner,
     remotes: Arc<Remotes>,
+    feed: Feed,
     /// One log is read at a time, so that questions take one core at most.
     turn: Arc<Mutex<()>>,
 }
 
-pub(super) fn routes<S>(owner: Owner, remotes: Arc<Remotes>) -> Router<S> {
-    let sources = Arc::new(Sources { owner, remotes, turn: Arc::default() });
+pub(super) fn routes<S>(owner: Owner, remotes: Arc<Remotes>, feed: Feed) -> Router<S> {
+    let sources = Arc::new(Sources { owner, remotes, feed, turn: Arc::default() });
     Router::new().route("/v1/history", get(answer)).route(TRACE, get(answer)).with_state(sources)
 }
 
 async fn answer(
+    Extension(scope): Extension<Scope>,
     State(sources): State<Arc<Sources>>,
     uri: Uri,
 ) -> Result<Json<HistoryReply>, Refusal> {
-    let Query::<Wanted>(wanted) =
-        Query::try_from_uri(&uri).map_err(|it| Refusal::bad(it.body_text()))?;
-    let sought = wanted.number.as_deref().map(search::as_dialled).transpose()?.unwrap_or_default();
-    let is_trace = uri.path() == TRACE;
-    let mut reply = match sources.remotes.is_empty() || wanted.local {
-        true => sources.ask_owner(sought, wanted.last_ms, is_trace).await?,
-        false => sources.ask_sites(&uri).await?,
+    let wanted = Wanted::read(&uri)?;
+    let mut reply = if uri.path() != TRACE && !wanted.local {
+        sources.list(&scope, &wanted, &uri).await?
+    } else if scope.tenant().is_none() {
+        sources.messages(&wanted, &uri).await?
+    } else {
+        return Err(super::scope::refusal("opens no SIP messages"));
     };
-    if !is_trace && !wanted.local {
-        let messages = std::mem::take(&mut reply.messages);
-        let cdrs = CdrsReply { cdrs: std::mem::take(&mut reply.cdrs), ..CdrsReply::default() };
-        let calls = move || {
-            history::calls(&messages, &CdrsReply::merge(vec![cdrs], usize::MAX).cdrs, now_us())
-        };
-        reply.attempts.extend(apart(calls).await?);
-    }
-    if wanted.number.as_deref().is_none_or(str::is_empty) {
+    if wanted.number.is_none() && wanted.conversation.is_none() {
         reply.attempts.retain(|attempt| !is_finished_drill(attempt));
     }
-    let limit = wanted.limit.unwrap_or(PAGE).clamp(1, PAGE_MAX);
+    let limit = wanted.limit();
     reply.attempts.sort_by_key(|it| std::cmp::Reverse(it.began_ms));
     reply.is_cut |= reply.attempts.len() > limit;
     reply.attempts.truncate(limit);
@@ -240,14 +239,85 @@ async fn apart<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> 
 }
 
 impl Sources {
+    /// The conversations, and among them the requests of which no event tells.
+    async fn list(
+        &self,
+        scope: &Scope,
+        wanted: &Wanted,
+        uri: &Uri,
+    ) -> Result<HistoryReply, Refusal> {
+        let search = Search {
+            text: wanted.number.clone(),
+            conversation: wanted.conversation.clone(),
+            from_ms: wanted.from_ms,
+            to_ms: wanted.to_ms,
+            tenant: wanted.tenant.as_deref().map(str::to_ascii_lowercase),
+            limit: wanted.limit() + 1,
+        };
+        let kept = async {
+            // A message belongs to no tenant and to no conversation.
+            if scope.tenant().is_some() || wanted.tenant.is_some() || wanted.conversation.is_some()
+            {
+                return None;
+            }
+            Some(self.messages(wanted, uri).await)
+        };
+        let (found, kept) = tokio::join!(self.feed.search(scope, search), kept);
+        let has_messages = matches!(kept, Some(Ok(_)));
+        let mut reply = match kept {
+            Some(Ok(reply)) => reply,
+            Some(Err(refusal)) => {
+                HistoryReply { missing: vec![refusal.error], ..Default::default() }
+            }
+            None => HistoryReply::default(),
+        };
+        let mut conversations = Vec::new();
+        match found {
+            Ok(found) => {
+                conversations = found.conversations;
+                if reply.missing.is_empty() {
+                    let sites = found.missing.iter();
+                    reply.missing.extend(sites.map(|(site, why)| format!("site {site}: {why}")));
+                }
+            }
+            Err(refusal) if has_messages => reply.missing.push(refusal.error),
+            Err(refusal) => return Err(refusal),
+        }
+        let time = wanted.from_ms.unwrap_or(0)..wanted.to_ms.unwrap_or(u64::MAX);
+        apart(move || {
+            let told: BTreeSet<_> =
+                conversations.iter().flatten().filter_map(history::call_id_of).collect();
+            history::name_peers(&mut conversations, &reply.messages);
+            let mut attempts = reply.attempts;
+            attempts.extend(history::untold_calls(&reply.messages, &told, now_us()));
+            attempts.retain(|attempt| time.contains(&attempt.began_ms));
+            attempts.extend(conversations.iter().filter_map(|it| history::conversation(it)));
+            HistoryReply {
+                attempts,
+                has_conversations: true,
+                missing: reply.missing,
+                ..HistoryReply::default()
+            }
+        })
+        .await
+    }
+
+    async fn messages(&self, wanted: &Wanted, uri: &Uri) -> Result<HistoryReply, Refusal> {
+        if !self.remotes.is_empty() && !wanted.local {
+            return self.ask_sites(uri).await;
+        }
+        let since_us = wanted.from_ms.unwrap_or(0).saturating_mul(1_000);
+        self.ask_owner(wanted.number.clone().unwrap_or_default(), since_us, uri.path() == TRACE)
+            .await
+    }
+
     async fn ask_owner(
         &self,
         sought: String,
-        last_ms: Option<u64>,
+        since_us: u64,
         is_trace: bool,
     ) -> Result<HistoryReply, Refusal> {
         let (turn, (into, snapshot)) = (self.turn.clone().lock_owned().await, oneshot::channel());
-        let since_us = last_ms.map_or(0, |ms| now_us().saturating_sub(ms.saturating_mul(1_000)));
         answer_to(&self.owner, Ask::History(Request(since_us, into))).await?;
         let snapshot = snapshot.await.map_err(|_| Refusal::wrong_role("it sees no SIP"))?;
         apart(move || (snapshot.read(&sought, is_trace), turn).0).await
@@ -271,7 +341,6 @@ impl Sources {
                 Ok(Some(part)) => {
                     all.attempts.extend(part.attempts);
                     all.messages.extend(part.messages);
-                    all.cdrs.extend(part.cdrs);
                     all.missing.extend(part.missing);
                     all.since_ms = all.since_ms.max(part.since_ms);
                     all.is_cut |= part.is_cut;

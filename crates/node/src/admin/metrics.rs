@@ -15,6 +15,7 @@ mod relays;
 mod spending;
 mod storage;
 mod subscriptions;
+pub(super) mod trunk_figures;
 mod trunks;
 
 use std::collections::BTreeMap;

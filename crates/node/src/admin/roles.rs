@@ -49,6 +49,7 @@ const READ: &[&str] = &[
     "status",
     "tenants",
     "token",
+    "trunk-figures",
     "trunks",
     "users",
 ];

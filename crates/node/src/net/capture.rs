@@ -5,6 +5,7 @@
 //! sends, so that neither a slow network nor the DNS delays a call. What finds no room is counted
 //! and dropped. Deliberately absent: HEP over TCP and TLS, and reports about sound.
 
+mod conversations;
 mod hep;
 
 use std::collections::BTreeMap;
@@ -20,8 +21,9 @@ use bytes::Bytes;
 use node_base::log::limiter::LogLimiter;
 use node_config::Config;
 use node_config::sections::capture::Capture as Section;
-use vocab::Peer;
+use vocab::{Epoch, Peer};
 
+use conversations::Conversations;
 use hep::{Captured, Sender};
 
 /// Messages that wait for the thread, and their bytes.
@@ -30,6 +32,9 @@ const WAITING_BYTES_MAX: usize = 8 << 20;
 /// The thread rests for this long when nothing waits. To wake it for each message would cost the
 /// owner a system call.
 const REST_FOR: Duration = Duration::from_millis(10);
+/// A message waits so long for the event that names its conversation. That event leaves the engine
+/// only when the step is stored.
+const EVENT_WITHIN: Duration = Duration::from_millis(50);
 /// The collector's name is looked up again after this long.
 const LOOK_UP_EVERY: Duration = Duration::from_secs(30);
 /// The same, when it was not found.
@@ -46,7 +51,14 @@ struct Counts {
 /// The owner's end. The thread ends with it.
 pub(crate) struct Capture {
     queue: SyncSender<Captured>,
+    events: SyncSender<(call::Events, Epoch)>,
     counts: Arc<Counts>,
+}
+
+/// The thread's end.
+struct Waiting {
+    messages: Receiver<Captured>,
+    events: Receiver<(call::Events, Epoch)>,
 }
 
 impl Capture {
@@ -69,9 +81,15 @@ impl Capture {
         Ok(Some(capture))
     }
 
-    fn new() -> (Self, Receiver<Captured>) {
-        let (queue, waiting) = sync_channel(WAITING_MAX);
-        (Self { queue, counts: Arc::default() }, waiting)
+    fn new() -> (Self, Waiting) {
+        let (queue, messages) = sync_channel(WAITING_MAX);
+        let (events, told) = sync_channel(WAITING_MAX);
+        (Self { queue, events, counts: Arc::default() }, Waiting { messages, events: told })
+    }
+
+    /// A step has had these events. If they find no room, their legs go without a correlation id.
+    pub(crate) fn learn(&self, events: &call::Events, epoch: Epoch) {
+        drop(self.events.try_send((events.clone(), epoch)));
     }
 
     /// A message has come from `peer`.
@@ -103,11 +121,12 @@ impl Capture {
 }
 
 /// The thread.
-fn send_all(waiting: &Receiver<Captured>, counts: &Counts, section: &Section, sender: &Sender) {
+fn send_all(waiting: &Waiting, counts: &Counts, section: &Section, sender: &Sender) {
     let (mut socket, mut look_up_at) = (None, Instant::now());
     let (mut datagram, lines) = (Vec::new(), LogLimiter::default());
-    while let Ok(first) = waiting.recv() {
-        for captured in std::iter::once(first).chain(waiting.try_iter()) {
+    let mut conversations = Conversations::default();
+    while let Ok(first) = waiting.messages.recv() {
+        for captured in std::iter::once(first).chain(waiting.messages.try_iter()) {
             counts.waiting_bytes.fetch_sub(captured.bytes.len(), Relaxed);
             if is_skipped(&captured.bytes, &section.skip_methods) {
                 continue;
@@ -118,7 +137,17 @@ fn send_all(waiting: &Receiver<Captured>, counts: &Counts, section: &Section, se
                 let after = if socket.is_some() { LOOK_UP_EVERY } else { TRY_AGAIN_AFTER };
                 look_up_at = Instant::now() + after;
             }
-            let sent = match (&socket, sender.encode(&captured, &mut datagram)) {
+            let age = captured.at.elapsed().unwrap_or(EVENT_WITHIN);
+            if age < EVENT_WITHIN {
+                std::thread::sleep(EVENT_WITHIN - age + REST_FOR);
+            }
+            for (events, epoch) in waiting.events.try_iter() {
+                for event in host::events::read(&events, epoch) {
+                    conversations.learn(event);
+                }
+            }
+            let conversation = conversations.of(&captured.bytes);
+            let sent = match (&socket, sender.encode(&captured, conversation, &mut datagram)) {
                 (Some(socket), true) => socket.send(&datagram).map_err(|error| error.to_string()),
                 (Some(_), false) => Err("the message is too long for a datagram".into()),
                 (None, _) => Err("no address of it was found that can be reached".into()),

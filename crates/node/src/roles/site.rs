@@ -396,6 +396,7 @@ impl Site {
                 }
             }
             engine::Output::Events { events, epoch } => {
+                shell.capture.iter().for_each(|capture| capture.learn(&events, epoch));
                 if let Some(store) = &shell.events {
                     store.append_packed(Box::new(move || host::events::read(&events, epoch)));
                 }

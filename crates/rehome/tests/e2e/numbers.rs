@@ -225,3 +225,33 @@ fn kamailio_reads_what_is_captured_and_calls_go_on_without_it() {
     assert_events_are_known(&scraped(&stage, &site.admin()));
     stage.say(&format!("{} messages read by Kamailio", log.matches("captured ").count()));
 }
+
+#[test]
+fn both_legs_of_a_call_are_captured_with_the_id_of_their_conversation() {
+    /// The head of a chunk of the type 17 with 16 bytes.
+    const CORRELATION: &str = "\0\0\0\x11\0\x16";
+    let stage = Stage::new("numbers_correlation");
+    let [edge, admin, callee_at, at] = stage.addresses();
+    let collector = std::net::UdpSocket::bind(at).expect("the port is free");
+    collector.set_read_timeout(Some(SOON)).expect("it is no zero");
+    let sip = config::sip(edge, &Intake::Listen(edge), callee_at, 500);
+    let site = whole_site(&stage, 1, admin, &sip, &format!("[capture]\nto = '{at}'\n")).serving();
+    let mut pair = Pair::new(&stage, callee_at, edge, T1);
+    let mut talk = pair.call().expect("it is answered");
+    pair.hang_up(&mut talk, End::Callee).expect("it ends");
+
+    let mut by_call_id = std::collections::BTreeMap::new();
+    while by_call_id.len() < 2 {
+        let mut datagram = [0; 4_096];
+        let length = collector.recv(&mut datagram).expect("each leg has a message with the id");
+        let text = String::from_utf8_lossy(&datagram[..length]);
+        if let Some((_, rest)) = text.split_once(CORRELATION) {
+            let call_id = rest.lines().find(|line| line.starts_with("Call-ID")).map(String::from);
+            by_call_id.insert(call_id, rest[..16].to_owned());
+        }
+    }
+    for id in by_call_id.values() {
+        let story = || printed(&site.admin(), &["calls", "--conversation", id, "--steps"]);
+        wait_for("the story of that conversation", SOON, || story().find(" hung up"));
+    }
+}

@@ -9,7 +9,7 @@ use std::ops::Range;
 use std::rc::Rc;
 use std::time::Duration;
 
-use call::media::order::{Done, Order, Packets, Task};
+use call::media::order::{Done, Order, Packets, Reading, Task};
 use call::{Question, Replied};
 use host::relays::{self, Errand, Found, Outcome, Patience, Relays};
 
@@ -116,6 +116,8 @@ impl Farm {
             Task::Count => {
                 let accepted = self.mute_from.unwrap_or(now).min(now).as_millis() as u64 / 20;
                 done.packets = Some([Packets { accepted, ..Packets::default() }; 2]);
+                let reading = Reading { packets: accepted, ..Reading::default() };
+                done.readings = Some(Box::new([reading.clone(), reading]));
             }
             Task::Delete => drop(self.sessions.remove(&seat)),
             _ => {}

@@ -6,7 +6,9 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use admin_api::{DeploymentOverview, Finding, MachineStatus, MixerStatus, StatusReply};
+use admin_api::{
+    DeploymentOverview, Finding, MachineStatus, MixerStatus, StatusReply, TrunkSeries,
+};
 use node_config::Config;
 use node_config::sections::member::{CONDITIONS, HOSTS};
 use node_media::tap::Mixers;
@@ -16,8 +18,9 @@ use tokio::task::spawn_blocking;
 use super::disk::DiskProbe;
 use super::settings::Own;
 use super::trends::Trends;
-use super::{Found, probes, process};
-use crate::admin::{Ask, Owner, Refusal, answer_to};
+use super::{Found, poor_trunks, probes, process};
+use crate::admin::feed::Feed;
+use crate::admin::{Ask, Owner, Refusal, answer_to, trunk_figures};
 
 const LOOK_EVERY: Duration = Duration::from_secs(5);
 /// An operator looks right after `join`, `apply` or `drill`, and must not be told what was before.
@@ -36,6 +39,7 @@ struct Seen {
     trends: Trends,
     disks: Vec<probes::Disk>,
     mixers: Vec<MixerStatus>,
+    trunks: Vec<TrunkSeries>,
     settings: Option<String>,
     /// What the service of the host has found.
     of_service: Vec<Finding>,
@@ -94,6 +98,17 @@ impl Monitor {
         }
     }
 
+    pub(in crate::admin) fn watch_trunks(self: &Arc<Self>, feed: Feed) {
+        self.repeat(LOOK_EVERY, feed, |monitor, feed| async move {
+            let trunks = trunk_figures::lately(&feed).await;
+            monitor.seen().trunks = trunks.unwrap_or_default();
+        });
+    }
+
+    pub(crate) fn trunks(&self) -> Vec<TrunkSeries> {
+        self.seen().trunks.clone()
+    }
+
     fn repeat<T, F>(self: &Arc<Self>, every: Duration, with: T, look: fn(Arc<Self>, T) -> F)
     where
         T: Clone + Send + 'static,
@@ -124,6 +139,7 @@ impl Monitor {
         process::look(&mut found, &status);
         seen.trends.look(&mut found, &status);
         seen.trends.look_at_lines(&mut found, &status);
+        poor_trunks::look(&mut found, &seen.trunks);
         probes::look(&mut found, &seen.disks, &seen.mixers, &self.address);
         seen.of_service.iter().for_each(|finding| found.add(finding.clone()));
         let machine = seen.disk.as_ref().map(|disk| MachineStatus {

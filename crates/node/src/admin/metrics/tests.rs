@@ -30,7 +30,19 @@ struct Figures {
 impl Figures {
     fn page(&self) -> String {
         let finding = admin_api::Finding { title: "a \"b\" \\\n".into(), ..Default::default() };
-        conditions::print(&[finding]) + &print(&self.status, self.statistics.as_ref())
+        let total = admin_api::TrunkFigures {
+            answer_percent: Some(1.0),
+            duration_s: Some(1.0),
+            post_dial_delay_s: Some(1.0),
+            mos: Some(1.0),
+            loss_percent: Some(1.0),
+            silent_percent: Some(1.0),
+            ..Default::default()
+        };
+        let trunk = admin_api::TrunkSeries { total, ..Default::default() };
+        conditions::print(&[finding])
+            + &trunk_figures::print(&[trunk])
+            + &print(&self.status, self.statistics.as_ref())
     }
 }
 

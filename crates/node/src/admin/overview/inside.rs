@@ -52,6 +52,9 @@ impl Inside {
     /// Begins to watch for the conditions that a single status does not show.
     pub(crate) fn watch(&self, config: &Config, mixers: Arc<Mixers>) {
         self.0.monitor.start(config, mixers);
+        if config.role.has_engine() {
+            self.0.monitor.watch_trunks(self.feed());
+        }
     }
 
     pub(in crate::admin) fn feed(&self) -> Feed {
@@ -68,6 +71,11 @@ impl Inside {
             .route("/v1/overview", get(overview))
             .route("/v1/settings", get(settings))
             .with_state(self.0.clone())
+    }
+
+    /// The figures of the trunks for `/metrics`.
+    pub(in crate::admin) fn trunks(&self) -> Vec<admin_api::TrunkSeries> {
+        self.0.monitor.trunks()
     }
 
     /// The findings for `/metrics`. A silent site must not make the scrape of a balancer time out.

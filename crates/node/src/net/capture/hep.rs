@@ -27,6 +27,7 @@ const PAYLOAD_TYPE: u16 = 0x0b;
 const SENDER: u16 = 0x0c;
 const PASSWORD: u16 = 0x0e;
 const PAYLOAD: u16 = 0x0f;
+const CORRELATION: u16 = 0x11;
 
 // Their values.
 const IPV4: u8 = 2;
@@ -54,7 +55,12 @@ pub(super) struct Sender {
 
 impl Sender {
     /// Replaces `out` with the datagram. `false` when it is too long to be sent.
-    pub(super) fn encode(&self, captured: &Captured, out: &mut Vec<u8>) -> bool {
+    pub(super) fn encode(
+        &self,
+        captured: &Captured,
+        conversation: Option<&str>,
+        out: &mut Vec<u8>,
+    ) -> bool {
         out.clear();
         out.extend_from_slice(b"HEP3\0\0");
         let mut chunk = |kind: u16, value: &[u8]| {
@@ -87,6 +93,9 @@ impl Sender {
         chunk(PAYLOAD_TYPE, &[SIP]);
         chunk(SENDER, &self.id.to_be_bytes());
         self.password.iter().for_each(|password| chunk(PASSWORD, password.as_bytes()));
+        if let Some(id) = conversation {
+            chunk(CORRELATION, id.as_bytes());
+        }
         chunk(PAYLOAD, &captured.bytes);
         let length = out.len();
         out[4..HEADER_BYTES].copy_from_slice(&(length as u16).to_be_bytes());

@@ -13,7 +13,7 @@ fn a_thread_that_stands_still_costs_copies_and_no_time() {
         let (capture, waiting) = Capture::new();
         let message = Bytes::from(vec![b'x'; bytes]);
         (0..kept + 5).for_each(|_| capture.came(peer("192.0.2.1:5060"), &message));
-        assert_eq!(waiting.try_iter().count(), kept);
+        assert_eq!(waiting.messages.try_iter().count(), kept);
         assert_eq!(capture.counts.dropped.load(Relaxed), 5);
         assert_eq!(capture.counts.waiting_bytes.load(Relaxed), kept * bytes);
     }
@@ -33,11 +33,11 @@ fn both_ends_are_of_the_peer_s_family_and_the_whole_fits_a_datagram() {
     let sender = Sender { ours: peer("192.0.2.1:5060").addr, id: 1, password: None };
     let (at, peer, mut out) = (SystemTime::now(), peer("[2001:db8::1]:5070"), Vec::new());
     let captured = |bytes| Captured { at, peer, is_inbound: true, bytes: vec![0; bytes].into() };
-    assert!(sender.encode(&captured(1), &mut out));
+    assert!(sender.encode(&captured(1), None, &mut out));
     assert_eq!(out[..13], *b"HEP3\x00\x7c\x00\x00\x00\x01\x00\x07\x0a");
     assert_eq!((&out[42..48], &out[48..64]), (&[0, 0, 0, 6, 0, 22][..], &[0; 16][..]));
-    assert!(sender.encode(&captured(65_384), &mut out));
-    assert!(!sender.encode(&captured(65_385), &mut out));
+    assert!(sender.encode(&captured(65_384), None, &mut out));
+    assert!(!sender.encode(&captured(65_385), None, &mut out));
 }
 
 #[test]

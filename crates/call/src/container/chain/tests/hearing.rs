@@ -3,6 +3,7 @@
 
 mod codecs;
 mod missing_rtp;
+mod quality;
 mod relay;
 mod sources;
 

@@ -4,7 +4,7 @@
 use vocab::Instant;
 
 use super::*;
-use crate::media::order::{Done, Flow, Packets, Party, Reception, SILENCE, Task};
+use crate::media::order::{Done, Flow, Packets, Party, Reading, Reception, Report, SILENCE, Task};
 use crate::message::sdp::formats::Format;
 
 const SOUND_MS: u64 = 5_000;
@@ -34,15 +34,35 @@ pub(super) struct Model {
     pub(super) reception: Option<[Reception; 2]>,
     /// The packets that the relay drops come from another host than the phone's.
     pub(super) has_stranger: bool,
+    /// For readings: the packets that come of the parties, those that each numbers, and its RTCP.
+    pub(super) per_second: [u64; 2],
+    pub(super) numbered_per_second: Option<u64>,
+    pub(super) reports: [Option<Report>; 2],
+    /// How long this relay has lived.
+    age: Duration,
 }
 
 impl Model {
     pub(super) fn die(&mut self) {
         self.deaths += 1;
+        self.age = Duration::ZERO;
         self.sessions.clear();
     }
 
+    fn reading(&self, party: usize) -> Reading {
+        let so_far = |per_second: u64| per_second * self.age.as_millis() as u64 / 1_000;
+        Reading {
+            packets: so_far(self.per_second[party]),
+            packet_bytes: 172,
+            codec: "PCMU".into(),
+            sequence: self.numbered_per_second.map(|rate| so_far(rate) as u32),
+            report: self.reports[party],
+            ..Reading::default()
+        }
+    }
+
     pub(super) fn receive(&mut self) {
+        self.age += TICK;
         for (sum, rate) in self.packets.iter_mut().zip(self.rates) {
             sum.accepted += rate.accepted;
             sum.rejected += rate.rejected;
@@ -73,6 +93,8 @@ impl Model {
     /// `None` for an order that waits.
     pub(super) fn carry_out(&mut self, order: Order, now: Instant) -> Option<Result<Done, String>> {
         self.orders.push(order.clone());
+        let is_read = matches!(order.task, Task::Count | Task::Delete);
+        let readings = is_read.then(|| Box::new([self.reading(0), self.reading(1)]));
         if order.relay.is_empty() {
             self.sessions.entry(order.session.clone()).or_default();
         }
@@ -81,6 +103,7 @@ impl Model {
         };
         let relay = format!("relay-{}", self.deaths);
         let mut done = Done { relay, instance: self.deaths + 1, ms: SOUND_MS, ..Done::default() };
+        done.readings = readings;
         done.sdp = describe(seats, &order).unwrap_or_default();
         let seat = &mut seats[usize::from(order.party == Party::B)];
         let verb = order.verb.unwrap_or_default();
