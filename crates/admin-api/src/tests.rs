@@ -230,6 +230,8 @@ fn the_schemas_of_the_console_have_the_fields_of_the_types() {
             login,
             outside_minutes_per_day: Some(Some(1)),
             locked: Some(true),
+            email: Some(String::new()),
+            record: Some(true),
             ..UserSettings::default()
         },
     );

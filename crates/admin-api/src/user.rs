@@ -60,6 +60,13 @@ pub struct UserSettings {
     /// Whether the user may only make emergency calls. When absent in an order, a lock stays.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub locked: Option<bool>,
+    /// The address that gets the user's voicemail; empty for none. When absent in an order, it
+    /// stays.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub email: Option<String>,
+    /// Whether the user's calls are recorded. When absent in an order, it stays.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub record: Option<bool>,
 }
 
 /// Tells a field that is null from one that is absent.

@@ -266,11 +266,15 @@ impl Directory {
             || self.section.home_prefixes.iter().any(|prefix| name.starts_with(prefix.as_str()));
         match self.find(&name, &domain) {
             Found::User(address, account) => {
-                let Account { forward, ring, ring_s, relay, dial, numbers, locked, .. } = *account;
+                let Account { forward, ring, ring_s, relay, dial, numbers, locked, record, .. } =
+                    *account;
                 let mut entry = json!({
                     "known": true, "forward": forward, "ring": ring, "ring_s": ring_s,
                     "relay": relay, "dial": dial,
                 });
+                if record {
+                    entry["record"] = true.into();
+                }
                 if locked {
                     entry["locked"] = true.into();
                 }

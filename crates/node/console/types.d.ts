@@ -240,6 +240,8 @@ export interface Settings {
   numbers?: string[];
   login?: string;
   outside_minutes_per_day?: number | null;
+  email?: string;
+  record?: boolean;
   locked?: boolean;
 }
 

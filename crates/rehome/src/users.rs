@@ -194,7 +194,7 @@ fn table(users: &[Value]) -> String {
         return "there is no user yet: `rehome users add` makes one".into();
     }
     let mut lines = vec![String::new(); 1 + users.len()];
-    let used = ["numbers", "login", "outside_minutes_per_day", "locked"]
+    let used = ["numbers", "login", "outside_minutes_per_day", "locked", "email", "record"]
         .into_iter()
         .filter(|key| users.iter().any(|it| !it[key].is_null()));
     for key in KEYS.split(' ').chain(used) {

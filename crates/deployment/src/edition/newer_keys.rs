@@ -32,6 +32,7 @@ const ADDED: &[(&str, &str)] = &[
     ("trunk", "blocks calls_per_s channels drop_headers emergency headers move_on prefix"),
     ("trunk", "profile registers_as relay"),
     ("user", "locked outside_minutes_per_day"),
+    ("user", "email record"),
     ("users", "allow_weak_passwords outside_minutes_per_day"),
 ];
 

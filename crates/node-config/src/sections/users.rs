@@ -147,6 +147,11 @@ pub struct User {
     /// it pays for.
     #[serde(default)]
     pub locked: bool,
+    /// The address that gets the user's voicemail, if the operator has `[mail]`.
+    pub email: Option<String>,
+    /// The calls that the user makes or takes are recorded.
+    #[serde(default)]
+    pub record: bool,
     /// Users, numbers or URIs that are tried in turn when no phone takes a call.
     #[serde(default)]
     pub forward: Vec<String>,

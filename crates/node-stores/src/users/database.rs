@@ -20,14 +20,16 @@ use super::sqlite;
 const CREATE: &str = "CREATE TABLE IF NOT EXISTS rehome_users (
     name text NOT NULL, domain text NOT NULL, md5 text, sha256 text, dial text,
     calls_max bigint, calls_per_minute bigint, forward text, ring text, ring_s bigint, relay text,
-    numbers text, login text, locked text, outside_minutes_per_day text,
+    numbers text, login text, locked text, outside_minutes_per_day text, email text, record text,
     PRIMARY KEY (name, domain))";
 /// The columns that a table of an older release lacks, until a change needs them.
-const ADDED: [&str; 4] = ["numbers", "login", "locked", "outside_minutes_per_day"];
+const ADDED: [&str; 6] =
+    ["numbers", "login", "locked", "outside_minutes_per_day", "email", "record"];
 /// Gives those columns as NULL where the table does not have them.
 const OR_NULL: &str = "NATURAL LEFT JOIN \
     (SELECT CAST(NULL AS text) AS numbers, CAST(NULL AS text) AS login, \
-    CAST(NULL AS text) AS locked, CAST(NULL AS text) AS outside_minutes_per_day) AS added";
+    CAST(NULL AS text) AS locked, CAST(NULL AS text) AS outside_minutes_per_day, \
+    CAST(NULL AS text) AS email, CAST(NULL AS text) AS record) AS added";
 
 /// What is done in one transaction.
 pub(super) struct Batch {

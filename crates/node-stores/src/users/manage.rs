@@ -572,12 +572,13 @@ impl Manager {
 
 /// Release 0.3 leaves out a user with a key that it does not know. That suits only a locked user.
 fn refuse_newer_keys(store: &Store, changes: &[Change]) -> Result<(), String> {
-    const KEY: &str = "outside_minutes_per_day";
-    let has_key = |change: &Change| change.fields.get(KEY).is_some_and(|it| !it.is_null());
-    if changes.iter().any(has_key)
-        && let Some(host) = store.hosts_without_objects()?.first()
-    {
-        return Err(format!("host {host} does not know `{KEY}`: upgrade it first"));
+    for key in ["outside_minutes_per_day", "email", "record"] {
+        let has_key = |change: &Change| change.fields.get(key).is_some_and(|it| !it.is_null());
+        if changes.iter().any(has_key)
+            && let Some(host) = store.hosts_without_objects()?.first()
+        {
+            return Err(format!("host {host} does not know `{key}`: upgrade it first"));
+        }
     }
     Ok(())
 }

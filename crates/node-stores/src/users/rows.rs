@@ -20,7 +20,7 @@ pub(super) const WAIT_MAX: Duration = Duration::from_secs(30);
 /// The columns of the built-in table. A query may also give `password`.
 pub(super) const COLUMNS: &str = "name, domain, md5, sha256, dial, calls_max, calls_per_minute, \
                                   forward, ring, ring_s, relay, numbers, login, locked, \
-                                  outside_minutes_per_day";
+                                  outside_minutes_per_day, email, record";
 
 /// The checksum of all rows, and the rows if it differs from the one before.
 pub(super) type Reading = (u64, Option<Rows>);
@@ -134,7 +134,7 @@ fn as_in_a_file(column: &str, value: Value) -> Value {
     let trimmed = text.trim();
     match column {
         "password" => text.into(),
-        "locked" => truth(trimmed).map_or_else(|| trimmed.into(), Value::from),
+        "locked" | "record" => truth(trimmed).map_or_else(|| trimmed.into(), Value::from),
         "calls_max" | "calls_per_minute" | "outside_minutes_per_day" | "ring_s" => {
             trimmed.parse::<u32>().map_or_else(|_| trimmed.into(), Value::from)
         }

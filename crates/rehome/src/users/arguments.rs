@@ -119,7 +119,7 @@ pub(crate) struct Add {
     /// Takes keys out of the entry, so that their defaults count again.
     #[arg(long, requires = "change", value_name = "KEYS", value_delimiter = ',', value_parser =
         ["dial", "calls_max", "calls_per_minute", "forward", "ring", "ring_s", "relay", "numbers",
-         "login", "outside_minutes_per_day"])]
+         "login", "outside_minutes_per_day", "email", "record"])]
     pub(super) unset: Vec<String>,
 }
 
@@ -143,6 +143,12 @@ pub(super) struct Fields {
     /// Minutes a day of the calls through trunks that the user pays for.
     #[arg(long, value_name = "N")]
     outside_minutes_per_day: Option<u32>,
+    /// The address that gets the user's voicemail.
+    #[arg(long, value_name = "ADDRESS")]
+    email: Option<String>,
+    /// Whether the user's calls are recorded.
+    #[arg(long, value_name = "BOOL")]
+    record: Option<bool>,
     /// Users, numbers or URIs that are tried in turn when no phone takes a call.
     #[arg(long, value_name = "TARGETS", value_delimiter = ',')]
     forward: Option<Vec<String>>,

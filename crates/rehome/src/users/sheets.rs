@@ -98,7 +98,9 @@ pub(super) fn export(users: Vec<Value>) -> Report {
     let mut columns = EXPORTED.to_vec();
     // Programs may count the columns, so the newer ones appear only where they are used.
     let is_used = |key: &&str| users.iter().any(|user| !user[*key].is_null());
-    columns.extend(["outside_minutes_per_day", "locked"].into_iter().filter(is_used));
+    columns.extend(
+        ["outside_minutes_per_day", "locked", "email", "record"].into_iter().filter(is_used),
+    );
     let rows = users.iter().map(|user| cli::sheet::row(&columns, user));
     let text: String = std::iter::once(cli::sheet::titles(&columns)).chain(rows).collect();
     Report { text: text.trim_end().into(), json: json!({ "users": users }), is_good: true }

@@ -59,6 +59,12 @@ pub struct Account {
     /// Whether the user may only make emergency calls.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub locked: bool,
+    /// The address that gets the user's voicemail.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub email: Option<String>,
+    /// Whether the user's calls are recorded.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub record: bool,
     /// Where the user's calls are forwarded to.
     pub forward: Vec<String>,
     /// How the user's phones ring.
@@ -186,6 +192,8 @@ impl User {
             calls_per_minute,
             outside_minutes_per_day: self.outside_minutes_per_day,
             locked: self.locked,
+            email: self.email,
+            record: self.record,
             forward,
             ring,
             ring_s,
@@ -236,6 +244,10 @@ impl User {
     }
 
     fn check_aliases(&self) -> Result<(), Unfit> {
+        if let Some(email) = self.email.as_ref().filter(|it| !is_email(it)) {
+            let remedy = "write one address, like \"ann@example.com\"";
+            return unfit("email", format!("{email:?} is no e-mail address"), remedy);
+        }
         if let Some(login) = self.login.as_ref().filter(|it| !it.splitn(2, '@').all(is_name)) {
             let remedy = "use letters, digits and + - _ . ! ~ * ' ( ), and at most one @";
             return unfit("login", format!("{login:?} is no login name"), remedy);
@@ -291,6 +303,14 @@ impl User {
 pub(crate) fn is_name(text: &str) -> bool {
     let is_plain = |c: char| c.is_alphanumeric() || "+-_.!~*'()".contains(c);
     (1..=NAME_BYTES_MAX).contains(&text.len()) && text.chars().all(is_plain)
+}
+
+/// Whether a text is one address without a display name or quotes (RFC 5321 §4.1.2).
+pub fn is_email(text: &str) -> bool {
+    let is_plain = |c: char| c.is_alphanumeric() || "!#$%&'*+-/=?^_`{|}~".contains(c);
+    let is_atom = |atom: &str| !atom.is_empty() && atom.chars().all(is_plain);
+    let Some((name, domain)) = text.split_once('@') else { return false };
+    text.len() <= 254 && name.split('.').chain(domain.split('.')).all(is_atom)
 }
 
 fn why_no_prefix(text: &str) -> Option<String> {

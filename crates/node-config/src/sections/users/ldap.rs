@@ -11,7 +11,8 @@ use crate::sections::services::ldap::{self, LdapUrl, Login, Query, Scope};
 
 /// The keys of a user that an attribute can give.
 const KEYS: &str = "name, domain, password, md5, sha256, dial, calls_max, calls_per_minute, \
-                    forward, ring, ring_s, relay, numbers, login, locked, outside_minutes_per_day";
+                    forward, ring, ring_s, relay, numbers, login, locked, \
+                    outside_minutes_per_day, email, record";
 
 /// `[users.ldap]`.
 #[derive(Clone, Debug, Deserialize)]
