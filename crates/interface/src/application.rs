@@ -43,6 +43,12 @@ pub trait Application: Send + Sync + Sized + 'static {
     /// With a sentence that `rehome check` shows, when the settings make no sense.
     fn new(settings: Self::Settings) -> Result<Self, String>;
 
+    /// Whether it hears a request for this user part of a Request-URI, as the sender wrote it but
+    /// without escapes. Other requests pass it by at no cost, even if they are retargeted later.
+    fn wants(&self, _callee: &str) -> bool {
+        true
+    }
+
     /// Which state a request meets. Never asked for an INVITE: each call has a state of its own.
     fn key(&self, _request: &Request) -> Key {
         Key::Own

@@ -98,6 +98,14 @@ impl Default for Remote {
 }
 
 impl Deployed {
+    /// Whether the application hears a request for this Request-URI.
+    #[must_use]
+    pub fn wants(&self, uri: &sip_message::Uri) -> bool {
+        let Runs::Here(hosted) = &self.runs else { return true };
+        let callee = uri.decoded_user().unwrap_or_default();
+        hosted.wants_callee(str::from_utf8(&callee).unwrap_or_default())
+    }
+
     /// An application in Rust.
     pub fn of<A: Application>(application: A) -> Self {
         let events = A::EVENTS.iter().copied().filter(|kind| *kind != EventKind::Refused);
@@ -143,6 +151,10 @@ pub enum Ran {
 
 /// An [`Application`] without its types.
 pub trait Hosted: Send + Sync {
+    /// See [`Application::wants`].
+    fn wants_callee(&self, _callee: &str) -> bool {
+        true
+    }
     /// The name of the shared state that a request meets, if any.
     fn shared_key(&self, request: &Request) -> Option<String>;
     /// Runs the callback for one step.
@@ -150,6 +162,10 @@ pub trait Hosted: Send + Sync {
 }
 
 impl<A: Application> Hosted for A {
+    fn wants_callee(&self, callee: &str) -> bool {
+        self.wants(callee)
+    }
+
     fn shared_key(&self, request: &Request) -> Option<String> {
         match self.key(request) {
             Key::Own => None,

@@ -170,7 +170,8 @@ impl Setting {
         let skipped = &self.skipped_in_emergency;
         let skips = !skipped.is_empty()
             && Identity::of(&request.headers).is_some_and(|identity| identity.is_emergency);
-        let names = self.takers(&request.method).map(|deployed| &deployed.name);
+        let takers = self.takers(&request.method).filter(|deployed| deployed.wants(&request.uri));
+        let names = takers.map(|deployed| &deployed.name);
         let passed = names.filter(|name| !(skips && skipped.contains(*name)));
         passed.map(|name| name.clone().into()).collect()
     }
