@@ -62,6 +62,8 @@ pub struct Config {
     pub internal: Vec<String>,
     /// So is whatever begins with this code, by which a call is picked up.
     pub pickup: Option<String>,
+    /// The feature codes. Every user may dial what begins with one, but no route takes that.
+    pub codes: Vec<String>,
     /// Subscriptions that one user has at once.
     pub subscriptions_max: Option<u32>,
     /// The emergency numbers.
@@ -126,6 +128,7 @@ impl Default for Config {
             extension_digits: 4,
             internal: Vec::new(),
             pickup: None,
+            codes: Vec::new(),
             subscriptions_max: None,
             emergency: vec!["112".into(), "911".into()],
             emergency_strangers_per_minute: 2,

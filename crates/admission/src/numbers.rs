@@ -42,8 +42,11 @@ impl Owners<'_> {
         let user = uri.decoded_user().unwrap_or_default();
         let (user, named) = (String::from_utf8_lossy(&user), config.domain_of(uri));
         let pickup = config.pickup.as_deref().filter(|code| user.starts_with(code));
-        let code = match (&request.method, pickup) {
-            (Method::Subscribe, _) if is_about_a_user(&request.headers) => "",
+        let of_key = code_of_key(&user, &config.codes);
+        let code = match (&request.method, pickup.or(of_key)) {
+            (Method::Subscribe, _) if is_about_a_user(&request.headers) => {
+                of_key.unwrap_or_default()
+            }
             (Method::Invite, Some(code)) => code,
             (Method::Invite, None) if config.domains.len() > 1 => {
                 let Some(own) = config.as_meant_in(domain, uri) else { return Ok(None) };
@@ -68,6 +71,13 @@ impl Owners<'_> {
             self.of(&number, domain)?.filter(|it| it.numbers.iter().any(|it| *it == number));
         Ok(owner.and_then(|owner| telephone::at_host(uri, &owner.domain)))
     }
+}
+
+/// The BLF key of a user's switch has a feature code and a star before that user.
+fn code_of_key<'a>(dialled: &'a str, codes: &[String]) -> Option<&'a str> {
+    let user =
+        codes.iter().find_map(|code| dialled.strip_prefix(code.as_str())?.strip_prefix('*'))?;
+    dialled.strip_suffix(user)
 }
 
 fn is_about_a_user(headers: &Headers) -> bool {

@@ -623,8 +623,9 @@ impl Admission {
         if !config.is_ours(target) {
             return Ok(false);
         }
-        let dialled = config.pickup.as_ref().filter(|_| !is_referred).zip(target.decoded_user());
-        if dialled.is_some_and(|(code, user)| user.starts_with(code.as_bytes())) {
+        let dialled = target.decoded_user().unwrap_or_default();
+        let mut codes = config.pickup.iter().chain(&config.codes);
+        if !is_referred && codes.any(|code| dialled.starts_with(code.as_bytes())) {
             return Ok(true);
         }
         match Dialled::by(target) {

@@ -17,6 +17,7 @@ pub mod recording;
 pub mod redirect;
 pub mod registrar;
 pub mod ring;
+pub mod switch;
 pub mod team;
 pub mod transfer;
 pub mod voicemail;

@@ -3,6 +3,7 @@
 //! A caller reaches only the targets that are configured, never a number that it has typed.
 
 pub mod hours;
+pub mod recording;
 
 use std::collections::BTreeMap;
 use std::time::Duration;

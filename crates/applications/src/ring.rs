@@ -12,6 +12,7 @@ mod pbx;
 mod phones;
 mod recorded;
 mod showing;
+mod switched;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -82,6 +83,12 @@ pub struct Ring {
     /// Who is told of emergency calls.
     #[serde(skip)]
     pub emergency_notice: Option<EmergencyNotice>,
+    /// How the switches of the office stand.
+    #[serde(skip)]
+    pub switches: office::switch::Switches,
+    /// The office has switches or could dial one, so an emergency call suspends them.
+    #[serde(skip)]
+    pub has_switches: bool,
     /// Without it, users forward their calls anywhere.
     #[serde(skip)]
     pub may_dial: Option<MayDial>,
@@ -116,6 +123,9 @@ impl Application for Ring {
             && let Some(notice) = &self.emergency_notice
         {
             notice.tell(call, request);
+        }
+        if request.emergency && self.has_switches {
+            switched::await_call_back(call, request);
         }
         let called = self.called(request);
         let asks_caller = self.has_relays && request.caller.proven && request.method == "INVITE";
@@ -254,6 +264,9 @@ impl Turn<'_, '_> {
         self.hunt.is_in_order = entry.ring.as_deref() == Some("in_order");
         if !self.hunt.is_message {
             self.wants_relay(entry.relay)?;
+            if let Some(miss) = self.follow_switches(&entry) {
+                return self.missed(miss);
+            }
             self.plan_forwards(&entry);
         }
         self.ask_phones()

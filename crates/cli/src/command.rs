@@ -158,7 +158,8 @@ pub enum Command {
     /// Shows and changes tenants and their objects: users, menus, queues, routes, trunks and more.
     ///
     /// A path is DOMAIN or DOMAIN/KIND/NAME. The kinds are users, numbers, menus, schedules,
-    /// groups, queues, rooms, prompts, routes and trunks. Your own office has your own domain.
+    /// groups, queues, rooms, prompts, switches, routes and trunks.
+    /// Your own office has your own domain.
     #[command(
         subcommand,
         after_help = "Examples:\n  rehome objects list\n  \

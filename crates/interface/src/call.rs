@@ -21,6 +21,12 @@ pub const REGISTRATIONS: &str = "registrations";
 /// The service that knows the users of `[users]`. It is asked `{"user": "sip:bob@example.com"}`.
 pub const USERS: &str = "rehome.users";
 
+/// The service that reads a switch by `{"tenant": DOMAIN, "switch": NAME}`, and sets it with `"on"`
+/// or `"toggle": true`. It replies `{"on": true}`.
+pub const SWITCHES: &str = "rehome.switches";
+/// The service that makes a prompt of a recording:
+/// `{"tenant": DOMAIN, "prompt": NAME, "recording": KEY}`.
+pub const PROMPTS: &str = "rehome.prompts";
 /// The service that keeps recordings, in `[storage]`.
 pub const STORAGE: &str = "rehome.storage";
 /// The service that leads to the other calls and keys of the application. With

@@ -23,7 +23,9 @@ mod sound_options;
 mod subscription;
 
 pub use application::{Application, Begin, Key, NoSettings};
-pub use call::{BACKUP, CALLER, CALLS, Call, NEXT, REGISTRATIONS, STORAGE, USERS};
+pub use call::{
+    BACKUP, CALLER, CALLS, Call, NEXT, PROMPTS, REGISTRATIONS, STORAGE, SWITCHES, USERS,
+};
 pub use event::{Event, EventKind, LegState, Unanswered, Why};
 pub use ims::Ims;
 pub use message::{Body, Caller, Reply, Request, Target};

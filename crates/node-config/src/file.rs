@@ -166,6 +166,9 @@ pub struct File {
     pub storage: Option<crate::sections::storage::Section>,
     /// Subscriptions: busy lamps (BLF), message waiting (MWI), presence and updates.
     pub notifier: Option<crate::sections::notifier::Section>,
+    /// The feature codes that differ from the usual ones, such as `pause = "*12"`; `""` turns one
+    /// off. Default: users have feature codes only with `edition = 2027`.
+    pub feature_codes: Option<BTreeMap<String, String>>,
     /// A mailbox for each user.
     #[cfg_attr(test, schemars(with = "Option<crate::foreign::Voicemail>"))]
     pub voicemail: Option<applications::voicemail::Voicemail>,

@@ -6,6 +6,7 @@ mod erasure;
 pub mod holdings;
 mod listing;
 pub mod retention;
+mod switches;
 
 use directory::Log as _;
 use node_config::Config;
@@ -72,7 +73,7 @@ impl Offices {
     pub fn open_to_serve(config: &Config) -> Result<Self, String> {
         if let Some(data_dir) = &config.site.data_dir
             && config.member.is_none()
-            && why_closed(config).is_none()
+            && config.why_no_objects().is_none()
         {
             let folder = data_dir.join(LONE);
             let made = node_base::files::private::create_folder(&folder);
@@ -191,7 +192,7 @@ fn take_news(log: &Tables<'_>, catalog: &mut Catalog, position: &mut u64) -> rus
 
 /// The directory, if it takes changes of objects as things stand.
 fn writable<'a>(catalog: &Catalog, store: Option<&'a Store>) -> Result<&'a Store, ChangeError> {
-    if let Some(why) = why_closed(catalog.file()) {
+    if let Some(why) = catalog.file().why_no_objects() {
         return Err(ChangeError::Closed(why.into()));
     }
     let store = store.ok_or_else(|| ChangeError::Closed("restart this node first".into()))?;
@@ -204,18 +205,6 @@ fn writable<'a>(catalog: &Catalog, store: Option<&'a Store>) -> Result<&'a Store
         )));
     }
     Ok(store)
-}
-
-fn why_closed(config: &Config) -> Option<&'static str> {
-    if config.member.is_none() && !config.stands_alone() {
-        Some("sites with files of their own share no objects: change the files")
-    } else if config.users.is_none() || config.registrar.is_none() {
-        Some("objects need [users], and [registrar] with a domain of your own")
-    } else if config.admin.as_ref().is_none_or(|admin| admin.token.is_none()) {
-        Some("objects are changed only where the process has `admin.token`")
-    } else {
-        None
-    }
 }
 
 struct Judge<'a> {

@@ -442,11 +442,15 @@ async fn serve_site(config: Config, life: Life) -> Result<(), StartError> {
         .role
         .has_engine()
         .then(|| engine_shell(&config, &offices, &sender, clock, id, start));
-    let (shell, engine) = engine.transpose()?.unzip();
+    let (mut shell, engine) = engine.transpose()?.unzip();
     let event_store = shell.as_ref().and_then(|shell| shell.events.clone());
     let users = shell.as_ref().and_then(|shell| shell.responders.directory.follower.clone());
     let servers = shell.as_ref().map(|shell| shell.responders.services.servers.clone());
     let keeper = Keeper::start(offices, users, servers, &sender);
+    if let Some(shell) = &mut shell {
+        let services = admin::objects::services::Services::start(&config, &keeper, &sender);
+        shell.responders.of_objects = Some(services);
+    }
     start_admin_with(&config, keeper, event_store.clone(), &sender).await?;
     // The listener stands before any other process can hear of this one.
     listen(&config, &links, &site_links).await?;

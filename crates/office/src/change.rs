@@ -289,7 +289,15 @@ fn successor(address: &Address, before: Option<&Object>, fields: Fields, now_ms:
         (claim, since_ms.unwrap_or(now_ms))
     };
     let claims = Claim::all_of(address, &fields).into_iter().map(dated).collect();
-    Object { fields, claims, version: String::new() }
+    Object { fields, claims, ..Object::default() }
+}
+
+/// The switches that need no making do not count, because the users bound their number.
+fn lacks_room(objects: &BTreeMap<(Kind, String), Object>, new: &(Kind, String)) -> bool {
+    let counts = |(kind, name): &(Kind, String)| {
+        *kind != Kind::Switch || !crate::switch::needs_no_making(name)
+    };
+    counts(new) && objects.keys().filter(|place| counts(place)).count() >= OBJECTS_MAX
 }
 
 impl Proposal {
@@ -307,7 +315,7 @@ impl Proposal {
         let place = (address.kind, address.name.clone());
         match &step.after {
             _ if address.kind == Kind::User => {}
-            Some(_) if step.before.is_none() && objects.len() >= OBJECTS_MAX => {
+            Some(_) if step.before.is_none() && lacks_room(objects, &place) => {
                 let what = format!("an office has at most {OBJECTS_MAX} objects beside its users");
                 return Err(Mistake::new(address, "", what, "remove some").refusal(Cause::Conflict));
             }

@@ -220,6 +220,16 @@ fn under<L: Ledger>(ledger: &L, prefix: &str) -> Result<Vec<Change>, L::Error> {
     Ok(entries.iter().filter_map(|it| serde_json::from_str(it.value.as_ref()?).ok()).collect())
 }
 
+/// Whether this author has made one of the kept changes of an object.
+pub(crate) fn has_change_by<L: Ledger>(
+    ledger: &L,
+    object: &Address,
+    by: &str,
+) -> Result<bool, L::Error> {
+    let prefix = prefix(object, Life::read(ledger, &object.tenant)?.number);
+    Ok(under(ledger, &prefix)?.iter().any(|change| change.author.by == by))
+}
+
 /// Whether any change of that life of a domain is kept.
 pub fn exists<L: Ledger>(ledger: &L, domain: &str, life: u32) -> Result<bool, L::Error> {
     Ok(!ledger.under(&format!("{HISTORY}{domain}/{life}/"))?.is_empty())

@@ -37,6 +37,8 @@ pub enum Kind {
     Room,
     /// A sound that was uploaded.
     Prompt,
+    /// Something that is on or off, such as night mode.
+    Switch,
     /// A way out of the office.
     Route,
     /// An account with a carrier.
@@ -45,7 +47,7 @@ pub enum Kind {
 
 impl Kind {
     /// Every kind.
-    pub const ALL: [Self; 12] = [
+    pub const ALL: [Self; 13] = [
         Self::Tenant,
         Self::User,
         Self::Number,
@@ -56,6 +58,7 @@ impl Kind {
         Self::Parking,
         Self::Room,
         Self::Prompt,
+        Self::Switch,
         Self::Route,
         Self::Trunk,
     ];
@@ -74,6 +77,7 @@ impl Kind {
             Self::Parking => "parking",
             Self::Room => "room",
             Self::Prompt => "prompt",
+            Self::Switch => "switch",
             Self::Route => "route",
             Self::Trunk => "trunk",
         }
@@ -85,10 +89,17 @@ impl Kind {
         Self::ALL.into_iter().find(|kind| kind.word() == word)
     }
 
+    /// The word for it in a path of the API.
+    #[must_use]
+    pub fn plural(self) -> String {
+        let ending = if self == Self::Switch { "es" } else { "s" };
+        [self.word(), ending].concat()
+    }
+
     /// The kind that a path names behind a tenant.
     #[must_use]
     pub fn of_plural(plural: &str) -> Option<Self> {
-        Self::of_word(plural.strip_suffix('s')?).filter(|kind| *kind != Self::Tenant)
+        Self::ALL.into_iter().find(|kind| *kind != Self::Tenant && kind.plural() == plural)
     }
 
     /// The fields that can be written and never read.
@@ -101,7 +112,7 @@ impl Kind {
             Self::Room => &["pin"],
             Self::Trunk => &["password"],
             Self::Number | Self::Menu | Self::Schedule | Self::Group | Self::Queue => &[],
-            Self::Prompt | Self::Route => &[],
+            Self::Prompt | Self::Switch | Self::Route => &[],
         }
     }
 
@@ -129,7 +140,7 @@ impl Kind {
                     .contains(&field)
             }
             Self::Number | Self::Menu | Self::Schedule | Self::Group | Self::Queue => true,
-            Self::Parking | Self::Room | Self::Prompt => true,
+            Self::Parking | Self::Room | Self::Prompt | Self::Switch => true,
             Self::Route | Self::Trunk => false,
         }
     }
@@ -179,6 +190,6 @@ impl fmt::Display for Address {
         if self.kind == Kind::Tenant {
             return f.write_str(&self.tenant);
         }
-        write!(f, "{}/{}s/{}", self.tenant, self.kind.word(), self.name)
+        write!(f, "{}/{}/{}", self.tenant, self.kind.plural(), self.name)
     }
 }

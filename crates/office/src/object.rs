@@ -22,6 +22,9 @@ pub struct Object {
     /// Its ETag, which is the same at all hosts.
     #[serde(skip)]
     pub version: String,
+    /// The time of its entry, which rises from one version to the next.
+    #[serde(skip)]
+    pub changed_ms: u64,
 }
 
 impl Object {
@@ -37,6 +40,7 @@ impl Object {
             object = serde_json::from_str(value).ok()?;
         }
         object.version = digest(entry, Some(kind.shown(&object.fields)));
+        object.changed_ms = entry.time_ms;
         Some(object)
     }
 

@@ -4,11 +4,20 @@
 //! A switch of the office has a plain name, such as `night`. A switch of a user is named
 //! `FEATURE.USER`, such as `pause.11`, and is off until somebody sets it.
 
+mod wish;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use sip_message::Uri;
+
+use crate::{Kind, Object, Office};
+pub use wish::Wish;
+
+/// An emergency call turns this switch on. While it is on, no other switch keeps a call from a
+/// phone, so that the emergency service can call back.
+pub const EMERGENCY: &str = "emergency";
 
 /// A switch that each user has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,15 +37,44 @@ pub const PAUSE: Personal = Personal { word: "pause", code: "*46" };
 /// Every switch that each user has.
 pub const PERSONAL: &[Personal] = &[FORWARD, LOGIN, PAUSE];
 
+/// The feature and the user in the name of a user's switch.
+#[must_use]
+pub fn personal(name: &str) -> Option<(Personal, &str)> {
+    let (word, user) = name.split_once('.')?;
+    Some((*PERSONAL.iter().find(|feature| feature.word == word)?, user))
+}
+
+/// Whether a switch of this name can be set before anybody has made its object.
+#[must_use]
+pub fn needs_no_making(name: &str) -> bool {
+    name == EMERGENCY || personal(name).is_some()
+}
+
 /// How a switch stands.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Position {
     /// Whether it is on.
     pub on: bool,
     /// The destination of a forward. It is kept while the switch is off.
     pub to: Option<String>,
-    /// The version of its object; empty if there is none yet.
-    pub version: String,
+    /// When the switch is to be turned off.
+    pub until_ms: Option<u64>,
+    /// See [`Object::changed_ms`].
+    pub changed_ms: u64,
+}
+
+impl Position {
+    /// Reads the object of a switch.
+    #[must_use]
+    pub fn of(object: &Object) -> Self {
+        let fields = &object.fields;
+        Self {
+            on: fields.get("on") == Some(&Value::Bool(true)),
+            to: fields.get("to").and_then(Value::as_str).map(Into::into),
+            until_ms: fields.get("until_ms").and_then(Value::as_u64),
+            changed_ms: object.changed_ms,
+        }
+    }
 }
 
 /// The switches of one office, as they stood when the office was put in force.
@@ -49,27 +87,54 @@ pub struct Switches {
 }
 
 impl Switches {
-    /// Whether the switch of this name is there and on.
+    /// The switches of an office with this first domain.
     #[must_use]
-    pub fn is_on(&self, name: &str) -> bool {
-        self.positions.get(name).is_some_and(|position| position.on)
+    pub fn of(office: &Office, domain: &str) -> Self {
+        let objects = office.of_kind(Kind::Switch);
+        let positions = objects.map(|(name, object)| (name.clone(), Position::of(object)));
+        Self { domain: domain.into(), positions: Arc::new(positions.collect()) }
     }
 
-    /// The switch of the user with this URI, if it is on.
+    /// Whether the switch of this name counts as on for a call.
+    #[must_use]
+    pub fn is_on(&self, name: &str) -> bool {
+        self.in_effect(name).is_some()
+    }
+
+    /// The switch of the user with this URI, if it counts as on for a call.
     #[must_use]
     pub fn of_user(&self, feature: Personal, uri: &str) -> Option<&Position> {
         // Most offices are spared the parsing.
         if self.positions.is_empty() {
             return None;
         }
-        self.positions.get(&self.name_of(feature, uri)?).filter(|position| position.on)
+        self.in_effect(&self.name_of(feature, uri)?)
     }
 
     /// Whether a group or a queue may ring the member with this URI now.
     #[must_use]
     pub fn is_available(&self, uri: &str, needs_login: bool) -> bool {
-        let is_present = !needs_login || self.of_user(LOGIN, uri).is_some();
-        is_present && self.of_user(PAUSE, uri).is_none()
+        let is_on = |feature| self.of_user(feature, uri).is_some();
+        let is_present = !needs_login || is_on(LOGIN) || self.awaits_call_back();
+        is_present && !is_on(PAUSE)
+    }
+
+    fn in_effect(&self, name: &str) -> Option<&Position> {
+        if self.awaits_call_back() {
+            return None;
+        }
+        self.positions.get(name).filter(|position| position.on)
+    }
+
+    fn awaits_call_back(&self) -> bool {
+        self.positions.get(EMERGENCY).is_some_and(|position| position.on)
+    }
+
+    /// The name and the domain of the user whose switch this is.
+    #[must_use]
+    pub fn owner_of<'a>(&'a self, name: &'a str) -> Option<(&'a str, &'a str)> {
+        let (_, user) = personal(name)?;
+        Some(user.rsplit_once('~').unwrap_or((user, &self.domain)))
     }
 
     /// The name of a switch of the user with this URI.

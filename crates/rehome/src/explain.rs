@@ -71,6 +71,9 @@ fn sentences(way: &Way, catalog: &Catalog) -> Vec<String> {
             format!("It goes to your application {by}.")
         }
         End::Taken { by } => format!("It is answered by {by}."),
+        End::Switched { switch, on: None } => format!("It toggles the switch {switch}."),
+        End::Switched { switch, on: Some(true) } => format!("It turns the switch {switch} on."),
+        End::Switched { switch, on: Some(false) } => format!("It turns the switch {switch} off."),
         End::Refused { status: 480, .. } if !way.rings.is_empty() => "It is refused.".into(),
         End::Refused { status, reason } => format!("It is refused: {status} {reason}."),
     });

@@ -50,7 +50,7 @@ pub use interface::{
     NoSettings, REGISTRATIONS, RESOURCES, Refused, RefusedKind, Relay, Reply, Request, STORAGE,
     Target, USERS, Unanswered, Value, Verb, Why, json,
 };
-pub use interface::{BACKUP, CALLS, CopyOptions, RecordingEnd, StreamFormat};
+pub use interface::{BACKUP, CALLS, CopyOptions, PROMPTS, RecordingEnd, SWITCHES, StreamFormat};
 pub use interface::{Connection, Seat, Voice};
 pub use interface::{Intervals, MessageLeft, Package, Waypoint, user_resource};
 /// The allocator of the program `rehome`, with which a call costs less CPU time than with the

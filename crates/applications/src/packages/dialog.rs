@@ -63,6 +63,12 @@ fn root() -> Element {
     Element::new(ROOT).with("xmlns", "urn:ietf:params:xml:ns:dialog-info")
 }
 
+/// A switch that is on looks like a call in progress, which no phone tries to pick up.
+pub(crate) fn of_switch(is_on: bool) -> Body {
+    let state = Element::new("state").saying(if is_on { "confirmed" } else { "terminated" });
+    root().holding([Element::new("dialog").with("id", "switch").holding([state])]).body(TYPE)
+}
+
 /// The other party of a call, as watchers may see it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Party {

@@ -75,6 +75,11 @@ fn is_on_the_phone(person: &Element) -> bool {
     person.text_at(&["activities", "on-the-phone"]).is_some()
 }
 
+/// A part that adds nothing to the state.
+pub(crate) fn nothing() -> Body {
+    root().body(TYPE)
+}
+
 /// The part that says that a user is in a call (RFC 4480).
 pub(crate) fn on_the_phone() -> Body {
     let activities = Element::new("rpid:activities").holding([Element::new("rpid:on-the-phone")]);

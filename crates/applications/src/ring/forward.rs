@@ -29,7 +29,7 @@ impl Turn<'_, '_> {
         self.missed(Miss::Unreachable)
     }
 
-    fn plan(&mut self, targets: impl Iterator<Item = String>, entry: &Entry) {
+    pub(super) fn plan(&mut self, targets: impl Iterator<Item = String>, entry: &Entry) {
         let Self { ring, hunt, .. } = self;
         let room = TARGETS_MAX.saturating_sub(hunt.behind.len() + hunt.ahead.len());
         let stops = targets.take(room).map(|to| Stop {
@@ -134,6 +134,7 @@ impl Turn<'_, '_> {
         let Some(user) = self.hunt.forwarder(&self.hunt.at) else { return Ok(()) };
         self.call.header(leg, PAYER, Some(&user.to))?;
         let reason = match self.hunt.miss {
+            _ if self.ring.forwards_all(&user.to) => "unconditional",
             Miss::Busy | Miss::Declined => "user-busy",
             Miss::NoAnswer => "no-answer",
             _ => "unavailable",

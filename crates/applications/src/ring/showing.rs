@@ -17,6 +17,7 @@ impl Ring {
         let mut deployed = Deployed::of(self);
         deployed.services.extend(push);
         deployed.services.extend(told);
+        deployed.services.insert(interface::SWITCHES.into());
         deployed.events.extend(more.into_iter().flatten());
         deployed
     }

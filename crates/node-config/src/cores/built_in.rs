@@ -17,6 +17,8 @@ use crate::Office;
 fn chain(office: &Office<'_>) -> Vec<Deployed> {
     let all: [Option<Deployed>; _] = [
         crate::sections::notifier::application(office).map(Deployed::of),
+        crate::sections::switch::application(office).map(Deployed::of),
+        crate::sections::menu::recorded::application(office).map(Deployed::of),
         // A user's lamp is on whichever of the others takes the call.
         crate::sections::notifier::lines(office).map(Deployed::of),
         // A menu sends its callers on to any of the others.

@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use office::switch::Switches;
 use office::{Address, Claim, Kind, Mistake, OPERATOR, Office as Stored};
 use serde::de::DeserializeOwned;
 use telephone::{Number, Plan};
@@ -88,6 +89,7 @@ impl Catalog {
         let trunks = own.into_iter().chain(of_operator);
         office.stored_trunks = trunks.map(|trunks| trunks.usable.clone()).collect();
         office.life = stored.life;
+        office.switches = Switches::of(stored, office.domains.first().map_or("", String::as_str));
         office.is_full = self.is_full(&stored.tenant);
         let mut builder = Builder { stored, mistakes, warnings: Vec::new(), routes: Vec::new() };
         // What the file has alone was checked with the file.
@@ -167,9 +169,20 @@ impl Builder<'_> {
         office.call_queue.retain(|queue| self.stored.get(Kind::Queue, &queue.number).is_none());
         office.parking.retain(|lot| self.stored.get(Kind::Parking, &lot.number).is_none());
         office.conference.retain(|room| self.stored.get(Kind::Room, &room.number).is_none());
+        for menu in &mut office.menu {
+            menu.take_recordings(self.stored);
+        }
+        office.switch = self.values(Kind::Switch);
         for kind in [Kind::Menu, Kind::Schedule, Kind::Number] {
             for mut menu in self.values::<menu::Section>(kind) {
                 menu.kind = kind;
+                if let Some(name) = &menu.closed_by
+                    && self.stored.get(Kind::Switch, name).is_none()
+                    && !office::switch::needs_no_making(name)
+                {
+                    let what = format!("the switch `{name}` is needed here, and is not there");
+                    self.mistake(kind, &menu.name, "closed_by", what, "make it, or name another");
+                }
                 office.menu.push(menu);
             }
         }
@@ -231,6 +244,9 @@ impl Builder<'_> {
                 let renamed = fields::of_silent_menu(menu.kind).get(..1);
                 let field = if field == ["otherwise"] { renamed.unwrap_or(field) } else { field };
                 (menu.kind, menu.name.as_str(), field)
+            }
+            ["switch", index, field @ ..] => {
+                (Kind::Switch, &*office.switch.get(at(index)?)?.name, field)
             }
             ["ring_group", index, field @ ..] => {
                 (Kind::Group, &*office.ring_group.get(at(index)?)?.name, field)

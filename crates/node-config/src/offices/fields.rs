@@ -48,7 +48,12 @@ pub struct Prompt {
 impl Prompt {
     /// The key of its sound in the storage.
     pub fn key(&self, office: &Office) -> String {
-        format!("tenants/{}{}/prompts/{}", office.tenant, office.life.suffix(), self.sha256)
+        Self::folder(&office.tenant, office.life) + &self.sha256
+    }
+
+    /// What the keys of all prompts of an office begin with.
+    pub(crate) fn folder(tenant: &str, life: office::life::Life) -> String {
+        format!("tenants/{tenant}{}/prompts/", life.suffix())
     }
 
     /// The prompt of this name.
@@ -67,6 +72,7 @@ pub(super) fn naming_key(kind: Kind) -> Option<&'static str> {
         Kind::User | Kind::Number | Kind::Menu | Kind::Schedule | Kind::Group | Kind::Trunk => {
             Some("name")
         }
+        Kind::Switch => Some("name"),
         Kind::Prompt | Kind::Route => None,
     }
 }
@@ -75,7 +81,9 @@ pub(super) fn naming_key(kind: Kind) -> Option<&'static str> {
 pub(super) fn of_silent_menu(kind: Kind) -> &'static [&'static str] {
     match kind {
         Kind::Number => &["to"],
-        Kind::Schedule => &["open", "closed", "hours", "holidays", "time_zone", "number"],
+        Kind::Schedule => {
+            &["open", "closed", "closed_by", "hours", "holidays", "time_zone", "number"]
+        }
         _ => &[],
     }
 }

@@ -51,6 +51,11 @@ impl Catalog {
                 Mistake::new(address, needed, "a destination is needed here", remedy).into()
             );
         }
+        if kind == Kind::Switch
+            && let Some(serde_json::Value::String(to)) = given.get_mut("to")
+        {
+            crate::sections::country::tidy_target(to);
+        }
         if kind == Kind::Tenant {
             self.complete_tenant(address, given)?;
         }
@@ -204,6 +209,8 @@ fn beyond_rights(step: &Step, built: &Built<'_>) -> Option<Mistake> {
         )
         | None => false,
     };
+    // Each call through a forward is checked against the rights of its user.
+    let is_forward = step.address.kind == Kind::Switch;
     for (field, value) in &step.after.as_ref()?.fields {
         let old = step.before.as_ref().and_then(|object| object.fields.get(field));
         let known = old.map(fields::texts).unwrap_or_default();
@@ -214,7 +221,7 @@ fn beyond_rights(step: &Step, built: &Built<'_>) -> Option<Mistake> {
                 "upload a prompt, and write \"prompt:NAME\""
             } else if Destination::parse(&target).is_some_and(Destination::is_operators_choice) {
                 "ask the operator, who chooses trunks and applications"
-            } else if DESTINATIONS.contains(&field.as_str()) && !may_reach(&target) {
+            } else if DESTINATIONS.contains(&field.as_str()) && !is_forward && !may_reach(&target) {
                 "name its kind, like \"user:11\", or a number that all users may dial"
             } else {
                 continue;

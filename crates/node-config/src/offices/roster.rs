@@ -11,6 +11,7 @@ use office::life::Life;
 
 use crate::Resolved;
 use crate::sections::emergency::routes::Route;
+use crate::sections::switch::Duties;
 use crate::sections::tenant::Tenant;
 
 /// A handle that all its copies share. Its lock is held for one tenant at a time, because the
@@ -32,6 +33,8 @@ struct Lists {
     /// A missing route of each other office.
     unrouted: BTreeMap<String, Route>,
     refuses_tokens: bool,
+    /// The offices that were put in force since [`Roster::take_duties`].
+    duties: BTreeMap<String, Duties>,
 }
 
 impl Roster {
@@ -68,6 +71,15 @@ impl Roster {
         } else {
             self.lists().mistakes.insert(tenant.into(), mistakes);
         }
+    }
+
+    pub(super) fn set_duties(&self, tenant: &str, duties: Duties) {
+        self.lists().duties.insert(tenant.into(), duties);
+    }
+
+    /// What the switches need of each office that may have changed since the last time.
+    pub fn take_duties(&self) -> BTreeMap<String, Duties> {
+        std::mem::take(&mut self.lists().duties)
     }
 
     pub(super) fn set_emergency_routes(&self, tenant: &str, routes: Vec<Route>) {
@@ -140,6 +152,19 @@ impl fmt::Debug for Roster {
 }
 
 impl Resolved {
+    /// Why this process can keep no objects, in the form of a remedy.
+    pub fn why_no_objects(&self) -> Option<&'static str> {
+        if self.member.is_none() && !self.stands_alone() {
+            Some("sites with files of their own share no objects: change the files")
+        } else if self.users.is_none() || self.registrar.is_none() {
+            Some("objects need [users], and [registrar] with a domain of your own")
+        } else if self.admin.as_ref().is_none_or(|admin| admin.token.is_none()) {
+            Some("objects are changed only where the process has `admin.token`")
+        } else {
+            None
+        }
+    }
+
     /// The tenant whose token has this hash. An object counts in place of the file's entry.
     pub fn tenant_with_token(&self, hash: &str) -> Option<Arc<Tenant>> {
         let lists = self.roster.lists();

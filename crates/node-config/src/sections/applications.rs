@@ -189,6 +189,9 @@ pub(crate) fn install(
     services.extend(config.registrar.as_ref().map(|_| REGISTRATIONS.to_owned()));
     services.extend(config.users.as_ref().map(|_| interface::USERS.to_owned()));
     services.extend(config.storage.as_ref().map(|_| interface::STORAGE.to_owned()));
+    if config.why_no_objects().is_none() {
+        services.extend([interface::SWITCHES, interface::PROMPTS].map(str::to_owned));
+    }
 
     let mut entries = Vec::new();
     for name in order.iter().chain(&retired).chain(&running) {
@@ -310,6 +313,9 @@ fn check_entry(
         let remedy = match service.as_str() {
             REGISTRATIONS => "add [registrar] with its `domains`".into(),
             interface::BACKUP => "add `may_order_backup = true` to its section".into(),
+            interface::SWITCHES | interface::PROMPTS => {
+                config.why_no_objects().unwrap_or_default().into()
+            }
             interface::USERS => "add [users], or a [[user]]".into(),
             interface::STORAGE => "add [storage] with a `folder`".into(),
             _ => format!("add [service.{service}] with its `url`"),

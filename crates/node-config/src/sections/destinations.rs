@@ -16,13 +16,20 @@ pub fn resolver(office: &Office<'_>) -> Resolver {
         domain: None,
     };
     let menus = office.menu.iter().map(|menu| menu.extension(office));
+    let switches = office.switch.iter().filter_map(super::switch::Section::extension);
     let groups = office.ring_group.iter().map(super::ring_group::Section::extension);
     let queues = office.call_queue.iter().map(|queue| numbered(Kind::Queue, &queue.number));
     let rooms = office.conference.iter().map(|room| numbered(Kind::Room, &room.number));
     let lots = office.parking.iter().map(super::parking::extension);
     Resolver {
         plan: office.plan,
-        extensions: menus.chain(groups).chain(queues).chain(lots).chain(rooms).collect(),
+        extensions: menus
+            .chain(switches)
+            .chain(groups)
+            .chain(queues)
+            .chain(lots)
+            .chain(rooms)
+            .collect(),
     }
 }
 

@@ -31,6 +31,8 @@ pub enum Rule {
     MoreStatusesMoveOn,
     /// Voicemail and queues speak English in place of tones.
     SpokenPrompts,
+    /// Users set their switches by codes such as `*72`.
+    FeatureCodes,
     /// No user gets a password that is easy to guess.
     WeakPasswordsAreRefused,
     /// The peer of a tenant calls out only with that tenant's numbers.
@@ -95,6 +97,7 @@ const RULES: &[Entry] = &[
         changes: super::hearing::changes_for_dials,
     },
     Entry { rule: Rule::SpokenPrompts, since: 2027, changes: super::hearing::changes_for_words },
+    Entry { rule: Rule::FeatureCodes, since: 2027, changes: super::feature_codes::changes },
     Entry {
         rule: Rule::WeakPasswordsAreRefused,
         since: 2027,

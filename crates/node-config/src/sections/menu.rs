@@ -2,6 +2,8 @@
 //!
 //! Time zones are read from the system's database, once at the start.
 
+pub(crate) mod recorded;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -72,6 +74,11 @@ pub struct Section {
     closed_prompt: Option<Texts>,
     /// The target while it is closed. Default: `hang_up`.
     closed: Option<String>,
+    /// The name of a switch, such as `night`. While that is on, it is closed whatever the hour.
+    pub(crate) closed_by: Option<String>,
+    /// The names of the users who may record its prompts by phone.
+    #[serde(default)]
+    recorded_by: Vec<String>,
 }
 
 fn menu() -> Kind {
@@ -114,6 +121,7 @@ pub(crate) fn install(office: &Office<'_>, findings: &mut Findings<'_>) -> Optio
         let menu = reader.menu();
         reader.check_names(&menu);
         reader.check_relays(&menu);
+        reader.check_recording();
         all.menus.insert(key(section.kind, &section.name), menu);
     }
     Some(all)
@@ -257,7 +265,10 @@ impl Reader<'_, '_> {
         }
         let remedy =
             "write one span of the 24-hour clock in each text, like \"mon-fri 09:00-17:00\"";
-        let open = hours.as_ref().map(|it| self.each("hours", &it.0, Opening::parse, remedy));
+        let mut open = hours.as_ref().map(|it| self.each("hours", &it.0, Opening::parse, remedy));
+        if self.section.closed_by.as_ref().is_some_and(|name| self.office.switches.is_on(name)) {
+            open = Some(Vec::new());
+        }
         let text = |day: &toml::Value| match day {
             toml::Value::String(text) => text.clone(),
             toml::Value::Datetime(date) => date.to_string(),

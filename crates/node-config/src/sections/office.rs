@@ -50,6 +50,7 @@ pub struct Office<'a> {
     pub(crate) conference: Vec<Room>,
     /// The office's own trunks that are objects, and the operator's.
     pub(crate) stored_trunks: Vec<StoredTrunks>,
+    pub(crate) switch: Vec<super::switch::Section>,
     /// How its switches stand.
     pub switches: office::switch::Switches,
     pub(crate) life: Life,
@@ -78,6 +79,7 @@ impl Resolved {
             parking: self.parking.clone(),
             conference: self.conference.clone(),
             stored_trunks: Vec::new(),
+            switch: Vec::new(),
             switches: office::switch::Switches::default(),
             life: Life::default(),
             is_full: false,
@@ -109,6 +111,7 @@ impl Resolved {
             conference: std::mem::take(&mut tenant.conference),
             tenant: Some(tenant),
             stored_trunks: Vec::new(),
+            switch: Vec::new(),
             switches: office::switch::Switches::default(),
             life: Life::default(),
             is_full: false,
@@ -155,6 +158,7 @@ impl Office<'_> {
         next_hops::check_routes(self, findings);
         ring::check(self, findings);
         super::emergency::location::check(self, findings);
+        super::switch::check(self, findings);
         tap::conferences(self, findings);
         call_queue::check(self, findings);
         ring_group::check(self, findings);

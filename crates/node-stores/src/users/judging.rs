@@ -67,6 +67,11 @@ pub(crate) fn hash_password(
 
 /// Most changes are spared the reading of users.
 fn concerns_users(step: &Step) -> bool {
+    if step.address.kind == Kind::Switch {
+        let is_new =
+            step.before.is_none() && office::switch::personal(&step.address.name).is_some();
+        return is_new || step.changed_fields().any(|field| field == "number");
+    }
     step.address.kind == Kind::User
         || step.before.is_none()
         || step.after.is_none()
@@ -205,11 +210,24 @@ impl<'a> Users<'a> {
         let mistake = match (address.kind, &step.after) {
             (Kind::Tenant, _) => self.locked_out(address),
             (Kind::User, _) => self.of_user(office, step),
+            (Kind::Switch, Some(_)) => {
+                self.lacks_owner(office, address).or_else(|| self.hidden_by(office, address))
+            }
             (Kind::Trunk, Some(_)) => self.within_blocks(office, address),
             (_, Some(_)) => self.hidden_by(office, address),
             (_, None) => self.forward_to(address),
         };
         mistake.map_or(Ok(()), |mistake| Err(mistake.into()))
+    }
+
+    fn lacks_owner(&self, office: &Office<'_>, switch: &Address) -> Option<Mistake> {
+        let (name, domain) = office.switches.owner_of(&switch.name)?;
+        let user = account::address(name, domain);
+        if self.accounts.contains_key(&user) {
+            return None;
+        }
+        let what = format!("{user} is no user of this office");
+        Some(Mistake::new(switch, "", what, "write the name of a user behind the dot"))
     }
 
     fn locked_out(&self, tenant: &Address) -> Option<Mistake> {

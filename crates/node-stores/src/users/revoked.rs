@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use admission::{Hashes, Name};
 use engine::{Input, Login};
+use node_base::clock::wall_time;
 use node_config::sections::users::account::{self, Account, Accounts};
 use vocab::Instant;
 
@@ -29,6 +30,8 @@ pub(super) struct Changes {
     held: Changed,
     /// The users who have been locked.
     locked: BTreeSet<String>,
+    /// The users who have been removed, each with the time at which that was seen.
+    removed: BTreeMap<String, u64>,
     /// Nobody has a password in the last reading.
     is_blank: bool,
     /// Users leave this source only by a decision, such as the erasure of the only tenant.
@@ -72,6 +75,9 @@ impl Changes {
             earlier.retain(|it| Some(it) != present.as_ref());
             let may_be_accident = self.is_blank && !self.is_deliberate;
             let is_held = may_be_accident || present.is_none() && self.is_unusable(&address);
+            if present.is_none() && !is_held {
+                self.removed.insert(address.clone(), wall_time().0);
+            }
             if is_held { &mut self.held } else { &mut self.certain }.insert(address, earlier);
         }
     }
@@ -86,6 +92,9 @@ impl Changes {
     /// Notes the change of one user, which is always a decision.
     pub(super) fn note_one(&mut self, address: &str, old: Option<&Account>, is_present: bool) {
         self.is_blank = false;
+        if old.is_some() && !is_present {
+            self.removed.insert(address.into(), wall_time().0);
+        }
         let earlier = self.certain.entry(address.into()).or_default();
         earlier.extend(old.map(hashes));
         // A usable row ends the doubt, or the phones of a former user would ring for this one.
@@ -117,6 +126,15 @@ impl Directory {
         let revoked =
             changed.into_iter().filter_map(|(address, old)| self.revocation(&address, old));
         revoked.chain(locked.into_iter().filter_map(|address| self.lock_of(address))).collect()
+    }
+
+    /// The users who were removed since the last time, each with the time at which that was seen.
+    pub fn take_removed(&mut self) -> BTreeMap<String, u64> {
+        let mut all = BTreeMap::new();
+        for mut changes in self.sources.iter().filter_map(|source| source.changes()) {
+            all.append(&mut changes.removed);
+        }
+        all
     }
 
     /// The lock may be lifted by now, or stand in a source that an earlier one hides.

@@ -3,7 +3,9 @@
 mod changing;
 mod files;
 mod prompts;
+pub(crate) mod services;
 mod sweeping;
+mod switches;
 
 use std::sync::Arc;
 
@@ -152,7 +154,7 @@ fn with_etag(etag: Option<String>, body: impl serde::Serialize) -> Response {
 /// Reads the path of an object that the token may see.
 fn address(path: &str, scope: &Scope) -> Result<Address, Refusal> {
     let address = Address::parse(path).ok_or_else(|| {
-        let kinds: Vec<_> = Kind::ALL[1..].iter().map(|kind| format!("{}s", kind.word())).collect();
+        let kinds: Vec<_> = Kind::ALL[1..].iter().map(|kind| kind.plural()).collect();
         let error = format!(
             "write DOMAIN or DOMAIN/KIND/NAME. The kinds are {}; a name has up to 64 letters, \
              digits and + - _ . * #",

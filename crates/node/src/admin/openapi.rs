@@ -110,7 +110,7 @@ mod tests {
     fn each_kind_has_its_routes_and_every_reference_leads_somewhere() {
         let document = with_each_kind();
         for kind in &office::Kind::ALL[1..] {
-            let route = &document["paths"][ONE.replace("{kind}", &format!("{}s", kind.word()))];
+            let route = &document["paths"][ONE.replace("{kind}", &kind.plural())];
             let body = route["put"]["requestBody"].to_string().to_lowercase();
             assert!(body.contains(&format!("/{}fields", kind.word())), "{body}");
         }

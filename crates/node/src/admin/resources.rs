@@ -31,11 +31,13 @@ pub(crate) struct Access {
 }
 
 /// One part of a resource's state.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Change {
     part: String,
     pub(crate) body: Option<Body>,
     expires_s: Option<u32>,
+    /// Unless this is 0, the change does not count after one with a higher order.
+    order: u64,
 }
 
 /// Which resources are listed.
@@ -142,7 +144,7 @@ async fn change(
     let (Path(name), Query(query)) = (name.map_err(bad)?, query.map_err(bad)?);
     let part = query.part.unwrap_or_else(|| PART.into());
     let warning = slips::of_name(&name).or_else(|| slips::of_body(body.as_ref()?));
-    let change = Change { part, body, expires_s: query.expires_s.map(u32::from) };
+    let change = Change { part, body, expires_s: query.expires_s.map(u32::from), order: 0 };
     let reply = store(owner, &name, change).await?;
     let number = |version: &str| version.parse::<u64>().unwrap_or(0);
     let is_readable = |read: Read| number(&read.version) >= number(&reply.version);
@@ -164,10 +166,14 @@ pub(super) async fn set_part(
     part: &str,
     body: Option<Body>,
 ) -> Result<StateReply, Refusal> {
-    store(owner, name, Change { part: part.into(), body, expires_s: None }).await
+    store(owner, name, Change { part: part.into(), body, expires_s: None, order: 0 }).await
 }
 
-async fn store(owner: &Owner, name: &str, change: Change) -> Result<StateReply, Refusal> {
+pub(super) async fn store(
+    owner: &Owner,
+    name: &str,
+    change: Change,
+) -> Result<StateReply, Refusal> {
     let ToldReply { call: version, repeated, unprotected } =
         access(owner, name, Some(change)).await?;
     Ok(StateReply { version, changed: !repeated, unprotected, warning: None })

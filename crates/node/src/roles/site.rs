@@ -293,6 +293,9 @@ impl Site {
             self.engine.as_mut().filter(|it| it.responders.directory.wake_at() <= now)
         {
             give(&mut self.host, now, shell.responders.directory.revocations(now));
+            if let Some(services) = &shell.responders.of_objects {
+                services.forget(shell.responders.directory.take_removed());
+            }
         }
         self.advise_relays(now);
         self.host.handle_input(now, Input::Wake);

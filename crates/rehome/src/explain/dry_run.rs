@@ -69,9 +69,22 @@ pub(super) struct Candidate {
 #[derive(Serialize)]
 #[serde(tag = "end", rename_all = "snake_case")]
 pub(super) enum End {
-    Sent { uri: String, from: String },
-    Taken { by: String },
-    Refused { status: u16, reason: String },
+    Sent {
+        uri: String,
+        from: String,
+    },
+    Taken {
+        by: String,
+    },
+    /// `on` is `None` if the call toggles the switch.
+    Switched {
+        switch: String,
+        on: Option<bool>,
+    },
+    Refused {
+        status: u16,
+        reason: String,
+    },
 }
 
 /// How a call has left its office; see [`Way`].
@@ -292,7 +305,7 @@ impl Run {
         let input = match output {
             Output::Transmit { bytes, .. } => return self.read(&bytes),
             Output::Ask(question) if self.directory.is_asked(&question) => self.reply(&question)?,
-            Output::Ask(_) => return Some(End::Taken { by: self.seen.application.clone() }),
+            Output::Ask(question) => return self.end_at(&question),
             Output::WhoIs(name) => {
                 let mut user = user(&mut self.directory, &name).ok()?;
                 if let Some(user) = user.as_mut().and_then(Arc::get_mut) {
@@ -313,6 +326,18 @@ impl Run {
         };
         self.site.to_engine(ENGINE, input);
         None
+    }
+
+    /// No service is asked, so the run ends where the call would wait for one.
+    fn end_at(&self, question: &Question) -> Option<End> {
+        match &question.whom {
+            Whom::Service { is_tell: true, .. } => None,
+            Whom::Service { service, .. } if service == interface::SWITCHES => {
+                let wish: office::switch::Wish = serde_json::from_slice(&question.body).ok()?;
+                Some(End::Switched { switch: wish.switch, on: wish.on })
+            }
+            _ => Some(End::Taken { by: self.seen.application.clone() }),
+        }
     }
 
     /// Asks the directory, and notes a user who is about to be rung.

@@ -13,7 +13,7 @@ pub(super) fn all() -> ObjectKinds {
     let file = schema::of_file();
     let catalog = Catalog::new(&node_config(""), Vec::new());
     let described = |kind: Kind| ObjectKind {
-        name: format!("{}s", kind.word()),
+        name: kind.plural(),
         operator_only: !kind.is_shown_to_tenant(),
         schema: of_kind(kind, section(kind, &file["properties"]), &catalog),
     };
@@ -36,6 +36,7 @@ fn section(kind: Kind, file: &Value) -> Value {
         Kind::Group => entry("ring_group"),
         Kind::Queue => entry("call_queue"),
         Kind::Room => entry("conference"),
+        Kind::Switch => schema::of_switch(),
         Kind::Route => file["b2bua"]["properties"]["routes"]["items"].clone(),
         Kind::Trunk => {
             let mut trunk = entry("trunk");

@@ -15,6 +15,14 @@ pub(super) fn of_file() -> Value {
     root
 }
 
+/// The fields of a switch, which no file has.
+pub(super) fn of_switch() -> Value {
+    let mut root = schemars::schema_for!(crate::sections::switch::Section).to_value();
+    root.as_object_mut().expect("it is a struct").remove("$schema");
+    simplify(&mut root, &Value::Null);
+    root
+}
+
 /// Any file: that of a process, a site or a deployment.
 pub(super) fn for_editors() -> Value {
     let mut root = of_file();

@@ -47,7 +47,7 @@ fn value(key: &str, cell: &str, plan: Plan) -> Result<Value, String> {
         "name" | "login" if text.chars().any(|it| it.is_numeric() && !it.is_ascii()) => {
             return Err(format!("{text:?} has digits that no phone dials: type them as 0 to 9"));
         }
-        "locked" if yes_or_no(whole(text))? => true.into(),
+        "locked" | "record" if yes_or_no(whole(text))? => true.into(),
         "locked" | "record" => Value::Null,
         "calls_max" | "calls_per_minute" | "outside_minutes_per_day" | "ring_s" => {
             whole(text).parse::<u32>().map_err(|_| format!("{text:?} is no whole number"))?.into()

@@ -15,6 +15,7 @@ use super::changing::{How, conditional};
 use super::{Asked, Objects, Refused, address, with_etag, within_office};
 use crate::admin::Refusal;
 use crate::admin::scope::Scope;
+use crate::offices::Keeper;
 
 /// Bytes of one sound.
 pub(super) const BYTES_MAX: usize = 8 << 20;
@@ -43,6 +44,35 @@ fn examine(sound: Bytes) -> Result<Prompt, Refusal> {
     Ok(Prompt { sha256, bytes })
 }
 
+/// The key and the fields for a sound, if it can be played and its office has room for it.
+pub(super) async fn place(
+    keeper: &Keeper,
+    storage: &Storage,
+    address: Address,
+    sound: &Bytes,
+) -> Result<(String, Prompt), Refusal> {
+    let given = sound.clone();
+    let examined = tokio::task::spawn_blocking(|| examine(given)).await;
+    let prompt = examined.map_err(|error| Refusal { status: 500, error: error.to_string() })??;
+    let placed = keeper.with(move |offices| {
+        let tenant = within_office(offices, address)?.tenant;
+        if offices.catalog.is_full(&tenant) {
+            let error = "the tenant has used up its `storage_bytes_max`: delete voicemail".into();
+            return Err(Refusal { status: 507, error });
+        }
+        Ok((prompt.key(&offices.catalog.office(&tenant)), prompt))
+    });
+    let (key, prompt) = placed.await??;
+    let others = storage.list_all(key.trim_end_matches(&prompt.sha256)).await?;
+    let bytes: u64 = others.iter().map(|object| object.bytes).sum();
+    if bytes + prompt.bytes > OFFICE_BYTES_MAX || others.len() >= OFFICE_SOUNDS_MAX {
+        let error = "an office has at most 500 prompts and 256 MiB of them: remove some, whose \
+                     room is free a day after their upload";
+        return Err(Refusal { status: 507, error: error.into() });
+    }
+    Ok((key, prompt))
+}
+
 pub(super) async fn upload(
     State(objects): State<Objects>,
     Extension(scope): Extension<Scope>,
@@ -58,26 +88,7 @@ pub(super) async fn upload(
     })?;
     let (address, storage) = objects.prompt(&parts, &scope)?;
     let path = address.to_string();
-    let given = sound.clone();
-    let examined = tokio::task::spawn_blocking(|| examine(given)).await;
-    let prompt = examined.map_err(|error| Refusal { status: 500, error: error.to_string() })??;
-    let placed = objects.keeper.with(move |offices| {
-        let tenant = within_office(offices, address)?.tenant;
-        if offices.catalog.is_full(&tenant) {
-            let error = "the tenant has used up its `storage_bytes_max`: delete voicemail".into();
-            return Err(Refusal { status: 507, error });
-        }
-        Ok((prompt.key(&offices.catalog.office(&tenant)), prompt))
-    });
-    let (key, prompt) = placed.await??;
-    let others =
-        storage.list_all(key.trim_end_matches(&prompt.sha256)).await.map_err(Refusal::from)?;
-    let bytes: u64 = others.iter().map(|object| object.bytes).sum();
-    if bytes + prompt.bytes > OFFICE_BYTES_MAX || others.len() >= OFFICE_SOUNDS_MAX {
-        let error = "an office has at most 500 prompts and 256 MiB of them: remove some, whose \
-                     room is free a day after their upload";
-        return Err(Refusal { status: 507, error: error.into() }.into());
-    }
+    let (key, prompt) = place(&objects.keeper, storage, address, &sound).await?;
     let fields = serde_json::json!(prompt).as_object().cloned();
     let edit = conditional(ObjectEdit { path, fields, ..ObjectEdit::default() }, &headers)?;
     // Nothing is stored for a change that would be refused.

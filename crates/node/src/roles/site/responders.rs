@@ -9,10 +9,14 @@ use node_media::relays::{self, Media};
 use node_services::Connectors;
 use node_stores::users::Directory;
 
+use crate::admin::objects::services::Services;
+
 pub(crate) struct Responders {
     pub(crate) directory: Directory,
     pub(crate) media: Option<Arc<Media>>,
     pub(crate) services: Connectors,
+    /// These start after the others, when the offices are kept.
+    pub(crate) of_objects: Option<Arc<Services>>,
     pub(super) reports: Reports,
 }
 
@@ -20,11 +24,22 @@ impl Responders {
     pub(crate) fn open(config: &Config, reports: &Reports) -> Result<Self, String> {
         let services = Connectors::open(config, reports.clone())?;
         let media = Media::open(config, reports)?;
-        Ok(Self { directory: Directory::open(config)?, media, services, reports: reports.clone() })
+        Ok(Self {
+            directory: Directory::open(config)?,
+            media,
+            services,
+            of_objects: None,
+            reports: reports.clone(),
+        })
     }
 
     /// Sends a question that the directory does not answer on its way. It never waits.
     pub(super) fn ask(&self, question: Box<Question>) {
+        if let Some(services) = &self.of_objects
+            && Services::is_asked(&question)
+        {
+            return services.clone().ask(question);
+        }
         match self.media.as_ref().filter(|_| relays::is_order(&question)) {
             Some(media) => media.ask(question),
             None => self.services.ask(question),
