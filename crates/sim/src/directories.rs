@@ -31,7 +31,7 @@ pub enum Bug {
 }
 
 #[derive(Clone, Default)]
-struct Disk {
+pub(crate) struct Disk {
     id: u64,
     entries: BTreeMap<u64, Entry>,
     cursors: BTreeMap<u64, u64>,
@@ -39,6 +39,15 @@ struct Disk {
 }
 
 impl Disk {
+    pub(crate) fn with_id(id: u64) -> Self {
+        Self { id, ..Self::default() }
+    }
+
+    /// All entries in one message.
+    pub(crate) fn whole(&self) -> Message {
+        Message { log: self.id, entries: self.all().into_iter().collect(), ..Message::default() }
+    }
+
     fn entry(&self, key: &str) -> Option<Entry> {
         self.entries.values().find(|it| it.key == key).cloned()
     }

@@ -42,6 +42,7 @@ mod setup;
 mod sites;
 mod sound;
 mod streams;
+mod switches;
 mod talk;
 mod taps;
 mod timetable;

@@ -96,7 +96,7 @@ impl Ledger for Disk {
 }
 
 /// This judge takes any fields, since their meaning is tested with the real checks.
-struct Lenient;
+pub(crate) struct Lenient;
 
 impl office::Judge for Lenient {
     fn inherited(&self, _: &Address) -> Result<Option<Fields>, Refusal> {

@@ -4,6 +4,7 @@
 //! excused here: each run must give its phones the same news as the run without a fault.
 
 mod anchored;
+mod feature_code;
 mod flows;
 mod play;
 mod posts;

@@ -79,6 +79,8 @@ pub(super) struct Setup {
     pub(super) recorded_user: Option<String>,
     /// The applications in front of the one that rings users.
     pub(super) chain: Vec<Deployed>,
+    /// The feature codes. With them, each site has a directory for the switches.
+    pub(super) codes: Option<applications::switch::Codes>,
     /// The sites save their lasting records.
     pub(super) saves: bool,
     /// With this the sites have `[accounting]`, and their bills are judged.

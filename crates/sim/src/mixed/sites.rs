@@ -37,6 +37,7 @@ pub(super) struct Sites {
     pub(super) setup: Setup,
     pub(super) links: Links,
     machines: [Machine; 3],
+    pub(super) switches: super::switches::Directories,
     disks: [super::disk::Disk; 3],
 }
 
@@ -46,6 +47,7 @@ impl Sites {
             setup,
             links: Links::default(),
             machines: Default::default(),
+            switches: super::switches::Directories::new(),
             disks: Default::default(),
         }
     }
@@ -64,6 +66,7 @@ impl Sites {
 
     pub(super) fn kill(&mut self, net: &mut Net, site: usize) {
         self.machines[site].host = None;
+        self.switches.kill(site);
         self.disks[site].end_write(net.now);
         self.links.bury(net, site);
         net.bills.note_kill(net.now, site);
@@ -145,6 +148,11 @@ impl Sites {
                     if is_for(&order, call::media::SERVICE) =>
                 {
                     relays.as_mut().expect("only a site with relays orders").ask(net, order);
+                }
+                Output::Engine(engine::Output::Ask(question))
+                    if is_for(&question, interface::SWITCHES) =>
+                {
+                    self.switches.ask(net, site, &question);
                 }
                 Output::Engine(output) => {
                     if let Some(input) = obey_engine(net, site, &self.setup, output) {

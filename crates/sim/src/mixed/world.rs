@@ -115,6 +115,9 @@ impl Simulation {
         self.survey_covers();
         self.sites.links.survey(&mut self.net);
         self.sites.probe_relays(&mut self.net);
+        if let Some(codes) = &self.sites.setup.codes {
+            self.sites.switches.survey(&mut self.net, codes);
+        }
         self.surveys += 1;
         if self.surveys.is_multiple_of(5) {
             self.fronts.survey(&mut self.net, |site| self.sites.is_serving(site));

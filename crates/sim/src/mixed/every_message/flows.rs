@@ -44,6 +44,8 @@ pub enum Flow {
     Register,
     /// A box subscribes, and is told two versions.
     Subscribe,
+    /// A user presses the BLF key of a switch twice, and watches its lamp.
+    FeatureCode,
     /// A program posts events to an application.
     Post,
     /// Rehome moves the call of a trunk.
@@ -76,6 +78,7 @@ impl Flow {
         Self::AttendedTransfer,
         Self::Register,
         Self::Subscribe,
+        Self::FeatureCode,
         Self::Post,
         Self::Queue(2, 1),
         Self::Group,
@@ -102,6 +105,7 @@ impl Flow {
             Self::Subscribe => {
                 watchers::cast_at(cast, [15, 1].map(|it| OPENING + Duration::from_secs(it)).into());
             }
+            Self::FeatureCode => cast.add(super::feature_code::Key::new),
             Self::Post => posts::cast(cast),
             Self::Queue(callers, agents) => cast
                 .add(|cast, seat| CallCentre::of_queue(cast, seat, callers.into(), agents.into())),
