@@ -172,6 +172,7 @@ pub const ROUTES: &[(&str, &str)] = &[
     ("delete", "/v1/quarantine"),
     ("get", "/v1/quarantine/{key}"),
     ("delete", "/v1/quarantine/{key}"),
+    ("post", "/v1/mail/test"),
     ("get", "/v1/conferences"),
     ("get", "/v1/conferences/{room}"),
     ("get", "/v1/voicemail/{user}"),

@@ -5,6 +5,7 @@ mod calls;
 pub(crate) mod cdrs;
 mod end;
 pub(crate) mod feed;
+mod mail;
 mod objects;
 pub(crate) mod partitions;
 pub(crate) mod quarantine;
@@ -155,6 +156,9 @@ pub enum Command {
         rehome end --user alice --contact sip:alice@192.0.2.7:5060\n  \
         rehome end --user alice --resource dialog:bob@example.com")]
     End(EndArguments),
+    /// Sends a test mail through the SMTP server that takes voicemail.
+    #[command(after_help = "Examples:\n  rehome test-mail ann@example.com")]
+    TestMail(mail::TestMailArguments),
     /// Shows and changes tenants and their objects: users, menus, queues, routes, trunks and more.
     ///
     /// A path is DOMAIN or DOMAIN/KIND/NAME. The kinds are users, numbers, menus, schedules,
@@ -384,6 +388,7 @@ pub(crate) fn run(command: &Command) -> Result<String, ClientError> {
         Command::Applications(arguments) => applications::run(arguments),
         Command::Trace(arguments) => trace::run(arguments),
         Command::End(arguments) => end::run(arguments),
+        Command::TestMail(arguments) => mail::run(arguments),
         Command::Objects(command) => objects::run(command),
         Command::Tell(arguments) => tell::run(arguments),
         Command::Quarantine(command) => quarantine::run(command),

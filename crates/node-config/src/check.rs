@@ -169,6 +169,7 @@ pub fn check(config: &Resolved, findings: &mut Findings<'_>) {
         crate::sections::users::check::check(config, findings);
         registrations(config, findings);
         crate::sections::voicemail::check(config, findings);
+        crate::sections::mail::check(config, findings);
         crate::sections::feature_codes::check(config, findings);
     }
     main_loop(config, findings);

@@ -169,6 +169,8 @@ pub struct File {
     /// The feature codes that differ from the usual ones, such as `pause = "*12"`; `""` turns one
     /// off. Default: users have feature codes only with `edition = 2027`.
     pub feature_codes: Option<BTreeMap<String, String>>,
+    /// The SMTP server through which users with an `email` get their voicemail.
+    pub mail: Option<crate::sections::mail::Mail>,
     /// A mailbox for each user.
     #[cfg_attr(test, schemars(with = "Option<crate::foreign::Voicemail>"))]
     pub voicemail: Option<applications::voicemail::Voicemail>,

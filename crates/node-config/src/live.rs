@@ -91,7 +91,7 @@ pub(crate) fn concerns(running: &Config, new: &Config, key: &[&str]) -> bool {
         ["limits", name] if REPLICA_LIMITS.contains(name) => role.has_tier(),
         ["limits", name] if ENGINE_LIMITS.contains(name) => role.has_engine(),
         ["route_table", ..] => role.has_engine(),
-        ["feature_codes", ..] => role.has_engine(),
+        ["feature_codes" | "mail", ..] => role.has_engine(),
         ["region", ..] => role == Role::Balancer,
         [section, ..] if OF_ENGINES.contains(section) => role.has_engine(),
         [section, ..] if OF_SITES.contains(section) => role.is_of_site(),
@@ -165,7 +165,7 @@ pub(crate) fn is_live(running: &Config, new: &Config, key: &[&str]) -> bool {
         }
         ["site", "secret" | "secret_file"] => keeps_names(running, new),
         ["route_table", ..] => true,
-        ["feature_codes", ..] => true,
+        ["feature_codes" | "mail", ..] => true,
         ["region", ..] => has_every_home(running, new),
         // These name peers and trunks, and so change with them.
         ["stir_shaken", "sign", "to" | "customers", ..] => both_have(|it| it.sign.is_some()),
@@ -207,6 +207,7 @@ pub fn merged(running: &Config, new: &Config) -> Config {
         next.region.clone_from(&new.region);
     }
     next.ring.clone_from(&new.ring);
+    next.mail.clone_from(&new.mail);
     next.feature_codes.clone_from(&new.feature_codes);
     next.tenant.clone_from(&new.tenant);
     next.user.clone_from(&new.user);

@@ -24,6 +24,7 @@ pub(crate) mod feature_codes;
 pub(crate) mod hearing;
 pub mod limits;
 pub mod listeners;
+pub mod mail;
 pub mod media;
 pub mod member;
 pub mod menu;

@@ -14,6 +14,7 @@
 mod diameter;
 mod http;
 mod ldap;
+pub mod mail;
 mod outage;
 mod servers;
 mod sql;

@@ -12,6 +12,7 @@ pub(crate) mod end;
 pub(crate) mod feed;
 mod forward;
 pub(crate) mod history;
+pub(crate) mod mail;
 pub(crate) mod metrics;
 pub(crate) mod objects;
 mod openapi;

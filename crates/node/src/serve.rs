@@ -450,6 +450,11 @@ async fn serve_site(config: Config, life: Life) -> Result<(), StartError> {
     if let Some(shell) = &mut shell {
         let services = admin::objects::services::Services::start(&config, &keeper, &sender);
         shell.responders.of_objects = Some(services);
+        if let Some(store) = &event_store {
+            let mailer = node_services::mail::Mailer::start(&config, store);
+            let mailer = mailer.map_err(io::Error::other);
+            shell.responders.mailer = mailer.named(|| "the mailer cannot be started".into())?;
+        }
     }
     start_admin_with(&config, keeper, event_store.clone(), &sender).await?;
     // The listener stands before any other process can hear of this one.
@@ -686,6 +691,7 @@ async fn start_admin_with(
     let boxes = boxes.named(|| "[storage] cannot be used".into())?;
     let console = admin::console(config, &inside, Some(keeper), sender);
     let more = admin::conferences::routes(mixers).merge(console).merge(changes);
+    let more = more.merge(admin::mail::routes(config));
     admin::start(listener, sender.clone(), more, boxes, admin::Tokens::of(config), config);
     Ok(())
 }

@@ -13,6 +13,7 @@ pub mod postgres;
 pub mod rtpengine;
 pub mod s3;
 pub mod slapd;
+pub mod smtp;
 pub mod snmp;
 
 use std::fs::File;

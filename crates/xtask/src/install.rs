@@ -26,6 +26,7 @@ pub(crate) const TEST: &[Program] = &[
     Program { name: "ip", package: "iproute2", what_for: "the network of `xtask wan`" },
     Program { name: "etcd", package: "etcd-server", what_for: "where state processes agree" },
     Program { name: "postgres", package: "postgresql", what_for: "the database behind a store" },
+    Program { name: "aiosmtpd", package: "python3-aiosmtpd", what_for: "a mail server" },
     Program { name: "slapd", package: "slapd", what_for: "a directory of users" },
     Program { name: "spyne/__init__.py", package: "python3-spyne", what_for: "a SOAP service" },
     Program { name: "linphonec", package: "linphone-cli", what_for: "one of the real phones" },

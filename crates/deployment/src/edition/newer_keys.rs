@@ -24,7 +24,7 @@ const ADDED: &[(&str, &str)] = &[
     ("accounting", "bytes_max keep_days"),
     ("listener", "client_names"),
     ("media", "language music probe_direct_calls transcode"),
-    ("", "feature_codes"),
+    ("", "feature_codes mail"),
     ("menu", "closed_by recorded_by"),
     ("tenant.menu", "closed_by recorded_by"),
     ("peer", "check_caller"),

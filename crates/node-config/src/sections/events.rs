@@ -44,7 +44,8 @@ impl File {
             return Some(member.home.join("events"));
         }
         // The author of an older file may rely on it that no disk learns who has called whom.
-        if self.accounting.is_none() && self.events.is_none() && self.edition.is_none() {
+        let is_older = self.events.is_none() && self.edition.is_none() && self.mail.is_none();
+        if self.accounting.is_none() && is_older {
             return None;
         }
         if self.role.has_tier() {

@@ -72,7 +72,7 @@ impl Forwarder {
             Some("trunk-figures") if !self.role.has_engine() => (is_balancer, false),
             Some("resources") if route == "resources" => (Role::has_tier, false),
             Some("calls") if method == Method::DELETE => (Role::has_engine, false),
-            Some("recordings") => (Role::has_engine, false),
+            Some("recordings" | "mail") => (Role::has_engine, false),
             Some("calls" | "registrations") => (Role::has_tier, false),
             Some("dial-plan" | "tenants" | "batch") => (Role::has_engine, false),
             Some("users" | "trunks" | "end" | "applications" | "resources" | "voicemail") => {

@@ -72,6 +72,7 @@ pub(crate) fn of_site(site: &Site, now: Instant) -> StatusReply {
         shell.responders.services.stir_shaken.count(&mut status.counters);
         next_hops::report(site, shell, now, &mut status);
         status.ports = shell.responders.services.status();
+        status.ports.extend(shell.responders.mailer.as_ref().and_then(|it| it.status()));
         status.ports.extend(shell.responders.of_objects.as_ref().and_then(|it| it.status()));
         shell.responders.services.diameter().for_each(|port| port.count(&mut status.counters));
         if let Some(media) = &shell.responders.media {

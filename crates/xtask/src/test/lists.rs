@@ -172,6 +172,7 @@ pub(super) const NOT_QUICK: &[(&str, &str)] = &[
     ("queue::tests::nats", "NATS"),
     ("queue::tests::operator::", "NATS"),
     ("tests::ldap::", "slapd"),
+    ("mail::tests::", "aiosmtpd"),
     ("tests::media::check_warns", "rtpengine"),
     ("relays::tests::", "rtpengine"),
     ("tap::tests::conferences::", "rtpengine"),

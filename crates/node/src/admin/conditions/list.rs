@@ -42,7 +42,7 @@ conditions! {
         EmergencyNumberTaken ObjectBroken
         SiteRecovering TrafficElsewhere NotSeenInFull OrderInForce NoBackup EngineWithoutState
         NoNextHop NoRelay MixerDown DiskShort SettingsDiffer BalancerAway WitnessAway FailoverOff
-        SecretDiffers TrunkRefuses TrunkPoor MoveFails EventsNotStored
+        SecretDiffers TrunkRefuses TrunkPoor MoveFails EventsNotStored MailFails
         SilentCalls HostDown LinkDown LineDown EdgeDown SiteUnfit RelayUnfit DiskFails DiskSlow
         PacketLoss ClockWrong ProbeNeverWorked LineInDoubt Blackout PasswordsGuessed CallsBarred
         BoundReached TrunkFull

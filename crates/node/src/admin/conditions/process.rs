@@ -25,6 +25,10 @@ pub(super) fn look(found: &mut Found, status: &StatusReply) {
         found.warn(C::Quarantine, "has calls in quarantine", detail);
     }
     for port in &status.ports {
+        if port.kind == node_services::mail::KIND {
+            mail(found, port);
+            continue;
+        }
         let troubles = port.addresses.iter();
         let troubles =
             troubles.filter_map(|it| Some(format!("{}: {}.", it.url, it.trouble.as_ref()?)));
@@ -37,6 +41,22 @@ pub(super) fn look(found: &mut Found, status: &StatusReply) {
         let detail =
             format!("{} of {} are open. Raise `LimitNOFILE=`.", it.open_files, it.files_max);
         found.warn(C::FilesShort, "is short of open files", detail);
+    }
+}
+
+fn mail(found: &mut Found, port: &admin_api::PortStatus) {
+    for address in &port.addresses {
+        let Some(why) = &address.trouble else { continue };
+        if address.url == node_services::mail::RECIPIENTS {
+            let detail = format!("The server refuses {why}. Check the `email` of that user.");
+            found.warn(C::MailFails, "has voicemail that the mail server refuses", detail);
+        } else {
+            let detail = format!(
+                "{}: {why}. Mails that wait: {}. Try `rehome test-mail`.",
+                address.url, port.in_flight
+            );
+            found.alarm(C::MailFails, "cannot send voicemail by e-mail", detail);
+        }
     }
 }
 

@@ -17,6 +17,7 @@ pub(crate) struct Responders {
     pub(crate) services: Connectors,
     /// These start after the others, when the offices are kept.
     pub(crate) of_objects: Option<Arc<Services>>,
+    pub(crate) mailer: Option<Arc<node_services::mail::Mailer>>,
     pub(super) reports: Reports,
 }
 
@@ -29,6 +30,7 @@ impl Responders {
             media,
             services,
             of_objects: None,
+            mailer: None,
             reports: reports.clone(),
         })
     }

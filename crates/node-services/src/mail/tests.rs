@@ -1,0 +1,153 @@
+//! Two hosts with mirrored folders send through a real server. The tests give the time of a round.
+
+use admin_api::call_event::{Happened, MessageLeft};
+use node_config::fixtures::node_config;
+use test_support::certificates::Authority;
+use test_support::scratch::Scratch;
+use test_support::servers::free_port;
+use test_support::servers::smtp::Smtp;
+
+use super::outbox::{FLAG_LASTS, Flags};
+use super::*;
+
+const USERS: &str = "[[user]]\nname = 'ann'\nemail = 'ann@mail.test'\n[[user]]\nname = 'cy'\n\
+                     [[user]]\nname = 'bob'\nemail = 'nobody@mail.test'\n";
+const HOUR: Duration = Duration::from_secs(3_600);
+
+struct Hosts {
+    mailers: [Arc<Mailer>; 2],
+    couriers: [Courier; 2],
+    server: Smtp,
+    scratch: Scratch,
+}
+
+impl Hosts {
+    fn start(name: &str) -> Self {
+        let scratch = Scratch::new(name);
+        let server = Smtp::start(scratch.path());
+        let users = scratch.write("users.toml", USERS);
+        let ports = [free_port(), free_port()];
+        let mailers = [0_usize, 1].map(|host| {
+            let config = node_config(&format!(
+                "registrar.domains = ['d.test']\nusers.file = {users:?}\n[storage]\n\
+                 folder = {:?}\nlisten = '127.0.0.1:{}'\nmirror = '127.0.0.1:{}'\n{}",
+                scratch.path().join(host.to_string()),
+                ports[host],
+                ports[1 - host],
+                server.section()
+            ));
+            Mailer::open(&config).unwrap().unwrap()
+        });
+        Self { couriers: mailers.clone().map(Courier::new), mailers, server, scratch }
+    }
+
+    /// Stores a message, and lets both hosts read its event.
+    async fn leave(&self, user: &str, number: usize, from: &str) -> CallEvent {
+        let recording = format!("voicemail/{user}@d.test/{number}.wav");
+        let sound = bytes::Bytes::from_static(b"RIFF\xff\0");
+        self.mailers[0].outbox.storage.put(&recording, sound).await.unwrap();
+        let mailbox = format!("sip:{user}@d.test");
+        let message = MessageLeft { mailbox, recording, from: from.into(), duration_ms: 61_500 };
+        let what = Happened::MessageLeft(message);
+        let withheld = from == "secret";
+        let event = CallEvent { at_ms: wall_time().0, what, withheld, ..CallEvent::default() };
+        for mailer in &self.mailers {
+            mailer.take(&event).await;
+        }
+        event
+    }
+
+    /// The troubles of the first host with the server, and with single mails.
+    fn troubles(&self) -> Vec<Option<String>> {
+        let status = self.mailers[0].status().unwrap();
+        status.addresses.into_iter().map(|address| address.trouble).collect()
+    }
+}
+
+#[tokio::test]
+async fn two_hosts_send_each_mail_once_when_the_server_is_back() {
+    let mut hosts = Hosts::start("mail_once");
+    hosts.server.kill();
+    let mut events = Vec::new();
+    for number in 0..5 {
+        events.push(hosts.leave("ann", number, "+4930123456").await);
+    }
+    hosts.couriers[0].round(HOUR).await;
+    assert!(matches!(hosts.troubles()[..], [Some(_), None]), "{:?}", hosts.troubles());
+    hosts.server.start_again();
+    let [one, other] = &mut hosts.couriers;
+    tokio::join!(one.round(2 * HOUR), other.round(2 * HOUR));
+    one.round(3 * HOUR).await;
+    // The feed may repeat an event at any time.
+    hosts.mailers[1].take(&events[0]).await;
+    other.round(3 * HOUR).await;
+
+    let mails = hosts.server.mails();
+    assert_eq!(mails.len(), 5, "{:?}", hosts.troubles());
+    for part in ["To: ann@mail.test", "Voicemail from +4930123456 (1:02)", "audio/wav", "UklGRv8A"]
+    {
+        assert!(mails[0].contains(part), "{part}: {}", mails[0]);
+    }
+    assert_eq!(hosts.troubles(), [None, None]);
+    assert!(hosts.mailers[0].outbox.waiting().await.unwrap().is_empty());
+}
+
+#[tokio::test]
+async fn the_other_host_sends_for_one_that_has_died_in_its_turn() {
+    let mut hosts = Hosts::start("mail_takeover");
+    hosts.leave("ann", 0, "secret").await;
+    assert!(hosts.mailers[0].outbox.take_turn(&mut Flags::default(), HOUR).await.unwrap());
+    hosts.couriers[1].round(HOUR).await;
+    assert!(hosts.server.mails().is_empty());
+    hosts.couriers[1].round(HOUR + FLAG_LASTS).await;
+    let mail = hosts.server.mails().concat();
+    assert!(mail.contains("from anonymous") && !mail.contains("secret"), "{mail}");
+}
+
+#[tokio::test]
+async fn a_bad_address_blocks_nobody_and_its_mail_follows_the_correction() {
+    let mut hosts = Hosts::start("mail_refused");
+    for user in ["bob", "cy", "gone", "ann"] {
+        hosts.leave(user, 0, "Zoë\r\nBcc: x@mail.test").await;
+    }
+    hosts.couriers[0].round(HOUR).await;
+    let mails = hosts.server.mails();
+    assert!(mails.len() == 1 && !mails[0].contains("\nBcc:"), "{mails:?}");
+    let troubles = hosts.troubles();
+    assert!(
+        matches!(&troubles[..], [None, Some(why)] if why.contains("bob@d.test")),
+        "{troubles:?}"
+    );
+    assert_eq!(hosts.mailers[0].status().unwrap().in_flight, 1);
+
+    hosts.scratch.write("users.toml", USERS.replace("nobody", "bob"));
+    hosts.couriers[0].round(2 * HOUR).await;
+    assert_eq!(hosts.server.mails().len(), 2);
+    assert_eq!(hosts.troubles(), [None, None]);
+}
+
+#[tokio::test]
+async fn both_kinds_of_tls_need_a_known_authority_and_the_right_password() {
+    for scheme in ["smtp", "smtps"] {
+        let scratch = Scratch::new(&format!("mail_{scheme}"));
+        let files = Authority::new("mail").issue(scratch.path(), "127.0.0.1");
+        let server = Smtp::start_secure(scratch.path(), scheme, &files.cert_file, &files.key_file);
+        let password = scratch.write("password", "\u{feff}sesame\r\n");
+        let config = node_config(&format!(
+            "registrar.domains = ['d.test']\nstorage.folder = 'unused'\n{}starttls = true\n\
+             user = 'rehome'\npassword_file = {password:?}\nca_file = {:?}",
+            server.section(),
+            files.ca_file
+        ));
+        let mail = config.mail.clone().unwrap();
+        let mut wrong = [mail.clone(), mail.clone()];
+        wrong[0].ca_file = None;
+        wrong[1].password_file = Some(scratch.write("wrong", "wrong"));
+        for mail in wrong {
+            let sent = send_test(mail, "ann@mail.test".into()).await;
+            assert!(matches!(sent, Err(MailError::Server(_))), "{sent:?}");
+        }
+        assert_eq!(send_test(mail, "ann@mail.test".into()).await.unwrap(), "250 OK");
+        assert_eq!(server.mails().len(), 1);
+    }
+}
