@@ -75,6 +75,8 @@ pub struct Menu {
     pub otherwise: Goal,
     /// When it is open.
     pub hours: Hours,
+    /// The switch that keeps it closed now, whatever the hour.
+    pub closed_by: Option<String>,
     /// The prompts while it is closed.
     pub closed_prompt: Vec<String>,
     /// Where a caller goes after them.
@@ -202,7 +204,10 @@ impl Menus {
             return Ok(Begin::Answer(Reply::new(482)));
         };
         *call.state() = Walk { menu: name.into(), entries, ..Walk::default() };
-        let is_closed = !menu.hours.is_open(call.now());
+        if let Some(switch) = &menu.closed_by {
+            call.note_route(Waypoint::new("switch", switch).outcome("on"))?;
+        }
+        let is_closed = menu.closed_by.is_some() || !menu.hours.is_open(call.now());
         note(call, is_closed.then(|| "closed".into()))?;
         if is_closed {
             self.announce(call, &menu.closed_prompt, &menu.closed)

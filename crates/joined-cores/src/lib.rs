@@ -11,6 +11,7 @@ mod hosts;
 mod setting;
 
 pub use bare::{Output, Site};
+pub use host::events;
 pub use host::{EngineCore, TierConfig};
 pub use hosts::{Hosts, Said};
 pub use setting::{ALICE, BOB, PARTITION, b2bua, engine_config, replica_config, secret, setting};

@@ -55,6 +55,7 @@ fn sentences(way: &Way, catalog: &Catalog) -> Vec<String> {
             way.not_run.join(", ")
         ));
     }
+    all.extend(way.switches.iter().map(|name| format!("It meets the switch {name}, which is on.")));
     all.extend(ringing(way));
     if let Some(trunk) = &way.trunk {
         all.push(format!("Its destination is the trunk {trunk}."));

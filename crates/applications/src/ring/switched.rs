@@ -1,7 +1,7 @@
 //! What the switches of a user do to the calls for that user.
 
-use interface::{Request, SWITCHES, json};
-use office::switch::{EMERGENCY, FORWARD, Wish};
+use interface::{Request, SWITCHES, Waypoint, json};
+use office::switch::{EMERGENCY, FORWARD, PAUSE, Personal, Wish};
 
 use super::hunt::{Entry, Miss, mark};
 use super::{Address, Call, Ring, Turn, is_voicemail};
@@ -41,11 +41,28 @@ impl Ring {
 impl Turn<'_, '_> {
     /// Plans where the call goes if a switch keeps it from the present user, and then says why.
     pub(super) fn follow_switches(&mut self, entry: &Entry) -> Option<Miss> {
-        if let Some(target) = self.forward_of_all() {
+        // A group does not see the pause of a member whom it lists by a number.
+        if self.hunt.wants_person && self.meets(PAUSE) {
+            return Some(Miss::Busy);
+        }
+        if let Some(target) = self.forward_of_all()
+            && self.meets(FORWARD)
+        {
             self.plan(std::iter::once(target), entry);
             return Some(Miss::Unreachable);
         }
         None
+    }
+
+    /// Whether this switch of the present user is on, which the story of the call then tells.
+    fn meets(&mut self, feature: Personal) -> bool {
+        let switches = &self.ring.switches;
+        let is_on = switches.of_user(feature, &self.hunt.at.to).is_some();
+        if is_on && let Some(name) = switches.name_of(feature, &self.hunt.at.to) {
+            let _goes_on_without =
+                self.call.note_route(Waypoint::new("switch", name).outcome("on"));
+        }
+        is_on
     }
 
     /// A group or a queue rings its member in person. Whoever gets a user's calls can still put

@@ -5,8 +5,10 @@
 //! operator's application named `ring` or `menu` does not collide with a built-in one.
 
 use applications::conference::Conference;
+use applications::menu::recording::Recorder;
 use applications::mwi::Mwi;
 use applications::redirect::Redirect;
+use applications::switch::Codes;
 use applications::transfer::Transfer;
 use call::Setting;
 use interface::host::Deployed;
@@ -81,6 +83,12 @@ pub(crate) fn install(office: &Office<'_>, verification: Option<Deployed>, setti
     let built_in = chain(office);
     if office.file.b2bua.as_ref().is_some_and(|b2bua| b2bua.early) {
         setting.early.extend(built_in.iter().map(|deployed| call::number_of(&deployed.name)));
+    }
+    // A call to the last code that was removed still needs its application.
+    if office.file.why_no_objects().is_none() {
+        let of_codes = [Deployed::of(Codes::default()), Deployed::of(Recorder::default())];
+        let is_idle = |it: &Deployed| built_in.iter().all(|other| other.name != it.name);
+        setting.retired.extend(of_codes.into_iter().filter(is_idle));
     }
     setting.chain.extend(built_in);
     setting.retired.extend(idle(office));

@@ -165,6 +165,7 @@ impl Reader<'_, '_> {
             tries: self.number("tries", section.tries.unwrap_or(3), 10),
             otherwise: self.goal(&["otherwise"], section.otherwise.as_ref()),
             hours: self.hours(),
+            closed_by: section.closed_by.clone().filter(|name| self.office.switches.is_on(name)),
             closed_prompt: self.sounds("closed_prompt", section.closed_prompt.as_ref(), &[]),
             closed: self.goal(&["closed"], section.closed.as_ref()),
         }
@@ -265,10 +266,7 @@ impl Reader<'_, '_> {
         }
         let remedy =
             "write one span of the 24-hour clock in each text, like \"mon-fri 09:00-17:00\"";
-        let mut open = hours.as_ref().map(|it| self.each("hours", &it.0, Opening::parse, remedy));
-        if self.section.closed_by.as_ref().is_some_and(|name| self.office.switches.is_on(name)) {
-            open = Some(Vec::new());
-        }
+        let open = hours.as_ref().map(|it| self.each("hours", &it.0, Opening::parse, remedy));
         let text = |day: &toml::Value| match day {
             toml::Value::String(text) => text.clone(),
             toml::Value::Datetime(date) => date.to_string(),

@@ -100,6 +100,7 @@ async fn every_route_of_the_document_is_served() {
             "dial-plan",
             "tenants",
             "batch",
+            "mail",
             "{site}",
             "/config/",
             "cdrs",

@@ -5,6 +5,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, UNIX_EPOCH};
 
+use admin_api::call_event::Happened;
 use admission::{Hashes, Name, User};
 use bytes::Bytes;
 use call::{Notice, NoticeKind, Peer, Question, Whom};
@@ -39,6 +40,9 @@ pub(super) struct Way {
     pub(super) not_run: Vec<String>,
     pub(super) may_dial: Vec<String>,
     pub(super) rings: Vec<String>,
+    /// The switches that have turned the call away from its usual way.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) switches: Vec<String>,
     /// How many of `rings` come before a ring group has the call.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) group_at: Option<usize>,
@@ -136,6 +140,7 @@ struct Run {
 /// What the run has seen of the call so far; see [`Way`].
 #[derive(Default)]
 struct Seen {
+    switches: Vec<String>,
     rings: Vec<String>,
     group_at: Option<usize>,
     /// The last application that has seen the call, and the id of the call there.
@@ -144,6 +149,19 @@ struct Seen {
 }
 
 impl Seen {
+    /// A user whose switch has turned the call away was looked up, but is not rung.
+    fn meet_switch(&mut self, switch: String) {
+        let names = office::switch::Switches::default();
+        if let Some((user, _)) = names.owner_of(&switch) {
+            let start = format!("sip:{}", interface::user_resource(user, ""));
+            if let Some(place) = self.rings.iter().rposition(|uri| uri.starts_with(&start)) {
+                self.rings.remove(place);
+                self.group_at = self.group_at.map(|at| at - usize::from(place < at));
+            }
+        }
+        self.switches.push(switch);
+    }
+
     /// The last application of one call has dialled the next.
     fn begin(&mut self, notice: Notice) {
         if notice.call != self.call && self.application == "rehome.group" {
@@ -218,6 +236,7 @@ pub(super) fn play(catalog: &Catalog, from: &str, dialled: &str) -> Result<Way, 
     setting.update(|it| {
         (it.protection, it.servlets) = Default::default();
         stand_in_for_applications(it);
+        it.emits_events = true;
         it.applications[0] = Arc::new(Watched(it.applications[0].clone(), routed.clone()));
     });
 
@@ -261,8 +280,20 @@ pub(super) fn play(catalog: &Catalog, from: &str, dialled: &str) -> Result<Way, 
     let mut run = Run { site, directory, caller, uri, cseq: 0, seen: Seen::default() };
     let end = run.until_decided().ok_or("the call has come to no decision")?;
     let Routed { tenant, route, trunk, trunks, asks } = routed.get().cloned().unwrap_or_default();
-    let Seen { rings, group_at, .. } = run.seen;
-    Ok(Way { not_run, may_dial, rings, group_at, tenant, route, trunk, trunks, asks, end })
+    let Seen { rings, switches, group_at, .. } = run.seen;
+    Ok(Way {
+        not_run,
+        may_dial,
+        rings,
+        switches,
+        group_at,
+        tenant,
+        route,
+        trunk,
+        trunks,
+        asks,
+        end,
+    })
 }
 
 impl Run {
@@ -276,12 +307,22 @@ impl Run {
                     if !matches!(output, Output::Command { .. }) =>
                 {
                     if let Some(end) = self.hear(output) {
+                        self.hear_last_events();
                         return Some(end);
                     }
                 }
                 Some(output) => self.site.carry(output),
                 None if self.cseq == 0 => self.invite(""),
                 None => self.site.wake_before(Instant(0) + DECIDED_WITHIN).then_some(())?,
+            }
+        }
+    }
+
+    /// The events of the deciding step may follow its message.
+    fn hear_last_events(&mut self) {
+        while let Some(output) = self.site.poll_output() {
+            if let joined_cores::Output::Engine(_, events @ Output::Events { .. }) = output {
+                self.hear(events);
             }
         }
     }
@@ -317,6 +358,16 @@ impl Run {
                 let place = Peer::from(SocketAddr::from((RESOLVED, 5060))).into();
                 let servers = vec![Server { place, rank: (0, 0), weight: None }];
                 Input::Found { query, servers, is_partial: false }
+            }
+            Output::Events { events, epoch } => {
+                for event in joined_cores::events::read(&events, epoch) {
+                    if let Happened::Routed(step) = event.what
+                        && step.kind == "switch"
+                    {
+                        self.seen.meet_switch(step.name);
+                    }
+                }
+                return None;
             }
             Output::Notice(notice) if notice.kind == NoticeKind::Began => {
                 self.seen.begin(*notice);

@@ -236,6 +236,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     (
         "rehome",
         &[
+            "admin-api",
             "admission",
             "office",
             "engine",

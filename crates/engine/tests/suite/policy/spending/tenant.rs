@@ -103,6 +103,7 @@ fn destinations(number: &str, rules: admission::Config) -> Vec<Deployed> {
         tries: 1,
         otherwise: Goal::Onward(uri(number)),
         hours: Default::default(),
+        closed_by: None,
         closed_prompt: Vec::new(),
         closed: Goal::Onward(uri(number)),
     };
