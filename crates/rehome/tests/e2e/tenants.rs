@@ -7,6 +7,7 @@ mod holdings;
 mod objects;
 mod pbx;
 mod provider;
+mod switches;
 mod waiting;
 
 use cli::ClientError;

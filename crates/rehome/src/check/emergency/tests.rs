@@ -80,3 +80,28 @@ fn no_office_passes_the_check_and_loses_an_emergency_call() {
     assert!(failed.is_empty(), "{failed:?}");
     assert!(refused > 20, "only {refused} offices had a fault for the check to find");
 }
+
+#[test]
+fn no_switch_stops_the_call_back() {
+    let rings = |drawn: &Drawn| Stage::new(&drawn.checked().unwrap(), drawn).is_called_back();
+    let mut saved = 0;
+    for seed in 0..60 {
+        let mut drawn = Drawn::new(seed, "DE");
+        drawn.registers = true;
+        let Some(catalog) = drawn.checked() else { continue };
+        let mut stage = Stage::new(&catalog, &drawn);
+        if !stage.dial("112").is_connected {
+            continue;
+        }
+        let wish = stage.wish.unwrap();
+        assert_eq!(wish.tenant.is_some(), catalog.has_tenant(drawn.domain), "{drawn}");
+        let rang_before = rings(&drawn);
+        drawn.switches.insert(wish.switch, serde_json::json!({ "on": wish.on }));
+        let rings_now = rings(&drawn);
+        let told = drawn.to_string();
+        drawn.switches.clear();
+        assert_eq!(rings_now, rings(&drawn), "{told}");
+        saved += u32::from(rings_now && !rang_before);
+    }
+    assert!(saved >= 5, "only {saved} offices had a switch in the way");
+}

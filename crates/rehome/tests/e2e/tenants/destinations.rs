@@ -51,7 +51,7 @@ const DESTINATIONS: [(&str, End, &str); 12] = [
 ];
 
 impl Provider {
-    fn explain(&self, number: &str) -> String {
+    pub(super) fn explain(&self, number: &str) -> String {
         let file = self.stage.path("site.toml").display().to_string();
         rehome(&["explain", "-c", &file, "--from", "100@b.test", number]).succeeded()
     }

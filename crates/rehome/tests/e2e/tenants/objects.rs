@@ -22,8 +22,9 @@ pub(super) fn with_sound(name: &'static str) -> (Provider, Rtpengine) {
 
 /// The same with `more` sections.
 pub(super) fn with_sound_on(stage: Stage, more: &str) -> (Provider, Rtpengine) {
-    let relay = Rtpengine::start(stage.folder(), "relay");
     let [tap, mixer] = stage.addresses();
+    let keys = format!("--dtmf-log-dest={tap}");
+    let relay = Rtpengine::start_at(stage.folder(), "relay", [127, 0, 0, 1].into(), &[&keys]);
     let more = format!(
         "{}tap = '{tap}'\n[[media.mixers]]\nname = 'm'\nurl = 'ws://{mixer}'\n\
          [tap]\nlisten = '{tap}'\nrelay = '{}'\n[voicemail]\n[storage]\nfolder = {:?}\n{more}",

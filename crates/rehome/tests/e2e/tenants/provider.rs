@@ -56,6 +56,8 @@ pub(super) struct Provider {
     pub(super) status: StatusCode,
     /// The requests that have come during the last one of ours, but for ACKs.
     pub(super) heard: Vec<(Party, String)>,
+    /// The final response to the last request of ours.
+    pub(super) answer: String,
     pub(super) stage: Stage,
 }
 
@@ -105,7 +107,17 @@ impl Provider {
         let node = Node::start(&stage, "site", &text, admin);
         text.extend(are_tenants.then(|| tenant("b", "+49402222", CarrierOfB)));
         let (status, heard) = (StatusCode::BUSY_HERE, Vec::new());
-        let mut all = Self { node, edge, sockets, sent: 0, offer: "", status, heard, stage };
+        let mut all = Self {
+            node,
+            edge,
+            sockets,
+            sent: 0,
+            offer: "",
+            status,
+            heard,
+            answer: String::new(),
+            stage,
+        };
         let operator = all.client("operator");
         wait_until("the start", PATIENCE, || operator.get::<Value>("/v1/status").is_ok());
         all.stage.write("site.toml", &text);
@@ -161,6 +173,7 @@ impl Provider {
         if let Some(proof) = ::admission::answer(&challenge, name, who.address(), method, uri, 1) {
             response = self.exchange(who, from, line, &format!("{more}Authorization: {proof}\r\n"));
         }
+        self.answer.clone_from(&response);
         response[8..11].parse().expect("it is a status")
     }
 

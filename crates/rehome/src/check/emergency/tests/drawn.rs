@@ -1,5 +1,6 @@
 //! Draws an office with whatever could be in the way of an emergency call.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use node_config::offices::Catalog;
@@ -12,6 +13,8 @@ pub(super) const PASSWORD: &str = "correct-horse-battery-7";
 /// The number of the location at which the caller is.
 pub(super) const LOCATED: &str = "+49305550001";
 const OPERATOR: &str = "own.test";
+/// The emergency service calls this number back, which leads to the caller.
+pub(super) const CALL_BACK: &str = "+49305550077";
 const TENANT: &str = "acme.test";
 
 /// A linear congruential generator, with the constants of Knuth's MMIX.
@@ -46,6 +49,10 @@ pub(super) struct Drawn {
     file: Value,
     /// The fields of the caller's tenant, if that is an object.
     object: Option<Value>,
+    /// The objects that lead from [`CALL_BACK`] to the caller.
+    way_back: Vec<(Kind, &'static str, Value)>,
+    /// The fields of the switches, by their names.
+    pub(super) switches: BTreeMap<String, Value>,
     pub(super) domain: &'static str,
     /// The status of the first carrier; `None` if it is dead.
     pub(super) first_answers: Option<u16>,
@@ -62,6 +69,8 @@ impl Drawn {
         let mut drawn = Self {
             file: file(dice, country, domain),
             object: None,
+            way_back: way_back(dice),
+            switches: switches(dice),
             domain,
             first_answers: dice.pick(&[Some(200), None, None, Some(503), Some(403), Some(404)]),
             is_located: dice.one_in(2),
@@ -138,7 +147,15 @@ impl Drawn {
                 .objects
                 .insert((Kind::Tenant, String::new()), Object { fields, ..Object::default() });
         }
-        let catalog = Catalog::new(&config, vec![stored]);
+        let mut own = office::Office { tenant: office::OPERATOR.into(), ..Default::default() };
+        let objects = if self.domain == TENANT { &mut stored.objects } else { &mut own.objects };
+        let mut add = |kind, name: &str, fields: &Value| {
+            let fields = fields.as_object().unwrap().clone();
+            objects.insert((kind, name.to_owned()), Object { fields, ..Object::default() });
+        };
+        self.way_back.iter().for_each(|(kind, name, fields)| add(*kind, name, fields));
+        self.switches.iter().for_each(|(name, fields)| add(Kind::Switch, name, fields));
+        let catalog = Catalog::new(&config, vec![stored, own]);
         let of_objects = catalog.built(TENANT).warnings.into_iter().map(|it| it.what);
         let is_warned = warnings.into_iter().map(|it| it.what).chain(of_objects).any(|what| {
             what.contains("not the emergency service") || what.contains("no route takes")
@@ -152,11 +169,32 @@ impl fmt::Display for Drawn {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { file, object, first_answers, registers, is_anonymous, .. } = self;
         writeln!(f, "{file}\nobject: {}", json!(object))?;
+        writeln!(f, "{}\n{}", json!(self.way_back), json!(self.switches))?;
         write!(
             f,
             "first carrier: {first_answers:?}, registers: {registers}, anonymous: {is_anonymous}"
         )
     }
+}
+
+fn way_back(dice: &mut Dice) -> Vec<(Kind, &'static str, Value)> {
+    let open = dice.pick(&["user:al", "group:all"]);
+    let schedule = json!({ "number": CALL_BACK, "open": open, "closed_by": "night" });
+    vec![(Kind::Schedule, "back", schedule), (Kind::Group, "all", json!({ "members": ["al"] }))]
+}
+
+/// Each kind of switch is drawn, so a new one is tested without a change here.
+fn switches(dice: &mut Dice) -> BTreeMap<String, Value> {
+    let mut all = BTreeMap::new();
+    all.insert("night".to_owned(), json!({ "on": dice.one_in(3), "number": "*28" }));
+    for feature in office::switch::PERSONAL {
+        let mut fields = json!({ "on": dice.one_in(3) });
+        if *feature == office::switch::FORWARD {
+            fields["to"] = json!("+4930123456");
+        }
+        all.insert(format!("{}.al", feature.word), fields);
+    }
+    all
 }
 
 fn bounds() -> Value {
@@ -183,8 +221,9 @@ fn file(dice: &mut Dice, country: &str, domain: &str) -> Value {
     let colleague =
         json!({ "name": extension(dice, country), "domain": domain, "password": PASSWORD });
     let trunks = [("first", "127.0.8.1:5060"), ("second", "127.0.8.2:5060")].map(|(name, at)| {
-        let mut trunk =
-            json!({ "name": name, "domain": at, "shared": true, "number": "+49307770000" });
+        let mut trunk = json!({
+            "name": name, "domain": at, "from": [at], "shared": true, "number": "+49307770000",
+        });
         let keys = json!({
             "format": ["+e164", "e164", "national"], "channels": [1], "calls_per_s": [1],
             "emergency": [true, false], "watch_s": [0],
@@ -194,6 +233,7 @@ fn file(dice: &mut Dice, country: &str, domain: &str) -> Value {
     });
     let mut file = json!({
         "country": country,
+        "admin": { "listen": "127.0.0.1:8080", "token": PASSWORD },
         "registrar": { "domains": [OPERATOR] },
         "users": { "home_prefixes": ["+49"] },
         "user": [user, colleague],

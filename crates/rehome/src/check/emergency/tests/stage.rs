@@ -14,7 +14,7 @@ use serde_json::Value;
 use sip_message::{HeaderName, Limits, Message, Method, Request, Response, Uri, parse_datagram};
 use vocab::{EngineId, Instant};
 
-use super::drawn::{Drawn, PASSWORD};
+use super::drawn::{CALL_BACK, Drawn, PASSWORD};
 
 const ENGINE: EngineId = EngineId(1);
 const PHONE: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(198, 51, 100, 7)), 5060);
@@ -44,6 +44,9 @@ pub(super) struct Stage<'a> {
     requests: u32,
     call: Call,
     ended: Vec<String>,
+    /// What the last call has told the service of the switches.
+    pub(super) wish: Option<office::switch::Wish>,
+    has_rung: bool,
 }
 
 fn text(bytes: &[u8]) -> String {
@@ -62,8 +65,16 @@ impl<'a> Stage<'a> {
         site.add_engine(ENGINE, Engine::new(catalog.engine(ENGINE, 1, &Default::default())));
         site.to_engine(ENGINE, Input::Clock(vocab::WallTime(1_800_000_000_000)));
         let directory = Directory::with_snapshot_in(config, None).unwrap();
-        let mut stage =
-            Self { site, directory, drawn, requests: 0, call: Call::default(), ended: Vec::new() };
+        let mut stage = Self {
+            site,
+            directory,
+            drawn,
+            requests: 0,
+            call: Call::default(),
+            ended: Vec::new(),
+            wish: None,
+            has_rung: false,
+        };
         stage.run(Duration::from_secs(1));
         if drawn.registers {
             let answer = stage.ask("REGISTER", "al").answer.unwrap();
@@ -74,6 +85,20 @@ impl<'a> Stage<'a> {
 
     pub(super) fn dial(&mut self, number: &str) -> Call {
         self.ask("INVITE", number)
+    }
+
+    /// Whether the caller's phone rings when the emergency service calls back.
+    pub(super) fn is_called_back(&mut self) -> bool {
+        let carrier = SocketAddr::from(([127, 0, 8, 2], 5060));
+        let uri = format!("sip:{CALL_BACK}@127.0.0.1");
+        let request = format!(
+            "INVITE {uri} SIP/2.0\r\nVia: SIP/2.0/UDP {carrier};branch=z9hG4bKback\r\n\
+             From: <sip:+4930999999@far.test>;tag=1\r\nTo: <{uri}>\r\nCall-ID: back\r\n\
+             CSeq: 1 INVITE\r\nContact: <sip:{carrier}>\r\n\r\n"
+        );
+        self.deliver(carrier, request.into());
+        self.run(Duration::from_secs(1));
+        self.has_rung
     }
 
     /// The Call-IDs of the calls that the engine has hung up, after more than a bound's minutes.
@@ -173,6 +198,9 @@ impl<'a> Stage<'a> {
                 self.site.to_engine(ENGINE, self.directory.reply(&question).unwrap());
             }
             Output::Ask(question) => match &question.whom {
+                Whom::Service { service, .. } if service == interface::SWITCHES => {
+                    self.wish = serde_json::from_slice(&question.body).ok();
+                }
                 Whom::Service { .. } => {
                     self.call.notice = serde_json::from_slice(&question.body).ok()
                 }
@@ -191,6 +219,7 @@ impl<'a> Stage<'a> {
     /// Answers a request as the phone or the carrier at `here`.
     fn answer(&mut self, here: SocketAddr, request: &Request) {
         let is_first = here.ip() == FIRST;
+        self.has_rung |= here == PHONE && request.method == Method::Invite;
         let Some(status) = (if is_first { self.drawn.first_answers } else { Some(200) }) else {
             return;
         };
