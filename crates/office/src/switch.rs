@@ -34,8 +34,10 @@ pub const FORWARD: Personal = Personal { word: "forward", code: "*72" };
 pub const LOGIN: Personal = Personal { word: "login", code: "*45" };
 /// Groups and queues leave the user out for now.
 pub const PAUSE: Personal = Personal { word: "pause", code: "*46" };
+/// No call rings the phones of the user.
+pub const DND: Personal = Personal { word: "dnd", code: "*76" };
 /// Every switch that each user has.
-pub const PERSONAL: &[Personal] = &[FORWARD, LOGIN, PAUSE];
+pub const PERSONAL: &[Personal] = &[FORWARD, LOGIN, PAUSE, DND];
 
 /// The feature and the user in the name of a user's switch.
 #[must_use]
@@ -116,7 +118,7 @@ impl Switches {
     pub fn is_available(&self, uri: &str, needs_login: bool) -> bool {
         let is_on = |feature| self.of_user(feature, uri).is_some();
         let is_present = !needs_login || is_on(LOGIN) || self.awaits_call_back();
-        is_present && !is_on(PAUSE)
+        is_present && !is_on(PAUSE) && !is_on(DND)
     }
 
     fn in_effect(&self, name: &str) -> Option<&Position> {

@@ -1,7 +1,7 @@
 //! What the switches of a user do to the calls for that user.
 
 use interface::{Request, SWITCHES, Waypoint, json};
-use office::switch::{EMERGENCY, FORWARD, PAUSE, Personal, Wish};
+use office::switch::{DND, EMERGENCY, FORWARD, PAUSE, Personal, Wish};
 
 use super::hunt::{Entry, Miss, mark};
 use super::{Address, Call, Ring, Turn, is_voicemail};
@@ -50,6 +50,13 @@ impl Turn<'_, '_> {
         {
             self.plan(std::iter::once(target), entry);
             return Some(Miss::Unreachable);
+        }
+        if self.meets(DND) {
+            // The call goes on as if the user were busy, but a group has its other members.
+            if !self.hunt.wants_person {
+                self.plan_forwards(entry);
+            }
+            return Some(Miss::Busy);
         }
         None
     }

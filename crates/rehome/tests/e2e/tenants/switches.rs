@@ -116,6 +116,22 @@ fn a_user_forwards_all_calls_within_the_own_rights() {
 }
 
 #[test]
+fn a_user_who_is_not_to_be_disturbed_counts_as_busy() {
+    let mut all = with_codes("switches_dnd");
+    all.watch_key("*76*101");
+    assert_eq!(all.dial_code(B101, "*76"), "200 Switched On");
+    all.await_light("confirmed");
+    assert!(all.rung_for(B100, "101").is_empty());
+    assert_has(&all.answer, &["486 Busy Here"]);
+    assert_has(&all.explain("101"), &["switch dnd.101", "refused: 486"]);
+    let forward = r#"{"settings": {"forward": ["+4969123456"]}}"#;
+    all.client("b").text("PUT", "/v1/users/101", forward).expect("the user is its own");
+    wait_until("the forward", PATIENCE, || all.rung_for(B100, "101") == [CarrierOfB]);
+    assert_eq!(all.dial_code(B101, "*76*101"), "200 Switched Off");
+    assert_eq!(all.rung_for(B100, "101"), [B101, CarrierOfB]);
+}
+
+#[test]
 fn a_group_leaves_out_a_member_who_pauses() {
     let mut all = with_codes("switches_pause");
     all.make("put b.test/groups/named number=601 members=[100]");
