@@ -17,6 +17,7 @@ mod caller_id;
 pub(crate) mod compose;
 pub(crate) mod fitting;
 pub(crate) mod hairpin;
+mod office_cdr;
 mod party;
 mod pbx;
 pub(crate) mod plain_bye;
@@ -95,6 +96,9 @@ pub(crate) fn request(step: &mut Stepper<'_>, launch: &mut Launch) -> Staged {
     edit(step, leg, outgoing, is_in_dialog);
     let meter =
         if is_first && outgoing.request.method == Method::Invite { step.meter } else { None };
+    if let Some(cause) = &step.cause {
+        step.call.crossing.charge_office(cause, step.env.setting);
+    }
     if meter.is_some()
         && let Some(cause) = step.cause.take()
         && let Some(callee) = step.call.crossing.leg_mut(leg)

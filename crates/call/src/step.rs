@@ -6,6 +6,7 @@ mod activate;
 mod doubt;
 mod edges;
 mod ghost;
+mod lost;
 mod media;
 mod prack;
 mod resumed;

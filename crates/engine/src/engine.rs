@@ -580,6 +580,10 @@ impl Engine {
             Reply::NotHere { key, turn } => self.on_not_here(now, key, turn),
             // It was handled above, because it counts whatever view it comes from.
             Reply::StaleView { .. } => {}
+            Reply::Lost { key: _, record, unseen_for } => {
+                let bills = crate::step::bill_lost(&record, unseen_for, now, &self.config.setting);
+                self.transmit(bills, record.header.stamp.epoch);
+            }
             Reply::Announce { key, editions, sites } => {
                 news::pass_on(&mut self.tier, Some(key), &editions, &sites);
             }

@@ -133,7 +133,7 @@ pub(crate) struct Form {
 impl Form {
     /// Adds a number of [`RecordHeader`] to the hints. Whether all hints are steady stays as it is,
     /// also for replicas that do not know the number.
-    fn mark(&mut self, number: u16) {
+    pub(crate) fn mark(&mut self, number: u16) {
         let hint = self.hints.first().map_or(Hint::Busy, |(_, hint)| *hint);
         self.hints.push((number, hint));
     }
@@ -225,6 +225,20 @@ pub(crate) fn tear_down(
     torn.unwrap_or_else(|panic| {
         Err(Failure::Panicked { over: None, what: shortened(said(&*panic)) })
     })
+}
+
+/// The CDRs and events of a call that all sites may have lost; none if it cannot be read.
+pub(crate) fn bill_lost(
+    record: &Record,
+    unseen_for: Duration,
+    now: Instant,
+    setting: &Setting,
+) -> Vec<Effect> {
+    let bills = catch_unwind(AssertUnwindSafe(|| {
+        let (call, _) = decode(record.header.key, record, now).ok()?;
+        Some(call.bill_lost(now, unseen_for, setting))
+    }));
+    bills.ok().flatten().unwrap_or_default()
 }
 
 /// Reads a call that is to go home; `None` when it is not at rest, or cannot be read.
@@ -517,6 +531,11 @@ impl Job<'_> {
     /// Wakes a call. If it crossed whole, its outbox may not have left, and is sent again.
     fn wake(&self, record: &Record) -> Result<(Call, call::Step), Failure> {
         let (mut call, mut outbox) = decode(self.key, record, self.now)?;
+        if record.header.has_hint_of(RecordHeader::LOST)
+            && let Some(step) = call.hang_up_lost(self.now, self.setting)
+        {
+            return Ok((call, step));
+        }
         if self.sites.may_wake_at_home(record.header.stamp.epoch) {
             call.step_over(self.setting);
         }

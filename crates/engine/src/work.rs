@@ -553,8 +553,14 @@ impl Engine {
         stamp: Stamp,
         key: CallKey,
         before: Option<&RecordHeader>,
-        form: Form,
+        mut form: Form,
     ) -> (Record, Box<Call>) {
+        // The mark stays to the end, or the rest of the call would return from the disk.
+        if self.config.setting.accounts
+            && (form.call.is_billed() || before.is_some_and(RecordHeader::is_billed))
+        {
+            form.mark(RecordHeader::BILLED);
+        }
         let Form { call, encoded, boundary: _, veto: _, ended: _, hints, gained, plan: _ } = form;
         let mut header = RecordHeader {
             key,

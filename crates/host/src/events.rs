@@ -8,13 +8,11 @@ use admin_api::call_event::{
     Admitted, Attempted, CallEvent, Direction, Ended, Happened, MessageLeft, Progress, Quality,
     Routed, Transferred, TrunkLeg,
 };
-use call::events::{Bill, Callee, Caller, End, Event, OUTAGE};
+use call::events::{Bill, Callee, Caller, End, Event, OPERATOR, OUTAGE};
 use call::{EndReason, Events, Subject};
 use siphasher::sip::SipHasher13;
 use vocab::{Epoch, HAIRPIN};
 
-/// The payer of a trunk leg for which neither a user nor a tenant pays.
-const OPERATOR: &str = "operator";
 /// Ranks have twelve hexadecimal digits for a time.
 const TIME_MAX_MS: u64 = (1 << 48) - 1;
 
@@ -214,3 +212,6 @@ fn trunk_leg(end: &End, bill: &Bill, events: &Events) -> TrunkLeg {
         estimated: end.by == OUTAGE,
     }
 }
+
+#[cfg(test)]
+mod tests;

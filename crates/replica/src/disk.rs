@@ -14,7 +14,8 @@ use vocab::{CallKey, SiteId};
 /// What is saved of one key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Saved {
-    /// Its record, without the local section.
+    /// Its record, without the local section. That makes `deadline` needless, so a billed call has
+    /// there the age at which it was saved.
     Record(Record),
     /// It has ended. The disk of another site may still have its record.
     End(Tombstone),

@@ -12,9 +12,11 @@
 //! were asked for a newer one (`checks`). No turn waits for a write.
 
 mod backfill;
+mod billed;
 mod checks;
 mod ends;
 mod holders;
+pub(crate) mod lost;
 
 use std::time::Duration;
 
@@ -31,9 +33,11 @@ use crate::outbound::Outbound;
 use crate::planted::Planted;
 
 use backfill::Backfill;
+use billed::Billed;
 use checks::Checks;
 use ends::Ends;
 use holders::Holders;
+use lost::Lost;
 
 /// Rows of one read, which the replica takes in within a few milliseconds.
 const PAGE: usize = 512;
@@ -82,6 +86,8 @@ pub(crate) struct Lasting {
     checks: Checks,
     ends: Ends,
     backfill: Backfill,
+    billed: Billed,
+    lost: Lost,
 }
 
 impl Lasting {
@@ -100,6 +106,8 @@ impl Lasting {
             checks: Checks::default(),
             ends: Ends::default(),
             backfill: Backfill::default(),
+            billed: Billed::default(),
+            lost: Lost::default(),
         };
         if config.shared.is_none() && config.view.members.contains(&config.replica) {
             lasting.found(now, config);
@@ -172,6 +180,16 @@ impl Lasting {
         &mut self.checks
     }
 
+    pub(crate) fn lost(&mut self) -> &mut Lost {
+        &mut self.lost
+    }
+
+    /// When billed calls next need work, even while all else is quiet.
+    #[inline]
+    pub(crate) fn due_at(&self) -> Instant {
+        self.billed.due_at().min(self.lost.due_at())
+    }
+
     pub(crate) fn ends(&mut self) -> &mut Ends {
         &mut self.ends
     }
@@ -241,6 +259,7 @@ impl Lasting {
             self.decide(cx, homes);
         }
         self.checks.run(cx, homes);
+        self.billed.run(cx, calls);
         if self.stage == Stage::Saving {
             self.ends.run(cx, calls, outbound);
             self.holders.run(cx, calls, outbound, homes);
@@ -301,6 +320,7 @@ impl Lasting {
     fn write(&mut self, cx: &mut Context, calls: &Calls) {
         let mut rows = cx.unsaved.take(cx.now, WRITE_MAX);
         for row in &mut rows {
+            self.billed.note_written(cx.now, row);
             if let Saved::Nothing(key) = *row
                 && let Some(stamp) = calls.removals().tombstone(key)
             {
@@ -321,7 +341,8 @@ impl Lasting {
     }
 
     pub(crate) fn wake_at(&self) -> Option<Instant> {
-        (!self.is_quiet).then_some(self.look_at)
+        let at = if self.is_quiet { self.due_at() } else { self.look_at };
+        (at != Instant::NEVER).then_some(at)
     }
 }
 

@@ -190,7 +190,10 @@ impl Partition {
             }
             self.run_spill();
             news::run(self);
-            if !self.lasting.is_quiet() || self.cx.unsaved.len() > 0 {
+            if !self.lasting.is_quiet()
+                || self.cx.unsaved.len() > 0
+                || self.lasting.due_at() <= self.cx.now
+            {
                 restore::run(self);
             }
         }

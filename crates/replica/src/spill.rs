@@ -27,6 +27,7 @@ use vocab::{CallKey, EngineId, Instant, LockToken, ReplicaId, Stamp};
 
 use crate::calls::Calls;
 use crate::calls::agenda::Kind;
+use crate::calls::saved::row_of_idle;
 use crate::config::{Config, Spill};
 use crate::context::Context;
 use crate::database::Refused;
@@ -187,7 +188,11 @@ impl Spilling {
             activated_from: call.activated_from(),
             state: call.state(),
         };
-        if !call.is_saved() {
+        if record.header.is_billed()
+            && let Some(aged) = call.aged(cx.now)
+        {
+            cx.save(row_of_idle(&aged));
+        } else if !call.is_saved() {
             calls.save(cx, key);
         }
         cx.counts.spilled += 1;

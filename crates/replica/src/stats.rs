@@ -411,6 +411,8 @@ pub struct Counts {
     pub disk_restored: u64,
     /// Of those, records of this site about which no other site could be asked.
     pub disk_unchecked: u64,
+    /// Billed calls from the disk that every site has denied having, and that were hung up.
+    pub disk_lost_calls: u64,
     /// Reads and writes that the disk refused; they are repeated.
     pub disk_failed: u64,
     /// Changes that were not saved, and records that were not restored, for lack of memory.

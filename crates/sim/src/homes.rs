@@ -102,6 +102,7 @@ impl Homes {
             | Reply::Counted { .. }
             | Reply::Found { .. }
             | Reply::Announce { .. }
+            | Reply::Lost { .. }
             | Reply::Dormant { .. } => {}
         }
     }

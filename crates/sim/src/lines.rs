@@ -66,6 +66,7 @@ pub(crate) fn reply(reply: &Reply) -> String {
         Reply::StaleView { key, .. } => format!("StaleView {}", short(*key)),
         Reply::Got { key, .. } => format!("Got {}", short(*key)),
         Reply::Announce { editions, .. } => format!("Announce {editions:?}"),
+        Reply::Lost { key, .. } => format!("Lost {}", short(*key)),
         Reply::Found { keys, .. } => format!("Found {keys:?}"),
         Reply::Counted { counts, .. } => format!("Counted {counts:?}"),
         Reply::Confirmed { key, .. } => format!("Confirmed {}", short(*key)),

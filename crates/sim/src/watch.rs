@@ -248,6 +248,7 @@ impl Watch {
             | Reply::Counted { .. }
             | Reply::Found { .. }
             | Reply::Announce { .. }
+            | Reply::Lost { .. }
             | Reply::Dormant { .. }
             | Reply::Quarantined { .. } => {}
         }
@@ -382,6 +383,7 @@ impl Watch {
             | Reply::Counted { .. }
             | Reply::Found { .. }
             | Reply::Announce { .. }
+            | Reply::Lost { .. }
             | Reply::Dormant { .. }
             | Reply::Quarantined { .. } => {}
         }

@@ -167,6 +167,11 @@ impl RecordHeader {
     /// Another one, of a call or a subscription whose peers have yet to confirm it. A
     /// retransmission may have begun the same call at another site, and this one must not end that.
     pub const TENTATIVE: u16 = 6;
+    /// Another one, of a call that has had an answered trunk leg. Replicas save it on disk, so that
+    /// it is billed even if all sites lose it.
+    pub const BILLED: u16 = 7;
+    /// Another one, of such a call that every site has denied having. It wakes to be hung up.
+    pub const LOST: u16 = 8;
     /// Another such number. Its record came from a site's disk, and a silent site may have a
     /// newer one.
     pub const RESTORED: u16 = 254;
@@ -176,10 +181,7 @@ impl RecordHeader {
     /// Whether this number among `hints` describes the record, and names no application.
     #[must_use]
     pub fn is_flag(number: u16) -> bool {
-        matches!(
-            number,
-            Self::ONLY_LINGERS..=Self::TENTATIVE | Self::RESTORED | Self::RESTORED_COPY
-        )
+        matches!(number, Self::ONLY_LINGERS..=Self::LOST | Self::RESTORED | Self::RESTORED_COPY)
     }
 
     /// Whether [`Self::WHOLE`] is among `hints`.
@@ -192,6 +194,13 @@ impl RecordHeader {
     #[must_use]
     pub fn is_tentative(&self) -> bool {
         self.has_hint_of(Self::TENTATIVE)
+    }
+
+    /// Whether [`Self::BILLED`] is among `hints`.
+    #[must_use]
+    #[inline]
+    pub fn is_billed(&self) -> bool {
+        self.has_hint_of(Self::BILLED)
     }
 
     /// Whether the record came from a disk, and no phone has changed it since.

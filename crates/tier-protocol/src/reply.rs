@@ -1,5 +1,7 @@
 //! The replies of a replica to an engine. An expected refusal is a reply, not an error.
 
+use std::time::Duration;
+
 use vocab::{CallKey, Epoch, LockToken, SiteId, Stamp, ViewNumber};
 use wire::{Known, List, Parts, choice, element, message};
 
@@ -115,6 +117,7 @@ impl Reply {
             | Self::Counted { key, .. }
             | Self::Found { key, .. }
             | Self::Announce { key, .. }
+            | Self::Lost { key, .. }
             | Self::Confirmed { key, .. }
             | Self::Stored { key, .. }
             | Self::Unprotected { key, .. }
@@ -229,6 +232,16 @@ message! {
             editions: Vec<Edition> = 56 as List,
             /// Sites that are to hear of them too, because they get no copies from this one.
             sites: Vec<SiteId> = 57 as List,
+        },
+        /// A call from the disk that no site is known to have, for the engine to bill. An older
+        /// release takes it for a [`Self::Confirmed`] that no turn waits for.
+        Lost = 11 with 60 {
+            /// The call.
+            key: CallKey = 2,
+            /// Its record, with the age at which the call was last seen to run.
+            record: Record = 5,
+            /// How long ago that was.
+            unseen_for: Duration = 59,
         },
         /// Answer to `Confirm`.
         Confirmed = 11 {

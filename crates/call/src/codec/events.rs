@@ -36,14 +36,14 @@ impl Events {
 
 impl Message for Journal {
     const NAME: &'static str = "journal";
-    const LAST: u32 = 5;
+    const LAST: u32 = 6;
 
     fn write_fields(&self, base: u32, out: &mut Writer<'_>) {
-        let Self { conversation, is_drill, is_withheld, waypoints, entries, .. } = self;
+        let Self { conversation, dials_for, is_drill, is_withheld, waypoints, entries, .. } = self;
         write_each!(
             base, out,
             conversation: u64 = 1, is_drill: bool = 2, is_withheld: bool = 3, waypoints: u32 = 4,
-            entries: Vec<Entry> = 5
+            entries: Vec<Entry> = 5, dials_for: Option<u64> = 6
         );
     }
 
@@ -55,10 +55,19 @@ impl Message for Journal {
         read_each!(
             from,
             conversation: u64 = 1, is_drill: bool = 2, is_withheld: bool = 3, waypoints: u32 = 4,
-            entries: Vec<Entry> = 5, newer: Bytes = 6 as Rest
+            entries: Vec<Entry> = 5, dials_for: Option<u64> = 6, newer: Bytes = 7 as Rest
         );
         let fresh = Vec::new();
-        Ok(Self { conversation, is_drill, is_withheld, waypoints, entries, fresh, newer })
+        Ok(Self {
+            conversation,
+            dials_for,
+            is_drill,
+            is_withheld,
+            waypoints,
+            entries,
+            fresh,
+            newer,
+        })
     }
 }
 

@@ -14,6 +14,8 @@ use crate::message::destination::Destination;
 
 /// Who has ended a call that all sites have lost, in events and CDRs.
 pub const OUTAGE: &str = "outage";
+/// The payer of a trunk leg for which neither a user nor a tenant pays.
+pub const OPERATOR: &str = "operator";
 
 /// What has happened in one step.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -5,6 +5,7 @@ use sip_message::{HeaderName, Headers, NameAddr};
 use super::{Withheld, trunk};
 use crate::dialog::leg::Leg;
 use crate::io::events::{Bill, Callee, Event};
+use crate::message::destination::Destination;
 use crate::message::routing::Outgoing;
 use crate::setting::Env;
 use crate::setting::trunk::{CallerProfile, Trunk};
@@ -37,7 +38,7 @@ impl Crossing {
         let paid = leg.paid.as_deref();
         let carrier = match &trunk {
             Some(trunk) => Some(trunk.name.clone()),
-            None => paid.is_some_and(|paid| paid.is_judged).then(|| outgoing.to.to_string()),
+            None => paid.is_some_and(|paid| paid.is_judged).then(|| name_of(&outgoing.to, env)),
         };
         let callee = Callee {
             leg: id,
@@ -65,6 +66,16 @@ impl Crossing {
         self.note_begun(entry, Event::Attempt(Box::new(callee)), env.now);
         Some(())
     }
+}
+
+/// What stands for the trunk where a route leads outside without one: its peer, or its next hop.
+fn name_of(hop: &Destination, env: &Env<'_>) -> String {
+    if let Destination::Peer(hop) = hop
+        && let Some(peer) = env.setting.rules.as_ref().and_then(|rules| rules.peers.at(hop.addr))
+    {
+        return peer.name.clone();
+    }
+    hop.to_string()
 }
 
 /// The Request-URI of such a leg may have a technical prefix, or be the Contact of a phone.

@@ -25,6 +25,8 @@ use crate::setting::Env;
 pub(crate) struct Journal {
     /// It is 0 until a caller has come.
     pub(crate) conversation: u64,
+    /// The conversation of a transferred caller, for whom this record dials in its own one's place.
+    pub(crate) dials_for: Option<u64>,
     pub(crate) is_drill: bool,
     pub(crate) is_withheld: bool,
     /// How many steps of the way applications have told.

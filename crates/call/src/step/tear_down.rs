@@ -31,7 +31,7 @@ impl Call {
 }
 
 impl Stepper<'_> {
-    fn tear_down(&mut self) {
+    pub(super) fn tear_down(&mut self) {
         let legs: Vec<u16> = self.call.crossing.legs.iter().map(|leg| leg.id).collect();
         for leg in legs {
             self.end_leg(leg, EndReason::Lost, None);

@@ -62,6 +62,8 @@ fn a_record_that_is_written_again_has_the_same_id_and_epoch() {
     let epochs: Vec<&Epoch> = all.values().flatten().collect();
     assert_eq!((all.len(), epochs[0]), (1, epochs[1]));
     assert_eq!(world.accounts[0].0.ended_at, world.accounts[1].0.ended_at);
+    let [.., first, again] = &world.events[..] else { panic!("the call has events") };
+    assert_eq!(first, again);
 }
 
 #[test]
@@ -109,6 +111,7 @@ fn a_call_is_billed_until_its_bye_first_came() {
         world.deliver(1, ALICE, bye);
         let (cdr, _) = &world.accounts[0];
         assert_eq!(cdr.ended_ms - cdr.wall_ms(cdr.answered_at.unwrap()), billed_s * 1_000);
+        assert_eq!(world.events.last().unwrap().at_ms, cdr.ended_ms);
     }
 }
 
@@ -119,6 +122,7 @@ fn a_batch_leaves_the_queue_when_its_cdrs_are_written_or_the_disk_has_had_its_ti
     home.deliver(1, ALICE, call.alice.request("BYE"));
     let mut packed = bytes::BytesMut::new();
     home.accounts[0].0.pack(&mut packed);
+    home.events.iter().for_each(|events| events.pack(&mut packed));
     let put = PutCdrs { key: call.key, stamp: home.last_put().header.stamp, bytes: packed.into() };
     let bytes = batch::encode_with_cdrs(&[], &[put], 1).bytes;
     let offer = |world: &mut World, id, waited_ms| {
@@ -130,6 +134,7 @@ fn a_batch_leaves_the_queue_when_its_cdrs_are_written_or_the_disk_has_had_its_ti
     assert_eq!(offer(backup, 1, 0), EngineMessage::BatchApplied { id: 1 });
     assert_eq!(offer(backup, 1, 500), EngineMessage::BatchApplied { id: 1 });
     assert_eq!(written(&[backup]), written(&[&home]));
+    assert_eq!(backup.events, home.events);
     backup.input(1, Input::CdrCopiesWritten { batch: 1 });
     assert_eq!(backup.messages.pop(), Some(done(1)));
     offer(backup, 2, 0);

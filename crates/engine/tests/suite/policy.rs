@@ -1,5 +1,6 @@
 //! The policy stage behind admission: what it keeps from phones and carriers, and what it lets be.
 
+mod events;
 mod generated;
 mod office;
 mod privacy;

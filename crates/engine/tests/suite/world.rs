@@ -474,5 +474,5 @@ pub(crate) fn sites(here: SiteState, alive: &[u16], wakes: &[u16], inbox: u64) -
 }
 
 pub(crate) fn setting(here: SiteId, applications: Vec<Arc<dyn Application>>) -> Setting {
-    Setting { accounts: true, ..joined_cores::setting(here, applications) }
+    Setting { accounts: true, emits_events: true, ..joined_cores::setting(here, applications) }
 }

@@ -470,6 +470,7 @@ fn spill_counters(counts: &replica::stats::Counts, map: &mut BTreeMap<String, u6
         disk_saved,
         disk_restored,
         disk_unchecked,
+        disk_lost_calls,
         disk_failed,
         disk_dropped
     );

@@ -1,7 +1,8 @@
-//! Which records are saved on disk: registrations, subscriptions, resources, and whatever has been
-//! in the database. A record that was saved once is saved with each change, until its end.
+//! Which records are saved on disk: registrations, subscriptions, resources, billed calls, and
+//! whatever has been in the database. A record that was saved once is saved with each change, until
+//! its end.
 
-use tier_protocol::{RecordHeader, Tombstone};
+use tier_protocol::{Record, RecordHeader, Tombstone};
 use vocab::CallKey;
 
 use crate::calls::Calls;
@@ -14,6 +15,7 @@ use crate::disk::Saved;
 #[inline]
 pub(crate) fn is_lasting(header: &RecordHeader) -> bool {
     header.has_hint_of(RecordHeader::REGISTRAR)
+        || header.is_billed()
         || !header.newer.as_bytes().is_empty() && header.topic().is_some()
 }
 
@@ -26,6 +28,13 @@ pub(crate) fn may_save(cx: &Context, header: &RecordHeader) -> bool {
     }
 }
 
+/// The row of a call that is in the database. It returns from the disk, even if it is billed.
+pub(crate) fn row_of_idle(record: &Record) -> Saved {
+    let mut record = record.trimmed();
+    record.header.hints.retain(|(number, _)| *number != RecordHeader::BILLED);
+    Saved::Record(record)
+}
+
 impl Calls {
     /// Has the present state of a call saved, whatever its kind.
     pub(crate) fn save(&mut self, cx: &mut Context, key: CallKey) {
@@ -35,6 +44,9 @@ impl Calls {
         if !call.has_ended() {
             let mut record = record.trimmed();
             record.header.age = call.age(cx.now);
+            if record.header.is_billed() {
+                record.header.deadline = Some(record.header.age);
+            }
             cx.save(Saved::Record(record));
             call.is_saved = true;
         } else if call.is_saved {

@@ -10,10 +10,9 @@ use vocab::{CallKey, Instant};
 
 use crate::calls::Calls;
 use crate::calls::call::Call;
-use crate::calls::saved::{is_lasting, may_save};
+use crate::calls::saved::{is_lasting, may_save, row_of_idle};
 use crate::context::Context;
 use crate::database::{DatabaseAsk, FoundRow};
-use crate::disk::Saved;
 
 /// Keys that one input looks at, and changes that may wait for the disk meanwhile.
 const STEP: usize = 2_048;
@@ -83,7 +82,7 @@ impl Backfill {
             && may_save(cx, &record.header)
         {
             record.header.age = row.age;
-            cx.save(Saved::Record(record.trimmed()));
+            cx.save(row_of_idle(&record));
         }
     }
 }

@@ -12,6 +12,7 @@ use vocab::{CallKey, EngineId, Epoch, Instant, LockToken, SiteId, Stamp, Version
 use crate::calls::call::Call;
 use crate::calls::saved::may_save;
 use crate::disk::{DiskMessage, Saved};
+use crate::lasting::lost::Verdict;
 use crate::partition::Partition;
 
 /// Turns that may wait for the disk; more are answered `Busy`.
@@ -63,6 +64,11 @@ fn restore(partition: &mut Partition, row: Saved) {
         || calls.get(key).is_some_and(Call::is_locked);
     match row {
         _ if is_in_use => {}
+        Saved::Record(record) if record.header.is_billed() => {
+            if cx.owns(key) && !record.header.has_hint_of(RecordHeader::ONLY_LINGERS) {
+                return partition.lasting.lost().add(cx, record);
+            }
+        }
         Saved::Record(record) if cx.owns(key) && may_save(cx, &record.header) => {
             return restore_record(partition, record);
         }
@@ -169,7 +175,10 @@ pub(super) fn postpones_gate(partition: &mut Partition, input: &SiteInput) -> bo
         let heard = alive.iter().map(|status| &status.site).chain(waiting);
         heard.for_each(|site| put_back_to_sleep(partition, *site));
         partition.lasting.stir();
-    } else if let SiteInput::Pulled { key, answer, .. } = input {
+    } else if let SiteInput::Pull { key, .. } = input {
+        partition.lasting.lost().note_asked(*key);
+    } else if let SiteInput::Pulled { from, key, answer } = input {
+        partition.lasting.lost().hear(&partition.cx, *key, *from, answer);
         partition.lasting.checks().hear(partition.cx.now, *key, answer);
     } else if let SiteInput::KeysetAsk { site, .. } = input
         && withholds_keysets(partition)
@@ -183,6 +192,7 @@ pub(super) fn postpones_gate(partition: &mut Partition, input: &SiteInput) -> bo
 /// Does the work with the disk that has become due.
 #[inline(never)]
 pub(super) fn run(partition: &mut Partition) {
+    settle_lost_calls(partition);
     let Partition { cx, calls, outbound, homes, lasting, postponed, .. } = partition;
     lasting.run(cx, calls, outbound, homes);
     if lasting.is_quiet() || postponed.turns.len() <= FEW || postponed.look_at <= cx.now {
@@ -190,6 +200,27 @@ pub(super) fn run(partition: &mut Partition) {
         for (engine, command) in std::mem::take(&mut postponed.turns) {
             if partition.calls.has_engine(engine) {
                 partition.command(engine, command);
+            }
+        }
+    }
+}
+
+fn settle_lost_calls(partition: &mut Partition) {
+    let Partition { cx, calls, homes, lasting, .. } = partition;
+    for verdict in lasting.lost().run(cx, calls, homes.is_site_serving()) {
+        match verdict {
+            Verdict::Forget(key) => {
+                if !partition.calls.is_spilled(key)
+                    && !partition.calls.get(key).is_some_and(Call::is_saved)
+                {
+                    partition.cx.save(Saved::Nothing(key));
+                }
+            }
+            Verdict::HangUp(record) => {
+                let key = record.header.key;
+                partition.cx.save(Saved::Nothing(key));
+                partition.store_copy(record);
+                partition.share(&[key]);
             }
         }
     }

@@ -386,6 +386,7 @@ fn print_reply(reply: &Reply) -> String {
         Reply::Busy { key, .. } => format!("{} busy", call_of(key)),
         Reply::NotHere { key, .. } => format!("{} not here", call_of(key)),
         Reply::Announce { editions, .. } => format!("announce {editions:?}"),
+        Reply::Lost { key, .. } => format!("{} lost", call_of(key)),
         Reply::Found { keys, .. } => format!("found {keys:?}"),
         Reply::Counted { counts, .. } => format!("counted {counts:?}"),
         Reply::Confirmed { key, .. } => format!("{} confirmed", call_of(key)),

@@ -205,3 +205,61 @@ fn a_file_that_memory_cannot_hold_is_read_as_room_is_made() {
     file.serve(&mut bench);
     assert_eq!(bench.stats().counts.disk_restored, 30);
 }
+
+/// The file of a replica that has run a billed call for two minutes.
+fn with_billed_call() -> File {
+    let mut file = File::default();
+    let mut bench = file.start(vec![serving(THERE)]);
+    bench.turn(key(1), BOUNDARY, |record| {
+        record.header.hints = vec![(OF_CALLS, Hint::Steady), (RecordHeader::BILLED, Hint::Steady)];
+    });
+    for _ in 0..120 {
+        file.serve(&mut bench);
+        bench.pass(ms(1_000));
+    }
+    assert_eq!(bench.stats().counts.disk_saved, 3);
+    file.holders.clear();
+    file
+}
+
+/// Answers for some seconds that there is no such call. Returns the ages at which it was billed.
+fn deny(bench: &mut Bench, from: Option<SiteId>) -> Vec<u64> {
+    let mut ages_s = Vec::new();
+    for _ in 0..4 {
+        bench.site(SiteInput::Pulled { from, key: key(1), answer: PullAnswer::NoSuch });
+        for output in bench.pass(ms(1_000)) {
+            if let Output::Reply { reply: Reply::Lost { record, .. }, .. } = output {
+                ages_s.push(record.header.age.as_secs());
+            }
+        }
+    }
+    ages_s
+}
+
+#[test]
+fn a_lost_call_is_billed_at_once_and_hung_up_only_when_every_site_has_denied_it() {
+    let mut file = with_billed_call();
+    let mut bench = file.start(Vec::new());
+    assert_eq!(deny(&mut bench, None), [100]);
+    file.serve(&mut bench);
+    assert!(bench.held(key(1)).is_none());
+    assert_eq!(file.records(), [1]);
+    bench.hear_of(vec![serving(THERE)]);
+    assert_eq!(deny(&mut bench, Some(THERE)), [100]);
+    file.serve(&mut bench);
+    assert!(bench.held(key(1)).is_some());
+    assert!(file.records().is_empty());
+    assert_eq!(bench.stats().counts.disk_lost_calls, 1);
+}
+
+#[test]
+fn a_call_that_another_site_has_is_neither_billed_nor_hung_up() {
+    let copy = PullAnswer::Yours(record(key(1), stamp(65_536, HERE, 1), HERE));
+    for answer in [copy, PullAnswer::Lives(stamp(65_538, THERE, 2).epoch)] {
+        let mut bench = with_billed_call().start(vec![serving(THERE)]);
+        bench.site(SiteInput::Pulled { from: Some(THERE), key: key(1), answer });
+        bench.pass(ms(1_000));
+        assert!(deny(&mut bench, Some(THERE)).is_empty());
+        assert_eq!(bench.stats().counts.disk_lost_calls, 0);
+    }
+}

@@ -10,16 +10,19 @@
 //! | `world`, `net`, `links`, `flows`, `routers`, `stores` | are machines, networks and disks |
 //! | `services`, `edges`, `witness`, `beacons`, `sites`, `relays` | drive the product's cores |
 //! | `calls`, `phones` | are the workload |
+//! | `books`, `feed` | are the carrier's books, and the biller who compares the feed with them |
 //! | `judge` | says which complaint no server could have avoided |
 //!
 //! Deliberately absent: encryption, RTP packets, voicemail, trunks that register, wrong clocks
 //! and changes of the file.
 
 mod beacons;
+mod books;
 mod calls;
 mod catalogue;
 mod damage;
 mod edges;
+mod feed;
 mod flows;
 mod judge;
 mod links;

@@ -148,6 +148,7 @@ impl Turns<'_> {
             | Reply::Counted { .. }
             | Reply::Found { .. }
             | Reply::Announce { .. }
+            | Reply::Lost { .. }
             | Reply::Quarantined { .. }
             | Reply::Dormant { .. } => {}
         }

@@ -248,6 +248,8 @@ impl Chain<'_, '_> {
         leg.identity()?.write(&mut refer.headers);
         refer.headers.set(HeaderName::ReferTo, format!("<{}>", consultation.uri));
         let order = order_of(leg, &refer, self.step.env.setting)?;
+        let conversation = call.crossing.leg(new)?.identity()?.conversation;
+        self.step.call.crossing.journal.dials_for = conversation;
 
         if let Some((at, name)) = self.all.find(To::Leg { leg: transferor }) {
             // The target's phones are about to ring again, so they are to list no missed call.

@@ -73,6 +73,7 @@ impl Stepper<'_> {
         response: &Response,
     ) {
         self.call.crossing.set_early(callee, false);
+        self.call.crossing.note_reached_for_office(callee);
         let Some(leg) = self.call.crossing.leg_mut(callee) else { return };
         leg.state = LegState::Confirmed;
         leg.begin_minutes(self.env.now);

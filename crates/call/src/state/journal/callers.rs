@@ -126,12 +126,16 @@ impl Crossing {
                 && caller.from.starts_with(DRILL)
                 && caller.to.starts_with(DRILL);
             journal.is_withheld = false;
+            journal.dials_for = None;
         }
         journal.is_withheld |= invite.is_withheld();
-        let bill = trunk.map(|trunk| {
+        // Where Rehome has users, a peer whose caller is none of them brings calls from outside.
+        let is_outside = trunk.is_some() || env.setting.has_users() && identity.user.is_none();
+        let carrier = if is_outside { caller.peer.clone() } else { None };
+        let bill = carrier.map(|trunk| {
             Box::new(Bill {
                 is_inbound: true,
-                trunk: trunk.name.clone(),
+                trunk,
                 from: caller.from.clone(),
                 to: caller.to.clone(),
                 payer: self.tenant.clone(),

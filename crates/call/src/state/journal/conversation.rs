@@ -49,7 +49,7 @@ impl Call {
     /// Names the conversation in an INVITE that goes through the hairpin.
     pub(crate) fn continue_in_invite(&self, headers: &mut Headers) {
         if let Some(mut identity) = Identity::of(headers) {
-            identity.conversation = Some(self.conversation());
+            identity.conversation = self.crossing.journal.dials_for.or(Some(self.conversation()));
             identity.follows_withheld = self.crossing.journal.is_withheld;
             identity.rewrite(headers);
         }

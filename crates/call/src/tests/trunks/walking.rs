@@ -71,6 +71,20 @@ impl World {
         trunks.collect()
     }
 
+    /// Trunk, number, result and seconds of each trunk leg that has ended.
+    fn trunk_legs(&self) -> Vec<String> {
+        let mut legs = Vec::new();
+        for effect in &self.accounts {
+            let Effect::Events(events) = effect else { continue };
+            for end in events.ends() {
+                let Some(bill) = &end.bill else { continue };
+                let seconds = end.times.answered_ms.map(|at| (events.age_ms - at) / 1_000);
+                legs.push(format!("{} {} {} {seconds:?}", bill.trunk, bill.to, end.by));
+            }
+        }
+        legs
+    }
+
     fn last_question(&self, about: &str) -> Question {
         let mut questions = self.accounts.iter().filter_map(|effect| {
             let Effect::Ask(question) = effect else { return None };
@@ -95,6 +109,7 @@ fn nothing_of_the_first_carrier_reaches_the_second_and_the_second_is_billed() {
         ..Outbound::default()
     };
     let mut world = carriers(of_a, |_| {});
+    world.setting.emits_events = true;
     let first = last(&world.dial_out());
     let first = last(&world.challenge(&first, "a"));
     assert_eq!(first.uri.to_string(), "sip:77%230170@a.test");
@@ -120,6 +135,20 @@ fn nothing_of_the_first_carrier_reaches_the_second_and_the_second_is_billed() {
     assert!(matches!(bills[..], [Effect::Cdr(cdr)] if cdr.trunk == "b"), "{bills:?}");
     let kinds = [NoticeKind::TrunkTried, NoticeKind::TrunkFailed, NoticeKind::TrunkAnswered];
     assert_eq!(kinds.map(|kind| world.counted(kind)), ["ab", "a", "b"]);
+    assert_eq!(world.trunk_legs(), ["a 0170 callee None", "b 0170 callee Some(0)"]);
+}
+
+#[test]
+fn a_call_that_an_older_release_has_connected_is_billed_where_it_wakes() {
+    let mut world = three();
+    let invite = last(&world.dial_out());
+    let at_alice = responses(&world.response(ok(&invite))).remove(0);
+    world.sends(Method::Ack, &at_alice);
+    world.after(Duration::from_secs(9));
+    world.setting.emits_events = true;
+    world.input(Input::Activate);
+    world.sends(Method::Bye, &at_alice);
+    assert_eq!(world.trunk_legs(), ["a 0170 caller Some(9)"]);
 }
 
 #[test]

@@ -177,6 +177,7 @@ impl Office {
             world.guard(rules());
             let setting = &mut world.config.setting;
             setting.accounts = true;
+            setting.emits_events = true;
             setting.unpoliced = unpoliced.map(|name| Method::parse(name.as_bytes()));
             setting.chain = vec![Deployed::of(Exchange)];
             setting.chain.extend(more);

@@ -11,7 +11,7 @@ use engine::Input;
 use tenant::{ALLOWED, BARRED, Cause, FOREIGN, Tenant, Terms, USER};
 use tier_protocol::Command;
 
-use super::office::{ANN, text};
+use super::office::{ANN, CARRIER, End, text};
 
 const PAID_BY_USER: [Cause; 6] = [
     Cause::Phone,
@@ -84,6 +84,32 @@ fn every_leg_takes_the_room_of_its_payers_and_none_leaves_without_room() {
                     assert_emergency_passes(&mut tenant);
                 }
             }
+        }
+    });
+}
+
+#[test]
+fn every_leg_is_billed_once_to_its_payer_in_the_conversation_of_its_cause() {
+    for_each_cause(|cause| {
+        let mut tenant = Tenant::new(ALLOWED, &Terms::default());
+        let invite = tenant.call(cause).unwrap();
+        let office = &mut tenant.office;
+        office.world.advance(Duration::from_secs(5));
+        office.ask(&mut End::called(CARRIER, &invite), "BYE", "");
+        let ends = office.world.events.iter().flat_map(|events| events.ends());
+        let bills = ends.filter_map(|end| end.bill.as_deref());
+        let (inbound, outbound): (Vec<_>, Vec<_>) = bills.partition(|bill| bill.is_inbound);
+        assert!(inbound.len() <= 1, "a hairpin is no trunk: {inbound:?}");
+        let [bill] = outbound[..] else { panic!("{outbound:?}") };
+        assert_eq!(bill.payer, if PAID_BY_USER.contains(&cause) { USER } else { "a.test" });
+        assert_eq!(bill.to, ALLOWED);
+        assert!(bill.from.starts_with("+49"), "{bill:?}");
+        assert_eq!(bill.call_id, text(&invite.headers, "Call-ID"));
+        assert_eq!(office.conversations(), 1);
+        if matches!(cause, Cause::Menu | Cause::Group | Cause::Queue | Cause::Number) {
+            let [(cdr, _)] = &office.world.accounts[..] else { panic!("one CDR is written") };
+            assert_eq!(cdr.payer, "a.test");
+            assert!(String::from_utf8_lossy(&cdr.reached).contains(ALLOWED), "{cdr:?}");
         }
     });
 }

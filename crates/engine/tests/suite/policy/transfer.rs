@@ -25,7 +25,9 @@ fn transferred(target: &str) -> (Office, [End; 2], Request) {
 
 #[test]
 fn a_withheld_number_stays_withheld() {
-    let (.., invite) = transferred(OUTSIDE);
+    let (office, _, invite) = transferred(OUTSIDE);
+    assert!(office.world.events.iter().all(|events| events.subject.is_withheld));
+    assert_eq!(office.conversations(), 1);
     assert_eq!(text(&invite.headers, "Privacy"), "id");
     assert!(text(&invite.headers, "From").contains("anonymous"));
 }

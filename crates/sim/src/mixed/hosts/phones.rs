@@ -3,14 +3,16 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use admin_api::call_event::{Direction, TrunkLeg};
 use call::Cdr;
 use vocab::Epoch;
 
+use super::books::{Books, Difference};
 use super::calls::{Call, has_method};
 use super::flows::Flows;
 use super::judge::{Case, Judge, SILENCE_MAX, wrong_bill};
 use super::net::{Event, Net};
-use super::plan::{Shape, phone_at};
+use super::plan::{Part, Shape, carrier_address, phone_at};
 use super::street::Street;
 use crate::mixed::actor::{Deed, Stage};
 use crate::mixed::bills::Billable;
@@ -36,6 +38,7 @@ struct Followed {
     /// When a phone last sent or got a 491.
     glared_at: Option<Duration>,
     bill: Option<Billable>,
+    books: Books,
 }
 
 pub(super) struct Phones {
@@ -46,6 +49,8 @@ pub(super) struct Phones {
     /// Actors consult the judge of the mixed world. It hears of no fault, and its word is ignored.
     calm: Truth,
     violations: Vec<Complaint>,
+    /// Some disk has had a fault, and may lack what its site had.
+    has_bad_disk: bool,
 }
 
 impl Followed {
@@ -66,6 +71,7 @@ impl Phones {
             complained_at: Duration::ZERO,
             glared_at: None,
             bill: None,
+            books: Books::default(),
         };
         let mut phones = Self {
             judge: Judge::default(),
@@ -74,6 +80,7 @@ impl Phones {
             calls: calls.into_iter().map(follow).collect(),
             calm: Truth::new(Layout::draw(&mut Rng::new(0))),
             violations: Vec::new(),
+            has_bad_disk: false,
         };
         for number in 0..phones.calls.len() {
             net.report.count("calls");
@@ -96,6 +103,9 @@ impl Phones {
         let site = speaker.map_or(0, |site| site + 1);
         net.note(format_args!("#{number}.{phone} < site {site}: {}", gist(&bytes)));
         self.calls[number].note_glare(net.now, &bytes);
+        if to == carrier_address(number, phone) {
+            self.calls[number].books.note(net.now, Direction::Out, &bytes);
+        }
         // What a site says cannot excuse itself, so it is judged before it counts as a change.
         self.play(net, number, speaker, |call, stage| call.hear(stage, phone, &bytes));
         if let Some(site) = speaker
@@ -124,11 +134,17 @@ impl Phones {
         if let Some(site) = self.judge.note_end(net, host) {
             self.calls.iter_mut().for_each(|it| it.case.lose(site));
         }
+        let has_memory = (0..net.plan.hosts.len()).any(|host| net.exists(Part::Site.at(host)));
+        if !has_memory && !self.has_bad_disk {
+            self.calls.iter_mut().for_each(|it| it.books.note_blackout(net.now));
+        }
     }
 
     pub(super) fn survey(&mut self, net: &mut Net, farm: &Farm) {
         let now = net.now;
         self.judge.survey(net);
+        self.has_bad_disk |=
+            (0..net.plan.hosts.len()).any(|host| !net.damage.is_sound(Part::Disk.at(host)));
         for number in 0..self.calls.len() {
             let it = &mut self.calls[number];
             let dead_end = it.call.connected.and_then(|phone| self.flows.dead_end(net, phone));
@@ -149,6 +165,26 @@ impl Phones {
             }
         }
         self.flows.tick(net);
+    }
+
+    /// Compares the trunk legs that the biller has read with the carrier's books.
+    pub(super) fn audit(&mut self, net: &mut Net, mut feed: Vec<TrunkLeg>) {
+        let at = net.now;
+        let wrong_bill = |what| Complaint { at, rule: Rule::WrongBill, what };
+        for number in 0..self.calls.len() {
+            let differences = self.calls[number].books.audit(number, &mut feed, &mut net.report);
+            for Difference { what, since } in differences {
+                let complaint = wrong_bill(format!("call {number}: {what}"));
+                match since {
+                    Some(since) => self.complain(net, number, complaint, since),
+                    None => self.violations.push(complaint),
+                }
+            }
+        }
+        // An INVITE may be lost on its way to the carrier, but then nobody answers it.
+        for leg in feed.iter().filter(|leg| leg.answered_ms.is_some()) {
+            self.violations.push(wrong_bill(format!("the carrier knows nothing of {leg:?}")));
+        }
     }
 
     /// Judges the bills, counts the excuses, and returns all violations.
@@ -210,6 +246,11 @@ impl Phones {
                     let phone = phone_at(from).map_or(0, |(_, phone)| phone);
                     net.note(format_args!("#{number}.{phone} > {}", gist(&bytes)));
                     it.note_glare(net.now, &bytes);
+                    if from == carrier_address(number, phone) {
+                        it.books.note(net.now, Direction::In, &bytes);
+                    } else {
+                        it.books.note_from_user(net.now, &bytes);
+                    }
                     let mut datagram = Datagram { from, to, bytes, speaker: None };
                     if net.plan.shape == Shape::Dns
                         && let Some(pressed) = self.street.lead_out(net, &mut datagram)

@@ -94,6 +94,7 @@ impl Sites {
     pub(super) fn tick(&mut self, net: &mut Net) {
         self.around.links.tick(net);
         self.around.stores.tick(net);
+        self.around.stores.feed.tick(net);
         for process in self.processes.values_mut() {
             if let Some(desk) = &mut process.desk
                 && net.runs(process.unit)
@@ -197,10 +198,13 @@ impl Process {
             }
             engine::Output::Cdr { account, epoch } => {
                 net.note(format_args!("{unit} bills {:?}: {:?}", account.call_id, account.why));
-                around.stores.ask(net, unit, Work::Cdrs(None, vec![(*account, epoch)]));
+                around.stores.ask(net, unit, Work::Cdrs(None, vec![(*account, epoch)], Vec::new()));
             }
-            engine::Output::CdrCopies { batch, cdrs, .. } => {
-                around.stores.ask(net, unit, Work::Cdrs(Some(batch), cdrs));
+            engine::Output::Events { events, epoch } => {
+                around.stores.ask(net, unit, Work::Cdrs(None, Vec::new(), vec![(events, epoch)]));
+            }
+            engine::Output::CdrCopies { batch, cdrs, events } => {
+                around.stores.ask(net, unit, Work::Cdrs(Some(batch), cdrs, events));
             }
             engine::Output::Notice(notice) if !notice.text.is_empty() => {
                 net.note(format_args!("{unit} notes {notice:?}"));

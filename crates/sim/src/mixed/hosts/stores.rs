@@ -6,12 +6,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use call::Cdr;
+use call::{Cdr, Events};
 use host::{Input, QueueNews, QueueOrder};
 use replica::{DiskAsk, DiskMessage, StoreAsk, StoreMessage};
 use site_gate::QueuedBatch;
 use vocab::{Epoch, SiteId};
 
+use super::feed::Feed;
 use super::net::Net;
 use super::plan::{HOSTS, Part, Unit};
 use super::scenario::Harm;
@@ -33,8 +34,8 @@ pub(super) enum Work {
     Queue(u64, QueueOrder),
     Map(StoreAsk),
     Lasting(DiskAsk),
-    /// CDRs, with the number of their batch if they are another site's.
-    Cdrs(Option<u64>, Vec<(Cdr, Epoch)>),
+    /// CDRs and events, with the number of their batch if they are another site's.
+    Cdrs(Option<u64>, Vec<(Cdr, Epoch)>, Vec<(Events, Epoch)>),
 }
 
 struct Job {
@@ -53,6 +54,7 @@ struct Queue {
 pub(super) struct Stores {
     /// The lines of all hosts' accounting files, as `rehome cdrs` gathers them.
     pub(super) cdrs: Vec<(Cdr, Epoch)>,
+    pub(super) feed: Feed,
     lasting: [Disk; HOSTS.len()],
     queues: [Queue; 2],
     etcd: Coordination,
@@ -67,6 +69,7 @@ impl Stores {
     pub(super) fn new(rng: Rng) -> Self {
         Self {
             cdrs: Vec::new(),
+            feed: Feed::default(),
             lasting: Default::default(),
             queues: Default::default(),
             etcd: Coordination::new(SiteId(1), rng),
@@ -159,7 +162,8 @@ impl Stores {
                 let answer = self.lasting[by.host].answer(net.now, ask);
                 net.give_site(TAKES, by, Input::Disk(answer));
             }
-            Work::Cdrs(batch, cdrs) => {
+            Work::Cdrs(batch, cdrs, events) => {
+                self.feed.store(net, by.host, batch.is_some(), &events);
                 self.cdrs.extend(cdrs);
                 if let Some(batch) = batch {
                     net.give_site(

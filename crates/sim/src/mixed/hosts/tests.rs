@@ -138,3 +138,24 @@ fn an_edge_that_fails_behind_a_cut_link_gives_no_site_up() {
         assert_eq!(play(name, 0).complaints, [], "{name}");
     }
 }
+
+#[test]
+fn the_feed_has_each_leg_of_the_carriers_books_through_a_failover() {
+    let Outcome { complaints, report, .. } = play("dns/a.host.dies@0+15", 0);
+    assert_eq!(complaints, []);
+    assert!(report.counted("trunk legs that agree with the books within 2 s") >= 10, "{report}");
+    assert!(report.counted("trunk legs read while a store was out of reach") > 0, "{report}");
+}
+
+#[test]
+fn calls_that_both_hosts_have_lost_are_billed_and_hung_up() {
+    // In the second one, host a has the older state, and serves alone before b is back.
+    for name in
+        ["dns/a.host.dies@70+5,b.host.dies@70+5", "plain/a.host.dies@0+75,b.host.dies@70+45"]
+    {
+        let Outcome { complaints, report, .. } = play(name, 0);
+        assert_eq!(complaints, [], "{name}");
+        assert!(report.counted("lost trunk legs that were billed") >= 4, "{report}");
+        assert!(report.counted("lost trunk legs that were hung up") >= 4, "{report}");
+    }
+}

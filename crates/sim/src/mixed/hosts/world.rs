@@ -90,7 +90,10 @@ impl World {
                 }
             }
         }
-        let mut complaints = self.phones.finish(&mut self.net, &self.sites.around.stores.cdrs);
+        let stores = self.sites.around.stores;
+        let legs = stores.feed.finish(&mut self.net);
+        self.phones.audit(&mut self.net, legs);
+        let mut complaints = self.phones.finish(&mut self.net, &stores.cdrs);
         complaints.extend(self.provider.complaints);
         let Net { mut report, trace, now, .. } = self.net;
         report.lasted = now;

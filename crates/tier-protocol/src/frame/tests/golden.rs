@@ -211,6 +211,7 @@ fn replies() -> Vec<(&'static str, TierFrame)> {
         ("granted_hand_back", grant(Cause::HandBack { to: SiteId(2) })),
         ("granted_news", grant(Cause::News { version: 9 })),
         ("announced", Reply::Announce { key, editions: editions(), sites: vec![SiteId(3)] }),
+        ("lost", Reply::Lost { key, record: record(), unseen_for: Duration::from_secs(70) }),
         ("granted_nudged", grant(Cause::Nudged)),
         (
             "counted",
