@@ -92,6 +92,8 @@ def whole_file(block: str) -> str:
     base = tomllib.loads((ROOT / "manual/base.toml").read_text("utf-8"))
     for key in ["site", "sip", "storage", "media"] if "deployment" in shown else ["deployment"]:
         del base[key]
+    for name in shown.get("web", {}).get("applications", []):
+        base.setdefault("application", {})[name] = {"url": "http://127.0.0.1:8000/"}
     return "\n".join(entries(merged(base, shown)))
 
 

@@ -15,7 +15,7 @@ const ALL_BYTES_MAX: usize = 128 << 20;
 pub(crate) fn named(file: &Value) -> Vec<(&str, &str)> {
     let mut found = Vec::new();
     for (section, value) in file.as_object().into_iter().flatten() {
-        let has_tls = ["listener", "connections", "admin"].contains(&section.as_str());
+        let has_tls = ["listener", "connections", "admin", "web"].contains(&section.as_str());
         walk(section, value, &mut |key, path| {
             let is_of_tls = has_tls && ["certificate", "key", "ca", "client_ca"].contains(&key);
             if is_of_tls || key.ends_with("_file") || section == "media" && key == "sounds" {

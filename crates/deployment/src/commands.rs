@@ -1,7 +1,10 @@
 //! The commands that make and keep a deployment.
 
+mod allow;
 mod apply;
+mod deploy;
 mod export;
+mod hosted;
 mod init;
 mod join;
 mod next_steps;
@@ -76,6 +79,23 @@ pub enum Command {
         moves: bool,
         /// Prints one JSON object.
         #[arg(long)]
+        json: bool,
+    },
+    /// Has the hosts run a folder as the next version of an application.
+    ///
+    /// The version takes over once it answers, also in mid-call. The exit status is 1 if it was
+    /// rolled back, and 3 if a host takes it later. `rehome hosting allow` comes first.
+    #[command(after_help = "Examples:\n  rehome deploy greeting --number 600\n  \
+        rehome deploy . --name shop --memory 512 -- node dist/main.js")]
+    Deploy(deploy::Arguments),
+    /// The versions of hosted applications, and which one each host runs. Subcommands keep them.
+    #[command(after_help = "Examples:\n  rehome hosting\n  rehome hosting log greeting")]
+    Hosting {
+        /// What to do instead.
+        #[command(subcommand)]
+        order: Option<hosted::Order>,
+        /// Prints one JSON object.
+        #[arg(long, global = true)]
         json: bool,
     },
     /// Gives all hosts a renewed certificate, in place of the listeners' that have its names.
@@ -163,6 +183,12 @@ pub fn run(command: &Command, compiled: &Compiled) -> ExitCode {
         Command::Invite { host, json } => print(join::invite(home, host), *json),
         Command::Hosts { json } => print(hosts(home), *json),
         Command::Drill { moves, json } => print(run_drill(home, *moves, *json), *json),
+        Command::Deploy(arguments) => {
+            print(deploy::deploy(home, arguments, compiled), arguments.json)
+        }
+        Command::Hosting { order, json } => {
+            print(hosted::run(home, order.as_ref(), compiled), *json)
+        }
         Command::Renew { folder, json } => {
             print(renew::renew(home, folder.clone(), compiled), *json)
         }

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
+use node_config::sections::applications::hosted::CONTROL_IP;
 use node_config::source::Source;
 use node_config::{Mistake, Role};
 use node_stores::directory::Settings;
@@ -70,6 +71,9 @@ pub(crate) struct Layout {
     /// The file names no relays of the operator.
     #[serde(skip)]
     pub(crate) runs_relays: bool,
+    /// The applications whose code the hosts run.
+    #[serde(skip)]
+    pub(crate) hosted: Vec<String>,
 }
 
 #[derive(Clone, Deserialize)]
@@ -141,6 +145,7 @@ pub(crate) struct Process<'a> {
 struct File {
     deployment: Option<Spanned<Layout>>,
     media: Option<toml::Value>,
+    application: Option<toml::Value>,
 }
 
 /// Whether a file is that of a deployment. A pipe is not, because it can be read only once.
@@ -190,7 +195,7 @@ impl Layout {
     fn read(file: &str, text: &str, find: impl Fn(&str) -> Option<IpAddr>) -> Outcome<Self> {
         let read = toml::from_str(text)
             .map_err(|it| Mistake::of_configuration(file, text, &it).to_string());
-        let File { deployment: Some(section), media } = read? else {
+        let File { deployment: Some(section), media, application } = read? else {
             return Err(format!(
                 "{file} names no hosts\n  remedy: add [deployment], as `rehome init --help` shows"
             ));
@@ -198,6 +203,11 @@ impl Layout {
         let (top, mut layout, mut found) = (section.span().start, section.into_inner(), Vec::new());
         layout.remove_brackets();
         layout.runs_relays = media.is_none_or(|media| media.get("relays").is_none());
+        for (name, section) in application.iter().filter_map(toml::Value::as_table).flatten() {
+            if section.get("hosted").and_then(toml::Value::as_bool) == Some(true) {
+                layout.hosted.push(name.clone());
+            }
+        }
         let mut wrong = |at, what, remedy: &str| found.push(mistake(file, text, at, what, remedy));
         let of_hosts = layout.hosts.iter().flat_map(|it| {
             [Some(&it.get_ref().address), it.get_ref().public.as_ref()]
@@ -391,7 +401,7 @@ impl Layout {
     /// one machine keep to their own addresses, and the others avoid that of a packaged rtpengine.
     pub(crate) fn relay(&self, host: &Host, site: u16) -> Relay {
         let own = Some(self.ip(&host.address)).filter(IpAddr::is_loopback);
-        let at = |port| (own.unwrap_or([127, 0, 0, 74].into()), port + 10 * site).into();
+        let at = |port| (own.unwrap_or(CONTROL_IP.into()), port + 10 * site).into();
         Relay { control: at(2203), tap: at(2204), http: at(2205) }
     }
 

@@ -16,6 +16,7 @@ mod edition;
 mod entries;
 mod expand;
 mod home;
+mod hosting;
 mod identity;
 mod install;
 mod layout;

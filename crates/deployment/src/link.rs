@@ -46,6 +46,8 @@ pub(crate) enum Request {
     Drill(DrillCall),
     /// After the reply, the connection leads to the relay of the host.
     Tunnel { is_http: bool },
+    /// A question about hosted applications, which their gateway reads and answers.
+    Hosting(serde_json::Value),
 }
 
 /// The test call that a host is to make.
@@ -196,7 +198,7 @@ impl Link {
     }
 
     pub(crate) fn ask<T: DeserializeOwned>(&mut self, request: &Request) -> Outcome<T> {
-        let is_long = matches!(request, Request::Drill(_));
+        let is_long = matches!(request, Request::Drill(_) | Request::Hosting(_));
         let patience = if is_long { 12 * SILENCE_MAX } else { SILENCE_MAX };
         self.stream.sock.set_read_timeout(Some(patience)).about(self.address)?;
         send(&mut self.stream, &(&self.token, request)).about(self.address)?;

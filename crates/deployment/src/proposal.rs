@@ -160,7 +160,7 @@ fn of_families(layout: &Layout) -> Vec<String> {
 }
 
 fn refuse_own_ports(file: &serde_json::Value) -> Outcome {
-    let listeners = file["listener"].as_array().into_iter().flatten();
+    let listeners = file["listener"].as_array().into_iter().flatten().chain([&file["web"]]);
     let mut all = listeners.filter_map(|it| it["listen"].as_str()?.parse::<SocketAddr>().ok());
     match all.find(|listen| port::is_taken(listen.port())) {
         Some(at) => Err(format!("the hosts need the port of the listener {at}: choose another")),

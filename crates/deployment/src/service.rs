@@ -27,6 +27,8 @@ use node_stores::directory::{LOOK_EVERY, Settings, Store};
 
 use crate::entries::{Kind as _, Member, Retired, Secret, State};
 use crate::home::{self, Home};
+use crate::hosting::gateway::Gateway;
+use crate::hosting::runner;
 use crate::install::{self, Installed};
 use crate::{About as _, Outcome, drill, identity, link};
 pub use child::become_child;
@@ -107,12 +109,14 @@ fn keep_files(home: &Home, name: &str, compiled: &Compiled, supervisor: &Supervi
         compiled,
     )
     .or_else(|_| install_from(home, &store, &last, compiled))?;
-    server::start(home, &installed, supervisor.unstored.clone())?;
+    let gateway = Gateway::start(home)?;
+    server::start(home, &installed, supervisor.unstored.clone(), gateway.clone())?;
     supervisor.reload(&installed)?;
     let peers = Peers::default();
     peers.follow(home, &installed);
     drop(crate::within(CATCH_UP_S, || peers.all_tried()));
     tunnel::start(home);
+    let applications = runner::start(home, gateway, &installed)?;
     drill::remove_users(&store, name);
     drill::schedule(home.clone());
     tracing::info!(host = name, "the service runs");
@@ -131,6 +135,7 @@ fn keep_files(home: &Home, name: &str, compiled: &Compiled, supervisor: &Supervi
         if std::mem::replace(&mut position, end) != end || now >= follow_at {
             (service.refusal, follow_at) = (service.follow().err(), now + RETRY_EVERY);
         }
+        applications.follow(&service.installed);
         service.supervisor.keep_running();
         if now >= review_at {
             // A full disk must not end the processes, which go on with their calls.

@@ -55,6 +55,9 @@ pub enum Event<'a> {
     CopyResumed(&'a str, &'a str),
     /// The server of the copy to this URL has closed its WebSocket in good form.
     CopyEnded(&'a str, &'a str),
+    /// An HTTP request, for [`Call::respond_http`](crate::Call::respond_http). It may be the first
+    /// event of a call.
+    Web(&'a crate::WebRequest),
 }
 
 /// The events that an application can ask to hear.
@@ -104,6 +107,8 @@ pub enum EventKind {
     CopyResumed,
     /// The server of a copy has closed it.
     CopyEnded,
+    /// An HTTP request has come to `[web]`.
+    Web,
 }
 
 impl EventKind {
@@ -130,6 +135,7 @@ impl EventKind {
         Self::Paused,
         Self::CopyResumed,
         Self::CopyEnded,
+        Self::Web,
     ];
 }
 

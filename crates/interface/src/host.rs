@@ -214,6 +214,7 @@ fn call_back<A: Application>(
             Event::Replied(name, error.as_ref().map_or(Ok(body), Err))
         }
         Happened::Told { body } => Event::Told(body),
+        Happened::Web { request } => Event::Web(request),
         Happened::TakenOver { .. } => Event::TakenOver,
         Happened::Played { leg } => Event::Played(leg),
         Happened::Collected { leg, digits } => Event::Collected(leg, digits),

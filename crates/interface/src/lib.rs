@@ -21,6 +21,7 @@ mod refused;
 mod sound;
 mod sound_options;
 mod subscription;
+mod web;
 
 pub use application::{Application, Begin, Key, NoSettings};
 pub use call::{
@@ -36,3 +37,4 @@ pub use serde_json::{Value, json};
 pub use sound::{CopyOptions, RecordingEnd, Relay, StreamFormat, Verb};
 pub use sound_options::{Connection, Seat, Voice};
 pub use subscription::RESOURCES;
+pub use web::{WEB_FIELD, WebRequest, WebResponse};

@@ -119,6 +119,11 @@ pub enum Happened {
         /// What it posted.
         body: Value,
     },
+    /// An HTTP request has come to `[web]`. Unless this step has a `respond`, it gets 404.
+    Web {
+        /// The request.
+        request: crate::WebRequest,
+    },
     /// Another site has the call now.
     TakenOver {
         /// The id of that site.
@@ -319,9 +324,10 @@ pub enum Action {
         /// The name of the service.
         service: String,
     },
-    /// Answers the program that has posted the event `told` of this step with `?wait`.
+    /// Answers the program that has posted the event `told` of this step with `?wait`, or the
+    /// request of the event `web`.
     Respond {
-        /// The answer.
+        /// The answer. For `web` it has `status`, `content_type`, `headers` and `text`.
         body: Value,
     },
     /// Keeps the state also without a leg, a timer or a question.
@@ -581,6 +587,7 @@ impl Happened {
             Self::Timer { .. } => EventKind::Timer,
             Self::Replied { .. } => EventKind::Replied,
             Self::Told { .. } => EventKind::Told,
+            Self::Web { .. } => EventKind::Web,
             Self::TakenOver { .. } => EventKind::TakenOver,
             Self::Played { .. } => EventKind::Played,
             Self::Collected { .. } => EventKind::Collected,

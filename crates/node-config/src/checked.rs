@@ -68,6 +68,7 @@ impl Config {
         capture::check(&config, &mut findings);
         regions::check(&config, &mut findings);
         snmp::check(&config, &mut findings);
+        crate::sections::web::check(&config, &mut findings);
         tap::check(&config, &mut findings);
         listeners::check::check(&config, &mut findings);
         sites::tls::check(&config, &mut findings);

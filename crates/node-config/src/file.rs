@@ -211,6 +211,8 @@ pub struct File {
     pub limits: Limits,
     /// The admin API, the metrics and the console. Without this section there are none.
     pub admin: Option<Admin>,
+    /// Where applications serve their web pages, in roles `all` and `engine`.
+    pub web: Option<crate::sections::web::Web>,
     /// TLS for the links within the site and to other sites, the admin API, and a balancer's
     /// requests. etcd and PostgreSQL are shown the same certificate. All files are PEM.
     #[cfg_attr(test, schemars(with = "Option<crate::foreign::Tls>"))]

@@ -78,6 +78,7 @@ pub(crate) fn concerns(running: &Config, new: &Config, key: &[&str]) -> bool {
             running.users.is_some() != new.users.is_some()
         }
         ["deployment", ..] => false,
+        ["web", ..] => role.has_engine(),
         ["limits", "history_mib"] => role.has_engine(),
         ["limits", "threads"] => role == Role::All,
         ["limits", "engines_max"] => role == Role::State,
@@ -150,6 +151,7 @@ pub(crate) fn is_live(running: &Config, new: &Config, key: &[&str]) -> bool {
         ["b2bua", ..] => takes_routes(running, new),
         ["voicemail", ..] => takes_voicemail(running, new),
         ["capture", ..] | ["storage", "keep_days"] => true,
+        ["web", "applications", ..] => running.web.is_some() && new.web.is_some(),
         ["application", name, ..] => applications::is_live(running, new, name),
         ["application"] | ["applications", ..] => applications::can_change(running, new),
         ["call_queue" | "conference" | "menu" | "parking" | "ring_group", ..] => {
@@ -270,6 +272,9 @@ fn take_applications(next: &mut Resolved, running: &Config, new: &Config) {
         next.call_queue.clone_from(&new.call_queue);
     }
     applications::take(next, running, new);
+    if let Some((web, new)) = next.web.as_mut().zip(new.web.as_ref()) {
+        web.applications.clone_from(&new.applications);
+    }
 }
 
 fn take_names_of_peers(section: &mut stir_shaken::Section, new: &stir_shaken::Section) {

@@ -60,4 +60,5 @@ pub mod trunk;
 pub mod trunk_lists;
 pub mod users;
 pub mod voicemail;
+pub mod web;
 pub mod witness;

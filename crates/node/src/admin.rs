@@ -33,6 +33,7 @@ mod tokens;
 mod trunk_figures;
 mod users;
 mod voicemail;
+pub(crate) mod web;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -216,6 +217,8 @@ pub(crate) fn report(status: &mut admin_api::StatusReply) {
         ("feed_readers_refused", &feed::REFUSED_READERS),
         ("admin_evicted", &bounded::EVICTED),
         ("admin_too_large", &bounded::TOO_LARGE),
+        ("web_evicted", &bounded::WEB_EVICTED),
+        ("web_too_large", &bounded::WEB_TOO_LARGE),
     ] {
         status.counters.insert(name.into(), count.load(std::sync::atomic::Ordering::Relaxed));
     }

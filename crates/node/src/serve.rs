@@ -670,6 +670,7 @@ async fn start_admin_with(
     event_store: Option<EventStore>,
     sender: &mpsc::Sender<Event>,
 ) -> Result<(), StartError> {
+    admin::web::start(config, sender).named(|| "`web.listen` cannot be bound".into())?;
     let changes = crate::reload::start(config, keeper.clone());
     let objects = admin::objects::start(config, keeper.clone(), sender).map_err(io::Error::other);
     let changes = changes.merge(objects.named(|| "[storage] cannot be used".into())?);

@@ -53,6 +53,7 @@ pub use interface::{
 pub use interface::{BACKUP, CALLS, CopyOptions, PROMPTS, RecordingEnd, SWITCHES, StreamFormat};
 pub use interface::{Connection, Seat, Voice};
 pub use interface::{Intervals, MessageLeft, Package, Waypoint, user_resource};
+pub use interface::{WebRequest, WebResponse};
 /// The allocator of the program `rehome`, with which a call costs less CPU time than with the
 /// system's. A program chooses it with
 /// `#[global_allocator] static ALLOCATOR: rehome::Allocator = rehome::Allocator;`.

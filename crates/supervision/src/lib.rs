@@ -5,6 +5,7 @@
 //! This crate knows no process, file or socket, so nothing that hangs can hold a decision up.
 
 mod drain;
+pub mod hosted;
 mod life;
 mod supervisor;
 

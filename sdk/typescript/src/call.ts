@@ -24,7 +24,7 @@ export interface Content {
 }
 
 /** The first header of this name, in upper or lower case. */
-export function header(request: Request, name: string): string | undefined {
+export function header(request: Pick<Request, "headers">, name: string): string | undefined {
   return request.headers.find(([its]) => its.toLowerCase() === name.toLowerCase())?.[1];
 }
 
@@ -158,6 +158,16 @@ export class Call<State = Record<string, unknown>> {
   /** At "told": answers the program that waits in `Client.ask`. */
   respond(body: unknown = null): void {
     this.actions.push({ type: "respond", body });
+  }
+
+  /** At "web": answers the request. Without this it gets 404. */
+  respondHttp(
+    text = "",
+    options: { status?: number; contentType?: string; headers?: Content["headers"] } = {},
+  ): void {
+    const { status = 200, contentType = "text/plain", headers = [] } = options;
+    const lines = Array.isArray(headers) ? headers : Object.entries(headers);
+    this.respond({ status, content_type: contentType, headers: lines, text });
   }
 
   /** Keeps the state for this long, also without a leg, a timer or a question. */

@@ -213,11 +213,19 @@ struct Json;
 
 impl Form<Happened> for Json {
     fn write(value: &Happened, number: u32, out: &mut Writer<'_>) {
+        // An engine of release 0.3 could not read the event `web`.
+        if let Happened::Web { request } = value {
+            return Self::write(&Happened::Told { body: request.to_told() }, number, out);
+        }
         out.bytes(number, &serde_json::to_vec(value).expect("an event has only text as keys"));
     }
 
     fn read(value: Value<'_>, _from: &Reader<'_>) -> Result<Happened, DecodeError> {
-        serde_json::from_slice(value.bytes()?).or_else(|_| Self::absent())
+        match serde_json::from_slice(value.bytes()?) {
+            Ok(Happened::Told { body }) => Ok(Happened::of_told(body)),
+            Ok(event) => Ok(event),
+            Err(_) => Self::absent(),
+        }
     }
 
     fn absent() -> Result<Happened, DecodeError> {

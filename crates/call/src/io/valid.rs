@@ -204,9 +204,14 @@ pub(crate) fn printed(value: &Value, what: &str) -> Result<Bytes, Refused> {
 
 /// The state under a name, which many calls share. With its actions it still fits a reply.
 pub(crate) fn shared_state(value: &Value) -> Result<Bytes, Refused> {
+    printed_large(value, "bytes of state")
+}
+
+/// Like [`printed`], for what may fill most of a reply.
+pub(crate) fn printed_large(value: &Value, what: &str) -> Result<Bytes, Refused> {
     at_most(depth(value), DEPTH_MAX, "levels of JSON")?;
     let text = value.to_string();
-    at_most(text.len(), 3 * BYTES_MAX, "bytes of state").map(|()| text.into())
+    at_most(text.len(), 3 * BYTES_MAX, what).map(|()| text.into())
 }
 
 /// JSON from outside; no bytes at all stand for null.

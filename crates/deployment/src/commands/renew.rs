@@ -59,10 +59,10 @@ fn names_of(folder: &Path, [certificate, key]: [&str; 2]) -> Outcome<Vec<String>
     Ok(read.cert.first().map(|leaf| dns_names(leaf)).unwrap_or_default())
 }
 
-/// The paths of each certificate for SIP or the console, and of its key.
+/// The paths of each certificate for SIP, the console or pages, and of its key.
 fn identities(file: &Value) -> Vec<[&str; 2]> {
     let listeners = file["listener"].as_array().into_iter().flatten();
     let more = listeners.clone().filter_map(|it| it["more_certificates"].as_array()).flatten();
-    let all = listeners.chain(more).chain([&file["connections"], &file["admin"]]);
+    let all = listeners.chain(more).chain([&file["connections"], &file["admin"], &file["web"]]);
     all.filter_map(|it| Some([it["certificate"].as_str()?, it["key"].as_str()?])).collect()
 }

@@ -37,6 +37,8 @@ const ADDED: &[(&str, &str)] = &[
     ("user", "locked outside_minutes_per_day"),
     ("user", "email record"),
     ("users", "allow_weak_passwords outside_minutes_per_day"),
+    ("", "web"),
+    ("application.*", "hosted"),
 ];
 
 const ROUTES: [&str; 4] = ["b2bua", "b2bua.routes", "tenant.b2bua", "tenant.b2bua.routes"];

@@ -8,6 +8,7 @@ use node_stores::directory::Store;
 
 use crate::entries::{Crash, Drilled, Kind as _, Member, State};
 use crate::home::Home;
+use crate::hosting::overview::Overview;
 use crate::install::Installed;
 use crate::{Outcome, link};
 
@@ -26,6 +27,7 @@ pub(super) fn write(
         let why_away = away.get(name).filter(|why| still_holds(store, name, why));
         all.extend(of_host(&own.host.name, name, why_away, &state));
     }
+    all.extend(Overview::all(store, &own.layout)?.iter().filter_map(Overview::finding));
     let drilled = Drilled::get(store, "")?;
     if let Some(Drilled { failures, .. }) = &drilled
         && !failures.is_empty()

@@ -15,6 +15,7 @@ use serde_json::{Value, json};
 use super::tunnel;
 use crate::entries::{Invitation, Kind as _, Member, Retired, State};
 use crate::home::Home;
+use crate::hosting::gateway::Gateway;
 use crate::install::Installed;
 use crate::layout::{Layout, port};
 use crate::link::{self, Request};
@@ -23,7 +24,12 @@ use crate::{About as _, Outcome, drill, identity, now_s};
 /// Connections that have proven nothing. The oldest makes room, so they keep no host out.
 const STRANGERS_MAX: usize = 64;
 
-pub(super) fn start(home: &Home, installed: &Installed, unstored: Arc<Outbox>) -> Outcome {
+pub(super) fn start(
+    home: &Home,
+    installed: &Installed,
+    unstored: Arc<Outbox>,
+    gateway: Arc<Gateway>,
+) -> Outcome {
     let address = installed.layout.at(&installed.host, port::SERVICE);
     let listener = TcpListener::bind(address).about(format!("TCP {address} cannot be bound"))?;
     node_base::mtu::clamp(&listener, address);
@@ -48,11 +54,13 @@ pub(super) fn start(home: &Home, installed: &Installed, unstored: Arc<Outbox>) -
             }
             let (handle, home) = (Arc::new(handle), home.clone());
             let unstored = unstored.clone();
+            let gateway = gateway.clone();
             strangers.push_back(Arc::downgrade(&handle));
             // The other end reports a failure, and tries again.
             drop(
-                std::thread::Builder::new()
-                    .spawn(move || drop(converse(&home, &unstored, stream, Some(handle)))),
+                std::thread::Builder::new().spawn(move || {
+                    drop(converse(&home, &unstored, &gateway, stream, Some(handle)))
+                }),
             );
         }
     });
@@ -62,6 +70,7 @@ pub(super) fn start(home: &Home, installed: &Installed, unstored: Arc<Outbox>) -
 fn converse(
     home: &Home,
     unstored: &Outbox,
+    gateway: &Arc<Gateway>,
     stream: TcpStream,
     mut as_stranger: Option<Arc<TcpStream>>,
 ) -> Result<(), Box<dyn std::error::Error>> {
@@ -72,7 +81,10 @@ fn converse(
         let bytes_max =
             as_stranger.as_ref().map_or(MESSAGE_BYTES_MAX, |_| link::STRANGER_BYTES_MAX);
         let (token, request): (String, Request) = link::receive(&mut stream, bytes_max)?;
-        let reply = answer(home, &store, unstored, &mut pages, (&token, source), &request);
+        let mut reply = answer(home, &store, unstored, &mut pages, (&token, source), &request);
+        if let Request::Hosting(question) = &request {
+            reply = reply.and_then(|_| gateway.answer(question));
+        }
         link::send(&mut stream, &reply)?;
         reply?;
         as_stranger = None;
@@ -119,7 +131,7 @@ fn answer(
             }
             Ok(json!(store.offer(Some(heard))?))
         }
-        Request::Tunnel { .. } => Ok(Value::Null),
+        Request::Tunnel { .. } | Request::Hosting(_) => Ok(Value::Null),
         Request::Drill(call) => drill::call::make(home, store, call).map(Into::into),
     }
 }

@@ -5,6 +5,7 @@
 //! after the rest of the file, and only by a process that has an engine.
 
 mod compiled;
+pub mod hosted;
 pub(crate) mod reach;
 mod remote;
 mod section;
@@ -210,8 +211,11 @@ pub(crate) fn install(
         services.extend(common.may_order_backup.then(|| interface::BACKUP.to_owned()));
         let kind = match compiled.has(name) {
             true => compiled.make(&section, is_retired, findings),
-            false => remote::read(&section, compiled, &services, findings),
+            false => remote::read(&section, config, compiled, &services, findings),
         };
+        if matches!(&kind, Some(Kind::Http(_, server)) if server.is_hosted) {
+            common.token = common.token.or_else(|| hosted::token(config, name));
+        }
         entries.extend(kind.map(|kind| Entry { name: (*name).into(), kind, is_retired, common }));
     }
     for entry in &entries {

@@ -21,17 +21,29 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use node_base::log::limiter::LogLimiter;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::net::TcpListener;
+use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, Sleep, sleep, timeout};
 
 use super::Refusal;
 use super::stream::AdminStream;
 
-pub(super) const BOUNDS: Bounds = Bounds {
+pub(super) static BOUNDS: Bounds = Bounds {
     connections_max: 128,
     wait_max: Duration::from_secs(30),
     grace: Duration::from_secs(1),
+    name: "the admin API",
+    evicted: &EVICTED,
+    too_large: &TOO_LARGE,
+};
+/// All who ask for the pages of applications stay strangers.
+pub(super) static OF_PAGES: Bounds = Bounds {
+    connections_max: 512,
+    wait_max: Duration::from_secs(30),
+    grace: Duration::from_secs(1),
+    name: "[web]",
+    evicted: &WEB_EVICTED,
+    too_large: &WEB_TOO_LARGE,
 };
 /// Bytes of the request line and the headers.
 const HEAD_BYTES_MAX: usize = 64 * 1024;
@@ -42,6 +54,9 @@ const PAUSE: Duration = Duration::from_secs(1);
 pub(super) static EVICTED: AtomicU64 = AtomicU64::new(0);
 /// Requests whose head was too large.
 pub(super) static TOO_LARGE: AtomicU64 = AtomicU64::new(0);
+/// The same two for `[web]`.
+pub(super) static WEB_EVICTED: AtomicU64 = AtomicU64::new(0);
+pub(super) static WEB_TOO_LARGE: AtomicU64 = AtomicU64::new(0);
 
 #[derive(Clone, Copy)]
 pub(super) struct Bounds {
@@ -50,7 +65,15 @@ pub(super) struct Bounds {
     wait_max: Duration,
     /// A new connection keeps its place for this long, to shake hands and show its token.
     grace: Duration,
+    /// What the log calls the server.
+    name: &'static str,
+    evicted: &'static AtomicU64,
+    too_large: &'static AtomicU64,
 }
+
+/// Where a connection comes from. Each of its requests has this among its extensions.
+#[derive(Clone, Copy)]
+pub(super) struct Source(pub(super) std::net::IpAddr);
 
 /// Whether a connection is no stranger. Each of its requests has this among its extensions.
 #[derive(Clone, Default)]
@@ -72,7 +95,7 @@ struct Connections {
 }
 
 impl Connections {
-    async fn make_room(&mut self, Bounds { connections_max, grace, .. }: Bounds) {
+    async fn make_room(&mut self, Bounds { connections_max, grace, name, evicted, .. }: Bounds) {
         loop {
             while self.tasks.try_join_next().is_some() {}
             self.strangers.retain(|(_, IsKnown(is_known), task)| {
@@ -83,7 +106,7 @@ impl Connections {
             }
             if self.full_log.admit().is_some() {
                 tracing::warn!(
-                    "all {connections_max} connections of the admin API are taken, so further \
+                    "all {connections_max} connections of {name} are taken, so further \
                      ones wait: make the connection pools of its clients smaller"
                 );
             }
@@ -91,7 +114,7 @@ impl Connections {
             let mut wait = self.strangers.first().map_or(grace, |(until, ..)| *until - now);
             if wait.is_zero() {
                 self.strangers.remove(0).2.abort();
-                EVICTED.fetch_add(1, Ordering::Relaxed);
+                evicted.fetch_add(1, Ordering::Relaxed);
                 wait = grace;
             }
             drop(timeout(wait, self.tasks.join_next()).await);
@@ -102,28 +125,49 @@ impl Connections {
 /// Serves `router` for ever.
 pub(super) async fn serve(listener: TcpListener, router: Router, bounds: Bounds) {
     let is_local = listener.local_addr().is_ok_and(|at| at.ip().is_loopback());
+    let opener = |stream| AdminStream::new(stream, is_local);
+    serve_with(listener, router, bounds, &opener).await;
+}
+
+/// The same with another way to begin a connection.
+pub(super) async fn serve_with(
+    listener: TcpListener,
+    router: Router,
+    bounds: Bounds,
+    opener: &(dyn Fn(TcpStream) -> AdminStream + Sync),
+) {
     let mut open = Connections::default();
     loop {
         match listener.accept().await {
-            Ok((stream, _)) => {
+            Ok((stream, from)) => {
                 open.make_room(bounds).await;
-                let (stream, is_known) = (AdminStream::new(stream, is_local), IsKnown::default());
-                let served = converse(stream, router.clone(), is_known.clone(), bounds.wait_max);
+                let is_known = IsKnown::default();
+                let source = Source(from.ip().to_canonical());
+                let served =
+                    converse(opener(stream), source, router.clone(), is_known.clone(), bounds);
                 let task = open.tasks.spawn(served);
                 open.strangers.push((Instant::now() + bounds.grace, is_known, task));
             }
             Err(error) => {
-                tracing::warn!(%error, "an admin connection cannot be taken");
+                tracing::warn!(%error, "a connection to {} cannot be taken", bounds.name);
                 sleep(PAUSE).await;
             }
         }
     }
 }
 
-async fn converse(stream: AdminStream, router: Router, is_known: IsKnown, wait_max: Duration) {
+async fn converse(
+    stream: AdminStream,
+    source: Source,
+    router: Router,
+    is_known: IsKnown,
+    bounds: Bounds,
+) {
+    let wait_max = bounds.wait_max;
     let router = TowerToHyperService::new(router);
     let service = service_fn(move |mut request: Request<Incoming>| {
         request.extensions_mut().insert(is_known.clone());
+        request.extensions_mut().insert(source);
         let answer = timeout(wait_max, router.call(request));
         let late = || Refusal { status: 408, error: "the request took too long".into() };
         async move { answer.await.unwrap_or_else(|_| Ok(late().into_response())) }
@@ -135,7 +179,7 @@ async fn converse(stream: AdminStream, router: Router, is_known: IsKnown, wait_m
         .max_buf_size(HEAD_BYTES_MAX)
         .serve_connection(TokioIo::new(stream), service);
     if connection.await.is_err_and(|error| error.is_parse_too_large()) {
-        TOO_LARGE.fetch_add(1, Ordering::Relaxed);
+        bounds.too_large.fetch_add(1, Ordering::Relaxed);
     }
 }
 

@@ -89,6 +89,17 @@ pub(super) async fn tell(
     Ok(response)
 }
 
+/// Tells an event, and gives what the application has responded in its step.
+pub(super) async fn answer_of_step(
+    owner: &Owner,
+    application: &str,
+    posted: Posted,
+) -> Result<Value, Refusal> {
+    let session = Session { owner: owner.clone(), application: application.into() };
+    let Json(mut reply) = session.tell_and_wait(posted, WAIT).await?;
+    Ok(reply["answer"].take())
+}
+
 fn wait_of(query: Option<&str>) -> Result<Option<Duration>, Refusal> {
     let mut fields = query
         .into_iter()

@@ -32,7 +32,11 @@ pub(super) fn command_line(words: &[String]) -> Result<String, String> {
     installed(runner).ok_or_else(|| lacks(runner, package))?;
     let imports = |what| String::from_utf8_lossy(&source).contains(what);
     if runner == "python3" && (imports("from rehome") || imports("import rehome")) {
-        let tried = Command::new(runner).args(["-c", "from rehome import Application"]).output();
+        // The package may lie beside the file, as it does in a folder for `rehome deploy`.
+        let mut python = Command::new(runner);
+        python
+            .args(["-c", "import sys; sys.path[0] = sys.argv[1]; from rehome import Application"]);
+        let tried = python.arg(file.parent().unwrap_or(file)).output();
         if !tried.is_ok_and(|it| it.status.success()) {
             return Err(
                 "the Python package is not installed: pip install CHECKOUT/sdk/python".into()
@@ -59,6 +63,7 @@ impl Application {
             ("SIP_DOMAIN", layout.sip.ip().to_string()),
             ("REHOME_ADMIN", format!("http://{}", layout.admin)),
             ("BOT_URLS", std::env::var("BOT_URLS").unwrap_or(format!("ws://{}/", layout.bot))),
+            ("REHOME_APPLICATION", "app".into()),
             ("PYTHONUNBUFFERED", "1".into()),
         ]);
         let named: Vec<_> = words.iter().map(PathBuf::from).filter(|it| is_source(it)).collect();

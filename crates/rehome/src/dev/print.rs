@@ -8,6 +8,9 @@ use serde_json::Value;
 use super::layout::{FOLDER, Layout, USERS};
 use super::{installed, lacks};
 
+/// A whole page would push the events of the call off the screen.
+const PAGE_BYTES_SHOWN: usize = 200;
+
 pub(super) fn welcome(layout: &Layout) {
     let Layout { page, admin, sip, password, .. } = layout;
     if installed("espeak-ng").is_none() {
@@ -15,6 +18,7 @@ pub(super) fn welcome(layout: &Layout) {
     }
     println!("\nOpen {} and call.\n", style(format!("http://{page}/")).bold());
     println!("  other phones  {} at {sip}, password {password}", USERS.join(", "));
+    println!("  its own pages http://{}/app/", layout.web);
     println!("  post events   http://{admin}/v1/applications/app/KEY");
     println!("  console       http://{admin}/\n");
 }
@@ -28,6 +32,10 @@ fn line(item: &Value) -> String {
     let fields = item.as_object().into_iter().flatten();
     let fields = fields.filter(|(name, value)| *name != "type" && !value.is_null());
     let fields = fields.map(|(name, it)| match name.as_str() {
+        "request" if item["type"] == "web" => format!(" {} {}", it["method"], it["path"]),
+        "body" if it["text"].as_str().is_some_and(|page| page.len() > PAGE_BYTES_SHOWN) => {
+            format!(" {name}={:.PAGE_BYTES_SHOWN$}...", it.to_string())
+        }
         "request" => format!(" {} to={} from={}", it["method"], it["uri"], it["caller"]["uri"]),
         "secret" | "headers" if item["type"] == "copy" => format!(" {name}=..."),
         _ => format!(" {name}={it}"),
@@ -66,7 +74,11 @@ pub(super) fn log_of_node(log: impl Read) {
         file.iter_mut().for_each(|file| drop(writeln!(file, "{line}")));
         let level = line.split_whitespace().nth(1).unwrap_or_default();
         match (level, line.split_once(": ")) {
-            ("WARN", Some((_, said))) if said.contains("call=") => notice(said),
+            ("WARN", Some((_, said)))
+                if said.contains("call=") || said.contains("HTTP response") =>
+            {
+                notice(said)
+            }
             ("WARN" | "INFO" | "DEBUG" | "TRACE", _) => {}
             _ => notice(&line),
         }

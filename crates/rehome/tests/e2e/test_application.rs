@@ -20,7 +20,7 @@ const FORGETFUL: &str = "crates/rehome/tests/e2e/test_application/forgetful.py";
 fn in_repository(stage: &Stage, program: &str) -> Command {
     let mut command = Command::new(program);
     command.current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."));
-    command.env("PYTHONPATH", "sdk/python/src:sdk/python/examples/click_to_call");
+    command.env("PYTHONPATH", "sdk/python/src:crates/rehome/tests/e2e/test_application");
     command.env("PYTHONPYCACHEPREFIX", stage.path("python"));
     command
 }
@@ -67,7 +67,7 @@ fn good_applications_keep_all_guarantees() {
     assert!(TcpStream::connect(at).is_err(), "the server was left running");
 
     let mut python = in_repository(&stage, "python3");
-    python.args(["-c", &format!("import application; application.app.serve({})", at.port())]);
+    python.args(["-c", &format!("from click_to_dial import app; app.serve({})", at.port())]);
     let _server = listening_at(at, &mut python);
     has(&ends_with(2, &mut command(&stage, at, &["--events=told"])), &["heard no event", "--tell"]);
     // It has no handler for `begin`, and still hears the end of a caller's call.

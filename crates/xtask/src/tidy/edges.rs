@@ -60,6 +60,8 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
             "connector",
             "directory",
             "supervision",
+            "interface",
+            "node-clients",
             "node-base",
             "node-config",
             "node-stores",

@@ -30,6 +30,8 @@ from .protocol import (
     Target,
     Timer,
     Told,
+    Web,
+    WebRequest,
 )
 
 __all__ = [
@@ -71,6 +73,8 @@ __all__ = [
     "Timer",
     "Told",
     "TryAgain",
+    "Web",
+    "WebRequest",
     "is_signed",
     "sign",
 ]

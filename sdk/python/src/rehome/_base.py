@@ -4,7 +4,7 @@ from dataclasses import dataclass
 
 
 class HasHeaders:
-    """A SIP message."""
+    """A SIP message, or an HTTP request."""
 
     headers: list[tuple[str, str]]
 

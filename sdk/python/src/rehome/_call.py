@@ -147,6 +147,19 @@ class Call(Generic[State]):
         """At `Told`: answers the program that waits in `Client.ask`."""
         self.actions.append({"type": "respond", "body": body})
 
+    def respond_http(
+        self,
+        text: str = "",
+        *,
+        status: int = 200,
+        content_type: str = "text/plain",
+        headers: Mapping[str, str] | Iterable[tuple[str, str]] = (),
+    ) -> None:
+        """At `Web`: answers the request. Without this it gets 404."""
+        lines = list(headers.items() if isinstance(headers, Mapping) else headers)
+        response = {"status": status, "content_type": content_type, "headers": lines, "text": text}
+        self.respond(response)
+
     def remember(self, seconds: float) -> None:
         """Keeps the state for this long, also without a leg, a timer or a question."""
         self.actions.append({"type": "remember", "for_ms": _ms(seconds)})

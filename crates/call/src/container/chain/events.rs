@@ -32,6 +32,8 @@ const WAITING_BYTES_MAX: usize = 64 * 1024;
 const HEARD_MAX: usize = 256;
 /// An application that this engine cannot run is tried again after this, perhaps by another engine.
 const STALLED_FOR: Duration = Duration::from_secs(5);
+/// An HTTP request has had its 504 after this, and must hold up the events of the call no longer.
+const WEB_PATIENCE: Duration = Duration::from_secs(10);
 /// Events are kept for this long for an application that has no legs left: its last events may
 /// make it charge the call.
 pub(super) const KEPT_FOR: Duration = Duration::from_secs(3_600);
@@ -197,9 +199,10 @@ impl<'s, 'a> Chain<'s, 'a> {
             Some((Runs::Here(hosted), version)) => self.run_here(at, &**hosted, version),
             Some((Runs::Remote(remote), _)) => {
                 let is_awaited = matches!(kind, EventKind::Begin | EventKind::Request);
+                let patience = if kind == EventKind::Web { WEB_PATIENCE } else { remote.patience };
                 self.all.ask_server(
                     at,
-                    if is_awaited { remote.within } else { remote.patience },
+                    if is_awaited { remote.within } else { patience },
                     &self.step.env,
                     &mut self.step.effects,
                 );
@@ -367,9 +370,21 @@ impl Hearing<'_, '_, '_> {
         Ok(())
     }
 
+    /// A stranger whose HTTP request makes a handler fail gets an error, and the call goes on. That
+    /// is not possible once the step has planned a leg, which may be half of a change.
+    fn spare_call(&mut self, refused: Refused) -> Result<(), Refused> {
+        if self.event.event.kind() != EventKind::Web || !self.plans.is_empty() {
+            return Err(refused);
+        }
+        self.scope().note_error(&refused.reason);
+        self.chain.notice(self.at, NoticeKind::Refused, &format!("after Web: {refused}"));
+        Ok(())
+    }
+
     /// Does what the application has left undone, and begins the legs that it has planned.
     fn finish(mut self, result: Result<(), Refused>) {
         let mut result = result
+            .or_else(|refused| self.spare_call(refused))
             .and_then(|()| self.scope().check_edited())
             .and_then(|()| self.answer_for_verbs());
         let (at, kind) = (self.at, self.event.event.kind());

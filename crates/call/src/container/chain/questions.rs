@@ -280,6 +280,9 @@ impl Chain<'_, '_> {
         let runs = self.step.env.setting.deployed(&member.name).map(|deployed| &deployed.runs);
         // Where the application is missing or has moved into the engine, the event is heard anew.
         let Some(Runs::Remote(remote)) = runs else { return };
+        if member.waiting[0].event.kind() == EventKind::Web {
+            return self.on_away(at, WhenAway::GoOn, open.within);
+        }
         // Nobody waits for the last events of a call. But a call must not begin an hour late.
         let kind = member.waiting[0].event.kind();
         let begins = kind == EventKind::Begin || kind == EventKind::Told && !member.had_legs;

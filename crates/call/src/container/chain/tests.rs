@@ -27,6 +27,7 @@ mod sound_corners;
 mod subscribing;
 mod terminating;
 mod watching;
+mod web;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

@@ -27,18 +27,38 @@ const OF_CALL_FOR: Duration = Duration::from_secs(120);
 const OF_CALLS_MAX: usize = 256;
 /// Bytes of the answers that one record keeps for programs. The oldest make room.
 const ANSWERS_BYTES_MAX: usize = 32 * 1024;
+/// Nobody repeats an HTTP request under its key, so the key only has to outlast the wait for it.
+const OF_WEB_FOR: Duration = Duration::from_secs(15);
+/// Strangers send such requests, so they get only a share of the keys and of the waiting events.
+const OF_WEB_MAX: usize = 256;
+const WEB_WAITING_MAX: usize = 8;
+const WEB_WAITING_BYTES_MAX: usize = 32 * 1024;
 
 fn hash_of(told: &Told, env: &Env<'_>) -> u64 {
     let parts = [&b"told"[..], told.application.as_bytes(), told.idempotency_key.as_bytes()];
     env.setting.secret.authenticate(&parts)
 }
 
+fn remembered_for(told: &Told, kind: EventKind) -> Duration {
+    if told.is_of_call() {
+        OF_CALL_FOR
+    } else if kind == EventKind::Web {
+        OF_WEB_FOR
+    } else {
+        REMEMBERED_FOR
+    }
+}
+
 impl Scope<'_> {
     pub(super) fn respond(&mut self, body: &Value) -> Result<(), Refused> {
-        if self.event.event.kind() != EventKind::Told {
-            return not_now("`respond` answers the event `told`, in the step of that event");
-        }
-        let answer = valid::printed(body, "bytes in an answer")?;
+        let kind = self.event.event.kind();
+        let answer = if kind == EventKind::Web {
+            valid::printed_large(body, "bytes in an HTTP response")?
+        } else if kind == EventKind::Told {
+            valid::printed(body, "bytes in an answer")?
+        } else {
+            return not_now("`respond` answers the event `told` or `web`, in its own step");
+        };
         let mut bytes = answer.len();
         for known in self.all.remembered.iter_mut().rev() {
             bytes += known.answer.len();
@@ -96,6 +116,14 @@ impl Applications {
         Heard::Taken { call: read.to_string(), is_repeated: true, is_unprotected: false }
     }
 
+    fn has_room_for_web(&self, at: Option<usize>, event: &Happened, env: &Env<'_>) -> bool {
+        let waiting = at.map(|at| &self.members[at].waiting[..]).unwrap_or_default();
+        let events = waiting.iter().map(|it| &it.event).chain([event]);
+        let bytes: usize = events.map(|it| serde_json::to_vec(it).map_or(0, |it| it.len())).sum();
+        let recent = self.remembered.iter().filter(|it| it.until <= env.now + OF_WEB_FOR).count();
+        waiting.len() < WEB_WAITING_MAX && bytes <= WEB_WAITING_BYTES_MAX && recent < OF_WEB_MAX
+    }
+
     pub(super) fn on_told(&mut self, told: &Told, env: &Env<'_>, effects: &mut Outbox) -> Heard {
         let (now, key, setting) = (env.now, env.key, env.setting);
         let name = &told.application;
@@ -109,14 +137,19 @@ impl Applications {
             };
         }
         let Ok(body) = valid::json(&told.body) else { return Heard::Invalid };
+        let event = Happened::of_told(body);
+        let kind = event.kind();
         let found = self.meant_by(told, env);
-        let hears = setting.deployed(name).is_some_and(|it| it.events.contains(&EventKind::Told));
+        let hears = setting.deployed(name).is_some_and(|it| it.events.contains(&kind));
         // A record without a tenant, such as the line of a queue, serves the tenants' calls too.
         let is_active =
             name.starts_with("rehome.") || setting.chain.iter().any(|it| it.name == *name);
         let may_begin = told.may_begin() && is_active;
         if !hears || found.is_none() && !may_begin {
             return Heard::Nobody;
+        }
+        if kind == EventKind::Web && !self.has_room_for_web(found, &event, env) {
+            return Heard::Full;
         }
         let is_of_call = told.is_of_call();
         let like = self.remembered.iter().filter(|it| it.is_of_call == is_of_call).count();
@@ -146,7 +179,6 @@ impl Applications {
         if told.may_begin() {
             self.member(at).key = valid::key(told.key.as_bytes());
         }
-        let event = Happened::Told { body };
         if !self.has_room(at, &event, env, effects) {
             return Heard::Full;
         }
@@ -155,7 +187,7 @@ impl Applications {
             hash,
             origin: self.members[at].origin,
             application: number_of(name),
-            until: now + if is_of_call { OF_CALL_FOR } else { REMEMBERED_FOR },
+            until: now + remembered_for(told, kind),
             is_of_call,
             ..Remembered::default()
         });

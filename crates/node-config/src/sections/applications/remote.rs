@@ -9,7 +9,8 @@ use interface::host::{Deployed, KeyHeader, Remote, Runs, WhenAway};
 use serde::Deserialize;
 
 use super::section::Section;
-use super::{Compiled, Kind};
+use super::{Compiled, Kind, hosted};
+use crate::Resolved;
 use crate::check::Findings;
 use crate::mistake::nearest;
 use crate::secrets::Secret;
@@ -38,6 +39,8 @@ pub struct Server {
     pub within: Duration,
     /// The certificates that are trusted instead of those of the system.
     pub ca_file: Option<PathBuf>,
+    /// The hosts of the deployment run its code.
+    pub is_hosted: bool,
 }
 
 #[derive(Deserialize)]
@@ -45,8 +48,12 @@ pub struct Server {
 #[serde(deny_unknown_fields)]
 pub(super) struct Keys {
     /// HTTP: one `http` or `https` address, or a list; after silence the next one is tried.
-    /// Default: required for a server.
-    url: Texts,
+    /// Default: required for a server of its own.
+    url: Option<Texts>,
+    /// HTTP: in place of `url`, the hosts run the code that `rehome deploy` has given them. Its
+    /// secret and its token are made for it.
+    #[serde(default)]
+    hosted: bool,
     /// HTTP: the CAs that an `https` server is checked against. Default: those of the system.
     ca_file: Option<PathBuf>,
     /// HTTP: signs requests and answers. Any text that is not empty, without the white space around
@@ -76,12 +83,13 @@ pub(super) struct Keys {
 /// Reads a section whose name the program does not know.
 pub(super) fn read(
     section: &Section<'_>,
+    config: &Resolved,
     compiled: &Compiled,
     services: &BTreeSet<String>,
     findings: &mut Findings<'_>,
 ) -> Option<Kind> {
     let name = section.name;
-    if !section.table.get_ref().contains_key("url") {
+    if ["url", "hosted"].iter().all(|key| !section.table.get_ref().contains_key(*key)) {
         report_unknown(name, compiled, findings);
         return None;
     }
@@ -93,8 +101,12 @@ pub(super) fn read(
     }
     let keys: Keys = section.read(findings)?;
     let remote = patience(section, &keys, findings);
-    let secret = section.secret("secret", keys.secret, keys.secret_file.clone(), findings);
-    let (Texts(urls), ca_file) = (keys.url, keys.ca_file);
+    let urls = urls(section, &keys, config, findings)?;
+    let mut secret = section.secret("secret", keys.secret, keys.secret_file.clone(), findings);
+    if keys.hosted && secret.is_none() {
+        secret = hosted::secret(config, name);
+    }
+    let ca_file = keys.ca_file;
     if let Some(Err(what)) = ca_file.as_deref().map(roots) {
         let remedy = "name a readable file of certificates in PEM form";
         findings.mistake(&section.path("ca_file"), what, remedy);
@@ -103,7 +115,7 @@ pub(super) fn read(
     let is_usual = |kind: &EventKind| !matches!(kind, EventKind::Request | EventKind::Refused);
     let usual = || EventKind::ALL.iter().copied().filter(is_usual).collect();
     let events = keys.events.unwrap_or_else(usual);
-    if !events.contains(&EventKind::Begin) && !events.contains(&EventKind::Told) {
+    if [EventKind::Begin, EventKind::Told, EventKind::Web].iter().all(|it| !events.contains(it)) {
         let what = format!("`{name}` hears neither `begin` nor `told`, so it starts no work");
         findings.warning(&section.path("events"), &what);
     }
@@ -125,8 +137,30 @@ pub(super) fn read(
         events,
         within: remote.within,
         ca_file,
+        is_hosted: keys.hosted,
     };
     Some(Kind::Http(deployed, server))
+}
+
+fn urls(
+    section: &Section<'_>,
+    keys: &Keys,
+    config: &Resolved,
+    findings: &mut Findings<'_>,
+) -> Option<Vec<String>> {
+    let (what, remedy) = match (&keys.url, keys.hosted, hosted::gateway(config)) {
+        (Some(Texts(urls)), false, _) => return Some(urls.clone()),
+        (None, true, Some(gateway)) => {
+            return Some(vec![format!("http://{gateway}/{}", section.name)]);
+        }
+        (None, true, None) => {
+            ("only the hosts of `rehome init` run code", "run its server yourself, and give `url`")
+        }
+        (Some(_), true, _) => ("both `url` and `hosted` are given", "keep one of the two"),
+        (None, false, _) => ("the application runs nowhere", "add the `url` of its server"),
+    };
+    findings.mistake(&section.path("hosted"), what.into(), remedy);
+    None
 }
 
 fn report_unknown(name: &str, compiled: &Compiled, findings: &mut Findings<'_>) {

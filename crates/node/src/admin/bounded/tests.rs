@@ -41,7 +41,8 @@ async fn status(client: &mut TcpStream) -> String {
 
 #[tokio::test]
 async fn idle_connections_give_their_places_to_those_that_wait() {
-    let address = server(Bounds { connections_max: 1, wait_max: SHORT, grace: WITHIN }).await;
+    let address =
+        server(Bounds { connections_max: 1, wait_max: SHORT, grace: WITHIN, ..BOUNDS }).await;
     let (began, mut clients) = (Instant::now(), Vec::new());
     for sent in ["", "GET / HT", GET, ""] {
         clients.push(client(address, sent).await);

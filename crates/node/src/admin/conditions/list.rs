@@ -48,5 +48,5 @@ conditions! {
         BoundReached TrunkFull
     }
     // The crate `deployment` finds these.
-    of_hosts { HostAway HostFails DrillFails Crashes }
+    of_hosts { HostAway HostFails DrillFails Crashes HostedApplicationFails }
 }

@@ -33,6 +33,8 @@ pub(crate) struct ExternalEvents {
 
 struct Entrance {
     rate: Rate,
+    /// Strangers have a rate of their own, so that they keep no program out.
+    web_rate: Rate,
     /// By HTTP status.
     answers: BTreeMap<u16, u64>,
 }
@@ -85,7 +87,8 @@ impl ExternalEvents {
         for entry in &config.installed.0 {
             let answers = known.remove(&entry.name).map(|it| it.answers).unwrap_or_default();
             let rate = Rate::new(entry.common.told_per_s);
-            self.entrances.insert(entry.name.clone(), Entrance { rate, answers });
+            let web_rate = Rate::new(entry.common.told_per_s);
+            self.entrances.insert(entry.name.clone(), Entrance { rate, web_rate, answers });
         }
         self.setting = None;
     }
@@ -102,7 +105,11 @@ impl ExternalEvents {
         let admitted = match self.entrances.get_mut(&application) {
             Some(_) if is_read => posted,
             None if is_read && application == interface::identity::QUEUE => posted,
-            Some(entrance) => posted.and_then(|posted| entrance.rate.take(now).map(|()| posted)),
+            Some(entrance) => posted.and_then(|posted| {
+                let is_web = crate::admin::web::is_request(&posted);
+                let rate = if is_web { &mut entrance.web_rate } else { &mut entrance.rate };
+                rate.take(now).map(|()| posted)
+            }),
             None => Err(Refusal {
                 status: 404,
                 error: format!("no application `{application}` is here; see `rehome applications`"),

@@ -28,6 +28,20 @@ impl System {
         assert!(clean.is_dir(), "no {clean:?}: run `cargo xtask test --full --only install`");
         let root = stage.path(&format!("debian-{name}"));
         output(Command::new("cp").arg("--archive").arg(clean.join(".")).arg(&root));
+        Self::start(root, name)
+    }
+
+    /// Ends all its processes at once, as a loss of power does. Returns its disk.
+    #[allow(dead_code, reason = "only the tests in `phones` kill a system")]
+    pub(crate) fn kill(mut self) -> PathBuf {
+        let first = self.first_process().expect("the system runs");
+        output(Command::new("kill").args(["-KILL", &first]));
+        self.nspawn.wait().expect("it is our child");
+        self.root.clone()
+    }
+
+    /// Boots from a disk.
+    pub(crate) fn start(root: PathBuf, name: &str) -> Self {
         let groups = make_groups(name);
         let log = fs::File::create(root.with_extension("log")).expect("the folder is ours");
         let nspawn = Command::new("sh")
@@ -35,6 +49,7 @@ impl System {
             .arg(
                 "for group; do echo $$ > $group/cgroup.procs; done; exec systemd-nspawn --quiet \
                  --boot --register=no --keep-unit --link-journal=no --console=pipe \
+                 --system-call-filter=bpf \
                  --resolv-conf=off --capability=CAP_NET_ADMIN --bind \"${0%/*}:/srv\" -D \"$0\"",
             )
             .arg(&root)
@@ -53,15 +68,20 @@ impl System {
     }
 
     /// `None` until the first process of the system is its systemd, and so has left our root.
-    pub(crate) fn command(&self, line: &str) -> Option<Command> {
+    fn first_process(&self) -> Option<String> {
         let id = self.nspawn.id();
         let children = fs::read_to_string(format!("/proc/{id}/task/{id}/children")).ok()?;
         let is_systemd = |child: &&str| {
             fs::read_to_string(format!("/proc/{child}/comm")).is_ok_and(|name| name == "systemd\n")
         };
-        let first = children.split_whitespace().find(is_systemd)?;
+        children.split_whitespace().find(is_systemd).map(str::to_owned)
+    }
+
+    /// `None` until the system has its systemd.
+    pub(crate) fn command(&self, line: &str) -> Option<Command> {
+        let first = self.first_process()?;
         let mut command = Command::new("nsenter");
-        command.args(["--target", first, "--all", "--root", "--wd", "/bin/bash", "-ec"]);
+        command.args(["--target", &first, "--all", "--root", "--wd", "/bin/bash", "-ec"]);
         command.arg(format!("cd /srv; {line}"));
         command.env_clear().env("PATH", "/usr/sbin:/usr/bin:/sbin:/bin").stdin(Stdio::null());
         Some(command)

@@ -1,16 +1,16 @@
-//! The example of click to call, started by its one command and used in a real browser.
+//! The example of click to call, which serves its own page, in a real browser.
 
 use std::net::SocketAddr;
 
-use admin_api::StatusReply;
-use serde_json::{Value, json};
 use sip_message::{Message, Method};
 
 use super::script::{PATIENCE, Script, example, node};
 use crate::harness::admin::Admin;
 use crate::harness::agent::Agent;
-use crate::harness::process::PROGRAM;
+use crate::harness::config::{self, Intake};
+use crate::harness::program::assert_has;
 use crate::harness::stage::Stage;
+use crate::harness::two_sites::whole_site;
 use crate::harness::wait_for;
 
 /// A phone that answers at once, and remembers where it was last told to send its sound.
@@ -55,28 +55,32 @@ impl Phone {
 #[test]
 fn a_click_in_a_browser_rings_two_phones_and_connects_them() {
     let stage = Stage::new("sdk_click_to_call");
-    let [sip, admin, page] = stage.addresses();
+    let [sip, steps, page] = stage.addresses();
     let mut alice = Phone::new(&stage, "alice", sip, 4_000, 0);
     let mut bob = Phone::new(&stage, "bob", sip, 5_000, 1);
-    let mut command = example("click_to_call");
-    command.args(["--rehome", PROGRAM]).env("TMPDIR", stage.folder()).args([
-        format!("--sip={sip}"),
-        format!("--admin={admin}"),
-        format!("--port={}", page.port()),
-        format!("Alice=sip:alice@{}", alice.agent.local),
-        // A name is text to the page, whatever it looks like.
-        format!("<Bob>=sip:bob@{}", bob.agent.local),
-    ]);
-    let _example = Script::serve(&stage, "example", &mut command, page);
-    let admin = Admin { address: admin, host: None };
-    let is_serving = |status: &StatusReply| status.state == "serving";
-    wait_for("the node of the example", PATIENCE, || admin.status().ok().filter(is_serving));
-    wait_for("a refusal without the token", PATIENCE, || {
-        let told = admin.post::<Value>("/v1/applications/click/x", &json!({ "hang_up": true }));
-        told.expect_err("the way in needs the token").contains(" 401 ").then_some(())
-    });
+    // A name is text to the page, whatever it looks like.
+    let phones = format!("Alice=sip:alice@{},<Bob>=sip:bob@{}", alice.agent.local, bob.agent.local);
+    let mut command = example("click_to_call/app.py");
+    let _example = Script::serve(&stage, "example", command.env("PHONES", phones), steps);
+    let sections = format!(
+        "[application.click]\nurl = 'http://{steps}/'\n\
+         [application.private]\nurl = 'http://{steps}/'\n\
+         [web]\nlisten = '{page}'\napplications = ['click']\n"
+    );
+    let intake = config::sip(sip, &Intake::Listen(sip), bob.agent.local, 500);
+    let _node = whole_site(&stage, 1, stage.address(), &intake, &sections).serving();
+    for (method, path, part) in [
+        ("GET", "/click/", "content-type: text/html; charset=utf-8"),
+        ("PUT", "/click/call?a=Alice", "HTTP/1.1 400"),
+        ("GET", "/click/other", "HTTP/1.1 404"),
+        ("GET", "/private/", "HTTP/1.1 404"),
+        ("GET", "/v1/health", "HTTP/1.1 404"),
+    ] {
+        let answer = Admin { address: page, host: None }.exchange(method, path, "");
+        assert_has(&String::from_utf8_lossy(&answer.expect("it is served")), &[part]);
+    }
 
-    let url = format!("http://{page}/");
+    let url = format!("http://{page}/click");
     let mut browser = Script::start(&stage, "browser", node("test/browser.mjs").arg(url));
     let mut until = |what: &str, is_so: &mut dyn FnMut(&Phone, &Phone) -> bool| {
         wait_for(what, PATIENCE, || {

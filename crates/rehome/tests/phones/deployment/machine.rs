@@ -47,6 +47,8 @@ pub(super) struct Machine {
     service: Option<Owned>,
     /// The Debian whose installed program takes the commands, if one was booted.
     pub(super) system: Option<System>,
+    /// The disk of that Debian, while it is dead.
+    disk: Option<PathBuf>,
     _netns: File,
 }
 
@@ -99,6 +101,7 @@ impl Machine {
             is_cut,
             service: None,
             system: None,
+            disk: None,
             _netns: netns,
         }
     }
@@ -162,6 +165,7 @@ impl Machine {
             is_cut: Arc::default(),
             service: None,
             system: None,
+            disk: None,
             _netns,
         }
     }
@@ -235,6 +239,9 @@ impl Machine {
     pub(super) fn suffer(&mut self, fault: Fault) {
         self.is_cut.store(fault != Fault::Frozen, Ordering::Relaxed);
         match fault {
+            Fault::Killed if self.system.is_some() => {
+                self.disk = self.system.take().map(System::kill)
+            }
             Fault::Killed => self.kill(),
             Fault::Frozen => self.signal("-STOP"),
             Fault::CutOff => {}
@@ -259,7 +266,9 @@ impl Machine {
     pub(super) fn recover(&mut self, fault: Fault) {
         self.is_cut.store(false, Ordering::Relaxed);
         self.signal("-CONT");
-        if fault == Fault::Killed {
+        if let Some(disk) = self.disk.take() {
+            self.system = Some(netns::on(Some(&self.host), || System::start(disk, self.name)));
+        } else if fault == Fault::Killed {
             let log = File::options().append(true).open(self.home.join("service.log"));
             let mut serve = self.command("serve");
             serve.process_group(0).stderr(log.expect("it has run before"));

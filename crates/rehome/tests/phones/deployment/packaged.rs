@@ -1,5 +1,7 @@
 //! Hosts that run the Debian package under systemd, with the user and the limits of its unit.
 
+mod application;
+
 use std::time::Duration;
 
 use super::outage::{Moment, Pair};
