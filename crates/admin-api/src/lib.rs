@@ -29,6 +29,7 @@ pub mod partitions;
 pub mod port;
 mod protection;
 pub mod quarantine;
+mod queue_figures;
 mod region;
 pub mod registration;
 mod relay;
@@ -79,6 +80,7 @@ pub use partitions::{
 pub use port::{PortAddress, PortStatus};
 pub use protection::{ProtectedLink, ProtectionStatus, Unprotected};
 pub use quarantine::{QuarantineLine, QuarantineReply, QuarantineStory, StrikeLine};
+pub use queue_figures::{QueueFigures, QueueFiguresReply, QueueSeries};
 pub use region::RegionStatus;
 pub use registration::{RegisteredPhone, RegistrationsReply};
 pub use relay::RelayStatus;
@@ -154,6 +156,7 @@ pub const ROUTES: &[(&str, &str)] = &[
     ("post", "/v1/calls/{key}/round-trip"),
     ("get", "/v1/history"),
     ("get", "/v1/trunk-figures"),
+    ("get", "/v1/queue-figures"),
     ("get", "/v1/trace"),
     ("get", "/v1/events"),
     ("get", "/v1/events/stream"),

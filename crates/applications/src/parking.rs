@@ -124,6 +124,10 @@ impl Application for Parking {
         Ok(Self::default())
     }
 
+    fn wants(&self, callee: &str) -> bool {
+        self.lots.iter().flat_map(Lot::numbers).any(|number| number == callee)
+    }
+
     fn on_begin(&self, call: &mut Call, request: &Request) -> Result<Begin, Refused> {
         let lot = self.lots.iter().find(|lot| lot.numbers().any(|it| *it == request.callee));
         let Some(lot) = lot else { return Ok(Begin::Pass) };

@@ -41,7 +41,7 @@ impl Recordings {
         let plain = label.chars().filter(|it| it.is_ascii_alphanumeric() || "+_.".contains(*it));
         let label: String = plain.take(LABEL_CHARS_MAX).collect();
         let time = Timestamp::try_from(call.now()).unwrap_or_default();
-        let name = format!("{}-{label}-{}.wav", time.strftime("%Y-%m-%d/%H%M%S"), call.id());
+        let name = format!("{}-{label}-{:.12}.wav", time.strftime("%Y-%m-%d/%H%M%S"), call.id());
         let mut step = Waypoint::new("recording", &name);
         if self.is_full {
             step = step.outcome("full");

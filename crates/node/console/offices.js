@@ -5,6 +5,7 @@
 import { ask, may } from "./api.js";
 import { badge, button, card, form, h, note, problems, reason, table } from "./dom.js";
 import { differences, edit, erase, remove, route, singular, written } from "./object-editor.js";
+import { queueFigures } from "./queues.js";
 
 const OWN = "-";
 const ROWS = 50;
@@ -126,7 +127,13 @@ async function oneOffice(view, tenants, kinds, name) {
       kinds.map((kind) => adding(view, kind, name)),
     ),
   );
-  return Promise.all([head, ...kinds.map((kind) => listed(view, kind, name)), history(name)]);
+  const lists = kinds.flatMap((kind) => {
+    const list = listed(view, kind, name);
+    if (kind.name !== "queues") return [list];
+    const figures = () => queueFigures(tenant?.path ?? null).catch((error) => note(reason(error)));
+    return [list, list.then((queues) => queues && figures())];
+  });
+  return Promise.all([head, ...lists, history(name)]);
 }
 
 /** @type {Page} */

@@ -19,6 +19,7 @@ mod openapi;
 mod origin;
 mod overview;
 mod page;
+mod queue_figures;
 mod recordings;
 mod remote;
 pub(crate) mod resources;
@@ -201,6 +202,7 @@ pub(crate) fn console(
         .merge(feed.routes())
         .merge(cdrs::routes(config, remotes.clone()))
         .merge(history::routes(owner.clone(), remotes.clone(), feed.clone()))
+        .merge(queue_figures::routes(feed.clone()))
         .merge(trunk_figures::routes(feed.clone()))
         .merge(remote::routes(remotes))
         .merge(users::routes(users::Users::of(config, keeper)))

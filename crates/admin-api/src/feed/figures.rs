@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::call_event::{CallEvent, Direction, Happened, Quality, TrunkLeg};
+use crate::queue_figures::{PROMPTLY, PROMPTLY_MS};
 
 /// Asks for the figures of all trunks, or of all queues.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -60,11 +61,14 @@ pub fn of(event: &CallEvent) -> Option<Share<'_>> {
         Happened::Routed(step) if step.kind == "queue" => {
             let outcome = step.outcome.as_ref()?;
             let waited_ms = step.waited_ms.unwrap_or(0);
-            let sums = vec![
+            let mut sums = vec![
                 (outcome.clone(), 1),
                 (format!("{outcome}_waited_ms"), waited_ms),
                 ("waited_ms".into(), waited_ms),
             ];
+            if outcome == "answered" && waited_ms <= PROMPTLY_MS {
+                sums.push((PROMPTLY.into(), 1));
+            }
             Some(Share { of: "queue", tenant: event.tenant.as_deref(), name: &step.name, sums })
         }
         _ => None,

@@ -69,7 +69,9 @@ impl Forwarder {
                 (is_balancer, false)
             }
             Some("route") => (is_balancer, false),
-            Some("trunk-figures") if !self.role.has_engine() => (is_balancer, false),
+            Some("trunk-figures" | "queue-figures") if !self.role.has_engine() => {
+                (is_balancer, false)
+            }
             Some("resources") if route == "resources" => (Role::has_tier, false),
             Some("calls") if method == Method::DELETE => (Role::has_engine, false),
             Some("recordings" | "mail") => (Role::has_engine, false),

@@ -36,7 +36,7 @@ const FILES: &[(&str, &str, &str)] = files! {
         "customer/main.js" "customer/map.js" "customer/office.js" "customer/sounds.js"
         "customer/switches.js" "customer/voicemail.js" "customer/ways.js" "customer/week.js";
     "text/javascript; charset=utf-8": "api.js" "calls.js" "charts.js" "dialog.js" "dom.js"
-        "conversation.js" "trunk-figures.js"
+        "conversation.js" "trunk-figures.js" "queues.js"
         "end.js" "machines.js" "main.js" "orders.js" "overview.js" "story.js" "trunk-editor.js"
         "hosts.js" "recent.js" "routes.js" "trunks.js" "users.js" "offices.js" "object-editor.js"
         "schema-form.js";

@@ -39,6 +39,7 @@ const READ: &[&str] = &[
     "overview",
     "partitions",
     "quarantine",
+    "queue-figures",
     "regions",
     "registrations",
     "resources",

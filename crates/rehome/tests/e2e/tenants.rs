@@ -183,6 +183,7 @@ fn no_admin_route_shows_or_changes_what_is_the_others() {
                     "cdrs",
                     "batch",
                     "kinds",
+                    "queue-figures",
                     "token",
                     "health",
                     "ready",

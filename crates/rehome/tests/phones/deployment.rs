@@ -2,6 +2,7 @@
 
 mod bgp;
 mod changes;
+mod customers;
 mod hangs;
 mod ipv6;
 mod machine;

@@ -1,5 +1,7 @@
 //! Two tenants have a group, a queue and a parking lot with the same numbers, and share none.
 
+use admin_api::QueueFiguresReply;
+
 use super::objects::with_sound;
 use super::provider::PATIENCE;
 use super::provider::Party::{A100, A101, B100};
@@ -38,5 +40,12 @@ fn no_request_of_one_reaches_the_others_group_queue_or_parked_call() {
         rounds: 600,
     };
     assert_eq!(breach_by(&mut all, &probes), None);
+    assert_eq!(all.ask(B100, "INVITE sip:700@b.test", ""), 200);
+    let figures =
+        |token| all.client(token).get::<QueueFiguresReply>("/v1/queue-figures?tenant=b.test");
+    wait_until("the figures of B", PATIENCE, || {
+        figures("b").is_ok_and(|reply| reply.queues.iter().any(|queue| queue.total.sent_on > 0))
+    });
+    assert_eq!(figures("a").expect("it has none").queues, []);
     assert_eq!(all.ask(A101, "INVITE sip:71@a.test", transferred), 486, "its call has left");
 }
