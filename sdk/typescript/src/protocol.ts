@@ -2,12 +2,12 @@
 
 /** Whom a request is sent to. A URI alone converts into it. */
 export interface Target {
-  /** The Request-URI. */
+  /** The Request-URI. `dial` also takes a number, which goes where the routes say. */
   uri: string;
   /** The callee is a phone behind NAT, and `via` is its public address. */
   behind_nat?: boolean;
   /**
-   * The From header of a dialled leg. Without it, the address of the leg that it is linked
+   * The From of a dialled leg, or a number. Without it, that of the leg that it is linked
    * with.
    */
   caller_id?: string | null;
@@ -211,10 +211,13 @@ export interface StatusToAction {
   service: string;
 }
 
-/** Answers the program that has posted the event `told` of this step with `?wait`. */
+/**
+ * Answers the program that has posted the event `told` of this step with `?wait`, or the
+ * request of the event `web`.
+ */
 export interface RespondAction {
   type: "respond";
-  /** The answer. */
+  /** The answer. For `web` it has `status`, `content_type`, `headers` and `text`. */
   body: unknown;
 }
 
@@ -230,6 +233,32 @@ export interface ChargeToAction {
   type: "charge_to";
   /** Any name. */
   payer: string;
+}
+
+/** Adds a step to the way of the call, as the event `routed` of the feed. */
+export interface NoteRouteAction {
+  type: "note_route";
+  /** What the call has passed, such as `menu`. */
+  kind: string;
+  /** The name or number of that. */
+  name: string;
+  /** What came of it, such as `key 2`. */
+  outcome?: string | null;
+  /** How long the caller has waited there. */
+  waited_ms?: number | null;
+}
+
+/** Tells that the caller has left a message, as the event `message_left` of the feed. */
+export interface NoteMessageAction {
+  type: "note_message";
+  /** The URI of the user whom it is for. */
+  mailbox: string;
+  /** The key of the recording. */
+  recording: string;
+  /** The caller, as that user may see it. */
+  caller: string;
+  /** The length of the message. */
+  duration_ms: number;
 }
 
 /** Ends all legs of the application, and stops its timers. Prompts of this step come first. */
@@ -251,8 +280,12 @@ export interface PlayAction {
   leg: string;
   /** A file, a URL, `say:TEXT`, `keys:123#`, `stored:KEY` or `tone:HERTZ/MILLISECONDS`. */
   sound: string;
+  /** The language of `say:`, such as `de`. Without it, that of the office. */
+  language?: string | null;
   /** It repeats until the leg talks with somebody. Other prompts interrupt it. */
   repeat?: boolean;
+  /** The voice of `say:`, as the speech server names it. */
+  voice?: string | null;
 }
 
 /** Collects keys. A key stops what is played. */
@@ -308,19 +341,29 @@ export interface CopyAction {
   fallback?: string[];
   /** The messages on the WebSocket; `raw` without it. */
   format?: StreamFormat | null;
+  /** Further headers of the WebSocket's handshake, such as `Authorization`. */
+  headers?: Record<string, string>;
   /** The `customParameters` of the message `start`. */
   parameters?: Record<string, string>;
+  /** How long a server whose host lives may be silent; 30000 without it. */
+  patience_ms?: number | null;
+  /** Signs each URL in the header `X-Twilio-Signature`, as Twilio's auth token does. */
+  secret?: string | null;
   /** The leg hears what the server sends, while it talks with nobody else. */
   speak?: boolean;
 }
 
-/** Takes a leg that is linked with no other into a conference. */
+/** Takes a leg that is linked with no other into a conference, or changes its seat there. */
 export interface JoinAction {
   type: "join";
   /** The name of the leg. */
   leg: string;
   /** The name of the conference. */
   room: string;
+  /** The conference does not hear the leg. */
+  muted?: boolean;
+  /** Legs of one conference that give the same name here hear each other also when muted. */
+  whisper?: string | null;
 }
 
 /** Stops a verb of a leg, if it runs. */
@@ -405,6 +448,8 @@ export type Action =
   | RespondAction
   | RememberAction
   | ChargeToAction
+  | NoteRouteAction
+  | NoteMessageAction
   | EndAction
   | RelayAction
   | PlayAction
@@ -530,6 +575,24 @@ export interface Rejected {
 /** Why a question has no reply. */
 export type Unanswered = Silent | Rejected;
 
+/** An HTTP request. Anybody may have sent it. */
+export interface WebRequest {
+  /** Such as `GET`. */
+  method: string;
+  /** The path below that of the application, as it was sent. It begins with `/`. */
+  path: string;
+  /** The parameters of the URL, decoded. */
+  query: Record<string, string>;
+  /** Name and value of each header line. The names are in lower case. */
+  headers: [string, string][];
+  /** The body. */
+  body: string;
+  /** A request with this in its parameter `session` meets the same state and legs. */
+  session: string;
+  /** The IP address that the connection comes from. */
+  source: string;
+}
+
 /** Why a recording has ended. */
 export type RecordingEnd = "stopped" | "time" | "leg_ended" | "cut";
 
@@ -628,6 +691,13 @@ export interface Told {
   type: "told";
   /** What it posted. */
   body: unknown;
+}
+
+/** An HTTP request has come to `[web]`. Unless this step has a `respond`, it gets 404. */
+export interface Web {
+  type: "web";
+  /** The request. */
+  request: WebRequest;
 }
 
 /** Another site has the call now. */
@@ -739,6 +809,7 @@ export type Happened =
   | Timer
   | Replied
   | Told
+  | Web
   | TakenOver
   | Played
   | Collected
@@ -783,6 +854,7 @@ export const EVENTS: readonly Happened["type"][] = [
   "timer",
   "replied",
   "told",
+  "web",
   "taken_over",
   "played",
   "collected",

@@ -1,4 +1,4 @@
-//! Asks other hosts about their applications, over the links between the services. All of it blocks.
+//! Asks other hosts about their applications, over the links between the services. It blocks.
 
 use std::sync::Mutex;
 use std::time::{Duration, Instant};

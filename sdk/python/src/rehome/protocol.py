@@ -18,11 +18,11 @@ class Target(TypedDict):
     """Whom a request is sent to. A URI alone converts into it."""
 
     uri: str
-    """The Request-URI."""
+    """The Request-URI. `dial` also takes a number, which goes where the routes say."""
     behind_nat: NotRequired[bool]
     """The callee is a phone behind NAT, and `via` is its public address."""
     caller_id: NotRequired[str | None]
-    """The From header of a dialled leg. Without it, the address of the leg that it is linked
+    """The From of a dialled leg, or a number. Without it, that of the leg that it is linked
     with."""
     edge: NotRequired[str | None]
     """The balancer that the request leaves through, as `registrations` names it."""
@@ -255,11 +255,12 @@ class StatusToAction(TypedDict):
 
 
 class RespondAction(TypedDict):
-    """Answers the program that has posted the event `told` of this step with `?wait`."""
+    """Answers the program that has posted the event `told` of this step with `?wait`, or the
+    request of the event `web`."""
 
     type: Literal["respond"]
     body: Any
-    """The answer."""
+    """The answer. For `web` it has `status`, `content_type`, `headers` and `text`."""
 
 
 class RememberAction(TypedDict):
@@ -276,6 +277,34 @@ class ChargeToAction(TypedDict):
     type: Literal["charge_to"]
     payer: str
     """Any name."""
+
+
+class NoteRouteAction(TypedDict):
+    """Adds a step to the way of the call, as the event `routed` of the feed."""
+
+    type: Literal["note_route"]
+    kind: str
+    """What the call has passed, such as `menu`."""
+    name: str
+    """The name or number of that."""
+    outcome: NotRequired[str | None]
+    """What came of it, such as `key 2`."""
+    waited_ms: NotRequired[int | None]
+    """How long the caller has waited there."""
+
+
+class NoteMessageAction(TypedDict):
+    """Tells that the caller has left a message, as the event `message_left` of the feed."""
+
+    type: Literal["note_message"]
+    mailbox: str
+    """The URI of the user whom it is for."""
+    recording: str
+    """The key of the recording."""
+    caller: str
+    """The caller, as that user may see it."""
+    duration_ms: int
+    """The length of the message."""
 
 
 class EndAction(TypedDict):
@@ -300,8 +329,12 @@ class PlayAction(TypedDict):
     """The name of the leg."""
     sound: str
     """A file, a URL, `say:TEXT`, `keys:123#`, `stored:KEY` or `tone:HERTZ/MILLISECONDS`."""
+    language: NotRequired[str | None]
+    """The language of `say:`, such as `de`. Without it, that of the office."""
     repeat: NotRequired[bool]
     """It repeats until the leg talks with somebody. Other prompts interrupt it."""
+    voice: NotRequired[str | None]
+    """The voice of `say:`, as the speech server names it."""
 
 
 class CollectAction(TypedDict):
@@ -362,20 +395,30 @@ class CopyAction(TypedDict):
     """The URLs that take over, in turn, when a server fails."""
     format: NotRequired[StreamFormat | None]
     """The messages on the WebSocket; `raw` without it."""
+    headers: NotRequired[dict[str, str]]
+    """Further headers of the WebSocket's handshake, such as `Authorization`."""
     parameters: NotRequired[dict[str, str]]
     """The `customParameters` of the message `start`."""
+    patience_ms: NotRequired[int | None]
+    """How long a server whose host lives may be silent; 30000 without it."""
+    secret: NotRequired[str | None]
+    """Signs each URL in the header `X-Twilio-Signature`, as Twilio's auth token does."""
     speak: NotRequired[bool]
     """The leg hears what the server sends, while it talks with nobody else."""
 
 
 class JoinAction(TypedDict):
-    """Takes a leg that is linked with no other into a conference."""
+    """Takes a leg that is linked with no other into a conference, or changes its seat there."""
 
     type: Literal["join"]
     leg: str
     """The name of the leg."""
     room: str
     """The name of the conference."""
+    muted: NotRequired[bool]
+    """The conference does not hear the leg."""
+    whisper: NotRequired[str | None]
+    """Legs of one conference that give the same name here hear each other also when muted."""
 
 
 class StopAction(TypedDict):
@@ -466,6 +509,8 @@ Action = (
     | RespondAction
     | RememberAction
     | ChargeToAction
+    | NoteRouteAction
+    | NoteMessageAction
     | EndAction
     | RelayAction
     | PlayAction
@@ -653,6 +698,38 @@ def read_unanswered(data: Any) -> Unanswered:
         case "rejected":
             return Rejected.read(data)
     return Newer(data["type"])
+
+
+@dataclass(frozen=True)
+class WebRequest(HasHeaders):
+    """An HTTP request. Anybody may have sent it."""
+
+    method: str
+    """Such as `GET`."""
+    path: str
+    """The path below that of the application, as it was sent. It begins with `/`."""
+    query: dict[str, str]
+    """The parameters of the URL, decoded."""
+    headers: list[tuple[str, str]]
+    """Name and value of each header line. The names are in lower case."""
+    body: str
+    """The body."""
+    session: str
+    """A request with this in its parameter `session` meets the same state and legs."""
+    source: str
+    """The IP address that the connection comes from."""
+
+    @classmethod
+    def read(cls, data: Any) -> WebRequest:
+        return cls(
+            method=data["method"],
+            path=data["path"],
+            query=data["query"],
+            headers=[tuple(item) for item in data["headers"]],
+            body=data["body"],
+            session=data["session"],
+            source=data["source"],
+        )
 
 
 RecordingEnd = Literal[
@@ -866,6 +943,21 @@ class Told:
 
 
 @dataclass(frozen=True)
+class Web:
+    """An HTTP request has come to `[web]`. Unless this step has a `respond`, it gets 404."""
+
+    type: ClassVar[str] = "web"
+    request: WebRequest
+    """The request."""
+
+    @classmethod
+    def read(cls, data: Any) -> Web:
+        return cls(
+            request=WebRequest.read(data["request"]),
+        )
+
+
+@dataclass(frozen=True)
 class TakenOver:
     """Another site has the call now."""
 
@@ -1071,6 +1163,7 @@ Happened = (
     | Timer
     | Replied
     | Told
+    | Web
     | TakenOver
     | Played
     | Collected
@@ -1109,6 +1202,8 @@ def read_happened(data: Any) -> Happened:
             return Replied.read(data)
         case "told":
             return Told.read(data)
+        case "web":
+            return Web.read(data)
         case "taken_over":
             return TakenOver.read(data)
         case "played":

@@ -36,6 +36,7 @@ fn a_page_is_answered_after_a_takeover_and_leaves_nothing_behind() {
     let page = json!({ "text": "x".repeat(20_000) });
     stage.hears("a", "web", &[json!({ "type": "respond", "body": page })]);
     assert_eq!(read(&mut stage, "session", "2")["answer"], page);
+    stage.hears("a", "taken_over", &[]);
     stage.after(15);
     assert!(stage.world.call.is_over());
 }
