@@ -5,6 +5,7 @@ mod application;
 mod call;
 mod connections;
 mod crossing;
+mod feed;
 pub(crate) mod instructions;
 mod load;
 mod memory;
@@ -77,6 +78,10 @@ enum What {
                   cargo xtask bench crossing --part levels --one-process\n  \
                   sudo -E cargo xtask bench crossing --json")]
     Crossing(crossing::Options),
+    /// A search and a page of the feed with a million stored calls and with a tenth of them.
+    #[command(after_help = "Examples:\n  cargo xtask bench feed --json\n  \
+                  cargo xtask bench feed --calls 200000")]
+    Feed(feed::Options),
     /// Instructions of parse, step, put and print in a call, beside those of an earlier commit.
     ///
     /// A part that costs 5 % more is told, with the functions that grew most. The exit status is 0
@@ -163,6 +168,7 @@ pub(crate) fn run(root: &Path, arguments: &[String]) -> Result<(), String> {
         Some(What::Call(options)) => call::run(root, &options),
         Some(What::Connections(options)) => connections::run(root, &options),
         Some(What::Crossing(options)) => crossing::run(root, &options),
+        Some(What::Feed(options)) => feed::run(root, &options),
         Some(What::Instructions(options)) => instructions::run(root, &options),
         Some(What::Memory { calls, program, json }) => {
             memory::run(root, &site::program(root, program), calls, json)

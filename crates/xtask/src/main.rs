@@ -123,7 +123,7 @@ fn main() -> ExitCode {
 
 /// Clients of a bench count as well: an unoptimized build has an optimized one do it.
 fn bench(root: &Path, arguments: &[String]) -> Result<(), String> {
-    let without_servers = ["--help", "-h", "--stored", "instructions"];
+    let without_servers = ["--help", "-h", "--stored", "instructions", "feed"];
     if arguments.iter().any(|word| without_servers.contains(&word.as_str())) {
         return bench::run(root, arguments);
     }

@@ -7,9 +7,9 @@ use serde_json::Value;
 
 use crate::harness::process::Node;
 use crate::harness::sipp::{Load, Sipp};
-use crate::harness::sized;
 use crate::harness::stage::Stage;
 use crate::harness::two_sites::{Addresses, TwoSites};
+use crate::harness::{program, sized, wait_until};
 
 /// Small enough that files are rotated.
 const ROTATE_BYTES: u32 = 16_384;
@@ -73,6 +73,17 @@ fn check_recent(at: &Addresses, calls: u32) {
     assert_eq!(recent.len(), calls.min(400) as usize);
 }
 
+/// The ids of the events `ended` that the feed has gained since the last time.
+fn read_ends(stage: &Stage, at: &Addresses) -> BTreeSet<String> {
+    let line = format!(
+        "events --types ended --json --admin {} --cursor-file {}",
+        at.balancer_admin,
+        stage.path("cursor").display()
+    );
+    let printed = program::rehome(&Vec::from_iter(line.split(' '))).out;
+    printed.lines().map(|it| it.parse::<Value>().expect("JSON")["id"].to_string()).collect()
+}
+
 #[test]
 fn d33_a_call_has_one_record_wherever_it_ends() {
     let mut stage = Stage::new("accounting");
@@ -105,6 +116,7 @@ fn d33_a_call_has_one_record_wherever_it_ends() {
     sites.two.wait_until("has the CDRs of site 1", hold, |status| {
         status.counters.get("accounting_copies_written") >= Some(&u64::from(short))
     });
+    let mut ends = read_ends(&stage, &at);
     sites.lose_site_1();
     let taken_over = second.finish(hold + Duration::from_secs(45)).successful;
     callee.finish(Duration::from_secs(10));
@@ -137,4 +149,8 @@ fn d33_a_call_has_one_record_wherever_it_ends() {
     assert!(two.iter().all(|record| home(record) == Some(2)), "under the epoch of the take-over");
     check_listed(&at, [one, two].concat());
     check_recent(&at, short + long);
+    wait_until("the ends of both legs of each call in the feed", hold, || {
+        ends.extend(read_ends(&stage, &at));
+        ends.len() == 2 * (short + long) as usize
+    });
 }

@@ -2,6 +2,7 @@
 
 mod customer;
 mod destinations;
+mod feed;
 mod file;
 mod holdings;
 mod objects;
@@ -167,7 +168,8 @@ fn no_admin_route_shows_or_changes_what_is_the_others() {
     let barred = r#"{"settings": {"dial": ["!0170"]}}"#;
     all.client("operator").text("PUT", "/v1/users/102@b.test", barred).expect("it is sound");
     assert!(b.text("DELETE", "/v1/users/102", "").is_err());
-    for (method, route) in admin_api::ROUTES {
+    // The stream of events has no end, and a test of its own.
+    for (method, route) in admin_api::ROUTES.iter().filter(|it| it.1 != "/v1/events/stream") {
         for user in ["100", "100@a.test", "sip:100%40A.test", "100@a.test@b.test", "100@", ".."] {
             for query in ["", "?tenant=a.test", "?search=a"] {
                 let path = route
@@ -181,6 +183,7 @@ fn no_admin_route_shows_or_changes_what_is_the_others() {
                     "users",
                     "voicemail",
                     "cdrs",
+                    "events",
                     "batch",
                     "kinds",
                     "queue-figures",

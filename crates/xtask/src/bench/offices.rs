@@ -4,7 +4,7 @@
 //! cost is the CPU time of the whole process, with the upkeep of its trunks meanwhile.
 
 mod carrier;
-mod provider;
+pub(super) mod provider;
 
 use std::path::{Path, PathBuf};
 

@@ -90,6 +90,7 @@ fn a_tenant_is_made_called_suspended_exported_and_erased() {
     all.make(&format!("export c.test {}", folder.display()));
     assert_eq!(std::fs::read(folder.join("prompts/hello.wav")).ok(), Some(wav()));
     assert_has(&all.stage.read("export/cdrs.jsonl"), &["+497113330"]);
+    assert_has(&all.stage.read("export/events.jsonl"), &["+497113330"]);
     all.make("delete c.test");
     assert_has(&all.objects("c", "get c.test").err, &["is wrong"]);
     wait_until("the erasure of its sounds", PATIENCE, || {
@@ -97,6 +98,10 @@ fn a_tenant_is_made_called_suspended_exported_and_erased() {
             == 0
     });
     wait_until("the erasure of its CDRs", PATIENCE, || !all.stage.read("cdrs").contains("7113330"));
+    wait_until("the erasure of its events", PATIENCE, || {
+        let events = all.client("operator").text("GET", "/v1/events?tenant=c.test", "");
+        events.is_ok_and(|events| !events.contains("c.test"))
+    });
     all.wait_for_users(4);
     all.make(&format!("put c.test token_sha256={token}"));
     assert_eq!(all.make("list c.test"), "");

@@ -22,11 +22,18 @@ fn join(machine: &Machine, name: &str, inviting: &Machine) {
     machine.rehome(&command.replace("rehome ", "")).succeeded();
 }
 
+/// How many events the site of a host has stored.
+fn stored(machine: &Machine, address: &str) -> usize {
+    let status = machine.rehome(&format!("status --json --admin https://{address}:8081"));
+    let status: admin_api::StatusReply = serde_json::from_str(&status.succeeded()).expect("JSON");
+    status.counters["feed_written"] as usize
+}
+
 #[test]
 fn a_host_at_a_new_address_passes_the_drill_without_a_restart_of_the_others() {
     office::test("deployment_replaced", |stage| {
         let all = [("a", 1), ("b", 2), ("w", 3), ("new", 4)];
-        let [mut a, b, w, new] =
+        let [mut a, mut b, w, new] =
             all.map(|(name, number)| Machine::on_loopback(stage, name, number));
         stage.write("d.toml", FILE);
         a.rehome("init d.toml --host a").succeeded();
@@ -39,6 +46,11 @@ fn a_host_at_a_new_address_passes_the_drill_without_a_restart_of_the_others() {
             all.map(|(host, name)| host.child(name).expect("it runs"))
         };
         let before = processes();
+        let past = a.rehome("events --json").succeeded();
+        assert_has(&past, &[r#""site":1"#, r#""site":2"#]);
+        wait_until("the events of a at b", SOON, || {
+            stored(&b, "127.0.2.1") >= past.lines().count()
+        });
 
         a.wipe();
         stage.write("d.toml", &FILE.replace("127.0.1.1", "127.0.4.1"));
@@ -46,6 +58,13 @@ fn a_host_at_a_new_address_passes_the_drill_without_a_restart_of_the_others() {
         join(&new, "a", &b);
         wait_until("a drill with the new host", 3 * SOON, drill_passes);
         assert_eq!(processes(), before);
+
+        let at_b = stored(&b, "127.0.2.1");
+        wait_until("the past at the new host", SOON, || stored(&new, "127.0.4.1") >= at_b);
+        b.wipe();
+        let alone = new.rehome("events --json");
+        assert_has(&alone.out, &Vec::from_iter(past.lines()));
+        assert_has(&alone.err, &["events of site 2 may be missing"]);
     });
 }
 

@@ -1,15 +1,17 @@
 //! The soak on hosts of `rehome init`, with the moving address: hosts die or half die, one fault
 //! after another, under calls with sound and without an operator. It fails if a call of a UDP phone
-//! is lost, or is silent for more than 3 s.
+//! is lost, or is silent for more than 3 s, or if the feed and the carrier's books differ.
 //!
 //! `cargo xtask soak --hosts` runs this test with a plan of its own, in `REHOME_SOAK_*`.
 //! Deliberately absent: sites of several hosts, the death of both sites, CDRs, and memory.
 
+mod books;
 mod call;
 mod faults;
 mod ground;
 mod leg;
 mod plan;
+mod reader;
 mod sound;
 mod srtp;
 mod station;
@@ -23,8 +25,10 @@ use super::world::{Recipe, World};
 use crate::harness::let_pass;
 use crate::harness::stage::Stage;
 use crate::office;
+use books::Audit;
 use ground::Ground;
 use plan::Plan;
+use reader::Reader;
 use traffic::Traffic;
 use verdict::{Struck, Verdict};
 
@@ -44,6 +48,7 @@ fn run(stage: &Stage) {
     let traffic = Traffic::start(stage, &world.ca, clock);
     let mut ground = Ground::found(world);
     ground.wait_until_whole().expect("a new deployment gets well");
+    let reader = Reader::start(&ground.world);
     traffic.begin_calls();
     let_pass(CALM);
 
@@ -73,7 +78,8 @@ fn run(stage: &Stage) {
         let_pass(CALM);
     }
 
-    let verdict = Verdict { struck, seen: traffic.finish() };
+    let seen = traffic.finish();
+    let verdict = Verdict { struck, audit: Audit::of(&seen, reader), seen };
     println!("{verdict}");
     stage.say(&verdict.summary());
     if let Some(file) = &plan.json {

@@ -18,7 +18,7 @@ use crate::bench::site::write;
 use crate::bench::{load, ports};
 
 const USERS: u32 = 10;
-const TOKEN: &str = "operator";
+pub(crate) const TOKEN: &str = "operator";
 const TENANTS_IN_BATCH: usize = 60;
 const CHANGES_IN_ROUND: u32 = 100;
 const CALLS_FOR_S: u32 = 4;
@@ -194,23 +194,31 @@ fn edits_for(id: u32, port: u16) -> Vec<Value> {
 
 /// Sends the method and the path of `line`, and fails unless the answer is a success.
 fn request(admin: SocketAddr, line: &str, body: &str) -> Result<(), String> {
-    let text = format!(
+    exchange(admin, line, body.as_bytes()).map(drop)
+}
+
+/// The body of the answer to a request of the operator.
+pub(crate) fn exchange(admin: SocketAddr, line: &str, body: &[u8]) -> Result<String, String> {
+    let head = format!(
         "{line} HTTP/1.0\r\nHost: {admin}\r\nAuthorization: Bearer {TOKEN}\r\n\
-         Content-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
+         Content-Type: application/json\r\nContent-Length: {}\r\n\r\n",
         body.len()
     );
     let mut answer = String::new();
     let exchanged = TcpStream::connect(admin).and_then(|mut stream| {
         stream.set_read_timeout(Some(PATIENCE))?;
-        stream.write_all(text.as_bytes())?;
+        stream.write_all(&[head.as_bytes(), body].concat())?;
         stream.read_to_string(&mut answer)
     });
     exchanged.map_err(|error| format!("{line}: {error}"))?;
     let is_success = answer.split(' ').nth(1).is_some_and(|status| status.starts_with('2'));
-    if is_success { Ok(()) } else { Err(format!("{line}: {answer:.600}")) }
+    match answer.split_once("\r\n\r\n") {
+        Some((_, body)) if is_success => Ok(body.into()),
+        Some(_) | None => Err(format!("{line}: {answer:.600}")),
+    }
 }
 
-fn wait_until(what: &str, is_done: impl Fn() -> bool) -> Result<(), String> {
+pub(crate) fn wait_until(what: &str, is_done: impl Fn() -> bool) -> Result<(), String> {
     let began = Instant::now();
     while !is_done() {
         if began.elapsed() > PATIENCE {

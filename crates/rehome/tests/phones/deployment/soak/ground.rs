@@ -39,7 +39,7 @@ const NOT_WHOLE: [&str; 13] = [
 ];
 
 pub(super) struct Ground<'a> {
-    world: World<'a>,
+    pub(super) world: World<'a>,
     hardware: Vec<Hardware>,
     changes: u32,
 }

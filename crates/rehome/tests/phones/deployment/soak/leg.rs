@@ -10,7 +10,7 @@ use crate::office::password;
 
 /// Carries the number of a call to its callee.
 pub(super) const CALL_NUMBER: &[u8] = b"X-Soak-Call";
-const RINGS_FOR: Duration = Duration::from_secs(2);
+pub(super) const RINGS_FOR: Duration = Duration::from_secs(2);
 /// RFC 3261 §14.1 wants 2.1 to 4 s after a 491.
 const OFFER_AGAIN_AFTER: Duration = Duration::from_millis(2_100);
 /// A phone answers so many challenges in a row.

@@ -6,6 +6,7 @@ use std::sync::mpsc::{self, Receiver, Sender, TryRecvError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
+use super::books::Books;
 use super::call::{Call, Direction, Incident, Phase, Sort};
 use super::sound::PACKET_EVERY;
 use super::station::{Kind, Station};
@@ -24,6 +25,7 @@ pub(super) struct Seen {
     /// When each call began, and its sort.
     pub(super) calls: Vec<(Duration, Sort)>,
     pub(super) incidents: Vec<Incident>,
+    pub(super) books: Books,
     /// The longest time for which the machine kept the phones waiting. It adds to a silence.
     pub(super) longest_stall: Duration,
 }
@@ -137,6 +139,9 @@ impl Town {
                 leg.sound.listen(now);
                 leg.sound.speak(now);
             }
+        }
+        for leg in &self.carrier.legs {
+            self.seen.books.note(now, leg);
         }
         for call in &mut self.calls {
             call.follow(

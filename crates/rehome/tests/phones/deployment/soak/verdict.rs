@@ -10,6 +10,7 @@ use std::time::Duration;
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use super::books::Audit;
 use super::call::{Harm, Incident, SILENCE_BORNE};
 use super::traffic::Seen;
 
@@ -37,6 +38,7 @@ pub(super) struct Struck {
 pub(super) struct Verdict {
     pub(super) struck: Vec<Struck>,
     pub(super) seen: Seen,
+    pub(super) audit: Audit,
 }
 
 /// The calls of one transport in some span of time.
@@ -105,7 +107,8 @@ impl Verdict {
         let lasting = self.struck.iter().filter_map(|fault| {
             Some(format!("{}: the hosts did not recover: {}", fault.name, fault.lasting.as_ref()?))
         });
-        harmful.map(|incident| self.describe(incident)).chain(lasting).collect()
+        let of_bills = self.audit.problems.iter().cloned();
+        harmful.map(|incident| self.describe(incident)).chain(lasting).chain(of_bills).collect()
     }
 
     pub(super) fn summary(&self) -> String {
@@ -115,8 +118,10 @@ impl Verdict {
                 it.lost, it.calls, it.longest_silence_ms
             )
         });
+        let Audit { legs, apart, repeated, .. } = self.audit;
         format!(
-            "{} faults; UDP: {udp}; TLS: {tls}; the machine stalled the phones for at most {:.0?}",
+            "{} faults; UDP: {udp}; TLS: {tls}; {legs} legs billed, {apart} more than 2 s apart, \
+             {repeated} read twice; the machine stalled the phones for at most {:.0?}",
             self.struck.len(),
             self.seen.longest_stall
         )
@@ -130,7 +135,10 @@ impl Verdict {
         let faults: Vec<_> = self.struck.iter().enumerate().map(of_fault).collect();
         let [udp, tls] = self.figures(None);
         let problems = self.problems();
-        json!({ "seed": seed, "udp": udp, "tls": tls, "faults": faults, "problems": problems })
+        json!({
+            "seed": seed, "udp": udp, "tls": tls, "bills": self.audit, "faults": faults,
+            "problems": problems,
+        })
     }
 }
 
