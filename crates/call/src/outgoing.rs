@@ -96,9 +96,7 @@ pub(crate) fn request(step: &mut Stepper<'_>, launch: &mut Launch) -> Staged {
     edit(step, leg, outgoing, is_in_dialog);
     let meter =
         if is_first && outgoing.request.method == Method::Invite { step.meter } else { None };
-    if let Some(cause) = &step.cause {
-        step.call.crossing.charge_office(cause, step.env.setting);
-    }
+    step.call.crossing.charge_office(step.cause.as_deref(), step.env.setting);
     if meter.is_some()
         && let Some(cause) = step.cause.take()
         && let Some(callee) = step.call.crossing.leg_mut(leg)
@@ -136,9 +134,7 @@ pub(crate) fn request(step: &mut Stepper<'_>, launch: &mut Launch) -> Staged {
     if !is_in_dialog {
         pbx::name_dialled_number(step.call, leg, outgoing, step.env.setting);
         hairpin::prepare(&mut step.call.crossing, leg, &mut step.dials_as, outgoing);
-        if step.env.setting.emits_events && outgoing.to == vocab::HAIRPIN.into() {
-            step.call.continue_in_invite(&mut outgoing.request.headers);
-        }
+        hairpin::name_conversation(step.call, outgoing, step.env.setting);
         if step.is_of_former_customer {
             hairpin::disown(outgoing);
         }

@@ -556,7 +556,7 @@ impl Engine {
         mut form: Form,
     ) -> (Record, Box<Call>) {
         // The mark stays to the end, or the rest of the call would return from the disk.
-        if self.config.setting.accounts
+        if (self.config.setting.accounts || self.config.setting.copies_events)
             && (form.call.is_billed() || before.is_some_and(RecordHeader::is_billed))
         {
             form.mark(RecordHeader::BILLED);

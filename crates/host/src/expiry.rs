@@ -11,7 +11,9 @@ use vocab::{Instant, SiteId};
 pub(crate) fn without_expired(now: Instant, here: SiteId, mut message: DiskMessage) -> DiskMessage {
     if let DiskMessage::Page { rows, .. } = &mut message {
         for row in rows {
+            // A billed call has to keep the age at which it was saved, whatever has expired since.
             if let Saved::Record(record) = row
+                && !record.header.is_billed()
                 && !is_needed(now, here, record)
             {
                 *row = Saved::Nothing(row.key());

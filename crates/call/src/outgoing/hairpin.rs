@@ -7,6 +7,8 @@ use vocab::HAIRPIN;
 
 use crate::message::routing::Outgoing;
 use crate::query::named_dialog::through_hairpin;
+use crate::setting::Setting;
+use crate::state::call::Call;
 use crate::state::crossing::Crossing;
 
 /// In place of the application that has dialled: the INVITE replaces the partner of a leg.
@@ -37,6 +39,13 @@ pub(super) fn prepare(
             .write(&mut request.headers);
     }
     Some(())
+}
+
+/// Lets the record beyond the hairpin continue the conversation of this one.
+pub(super) fn name_conversation(call: &Call, outgoing: &mut Outgoing, setting: &Setting) {
+    if setting.emits_events && outgoing.to == HAIRPIN.into() {
+        call.continue_in_invite(&mut outgoing.request.headers);
+    }
 }
 
 /// Takes away who an INVITE is admitted as, so that admission refuses it.

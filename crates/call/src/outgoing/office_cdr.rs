@@ -16,7 +16,8 @@ impl Crossing {
     }
 
     /// Notes the payer when a leg is dialled. A caller without a CDR gets none by this.
-    pub(super) fn charge_office(&mut self, cause: &Cause, setting: &Setting) {
+    pub(super) fn charge_office(&mut self, cause: Option<&Cause>, setting: &Setting) {
+        let Some(cause) = cause else { return };
         if cause.identity.liability.payer.as_deref() != Some(OFFICE)
             || Spelling::of(None, setting).public(&cause.target).is_none()
         {

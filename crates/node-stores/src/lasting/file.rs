@@ -90,7 +90,12 @@ impl File {
                 return delete.execute([key.0]).map(drop);
             }
         }
-        let values = params![key.0, is_end, now, self.checksum(key, is_end, now, &body), &body[..]];
+        let mut checksum = self.checksum(key, is_end, now, &body);
+        // Release 0.3 would wake a billed call, which may have ended. This makes it skip the row.
+        if matches!(row, Saved::Record(record) if record.header.is_billed()) {
+            checksum = !checksum;
+        }
+        let values = params![key.0, is_end, now, checksum, &body[..]];
         self.connection.prepare_cached(WRITE)?.execute(values).map(drop)
     }
 
@@ -115,7 +120,8 @@ impl File {
     fn saved(&self, key: CallKey, row: &rusqlite::Row<'_>, now: i64) -> Option<Saved> {
         let (is_end, written) = (row.get(1).ok()?, row.get(2).ok()?);
         let body: Vec<u8> = row.get(4).ok()?;
-        row.get(3).ok().filter(|sum: &i64| *sum == self.checksum(key, is_end, written, &body))?;
+        let checksum = self.checksum(key, is_end, written, &body);
+        row.get(3).ok().filter(|sum: &i64| [checksum, !checksum].contains(sum))?;
         if is_end {
             return Some(Saved::End(Tombstone { key, stamp: stamp_of(&body)? }));
         }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use replica::Saved;
 use test_support::scratch::Scratch;
-use tier_protocol::Tombstone;
+use tier_protocol::{Hint, RecordHeader, Tombstone};
 use vocab::{CallKey, SiteId, WallTime};
 
 use super::*;
@@ -35,6 +35,7 @@ fn records_age_by_the_wall_clock_and_ends_stay_for_their_time() {
         file.carry_out(ask, WallTime(seconds * 1_000)).unwrap()
     };
     let mut records = [1, 2, 3].map(registered);
+    records[0].header.hints.push((RecordHeader::BILLED, Hint::Steady));
     at(100, &write(false, records.clone().map(Saved::Record).into()));
     at(100, &write(false, vec![end(2), Saved::Nothing(CallKey([3; 16]))]));
     for (seconds, age) in [(130, 30), (40, 0)] {

@@ -406,7 +406,7 @@ fn records(page: &mut Page, status: &StatusReply) {
     page.gauge("inbox_batches", help, status.inbox_batches);
     page.gauge("inbox_bytes", "Bytes of the batches in the inbox.", status.inbox_bytes);
     page.gauge("engines_alive", "Engines linked to the state tier.", status.engines_alive);
-    let help = "Ended calls whose CDRs the backup site has yet to acknowledge.";
+    let help = "Steps whose CDRs or events the backup site has yet to acknowledge.";
     page.gauge("cdrs_to_copy", help, status.cdrs_to_copy);
     page.gauge("quarantined_calls", "Calls kept in quarantine.", status.quarantined);
     let help = "Calls put into quarantine: `panicked`, `undecodable`, `broken` or `unreadable`. \

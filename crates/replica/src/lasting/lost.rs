@@ -84,7 +84,7 @@ impl Lost {
         }
     }
 
-    /// Takes the gate's answer. A denial is `from` nobody if some site was silent, or there is none.
+    /// Takes the gate's answer. A denial is `from` nobody if a site was silent, or none exists.
     pub(crate) fn hear(
         &mut self,
         cx: &Context,
@@ -97,8 +97,9 @@ impl Lost {
         {
             let header = &candidate.record.header;
             let is_ours = header.home() == cx.config.here;
-            let was_only_here =
-                is_ours && header.backup.is_none() && header.origin == cx.config.here;
+            let was_only_here = is_ours
+                && header.backup.or(cx.config.backup_to).is_none()
+                && header.origin == cx.config.here;
             let wait = if is_ours { HOME_WAITS } else { BACKUP_WAITS };
             let has_waited = candidate.billed_at.is_some_and(|at| at + wait <= cx.now);
             candidate.is_missed = true;

@@ -198,8 +198,10 @@ impl Partition {
     /// the newest record.
     pub(super) fn replace(&mut self, record: Record, is_stub: bool) {
         let key = record.header.key;
-        let is_to_save =
-            is_lasting(&record.header) || self.calls.get(key).is_some_and(Call::is_saved);
+        // An older release drops the mark of a billed call, which must not return from the disk.
+        let stays_saved =
+            |call: &Call| call.is_saved() && !call.header().is_some_and(RecordHeader::is_billed);
+        let is_to_save = is_lasting(&record.header) || self.calls.get(key).is_some_and(stays_saved);
         let row = self.calls.take_row(key, record.header.stamp);
         self.drop_record(key);
         self.calls.take_in(self.cx.now, record, row, is_stub);

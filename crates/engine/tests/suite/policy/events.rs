@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use admission::Name;
 use call::events::Event;
 
 use super::office::{ANN, BEN, CARRIER, End, Office, STRANGER, text};
@@ -70,6 +71,8 @@ fn a_refusal_is_told_only_if_its_sender_is_proven() {
     ] {
         let mut office = office();
         office.ask(&mut End::calling(sender, "sip:+49900123456@a.test"), "INVITE", "");
+        let number = Name { name: "+49900123456".into(), domain: "a.test".into() };
+        office.world.input(1, engine::Input::Is(number, None));
         assert_eq!(office.story(), expected);
     }
 }
@@ -80,7 +83,8 @@ fn a_phone_that_follows_a_refer_stays_in_the_conversation_unless_it_changes_the_
         let mut office = office();
         let mut ann = End::calling(ANN, "sip:ben@a.test");
         office.talk(&mut ann, BEN, "");
-        let order = "Refer-To: <sip:pbx@a.test?Replaces=c%401%3Bto-tag%3D1>\nReferred-By: <sip:ann@a.test>\n";
+        let order = "Refer-To: <sip:pbx@a.test?Replaces=c%401%3Bto-tag%3D1>\n\
+                     Referred-By: <sip:ann@a.test>\n";
         office.ask(&mut ann, "REFER", order);
         let refer = office.request_at(BEN).unwrap();
         assert_eq!(office.story().last().unwrap(), "answered");

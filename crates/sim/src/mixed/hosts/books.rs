@@ -126,7 +126,7 @@ impl Books {
                 differences.push(Difference { what, since: None });
             } else if let Some(what) = self.wrong_duration(leg, &records, report) {
                 let since = if leg.lost_at.is_some() { None } else { Some(leg.begun_at) };
-                differences.push(Difference { what: format!("{what}; {leg:.1?}"), since });
+                differences.push(Difference { what: format!("{what}; {leg:?}"), since });
             }
         }
         differences
