@@ -228,6 +228,9 @@ pub struct Balancer {
     outside_at: Instant,
     /// Until then the messages of calls wait for a round of pings.
     asks_until: Option<Instant>,
+    /// The first requests that wait for that round. At a quiet edge each retransmission would
+    /// begin another round, so they cannot be left to their senders.
+    postponed: Vec<Message>,
     waiting: Waiting,
     byes: Byes,
     not_sip: Window,
@@ -298,6 +301,7 @@ impl Balancer {
             stale_until: now,
             outside_at: now,
             asks_until: None,
+            postponed: Vec::new(),
             waiting: Waiting::default(),
             byes: Byes::default(),
             not_sip: Window { opened_at: now, count: 0 },
@@ -560,8 +564,7 @@ impl Balancer {
         }
         // After a cut, the site beside this edge may have been replaced, and lack registrations.
         if self.asks_until.is_some() && self.consulted.may_lack_policy {
-            self.drops.no_engine += 1;
-            return;
+            return self.postpone(message);
         }
         let healthy = |engines: &Engines, sites: &[SiteId]| {
             sites.iter().copied().find(|&site| engines.takes(site, over))

@@ -8,6 +8,9 @@ use crate::pins::Pin;
 use crate::policy::RouteOrder;
 use crate::{EdgeFrame, Planted, Policy, health};
 
+/// So many first requests can wait for a round of pings.
+const POSTPONED_MAX: usize = 256;
+
 /// Why a [`RouteOrder`] is refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RouteRefusal {
@@ -70,6 +73,15 @@ impl Balancer {
             && (self.judge.doubts_any(now) || hears_nobody() || self.consulted.may_lack_policy)
         {
             self.asks_until = Some(now + 2 * self.config.ping_every);
+        }
+    }
+
+    /// Keeps a first request until that round is over. The edge repeats those of connections.
+    pub(super) fn postpone(&mut self, message: Message) {
+        if message.source.transport.is_stream() || self.postponed.len() >= POSTPONED_MAX {
+            self.drops.no_engine += 1;
+        } else {
+            self.postponed.push(message);
         }
     }
 
@@ -142,6 +154,10 @@ impl Balancer {
     pub(super) fn send_waiting(&mut self, now: Instant) {
         if self.asks_until.take_if(|until| *until <= now).is_some() {
             self.edge.hurry(now);
+            for message in std::mem::take(&mut self.postponed) {
+                let bytes = message.bytes.clone();
+                self.begin(now, message, &Scan::of(&bytes));
+            }
         } else if self.asks_until.is_some() {
             return;
         }

@@ -116,6 +116,11 @@ fn a_callee_rings_again_whose_answer_comes_after_our_bye() {
 }
 
 #[test]
+fn a_quiet_edge_takes_new_calls_after_the_other_edge_and_the_witness_are_lost() {
+    assert_eq!(play("dns/a.service.dies,w.host.hangs@3.2+35", 0).complaints, []);
+}
+
+#[test]
 fn a_site_that_was_cut_off_refuses_no_call_when_the_cut_ends() {
     assert_eq!(play("dns/a.host.cut,b.disk.full@1.4+35", 0).complaints, []);
 }
