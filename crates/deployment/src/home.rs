@@ -60,6 +60,11 @@ impl Home {
         Ok(node_config::load_source(Source { process, ..source }).map_err(told)?.0)
     }
 
+    /// Whether this is the folder that the units of the package use.
+    pub(crate) fn is_default(&self) -> bool {
+        self.0 == Path::new(DEFAULT)
+    }
+
     pub(crate) fn path(&self, file: impl AsRef<Path>) -> PathBuf {
         self.0.join(file)
     }

@@ -73,6 +73,18 @@ def counting(secret: str | None = None) -> Application[Visits]:
 
 
 class Handlers(unittest.TestCase):
+    def test_an_http_request_is_answered(self) -> None:
+        app: Application[Any] = Application()
+
+        @app.on(rehome.Web)
+        def web(call: Call, event: rehome.Web) -> None:
+            call.respond_http(event.request.query["q"], status=303, headers={"Location": "a"})
+
+        texts = dict.fromkeys(["method", "path", "body", "session", "source"], "")
+        event = {"type": "web", "request": {**texts, "query": {"q": "x"}, "headers": []}}
+        body = {"status": 303, "content_type": "text/plain", "headers": [["Location", "a"]]}
+        self.assertEqual(outcome(app, event)["actions"][0]["body"], body | {"text": "x"})
+
     def test_every_action_is_written_as_rehome_reads_it(self) -> None:
         app = Application()
 

@@ -35,6 +35,15 @@ function urlOf(t: TestContext, server: Server): string {
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}/`;
 }
 
+test("an HTTP request is answered", async () => {
+  const app = new Application().on("web", (call, { request }) => {
+    call.respondHttp(request.query.q, { status: 303, headers: { Location: "a" } });
+  });
+  const { actions } = await outcome(app, { type: "web", request: { query: { q: "x" } } });
+  const body = { status: 303, content_type: "text/plain", headers: [["Location", "a"]], text: "x" };
+  assert.deepEqual(actions, [{ type: "respond", body }]);
+});
+
 test("every action is written as Rehome reads it", async () => {
   const app = new Application().on("timer", (call) => {
     call.next();

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::Report;
 use crate::entries::Kind as _;
-use crate::home::{self, Home};
+use crate::home::Home;
 use crate::hosting::agent;
 use crate::hosting::releases::AtHost;
 use crate::hosting::seal::{self, KEY_FILE, Key};
@@ -74,7 +74,7 @@ pub(super) fn forbid(home: &Home) -> Outcome<Report> {
 
 /// Without systemd nothing would confine an application, so none is run.
 fn must_have_systemd(home: &Home) -> Outcome {
-    let has_units = home.0 == Path::new(home::DEFAULT)
+    let has_units = home.is_default()
         && Path::new("/run/systemd/system").exists()
         && systemctl(&["cat", agent::UNIT]).is_ok();
     if has_units {

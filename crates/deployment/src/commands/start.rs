@@ -47,7 +47,7 @@ pub(super) fn begin(
     }
     home.write(home::NAME, name)?;
     drop(store);
-    let is_default = home.0 == Path::new(home::DEFAULT);
+    let is_default = home.is_default();
     if is_default && let Ok(parent) = home.path("..").metadata() {
         hand_over(&home.0, parent.uid(), parent.gid()).about(home.0.display())?;
     }

@@ -173,6 +173,9 @@ impl Gateway {
         reply: oneshot::Sender<Answer>,
     ) {
         let event = errand.step.event();
+        if event == "web" {
+            delivery.come_from_stranger();
+        }
         let is_awaited = ["begin", "request"].contains(&event.as_str());
         let head_start = if is_awaited { errand.within / 2 } else { STEP_WITHIN / 2 };
         let mut reply = Some(reply);
@@ -194,10 +197,7 @@ impl Gateway {
                 drop(reply.send(answer));
             }
         }
-        // The request of a stranger must neither prove a release nor roll it back.
-        if event != "web"
-            && let Some(verdict) = delivery.verdict()
-        {
+        if let Some(verdict) = delivery.verdict() {
             self.give(&errand.step.application, verdict);
         }
     }

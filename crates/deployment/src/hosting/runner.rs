@@ -101,7 +101,8 @@ impl Runner {
     }
 
     fn follow(&mut self, installed: &Installed) -> Outcome {
-        self.is_allowed = seal::is_allowed();
+        // Another host that is tried on this machine must leave the units alone.
+        self.is_allowed = self.home.is_default() && seal::is_allowed();
         self.obstacles.clear();
         let mut names = Vec::new();
         for config in installed.configs.values() {
@@ -262,7 +263,8 @@ impl Runner {
         if let Ok(port) = started {
             self.gateway.with(name, |it| it.processes.insert(release, Process::at(port).into()));
         }
-        self.units.insert(key, started.map(|_| 0));
+        let known_ends = self.units.remove(&key).and_then(Result::ok).unwrap_or(0);
+        self.units.insert(key, started.map(|_| known_ends));
     }
 
     fn remove_leftovers(&mut self) {

@@ -182,3 +182,24 @@ fn mistakes_in_sections_are_told_with_line_and_remedy() {
         compare_golden(&format!("applications_{name}"), checked(&(whole() + &more)));
     }
 }
+
+#[test]
+fn pages_keep_off_the_console_and_only_a_deployment_hosts_code() {
+    let (config, _) = checked(&(whole() + PREPAID)).unwrap();
+    let console = config.admin.as_ref().unwrap().listen.port();
+    let web =
+        |port, name| format!("[web]\nlisten = '127.0.0.2:{port}'\napplications = ['{name}']\n");
+    let file = |more: &str| checked(&(whole() + PREPAID + more));
+    assert!(file(&web(3_020, "screening")).is_ok());
+    for (more, expected) in [
+        (web(console, "screening"), "the origin of the console"),
+        (web(3_020, "other"), "no application `other`"),
+        (web(3_020, "busy"), "does not hear the event `web`"),
+        (web(3_020, "screening") + "key = 'a.key'", "need each other"),
+        ("[application.a]\nhosted = true".into(), "only the hosts of `rehome init`"),
+        (format!("[application.a]\nhosted = true\n{URL}"), "both `url` and `hosted`"),
+    ] {
+        let mistakes = file(&more).unwrap_err();
+        assert!(mistakes.iter().any(|it| it.what.contains(expected)), "{mistakes:?}");
+    }
+}

@@ -20,7 +20,7 @@ const FORGETFUL: &str = "crates/rehome/tests/e2e/test_application/forgetful.py";
 fn in_repository(stage: &Stage, program: &str) -> Command {
     let mut command = Command::new(program);
     command.current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."));
-    command.env("PYTHONPATH", "sdk/python/src:crates/rehome/tests/e2e/test_application");
+    command.env("PYTHONPATH", "sdk/python/src:sdk/python/examples");
     command.env("PYTHONPYCACHEPREFIX", stage.path("python"));
     command
 }

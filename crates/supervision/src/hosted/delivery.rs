@@ -38,18 +38,33 @@ pub struct Delivery {
     first: Option<Target>,
     standby: Option<Target>,
     attempts: BTreeMap<Target, Attempt>,
+    is_of_stranger: bool,
 }
 
 impl Delivery {
     pub(super) fn by(targets: impl Into<VecDeque<Target>>) -> Self {
         let untried = targets.into();
-        Self { first: untried.front().copied(), untried, standby: None, attempts: BTreeMap::new() }
+        Self {
+            first: untried.front().copied(),
+            untried,
+            standby: None,
+            attempts: BTreeMap::new(),
+            is_of_stranger: false,
+        }
     }
 
     pub(super) fn on_trial(release: Release, standby: Release) -> Self {
         let standby = Target::Here(standby);
         let plain = Self::by([Target::Here(release), standby, Target::OtherHost]);
         Self { standby: Some(standby), ..plain }
+    }
+
+    /// The step is an HTTP request. Its sender must neither judge a release, nor get past a new
+    /// check by making it fail.
+    pub fn come_from_stranger(&mut self) {
+        self.is_of_stranger = true;
+        let standby = self.standby.take();
+        self.untried.retain(|target| Some(*target) != standby);
     }
 
     /// Whom to ask next; nobody once there is an answer.
@@ -85,6 +100,9 @@ impl Delivery {
     /// What the step says about its release, once all attempts have ended.
     #[must_use]
     pub fn verdict(&self) -> Option<Input> {
+        if self.is_of_stranger {
+            return None;
+        }
         let first @ Target::Here(release) = self.first? else { return None };
         match self.attempts.get(&first)? {
             Attempt::Taken => Some(Input::Stepped(release)),

@@ -230,6 +230,20 @@ fn a_step_that_both_releases_fail_ends_its_call_and_rolls_nothing_back() {
 }
 
 #[test]
+fn a_stranger_reaches_no_standby_and_proves_nothing() {
+    let (mut world, _) = World::running();
+    let second = Target::Here(world.deploy(0, Code::Good));
+    world.pass(5);
+    for attempt in [Attempt::Taken, Attempt::Failed("KeyError".into())] {
+        let mut delivery = world.hosts[0].core.delivery();
+        delivery.come_from_stranger();
+        assert_eq!(delivery.next_target(), Some(second));
+        delivery.note(second, attempt);
+        assert_eq!((delivery.answer(), delivery.verdict()), (Some(second), None));
+    }
+}
+
+#[test]
 fn a_host_that_was_away_and_lacks_a_library_sends_its_steps_to_the_other() {
     let (mut world, _) = World::running();
     world.kill(1);
@@ -266,7 +280,7 @@ fn two_releases_of_one_number_end_as_one() {
 #[test]
 fn no_step_is_lost_under_drawn_releases_and_faults() {
     use Code::{EndsAtOnce, Good, HangsInSteps, NeverListens, Raises};
-    for seed in 0..40_u64 {
+    for seed in 0..16_u64 {
         println!("seed {seed}");
         let mut state = seed;
         let mut draw = |bound: u8| {

@@ -1,4 +1,4 @@
-"""The application: told {"a": URI, "b": URI}, it rings a, then b, and connects them."""
+"""Told {"a": URI, "b": URI}, it rings a, then b, connects them, and tells the service `page`."""
 
 from dataclasses import dataclass
 
@@ -45,3 +45,6 @@ def over(call: Call[Click], event: Failed | Ended) -> None:
 
 app.on(Failed)(over)
 app.on(Ended)(over)
+
+if __name__ == "__main__":
+    app.serve()
