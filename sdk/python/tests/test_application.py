@@ -111,6 +111,8 @@ class Handlers(unittest.TestCase):
             call.respond([1])
             call.remember(60)
             call.charge_to("alice")
+            call.note_route("menu", "main", outcome="key 2", waited=0)
+            call.note_message("sip:b@x", "1.wav", caller="sip:a@x", duration=1.5)
             call.end()
             call.relay("always")
             call.play("caller", "say:Hallo", repeat=True, voice="ann", language="de")
@@ -124,7 +126,10 @@ class Handlers(unittest.TestCase):
                 speak=True,
                 format="twilio",
                 fallback="ws://b/",
-                parameters={"a": "1"}, headers={"X-Key": "k"}, secret="s", patience=9,
+                parameters={"a": "1"},
+                headers={"X-Key": "k"},
+                secret="s",
+                patience=9,
             )
             call.join("caller", "sales", muted=True, whisper="desk")
             call.stop("caller", "record")

@@ -10,9 +10,16 @@ export const NEXT = "next";
 export const CALLS = "rehome.calls";
 /** The service that takes `{ activate: SITE }` and `{ delete: SITE }`. */
 export const BACKUP = "rehome.backup";
+/** The service that reads `{ tenant, switch }`, and sets it with `on`. */
+export const SWITCHES = "rehome.switches";
+/** The service that makes a prompt of `{ tenant, prompt, recording }`. */
+export const PROMPTS = "rehome.prompts";
 
 /** How a copy to a WebSocket works. */
-export type CopyOptions = Omit<Extract<Action, { type: "copy" }>, "type" | "leg" | "to" | "patience_ms"> & {
+export type CopyOptions = Omit<
+  Extract<Action, { type: "copy" }>,
+  "type" | "leg" | "to" | "patience_ms"
+> & {
   /** How long a server whose host lives may be silent; 30000 without it. */
   patienceMs?: number;
 };
@@ -180,6 +187,31 @@ export class Call<State = Record<string, unknown>> {
     this.actions.push({ type: "charge_to", payer });
   }
 
+  /** Adds a step to the way of the call, as the event `routed` of the feed. */
+  noteRoute(
+    kind: string,
+    name: string,
+    { waitedMs, ...options }: { outcome?: string; waitedMs?: number } = {},
+  ): void {
+    const waited = waitedMs === undefined ? {} : { waited_ms: whole(waitedMs) };
+    this.actions.push({ type: "note_route", kind, name, ...options, ...waited });
+  }
+
+  /** Tells that the caller has left a message, as the event `message_left` of the feed. */
+  noteMessage(
+    mailbox: string,
+    recording: string,
+    { caller, durationMs }: { caller: string; durationMs: number },
+  ): void {
+    this.actions.push({
+      type: "note_message",
+      mailbox,
+      recording,
+      caller,
+      duration_ms: whole(durationMs),
+    });
+  }
+
   /** Says when the media goes through a relay, in place of `media.relay` and the route. */
   relay(when: Relay): void {
     this.actions.push({ type: "relay", when });
@@ -192,7 +224,11 @@ export class Call<State = Record<string, unknown>> {
    * `stored:KEY` or `tone:HERTZ/MILLISECONDS`. Like each verb of sound, it answers a caller that
    * still waits. With `repeat` it goes on until the leg talks with somebody.
    */
-  play(leg: string, sound: string, options: { repeat?: boolean; voice?: string; language?: string } = {}): void {
+  play(
+    leg: string,
+    sound: string,
+    options: { repeat?: boolean; voice?: string; language?: string } = {},
+  ): void {
     this.actions.push({ type: "play", leg, sound, ...options });
   }
 

@@ -59,7 +59,11 @@ export class Client {
    * `caFile`, by default $REHOME_CA_FILE, has the certificates that are trusted for `https`, such
    * as the `ca.pem` of a deployment.
    */
-  constructor(url: string | string[], application: string, { token, caFile = process.env.REHOME_CA_FILE }: { token?: string; caFile?: string } = {}) {
+  constructor(
+    url: string | string[],
+    application: string,
+    { token, caFile = process.env.REHOME_CA_FILE }: { token?: string; caFile?: string } = {},
+  ) {
     this.#ca = caFile ? readFileSync(caFile) : undefined;
     this.#path = `/v1/applications/${encodeURIComponent(application)}/`;
     this.#urls = [url].flat().map((one) => one.replace(/\/$/, ""));

@@ -10,6 +10,8 @@ export {
   type CopyOptions,
   header,
   NEXT,
+  PROMPTS,
+  SWITCHES,
 } from "./call.js";
 export { Client, NotTaken, type Snapshot, type Taken } from "./client.js";
 export { type HttpHeaders, type HttpResponse, isSigned, sign } from "./http.js";

@@ -72,6 +72,8 @@ test("every action is written as Rehome reads it", async () => {
     call.respond([1]);
     call.remember(60_000);
     call.chargeTo("alice");
+    call.noteRoute("menu", "main", { outcome: "key 2", waitedMs: 0 });
+    call.noteMessage("sip:b@x", "1.wav", { caller: "sip:a@x", durationMs: 1500 });
     call.end();
     call.relay("always");
     call.play("caller", "say:Hallo", { repeat: true, voice: "ann", language: "de" });
@@ -205,5 +207,7 @@ test("a long recording is fetched in parts", async (t) => {
     response.end(file.subarray(offset, offset + Number(searchParams.get("length"))));
   });
   await once(admin.listen(0, "127.0.0.1"), "listening");
-  assert.ok(file.equals(await new Client(urlOf(t, admin), "a").recording("applications/a/1 2.wav")));
+  assert.ok(
+    file.equals(await new Client(urlOf(t, admin), "a").recording("applications/a/1 2.wav")),
+  );
 });

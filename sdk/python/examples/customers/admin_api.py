@@ -1,6 +1,6 @@
 """What the three scripts share: one batch of the admin API makes a whole customer, or nothing.
 
-    export REHOME_URL=https://10.1.0.1:8080 REHOME_CA_FILE=ca.pem REHOME_TOKEN=$(cat admin.token)
+export REHOME_URL=https://10.1.0.1:8080 REHOME_CA_FILE=ca.pem REHOME_TOKEN=$(cat admin.token)
 """
 
 import hashlib
@@ -32,7 +32,10 @@ def onboard(domain: str, tenant: dict[str, Any], objects: Objects) -> None:
     request = urllib.request.Request(
         os.environ["REHOME_URL"] + "/v1/batch",
         json.dumps({"edits": edits}).encode(),
-        {"Authorization": "Bearer " + os.environ["REHOME_TOKEN"], "Content-Type": "application/json"},
+        {
+            "Authorization": "Bearer " + os.environ["REHOME_TOKEN"],
+            "Content-Type": "application/json",
+        },
     )
     trust = ssl.create_default_context(cafile=os.environ.get("REHOME_CA_FILE"))
     try:

@@ -1,7 +1,7 @@
 """SIP applications for Rehome: functions from a stored state and an event to actions."""
 
 from ._application import Application, TryAgain
-from ._call import BACKUP, CALLER, CALLS, NEXT, Call
+from ._call import BACKUP, CALLER, CALLS, NEXT, PROMPTS, SWITCHES, Call
 from ._client import Client, NotTaken, Snapshot, Taken
 from ._http import Response, Server, is_signed, sign
 from .protocol import (
@@ -39,6 +39,8 @@ __all__ = [
     "CALLER",
     "CALLS",
     "NEXT",
+    "PROMPTS",
+    "SWITCHES",
     "Answered",
     "Application",
     "Begin",

@@ -22,6 +22,10 @@ CALLS: Final = "rehome.calls"
 """The service that takes `{"key": KEY, "body": BODY}` to another call or key of the application."""
 BACKUP: Final = "rehome.backup"
 """The service that takes `{"activate": SITE}` and `{"delete": SITE}`."""
+SWITCHES: Final = "rehome.switches"
+"""The service that reads `{"tenant": DOMAIN, "switch": NAME}`, and sets it with `"on"`."""
+PROMPTS: Final = "rehome.prompts"
+"""The service that makes a prompt of `{"tenant": DOMAIN, "prompt": NAME, "recording": KEY}`."""
 
 Headers = Mapping[str, str] | Iterable[tuple[str, str]]
 
@@ -168,11 +172,34 @@ class Call(Generic[State]):
         """Names who pays in the CDR; it is the caller otherwise."""
         self.actions.append({"type": "charge_to", "payer": payer})
 
+    def note_route(
+        self, kind: str, name: str, *, outcome: str = "", waited: float | None = None
+    ) -> None:
+        """Adds a step to the way of the call, as the event `routed` of the feed."""
+        action: dict[str, object] = {"type": "note_route", "kind": kind, "name": name}
+        if waited is not None:
+            action["waited_ms"] = _ms(waited)
+        self._act(cast(Action, action), outcome=outcome)
+
+    def note_message(self, mailbox: str, recording: str, *, caller: str, duration: float) -> None:
+        """Tells that the caller has left a message, as the event `message_left` of the feed."""
+        self.actions.append(
+            {
+                "type": "note_message",
+                "mailbox": mailbox,
+                "recording": recording,
+                "caller": caller,
+                "duration_ms": _ms(duration),
+            }
+        )
+
     def relay(self, when: Relay) -> None:
         """Says when the media goes through a relay, in place of `media.relay` and the route."""
         self.actions.append({"type": "relay", "when": when})
 
-    def play(self, leg: str, sound: str, *, repeat: bool = False, voice: str = "", language: str = "") -> None:
+    def play(
+        self, leg: str, sound: str, *, repeat: bool = False, voice: str = "", language: str = ""
+    ) -> None:
         """Plays a sound, after those that were named before. `Played` follows the last one.
 
         A sound is a file below `media.sounds`, an `http(s)://` URL, `say:TEXT`, `keys:123#`,
@@ -180,7 +207,12 @@ class Call(Generic[State]):
         still waits. With `repeat` it goes on until the leg talks with somebody. `voice` and
         `language` say how a text is spoken.
         """
-        self._act({"type": "play", "leg": leg, "sound": sound}, repeat=repeat, voice=voice, language=language)
+        self._act(
+            {"type": "play", "leg": leg, "sound": sound},
+            repeat=repeat,
+            voice=voice,
+            language=language,
+        )
 
     def collect(
         self, leg: str, digits: int = 1, *, end: str = "#", within: float = 5, hide: bool = False

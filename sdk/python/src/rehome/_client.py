@@ -60,7 +60,12 @@ class Client:
     """
 
     def __init__(
-        self, url: str | Sequence[str], application: str, *, token: str | None = None, ca_file: str | os.PathLike[str] | None = None
+        self,
+        url: str | Sequence[str],
+        application: str,
+        *,
+        token: str | None = None,
+        ca_file: str | os.PathLike[str] | None = None,
     ) -> None:
         self._urls = [urlsplit(one) for one in ([url] if isinstance(url, str) else url)]
         if not self._urls or any(one.scheme not in ("http", "https") for one in self._urls):

@@ -49,7 +49,7 @@ fn a_plain_number_takes_the_routes() {
         let dial = json!({ "type": "dial", "leg": "out", "to": to, "ring_ms": 9_000 });
         assert_eq!(stage.hears("a", "begin", &[dial, link("caller", "out")]), "INVITE>bob");
         let text = stage.text("bob");
-        assert!(text.starts_with("INVITE sip:+49171234567@"), "{text}");
+        assert!(text.contains("To: <sip:+49171234567@"), "{text}");
         assert!(text.contains("From: <sip:+4930555000@"), "{text}");
         assert_eq!(stage.responds("bob", Method::Invite, 200), "200>alice");
     }

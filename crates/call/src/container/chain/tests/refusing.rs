@@ -21,7 +21,7 @@ fn each_mistake_is_named_and_ends_the_call() {
         (vec![json!({ "type": "header", "leg": "callee", "name": "X-A" })], "no leg \"callee\""),
         (vec![json!({ "type": "drop_leg", "leg": 1 })], "\"drop_leg\""),
         (vec![to("bob")], "is no URI"),
-        (vec![to("tel:+1555")], "give `via`"),
+        (vec![to("tel:reception")], "give `via`"),
         (vec![answer("caller", 99)], "99 is no status"),
         (vec![tell("biling")], "no service \"biling\""),
         (vec![tell("billing"), tell("billing")], "give each its own name"),

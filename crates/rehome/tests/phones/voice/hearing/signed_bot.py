@@ -51,7 +51,7 @@ def begin(call: Call, event: Begin) -> None:
 def without_bot(call: Call, event: SoundFailed) -> None:
     failures.append(event.verb)
     call.play(CALLER, "say:Moment", language="de")
-    call.dial("person", "040 200000")
+    call.dial("person", "+49 40 200000")
     call.link(CALLER, "person")
 
 
