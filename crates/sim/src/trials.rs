@@ -20,6 +20,11 @@ pub(crate) fn search(
 ) -> bool {
     let (mut runs, violations) = (0, AtomicU64::new(0));
     for (seed, flow) in seeds.flat_map(|seed| Flow::ALL.iter().map(move |flow| (seed, *flow))) {
+        // A name that begins with its flow spares the calm runs of all others.
+        let is_named = |flow: &Flow| only.starts_with(&format!("{flow:?}/"));
+        if Flow::ALL.iter().any(is_named) && !is_named(&flow) {
+            continue;
+        }
         let calm = Trial { seed, flow, blow: None }.run(bug, None);
         let blows = (1..=calm.messages).flat_map(|after| {
             let in_turn = Blow::ALL[after as usize % Blow::ALL.len()];

@@ -194,8 +194,9 @@ impl Call {
 
     fn replaced_here(&self, aimed: &Request, setting: &Setting) -> Option<&Leg> {
         let name = Name::of(&aimed.headers, &NAMING[0])?;
-        let (ours, token) = name.token(&setting.secret)?;
-        let (leg, _) = self.end_of(&name, ours, &token, &setting.secret)?;
+        // Both tags of a leg to the hairpin are tokens. In an aimed request, this call's comes last.
+        let token = setting.secret.read(name.tag(1)?)?;
+        let (leg, _) = self.end_of(&name, Ours::Other, &token, &setting.secret)?;
         let is_consulting = name.has(CONSULTING) && leg.is_consulting() && setting.moves_calls();
         (is_consulting || is_replaced_here(leg, setting)).then_some(leg)
     }

@@ -109,6 +109,21 @@ fn groups_and_queues_ring_who_has_been_idle_longest() {
 }
 
 #[test]
+fn a_call_is_transferred_after_consulting_a_group_or_a_queue() {
+    for number in ["600", "700"] {
+        let steps: &[&[Step]] = &[
+            &ALICE_TALKS[1..],
+            &[Dial(ALICE, number), Answer(BOB), Talk(ALICE, BOB), Pass(1), Connect(ALICE, number)],
+            &[Talk(CUSTOMER, BOB), Is(ALICE, &State::Over), Bye(BOB)],
+        ];
+        play(steps, |setup| {
+            setup.chain.push(Deployed::of(group(Strategy::All)));
+            add_queue(setup, json!({}), &[]);
+        });
+    }
+}
+
+#[test]
 fn the_last_of_twenty_agents_rings_at_once() {
     let mut agents: Vec<_> = (1..20).map(|number| format!("absent{number}")).collect();
     agents.push("bob".into());
