@@ -22,6 +22,21 @@ pub struct Reach {
 }
 
 impl Setting {
+    /// Whether an application is a destination with numbers of its own.
+    pub(crate) fn has_numbers(&self, name: &[u8]) -> bool {
+        let reach = str::from_utf8(name).ok().and_then(|name| self.reaches.get(name));
+        reach.is_some_and(|reach| reach.numbers.is_some())
+    }
+
+    /// The application to whose number a menu or a forward has sent a call. It stands before those
+    /// in the chain, so the call would else go on to a carrier.
+    pub(crate) fn newly_reached(&self, before: &Request, after: &Request) -> Option<&str> {
+        self.takers(&after.method).map(|deployed| deployed.name.as_str()).find(|name| {
+            let name = name.as_bytes();
+            self.has_numbers(name) && self.is_reached(name, after) && !self.is_reached(name, before)
+        })
+    }
+
     /// Whether the application of this name gets a first request.
     pub(crate) fn is_reached(&self, name: &[u8], request: &Request) -> bool {
         if name.starts_with(b"rehome.") {
@@ -32,8 +47,8 @@ impl Setting {
             return !is_of_drill(request);
         };
         let uri = &request.uri;
-        if application_in(uri) == Some(name) {
-            return true;
+        if uri.has_param(KIND) {
+            return application_in(uri) == Some(name);
         }
         match Number::in_uri(uri, *plan) {
             Some(dialled) => numbers.iter().any(|number| dialled.is_written(number)),

@@ -15,6 +15,7 @@ mod replaced;
 mod soak;
 mod upgrade;
 mod upkeep;
+mod way_in;
 mod world;
 
 use std::time::Duration;

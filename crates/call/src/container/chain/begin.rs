@@ -2,6 +2,7 @@
 //! one to a servlet.
 
 use bytes::Bytes;
+use interface::host::Part;
 use interface::identity::Identity;
 use interface::protocol::Happened;
 use interface::{CALLER, EventKind, NEXT};
@@ -75,8 +76,17 @@ impl Chain<'_, '_> {
     pub(super) fn pass_on(&mut self, at: usize, wants_to_leave: bool) -> Option<()> {
         let member = self.all.member(at);
         let caller = member.end(CALLER)?.to;
-        let first = member.first_for_next(&self.step.call.local, self.step.env.setting)?;
+        let mut first = member.first_for_next(&self.step.call.local, self.step.env.setting)?;
         let request = first.request(&self.step.call.local, self.step.env.setting)?;
+        let setting = self.step.env.setting;
+        if !setting.reaches.is_empty()
+            && !member.next_uri.is_empty()
+            && setting.part_of(member.name.as_bytes()) != Part::Ordinary
+            && let Some(before) = member.first.as_ref()?.request(&self.step.call.local, setting)
+            && let Some(name) = setting.newly_reached(&before, &request)
+        {
+            first.rest.insert(0, name.to_owned().into());
+        }
         if let To::Leg { leg } = caller {
             stir_shaken::keep_verdict(&mut self.step.call.crossing, leg, &request);
         }

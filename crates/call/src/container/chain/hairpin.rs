@@ -88,7 +88,8 @@ pub(super) fn skip_applications(
         return *rest = vec![MWI.into()];
     } else if is_destination(by.as_bytes()) {
         // Each destination of the office reaches every other one.
-        rest.retain(|name| is_destination(name));
+        let names_application = application_in(called).is_some();
+        rest.retain(|name| is_destination(name) || !names_application && setting.has_numbers(name));
         if !caller.is_emergency {
             rest.splice(..0, application_at(called, setting));
         }

@@ -9,7 +9,7 @@ use crate::harness::program::assert_has;
 use crate::harness::wait_until;
 use crate::office;
 
-const FILE: &str = "
+pub(super) const FILE: &str = "
 users = {}
 registrar.domains = ['x.test']
 deployment.hosts = [

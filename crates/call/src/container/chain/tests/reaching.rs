@@ -42,6 +42,17 @@ fn an_earlier_application_can_retarget_to_the_number_of_a_later_one() {
 }
 
 #[test]
+fn a_menu_leads_to_the_number_of_an_application_that_stands_before_it() {
+    let mut stage = Stage::new(&["a", "menu"]);
+    stage.world.setting.chain[1].part = interface::host::Part::Destination;
+    let reach = Reach { numbers: Some(vec!["600".into()]), ..Reach::default() };
+    stage.world.setting.reaches.insert("a".into(), reach);
+    stage.call();
+    assert_eq!(stage.hears("menu", "begin", &[json!({ "type": "retarget", "uri": "600" })]), "");
+    assert_eq!(stage.hears("a", "begin", &[answer("caller", 200)]), "200>alice");
+}
+
+#[test]
 fn a_plain_number_takes_the_routes() {
     for number in ["+49171234567", "+49 171 234567", "tel:+49-171-234567"] {
         let mut stage = Stage::called(&["a"]);

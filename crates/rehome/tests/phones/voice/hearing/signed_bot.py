@@ -5,6 +5,7 @@ without a speech server, and fetches its recording.
 """
 
 import asyncio
+import contextlib
 import json
 import sys
 import threading
@@ -17,6 +18,7 @@ from rehome import CALLER, Application, Begin, Call, Client, NotTaken, Recorded,
 from stream import until
 from twilio.request_validator import RequestValidator
 from websockets.asyncio.server import ServerConnection, serve
+from websockets.exceptions import ConnectionClosedOK
 from websockets.http11 import Request, Response
 
 AUTH_TOKEN = "the-auth-token-of-the-bot"
@@ -69,9 +71,10 @@ def check(connection: ServerConnection, request: Request) -> Response | None:
 
 
 async def echo(connection: ServerConnection) -> None:
-    async for message in connection:
-        if json.loads(message)["event"] == "media":
-            await connection.send(message)
+    with contextlib.suppress(ConnectionClosedOK):
+        async for message in connection:
+            if json.loads(message)["event"] == "media":
+                await connection.send(message)
 
 
 def status_of(client: Client, key: str) -> int | None:
