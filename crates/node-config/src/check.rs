@@ -351,7 +351,7 @@ fn events(config: &Resolved, findings: &mut Findings<'_>) {
         findings.mistake(
             &["events", "bytes_max"],
             "so few bytes would hold hardly any call".to_owned(),
-            "write at least 1048576 (1 MiB); a call takes about 1 KB",
+            "write at least 1048576 (1 MiB); a call takes 1 to 2 KB",
         );
     }
     if events.keep_days.is_some() && config.role.has_engine() && config.folder_of_events().is_none()

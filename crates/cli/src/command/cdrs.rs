@@ -200,16 +200,24 @@ fn list(arguments: &CdrsArguments, sources: &mut Sources, out: &mut impl Write) 
     if let Some(tenant) = &query.tenant
         && !has_any
         && let Some((_, client)) = sources.clients.first()
-        && let Err(ClientError::Refused { status: 404, error }) =
-            client.text("GET", &format!("/v1/tenants/{tenant}"), "")
-        && error.starts_with("there is no tenant")
     {
-        return Err(io::Error::other(format!("{error}: `rehome objects list` shows the tenants")));
+        refuse_unknown_tenant(client, tenant)?;
     }
     if !json && !csv {
         writeln!(out, "calls: {calls}, seconds: {}", seconds(talk_ms))?;
     }
     out.flush()
+}
+
+/// A misspelt tenant must not look like one that has made no call.
+pub(super) fn refuse_unknown_tenant(client: &Client, tenant: &str) -> io::Result<()> {
+    if let Err(ClientError::Refused { status: 404, error }) =
+        client.text("GET", &format!("/v1/tenants/{tenant}"), "")
+        && error.starts_with("there is no tenant")
+    {
+        return Err(io::Error::other(format!("{error}: `rehome objects list` shows the tenants")));
+    }
+    Ok(())
 }
 
 fn duration_ms(cdr: &CdrLine) -> Option<u64> {

@@ -13,7 +13,7 @@ use jiff::Timestamp;
 use serde_json::Value;
 
 use super::Target;
-use super::cdrs::{INCOMPLETE, moment};
+use super::cdrs::{INCOMPLETE, moment, refuse_unknown_tenant};
 use crate::client::{Client, ClientError};
 use lines::Form;
 
@@ -141,6 +141,11 @@ impl<'a> Pages<'a> {
 
     fn print(mut self, form: Form, out: &mut impl Write) -> io::Result<ExitCode> {
         let mut page = self.next().map_err(io::Error::other)?;
+        if let Some(tenant) = &self.query.tenant
+            && page.events.is_empty()
+        {
+            refuse_unknown_tenant(&self.clients[0], tenant)?;
+        }
         out.write_all(form.titles().as_bytes())?;
         loop {
             // Nobody is billed for a drill.

@@ -22,6 +22,9 @@ pub(super) fn try_all(config: &Config, notes: &mut Notes<'_>) {
     if let Some(folder) = config.storage.as_ref().and_then(|storage| storage.folder.as_deref()) {
         note("storage.folder", folder, try_to_make(folder));
     }
+    if let Some(folder) = config.events.as_ref().and_then(|events| events.folder.as_deref()) {
+        note("events.folder", folder, try_to_make(folder));
+    }
     if let Some(file) = config.accounting.as_ref().map(|accounting| &accounting.file) {
         // A start makes `data_dir`, but no folder for this file.
         let folder = file.parent().unwrap_or(file);

@@ -116,6 +116,9 @@ fn d33_a_call_has_one_record_wherever_it_ends() {
     sites.two.wait_until("has the CDRs of site 1", hold, |status| {
         status.counters.get("accounting_copies_written") >= Some(&u64::from(short))
     });
+    sites.two.wait_until("has the log of site 1 from the balancer", hold, |status| {
+        status.counters["feed_written"] > status.counters["feed_adopted"]
+    });
     let mut ends = read_ends(&stage, &at);
     sites.lose_site_1();
     let taken_over = second.finish(hold + Duration::from_secs(45)).successful;

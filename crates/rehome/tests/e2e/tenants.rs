@@ -184,6 +184,7 @@ fn no_admin_route_shows_or_changes_what_is_the_others() {
                     "voicemail",
                     "cdrs",
                     "events",
+                    "history",
                     "batch",
                     "kinds",
                     "queue-figures",

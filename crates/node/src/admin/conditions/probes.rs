@@ -22,7 +22,7 @@ pub(super) fn folders(config: &Config) -> Vec<PathBuf> {
     let cdrs = config.accounting.as_ref().and_then(|it| std::path::absolute(&it.file).ok());
     let recordings = config.storage.as_ref().and_then(|it| it.folder.as_deref());
     let all = [config.site.data_dir.as_deref(), cdrs.as_deref().and_then(Path::parent), recordings];
-    all.into_iter().flatten().map(Into::into).collect()
+    all.into_iter().flatten().map(Into::into).chain(config.folder_of_events()).collect()
 }
 
 /// Blocks for as long as a disk hangs. A file system is told once, by its first folder.
