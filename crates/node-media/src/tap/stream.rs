@@ -177,8 +177,9 @@ impl Stream {
                     let watchdog = Watchdog::default();
                     let format = Format::new(&self.verb, instance);
                     let mut open = Open { socket: Some(socket), format, watchdog: &watchdog };
+                    let is_resumed = away_since.is_some();
                     let is_closed = tokio::select! {
-                        end = self.talk(&mut open, away_since.is_some(), &mut heard) => end.is_some(),
+                        end = self.talk(&mut open, is_resumed, &mut heard) => end.is_some(),
                         () = watchdog.wait_for_death(server, patience) => false,
                     };
                     if is_closed {

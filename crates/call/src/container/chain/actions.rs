@@ -367,9 +367,16 @@ impl Hearing<'_, '_, '_> {
                 return not_now(format!("the leg {leg:?} rings for {:?}", partners[0]));
             }
         }
-        if !self.did.late_dials.is_empty() {
-            self.defer_dial(&one, &other)?;
-            self.defer_dial(&other, &one)?;
+        if !self.did.late_dials.is_empty()
+            && !self.chain.step.call.is_emergency()
+            && let Some((leg, with)) =
+                sides.into_iter().find(|(leg, with)| self.scope().defer_dial(leg, with))
+        {
+            self.plans.retain(|(name, _)| name != leg);
+            if self.chain.all.members[at].is_open(with) {
+                self.answer(CALLER, &Reply::new(200))?;
+                self.scope().add_ringback()?;
+            }
         }
         for (leg, with) in sides {
             let member = self.chain.all.member(at);

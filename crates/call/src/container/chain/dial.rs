@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use interface::{CALLER, NEXT};
 use servlet::Side;
-use sip_message::{HeaderName, NameAddr, StatusCode, Uri};
+use sip_message::{HeaderName, Method, NameAddr, StatusCode, Uri};
 use telephone::Number;
 
 use super::Chain;
@@ -17,7 +17,7 @@ use crate::message::header_rules::{self, Edit};
 use crate::outgoing::trunk;
 use crate::roles::proxy::{self, Forwarding};
 use crate::roles::third_party;
-use crate::setting::{Env, NO_SERVLET};
+use crate::setting::{Env, NO_SERVLET, number_of};
 use crate::state::chain::{Applications, End, First, To};
 use crate::state::crossing::Crossing;
 
@@ -107,7 +107,21 @@ impl Chain<'_, '_> {
                 self.step.dials_as = None;
                 begun
             }
-            Plan::Route(callee) => return self.dial_by_routes(at, name, callee),
+            Plan::Route(callee) => {
+                let request =
+                    sip_message::Request::new(Method::Invite, callee.outbound.target.clone());
+                let (decision, asked) =
+                    self.step.consult(number_of("b2bua"), None, |routes, cx| {
+                        routes.on_initial_request(cx, &request)
+                    });
+                let Some(plan) = super::numbers::routed(callee, decision) else {
+                    return self.failed(at, name, Answer::new(StatusCode::NOT_FOUND));
+                };
+                self.step.routed = Some(asked.routed);
+                self.carry_out(at, name, plan);
+                self.step.routed = None;
+                Some(())
+            }
             Plan::Next { leaves } => self.pass_on(at, leaves),
             Plan::AfterPrompts => Some(()),
             Plan::Proxy { to, stay } => self.proxy(at, to, stay),

@@ -3,16 +3,14 @@
 
 use interface::{Refused, Target};
 use servlet::{Decision, NextHop};
-use sip_message::{Method, Request, StatusCode, Uri};
+use sip_message::Uri;
 use telephone::Number;
 use vocab::HAIRPIN;
 
-use super::Chain;
 use super::dial::Plan;
 use crate::io::valid::Callee;
-use crate::message::answer::Answer;
 use crate::message::routing;
-use crate::setting::{Setting, number_of};
+use crate::setting::Setting;
 use crate::state::chain::Applications;
 use crate::state::crossing::Crossing;
 
@@ -82,24 +80,13 @@ impl Applications {
     }
 }
 
-impl Chain<'_, '_> {
-    /// Asks the routes for the next hop of a number, and dials it there.
-    pub(super) fn dial_by_routes(&mut self, at: usize, name: &str, mut callee: Box<Callee>) {
-        let request = Request::new(Method::Invite, callee.outbound.target.clone());
-        let (decision, asked) = self.step.consult(number_of("b2bua"), None, |routes, cx| {
-            routes.on_initial_request(cx, &request)
-        });
-        let Some(Decision::BackToBack(outbound)) = decision else {
-            return self.failed(at, name, Answer::new(StatusCode::NOT_FOUND));
-        };
-        callee.way.to = match &outbound.next_hop {
-            Some(NextHop::Addr(address)) => (*address).into(),
-            Some(NextHop::Host { host, port }) => routing::at(host.clone(), *port),
-            None => return self.failed(at, name, Answer::new(StatusCode::NOT_FOUND)),
-        };
-        callee.outbound = outbound;
-        self.step.routed = Some(asked.routed);
-        self.carry_out(at, name, Plan::Dial(callee));
-        self.step.routed = None;
-    }
+/// The `dial` of a number, once the routes have decided; `None` if they name no next hop.
+pub(super) fn routed(mut callee: Box<Callee>, decision: Option<Decision>) -> Option<Plan> {
+    let Some(Decision::BackToBack(outbound)) = decision else { return None };
+    callee.way.to = match outbound.next_hop.as_ref()? {
+        NextHop::Addr(address) => (*address).into(),
+        NextHop::Host { host, port } => routing::at(host.clone(), *port),
+    };
+    callee.outbound = outbound;
+    Some(Plan::Dial(callee))
 }

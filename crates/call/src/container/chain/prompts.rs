@@ -3,6 +3,7 @@
 
 use interface::{CALLER, NEXT, Refused, Reply, Target, Why};
 use sip_message::StatusCode;
+use vocab::Instant;
 
 use super::Chain;
 use super::actions::Hearing;
@@ -22,6 +23,46 @@ impl Scope<'_> {
             && !member.is_calling(leg)
             && self.env.setting.schema_max >= SCHEMA_STREAMS
     }
+
+    /// Lets the leg `dialled` wait, if it was dialled after prompts to its new partner.
+    pub(super) fn defer_dial(&mut self, dialled: &str, partner: &str) -> bool {
+        let Some(late) = self.did.late_dials.iter().find(|late| late.leg == dialled) else {
+            return false;
+        };
+        if late.prompted.iter().all(|leg| leg != partner) || !self.has_prompted(partner) {
+            return false;
+        }
+        let member = self.all.member(self.at);
+        // An answer would cancel the phones that ring for this caller already.
+        if member.is_open(partner) && !member.partners(partner).is_empty() {
+            return false;
+        }
+        if let Some(end) = member.end_mut(dialled)
+            && let Some(until) = end.until.take()
+        {
+            end.deferred = serde_json::to_vec(&late.to).expect("a target is plain data").into();
+            end.deferred_ring = until.since(self.env.now);
+        }
+        true
+    }
+
+    /// A caller who was answered only for a prompt hears ringing after it, unless it has music.
+    pub(super) fn add_ringback(&mut self) -> Result<(), Refused> {
+        self.all.member(self.at).needs_schema_5 = true;
+        if self.all.doings(self.at, self.crossing).any(|it| it.repeats && it.name == CALLER) {
+            return Ok(());
+        }
+        let ringing = Doing::of(Kind::Play, CALLER.into(), RINGBACK.into());
+        self.verb(Doing { repeats: true, is_ringback: true, ..ringing })
+    }
+}
+
+impl End {
+    /// Gives the target that has waited for prompts. Its time to ring begins now.
+    fn take_deferred(&mut self, now: Instant) -> Option<Target> {
+        self.until = Some(now + std::mem::take(&mut self.deferred_ring));
+        serde_json::from_slice(&std::mem::take(&mut self.deferred)).ok()
+    }
 }
 
 impl Hearing<'_, '_, '_> {
@@ -33,53 +74,7 @@ impl Hearing<'_, '_, '_> {
         }
         self.answer(CALLER, &Reply::new(200))?;
         self.give_away(Plan::AfterPrompts)?;
-        self.add_ringback()
-    }
-
-    /// Lets the leg `dialled` wait, if it was dialled after prompts to its new partner.
-    pub(super) fn defer_dial(&mut self, dialled: &str, partner: &str) -> Result<(), Refused> {
-        let mut late_dials = self.did.late_dials.iter();
-        let late =
-            late_dials.find(|it| it.leg == dialled && it.prompted.iter().any(|leg| leg == partner));
-        let Some(late) = late else { return Ok(()) };
-        let target = serde_json::to_vec(&late.to).expect("a target has only text as keys");
-        if !self.scope().has_prompted(partner) || self.chain.step.call.is_emergency() {
-            return Ok(());
-        }
-        let member = &self.chain.all.members[self.at];
-        if member.is_open(partner) {
-            // An answer would cancel the phones that ring for this caller already.
-            if !member.partners(partner).is_empty() {
-                return Ok(());
-            }
-            self.answer(CALLER, &Reply::new(200))?;
-            self.add_ringback()?;
-        }
-        self.plans.retain(|(name, _)| name != dialled);
-        let now = self.chain.step.env.now;
-        if let Some(end) = self.chain.all.member(self.at).end_mut(dialled)
-            && let Some(until) = end.until.take()
-        {
-            end.deferred = target.into();
-            end.deferred_ring = until.since(now);
-        }
-        Ok(())
-    }
-
-    /// A caller who was answered only for a prompt hears ringing after it, unless it has music.
-    fn add_ringback(&mut self) -> Result<(), Refused> {
-        self.chain.all.member(self.at).needs_schema_5 = true;
-        let mut doings = self.chain.all.doings(self.at, &self.chain.step.call.crossing);
-        let has_music = doings.any(|it| it.repeats && it.name == CALLER);
-        drop(doings);
-        match has_music {
-            true => Ok(()),
-            false => self.scope().verb(Doing {
-                repeats: true,
-                is_ringback: true,
-                ..Doing::of(Kind::Play, CALLER.into(), RINGBACK.into())
-            }),
-        }
+        self.scope().add_ringback()
     }
 
     pub(super) fn end_all(&mut self) {
@@ -111,20 +106,6 @@ impl Chain<'_, '_> {
         self.because(reason, |chain| chain.hang_up(at, leg, Why::Application, None));
     }
 
-    fn dial_deferred(&mut self, at: usize, index: usize) {
-        let end = &mut self.all.members[at].ends[index];
-        let target = serde_json::from_slice::<Target>(&std::mem::take(&mut end.deferred)).ok();
-        end.until = Some(self.step.env.now + std::mem::take(&mut end.deferred_ring));
-        let name = end.name.clone();
-        let crossing = &self.step.call.crossing;
-        match target
-            .and_then(|to| self.all.plan_dial(at, &to, crossing, self.step.env.setting).ok())
-        {
-            Some(plan) => self.carry_out(at, &name, plan),
-            None => self.failed(at, &name, Answer::new(StatusCode::SERVER_INTERNAL_ERROR)),
-        }
-    }
-
     /// Does one thing that has waited for prompts; `false` if there is none.
     pub(super) fn go_on_after_prompts(&mut self) -> bool {
         for at in 0..self.all.members.len() {
@@ -145,7 +126,14 @@ impl Chain<'_, '_> {
                 !end.deferred.is_empty() && member.partners(&end.name).iter().all(|it| is_quiet(it))
             };
             if let Some(index) = member.ends.iter().position(is_due) {
-                self.dial_deferred(at, index);
+                let name = member.ends[index].name.clone();
+                let target = self.all.members[at].ends[index].take_deferred(self.step.env.now);
+                let crossing = &self.step.call.crossing;
+                let setting = self.step.env.setting;
+                match target.and_then(|to| self.all.plan_dial(at, &to, crossing, setting).ok()) {
+                    Some(plan) => self.carry_out(at, &name, plan),
+                    None => self.failed(at, &name, Answer::new(StatusCode::SERVER_INTERNAL_ERROR)),
+                }
                 return true;
             }
             self.all.member(at).is_ending &= !member.ends.is_empty();

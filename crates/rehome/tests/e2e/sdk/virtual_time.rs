@@ -1,4 +1,4 @@
-//! Examples in Python under the testkit, which kills the engine and the site at each of their steps.
+//! Examples in Python under the testkit, which kills the engine and the site at each step.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;

@@ -102,7 +102,8 @@ fn a_leg_is_muted_where_it_sits_and_leaves_a_tap_that_cannot_mute() {
 
 #[test]
 fn options_that_could_change_a_request_are_refused() {
-    let copy = |headers: Value| json!({ "type": "copy", "leg": "caller", "to": "ws://b/", "headers": headers });
+    let copy =
+        |all: Value| json!({ "type": "copy", "leg": "caller", "to": "ws://b/", "headers": all });
     for wrong in [
         copy(json!({ "Host": "other" })),
         copy(json!({ "A": "b\r\nC: d" })),

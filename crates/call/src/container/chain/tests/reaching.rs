@@ -69,7 +69,10 @@ fn a_plain_number_takes_the_routes() {
 #[test]
 fn one_step_tells_a_whole_meeting() {
     for (count, sent) in [(256, "INVITE>bob"), (257, "500>alice")] {
-        let tell = |name: usize| json!({ "type": "tell", "name": name.to_string(), "service": "rehome.calls", "body": 1 });
+        let tell = |number: usize| {
+            let name = number.to_string();
+            json!({ "type": "tell", "name": name, "service": "rehome.calls", "body": 1 })
+        };
         let mut stage = Stage::called(&["a"]);
         assert_eq!(stage.hears("a", "begin", &Vec::from_iter((0..count).map(tell))), sent);
     }
