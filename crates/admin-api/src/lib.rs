@@ -178,6 +178,7 @@ pub const ROUTES: &[(&str, &str)] = &[
     ("post", "/v1/mail/test"),
     ("get", "/v1/conferences"),
     ("get", "/v1/conferences/{room}"),
+    ("get", "/v1/recordings/{key}"),
     ("get", "/v1/voicemail/{user}"),
     ("delete", "/v1/voicemail/{user}"),
     ("get", "/v1/voicemail/{user}/{id}"),

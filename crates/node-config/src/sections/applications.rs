@@ -186,13 +186,7 @@ pub(crate) fn install(
     let order = listed("order", lists.order.as_deref(), &chainable, findings);
     let running = listed("servlets", lists.servlets.as_deref(), &servlets, findings);
     let retired: Vec<&str> = chainable.into_iter().filter(|name| !order.contains(name)).collect();
-    let mut services: BTreeSet<String> = config.service.keys().cloned().collect();
-    services.extend(config.registrar.as_ref().map(|_| REGISTRATIONS.to_owned()));
-    services.extend(config.users.as_ref().map(|_| interface::USERS.to_owned()));
-    services.extend(config.storage.as_ref().map(|_| interface::STORAGE.to_owned()));
-    if config.why_no_objects().is_none() {
-        services.extend([interface::SWITCHES, interface::PROMPTS].map(str::to_owned));
-    }
+    let services = services(config);
 
     let mut entries = Vec::new();
     for name in order.iter().chain(&retired).chain(&running) {
@@ -228,6 +222,18 @@ pub(crate) fn install(
     }
     warn_of_timers(config, &entries, findings);
     Installed(entries)
+}
+
+/// The services that every application may ask and tell.
+fn services(config: &Resolved) -> BTreeSet<String> {
+    let mut services: BTreeSet<String> = config.service.keys().cloned().collect();
+    services.extend(config.registrar.as_ref().map(|_| REGISTRATIONS.to_owned()));
+    services.extend(config.users.as_ref().map(|_| interface::USERS.to_owned()));
+    services.extend(config.storage.as_ref().map(|_| interface::STORAGE.to_owned()));
+    if config.why_no_objects().is_none() {
+        services.extend([interface::SWITCHES, interface::PROMPTS].map(str::to_owned));
+    }
+    services
 }
 
 fn check_names<'a>(names: impl Iterator<Item = &'a str>, findings: &mut Findings<'_>) {

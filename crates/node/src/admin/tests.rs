@@ -86,7 +86,7 @@ async fn ask_http(
 #[tokio::test(flavor = "current_thread")]
 async fn every_route_of_the_document_is_served() {
     let address = server(None).await;
-    // Those of voicemail need messages, which real phones leave in their own test.
+    // Those of voicemail and recordings need files, which real phones leave in their own tests.
     // Those of users, trunks and other sites need all three, which the test of the console has.
     // Those of the configuration need a running process, which the test of the site file has.
     // Those of objects need a directory, which their own tests have.
@@ -95,6 +95,7 @@ async fn every_route_of_the_document_is_served() {
     let needs_more = |path: &str| {
         [
             "voicemail",
+            "recordings",
             "users",
             "trunks",
             "dial-plan",

@@ -210,6 +210,23 @@ fn stand_in_for_applications(setting: &mut call::Setting) {
     }
 }
 
+/// The applications that a real call might pass, and this one does not.
+fn not_run(config: &node_config::Resolved, setting: &call::Setting) -> Vec<String> {
+    let chained = setting.chain.iter().map(|it| it.name.as_str());
+    let all = chained.chain(setting.servlets.iter().map(|it| it.name()));
+    let has_numbers = |name: &str| {
+        config.installed.0.iter().any(|it| it.name == name && it.common.numbers.is_some())
+    };
+    all.filter(|name| !is_built_in(name) && !has_numbers(name)).map(Into::into).collect()
+}
+
+fn uri_of(dialled: &str, callee: &Name) -> Result<sip_message::Uri, String> {
+    let local = format!("sip:{}@{}", callee.name.replace('#', "%23"), callee.domain);
+    let is_uri = dialled.starts_with("urn:") || dialled.starts_with("tel:");
+    let text = if is_uri { dialled } else { &local };
+    text.parse().map_err(|_| format!("{dialled:?} is no number, name or NAME@DOMAIN"))
+}
+
 pub(super) fn play(catalog: &Catalog, from: &str, dialled: &str) -> Result<Way, String> {
     let config = catalog.file();
     if !config.role.has_engine() {
@@ -222,16 +239,7 @@ pub(super) fn play(catalog: &Catalog, from: &str, dialled: &str) -> Result<Way, 
     core.next_hops.iter_mut().for_each(|group| group.watch_every = None);
     (core.backup, core.views) = (None, vec![alone.lone_view(1)]);
     let (setting, routed) = (&mut core.setting, Arc::new(OnceLock::new()));
-    let all = setting
-        .chain
-        .iter()
-        .map(|it| &it.name[..])
-        .chain(setting.servlets.iter().map(|it| it.name()));
-    let has_numbers = |name: &str| {
-        config.installed.0.iter().any(|it| it.name == name && it.common.numbers.is_some())
-    };
-    let not_run =
-        all.filter(|name| !is_built_in(name) && !has_numbers(name)).map(Into::into).collect();
+    let not_run = not_run(config, setting);
     setting.applications.first().ok_or("this file has no [b2bua]")?;
     setting.update(|it| {
         (it.protection, it.servlets) = Default::default();
@@ -259,21 +267,12 @@ pub(super) fn play(catalog: &Catalog, from: &str, dialled: &str) -> Result<Way, 
         } else {
             let known = known
                 .ok_or(format!("{from:?} is no user, trunk or peer: see `rehome users list`"))?;
-            (caller, may_dial) = (
-                known.own_name(),
-                [
-                    &rules.tenant_at(&known.own_name().uri()).unwrap_or(rules).home_prefixes[..],
-                    &known.dial,
-                ]
-                .concat(),
-            );
+            caller = known.own_name();
+            let office = rules.tenant_at(&caller.uri()).unwrap_or(rules);
+            may_dial = [&office.home_prefixes[..], &known.dial].concat();
         }
     }
-    let uri = format!("sip:{}@{}", callee.name.replace('#', "%23"), callee.domain);
-    let uri =
-        if dialled.starts_with("urn:") || dialled.starts_with("tel:") { dialled } else { &uri }
-            .parse();
-    let uri = uri.map_err(|_| format!("{dialled:?} is no number, name or NAME@DOMAIN"))?;
+    let uri = uri_of(dialled, &callee)?;
     let mut site =
         Site::new(Instant(0), replica::Replica::new(Instant(0), alone.lone_tier(1).replica));
     site.add_engine(ENGINE, Engine::new(core));
