@@ -1,14 +1,17 @@
 //! The last stage of a first INVITE: it notes the attempt, with what a biller needs of a trunk leg.
 
+use servlet::EndReason;
 use sip_message::{HeaderName, Headers, NameAddr};
+use vocab::Instant;
 
 use super::{Withheld, trunk};
 use crate::dialog::leg::Leg;
-use crate::io::events::{Bill, Callee, Event};
+use crate::io::events::{Bill, Callee, Event, Times};
 use crate::message::destination::Destination;
 use crate::message::routing::Outgoing;
 use crate::setting::Env;
 use crate::setting::trunk::{CallerProfile, Trunk};
+use crate::state::client_transaction::ClientTransaction;
 use crate::state::crossing::Crossing;
 use crate::state::journal::Entry;
 use crate::state::journal::words::{self, Spelling};
@@ -64,6 +67,34 @@ impl Crossing {
             }));
         }
         self.note_begun(entry, Event::Attempt(Box::new(callee)), env.now);
+        Some(())
+    }
+
+    /// The leg of `invite` is called again under a new Call-ID. To a carrier these are two calls,
+    /// so the first one is told as an attempt of its own, with the unused number `spare`.
+    pub(crate) fn note_redial(
+        &mut self,
+        invite: &ClientTransaction,
+        spare: u16,
+        call_id: &str,
+        now: Instant,
+    ) -> Option<()> {
+        let begun_ms = self.age_ms(now);
+        let entry = self.journal.entry_mut(invite.leg)?;
+        let reason = Some("its edge was lost".into());
+        let given_up = Entry { leg: spare, reason, ..entry.clone() };
+        let bill = entry.bill.as_mut()?;
+        let callee = Callee {
+            leg: spare,
+            to: bill.to.clone(),
+            call_id: std::mem::replace(&mut bill.call_id, call_id.into()),
+            trunk: Some(bill.trunk.clone()),
+            hop: invite.request().to.clone(),
+        };
+        entry.times = Times { begun_ms, ..Times::default() };
+        self.journal.entries.push(given_up);
+        self.journal.fresh.push(Event::Attempt(Box::new(callee)));
+        self.journal.note_end(spare, EndReason::Cancelled, b"rehome");
         Some(())
     }
 }

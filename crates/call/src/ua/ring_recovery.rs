@@ -234,6 +234,7 @@ impl Call {
         let call_id = self.mint(TokenKind::CallId, env.setting.here, ordinal, &env.setting.secret);
         let invite = &self.local.client_txs[index];
         let mut request = kept_request(&invite.request().bytes)?;
+        self.crossing.note_redial(invite, ordinal, &call_id, env.now);
         let leg = self.crossing.leg_mut(invite.leg)?;
         request.headers.set(HeaderName::CallId, call_id.clone());
         request.headers.set(HeaderName::To, leg.remote.clone());

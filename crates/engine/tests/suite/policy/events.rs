@@ -66,7 +66,10 @@ fn a_callee_rings_once_and_its_refusal_keeps_its_words() {
 fn a_refusal_is_told_only_if_its_sender_is_proven() {
     for (sender, expected) in [
         (ANN, &["ann calls +49900123456", "rehome: Destination Not Allowed"][..]),
-        (CARRIER, &["+4969111111 calls +49900123456", "rehome: Destination Not Allowed"]),
+        (
+            CARRIER,
+            &["+4969111111 calls +49900123456", "rehome: Not Found Here And Not Allowed Outside"],
+        ),
         (STRANGER, &[]),
     ] {
         let mut office = office();

@@ -146,8 +146,10 @@ fn an_edge_that_fails_behind_a_cut_link_gives_no_site_up() {
 
 #[test]
 fn the_feed_has_each_leg_of_the_carriers_books_through_a_failover() {
-    let Outcome { complaints, report, .. } = play("dns/a.host.dies@0+15", 0);
+    let Outcome { complaints, report, .. } = play("dns/a.host.cut@0+12", 0);
     assert_eq!(complaints, []);
+    // One leg is called again under a new Call-ID.
+    assert!(report.counted("trunk legs in the carrier's books") > report.counted("calls"));
     assert!(report.counted("trunk legs that agree with the books within 2 s") >= 10, "{report}");
     assert!(report.counted("trunk legs read while a store was out of reach") > 0, "{report}");
 }
