@@ -22,15 +22,26 @@ pub fn call_id_of(event: &CallEvent) -> Option<String> {
     }
 }
 
-/// An event has only the address of a peer or next hop that is no trunk. This puts in the name that
-/// kept messages have for that address.
-pub fn name_peers(conversations: &mut [Vec<CallEvent>], lines: &[SipLine]) {
-    let names: BTreeMap<_, _> = lines.iter().map(|line| (&line.address, &line.peer)).collect();
+/// Puts in what only kept messages have: the called address as it was dialled, and the name of a
+/// peer or next hop that is no trunk.
+pub fn add_spellings(conversations: &mut [Vec<CallEvent>], lines: &[SipLine]) {
+    let mut names = BTreeMap::new();
+    let mut dialled = BTreeMap::new();
+    for line in lines {
+        names.insert(line.address.as_str(), &line.peer);
+        if line.likely_key.is_some() {
+            dialled.insert(line.call_id.as_str(), &line.subject);
+        }
+    }
     for event in conversations.iter_mut().flatten() {
-        if let Happened::Attempt(attempt) = &mut event.what
-            && let Some(name) = names.get(&attempt.address).copied()
+        if let Happened::Attempt(attempt) = &mut event.what {
+            if let Some(name) = names.get(attempt.address.as_str()).copied() {
+                attempt.address.clone_from(name);
+            }
+        } else if let Happened::Admitted(admitted) = &mut event.what
+            && let Some(to) = dialled.get(admitted.call_id.as_str()).copied()
         {
-            attempt.address.clone_from(name);
+            admitted.to.clone_from(to);
         }
     }
 }

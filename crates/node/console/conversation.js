@@ -40,7 +40,8 @@ export function score(mos, before = "") {
 
 /** @param {Attempt} attempt */
 export function outcome({ state, reason, duration_ms, codec }) {
-  const facts = [reason, duration_ms !== null && span(duration_ms), codec].filter(Boolean);
+  const duration = duration_ms !== null && span(duration_ms).replace(" ", "\u00a0");
+  const facts = [reason, duration, codec].filter(Boolean);
   return [badge(/failed|refused/.test(state) ? "alarm" : "", state), facts.join(", ")];
 }
 
@@ -87,8 +88,9 @@ function cards(attempt) {
   const facts = [new Date(began_ms).toLocaleString(), tenant, `id ${attempt.conversation}`];
   return [
     card(
-      `${from} → ${to}`,
+      `${from} → ${to.split("@")[0]}`,
       h("p", {}, outcome(attempt)),
+      h("p", { class: "sentence" }, attempt.way.join(" → ")),
       sound_faults.map((fault) => h("p", { class: "strip alarm sentence" }, fault)),
       note(facts.filter(Boolean).join(" · ")),
     ),

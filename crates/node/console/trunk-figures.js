@@ -84,7 +84,7 @@ export function trunkFigures() {
   const which = choice([], "");
   const content = h("div", { class: "stack" });
   hours.ariaLabel = "Period";
-  which.ariaLabel = "Plotted carrier";
+  which.ariaLabel = "Plotted";
   let asked = 0;
   const load = async () => {
     const mine = ++asked;

@@ -23,6 +23,7 @@ message! {
         as_heard: Option<Report> = 13,
         loss_out: Option<u16> = 14,
         stretch: Stretch = 15,
+        late_ms: u64 = 16,
     }
 }
 

@@ -3,6 +3,8 @@
 //! The readings come with the counts that `missing_rtp` asks for, and with the reply to the end of
 //! a session. So a relay that dies takes only its last seconds with it.
 
+use vocab::Instant;
+
 use super::Media;
 use super::order::Done;
 use crate::io::quality::Quality;
@@ -55,6 +57,7 @@ impl Media<'_> {
                 relay: session.relay,
                 last: None,
                 read_at: self.env.now,
+                late_ms: 0,
                 ended_at: None,
                 was_held: false,
                 at_edges: Arrivals::default(),
@@ -78,13 +81,13 @@ impl Media<'_> {
     }
 
     /// Takes the readings that a reply about a session has.
-    pub(super) fn read_meters(&mut self, session: u32, done: &Done) {
+    pub(super) fn read_meters(&mut self, session: u32, done: &Done, asked_at: Instant) {
         let Some([of_a, of_b]) = done.readings.as_deref() else { return };
         let mut meters: Vec<_> =
             self.sound.meters.iter_mut().filter(|meter| meter.session == session).collect();
         for meter in &mut meters {
             let (own, other) = if meter.is_party_a { (of_a, of_b) } else { (of_b, of_a) };
-            meter.read(self.env.now, own);
+            meter.read(asked_at, self.env.now, own);
             meter.as_heard = other.report;
         }
         if let [one, other] = &mut meters[..] {

@@ -128,6 +128,7 @@ impl Media<'_> {
     pub(crate) fn on_counted(&mut self, replied: &Replied) -> Vec<u16> {
         let Some(mut watch) = self.sound.watch.take() else { return Vec::new() };
         let mut probed = Vec::new();
+        let asked_at = watch.at - COUNT_EVERY;
         for watched in &mut watch.phones {
             if !watched.is_asked || self.id_of_count(watched.session) != replied.id.0 {
                 continue;
@@ -136,7 +137,7 @@ impl Media<'_> {
             let session = self.settled_session(watched.leg).filter(|it| it.id == watched.session);
             let Some(session) = session else { continue };
             let Some(done) = done_in(replied) else { continue };
-            self.read_meters(session.id, &done);
+            self.read_meters(session.id, &done, asked_at);
             let Some([of_a, of_b]) = done.packets else { continue };
             let packets = if session.a == watched.leg { of_a } else { of_b };
             let before = std::mem::replace(&mut watched.packets, packets);

@@ -252,7 +252,9 @@ impl Media<'_> {
 
     fn close(&mut self, order: &Ordered, result: Result<Done, String>) {
         match (order.aim, result) {
-            (Aim::Delete | Aim::Silence, Ok(done)) => self.read_meters(order.session, &done),
+            (Aim::Delete | Aim::Silence, Ok(done)) => {
+                self.read_meters(order.session, &done, order.since.unwrap_or(self.env.now))
+            }
             (Aim::Delete | Aim::Silence, Err(_)) => {}
             (Aim::Keep, Ok(done)) if done.is_gone => {
                 self.on_verb_done(order, Err("the relay died with the recording".into()));

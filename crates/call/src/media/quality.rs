@@ -19,7 +19,7 @@ const STRETCH_MIN_MS: u64 = 1_000;
 const LOSS_HEARD: u16 = 30;
 /// So many packets may be missing because a phone began late or stopped early.
 const SLACK_AT_EDGES: u64 = 35;
-/// So many may be missing because a reading took long to arrive.
+/// So many may be missing because they were held up on their way.
 const SLACK_WITHIN: u64 = 10;
 /// Fewer packets only keep a NAT open.
 const STREAM_MIN: u64 = 5;
@@ -29,7 +29,7 @@ const RTP_HEADER_BYTES: u32 = 12;
 
 impl Meter {
     /// Adds the interval since the last reading.
-    pub(super) fn read(&mut self, now: Instant, reading: &Reading) {
+    pub(super) fn read(&mut self, asked_at: Instant, now: Instant, reading: &Reading) {
         let until = self.ended_at.unwrap_or(now).max(self.read_at);
         let ms = super::ms(until.since(self.read_at));
         if ms < STRETCH_MIN_MS && self.ended_at.is_none() {
@@ -39,6 +39,9 @@ impl Meter {
         let before = self.last.replace(reading.clone()).unwrap_or_default();
         let received = reading.packets.saturating_sub(before.packets);
         self.read_at = until;
+        if self.ended_at.is_none() {
+            self.late_ms = super::ms(now.since(asked_at));
+        }
         self.stretch.ms += ms;
         self.stretch.packets_in += received;
         self.stretch.packets_out += reading.packets_out.saturating_sub(before.packets_out);
@@ -90,9 +93,11 @@ impl Meter {
         if self.is_exact() {
             return within.loss(0);
         }
+        // What came while a busy engine let the reading wait is not lost.
+        let uncounted = self.late_ms.checked_div(self.packet_ms.into()).unwrap_or(0);
         let estimate = match self.within.expected {
-            0 => self.at_edges.loss(SLACK_AT_EDGES),
-            _ => within.loss(SLACK_WITHIN),
+            0 => self.at_edges.loss(SLACK_AT_EDGES + uncounted),
+            _ => within.loss(SLACK_WITHIN + uncounted),
         };
         let Some(heard) = self.as_heard else { return estimate };
         // What the other phone has not missed was a pause.

@@ -18,6 +18,8 @@ pub(crate) struct Meter {
     /// The last reading, and its time. Before the first one, that is the meter's beginning.
     pub(crate) last: Option<Reading>,
     pub(crate) read_at: Instant,
+    /// The relay may have taken that reading up to so much earlier.
+    pub(crate) late_ms: u64,
     pub(crate) ended_at: Option<Instant>,
     /// The phone was on hold at some time since the last reading.
     pub(crate) was_held: bool,

@@ -287,7 +287,7 @@ impl Sources {
         apart(move || {
             let told: BTreeSet<_> =
                 conversations.iter().flatten().filter_map(history::call_id_of).collect();
-            history::name_peers(&mut conversations, &reply.messages);
+            history::add_spellings(&mut conversations, &reply.messages);
             let mut attempts = reply.attempts;
             attempts.extend(history::untold_calls(&reply.messages, &told, now_us()));
             attempts.retain(|attempt| time.contains(&attempt.began_ms));

@@ -111,3 +111,17 @@ fn sequence_numbers_tell_pauses_from_loss() {
     let [alice, desk] = [0, 1].map(|party| scene.stretches(party).remove(0));
     assert_eq!((alice.loss, desk.loss, alice.is_estimated), (Some(500), Some(0), false));
 }
+
+#[test]
+fn a_reading_that_a_busy_engine_takes_late_is_no_loss() {
+    let mut scene = Scene::measured([50, 50]);
+    scene.run(18);
+    (0..4).for_each(|_| scene.relay.receive());
+    // The relay is asked after the first second, and has counted nothing of the next.
+    for _ in 0..2 {
+        let sent = scene.stage.world.after(secs(1));
+        scene.stage.note(sent);
+    }
+    scene.hang_up_after(2);
+    assert_eq!(scene.stretches(0)[0].loss, Some(0));
+}
