@@ -25,6 +25,11 @@ pub(crate) fn search(
         if Flow::ALL.iter().any(is_named) && !is_named(&flow) {
             continue;
         }
+        // The calm runs of the other flows would take longer than a few trials of the named one.
+        let is_named = |it: &Flow| only.starts_with(&format!("{it:?}/"));
+        if !is_named(&flow) && Flow::ALL.iter().any(is_named) {
+            continue;
+        }
         let calm = Trial { seed, flow, blow: None }.run(bug, None);
         let blows = (1..=calm.messages).flat_map(|after| {
             let in_turn = Blow::ALL[after as usize % Blow::ALL.len()];
