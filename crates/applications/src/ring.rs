@@ -128,7 +128,9 @@ impl Application for Ring {
             switched::await_call_back(call, request);
         }
         let called = self.called(request);
-        let asks_caller = self.has_relays && request.caller.proven && request.method == "INVITE";
+        let may_record_partner = request.replaces_at.is_some() && self.recordings.domain.is_some();
+        let has_user = request.caller.proven || may_record_partner;
+        let asks_caller = self.has_relays && has_user && request.method == "INVITE";
         if request.method == "INVITE" && request.emergency || called.is_none() && !asks_caller {
             return Ok(Begin::Pass);
         }
@@ -150,7 +152,7 @@ impl Application for Ring {
             let user = self.local(&request.caller.uri).filter(|_| request.caller.proven);
             hunt.lamp = Some(Lamp::of_callee(request, user.map(|user| user.resource())));
         }
-        if self.recordings.domain.is_some() {
+        if may_record_partner {
             hunt.replaces_at.clone_from(&request.replaces_at);
         }
         hunt.from = self.caller_id(request);
@@ -214,7 +216,8 @@ impl Turn<'_, '_> {
                 self.wants_relay(caller.relay)?;
                 self.wants_recording(caller.record)?;
                 if let Some(partner) = self.hunt.replaces_at.take() {
-                    return ask_user(self.call, "caller", &partner);
+                    self.hunt.at.to = partner;
+                    return ask_user(self.call, "caller", &self.hunt.at.to);
                 }
                 match self.hunt.ahead.first() {
                     Some(first) => ask_user(self.call, "first", &first.to),

@@ -25,6 +25,10 @@ pub(super) fn check(office: &Office<'_>, findings: &mut Findings<'_>) {
     if is_possible(office) {
         return;
     }
+    if let Some(index) = office.listed_users().iter().position(|user| user.record) {
+        let what = "no call is recorded without [storage], and relays that have a `tap`";
+        findings.warning(&["user", &index.to_string(), "record"], what);
+    }
     let mut refuse = |path: &[&str]| {
         let what = "recording needs a storage, and relays that record".into();
         findings.mistake(path, what, "add [storage], and give each [[media.relays]] a `tap`");

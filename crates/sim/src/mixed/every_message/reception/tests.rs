@@ -117,6 +117,7 @@ fn a_call_is_transferred_after_consulting_a_group_or_a_queue() {
             &[Talk(CUSTOMER, BOB), Is(ALICE, &State::Over), Bye(BOB)],
         ];
         play(steps, |setup| {
+            setup.recordings.are_of_all_calls = number == "700";
             setup.chain.push(Deployed::of(group(Strategy::All)));
             add_queue(setup, json!({}), &[]);
         });
@@ -205,4 +206,14 @@ fn a_tenant_a_queue_or_a_user_is_recorded_however_the_call_came() {
     assert_eq!(recorded(false, true, ""), ["700"]);
     assert_eq!(recorded(false, false, "bob"), ["bob", "+4940555", "bob", "bob"]);
     assert_eq!(recorded(true, true, ""), ["bob", "carol", "+4940555", "bob", "alice", "bob"]);
+}
+
+#[test]
+fn a_user_is_recorded_after_an_attended_transfer() {
+    let steps: &[&[Step]] = &[
+        &ALICE_TALKS[1..],
+        &[Dial(ALICE, "bob"), Answer(BOB), Talk(ALICE, BOB), Pass(2), Connect(ALICE, "bob")],
+        &[Answer(BOB), Talk(CUSTOMER, BOB), Bye(ALICE), Pass(4), Bye(BOB)],
+    ];
+    assert_eq!(play(steps, |setup| setup.recorded_user = Some("bob".into())), ["bob", "bob"]);
 }
