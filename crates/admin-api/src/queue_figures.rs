@@ -5,11 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::feed::Figures;
-
-/// Call centres state their service level as the share of calls that are answered within this time.
-pub(crate) const PROMPTLY_MS: u64 = 20_000;
-/// The name of the sum that counts those calls.
-pub(crate) const PROMPTLY: &str = "answered_promptly";
+use crate::feed::figures::PROMPTLY;
 
 /// Answer to `GET /v1/queue-figures`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,4 +1,4 @@
-//! Call parking: a call waits with music in a slot, until a colleague dials that slot (decision 67).
+//! Call parking: a call waits with music in a slot, until a colleague dials it (decision 67).
 //!
 //! Three kinds of state work together. A *visitor* is the call of whoever has dialled a number of
 //! the lot. It fetches a call, or dials the lot once more through the hairpin. That second call is
@@ -131,7 +131,7 @@ impl Application for Parking {
     fn on_begin(&self, call: &mut Call, request: &Request) -> Result<Begin, Refused> {
         let lot = self.lots.iter().find(|lot| lot.numbers().any(|it| *it == request.callee));
         let Some(lot) = lot else { return Ok(Begin::Pass) };
-        // An INVITE with Replaces completes an attended transfer, and is for the call that it names.
+        // An INVITE with Replaces completes an attended transfer, and is for the named call.
         if request.emergency || request.header("Replaces").is_some() {
             return Ok(Begin::Pass);
         }

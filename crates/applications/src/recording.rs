@@ -9,7 +9,6 @@ use std::time::Duration;
 use interface::{CALLER, Call, Event, USERS, Waypoint, json};
 use jiff::Timestamp;
 
-use crate::ring::Address;
 use crate::waiting;
 
 /// The names of the timer and of the question begin with this, and end with the label of the file.
@@ -56,11 +55,11 @@ impl Recordings {
 
     /// Records the call if the tenant or the user with this URI has `record`.
     pub(crate) fn start_for_user<S>(&self, call: &mut Call<S>, uri: &str) {
-        let Some(user) = Address::of(uri) else { return };
+        let Some((user, _)) = uri.trim_start_matches("sip:").split_once('@') else { return };
         if self.are_of_all_calls {
-            self.start(call, &user.name);
+            self.start(call, user);
         } else if self.domain.is_some() {
-            let name = format!("{RECORD}{}", user.name);
+            let name = format!("{RECORD}{user}");
             let _unrecorded = call.ask(&name, USERS, json!({ "user": uri }), ASK_WITHIN);
         }
     }

@@ -1,6 +1,6 @@
 //! The people who take the calls of a group or a queue, and the choice of who rings next.
 //!
-//! A group's call tries each member once. A queue has one team for all its callers, and tries again.
+//! A group's call tries each member once. A queue has one team for all callers, and tries again.
 
 use std::time::Duration;
 

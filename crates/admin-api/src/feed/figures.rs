@@ -5,7 +5,11 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::call_event::{CallEvent, Direction, Happened, Quality, TrunkLeg};
-use crate::queue_figures::{PROMPTLY, PROMPTLY_MS};
+
+/// Call centres state their service level as the share of calls that are answered within this time.
+const PROMPTLY_MS: u64 = 20_000;
+/// The name of the sum that counts those calls.
+pub(crate) const PROMPTLY: &str = "answered_promptly";
 
 /// Asks for the figures of all trunks, or of all queues.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

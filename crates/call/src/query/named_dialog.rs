@@ -194,7 +194,7 @@ impl Call {
 
     fn replaced_here(&self, aimed: &Request, setting: &Setting) -> Option<&Leg> {
         let name = Name::of(&aimed.headers, &NAMING[0])?;
-        // Both tags of a leg to the hairpin are tokens. In an aimed request, this call's comes last.
+        // Both tags of a leg to the hairpin are tokens. An aimed request has ours as from-tag.
         let token = setting.secret.read(name.tag(1)?)?;
         let (leg, _) = self.end_of(&name, Ours::Other, &token, &setting.secret)?;
         let is_consulting = name.has(CONSULTING) && leg.is_consulting() && setting.moves_calls();
