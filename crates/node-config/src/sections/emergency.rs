@@ -113,6 +113,14 @@ pub(super) fn of_country(country: Option<&String>, listed: Option<&Vec<String>>)
     all_of_country(country).filter(|number| !usual.contains(number)).collect()
 }
 
+/// Whether a number calls for help in the office of a tenant, or else in the operator's.
+pub(super) fn is_number_in(config: &Resolved, tenant: Option<&str>, number: &str) -> bool {
+    let usual = listed(config).cloned().unwrap_or(admission::Config::default().emergency);
+    let countries = CountryNumbers::of(config);
+    let mut all = usual.iter().chain(countries.in_domain(tenant.unwrap_or_default()));
+    all.any(|it| Number::is_same(it, number, config.plan))
+}
+
 /// An extension that has an emergency number of the country.
 pub struct Collision {
     /// Where the file has the extension, with dots between the words.

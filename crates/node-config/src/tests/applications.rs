@@ -124,7 +124,9 @@ fn numbers_and_a_tenant_limit_any_application_that_has_no_such_setting() {
     assert_eq!(counts(&own), [Some(1), Some(0), None, Some(0)]);
     assert_eq!(counts(&own.tenants["t.test"]), [Some(0), Some(0), None, None]);
     assert!(own.skipped_in_emergency.contains("theirs"));
-    for (right, wrong) in [("T.test", "own.test"), ("['1']", "['sip:1@x']"), ("= 7", "= 0")] {
+    for (right, wrong) in
+        [("T.test", "own.test"), ("['1']", "['sip:1@x']"), ("['1']", "['112']"), ("= 7", "= 0")]
+    {
         assert!(checked(&(whole() + &more.replace(right, wrong))).is_err(), "{wrong}");
     }
 }

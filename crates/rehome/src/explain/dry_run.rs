@@ -220,7 +220,7 @@ fn not_run(config: &node_config::Resolved, setting: &call::Setting) -> Vec<Strin
     all.filter(|name| !is_built_in(name) && !has_numbers(name)).map(Into::into).collect()
 }
 
-fn uri_of(dialled: &str, callee: &Name) -> Result<sip_message::Uri, String> {
+fn uri_of(dialled: &str, callee: &Name) -> Result<Uri, String> {
     let local = format!("sip:{}@{}", callee.name.replace('#', "%23"), callee.domain);
     let is_uri = dialled.starts_with("urn:") || dialled.starts_with("tel:");
     let text = if is_uri { dialled } else { &local };

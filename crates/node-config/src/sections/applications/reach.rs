@@ -9,6 +9,7 @@ use telephone::Number;
 use super::section::Section;
 use super::{Common, Compiled, Entry};
 use crate::check::Findings;
+use crate::sections::emergency;
 use crate::{Office, Resolved};
 
 #[derive(Deserialize)]
@@ -43,6 +44,11 @@ pub(super) fn take(
             let what = format!("`{number}` cannot be dialled");
             let remedy = r#"write for example `numbers = ["600", "+493012345"]`"#;
             findings.mistake(&section.path("numbers"), what, remedy);
+        } else if common.takes_emergency_calls != Some(true)
+            && emergency::is_number_in(config, common.tenant.as_deref(), number)
+        {
+            let what = format!("{number} is an emergency number");
+            findings.mistake(&section.path("numbers"), what, emergency::REMEDY);
         }
     }
     if let Some(tenant) = &common.tenant {
