@@ -181,6 +181,7 @@ async fn https_needs_a_trusted_certificate_for_the_host() {
 async fn the_first_get_finds_silence_and_handlers_that_never_run() {
     let web = Web::start("", None).await;
     let server = node_config::sections::applications::Server {
+        is_hosted: false,
         secret_file: None,
         name: "prepaid".into(),
         urls: vec![web.url.clone()],
