@@ -79,7 +79,11 @@ impl Bundle {
                 BYTES_MAX >> 20
             ));
         }
-        let base64 = BASE64_STANDARD.encode(fs::read(&real).about(&path)?);
+        let mut content = fs::read(&real).about(&path)?;
+        if path == ".env" {
+            content = variables(&content).about(&path)?.into_bytes();
+        }
+        let base64 = BASE64_STANDARD.encode(content);
         let is_executable = found.permissions().mode() & 0o111 != 0;
         self.files.insert(path, File { is_executable, base64 });
         Ok(())
@@ -128,6 +132,16 @@ impl Bundle {
     }
 }
 
+/// systemd would pass over a line behind a byte order mark, or behind the `export` of a shell.
+fn variables(file: &[u8]) -> std::io::Result<String> {
+    let mut plain = String::new();
+    for line in connector::text_file::text(file)?.lines() {
+        plain += line.strip_prefix("export ").unwrap_or(line);
+        plain.push('\n');
+    }
+    Ok(plain)
+}
+
 fn interpreter_of(file: &str) -> Option<&'static str> {
     match Path::new(file).extension()?.to_str()? {
         "py" => Some("python3"),
@@ -149,13 +163,15 @@ mod tests {
         for folder in [".git", "lib/__pycache__"] {
             fs::create_dir_all(from.join(folder)).unwrap();
         }
-        for file in [".env", ".git/HEAD", "lib/ä b.py", "lib/__pycache__/a", "shop.py"] {
+        fs::write(from.join(".env"), "\u{feff}A=1\r\nexport B=2").unwrap();
+        for file in [".git/HEAD", "lib/ä b.py", "lib/__pycache__/a", "shop.py"] {
             fs::write(from.join(file), [0, 255]).unwrap();
         }
         let bundle = Bundle::read(&from).unwrap();
         assert_eq!(Vec::from_iter(bundle.files.keys()), [".env", "lib/ä b.py", "shop.py"]);
         assert_eq!(bundle.command(&[]).unwrap(), ["python3", "shop.py"]);
         bundle.write(&to).unwrap();
+        assert_eq!(fs::read_to_string(to.join(".env")).unwrap(), "A=1\nB=2\n");
         assert_eq!(fs::read(to.join("lib/ä b.py")).unwrap(), [0, 255]);
 
         fs::write(from.join("page.js"), "").unwrap();
