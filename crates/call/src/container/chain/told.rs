@@ -124,6 +124,15 @@ impl Applications {
         waiting.len() < WEB_WAITING_MAX && bytes <= WEB_WAITING_BYTES_MAX && recent < OF_WEB_MAX
     }
 
+    /// Says whether one more idempotency key can be remembered.
+    fn make_room_for_key(&mut self, is_of_call: bool) -> bool {
+        let like = self.remembered.iter().filter(|it| it.is_of_call == is_of_call).count();
+        if is_of_call && like >= OF_CALLS_MAX {
+            self.remembered.extract_if(.., |it| it.is_of_call).next();
+        }
+        is_of_call || like < REMEMBERED_MAX
+    }
+
     pub(super) fn on_told(&mut self, told: &Told, env: &Env<'_>, effects: &mut Outbox) -> Heard {
         let (now, key, setting) = (env.now, env.key, env.setting);
         let name = &told.application;
@@ -151,11 +160,7 @@ impl Applications {
         if kind == EventKind::Web && !self.has_room_for_web(found, &event, env) {
             return Heard::Full;
         }
-        let is_of_call = told.is_of_call();
-        let like = self.remembered.iter().filter(|it| it.is_of_call == is_of_call).count();
-        if is_of_call && like >= OF_CALLS_MAX {
-            self.remembered.extract_if(.., |it| it.is_of_call).next();
-        } else if like >= REMEMBERED_MAX {
+        if !self.make_room_for_key(told.is_of_call()) {
             let text = format!("an event was refused: its key has had {REMEMBERED_MAX} in an hour");
             effects.push(Notice::effect(name, key, NoticeKind::Full, text));
             return Heard::Full;
@@ -188,7 +193,7 @@ impl Applications {
             origin: self.members[at].origin,
             application: number_of(name),
             until: now + remembered_for(told, kind),
-            is_of_call,
+            is_of_call: told.is_of_call(),
             ..Remembered::default()
         });
         Heard::Taken {
