@@ -93,6 +93,12 @@ impl Ear {
         *heard
     }
 
+    /// How many packets had anything but silence.
+    pub(crate) fn loud_packets(&self) -> usize {
+        let is_loud = |samples: &[i16]| samples.iter().any(|sample| *sample > 1_000);
+        self.memory().sound.iter().filter(|(_, _, samples)| is_loud(samples)).count()
+    }
+
     /// Waits until so many packets have had this tone.
     pub(crate) fn wait(&self, hertz: u32, packets: usize) -> Outcome<Heard> {
         let enough = || Some(self.heard(hertz)).filter(|heard| heard.packets >= packets);

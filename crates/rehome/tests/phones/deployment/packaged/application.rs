@@ -78,6 +78,9 @@ fn edit(stage: &Stage, hertz: u32, statement: &str) {
 fn call_in(phone: &mut Phone) -> Call {
     let call = phone.call("600").expect("it dials");
     phone.wait(Event::Talking, call).expect("the application answers");
+    // The greeting also shows that the ACK has arrived, which baresip sends only once.
+    phone.ear.forget();
+    wait_until("the spoken greeting", SOON, || phone.ear.loud_packets() >= 25);
     call
 }
 
