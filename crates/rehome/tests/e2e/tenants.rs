@@ -123,12 +123,14 @@ fn breach_by(all: &mut Provider, probes: &Probes) -> Option<String> {
         let who = if round % 4 == 0 { CarrierOfB } else { B100 };
         let status = all.ask_as(who, &from, &line, &more);
         let is_wrong = |(party, text): &&(_, String)| match *party {
+            // Rehome probes A's own parked call, which sends no RTP. B sends no OPTIONS.
+            A100 if text.starts_with("OPTIONS") => false,
             A100 | A101 | CarrierOfA | PbxOfA => true,
             Shared | CarrierOfB => who == B100 && header(text, "From").contains("301111"),
             B100 | B101 => text.split("\r\n\r\n").nth(1).is_some_and(|it| it.contains("a.test")),
         };
         let wrong = all.heard.iter().find(is_wrong);
-        if wrong.is_some() || status < 300 && line.to_lowercase().ends_with("@a.test") {
+        if wrong.is_some() || status < 300 && line.to_lowercase().contains("@a.test") {
             return Some(format!("{line} from {who:?} as {from}, {more}: {status}, {wrong:?}"));
         }
         delivered += all.heard.len();

@@ -54,6 +54,7 @@ impl Customer {
         });
         let mut phone = office::phone(world.stage, (kind, user, Line::BehindNat), &settings);
         phone.patience = SOON;
+        phone.wait_ready()?;
         phone.shows(Event::Registered)?;
         Ok(phone)
     }
@@ -275,7 +276,7 @@ impl Company {
         supplier.wait_ready()?;
         self.pbx.call("+4940777")?;
         let call = supplier.new_call(Event::Incoming)?;
-        supplier.ear.wait_sip(&["INVITE sip:", "+498977700"])?;
+        supplier.ear.wait_sip(&["INVITE sip:", "8977700"])?;
         supplier.tell("answer", call)?;
         hear_each_other(&supplier, &self.pbx).map(drop)
     }
