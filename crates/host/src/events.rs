@@ -36,7 +36,8 @@ pub fn read(events: &Events, epoch: Epoch) -> Vec<CallEvent> {
         all.extend(billed);
     }
     for (order, event) in (0..).zip(&mut all) {
-        event.order = order;
+        // One event of a step makes at most two of the feed.
+        event.order = events.earlier.wrapping_mul(2).wrapping_add(order);
         event.site = events.site.0;
     }
     all

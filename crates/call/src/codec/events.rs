@@ -36,14 +36,16 @@ impl Events {
 
 impl Message for Journal {
     const NAME: &'static str = "journal";
-    const LAST: u32 = 6;
+    const LAST: u32 = 7;
 
     fn write_fields(&self, base: u32, out: &mut Writer<'_>) {
-        let Self { conversation, dials_for, is_drill, is_withheld, waypoints, entries, .. } = self;
+        let Self {
+            conversation, dials_for, count, is_drill, is_withheld, waypoints, entries, ..
+        } = self;
         write_each!(
             base, out,
             conversation: u64 = 1, is_drill: bool = 2, is_withheld: bool = 3, waypoints: u32 = 4,
-            entries: Vec<Entry> = 5, dials_for: Option<u64> = 6
+            entries: Vec<Entry> = 5, dials_for: Option<u64> = 6, count: u32 = 7
         );
     }
 
@@ -55,12 +57,14 @@ impl Message for Journal {
         read_each!(
             from,
             conversation: u64 = 1, is_drill: bool = 2, is_withheld: bool = 3, waypoints: u32 = 4,
-            entries: Vec<Entry> = 5, dials_for: Option<u64> = 6, newer: Bytes = 7 as Rest
+            entries: Vec<Entry> = 5, dials_for: Option<u64> = 6, count: u32 = 7,
+            newer: Bytes = 8 as Rest
         );
         let fresh = Vec::new();
         Ok(Self {
             conversation,
             dials_for,
+            count,
             is_drill,
             is_withheld,
             waypoints,
@@ -108,6 +112,7 @@ message! {
         at_ms: u64 = 3,
         age_ms: u64 = 4,
         list: Vec<Event> = 5 as KnownEvents,
+        earlier: u32 = 6,
     }
 }
 

@@ -30,6 +30,8 @@ pub struct Events {
     pub age_ms: u64,
     /// The events, in their order.
     pub list: Vec<Event>,
+    /// How many events the record has had before. Several steps may share a millisecond.
+    pub earlier: u32,
 }
 
 /// What all events of a record have in common.

@@ -198,6 +198,7 @@ impl Crossing {
         }
         let mut told = before.clone();
         told.next_ordinal = self.next_ordinal;
+        told.journal.count = self.journal.count;
         for (leg, newer) in told.legs.iter_mut().zip(&self.legs) {
             for (dialog, newer) in leg.dialogs.iter_mut().zip(&newer.dialogs) {
                 if dialog.local_cseq / cseq_step == newer.local_cseq / cseq_step {

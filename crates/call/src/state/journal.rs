@@ -31,6 +31,8 @@ pub(crate) struct Journal {
     pub(crate) is_withheld: bool,
     /// How many steps of the way applications have told.
     pub(crate) waypoints: u32,
+    /// How many events earlier steps have had.
+    pub(crate) count: u32,
     pub(crate) entries: Vec<Entry>,
     /// The events of the step that is under way. The list is empty between steps.
     pub(crate) fresh: Vec<Event>,
@@ -201,7 +203,11 @@ impl Call {
         if is_of_former_customer {
             subject.tenant.clear();
         }
+        let journal = &mut self.crossing.journal;
+        let earlier = journal.count;
+        journal.count = earlier.wrapping_add(journal.fresh.len() as u32);
         Some(Events {
+            earlier,
             subject,
             site: env.setting.here,
             at_ms: env.setting.wall_ms(env.now),

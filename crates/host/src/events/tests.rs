@@ -18,8 +18,14 @@ fn leg(why: EndReason, by: &str, lasted_ms: u64, start: u64) -> CallEvent {
     let times = Times { answered_ms: Some(0), ..Times::default() };
     let end = End { leg: 3, why, reason: None, by: by.into(), times, bill: Some(Box::default()) };
     let list = vec![Event::Ended(Box::new(end))];
-    let events =
-        Events { subject, site: SiteId(1), at_ms: 1_000 + lasted_ms, age_ms: lasted_ms, list };
+    let events = Events {
+        subject,
+        site: SiteId(1),
+        at_ms: 1_000 + lasted_ms,
+        age_ms: lasted_ms,
+        earlier: 0,
+        list,
+    };
     read(&events, Epoch::of_start(SiteId(1), start)).pop().unwrap()
 }
 

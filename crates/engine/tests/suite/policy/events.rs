@@ -60,6 +60,8 @@ fn a_callee_rings_once_and_its_refusal_keeps_its_words() {
     }
     let busy = "callee: Busy Here (Q.850;cause=17)";
     assert_eq!(office.story(), ["ann calls 030555555", "try 030555555", "rang", busy, busy]);
+    let earlier: Vec<_> = office.world.events.iter().map(|events| events.earlier).collect();
+    assert_eq!(earlier, [0, 2, 3]);
 }
 
 #[test]
