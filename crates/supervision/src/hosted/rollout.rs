@@ -32,8 +32,8 @@ pub struct Rollout {
 struct Unit {
     phase: Phase,
     has_answered: bool,
-    /// When silence counts as a hang.
-    answer_by: Instant,
+    /// When silence counts as a hang. The first probe sets it, because unpacking may take long.
+    answer_by: Option<Instant>,
     /// `None` while a probe is under way.
     probe_at: Option<Instant>,
     needed_at: Instant,
@@ -182,10 +182,11 @@ impl Rollout {
         let Some(unit) = self.units.get_mut(&release) else { return };
         let is_starting = unit.phase == Phase::Starting;
         unit.probe_at = Some(now + if is_starting { PROBE_A_START_EVERY } else { PROBE_EVERY });
+        let answer_by = *unit.answer_by.get_or_insert(now + ANSWER_WITHIN);
         match health {
             Health::Answers => unit.note_answer(now),
-            Health::Silent(why) if now >= unit.answer_by => {
-                self.fail(now, release, format!("it does not answer: {why}"));
+            Health::Silent(why) if now >= answer_by => {
+                self.fail(release, format!("it does not answer: {why}"));
                 if self.standing(release) != Standing::Rejected {
                     self.outputs.extend([Output::Stop(release), Output::Start(release)]);
                 }
@@ -197,18 +198,18 @@ impl Rollout {
                 Phase::Up { is_doubted, .. } => *is_doubted = true,
                 Phase::Starting | Phase::Down { .. } => {}
             },
-            Health::Ended(why) => self.fail(now, release, why),
+            Health::Ended(why) => self.fail(release, why),
             Health::Absent(why) => {
-                unit.note_failure(now, why);
+                unit.note_failure(why);
                 self.outputs.push_back(Output::Start(release));
             }
         }
     }
 
-    fn fail(&mut self, now: Instant, release: Release, why: String) {
+    fn fail(&mut self, release: Release, why: String) {
         let has_way_back = self.candidates().any(|other| other < release);
         let Some(unit) = self.units.get_mut(&release) else { return };
-        unit.note_failure(now, why.clone());
+        unit.note_failure(why.clone());
         // An only release that works at times is better than none.
         let is_dispensable = has_way_back || !unit.has_answered;
         if is_dispensable && self.standing(release) == Standing::Fresh {
@@ -257,7 +258,7 @@ impl Unit {
         Self {
             phase: Phase::Starting,
             has_answered: false,
-            answer_by: now + ANSWER_WITHIN,
+            answer_by: None,
             probe_at: Some(now),
             needed_at: now,
             steps: 0,
@@ -271,11 +272,11 @@ impl Unit {
         };
         self.phase = Phase::Up { since, is_doubted: false };
         self.has_answered = true;
-        self.answer_by = now + HUNG_AFTER;
+        self.answer_by = Some(now + HUNG_AFTER);
     }
 
-    fn note_failure(&mut self, now: Instant, why: String) {
+    fn note_failure(&mut self, why: String) {
         self.phase = Phase::Down { why };
-        self.answer_by = now + ANSWER_WITHIN;
+        self.answer_by = None;
     }
 }

@@ -230,6 +230,19 @@ fn a_step_that_both_releases_fail_ends_its_call_and_rolls_nothing_back() {
 }
 
 #[test]
+fn the_time_that_a_host_needs_to_unpack_is_not_held_against_a_release() {
+    let release = Release { number: 1, digest: 0 };
+    let mut core = Rollout::default();
+    core.handle_input(Instant::default(), Input::Releases([(release, Standing::Fresh)].into()));
+    for (seconds, is_rejected) in [(100, false), (159, false), (160, true)] {
+        let now = Instant::default() + Duration::from_secs(seconds);
+        core.handle_input(now, Input::Probed(release, Health::Silent(String::new())));
+        let mut outputs = std::iter::from_fn(|| core.poll_output());
+        assert_eq!(outputs.any(|output| matches!(output, Output::Mark(..))), is_rejected);
+    }
+}
+
+#[test]
 fn a_stranger_reaches_no_standby_and_proves_nothing() {
     let (mut world, _) = World::running();
     let second = Target::Here(world.deploy(0, Code::Good));
