@@ -61,11 +61,11 @@ impl Meter {
             // With fewer than half of the packets, a phone has more likely made pauses.
             && received > expected / 2
         {
-            if is_at_edge {
-                // The first reading also has the packets of early media.
-                self.at_edges.add(expected, received.min(expected));
-            } else {
+            if !is_at_edge {
                 self.add_within(expected, received);
+            } else if received <= expected + SLACK_AT_EDGES {
+                // A first reading with more has early media too, and would hide any loss.
+                self.at_edges.add(expected, received.min(expected));
             }
         }
     }

@@ -125,3 +125,11 @@ fn a_reading_that_a_busy_engine_takes_late_is_no_loss() {
     scene.hang_up_after(2);
     assert_eq!(scene.stretches(0)[0].loss, Some(0));
 }
+
+#[test]
+fn packets_from_before_the_meter_began_do_not_pass_for_good_sound() {
+    let mut scene = Scene::measured([40, 50]);
+    (0..40).for_each(|_| scene.relay.receive());
+    scene.hang_up_after(4);
+    assert_eq!(scene.stretches(0)[0].loss, None);
+}
