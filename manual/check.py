@@ -62,6 +62,8 @@ def refused_commands(program: Path, text: str) -> Iterator[str]:
         if words[0] == "dev":
             yield from (f"{it}: no such file" for it in words[1:2] if not (ROOT / it).exists())
             words = ["dev"]
+        if "--" in words:
+            words = words[: words.index("--")]
         done = subprocess.run([program, *words, "--help"], capture_output=True, timeout=60)
         if done.returncode != 0:
             yield f"rehome {line}: {done.stderr.decode().strip()}"
