@@ -89,7 +89,8 @@ pub(crate) fn request(step: &mut Stepper<'_>, launch: &mut Launch) -> Staged {
         route::note(&mut step.call.crossing, leg, step.env.setting);
     }
     let Routed { route: chosen, trunks } = routed.unwrap_or_default();
-    if !policy::passes_request(step, (leg, purpose), is_in_dialog, outgoing) {
+    let Stepper { call, env, effects, .. } = step;
+    if !policy::passes_request(call, (leg, purpose), is_in_dialog, outgoing, env, effects) {
         return Staged { withheld: Some(Withheld::ByPolicy), ..Staged::default() };
     }
     let is_first = !is_in_dialog && outgoing.request.method != Method::Cancel;
@@ -197,7 +198,14 @@ fn role_within_dialog(method: &Method) -> Option<SdpRole> {
 pub(crate) fn ack(step: &mut Stepper<'_>, invite: Option<usize>, mut ack: Outgoing) -> Packet {
     let leg = invite.map_or(0, |index| step.call.local.client_txs[index].leg);
     // The policy takes headers out of an ACK, and refuses none.
-    policy::passes_request(step, (leg, Purpose::Ending), true, &mut ack);
+    policy::passes_request(
+        step.call,
+        (leg, Purpose::Ending),
+        true,
+        &mut ack,
+        &step.env,
+        &mut step.effects,
+    );
     if let Some(leg) = step.call.crossing.leg(leg) {
         privacy::in_later_request(step.call, leg, &mut ack, step.env.setting);
         header_rules::apply(&leg.edits, &mut ack.request.headers);

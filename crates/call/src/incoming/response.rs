@@ -96,7 +96,9 @@ impl Stepper<'_> {
     fn on_answer(&mut self, index: usize, response: &Response) {
         let client_tx = &self.call.local.client_txs[index];
         let is_2xx_to_invite = client_tx.is_invite() && response.status.is_success();
-        if is_2xx_to_invite && self.acknowledge_again(response) {
+        if is_2xx_to_invite
+            && self.call.local.acknowledge_again(response, self.heard, &mut self.effects)
+        {
             return;
         }
         let client_tx = &self.call.local.client_txs[index];

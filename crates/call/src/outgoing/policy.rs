@@ -23,7 +23,6 @@ use crate::state::call::Call;
 use crate::state::chain::To;
 use crate::state::client_transaction::Purpose;
 use crate::state::server_transaction::ServerTransaction;
-use crate::stepper::Stepper;
 
 /// A message on its way from one party to another.
 struct Passage<'a> {
@@ -51,41 +50,39 @@ pub(crate) fn refusal() -> Answer {
 
 /// Takes out of a request what its sender may not say. `false`: it must not leave at all.
 pub(super) fn passes_request(
-    step: &mut Stepper<'_>,
+    call: &mut Call,
     (leg, purpose): (u16, Purpose),
     is_in_dialog: bool,
     Outgoing { request, to }: &mut Outgoing,
+    env: &Env<'_>,
+    effects: &mut Outbox,
 ) -> bool {
-    let setting = step.env.setting;
+    let setting = env.setting;
     if setting.unpoliced.as_ref() == Some(&request.method) {
         return true;
     }
     if request.method == Method::Bye && !plain_bye::fit(request, purpose) {
-        object(
-            "a BYE was refused, because it is too large to be passed on",
-            &step.env,
-            &mut step.effects,
-        );
+        object("a BYE was refused, because it is too large to be passed on", env, effects);
         return false;
     }
     let Some(rules) = setting.rules.as_deref() else { return true };
-    let cause = cause(step.call, purpose);
+    let cause = cause(call, purpose);
     let sender = match cause {
-        Some(server_tx) => Party::sender_of(rules, step.call, server_tx),
+        Some(server_tx) => Party::sender_of(rules, call, server_tx),
         // An ACK, BYE or CANCEL has the headers of a party that may be gone: it gets no trust.
         None if purpose == Purpose::Ending => Party::Phone(None),
         None => return true,
     };
-    let receiver = Party::asked(rules, step.call, leg, to);
+    let receiver = Party::asked(rules, call, leg, to);
     let passage = Passage { rules, sender: &sender, receiver: &receiver, cause };
     let judged = orders::in_request(&passage, request);
     if let Err(objection) = judged.and_then(|()| phones::in_request(&passage, request)) {
-        object(objection, &step.env, &mut step.effects);
+        object(objection, env, effects);
         return false;
     }
     if !is_in_dialog && let Some(to) = orders::in_first_invite(&passage, request, setting) {
         request.headers.set(HeaderName::To, to.print());
-        if let Some(leg) = step.call.crossing.leg_mut(leg) {
+        if let Some(leg) = call.crossing.leg_mut(leg) {
             leg.remote = untagged(&to);
         }
     }

@@ -5,11 +5,13 @@ use bytes::Bytes;
 use interface::identity::Identity;
 use servlet::Side;
 use sip_message::{HeaderName, Headers, Method, Request, Response, Uri};
+use vocab::Peer;
 
 use crate::dialog::Dialog;
 use crate::dialog::admitted::Admitted;
 use crate::dialog::cdr::CdrData;
 use crate::dialog::leg::Leg;
+use crate::io::outbox::Outbox;
 use crate::message::destination::Destination;
 use crate::message::fields::{CSEQ_MAX, from_tag, kept_request, lacks_refer, to_tag, untagged};
 use crate::message::routing::{Outgoing, caller_target, forward_routes};
@@ -19,12 +21,45 @@ use crate::outgoing::trunk::of_caller;
 use crate::outgoing::{self, Launch};
 use crate::state::client_transaction::{Acked, Cancel, ClientMachine, ClientTransaction, Purpose};
 use crate::state::journal::callers::Invite;
+use crate::state::local::Local;
 use crate::stepper::Stepper;
 use crate::transaction::{Packet, cancel_of};
 
 /// More than a dialog's CSeq grows in its life, gaps of activations included: the BYE of a dialog
 /// that is not known here must not be taken for an old request.
 const UNKNOWN_REQUESTS: u32 = 1 << 20;
+
+impl Local {
+    /// Sends the stored ACK of this 2xx again, if there is one.
+    pub(crate) fn acknowledge_again(
+        &self,
+        response: &Response,
+        heard: Option<Peer>,
+        effects: &mut Outbox,
+    ) -> bool {
+        let Some(tag) = to_tag(&response.headers) else { return false };
+        let Ok(call_id) = response.headers.call_id() else { return false };
+        let Ok(cseq) = response.headers.cseq() else { return false };
+        let is_of_it = |client_tx: &&ClientTransaction| {
+            client_tx.cseq == cseq.number
+                || (*client_tx.method() == Method::Bye && client_tx.purpose == Purpose::Ending)
+        };
+        let client_txs = self.client_txs.iter().filter(is_of_it);
+        let packet = client_txs
+            .flat_map(|client_tx| &client_tx.acks)
+            .find(|acked| acked.tag == tag && contains(&acked.packet.bytes, call_id))
+            .map(|acked| acked.packet.clone());
+        let Some(mut packet) = packet else { return false };
+        // The first ACK may have been lost with its connection.
+        if let Some((before, heard)) = flow::connected(&packet.to).zip(heard)
+            && before.transport == heard.transport
+        {
+            packet.to = Destination::Peer(heard);
+        }
+        effects.send(packet);
+        true
+    }
+}
 
 impl Stepper<'_> {
     /// The leg of a caller whose request is served: a dialog from the UAS side (§12.1.1).
@@ -102,31 +137,6 @@ impl Stepper<'_> {
         client_tx.acks.push(Acked { tag: tag.unwrap_or_default(), packet });
     }
 
-    /// Sends the stored ACK of this 2xx again, if there is one.
-    pub(crate) fn acknowledge_again(&mut self, response: &Response) -> bool {
-        let Some(tag) = to_tag(&response.headers) else { return false };
-        let Ok(call_id) = response.headers.call_id() else { return false };
-        let Ok(cseq) = response.headers.cseq() else { return false };
-        let is_of_it = |client_tx: &&ClientTransaction| {
-            client_tx.cseq == cseq.number
-                || (*client_tx.method() == Method::Bye && client_tx.purpose == Purpose::Ending)
-        };
-        let client_txs = self.call.local.client_txs.iter().filter(is_of_it);
-        let packet = client_txs
-            .flat_map(|client_tx| &client_tx.acks)
-            .find(|acked| acked.tag == tag && contains(&acked.packet.bytes, call_id))
-            .map(|acked| acked.packet.clone());
-        let Some(mut packet) = packet else { return false };
-        // The first ACK may have been lost with its connection.
-        if let Some((before, heard)) = flow::connected(&packet.to).zip(self.heard)
-            && before.transport == heard.transport
-        {
-            packet.to = Destination::Peer(heard);
-        }
-        self.effects.send(packet);
-        true
-    }
-
     /// A 2xx that nobody wants: of a fork that lost, or after the caller gave up.
     ///
     /// §13.2.2.4: "If, after acknowledging any 2xx response to an INVITE, the UAC does not want to
@@ -181,7 +191,7 @@ impl Stepper<'_> {
 
     /// A 2xx to an INVITE whose transaction is gone or failed: of a dialog that we hold, or none.
     pub(crate) fn on_stray_2xx(&mut self, response: &Response, branch: u16) {
-        if self.acknowledge_again(response) {
+        if self.call.local.acknowledge_again(response, self.heard, &mut self.effects) {
             return;
         }
         let (Some(tag), Ok(cseq)) = (to_tag(&response.headers), response.headers.cseq()) else {

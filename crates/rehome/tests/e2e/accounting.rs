@@ -84,6 +84,13 @@ fn read_ends(stage: &Stage, at: &Addresses) -> BTreeSet<String> {
     printed.lines().map(|it| it.parse::<Value>().expect("JSON")["id"].to_string()).collect()
 }
 
+fn check_answered_and_hung_up(record: &Value) {
+    assert_eq!(record["why"], "bye", "{record}");
+    let answered = record["answered_ms"].as_u64().expect("it was answered");
+    let [began, over] = ["begun_ms", "ended_ms"].map(|name| record[name].as_u64());
+    assert!(began <= Some(answered) && Some(answered) < over, "{record}");
+}
+
 #[test]
 fn d33_a_call_has_one_record_wherever_it_ends() {
     let mut stage = Stage::new("accounting");
@@ -129,10 +136,7 @@ fn d33_a_call_has_one_record_wherever_it_ends() {
     let mut ids: BTreeMap<&str, u32> = BTreeMap::new();
     for record in one.iter().chain(&two) {
         *ids.entry(record["id"].as_str().expect("an id")).or_default() += 1;
-        assert_eq!(record["why"], "bye", "{record}");
-        let answered = record["answered_ms"].as_u64().expect("it was answered");
-        let [began, over] = ["begun_ms", "ended_ms"].map(|name| record[name].as_u64());
-        assert!(began <= Some(answered) && Some(answered) < over, "{record}");
+        check_answered_and_hung_up(record);
     }
     let twice = ids.values().filter(|lines| **lines > 1).count();
     let call_ids: BTreeSet<&str> =
