@@ -80,7 +80,7 @@ impl Drawn {
         };
         let mut own = json!({});
         if drawn.is_located {
-            own["location"] = locations(dice);
+            own["location"] = locations(dice, drawn.is_nameless());
         }
         if drawn.notifies {
             own["emergency_notify"] = json!("desk");
@@ -114,6 +114,12 @@ impl Drawn {
         }
         drawn.file["tenant"] = json!([own]);
         drawn
+    }
+
+    /// Without the edition a stranger is not challenged, so only From or a binding names the user.
+    fn is_nameless(&self) -> bool {
+        let has_binding = self.registers && !self.is_locked();
+        self.file["edition"].is_null() && self.is_anonymous && !has_binding
     }
 
     pub(super) fn is_locked(&self) -> bool {
@@ -263,14 +269,18 @@ fn routes(dice: &mut Dice) -> Value {
 }
 
 /// The caller is `al` at 198.51.100.7, and each pair has to put that caller `here`.
-fn locations(dice: &mut Dice) -> Value {
-    let mut pair = dice.pick(&[
+fn locations(dice: &mut Dice, is_nameless: bool) -> Value {
+    let mut pairs = vec![
         json!([{}, { "users": ["al"] }]),
         json!([{ "networks": ["192.0.2.0/24"] }, {}]),
         json!([{ "users": ["al"] }, { "networks": ["198.51.100.0/24"] }]),
         json!([{ "networks": ["198.51.0.0/16"] }, { "networks": ["198.51.100.7"] }]),
         json!([{ "networks": ["198.0.0.0/8"] }, { "networks": ["198.0.0.0/8"], "users": ["al"] }]),
-    ]);
+    ];
+    if is_nameless {
+        pairs.retain(|pair| pair[1]["users"].is_null());
+    }
+    let mut pair = dice.pick(&pairs);
     for (place, name, number) in [(0, "there", "+49305550002"), (1, "here", LOCATED)] {
         pair[place]["name"] = json!(name);
         pair[place]["number"] = json!(number);
