@@ -51,6 +51,7 @@ impl Customer {
             "domain": self.text("/domain"),
             "password": self.text(&format!("/passwords/{user}")),
             "proxy": sip_at(10),
+            "resolver": world.stage.path("resolv.conf"),
         });
         let mut phone = office::phone(world.stage, (kind, user, Line::BehindNat), &settings);
         phone.patience = SOON;
