@@ -28,14 +28,22 @@ pub(super) fn begin(
     lot: &Lot,
     request: &Request,
 ) -> Result<Begin, Refused> {
-    let user = match Address::of(&request.caller.uri) {
-        Some(user) if request.caller.proven && all.domains.contains(&user.domain) => user,
-        _ => return Ok(Begin::Answer(Reply::new(403).reason("Only Users Park And Fetch Calls"))),
+    // Rehome's own transfer to an extension comes from neither a user nor a peer.
+    let is_transferred = request.header("Referred-By").is_some();
+    let office = if request.caller.proven {
+        Address::of(&request.caller.uri)
+    } else if is_transferred && request.caller.peer.is_none() {
+        Address::of(&request.uri)
+    } else {
+        None
+    };
+    let Some(Address { domain, .. }) = office.filter(|it| all.domains.contains(&it.domain)) else {
+        return Ok(Begin::Answer(Reply::new(403).reason("Only Users Park And Fetch Calls")));
     };
     let visitor =
-        Visitor { dialled: request.callee.clone(), user: user.uri(), domain: user.domain };
+        Visitor { dialled: request.callee.clone(), user: request.caller.uri.clone(), domain };
     // A call that is transferred to a slot must not be connected with the call in it.
-    if request.callee == lot.number || request.header("Referred-By").is_some() {
+    if request.callee == lot.number || is_transferred {
         visitor.park(call)?;
     } else {
         let key = slots::key(&lot.number, &visitor.domain);

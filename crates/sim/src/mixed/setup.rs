@@ -75,6 +75,8 @@ pub(super) struct Setup {
     /// Each user, with the targets of the calls that none of the user's phones takes.
     pub(super) users: BTreeMap<String, Vec<String>>,
     pub(super) recordings: applications::recording::Recordings,
+    /// The one prefix that users may dial outside, in place of all.
+    pub(super) user_dial: Option<&'static str>,
     /// The user who has `record`.
     pub(super) recorded_user: Option<String>,
     /// The applications in front of the one that rings users.
@@ -266,7 +268,7 @@ impl Setup {
                 hashes: Hashes::of(name, domain, PASSWORD),
                 bounds: self.user_bounds,
                 outside_minutes_per_day: minutes.or(Some(PLENTY)),
-                dial: vec!["*".into()],
+                dial: vec![self.user_dial.unwrap_or("*").into()],
                 ..User::default()
             })
         })

@@ -94,6 +94,7 @@ fn uri(user: &str) -> String {
 impl Reception {
     fn new(setup: &mut Setup, seat: Seat, steps: &[Step]) -> Self {
         setup.is_tenant = true;
+        setup.user_dial = Some("+49");
         setup.ring_s = Some(30);
         setup.relays.get_or_insert_default();
         setup.carrier = vec![seat.phone(CUSTOMER), seat.phone(OTHER_CUSTOMER)];
