@@ -14,7 +14,7 @@ pub struct HistoryReply {
     pub messages: Vec<SipLine>,
     /// Only an engine of an older release fills this, with `local`.
     pub cdrs: Vec<CdrLine>,
-    /// Of a trace, or with `local`: some engine has forgotten messages before this time.
+    /// Some engine has forgotten messages before this time; 0 if none has, or events replace them.
     pub since_ms: u64,
     /// The store of events was asked. An older release has none, and cannot search by time.
     pub has_conversations: bool,
@@ -32,7 +32,7 @@ pub struct Attempt {
     pub began_ms: u64,
     /// Its record, if it got one.
     pub key: Option<String>,
-    /// The user who called, with its domain, or else the calling number.
+    /// The user and host of From. Without its INVITE: the user with its domain, or the number.
     pub from: String,
     /// What was dialled; empty for a login.
     pub to: String,
@@ -119,7 +119,7 @@ pub struct LegSound {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Tried {
-    /// The number or user that was called.
+    /// The user and host of its Request-URI. Without the INVITE: the number or user alone.
     pub to: String,
     /// The trunk, peer or next hop, or else the address.
     pub via: String,

@@ -46,9 +46,40 @@ pub fn add_spellings(conversations: &mut [Vec<CallEvent>], lines: &[SipLine]) {
     }
 }
 
+/// The first INVITEs that engines still keep, by their Call-ID and by whether they were received.
+/// Clients read `from` and `tried[].to` as user and host, and events have no host.
+#[derive(Debug)]
+pub struct Invites<'a>(BTreeMap<(&'a str, bool), Vec<&'a SipLine>>);
+
+impl<'a> Invites<'a> {
+    /// Finds the first INVITEs among messages.
+    #[must_use]
+    pub fn among(lines: &'a [SipLine]) -> Self {
+        let mut invites = BTreeMap::<_, Vec<_>>::new();
+        for line in lines {
+            if line.method == "INVITE" && line.status == 0 && !line.has_to_tag {
+                invites.entry((line.call_id.as_str(), line.is_inbound)).or_default().push(line);
+            }
+        }
+        Self(invites)
+    }
+
+    /// The From of a caller or the Request-URI of a callee, or else the party as events name it.
+    fn address_of(&self, leg: &Leg<'_>) -> String {
+        let is_caller = leg.dialled.is_some();
+        let address = |line: &'a SipLine| if is_caller { &line.from } else { &line.subject };
+        let mut invites = self.0.get(&(leg.call_id, is_caller)).cloned().unwrap_or_default();
+        // The branches of a proxy share their Call-ID.
+        if invites.windows(2).any(|pair| address(pair[0]) != address(pair[1])) {
+            invites.retain(|line| line.peer == leg.via);
+        }
+        invites.pop().map_or_else(|| leg.party.to_owned(), |line| address(line).clone())
+    }
+}
+
 /// The story of a conversation, from its events in the order of time. `None` if it has no leg.
 #[must_use]
-pub fn conversation(events: &[CallEvent]) -> Option<Attempt> {
+pub fn conversation(events: &[CallEvent], invites: &Invites<'_>) -> Option<Attempt> {
     let first = events.first()?;
     let legs = Legs::of(events);
     let main = legs.main()?;
@@ -60,13 +91,13 @@ pub fn conversation(events: &[CallEvent]) -> Option<Attempt> {
     Some(Attempt {
         began_ms: first.at_ms,
         key: Some(main.key.to_owned()),
-        from: main.party.to_owned(),
+        from: invites.address_of(main),
         to: main.dialled.or(last_callee).unwrap_or_default().to_owned(),
         source: if main.dialled.is_some() { main.via.to_owned() } else { String::new() },
         state: state.to_owned(),
         status: main.status(),
         reason,
-        tried: callees.iter().copied().map(tried).collect(),
+        tried: callees.iter().map(|leg| tried(leg, invites)).collect(),
         codec: legs.0.iter().find_map(|leg| leg.codec).map(String::from),
         duration_ms: main.end.and_then(|end| end.duration_ms),
         conversation: Some(first.conversation.clone()),
@@ -80,9 +111,9 @@ pub fn conversation(events: &[CallEvent]) -> Option<Attempt> {
     })
 }
 
-fn tried(leg: &Leg<'_>) -> Tried {
+fn tried(leg: &Leg<'_>, invites: &Invites<'_>) -> Tried {
     Tried {
-        to: leg.party.to_owned(),
+        to: invites.address_of(leg),
         via: leg.via.to_owned(),
         status: leg.status(),
         reason: leg.phrase().to_owned(),

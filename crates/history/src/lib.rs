@@ -16,7 +16,7 @@ mod sound;
 mod steps;
 mod trunks;
 
-pub use conversation::{add_spellings, call_id_of, conversation};
+pub use conversation::{Invites, add_spellings, call_id_of, conversation};
 pub use line::line;
 pub use log::{Log, Logged};
 pub use mask::masked;

@@ -15,7 +15,10 @@ const TRIED_SHOWN = 3;
 function wayOf({ way = [], tried }) {
   const sent = tried
     .slice(-TRIED_SHOWN)
-    .map((it) => `${it.to}${it.via && ` via ${it.via}`}: ${it.status || ""} ${it.reason}`);
+    .map((it) => {
+      const via = it.via && ` via ${it.via}`;
+      return `${it.to.split("@")[0]}${via}: ${it.status || ""} ${it.reason}`;
+    });
   const lines = way.length > 0 ? way : sent;
   return lines.length > 0 ? lines.map((line) => h("div", {}, line)) : "–";
 }

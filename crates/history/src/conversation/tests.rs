@@ -8,6 +8,10 @@ use super::*;
 type Script = Vec<(u64, &'static str, &'static str, u16, Value)>;
 
 fn story(script: Script) -> Attempt {
+    story_with(script, &[])
+}
+
+fn story_with(script: Script, kept: &[SipLine]) -> Attempt {
     let mut events = Vec::new();
     for (second, key, kind, leg, mut what) in script {
         what["type"] = kind.into();
@@ -20,7 +24,7 @@ fn story(script: Script) -> Attempt {
             ..Default::default()
         });
     }
-    conversation(&events).unwrap()
+    conversation(&events, &Invites::among(kept)).unwrap()
 }
 
 /// A queue has called ann and bob through hairpins, and ann has answered.
@@ -131,4 +135,31 @@ fn a_call_whose_beginning_is_unknown_has_the_numbers_of_its_bill() {
     let bill = json!({ "direction": "in", "trunk": "acme", "from": "+4989", "to": "+4930" });
     let told = story(vec![(9, "k", "ended", 2, bye("caller")), (9, "k", "trunk_leg", 2, bill)]);
     assert_eq!([&told.to, &told.source, &told.reason], ["+4930", "acme", "+4989 hung up"]);
+}
+
+#[test]
+fn parties_have_their_host_while_their_invites_are_kept() {
+    let invite = |is_inbound, subject: &str, peer: &str| SipLine {
+        is_inbound,
+        method: "INVITE".into(),
+        call_id: "c".into(),
+        from: "089@acme.test".into(),
+        subject: subject.into(),
+        peer: peer.into(),
+        ..SipLine::default()
+    };
+    let script = vec![
+        (0, "k", "admitted", 0, json!({ "from": "+4989", "call_id": "c", "trunk": "acme" })),
+        (0, "k", "attempt", 1, json!({ "to": "ann", "call_id": "c", "address": "desk" })),
+        (0, "k", "attempt", 2, json!({ "to": "ann", "call_id": "c", "address": "home" })),
+        (0, "k", "attempt", 3, json!({ "to": "bob", "call_id": "forgotten" })),
+    ];
+    let kept = [
+        invite(true, "030@d", "acme"),
+        invite(false, "ann@desk", "desk"),
+        invite(false, "ann@home", "home"),
+    ];
+    let told = story_with(script, &kept);
+    assert_eq!(told.from, "089@acme.test");
+    assert_eq!(Vec::from_iter(told.tried.iter().map(|it| &it.to)), ["ann@desk", "ann@home", "bob"]);
 }

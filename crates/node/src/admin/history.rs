@@ -271,6 +271,11 @@ impl Sources {
             }
             None => HistoryReply::default(),
         };
+        // Where a site has no events, its calls reach back only as far as its messages.
+        if found.as_ref().is_ok_and(|found| found.missing.is_empty()) {
+            reply.since_ms = 0;
+            reply.is_cut = false;
+        }
         let mut conversations = Vec::new();
         match found {
             Ok(found) => {
@@ -291,10 +296,15 @@ impl Sources {
             let mut attempts = reply.attempts;
             attempts.extend(history::untold_calls(&reply.messages, &told, now_us()));
             attempts.retain(|attempt| time.contains(&attempt.began_ms));
-            attempts.extend(conversations.iter().filter_map(|it| history::conversation(it)));
+            let invites = history::Invites::among(&reply.messages);
+            for events in &conversations {
+                attempts.extend(history::conversation(events, &invites));
+            }
             HistoryReply {
                 attempts,
                 has_conversations: true,
+                since_ms: reply.since_ms,
+                is_cut: reply.is_cut,
                 missing: reply.missing,
                 ..HistoryReply::default()
             }
