@@ -1,6 +1,7 @@
 //! Calls through a trunk, whose carrier is at bob's address. The digest itself is another crate's:
 //! here a challenge is a realm, and credentials say what they were made of.
 
+mod events;
 mod registering;
 mod walking;
 

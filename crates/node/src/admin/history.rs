@@ -231,7 +231,10 @@ async fn answer(
 /// user, but a call to one is refused, and so stays in the list.
 fn is_finished_drill(attempt: &Attempt) -> bool {
     let is_test_user = |user: &str| user.starts_with("rehome-drill-");
-    attempt.state == "ended" && is_test_user(&attempt.from) && is_test_user(&attempt.to)
+    attempt.state == "ended"
+        && attempt.tenant.is_none()
+        && is_test_user(&attempt.from)
+        && is_test_user(&attempt.to)
 }
 
 async fn apart<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, Refusal> {

@@ -122,7 +122,9 @@ impl Crossing {
         if journal.entries.is_empty() {
             journal.conversation =
                 conversation::of_invite(&request.headers, identity, &env.setting.secret);
+            // A tenant can give its users any name, so only the operator's own users count.
             journal.is_drill = identity.is_proven
+                && identity.tenant.is_none()
                 && caller.from.starts_with(DRILL)
                 && caller.to.starts_with(DRILL);
             journal.is_withheld = false;
