@@ -64,6 +64,10 @@ impl Team {
         self.strategy = strategy;
         let mut known = std::mem::take(&mut self.members);
         for name in names {
+            // Two spellings can name one member, whose second entry would be due for ever.
+            if self.member(&name).is_some() {
+                continue;
+            }
             let member = match known.iter().position(|member| member.name == name) {
                 Some(at) => known.swap_remove(at),
                 None => Member { name, ..Member::default() },
@@ -141,4 +145,17 @@ pub(crate) fn ring<S>(
     crate::ask_for_person(call, leg)?;
     call.link(CALLER, leg)?;
     Ok(true)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Strategy, Team};
+
+    #[test]
+    fn a_member_who_is_named_twice_has_one_turn() {
+        let mut team = Team::default();
+        team.set(Strategy::All, vec!["ann".into(), "bob".into(), "ann".into()]);
+        team.note_ringing("ann", "call", 0);
+        assert_eq!(team.next("call", 0, |_| true), ["bob"]);
+    }
 }
