@@ -49,6 +49,12 @@ impl Section {
         let numbers = self.number.0.clone();
         Extension { kind: Kind::Group, name: self.name.clone(), numbers, domain: None }
     }
+
+    /// How long it takes until all members have rung.
+    fn round_s(&self) -> usize {
+        let turns = if self.strategy == Strategy::All { 1 } else { self.members.len() };
+        turns * self.ring_s as usize
+    }
 }
 
 pub(crate) fn application(office: &Office<'_>) -> Groups {
@@ -91,6 +97,10 @@ pub(super) fn check(office: &Office<'_>, findings: &mut Findings<'_>) {
         if !(1..=RING_S_MAX).contains(&group.ring_s) {
             let what = format!("ring_s = {} is not from 1 to {RING_S_MAX}", group.ring_s);
             wrong("ring_s", what, "20 is the default");
+        } else if group.round_s() > RING_S_MAX as usize {
+            let what = format!("the members would ring for {} s in all", group.round_s());
+            let remedy = format!("let each ring shorter, so that {RING_S_MAX} s are enough");
+            wrong("ring_s", what, &remedy);
         }
         if let Some(text) = &group.otherwise
             && let Some(remedy) = destinations::lack(office, &resolver, text)

@@ -134,6 +134,11 @@ fn a_refusal_names_the_object_and_its_field_and_stores_nothing() {
         ("a.test/numbers/12", json!({ "to": "application:bot" }), "add [application.bot]"),
         ("a.test/groups/all", json!({ "members": ["11", "700"] }), "`700` is nobody who could"),
         ("a.test/groups/all", json!({ "members": [] }), "`members`: the group has 0"),
+        (
+            "a.test/groups/all",
+            json!({ "members": ["11", "12"], "strategy": "in_order", "ring_s": 90 }),
+            "`ring_s`: the members would ring for 180 s",
+        ),
         ("a.test/groups/all", json!({ "members": ["11"], "number": "03011111" }), "to 11@"),
         ("-/trunks/second", json!({ "shared": false }), "a.test/routes/all, `next_hop`"),
         ("a.test/queues/700", Value::Null, "a.test/users/11, `forward`"),
