@@ -14,6 +14,7 @@
 //!
 //! Only recordings outlast a restart. Engines notice one, and their calls repeat the orders.
 
+mod breaks;
 pub mod counters;
 mod dtmf;
 mod dtmf_sender;

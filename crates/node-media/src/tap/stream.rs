@@ -18,6 +18,7 @@ use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::protocol::CloseFrame;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
 
+use super::breaks::{Breaks, Verdict};
 use super::counters;
 use super::playout::Playout;
 use super::rtp::{self, Frame, PACKET_SAMPLES};
@@ -32,10 +33,6 @@ const DIAL_AGAIN_AFTER: Duration = Duration::from_millis(500);
 /// How long a server whose host lives may take nothing, or leave pings unanswered.
 const PATIENCE: Duration = Duration::from_secs(30);
 const CLOSE_WITHIN: Duration = Duration::from_secs(5);
-/// A server that fails sooner than this after each start has not come back.
-const BACK_AFTER: Duration = Duration::from_secs(10);
-/// A connection that has lasted for this long makes up for the breaks before it.
-const FORGIVEN_AFTER: Duration = Duration::from_secs(300);
 const PING_EVERY: Duration = Duration::from_secs(1);
 /// How long servers are dialled in vain. A caller waits in silence for a bot, so that has less.
 const AWAY_MAX: Duration = Duration::from_secs(15);
@@ -167,7 +164,7 @@ impl Stream {
         let (mut tries, mut why) = (0, String::new());
         let connection = self.verb.connection.clone().unwrap_or_default();
         let patience = connection.patience_ms.map_or(PATIENCE, Duration::from_millis);
-        let mut breaks = 0;
+        let mut breaks = Breaks::new(self.verb.options.speak, urls.len());
         for url in urls.iter().cycle() {
             match open(url.clone(), ca_file.clone(), &connection).await {
                 Ok((socket, server)) => {
@@ -196,15 +193,17 @@ impl Stream {
                     *lock(&self.playout) = Playout::default();
                     let shown = url.split('?').next().unwrap_or_default();
                     why = format!("the WebSocket to {shown} breaks again and again");
-                    if away_since.is_none() || opened.elapsed() > BACK_AFTER {
-                        breaks = if opened.elapsed() > FORGIVEN_AFTER { 1 } else { breaks + 1 };
-                        // A bot that ends its talk without a Close would begin anew for ever.
-                        if self.verb.options.speak && breaks > urls.len() {
+                    match breaks.note(opened.elapsed(), is_resumed) {
+                        Verdict::Resume => {
+                            away_since = Some(Instant::now());
+                            tries = 0;
+                            continue;
+                        }
+                        Verdict::GiveUp => {
                             why += "; a bot that is done has to call `close()`";
                             break;
                         }
-                        (away_since, tries) = (Some(Instant::now()), 0);
-                        continue;
+                        Verdict::StillAway => {}
                     }
                 }
                 Err(error) => why = error,
