@@ -107,6 +107,10 @@ impl Chain<'_, '_> {
                 self.step.dials_as = None;
                 begun
             }
+            // No hairpin leads to a tenant that is gone, and these routes are the operator's own.
+            Plan::Route(_) if self.all.own_tenant(at, self.step.env.setting).is_some() => {
+                return self.failed(at, name, Answer::new(StatusCode::NOT_FOUND));
+            }
             Plan::Route(callee) => {
                 let request =
                     sip_message::Request::new(Method::Invite, callee.outbound.target.clone());

@@ -66,11 +66,18 @@ impl Applications {
         Some(format!("sip:{}", interface::user_resource(number.keys(), &domain)))
     }
 
-    fn domain<'s>(&self, at: usize, crossing: &Crossing, setting: &'s Setting) -> Option<&'s str> {
+    /// The tenant for whom a member dials in a call that a program has begun.
+    pub(super) fn own_tenant<'s>(&self, at: usize, setting: &'s Setting) -> Option<&'s str> {
         let member = &self.members[at];
-        let tenant = setting.reaches.get(&member.name).and_then(|reach| reach.tenant.as_deref());
-        if member.first.is_none() && tenant.is_some() {
-            return tenant;
+        if member.first.is_some() {
+            return None;
+        }
+        setting.reaches.get(&member.name)?.tenant.as_deref()
+    }
+
+    fn domain<'s>(&self, at: usize, crossing: &Crossing, setting: &'s Setting) -> Option<&'s str> {
+        if let Some(tenant) = self.own_tenant(at, setting) {
+            return Some(tenant);
         }
         let rules = setting.rules.as_ref()?;
         let caller = self.cdr_leg(at, crossing).and_then(|leg| crossing.leg(leg)?.identity());

@@ -67,6 +67,22 @@ fn a_plain_number_takes_the_routes() {
 }
 
 #[test]
+fn the_application_of_a_removed_tenant_does_not_dial_at_the_cost_of_the_operator() {
+    for (tenant, sent) in [(None, "INVITE>bob"), (Some("gone.example"), "")] {
+        let mut stage = Stage::new(&["a"]);
+        let reach = Reach { tenant: tenant.map(String::from), ..Reach::default() };
+        stage.world.setting.reaches.insert("a".into(), reach);
+        stage.tell("a", "key", "1");
+        let to = json!({ "uri": "+49171234567" });
+        let dial = json!({ "type": "dial", "leg": "out", "to": to, "ring_ms": 9_000 });
+        assert_eq!(stage.hears("a", "told", &[dial]), sent);
+        if tenant.is_some() {
+            stage.hears("a", "failed out 404", &[]);
+        }
+    }
+}
+
+#[test]
 fn one_step_tells_a_whole_meeting() {
     for (count, sent) in [(256, "INVITE>bob"), (257, "500>alice")] {
         let tell = |number: usize| {
