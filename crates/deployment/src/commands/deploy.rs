@@ -88,7 +88,7 @@ pub(super) fn deploy(home: &Home, arguments: &Arguments, compiled: &Compiled) ->
     let is_served = hosts.values().flatten().any(|it| it.version == Some(release.number));
     if report.status != 1 && is_served {
         edit_file(home, Some(APPLY_WITHIN_S), compiled, &add_all)?;
-    } else if !arguments.numbers.is_empty() {
+    } else if !arguments.numbers.is_empty() || arguments.tenant.is_some() {
         report.text += "\nIts numbers are as they were.";
     }
     Ok(report)
@@ -146,7 +146,7 @@ fn add_section(file: &mut DocumentMut, name: &str, arguments: &Arguments) -> Out
              `hosted = true` in place of its `url`"
         ));
     }
-    if let Some(tenant) = &arguments.tenant {
+    if is_new && let Some(tenant) = &arguments.tenant {
         all[name]["tenant"] = value(tenant);
     }
     if is_new && let Some(order) = list_of(file, "applications", "order") {
@@ -155,7 +155,11 @@ fn add_section(file: &mut DocumentMut, name: &str, arguments: &Arguments) -> Out
     Ok(())
 }
 
+/// The numbers are those of the tenant, so the two change together.
 fn add_numbers(file: &mut DocumentMut, name: &str, arguments: &Arguments) {
+    if let Some(tenant) = &arguments.tenant {
+        file["application"][name]["tenant"] = value(tenant);
+    }
     if !arguments.numbers.is_empty() {
         file["application"][name]["numbers"] = value(Array::from_iter(&arguments.numbers));
     }
@@ -239,6 +243,19 @@ mod tests {
     use clap::{Args as _, FromArgMatches as _};
 
     use super::*;
+
+    #[test]
+    fn a_running_application_changes_its_tenant_only_with_its_numbers() {
+        let command = Arguments::augment_args(clap::Command::new("deploy"));
+        let words = command.get_matches_from(["deploy", "a", "--tenant", "new"]);
+        let arguments = Arguments::from_arg_matches(&words).unwrap();
+        let old = "[application.a]\nhosted = true\ntenant = 'old'\n";
+        let mut file: DocumentMut = old.parse().unwrap();
+        add_section(&mut file, "a", &arguments).unwrap();
+        assert_eq!(file.to_string(), old);
+        add_numbers(&mut file, "a", &arguments);
+        assert_eq!(file["application"]["a"]["tenant"].as_str(), Some("new"));
+    }
 
     #[test]
     fn the_section_is_added_to_a_file_of_any_style_and_replaces_no_server() {
