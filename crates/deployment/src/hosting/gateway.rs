@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use axum::Router;
 use axum::extract::{Path, State};
@@ -214,7 +214,14 @@ impl Gateway {
             }
             Target::OtherHost if errand.hosts.is_empty() => Err(Silence::Unreached),
             Target::OtherHost => {
-                let pass_on = move || self.peers.pass_on(&errand.hosts, errand.step.clone());
+                let queued_at = Instant::now();
+                let pass_on = move || {
+                    // A step that the engine has given up must not keep newer ones from a thread.
+                    if queued_at.elapsed() > errand.within.max(STEP_WITHIN) {
+                        return None;
+                    }
+                    self.peers.pass_on(&errand.hosts, errand.step.clone())
+                };
                 tokio::task::spawn_blocking(pass_on).await.ok().flatten().ok_or(Silence::Unreached)
             }
         }
