@@ -241,6 +241,17 @@ async fn apart<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> 
     spawn_blocking(work).await.map_err(|error| Refusal { status: 500, error: error.to_string() })
 }
 
+fn search_for(wanted: &Wanted) -> Search {
+    Search {
+        text: wanted.number.clone(),
+        conversation: wanted.conversation.clone(),
+        from_ms: wanted.from_ms,
+        to_ms: wanted.to_ms,
+        tenant: wanted.tenant.as_deref().map(str::to_ascii_lowercase),
+        limit: wanted.limit() + 1,
+    }
+}
+
 impl Sources {
     /// The conversations, and among them the requests of which no event tells.
     async fn list(
@@ -249,14 +260,6 @@ impl Sources {
         wanted: &Wanted,
         uri: &Uri,
     ) -> Result<HistoryReply, Refusal> {
-        let search = Search {
-            text: wanted.number.clone(),
-            conversation: wanted.conversation.clone(),
-            from_ms: wanted.from_ms,
-            to_ms: wanted.to_ms,
-            tenant: wanted.tenant.as_deref().map(str::to_ascii_lowercase),
-            limit: wanted.limit() + 1,
-        };
         let kept = async {
             // A message belongs to no tenant and to no conversation.
             if scope.tenant().is_some() || wanted.tenant.is_some() || wanted.conversation.is_some()
@@ -265,7 +268,7 @@ impl Sources {
             }
             Some(self.messages(wanted, uri).await)
         };
-        let (found, kept) = tokio::join!(self.feed.search(scope, search), kept);
+        let (found, kept) = tokio::join!(self.feed.search(scope, search_for(wanted)), kept);
         let has_messages = matches!(kept, Some(Ok(_)));
         let mut reply = match kept {
             Some(Ok(reply)) => reply,

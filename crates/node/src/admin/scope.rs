@@ -75,7 +75,7 @@ impl Scope {
                 Ok(())
             }
             ["", "v1", "batch" | "kinds" | "queue-figures" | "token"] => Ok(()),
-            _ => Err(refusal("opens only /v1/users, /v1/voicemail, /v1/cdrs and its own objects")),
+            _ => Err(refusal("opens only its own objects, users, voicemail, CDRs and calls")),
         }
     }
 
