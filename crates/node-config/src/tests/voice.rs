@@ -134,7 +134,11 @@ fn menus_keep_their_hours_count_tries_and_end_loops() {
                 keys = { 2 = \"+4940\", 21 = \"sip:desk@192.0.2.7:5070\", \"#\" = \"hang_up\" }";
     let menus = parse("office.toml", &office(more), None).unwrap().0.menus.clone().unwrap();
     let mut evening = Steps::of(menus.clone(), "2027-07-05T15:00:00Z");
-    evening.begin("+4930123456", |_| {}, "[{type:retarget,uri:sip:alice@127.0.0.1;voicemail}");
+    evening.begin(
+        "+4930123456",
+        |_| {},
+        "note_route},{type:retarget,uri:sip:alice@127.0.0.1;voicemail}",
+    );
 
     let mut day = Steps::of(menus, "2027-07-05T07:00:00Z");
     day.begin("+4930123456", |_| {}, "tone:700/600");
@@ -149,7 +153,7 @@ fn menus_keep_their_hours_count_tries_and_end_loops() {
         day.key(second, expected);
     }
     day.begin("8", |_| {}, "collect");
-    day.key("#", "[{type:end}]");
+    day.key("#", "note_route},{type:end}]");
 }
 
 #[test]
