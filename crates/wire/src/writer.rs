@@ -68,7 +68,11 @@ impl<'a> Writer<'a> {
 
     /// A field of eight bytes.
     pub fn eight_bytes(&mut self, number: u32, value: u64) {
-        self.varint(key(number, WireType::SixtyFourBit));
+        let key = key(number, WireType::SixtyFourBit);
+        if key < 0x80 {
+            return self.put_first((u128::from(value) << 8 | u128::from(key)).to_le_bytes(), 9);
+        }
+        self.varint(key);
         self.out.extend_from_slice(&value.to_le_bytes());
     }
 
@@ -145,6 +149,9 @@ impl<'a> Writer<'a> {
         if key < 0x80 && value < 0x4000 {
             // Its key is short, so the value is what needs two bytes.
             return self.put_first([key as u8, value as u8 | 0x80, (value >> 7) as u8, 0], 3);
+        }
+        if key < 0x4000 && value < 0x80 {
+            return self.out.extend_from_slice(&[key as u8 | 0x80, (key >> 7) as u8, value as u8]);
         }
         match spread(value) {
             Some((bytes, length @ ..8)) if key < 0x80 => {

@@ -7,8 +7,8 @@ use interface::{MessageLeft, Waypoint};
 use servlet::EndReason;
 use vocab::{CallKey, SiteId};
 use wire::{
-    DecodeError, Form, Frame, Message, Plain, Reader, Rest, Value, Variants, Writer, message,
-    read_each, within, write_each,
+    DecodeError, EightBytes, Form, Frame, Message, Plain, Reader, Rest, Value, Variants, Writer,
+    message, read_each, within, write_each,
 };
 
 use super::outbox::{Address, End as Why, Sixteen};
@@ -44,7 +44,8 @@ impl Message for Journal {
         } = self;
         write_each!(
             base, out,
-            conversation: u64 = 1, is_drill: bool = 2, is_withheld: bool = 3, waypoints: u32 = 4,
+            conversation: u64 = 1 as EightBytes,
+            is_drill: bool = 2, is_withheld: bool = 3, waypoints: u32 = 4,
             entries: Vec<Entry> = 5, dials_for: Option<u64> = 6, count: u32 = 7
         );
     }
@@ -56,7 +57,8 @@ impl Message for Journal {
     fn read_fields(from: &Reader<'_>) -> Result<Self, DecodeError> {
         read_each!(
             from,
-            conversation: u64 = 1, is_drill: bool = 2, is_withheld: bool = 3, waypoints: u32 = 4,
+            conversation: u64 = 1 as EightBytes,
+            is_drill: bool = 2, is_withheld: bool = 3, waypoints: u32 = 4,
             entries: Vec<Entry> = 5, dials_for: Option<u64> = 6, count: u32 = 7,
             newer: Bytes = 8 as Rest
         );
@@ -120,7 +122,7 @@ message! {
     impl struct Subject {
         key: CallKey = 1 as Sixteen,
         salt: u32 = 2,
-        conversation: u64 = 3,
+        conversation: u64 = 3 as EightBytes,
         tenant: String = 4,
         is_drill: bool = 5,
         is_withheld: bool = 6,

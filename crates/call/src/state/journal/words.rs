@@ -32,13 +32,19 @@ pub(super) fn reason(phrase: &[u8], headers: &Headers) -> Option<String> {
 
 /// The first audio codec of a session description. RFC 3551 §6 has the static payload types.
 pub(super) fn codec(body: &[u8]) -> Option<String> {
-    let audio = Sdp(body).streams().find(|stream| stream.0.starts_with(b"m=audio "))?;
-    let name = match audio.media()?.formats.split(' ').next()? {
-        "0" => "PCMU",
-        "8" => "PCMA",
-        "9" => "G722",
-        "18" => "G729",
-        first => audio.rtpmaps().find(|(number, _)| *number == first)?.1.split('/').next()?,
+    // Each answered call passes here, so only a dynamic payload type has the lines read one by one.
+    let mut starts = memchr::memchr_iter(b'm', body);
+    let start = starts.find(|at| body[at.saturating_sub(1)..].starts_with(b"\nm=audio "))?;
+    let from_audio = &body[start..];
+    let name = match from_audio.split(u8::is_ascii_whitespace).nth(3)? {
+        b"0" => "PCMU",
+        b"8" => "PCMA",
+        b"9" => "G722",
+        b"18" => "G729",
+        first => {
+            let audio = Sdp(body).streams().find(|stream| stream.0.starts_with(b"m=audio "))?;
+            audio.rtpmaps().find(|(number, _)| number.as_bytes() == first)?.1.split('/').next()?
+        }
     };
     Some(text(name.as_bytes()))
 }
@@ -79,4 +85,15 @@ pub(crate) fn name(uri: &Uri) -> String {
     let user = uri.decoded_user();
     let name = user.as_deref().or_else(|| uri.as_bytes().get(uri.scheme().len() + 1..));
     text(name.unwrap_or_default().split(|byte| *byte == b';').next().unwrap_or_default())
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn the_codec_is_the_first_format_of_the_first_audio_stream() {
+        let codec = |media: &str| super::codec(format!("v=0\r\ns=m=audio \r\n{media}").as_bytes());
+        assert_eq!(codec("m=video 2 RTP/AVP 9\r\nm=audio 4 RTP/AVP 8\r\n").unwrap(), "PCMA");
+        assert_eq!(codec("m=audio 4 RTP/AVP 96 0\na=rtpmap:96 opus/48000/2\n").unwrap(), "opus");
+        assert_eq!(codec("m=audio 4\r\n"), None);
+    }
 }
