@@ -73,6 +73,16 @@ fn breach(all: &mut Provider) -> Option<String> {
     breach_by(all, &Probes { rounds: 4_000, ..Probes::default() })
 }
 
+/// The tenant to which the feed gives the INVITE that was answered last.
+fn tenant_of_last_call(all: &Provider) -> Value {
+    let call_id = header(&all.answer, "Call-ID");
+    wait_for("the event of the call", PATIENCE, || {
+        let page = all.client("operator").get::<Value>("/v1/events?types=admitted").ok()?;
+        let event = page["events"].as_array()?.iter().find(|event| event["call_id"] == call_id)?;
+        Some(event["tenant"].clone())
+    })
+}
+
 /// The first of B's random requests that reaches A, learns its state or shows its number.
 fn breach_by(all: &mut Provider, probes: &Probes) -> Option<String> {
     let forward =
@@ -130,7 +140,11 @@ fn breach_by(all: &mut Provider, probes: &Probes) -> Option<String> {
             B100 | B101 => text.split("\r\n\r\n").nth(1).is_some_and(|it| it.contains("a.test")),
         };
         let wrong = all.heard.iter().find(is_wrong);
-        if wrong.is_some() || status < 300 && line.to_lowercase().contains("@a.test") {
+        let is_taken_for_a = status < 300 && line.to_lowercase().contains("@a.test");
+        // The calls of B's trunk are B's whatever host they name, so B's menu or queue may answer.
+        let is_call_of_b =
+            || who == CarrierOfB && method == "INVITE" && tenant_of_last_call(all) == "b.test";
+        if wrong.is_some() || is_taken_for_a && !is_call_of_b() {
             return Some(format!("{line} from {who:?} as {from}, {more}: {status}, {wrong:?}"));
         }
         delivered += all.heard.len();
