@@ -319,7 +319,11 @@ fn take(step: &mut Stepper<'_>, index: usize, response: &Response) {
                 }
                 let policed =
                     policy::in_place_of(step.call, index, response, &step.env, &mut step.effects);
+                let leg = step.call.local.client_txs[index].leg;
                 step.on_answer(index, policed.as_deref().unwrap_or(response));
+                if let Some(policed) = &policed {
+                    step.call.crossing.journal.restore_refusal(leg, policed.status, response);
+                }
                 if response.status.code() >= 300 {
                     // A trunk registration that has failed has no transaction any more.
                     if let Some(client_tx) = step.call.local.client_txs.get(index) {

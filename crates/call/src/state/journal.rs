@@ -12,7 +12,7 @@ pub(crate) mod words;
 use bytes::Bytes;
 use interface::Waypoint;
 use servlet::EndReason;
-use sip_message::{Headers, Response};
+use sip_message::{Headers, Response, StatusCode};
 use vocab::Instant;
 
 use super::call::Call;
@@ -90,6 +90,19 @@ impl Journal {
                 && end.leg == leg
             {
                 end.reason = Some(reason.into());
+            }
+        }
+    }
+
+    /// The end of a callee tells what it has `said`, though the call has handled a `substitute`.
+    pub(crate) fn restore_refusal(&mut self, leg: u16, substitute: StatusCode, said: &Response) {
+        for event in &mut self.fresh {
+            if let Event::Ended(end) = event
+                && end.leg == leg
+                && end.why == EndReason::Failed(substitute)
+            {
+                end.why = EndReason::Failed(said.status);
+                end.reason = words::reason(&said.reason, &said.headers);
             }
         }
     }

@@ -9,7 +9,7 @@
 use sip_message::{HeaderName, Response, StatusCode};
 use vocab::Instant;
 
-use crate::message::fields::{kept_request, to_tag};
+use crate::message::fields::{is_unreached, kept_request, to_tag};
 use crate::message::routing::Outgoing;
 use crate::outgoing::{Launch, trunk, walk};
 use crate::query::Known;
@@ -39,6 +39,12 @@ impl Known<'_> {
         }
         let attempt = u8::try_from(tried.addresses.len()).ok()?;
         Some(Fallback { attempt, ..Fallback::behind(&walk::servers_of(&trunk), now)? })
+    }
+
+    fn is_at_last_server_of_trunk(&self, index: usize) -> bool {
+        let invite = &self.call.local.client_txs[index];
+        invite.tried.as_ref().is_some_and(|tried| !tried.has_more)
+            && self.call.crossing.leg(invite.leg).is_some_and(|leg| !leg.trunk.is_empty())
     }
 
     /// Other requests for the same leg that have no final response.
@@ -73,7 +79,10 @@ impl Stepper<'_> {
             return false;
         }
         let was_reached = to_tag(&response.headers).is_some_and(|tag| !tag.is_empty());
+        // A further attempt would replace the carrier's refusal with the engine's own 503.
+        let is_final = !is_unreached(response) && self.known().is_at_last_server_of_trunk(index);
         if was_reached
+            && !is_final
             && let Some(fallback) = of_trunk.or(fallback)
             && self.call_next_hop(index, fallback)
         {

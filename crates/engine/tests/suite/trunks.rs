@@ -134,3 +134,15 @@ fn a_failure_of_one_server_that_moves_on_tries_the_other_even_after_a_100() {
         assert_eq!(world.take(B).len(), usize::from(moves_on), "{before} {status}");
     }
 }
+
+#[test]
+fn the_503_of_the_last_server_is_not_replaced_by_one_of_the_engine() {
+    let (mut world, _) = registering();
+    world.deliver(1, ALICE, new_invite("call"));
+    for server in [A, B] {
+        let invite = only(&mut world, server);
+        answer(&mut world, 1, server, &invite, 503);
+    }
+    assert_eq!(names(&world.take(ALICE)), ["100", "500"]);
+    assert_eq!(world.count(|stats| stats.next_hops.unreachable), 0);
+}

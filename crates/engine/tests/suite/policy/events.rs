@@ -115,3 +115,12 @@ fn only_an_outside_caller_is_withheld_from_the_tenant() {
         assert_eq!(marks, [expected; 2]);
     }
 }
+
+#[test]
+fn a_redirect_that_is_kept_from_the_carrier_is_told_as_the_phone_sent_it() {
+    let mut office = office();
+    office.ask(&mut End::calling(CARRIER, "sip:ann@a.test"), "INVITE", "");
+    let invite = office.request_at(ANN).unwrap();
+    office.answer(ANN, &invite, 302, "Contact: <sip:+49900123456@elsewhere.test>");
+    assert_eq!(office.story()[2..], ["callee: Moved Temporarily", "callee: Redirect Not Allowed"]);
+}
