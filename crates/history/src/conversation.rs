@@ -84,7 +84,10 @@ pub fn conversation(events: &[CallEvent], invites: &Invites<'_>) -> Option<Attem
     let legs = Legs::of(events);
     let main = legs.main()?;
     let callees: Vec<_> = legs.of_parties().filter(|leg| leg.dialled.is_none()).collect();
-    let (state, reason) = outcome(main, &legs);
+    let last = legs.successor(main).unwrap_or(main);
+    let (state, reason) = outcome(last, &legs);
+    let handed_over_ms = last.ended_ms.saturating_sub(main.ended_ms);
+    let own_ms = last.end.and(main.end).and_then(|end| end.duration_ms);
     let keys: BTreeSet<_> = events.iter().map(|event| event.key.clone()).collect();
     let sound = sound::of_legs(&legs);
     let last_callee = callees.last().map(|leg| leg.party);
@@ -99,7 +102,7 @@ pub fn conversation(events: &[CallEvent], invites: &Invites<'_>) -> Option<Attem
         reason,
         tried: callees.iter().map(|leg| tried(leg, invites)).collect(),
         codec: legs.0.iter().find_map(|leg| leg.codec).map(String::from),
-        duration_ms: main.end.and_then(|end| end.duration_ms),
+        duration_ms: own_ms.map(|ms| ms.saturating_add(handed_over_ms)),
         conversation: Some(first.conversation.clone()),
         keys: keys.into_iter().collect(),
         tenant: events.iter().find_map(|event| event.tenant.clone()),

@@ -106,6 +106,14 @@ impl<'a> Legs<'a> {
         answered.or(Some(first))
     }
 
+    /// The hairpin that has taken the place of a caller, as at the end of an attended transfer.
+    pub(crate) fn successor(&self, caller: &Leg<'a>) -> Option<&Leg<'a>> {
+        if !caller.is_answered || caller.end?.why != "ended" {
+            return None;
+        }
+        self.0.iter().find(|leg| leg.has_joined(caller) && leg.answered_ms >= caller.ended_ms)
+    }
+
     /// The leg of the party that speaks through a leg, which may be a hairpin.
     pub(crate) fn speaker<'s>(&'s self, mut leg: &'s Leg<'a>) -> Option<&'s Leg<'a>> {
         for _ in 0..self.0.len() {
@@ -178,6 +186,12 @@ impl<'a> Leg<'a> {
                 StatusCode::new(status).map_or("no response", |it| it.default_reason())
             }
         }
+    }
+
+    /// Whether Rehome has led its party from another call into the record of `caller`.
+    pub(crate) fn has_joined(&self, caller: &Leg<'_>) -> bool {
+        let is_beside = self.record == caller.record && self.number != caller.number;
+        is_beside && self.is_hairpin && self.dialled.is_some()
     }
 
     /// Whether its own party has ended it.

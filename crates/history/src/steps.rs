@@ -5,17 +5,20 @@ use admin_api::call_event::{CallEvent, Happened, Routed};
 
 use crate::legs::{Leg, Legs};
 
-/// The menus, queues and mailboxes that the caller has passed, each with what came of it.
+/// The menus, queues and mailboxes that the caller has passed, each with what came of it, and the
+/// transfers between them.
 pub(crate) fn way(events: &[CallEvent]) -> Vec<String> {
-    let mut places = Vec::<&Routed>::new();
+    let mut places = Vec::new();
     for event in events {
-        let Happened::Routed(routed) = &event.what else { continue };
-        places.pop_if(|last| {
-            last.outcome.is_none() && last.kind == routed.kind && last.name == routed.name
-        });
-        places.push(routed);
+        if let Happened::Routed(routed) = &event.what {
+            let entered = format!("{} {}", routed.kind, routed.name);
+            places.pop_if(|last| *last == entered);
+            places.push(place(routed));
+        } else if let Happened::Transferred(transfer) = &event.what {
+            places.push(format!("transfer to {}", transfer.to));
+        }
     }
-    places.into_iter().map(place).collect()
+    places
 }
 
 pub(crate) fn all(events: &[CallEvent], legs: &Legs<'_>, main: &Leg<'_>) -> Vec<StoryStep> {
@@ -32,6 +35,9 @@ fn step(event: &CallEvent, legs: &Legs<'_>, main: &Leg<'_>) -> Option<String> {
     let is_shown = |leg: &&Leg<'_>| !leg.is_hairpin || leg.key == main.key && leg.dialled.is_some();
     let leg = |number| legs.get(event, number).filter(is_shown);
     Some(match &event.what {
+        Happened::Admitted(admitted) if leg(admitted.leg)?.has_joined(main) => {
+            format!("{} joined the call", leg(admitted.leg)?.party)
+        }
         Happened::Admitted(admitted) => {
             let Leg { party, via, .. } = leg(admitted.leg)?;
             format!("{party} called {}{}", admitted.to, if_known("from", via))

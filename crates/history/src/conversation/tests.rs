@@ -163,3 +163,29 @@ fn parties_have_their_host_while_their_invites_are_kept() {
     assert_eq!(told.from, "089@acme.test");
     assert_eq!(Vec::from_iter(told.tried.iter().map(|it| &it.to)), ["ann@desk", "ann@home", "bob"]);
 }
+
+#[test]
+fn a_transfer_is_a_part_of_the_way() {
+    let mut script = in_queue();
+    script.push((6, "a", "transferred", 1, json!({ "to": "+49171" })));
+    assert_eq!(story(script).way, ["queue 700: answered after 4 s", "transfer to +49171"]);
+}
+
+#[test]
+fn a_consultation_lasts_as_long_as_its_callee_talks_to_the_transferred_caller() {
+    let mut script = vec![
+        (0, "k", "admitted", 2, json!({ "from": "ann", "to": "+49171" })),
+        (0, "k", "attempt", 3, json!({ "to": "+49171", "trunk": "acme" })),
+        (1, "k", "answered", 3, json!({})),
+        (1, "k", "answered", 2, json!({})),
+        (3, "k", "admitted", 9, json!({ "from": "+4989", "to": "xfQn", "hairpin": true })),
+        (3, "k", "ended", 2, json!({ "why": "ended", "ended_by": "rehome", "duration_ms": 2_000 })),
+        (4, "k", "answered", 9, json!({})),
+    ];
+    let told = story(script.clone());
+    assert_eq!((told.state.as_str(), told.duration_ms), ("talking", None));
+    assert_eq!(told.steps[4].text, "+4989 joined the call");
+    script.extend([(13, "k", "ended", 9, bye("caller")), (13, "k", "ended", 3, bye("caller"))]);
+    let told = story(script);
+    assert_eq!((told.reason.as_str(), told.duration_ms), ("+4989 hung up", Some(12_000)));
+}
