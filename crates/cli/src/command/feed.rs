@@ -39,7 +39,7 @@ struct Selection {
     as_tenant: bool,
     /// Goes on from the cursor in this file, if it exists, and stores the cursor there after each
     /// page that was printed.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", conflicts_with = "to")]
     cursor_file: Option<PathBuf>,
     /// Keeps waiting for more, and keeps trying while no address answers.
     #[arg(long, conflicts_with = "to")]
@@ -127,8 +127,7 @@ impl<'a> Pages<'a> {
                 Target { admin: admin.clone(), token: selection.token.clone(), json: true };
             clients.push(target.client().map_err(io::Error::other)?);
         }
-        let query = FeedQuery {
-            cursor: selection.cursor_file.as_deref().map(read_cursor).transpose()?.flatten(),
+        let mut query = FeedQuery {
             tenant: selection.tenant.clone(),
             as_tenant: selection.as_tenant,
             from_ms: selection.from,
@@ -136,6 +135,9 @@ impl<'a> Pages<'a> {
             wait_ms: selection.follow.then_some(WAIT_MS),
             ..query
         };
+        if let Some(file) = &selection.cursor_file {
+            query.cursor = read_cursor(file, &query)?;
+        }
         Ok(Self { selection, clients, query, has_skipped: false, warning: String::new() })
     }
 
@@ -156,7 +158,8 @@ impl<'a> Pages<'a> {
             if let Some(file) = &self.selection.cursor_file
                 && self.query.cursor.as_ref() != Some(&page.cursor)
             {
-                write_cursor(file, &page.cursor).map_err(|error| about(file, &error))?;
+                write_cursor(file, &page.cursor, &self.query)
+                    .map_err(|error| about(file, &error))?;
             }
             self.query.cursor = Some(page.cursor);
             let silent = page.out_of_reach.iter().map(|it| {
@@ -208,21 +211,39 @@ impl<'a> Pages<'a> {
 }
 
 /// A file that is absent has no cursor. One that is empty has lost it, which is an error.
-fn read_cursor(file: &Path) -> io::Result<Option<Cursor>> {
+fn read_cursor(file: &Path, query: &FeedQuery) -> io::Result<Option<Cursor>> {
     let text = match std::fs::read_to_string(file) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         text => text.map_err(|error| about(file, &error))?,
     };
-    let cursor = text.trim_start_matches('\u{feff}').trim().parse();
-    let remedy = "it holds no cursor; remove it to begin with the oldest event";
-    cursor.map(Some).map_err(|_| about(file, &remedy))
+    cursor_in(&text, query).map(Some).map_err(|error| about(file, &error))
 }
 
-fn write_cursor(file: &Path, cursor: &Cursor) -> io::Result<()> {
+/// A cursor has passed all that its query has left out, so another query would miss events.
+fn cursor_in(text: &str, query: &FeedQuery) -> io::Result<Cursor> {
+    let mut lines = text.trim_start_matches('\u{feff}').trim().lines().map(str::trim);
+    let remedy = "it holds no cursor; remove it to begin with the oldest event";
+    let cursor = lines.next().unwrap_or_default().parse().map_err(|_| io::Error::other(remedy))?;
+    let wanted = filter_of(query);
+    match lines.next() {
+        Some(stored) if stored != wanted => Err(io::Error::other(format!(
+            "it is for {stored:?}, and not for {wanted:?}; give each selection a file of its own"
+        ))),
+        _ => Ok(cursor),
+    }
+}
+
+/// The second line of a cursor's file.
+fn filter_of(query: &FeedQuery) -> String {
+    let types = query.types.as_deref().unwrap_or("all events");
+    format!("{types} of {}", query.tenant.as_deref().unwrap_or("all tenants"))
+}
+
+fn write_cursor(file: &Path, cursor: &Cursor, query: &FeedQuery) -> io::Result<()> {
     let mut draft = file.as_os_str().to_owned();
     draft.push(".new");
     let mut written = std::fs::File::create(&draft)?;
-    written.write_all(format!("{cursor}\n").as_bytes())?;
+    written.write_all(format!("{cursor}\n{}\n", filter_of(query)).as_bytes())?;
     written.sync_data()?;
     std::fs::rename(draft, file)
 }

@@ -29,7 +29,7 @@ const COLUMNS: [&str; 17] = [
 ];
 /// The fields that the table of events shows, where an event has them.
 const TOLD: &str = "leg direction from to trunk kind name outcome mailbox why status ended_by \
-    duration_ms mos payer tenant drill";
+    duration_ms mos payer tenant drill hairpin";
 
 #[derive(Clone, Copy)]
 pub(super) enum Form {
@@ -116,7 +116,10 @@ fn row([begun, seconds, direction, trunk, from, to, why, payer]: [String; 8]) ->
 fn told(event: &Value) -> String {
     let conversation = text(&event["conversation"]);
     let mut line = format!("{} {conversation} {:<12}", time(&event["at_ms"]), text(&event["type"]));
-    for name in TOLD.split_whitespace().filter(|name| !event[*name].is_null()) {
+    for name in TOLD
+        .split_whitespace()
+        .filter(|name| !matches!(event[*name], Value::Null | Value::Bool(false)))
+    {
         line += &format!(" {name}={}", text(&event[name]));
     }
     line + "\n"

@@ -75,4 +75,6 @@ fn a_stream_has_the_own_calls_and_goes_on_from_its_last_id() {
         &["in,+4969555555,+493011111,", "+4989123456,sip:101@a.test,a.test,shared"],
     );
     assert_eq!(legs().lines().count(), 1);
+    let of_one_tenant = rehome(&Vec::from_iter(line.split(' ').chain(["--tenant", "a.test"])));
+    assert_has(&of_one_tenant.err, &["trunk_leg of all tenants", "a file of its own"]);
 }
