@@ -56,7 +56,7 @@ pub use io::events::{self, Events, Subject};
 pub use io::input_output::{Changed, Effect, Input, Step};
 pub use io::outside::{
     Affinity, Heard, News, Notice, NoticeKind, Question, QuestionId, REPLY_BYTES_MAX, Replied,
-    Told, Watch, Whom, record_of_call,
+    SERVER_IS_SILENT, Told, Watch, Whom, record_of_call,
 };
 pub use message::contact::Edge;
 pub use message::destination::{

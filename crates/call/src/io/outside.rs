@@ -10,6 +10,8 @@ use vocab::CallKey;
 
 /// Bytes of a reply, and of an event that a program tells. A larger one is rejected.
 pub const REPLY_BYTES_MAX: usize = 32 * 1024;
+/// The error of a posted event whose step was given up.
+pub const SERVER_IS_SILENT: &str = "the application's server did not answer";
 
 /// Names a question at every engine and site, however often it is asked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

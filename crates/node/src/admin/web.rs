@@ -127,6 +127,10 @@ impl Pages {
 }
 
 fn status_of(refusal: &Refusal) -> StatusCode {
+    // The call and the request wait equally long for a server, so either may give up first.
+    if refusal.error.ends_with(call::SERVER_IS_SILENT) {
+        return StatusCode::GATEWAY_TIMEOUT;
+    }
     match StatusCode::from_u16(refusal.status) {
         Ok(StatusCode::UNPROCESSABLE_ENTITY) | Err(_) => StatusCode::INTERNAL_SERVER_ERROR,
         Ok(status) => status,
@@ -221,6 +225,14 @@ mod tests {
         ] {
             assert!(response_of(wrong.clone()).is_err(), "{wrong}");
         }
+    }
+
+    #[test]
+    fn a_silent_server_is_told_from_a_failing_handler() {
+        let failed =
+            |why: &str| Refusal { status: 422, error: format!("the step has failed: {why}") };
+        assert_eq!(status_of(&failed(call::SERVER_IS_SILENT)), 504);
+        assert_eq!(status_of(&failed("KeyError")), 500);
     }
 
     #[tokio::test]

@@ -12,6 +12,7 @@ use sip_message::{Request, StatusCode};
 
 use super::Chain;
 use super::actions::Hearing;
+use super::dial::Plan;
 use super::legs::mirrored;
 use super::scope::Did;
 use crate::io::outbox::Outbox;
@@ -262,7 +263,7 @@ impl<'s, 'a> Chain<'s, 'a> {
     pub(super) fn on_away(&mut self, at: usize, when_away: WhenAway, waited: Duration) {
         let mut hearing = self.hearing(at);
         let (kind, status) = (hearing.event.event.kind(), StatusCode::SERVICE_UNAVAILABLE);
-        hearing.scope().note_error("the application's server did not answer");
+        hearing.scope().note_error(crate::SERVER_IS_SILENT);
         let mut result = Ok(());
         let then = match when_away {
             WhenAway::GoOn if kind == EventKind::Begin => {
@@ -370,11 +371,17 @@ impl Hearing<'_, '_, '_> {
         Ok(())
     }
 
-    /// A stranger whose HTTP request makes a handler fail gets an error, and the call goes on. That
-    /// is not possible once the step has planned a leg, which may be half of a change.
+    /// A stranger whose HTTP request makes a handler fail gets an error, and the call goes on.
+    /// A leg that the step has dialled and not linked is given up, because it would hear nobody.
     fn spare_call(&mut self, refused: Refused) -> Result<(), Refused> {
-        if self.event.event.kind() != EventKind::Web || !self.plans.is_empty() {
+        if self.event.event.kind() != EventKind::Web {
             return Err(refused);
+        }
+        for (name, plan) in &self.plans {
+            let is_dialled = matches!(plan, Plan::Dial(_) | Plan::Route(_));
+            if is_dialled && self.chain.all.member(self.at).partners(name).is_empty() {
+                self.chain.hang_up(self.at, name, Why::Cancelled, None);
+            }
         }
         self.scope().note_error(&refused.reason);
         self.chain.notice(self.at, NoticeKind::Refused, &format!("after Web: {refused}"));
@@ -384,8 +391,8 @@ impl Hearing<'_, '_, '_> {
     /// Does what the application has left undone, and begins the legs that it has planned.
     fn finish(mut self, result: Result<(), Refused>) {
         let mut result = result
-            .or_else(|refused| self.spare_call(refused))
             .and_then(|()| self.scope().check_edited())
+            .or_else(|refused| self.spare_call(refused))
             .and_then(|()| self.answer_for_verbs());
         let (at, kind) = (self.at, self.event.event.kind());
         let member = self.chain.all.member(at);
