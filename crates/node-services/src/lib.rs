@@ -119,12 +119,12 @@ impl Connectors {
 
     /// Sends a question on its way, or drops it. It never waits.
     pub fn ask(&self, question: Box<Question>) {
-        let (connector, kind, name, is_tell) = match &question.whom {
+        let (connector, kind, name, leaves_room) = match &question.whom {
             Whom::Server { .. } => (
                 self.servers.get(&question.application),
                 "application",
                 &question.application,
-                false,
+                is_web_step(&question.body),
             ),
             Whom::Service { service, is_tell, .. } => {
                 (self.services.get(service).cloned(), "service", service, *is_tell)
@@ -139,7 +139,7 @@ impl Connectors {
             }
             return;
         };
-        let flight = match connector.flights.admit(question.id, is_tell) {
+        let flight = match connector.flights.admit(question.id, leaves_room) {
             Ok(flight) => flight,
             Err(Unadmitted::Repeated) => return,
             Err(Unadmitted::Full) => return connector.log_full(),
@@ -254,6 +254,19 @@ impl Connector {
         let why = node_base::log::redaction::text(why);
         tracing::warn!(call = %question.call, ?why, left_out, "[{kind}.{name}] rejects a question");
     }
+}
+
+/// Strangers cause such steps, so these get only the share of a connector that tells get.
+fn is_web_step(step: &[u8]) -> bool {
+    #[derive(serde::Deserialize)]
+    struct Step {
+        event: Event,
+    }
+    #[derive(serde::Deserialize)]
+    struct Event {
+        r#type: String,
+    }
+    serde_json::from_slice::<Step>(step).is_ok_and(|step| step.event.r#type == "web")
 }
 
 /// What connectors keep behind locks is valid after each statement, so also after a panic.

@@ -17,7 +17,7 @@ use node_base::clock::Clock;
 use serde_json::{Value, json};
 use supervision::hosted::{Delivery, Input, Release, Rollout, Target};
 use tokio::runtime::{Builder, Handle};
-use tokio::sync::{Semaphore, oneshot};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
@@ -31,8 +31,12 @@ use crate::{About as _, Outcome};
 
 /// Steps of one application that are under way. The engine repeats one that finds no room.
 const STEPS_MAX: usize = 1_024;
+/// Web requests have places of their own, so that strangers cannot take those of calls.
+const WEB_STEPS_MAX: usize = 256;
 /// Steps that are under way to other hosts. Each has a thread, and further ones wait.
 const PASSED_ON_MAX: usize = 64;
+/// Web requests get this many of those threads.
+const WEB_PASSED_ON_MAX: usize = 16;
 /// The engine waits as long for a step, unless `within_ms` is longer.
 const STEP_WITHIN: Duration = Duration::from_secs(20);
 
@@ -41,6 +45,7 @@ pub(crate) struct Gateway {
     pub(super) applications: Mutex<BTreeMap<String, Application>>,
     clock: Clock,
     peers: Peers,
+    web_threads: Semaphore,
 }
 
 pub(super) struct Application {
@@ -52,6 +57,7 @@ pub(super) struct Application {
     /// The other hosts that run it, the best first.
     pub(super) hosts: Vec<String>,
     room: Arc<Semaphore>,
+    web_room: Arc<Semaphore>,
 }
 
 impl Default for Application {
@@ -63,7 +69,15 @@ impl Default for Application {
             processes: BTreeMap::new(),
             hosts: Vec::new(),
             room: Arc::new(Semaphore::new(STEPS_MAX)),
+            web_room: Arc::new(Semaphore::new(WEB_STEPS_MAX)),
         }
+    }
+}
+
+impl Application {
+    fn place_for(&self, event: &str) -> Option<OwnedSemaphorePermit> {
+        let room = if event == "web" { &self.web_room } else { &self.room };
+        room.clone().try_acquire_owned().ok()
     }
 }
 
@@ -77,11 +91,12 @@ enum Origin {
 /// A step with all that its attempts need.
 struct Errand {
     step: Step,
+    event: String,
     secret: String,
     within: Duration,
     processes: BTreeMap<Release, Arc<Process>>,
     hosts: Vec<String>,
-    _place: tokio::sync::OwnedSemaphorePermit,
+    _place: OwnedSemaphorePermit,
 }
 
 impl Gateway {
@@ -95,6 +110,7 @@ impl Gateway {
             applications: Mutex::default(),
             clock: Clock::start(),
             peers: Peers::new(home.clone()),
+            web_threads: Semaphore::new(WEB_PASSED_ON_MAX),
         };
         std::thread::spawn(move || runtime.block_on(std::future::pending::<()>()));
         Ok(Arc::new(gateway))
@@ -151,14 +167,16 @@ impl Gateway {
         if !step.is_signed(&application.settings.secret) {
             return Err(StatusCode::UNAUTHORIZED);
         }
-        let place = application.room.clone().try_acquire_owned();
+        let event = step.event();
+        let place = application.place_for(&event);
         let errand = Errand {
             step,
+            event,
             secret: application.settings.secret.clone(),
             within: application.within,
             processes: application.processes.clone(),
             hosts: if origin == Origin::Engine { application.hosts.clone() } else { Vec::new() },
-            _place: place.map_err(|_| StatusCode::TOO_MANY_REQUESTS)?,
+            _place: place.ok_or(StatusCode::TOO_MANY_REQUESTS)?,
         };
         let (reply, answer) = oneshot::channel();
         self.runtime.spawn(self.clone().carry(errand.into(), application.core.delivery(), reply));
@@ -172,11 +190,10 @@ impl Gateway {
         mut delivery: Delivery,
         reply: oneshot::Sender<Answer>,
     ) {
-        let event = errand.step.event();
-        if event == "web" {
+        if errand.event == "web" {
             delivery.come_from_stranger();
         }
-        let is_awaited = ["begin", "request"].contains(&event.as_str());
+        let is_awaited = ["begin", "request"].contains(&errand.event.as_str());
         let head_start = if is_awaited { errand.within / 2 } else { STEP_WITHIN / 2 };
         let mut reply = Some(reply);
         let mut attempts = JoinSet::new();
@@ -215,12 +232,18 @@ impl Gateway {
             Target::OtherHost if errand.hosts.is_empty() => Err(Silence::Unreached),
             Target::OtherHost => {
                 let queued_at = Instant::now();
+                let _thread = if errand.event == "web" {
+                    self.web_threads.acquire().await.ok()
+                } else {
+                    None
+                };
+                let gateway = self.clone();
                 let pass_on = move || {
                     // A step that the engine has given up must not keep newer ones from a thread.
                     if queued_at.elapsed() > errand.within.max(STEP_WITHIN) {
                         return None;
                     }
-                    self.peers.pass_on(&errand.hosts, errand.step.clone())
+                    gateway.peers.pass_on(&errand.hosts, errand.step.clone())
                 };
                 tokio::task::spawn_blocking(pass_on).await.ok().flatten().ok_or(Silence::Unreached)
             }
@@ -261,4 +284,18 @@ fn response_of(answer: Answer) -> Result<Response, StatusCode> {
         head = head.header(step::VERSION, version);
     }
     head.body(answer.body.into()).map_err(|_| StatusCode::BAD_GATEWAY)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn web_requests_take_no_place_of_a_call() {
+        let application = Application::default();
+        let take_all = |event| Vec::from_iter(std::iter::from_fn(|| application.place_for(event)));
+        let of_strangers = take_all("web");
+        assert_eq!(take_all("begin").len(), STEPS_MAX);
+        assert_eq!(of_strangers.len(), WEB_STEPS_MAX);
+    }
 }

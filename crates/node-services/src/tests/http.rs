@@ -224,3 +224,18 @@ async fn a_refused_secret_or_password_is_read_again() {
         }
     }
 }
+
+#[tokio::test]
+async fn web_requests_leave_room_for_the_steps_of_calls() {
+    let web = Web::start("{}", None).await;
+    let desk = application(&[&web], "");
+    let step_of = |event: &str| {
+        let body = json!({ "event": { "type": event } }).to_string();
+        Question { body: body.into(), ..step("") }
+    };
+    for _ in 0..256 {
+        desk.send(&step_of("web"));
+    }
+    desk.send(&step_of("begin"));
+    assert_eq!(desk.status().questions["full"], 128);
+}
