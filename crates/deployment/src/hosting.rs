@@ -11,6 +11,7 @@
 //! what is sealed with a key that root alone can read. `supervision::hosted` decides.
 
 pub(crate) mod agent;
+mod bounded;
 pub(crate) mod bundle;
 mod cause;
 pub(crate) mod gateway;

@@ -121,10 +121,13 @@ impl Gateway {
         Router::new().route("/{application}", methods).with_state(self.clone())
     }
 
-    pub(super) fn listen(&self, address: SocketAddr, routes: Router) -> Outcome {
+    pub(super) fn bind(&self, address: SocketAddr) -> Outcome<tokio::net::TcpListener> {
         let bound = self.runtime.block_on(tokio::net::TcpListener::bind(address));
-        let listener = bound.about(format!("TCP {address} cannot be bound"))?;
-        let listener = listener.tap_io(|stream| drop(stream.set_nodelay(true)));
+        bound.about(format!("TCP {address} cannot be bound"))
+    }
+
+    pub(super) fn listen(&self, address: SocketAddr, routes: Router) -> Outcome {
+        let listener = self.bind(address)?.tap_io(|stream| drop(stream.set_nodelay(true)));
         self.runtime.spawn(axum::serve(listener, routes).into_future());
         Ok(())
     }

@@ -20,7 +20,7 @@ use super::releases::{self, AtHost, Mark, Running};
 use super::seal::{self, Sealed};
 use super::step::Step;
 use super::unit::{Life, Unit};
-use super::{WAY_IN, lock, way_in};
+use super::{WAY_IN, bounded, lock, way_in};
 use crate::Outcome;
 use crate::entries::Kind as _;
 use crate::home::Home;
@@ -209,7 +209,7 @@ impl Runner {
             && !self.listening.contains(&address)
         {
             let routes = way_in::routes(&self.home, self.gateway.clone(), admin.listen)?;
-            self.gateway.listen(address, routes)?;
+            self.gateway.runtime.spawn(bounded::serve(self.gateway.bind(address)?, routes));
             self.listening.insert(address);
         }
         Ok(())

@@ -13,24 +13,35 @@ use axum::http::{Request, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
 use node_clients::http::Connections;
 use node_config::sections::services::HttpUrl;
+use tokio::sync::Semaphore;
 
 use super::gateway::Gateway;
-use super::{lock, step};
+use super::{bounded, lock, step};
 use crate::home::Home;
 use crate::{Outcome, identity};
 
-/// An application may fetch a recording.
-const ANSWER_BYTES_MAX: usize = 128 << 20;
+const RECORDING_BYTES_MAX: usize = 128 << 20;
+/// A recording is held in memory, so further requests for one wait.
+const RECORDINGS_MAX: usize = 2;
 
 struct WayIn {
     gateway: Arc<Gateway>,
     engine: Connections,
+    /// These lead to the same engine, and only they read large answers.
+    recordings: Connections,
+    recording_places: Arc<Semaphore>,
 }
 
 pub(super) fn routes(home: &Home, gateway: Arc<Gateway>, engine: SocketAddr) -> Outcome<Router> {
     let url = HttpUrl::parse(&format!("https://{engine}/"))?;
-    let engine = Connections::new(url, Some(&home.path(identity::CA)))?.reading(ANSWER_BYTES_MAX);
-    Ok(Router::new().fallback(pass).with_state(Arc::new(WayIn { gateway, engine })))
+    let ca = home.path(identity::CA);
+    let way_in = WayIn {
+        gateway,
+        engine: Connections::new(url.clone(), Some(&ca))?,
+        recordings: Connections::new(url, Some(&ca))?.reading(RECORDING_BYTES_MAX),
+        recording_places: Arc::new(Semaphore::new(RECORDINGS_MAX)),
+    };
+    Ok(Router::new().fallback(pass).with_state(Arc::new(way_in)))
 }
 
 impl WayIn {
@@ -49,10 +60,16 @@ async fn pass(State(way_in): State<Arc<WayIn>>, mut head: Parts, body: Bytes) ->
         return refusal(StatusCode::UNAUTHORIZED, "give REHOME_TOKEN as `Authorization: Bearer`");
     }
     head.headers.remove(header::TRANSFER_ENCODING);
-    let answer = way_in.engine.exchange(Request::from_parts(head, body.into())).await;
+    let mut engine = &way_in.engine;
+    let mut place = None;
+    if head.uri.path().starts_with("/v1/recordings/") {
+        engine = &way_in.recordings;
+        place = way_in.recording_places.clone().acquire_owned().await.ok();
+    }
+    let answer = engine.exchange(Request::from_parts(head, body.into())).await;
     match answer.map(axum::http::Response::into_parts) {
-        Ok((head, Some(body))) => (head, body).into_response(),
-        Ok((_, None)) => refusal(StatusCode::BAD_GATEWAY, "the answer has more than 128 MiB"),
+        Ok((head, Some(body))) => (head, bounded::holding(body, place)).into_response(),
+        Ok((_, None)) => refusal(StatusCode::BAD_GATEWAY, "the answer is too large"),
         Err(_) => refusal(StatusCode::SERVICE_UNAVAILABLE, "this host's engine does not answer"),
     }
 }
