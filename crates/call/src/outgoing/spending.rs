@@ -164,8 +164,11 @@ impl Spending<'_> {
             let text = "a leg got 403: a menu, group, queue or number leads to a barred number";
             Notice::effect("", self.env.key, NoticeKind::NotAllowed, text.into())
         } else {
-            let text = "a leg got 403: the `dial` of this application does not allow its number";
-            Notice::effect(name, self.env.key, NoticeKind::Refused, text.into())
+            let text = format!(
+                "a leg got 403: to allow its number, add a prefix of it to the list `dial` in \
+                 [application.{name}]"
+            );
+            Notice::effect(name, self.env.key, NoticeKind::Refused, text)
         };
         self.effects.push(notice);
     }

@@ -1,5 +1,7 @@
 //! What is left to do after `rehome init`: in firewalls, the DNS, phones and at the carrier.
 
+use std::net::SocketAddr;
+
 use serde_json::Value;
 
 use crate::layout::options::{RTP_PORTS, rtp_ports};
@@ -59,6 +61,8 @@ fn ports(layout: &Layout, file: &Value) -> String {
             _ => format!("TCP {}", it.port),
         })
         .collect();
+    let web = file["web"]["listen"].as_str().and_then(|it| it.parse::<SocketAddr>().ok());
+    public.extend(web.map(|address| format!("TCP {}", address.port())));
     public.extend(layout.edges().map(ports_of_relay));
     public.dedup();
     let names: Vec<_> = layout.edges().map(|edge| edge.name.as_str()).collect();
@@ -117,6 +121,12 @@ mod tests {
         assert!(usual.contains("UDP 5060, UDP 20000-29999\n"), "{usual}");
         let wide = ports(&layout("", "port-min = '30000', port-max = '60000'"), &Value::Null);
         assert!(wide.contains("UDP 20000-29999, UDP 30000-60000\n"), "{wide}");
+    }
+
+    #[test]
+    fn the_port_of_web_pages_is_named() {
+        let file = serde_json::json!({ "web": { "listen": "0.0.0.0:443" } });
+        assert!(ports(&layout("", ""), &file).contains("UDP 5060, TCP 443, "));
     }
 
     #[test]
