@@ -149,6 +149,16 @@ impl Storage {
         }
     }
 
+    /// Whether an object is certainly gone, and not merely at a site that has yet to copy it. A
+    /// process that uses the folder of another one cannot tell.
+    pub async fn is_gone(&self, key: &str) -> bool {
+        match &self.0 {
+            Backend::Folder(Keeper::Here(volume)) => volume.is_gone(key).await,
+            Backend::Folder(Keeper::Remote(_)) => false,
+            Backend::S3(_) => matches!(self.get(key).await, Ok(None)),
+        }
+    }
+
     /// The first objects whose keys begin with `prefix` and are greater than `after`.
     pub(crate) async fn list(&self, prefix: &str, after: &str) -> Result<Page, Failure> {
         match &self.0 {

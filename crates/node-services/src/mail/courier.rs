@@ -56,9 +56,9 @@ struct Tries {
 
 enum Outcome {
     Sent,
-    /// The user has no address, or is gone.
+    /// The user has no address or is gone, or the message was deleted.
     Unwanted,
-    /// The recording was deleted, or is at a host that is away.
+    /// The recording may be at a host that is away.
     NoSound,
     Refused(String),
 }
@@ -183,8 +183,12 @@ async fn deliver(mailer: &Mailer, mail: &Mail, letter: Letter) -> Result<Outcome
     }
     let user = format!("{name}@{domain}");
     let Some(to) = email_of(mailer, user.clone()).await? else { return Ok(Outcome::Unwanted) };
-    let sound = match mailer.outbox.storage.get(&letter.message.recording).await {
+    let storage = &mailer.outbox.storage;
+    let sound = match storage.get(&letter.message.recording).await {
         Ok(Some(sound)) => sound,
+        Ok(None) if storage.is_gone(&letter.message.recording).await => {
+            return Ok(Outcome::Unwanted);
+        }
         Ok(None) | Err(Failure::Rejected(_)) => return Ok(Outcome::NoSound),
         Err(silence) => return Err(silence),
     };

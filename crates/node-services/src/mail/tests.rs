@@ -126,6 +126,49 @@ async fn a_bad_address_blocks_nobody_and_its_mail_follows_the_correction() {
     assert_eq!(hosts.troubles(), [None, None]);
 }
 
+/// The event of a message whose recording no folder knows.
+fn without_sound() -> CallEvent {
+    let what = Happened::MessageLeft(MessageLeft {
+        mailbox: "sip:ann@d.test".into(),
+        recording: "voicemail/ann@d.test/unknown.wav".into(),
+        from: "bob".into(),
+        duration_ms: 1_000,
+    });
+    CallEvent { at_ms: wall_time().0, what, ..CallEvent::default() }
+}
+
+#[tokio::test]
+async fn the_mail_of_a_deleted_message_leaves_the_outbox() {
+    let mut hosts = Hosts::start("mail_deleted");
+    hosts.leave("ann", 0, "bob").await;
+    hosts.mailers[1].outbox.storage.delete("voicemail/ann@d.test/0.wav").await.unwrap();
+    // Both folders have forgotten the deletion of this one.
+    hosts.mailers[0].take(&without_sound()).await;
+    hosts.couriers[0].round(HOUR).await;
+    assert!(hosts.server.mails().is_empty());
+    assert!(hosts.mailers[1].outbox.waiting().await.unwrap().is_empty());
+}
+
+#[tokio::test]
+async fn a_mail_waits_for_the_host_that_may_have_its_sound() {
+    let scratch = Scratch::new("mail_away");
+    let config = node_config(&format!(
+        "registrar.domains = ['d.test']\nusers.file = {:?}\n[storage]\nfolder = {:?}\n\
+         listen = '127.0.0.1:{}'\nmirror = '127.0.0.1:{}'\n\
+         [mail]\nserver = 'smtp://127.0.0.1:{}'\nfrom = 'box@d.test'\n",
+        scratch.write("users.toml", USERS),
+        scratch.path().join("folder"),
+        free_port(),
+        free_port(),
+        free_port()
+    ));
+    let mailer = Mailer::open(&config).unwrap().unwrap();
+    mailer.take(&without_sound()).await;
+    Courier::new(mailer.clone()).round(HOUR).await;
+    assert_eq!(mailer.outbox.waiting().await.unwrap().len(), 1);
+    assert_eq!(lock(&mailer.figures).trouble, None);
+}
+
 #[tokio::test]
 async fn both_kinds_of_tls_need_a_known_authority_and_the_right_password() {
     for scheme in ["smtp", "smtps"] {

@@ -155,6 +155,18 @@ impl Volume {
         source::whole(&body).await.map(Some)
     }
 
+    /// A deletion is forgotten after a while, so the mirror is asked about a key that is unknown.
+    pub(super) async fn is_gone(&self, key: &str) -> bool {
+        if let Some(version) = self.folder.version(key) {
+            return version.is_deleted;
+        }
+        if !self.has_good_mirror() {
+            return self.mirror.is_none();
+        }
+        let request = Request::Get { key: key.into(), is_passed_on: true };
+        matches!(self.pass_on(&request, &Bytes::new()).await, Some((Answer::Absent, _)))
+    }
+
     /// A disk whose writes hang can often still be read, and callers wait for its prompts.
     async fn read_past_work(&self, key: &str) -> Option<Body> {
         if self.disk.try_lock().is_ok() {
