@@ -216,6 +216,10 @@ struct Judge<'a> {
 
 impl office::Judge for Judge<'_> {
     fn inherited(&self, address: &Address) -> Result<Option<Fields>, Refusal> {
+        // The switch of a user is off until it is set, so a patch need not follow a put.
+        if address.kind == Kind::Switch && office::switch::needs_no_making(&address.name) {
+            return Ok(Some(Fields::new()));
+        }
         let Some(fields) = self.catalog.entries_of_file().get(address) else { return Ok(None) };
         let remedy = if self.is_by_tenant {
             "ask the operator"

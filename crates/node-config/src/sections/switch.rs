@@ -56,7 +56,9 @@ impl Section {
 pub(super) fn users(office: &Office<'_>, names: &[String]) -> Vec<Address> {
     let address = |text: &String| {
         let first = office.domains.first()?.as_str();
-        let (name, domain) = text.split_once('@').unwrap_or((text.as_str(), first));
+        // The members of groups and queues can be written so too.
+        let text = text.strip_prefix("user:").unwrap_or(text);
+        let (name, domain) = text.split_once('@').unwrap_or((text, first));
         Some(Address { name: name.into(), domain: domain.to_ascii_lowercase() })
     };
     names.iter().filter_map(address).collect()

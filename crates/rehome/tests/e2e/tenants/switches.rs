@@ -132,6 +132,24 @@ fn a_user_who_is_not_to_be_disturbed_counts_as_busy() {
 }
 
 #[test]
+fn the_switch_of_a_user_can_be_patched_before_it_was_ever_set() {
+    let mut all = with_codes("switches_unset");
+    all.objects("b", "delete b.test/switches/dnd.101").succeeded();
+    all.objects("b", "patch b.test/switches/dnd.101 on=true").succeeded();
+    assert_eq!(all.dial_code(B100, "101"), "486 Busy Here");
+    assert_has(&all.objects("b", "patch b.test/switches/dnd.199 on=true").err, &["no user"]);
+    assert_has(&all.objects("b", "patch b.test/switches/night on=true").err, &["404"]);
+}
+
+#[test]
+fn a_switch_names_its_users_as_a_group_does() {
+    let mut all = with_codes("switches_users");
+    all.make("put b.test/switches/night number=*28 users=[user:100]");
+    assert_eq!(all.dial_code(B101, "*28"), "403 Not Your Switch");
+    assert_eq!(all.dial_code(B100, "*28"), "200 Switched On");
+}
+
+#[test]
 fn a_group_leaves_out_a_member_who_pauses() {
     let mut all = with_codes("switches_pause");
     all.make("put b.test/groups/named number=601 members=[100]");
