@@ -67,7 +67,7 @@ async function theProviderSetsTheOfficeUp() {
     "/users/anna": { numbers: ["11"], forward: ["voicemail:anna"] },
     "/users/ben": { numbers: ["12", "+4971155512"] },
     "/groups/Desk": { members: ["anna", "ben"], otherwise: "voicemail:anna" },
-    "/queues/700": { agents: ["ben"], otherwise: "menu:Welcome" },
+    "/queues/700": { agents: ["ben"], login: true, otherwise: "menu:Welcome" },
     "/menus/Welcome": { keys: { 1: "group:Desk", 2: "queue:700" }, invalid: "tone:400/200" },
     "/switches/Night": { number: "*28" },
     "/schedules/Practice": {
@@ -163,7 +163,7 @@ async function sheAddsAColleague() {
   await pick("How they ring", "One after the other");
   await look("group-form");
   await confirm();
-  await see(page, "One after the other: anna, ben, carla");
+  await see(page, "One after the other: anna, ben, carla (do not disturb)");
 }
 
 async function sheHearsAndDeletesAMessage() {
@@ -176,6 +176,12 @@ async function sheHearsAndDeletesAMessage() {
   await press(page, "Delete");
   await confirm("Delete");
   await see(page, "No messages.");
+}
+
+async function sheSeesWhoIsMissingInTheQueue() {
+  await go("Queues");
+  await see(page, "ben (logged out)");
+  await see(page, "or all logged out");
 }
 
 async function theOtherPagesAskOnlyWhatSheMay() {
@@ -193,6 +199,7 @@ await theProviderSetsTheOfficeUp();
 await sheSeesWhereHerNumberLeads();
 await sheChangesTheHours();
 await sheUploadsAGreeting();
+await sheSeesWhoIsMissingInTheQueue();
 await sheAddsAColleague();
 await sheHearsAndDeletesAMessage();
 await theOtherPagesAskOnlyWhatSheMay();

@@ -73,7 +73,12 @@ function opening(thing, office) {
 function team({ fields }, office) {
   const names = texts(fields.members ?? fields.agents).map((it) => resolve(office, it)?.name ?? it);
   const how = STRATEGIES.get(String(fields.strategy ?? "all"));
-  return [line(`${how}:`, names), fields.record === true && "Calls are recorded"];
+  const noted = names.map((name) => {
+    if (fields.login && !isOn(office, `login.${name}`)) return `${name} (logged out)`;
+    if (isOn(office, `pause.${name}`)) return `${name} (on a break)`;
+    return isOn(office, `dnd.${name}`) ? `${name} (do not disturb)` : name;
+  });
+  return [line(`${how}:`, noted), fields.record === true && "Calls are recorded"];
 }
 
 /** @type {Record<string, Form>} */

@@ -55,8 +55,11 @@ export function waysOf(office, thing) {
       return [way("No answer", thing.fields.otherwise)];
     case "parking":
       return texts(thing.fields.otherwise).map((to) => way("Not fetched", to));
-    case "queue":
-      return [way("Waited too long", thing.fields.otherwise)];
+    case "queue": {
+      const { login, otherwise } = thing.fields;
+      const when = login && otherwise ? "Waited too long, or all logged out" : "Waited too long";
+      return [way(when, otherwise)];
+    }
     default:
       return [];
   }
