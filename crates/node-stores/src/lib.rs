@@ -8,6 +8,7 @@ pub mod coordination;
 pub mod database;
 pub mod directory;
 pub mod events;
+pub mod expiry;
 pub mod generated_secret;
 pub mod lasting;
 pub mod objects;

@@ -8,10 +8,11 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use admin_api::CdrLine;
-use node_base::clock::wall_time;
+use node_base::clock::{Clock, wall_time};
 use node_config::sections::accounting::Accounting;
 
 use super::COPIES;
+use crate::expiry::ExpiryClock;
 
 const LOOK_EVERY: Duration = Duration::from_secs(60);
 const DAY_MS: u64 = 86_400_000;
@@ -23,8 +24,11 @@ pub fn start_retention(config: &Accounting) -> io::Result<()> {
     }
     let config = config.clone();
     let keep_trimming = move || {
+        let clock = Clock::start();
+        let mut expiry = ExpiryClock::default();
         loop {
-            if let Err(error) = trim(&config, wall_time().0) {
+            let now_ms = wall_time().0;
+            if let Err(error) = trim(&config, now_ms, expiry.read(now_ms, clock.uptime())) {
                 tracing::warn!(%error, "old CDRs cannot be deleted");
             }
             std::thread::sleep(LOOK_EVERY);
@@ -33,7 +37,7 @@ pub fn start_retention(config: &Accounting) -> io::Result<()> {
     std::thread::Builder::new().name("cdr retention".into()).spawn::<_, ()>(keep_trimming).map(drop)
 }
 
-fn trim(config: &Accounting, now_ms: u64) -> io::Result<()> {
+fn trim(config: &Accounting, now_ms: u64, expiry_ms: u64) -> io::Result<()> {
     let own = std::path::absolute(&config.file)?;
     let current = [with_ending(&own, COPIES), own.clone()];
     let mut bytes = 0;
@@ -53,7 +57,7 @@ fn trim(config: &Accounting, now_ms: u64) -> io::Result<()> {
     }
     rotated.sort();
     for (rotated_ms, size, path) in rotated {
-        let days = now_ms.saturating_sub(rotated_ms) / DAY_MS;
+        let days = expiry_ms.saturating_sub(rotated_ms) / DAY_MS;
         let is_old = config.keep_days.is_some_and(|kept| days >= u64::from(kept.get()));
         if is_old || config.bytes_max.is_some_and(|most| bytes > most.get()) {
             fs::remove_file(&path)?;
@@ -101,7 +105,7 @@ mod tests {
             fs::write(scratch.path().join(name), format!("{line:<99}\n")).unwrap();
         }
         let section = format!("file = {:?}\n{bound}", scratch.path().join("c"));
-        trim(&toml::from_str(&section).unwrap(), NOW_MS).unwrap();
+        trim(&toml::from_str(&section).unwrap(), NOW_MS, NOW_MS).unwrap();
         let entries = fs::read_dir(scratch.path()).unwrap();
         let mut names: Vec<_> =
             entries.map(|it| it.unwrap().file_name().into_string().unwrap()).collect();

@@ -50,7 +50,7 @@ impl Store {
     /// `ms` counts from [`START_MS`], like all times below.
     fn append(&mut self, ms: u64, events: Vec<CallEvent>) {
         self.writer.take(START_MS + ms, Job::Own(Box::new(move || events)));
-        self.writer.write(START_MS + ms).unwrap();
+        self.writer.write(START_MS + ms, Duration::from_millis(ms)).unwrap();
     }
 
     fn bytes(&self, question: &Question) -> Bytes {
@@ -291,6 +291,19 @@ fn a_reader_is_told_when_days_or_bytes_have_taken_what_it_lacks() {
 }
 
 #[test]
+fn a_clock_that_is_a_year_ahead_deletes_nothing() {
+    let wrong_ms = START_MS + 365 * DAY_MS;
+    let events = call("c", MOBILE, 0..DAY_MS);
+    let mut store = Store::new(1, "jump");
+    store.append(DAY_MS, events.clone());
+    store.writer.write(wrong_ms, Duration::from_millis(2 * DAY_MS)).unwrap();
+    assert_eq!(store.all(), events);
+    let mut booted = Store::in_folder(1, store.stop());
+    booted.writer.write(wrong_ms, Duration::ZERO).unwrap();
+    assert_eq!(booted.all(), events);
+}
+
+#[test]
 fn a_full_disk_is_counted_and_loses_nothing_once_it_has_room() {
     let mut store = Store::new(1, "full");
     let allow = |store: &Store, pages: u32| {
@@ -300,7 +313,7 @@ fn a_full_disk_is_counted_and_loses_nothing_once_it_has_room() {
     let events: Vec<_> = (0..300).flat_map(|n| call(&n.to_string(), MOBILE, 0..n)).collect();
     let given = events.clone();
     store.writer.take(START_MS, Job::Own(Box::new(|| given)));
-    assert!(store.writer.write(START_MS).is_err());
+    assert!(store.writer.write(START_MS, Duration::ZERO).is_err());
     assert_eq!(store.shared.counts.failures.load(Ordering::Relaxed), 1);
     assert!(store.all().is_empty());
     allow(&store, 1_000);
@@ -314,7 +327,7 @@ fn a_damaged_store_is_set_aside_and_damaged_chunks_are_refused() {
     a.append(0, call("c", MOBILE, 0..0));
     let mut b = Store::new(2, "damage");
     std::fs::write(b.scratch.path().join("events.sqlite"), [7; 8_192]).unwrap();
-    assert!(matches!(b.writer.write(START_MS), Err(StoreError::Damaged(_))));
+    assert!(matches!(b.writer.write(START_MS, Duration::ZERO), Err(StoreError::Damaged(_))));
     assert!(b.scratch.path().join("damaged.sqlite").exists());
     let log = b.ask::<Held>(&Question::Held).log;
     let mut chunks = a.bytes(&Question::Chunks(Cursor::default())).to_vec();

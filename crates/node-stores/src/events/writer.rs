@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use admin_api::call_event::CallEvent;
 use admin_api::feed::ADOPTED_AFTER_MS;
 use bytes::Bytes;
-use node_base::clock::wall_time;
+use node_base::clock::{Clock, wall_time};
 use tokio::sync::oneshot;
 
 use super::chunk::{self, Chunk};
@@ -20,6 +20,7 @@ use super::database::{Database, signed};
 use super::erasure::Erasures;
 use super::filing::{Filed, Filing, fingerprint};
 use super::{Packed, Shared, StoreError, locked, retention};
+use crate::expiry::ExpiryClock;
 
 const WRITE_EVERY: Duration = Duration::from_millis(100);
 /// An idle writer looks for work so often, and so often it tries a disk that has failed.
@@ -56,6 +57,7 @@ pub(super) struct Writer {
     /// The fingerprints of the newest stored events, and of those before them.
     recent: [HashSet<u64>; 2],
     erasures: Erasures,
+    expiry: ExpiryClock,
     /// When another store last had more than it could send. The copies' logs are on their way then.
     lagged_ms: u64,
     flushes: Vec<oneshot::Sender<()>>,
@@ -78,6 +80,7 @@ impl Writer {
             unwritten: Unwritten::default(),
             recent: Default::default(),
             erasures: Erasures::default(),
+            expiry: ExpiryClock::default(),
             lagged_ms: wall_time().0,
             flushes: Vec::new(),
             is_behind: false,
@@ -85,6 +88,7 @@ impl Writer {
     }
 
     pub(super) fn run(mut self, jobs: &Receiver<Job>) {
+        let clock = Clock::start();
         loop {
             let began = Instant::now();
             let now_ms = wall_time().0;
@@ -95,7 +99,7 @@ impl Writer {
                 self.take(now_ms, job);
             }
             self.is_behind |= self.is_full();
-            let has_failed = self.write(now_ms).is_err();
+            let has_failed = self.write(now_ms, clock.uptime()).is_err();
             self.flushes.clear();
             if has_failed {
                 if Arc::strong_count(&self.shared) == 1 {
@@ -165,7 +169,7 @@ impl Writer {
     }
 
     /// Stores what has come, and does a part of the upkeep. After an error, all is tried again.
-    pub(super) fn write(&mut self, now_ms: u64) -> Result<(), StoreError> {
+    pub(super) fn write(&mut self, now_ms: u64, uptime: Duration) -> Result<(), StoreError> {
         let shared = self.shared.clone();
         let mut taken = HashSet::new();
         for events in [&mut self.unwritten.own, &mut self.unwritten.copies] {
@@ -174,8 +178,9 @@ impl Writer {
                 !self.recent.iter().any(|set| set.contains(&print)) && taken.insert(print)
             });
         }
+        let expiry_ms = self.expiry.read(now_ms, uptime);
         let (filed, adopted, deleted_early) = shared.write(|database| {
-            let deleted_early = retention::trim(database, &shared.settings, now_ms)?;
+            let deleted_early = retention::trim(database, &shared.settings, expiry_ms)?;
             let adopted = self.take_due_copies(database, now_ms)?;
             keep_aside(database, now_ms, &self.unwritten.copies)?;
             let mut filing = Filing::new(database);

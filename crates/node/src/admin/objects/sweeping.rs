@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use node_base::clock::wall_time;
+use node_base::clock::{Clock, wall_time};
+use node_stores::expiry::ExpiryClock;
 use node_stores::objects::Storage;
 use node_stores::offices::retention::{Retention, Swept};
 
@@ -13,9 +14,13 @@ const PAUSE_MIN: Duration = Duration::from_secs(5);
 const PAUSE_MAX: Duration = Duration::from_secs(60);
 
 pub(super) async fn run(keeper: Keeper, storage: Storage, boxes: Option<Boxes>, owner: Owner) {
+    let clock = Clock::start();
+    let mut expiry = ExpiryClock::default();
     loop {
         tokio::time::sleep(PAUSE_MIN).await;
-        if let Err(Refusal { error, .. }) = sweep(&keeper, &storage, boxes.as_ref(), &owner).await {
+        let expiry_ms = expiry.read(wall_time().0, clock.uptime());
+        let outcome = sweep(&keeper, &storage, boxes.as_ref(), &owner, expiry_ms).await;
+        if let Err(Refusal { error, .. }) = outcome {
             let error = node_base::log::redaction::text(&error);
             tracing::warn!(error, "expired and erased sounds stay in the storage for now");
         }
@@ -28,9 +33,10 @@ async fn sweep(
     storage: &Storage,
     boxes: Option<&Boxes>,
     owner: &Owner,
+    expiry_ms: u64,
 ) -> Result<(), Refusal> {
     let swept = match keeper.with(|offices| Retention::of(&offices.catalog)).await? {
-        Some(retention) => retention.sweep(storage, wall_time().0).await?,
+        Some(retention) => retention.sweep(storage, expiry_ms).await?,
         None => Swept::default(),
     };
     if swept.deleted > 0 {
