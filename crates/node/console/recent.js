@@ -13,12 +13,10 @@ const TRIED_SHOWN = 3;
 
 /** @param {Attempt} attempt */
 function wayOf({ way = [], tried }) {
-  const sent = tried
-    .slice(-TRIED_SHOWN)
-    .map((it) => {
-      const via = it.via && ` via ${it.via}`;
-      return `${it.to.split("@")[0]}${via}: ${it.status || ""} ${it.reason}`;
-    });
+  const sent = tried.slice(-TRIED_SHOWN).map((it) => {
+    const via = it.via && ` via ${it.via}`;
+    return `${it.to.split("@")[0]}${via}: ${it.status || ""} ${it.reason}`;
+  });
   const lines = way.length > 0 ? way : sent;
   return lines.length > 0 ? lines.map((line) => h("div", {}, line)) : "–";
 }

@@ -254,6 +254,7 @@ impl Setup {
             peers: Peers::from_iter([carrier, peer]),
             tenant_minutes_per_day: self.minutes_per_day.or(Some(PLENTY)),
             pbxs: self.pbxs.iter().map(of_admission).collect(),
+            pickup: Some("**".into()),
             ..admission::Config::default()
         }
     }
