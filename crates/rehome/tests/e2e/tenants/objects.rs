@@ -24,7 +24,9 @@ pub(super) fn with_sound(name: &'static str) -> (Provider, Rtpengine) {
 pub(super) fn with_sound_on(stage: Stage, more: &str) -> (Provider, Rtpengine) {
     let [tap, mixer] = stage.addresses();
     let keys = format!("--dtmf-log-dest={tap}");
-    let relay = Rtpengine::start_at(stage.folder(), "relay", [127, 0, 0, 1].into(), &[&keys]);
+    // No party sends RTP. The relay would end a session after 60 s, which causes a re-INVITE.
+    let options = [keys.as_str(), "--timeout=3600"];
+    let relay = Rtpengine::start_at(stage.folder(), "relay", [127, 0, 0, 1].into(), &options);
     let more = format!(
         "{}tap = '{tap}'\n[[media.mixers]]\nname = 'm'\nurl = 'ws://{mixer}'\n\
          [tap]\nlisten = '{tap}'\nrelay = '{}'\n[voicemail]\n[storage]\nfolder = {:?}\n{more}",
