@@ -68,12 +68,12 @@ fn requests_leave_room_for_other_events() {
 #[test]
 fn a_mistake_after_a_dial_rings_nobody_and_ends_no_call() {
     let header = json!({ "type": "header", "leg": "typo", "name": "Subject", "value": "x" });
-    for mistake in [link("typo", "carol"), header] {
+    for mistake in [link("typo", "desk"), header] {
         let mut stage = Stage::talking(&["a"]);
         let call = stage.questions()[0].call.clone();
         request(&mut stage, &call, "1");
-        assert_eq!(stage.hears("a", "web", &[dial("carol"), mistake]), "");
-        assert_eq!(stage.hears("a", "ended carol cancelled", &[]), "");
+        assert_eq!(stage.hears("a", "web", &[dial("desk"), mistake]), "");
+        assert_eq!(stage.hears("a", "ended desk cancelled", &[]), "");
         let after = read(&mut stage, &call, "1");
         assert!(after["error"].is_string());
         assert_eq!(after["legs"], json!({ "caller": "answered", "next": "answered" }));
@@ -85,7 +85,7 @@ fn a_leg_that_was_linked_before_the_mistake_rings() {
     let mut stage = Stage::talking(&["a"]);
     let call = stage.questions()[0].call.clone();
     request(&mut stage, &call, "1");
-    let actions = [dial("carol"), link("caller", "carol"), link("typo", "next")];
+    let actions = [dial("desk"), link("caller", "desk"), link("typo", "next")];
     let sent = stage.hears("a", "web", &actions);
-    assert!(sent.contains("INVITE>carol") && !sent.contains("BYE"), "{sent}");
+    assert!(sent.contains("INVITE>desk") && !sent.contains("BYE"), "{sent}");
 }
