@@ -132,7 +132,9 @@ impl Practice {
     fn morning(world: &World<'_>) -> Outcome<Self> {
         let customer = Customer::onboard(world, "practice.py");
         let patch = |object: &str, fields: Value| {
-            customer.api(world, "PATCH", &format!("/v1/tenants/dental.example/{object}"), &fields)
+            // The answer says that a change is in force only at the host that gives it.
+            let path = format!("/v1/tenants/dental.example/{object}");
+            ask(&world.hosts[0], customer.text("/token"), ("PATCH", &path), &fields)
         };
         let mut first = customer.phone(world, Kind::Baresip, "11")?;
         let mut second = customer.phone(world, Kind::Pjsip, "12")?;
