@@ -109,6 +109,11 @@ impl Ear {
         })
     }
 
+    /// How many packets have come, whatever they sound like.
+    pub(crate) fn packets(&self) -> usize {
+        self.memory().sound.len()
+    }
+
     /// How many packets are missing between those that have come, if all are of one stream. Unlike
     /// a gap, this does not grow when a busy machine delays the sender.
     pub(crate) fn lost(&self) -> usize {

@@ -218,6 +218,8 @@ impl Support {
         for caller in &mut callers[1..] {
             caller.dial(SUPPORT)?;
             caller.phone.wait(Event::Talking, caller.call)?;
+            // This baresip repeats no ACK, so its only one must not die with the host.
+            wait_until("a second of the queue's sound", SOON, || caller.phone.ear.packets() >= 50);
         }
         Ok(Self { customer, working, pausing, callers, pause })
     }
