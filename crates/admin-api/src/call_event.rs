@@ -10,7 +10,7 @@ const ANONYMOUS: &str = "anonymous";
 /// Something that has happened in a conversation.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct CallEvent {
-    /// It is the same wherever and however often the event is decided.
+    /// The id is the same wherever and however often the event is decided.
     pub id: String,
     /// Of two events with one id, that with the higher rank counts. Ranks compare as texts.
     pub rank: String,

@@ -85,7 +85,7 @@ pub struct StoryStep {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct LegSound {
-    /// Its number or user.
+    /// The number or user at this leg.
     pub party: String,
     /// Its trunk, or else its address.
     pub via: String,

@@ -24,7 +24,7 @@ pub struct TrunkSeries {
     pub name: String,
     /// The figures of the whole time.
     pub total: TrunkFigures,
-    /// Those of each step that had calls, the oldest first.
+    /// The figures of each interval that had calls, the oldest first.
     pub steps: Vec<TrunkFigures>,
 }
 

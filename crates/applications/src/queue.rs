@@ -113,7 +113,7 @@ struct Roster {
     strategy: Strategy,
     /// The agents who may be rung, in the order of the queue.
     available: Vec<String>,
-    /// Those who ring for this caller.
+    /// The agents whose phones ring for this caller.
     ringing: Vec<String>,
     /// The last offer that this caller has acted on.
     offer_ms: Option<u64>,

@@ -41,7 +41,7 @@ pub struct FeedQuery {
     pub from_ms: Option<u64>,
     /// Only events that happened before then.
     pub to_ms: Option<u64>,
-    /// Of the trunk legs with one id, only the one that counts by now.
+    /// Gives each trunk leg once, as the record with the highest rank so far.
     pub once: bool,
     /// How long to wait for an event if there is none.
     pub wait_ms: Option<u64>,

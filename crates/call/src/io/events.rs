@@ -145,7 +145,7 @@ pub struct End {
     pub reason: Option<String>,
     /// Who has ended it, as in a CDR.
     pub by: String,
-    /// Its times.
+    /// When the leg began, rang and was answered.
     pub times: Times,
     /// What a biller needs, if it is a trunk leg.
     pub bill: Option<Box<Bill>>,

@@ -14,7 +14,7 @@ use super::task::lock;
 /// Whispers wait for the frames of the conference, and are never later than this.
 const WAITING_MAX: usize = 10 * PACKET_SAMPLES;
 
-/// One of the two rooms of a party.
+/// A room that a party sits in: its conference, or the room for whispering.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Side {
     Conference,

@@ -26,7 +26,7 @@ pub enum Attempt {
     Failed(String),
     /// It got the step, and has crashed, hung or given no valid answer.
     Broken(String),
-    /// It did not get the step.
+    /// The step did not reach the application.
     Unreached,
 }
 

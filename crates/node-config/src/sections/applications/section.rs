@@ -48,7 +48,7 @@ pub struct Common {
     #[serde(skip)]
     #[cfg_attr(test, schemars(!skip))]
     pub numbers: Option<Vec<String>>,
-    /// It gets only the calls of the tenant with this domain, and those with the destination
+    /// The application gets only calls of the tenant with this domain, or with the destination
     /// `application:NAME`. An application in Rust that has a setting of this name keeps it.
     #[serde(skip)]
     #[cfg_attr(test, schemars(!skip))]

@@ -52,7 +52,7 @@ struct State {
 pub(super) enum Unanswered {
     /// The process keeps no events.
     NoStore,
-    /// It will not answer before an operator has done something.
+    /// The source will not answer before an operator has done something.
     Unfit(&'static str),
     Refused(String),
     Failed(String),
