@@ -32,6 +32,10 @@ pub struct HostOverview {
     pub address: String,
     /// Where phones reach it; absent if it has no edge.
     pub public: Option<String>,
+    /// It has a relay and no edge.
+    pub has_further_relay: bool,
+    /// The host handles no SIP, and only relays the media of calls.
+    pub only_media: bool,
     /// A machine has joined under this name.
     pub has_joined: bool,
     /// The worst level of its faults.

@@ -83,7 +83,7 @@ pub use quarantine::{QuarantineLine, QuarantineReply, QuarantineStory, StrikeLin
 pub use queue_figures::{QueueFigures, QueueFiguresReply, QueueSeries};
 pub use region::RegionStatus;
 pub use registration::{RegisteredPhone, RegistrationsReply};
-pub use relay::RelayStatus;
+pub use relay::{RelayStatus, RelayUsage};
 pub use resource::{ResourceLine, ResourcesReply, StateReply, SubscriptionStatus};
 pub use route::{Health, RouteFailover, RouteFence, RouteOrder, RouteReply};
 pub use secret::SecretStatus;

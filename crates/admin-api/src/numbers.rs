@@ -56,8 +56,8 @@ pub struct Takeover {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Need {
-    /// `calls` (records in memory), `record_bytes`, `memory` (bytes), or `cpu` (thousandths of a
-    /// core).
+    /// `calls` (records in memory), `record_bytes`, `memory` (bytes), `cpu` (thousandths of a
+    /// core), `relay_calls`, or `relay_packets` (each second).
     pub of: String,
     /// For the load of both sites.
     pub needed: u64,

@@ -34,7 +34,7 @@ pub struct Overview {
     pub route: Option<RouteReply>,
     /// Of a balancer: itself, and then its `peers`.
     pub balancers: Vec<ProcessOverview>,
-    /// Of an edge of a deployment: the witnesses.
+    /// The witnesses and the taps of further hosts. Only the edge of a deployment lists them.
     pub witnesses: Vec<ProcessOverview>,
     /// Of an edge of a deployment: the hosts, and the findings by their causes.
     pub deployment: Option<crate::DeploymentOverview>,

@@ -30,4 +30,22 @@ pub struct RelayStatus {
     pub timeouts: u64,
     /// Calls that have moved there and are without sound now, as far as this engine checks them.
     pub silent_calls: u64,
+    /// What it carries for all engines; absent while that is unknown.
+    pub usage: Option<RelayUsage>,
+}
+
+/// What a relay carries now, by its own count.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct RelayUsage {
+    /// The calls at this relay. A call that takes the ports of two counts twice.
+    pub calls: u64,
+    /// The calls that its ports or its `max-sessions` allow.
+    pub calls_max: u64,
+    /// The packets that its process forwards.
+    pub user_packets_per_s: u64,
+    /// The packets that its kernel module forwards.
+    pub kernel_packets_per_s: u64,
+    /// It is short of ports or cores, so new calls prefer other relays.
+    pub crowded: bool,
 }

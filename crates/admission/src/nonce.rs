@@ -12,8 +12,9 @@ use vocab::{Instant, TokenSecret};
 use crate::recent::Recent;
 use crate::verdict::Arrived;
 
-/// Used credentials that are always remembered.
-const USED_LEAST: usize = 400_000;
+/// Used credentials that are always remembered. So many come from 50,000 phones that refresh every
+/// 20 s, in the ten minutes that a nonce lasts where each edge has its own address.
+const USED_LEAST: usize = 1_600_000;
 /// For how long a phone repeats a request (RFC 3261 §17.1.2.2).
 pub(crate) const REPEATS_FOR: Duration = Duration::from_secs(32);
 

@@ -38,6 +38,8 @@ impl<V> Recent<V> {
     }
 
     pub(crate) fn forget_old(&mut self) {
-        self.old = std::mem::take(&mut self.young);
+        // A large table that had to grow again would hold up the calls each time that it doubles.
+        let young = HashMap::with_capacity(self.young.len());
+        self.old = std::mem::replace(&mut self.young, young);
     }
 }

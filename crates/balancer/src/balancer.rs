@@ -18,6 +18,7 @@ mod connections;
 mod fitness;
 mod line_check;
 mod observers;
+mod overload;
 mod regions;
 mod routes;
 
@@ -611,10 +612,11 @@ impl Balancer {
     fn refuse(&mut self, now: Instant, message: &Message, scan: &Scan<'_>) {
         let source = message.source;
         let is_stream = source.transport.is_stream();
-        // The phones of a dead edge come just when the other site is busiest. After a 503 they
-        // may stay away for longer than their calls wait, so the edge repeats the request.
+        // After a 503 the phones of a dead edge may stay away for longer than their calls wait, so
+        // their REGISTERs also outlast the restart of an engine.
         let registers = matches!(scan.kind, Kind::Request { method: b"REGISTER", .. });
-        let is_too_soon = (registers && is_stream && self.engines.may_be_stalled(now))
+        let is_too_soon = self.engines.may_be_stalled(now)
+            || (registers && is_stream && self.engines.has_served_lately(now))
             || self.engines.may_answer_yet(now)
             || self.asks_until.is_some()
             // The repetition finds the other edge, once the address has moved there.
@@ -687,7 +689,9 @@ impl Balancer {
                 let is_stuck = report.as_ref().is_some_and(|report| report.is_stuck)
                     && self.planted != Some(Planted::StuckEngineServes);
                 let serving = serving && !(is_stuck && self.has_fitter_engine(from));
-                let pong = Pong { engine, serving, is_stuck, knows_flows, reads_verdicts };
+                let shedding = report.as_ref().and_then(|report| report.shedding.clone());
+                let pong =
+                    Pong { engine, serving, is_stuck, knows_flows, reads_verdicts, shedding };
                 let site = self.engines.note_pong(now, from, Instant(nonce), pong);
                 // A site that returns, or an engine that has lost its state tier, hears nobody.
                 if let Some(site) = site.filter(|_| serving) {

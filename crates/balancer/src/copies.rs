@@ -42,8 +42,7 @@ impl Copies {
         // Constant keys: who finds two datagrams of one hash sends his own to another engine.
         let mut hasher = SipHasher13::new_with_keys(0x7265_686f_6d65_0003, 0x6564_6765_0000_0004);
         // The body is left out, because baresip changes its SDP version with each retransmission.
-        let head = memchr::memmem::find(datagram, b"\r\n\r\n").unwrap_or(datagram.len());
-        hasher.write(&datagram[..head]);
+        hasher.write(edge::scan::head_of(datagram));
         let hash = hasher.finish();
         let index = usize::try_from(hash >> (u64::BITS - SLOTS_LOG2)).unwrap_or_default();
         (&mut self.0[index], hash & !COUNT)

@@ -294,6 +294,25 @@ impl EdgeFrame {
         }
     }
 
+    /// Whether a frame holds a datagram that no ringing and no sound waits for: an ACK without a
+    /// body, a 100, the answer to a BYE, or that to an OPTIONS of ours.
+    #[must_use]
+    pub fn can_wait(frame: &[u8]) -> bool {
+        let Some((header, message)) = frame.split_at_checked(HEADER_BYTES) else { return false };
+        if !matches!(header[4], INBOUND | OUTBOUND) || !message.ends_with(b"\r\n\r\n") {
+            return false;
+        }
+        if message.starts_with(b"SIP/2.0 200 ") {
+            let mut cseqs = edge::scan::lines_called(message, b"cseq", b"cseq");
+            let Some(cseq) = cseqs.next() else { return false };
+            return cseq.ends_with(b"BYE") || header[4] == INBOUND && cseq.ends_with(b"OPTIONS");
+        }
+        if message.starts_with(b"ACK ") {
+            return edge::scan::head_of(message).len() + 4 == message.len();
+        }
+        message.starts_with(b"SIP/2.0 100 ")
+    }
+
     /// Turns a frame of [`FrameClass::Ping`] into one of [`FrameClass::Offer`].
     #[must_use]
     pub fn offer(ping: &[u8], secret: &TokenSecret) -> Bytes {

@@ -21,10 +21,13 @@ use std::time::Duration;
 use siphasher::sip::SipHasher13;
 use vocab::{CallKey, EngineId, Instant, SiteId, Transport};
 
+use crate::shedding::Shedding;
 use crate::stats::{EngineStats, Health, SiteStats};
 
 /// A silence of up to this length may be that of a busy engine.
 const STALL_MAX: Duration = Duration::from_secs(5);
+/// Engines that answer without serving are waited for as long as a request is repeated (64*T1).
+const RECOVERY_MAX: Duration = Duration::from_secs(32);
 
 /// What is known of one engine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,6 +52,7 @@ struct Engine {
     reads_verdicts: bool,
     /// The engine says that it cannot commit in some partition, or reaches no relay.
     is_stuck: bool,
+    shedding: Option<Shedding>,
     /// It is down because its pongs have ceased, and not because its port is closed.
     is_silent: bool,
     /// Answers to pings before this moment say nothing: the port was unreachable then.
@@ -60,13 +64,14 @@ struct Engine {
 }
 
 /// What a pong says of its engine.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Pong {
     pub(crate) engine: EngineId,
     pub(crate) serving: bool,
     pub(crate) is_stuck: bool,
     pub(crate) knows_flows: bool,
     pub(crate) reads_verdicts: bool,
+    pub(crate) shedding: Option<Shedding>,
 }
 
 /// What decides the ping of one engine.
@@ -100,6 +105,8 @@ pub(crate) struct Engines {
     started_at: Instant,
     /// When any of them last said that it serves connections.
     served_at: Option<Instant>,
+    /// When the last ping left that any of them has answered, however late.
+    answered_at: Option<Instant>,
 }
 
 impl Engines {
@@ -116,6 +123,7 @@ impl Engines {
             down_after,
             started_at: now,
             served_at: None,
+            answered_at: None,
         };
         for (&site, addrs) in sites {
             for &addr in addrs {
@@ -128,6 +136,7 @@ impl Engines {
                     knows_flows: false,
                     reads_verdicts: false,
                     is_stuck: false,
+                    shedding: None,
                     is_silent: false,
                     ignore_before: Instant(0),
                     widest_gap: Duration::ZERO,
@@ -239,6 +248,11 @@ impl Engines {
         !self.fenced.contains(&site) && self.of(site).any(|engine| engine.takes(over))
     }
 
+    /// What each serving engine of `site` wants dropped.
+    pub(crate) fn sheddings(&self, site: SiteId) -> impl Iterator<Item = Option<&Shedding>> {
+        self.of(site).filter(|engine| engine.takes(Transport::Udp)).map(|it| it.shedding.as_ref())
+    }
+
     pub(crate) fn count_up(&self) -> usize {
         self.table.iter().filter(|engine| engine.takes(Transport::Udp)).count()
     }
@@ -267,13 +281,20 @@ impl Engines {
         pinged_at: Instant,
         pong: Pong,
     ) -> Option<SiteId> {
-        let Pong { engine: id, serving, is_stuck, knows_flows, reads_verdicts } = pong;
+        let Pong { engine: id, serving, is_stuck, knows_flows, reads_verdicts, shedding } = pong;
         let position = *self.by_addr.get(&addr)?;
         let engine = &mut self.table[position];
         let late = pinged_at > now
             || now.since(pinged_at) >= self.down_after
             || pinged_at < engine.ignore_before;
+        if pinged_at <= now {
+            self.answered_at = self.answered_at.max(Some(pinged_at));
+        }
         if late {
+            // A late pong proves no health, but it shows that the engine is only busy.
+            if serving && knows_flows && pinged_at <= now {
+                self.served_at = self.served_at.max(Some(pinged_at));
+            }
             return None;
         }
         (engine.id, engine.knows_flows) = (Some(id), knows_flows);
@@ -293,6 +314,7 @@ impl Engines {
                 }
             }
         };
+        engine.shedding = shedding;
         engine.is_stuck = is_stuck;
         if serving && knows_flows {
             self.served_at = Some(now);
@@ -309,8 +331,19 @@ impl Engines {
     }
 
     /// Whether an engine has served connections so lately that it may do so again in a moment.
-    pub(crate) fn may_be_stalled(&self, now: Instant) -> bool {
+    pub(crate) fn has_served_lately(&self, now: Instant) -> bool {
         self.served_at.is_some_and(|at| now.since(at) < STALL_MAX)
+    }
+
+    /// Whether an engine is briefly silent, or asks the other site after a pause or a start. That
+    /// is how the last site looks when it is busiest, whereas one that has ended has a closed port.
+    pub(crate) fn may_be_stalled(&self, now: Instant) -> bool {
+        let may_run = |it: &Engine| {
+            it.is_silent || matches!(it.state, State::NotServing { .. } | State::Unknown)
+        };
+        self.answered_at.is_some_and(|at| now.since(at) < STALL_MAX)
+            && now.since(self.served_at.unwrap_or(self.started_at)) < RECOVERY_MAX
+            && self.table.iter().any(may_run)
     }
 
     /// Whether this balancer is so new that an engine which has not answered may just be busy.

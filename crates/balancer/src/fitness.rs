@@ -14,10 +14,12 @@
 
 mod advice;
 mod beacon;
+mod further;
 mod lead;
 mod line;
 mod mover;
 mod neighbour;
+mod responder;
 mod table;
 
 use std::collections::VecDeque;
@@ -27,14 +29,15 @@ use std::time::Duration;
 use bytes::Bytes;
 use vocab::{Instant, SiteId, TokenSecret};
 
-pub use advice::{Advice, EdgeUse, HostAdvice, RelayChoice, RelayProof};
+pub use advice::{Advice, EdgeUse, HostAdvice, RelayAdvice, RelayChoice, RelayProof};
 pub(crate) use beacon::Traffic;
-use beacon::{Beacon, Parts, Report, Stamp};
+use beacon::{Beacon, Parts, Report, Signed as _, Stamp};
 pub use lead::{Announce, Shortfall};
 use line::Line;
 pub use mover::Move;
 use mover::{Mover, Stance};
 use neighbour::Neighbour;
+pub use responder::Responder;
 pub use table::{Grade, Row};
 
 /// Time between two beacons on one path.
@@ -55,6 +58,8 @@ const EDGES: [usize; 2] = [0, 1];
 pub struct Config {
     /// The host of site 1's edge, the host of site 2's edge, and then the witnesses.
     pub members: Vec<Member>,
+    /// The hosts that have a relay and no edge. The edges probe them, and they have no vote.
+    pub further: Vec<Member>,
     /// The place of this host among the members.
     pub me: usize,
     /// Differs from one start to the next.
@@ -159,6 +164,7 @@ pub struct Fitness {
     neighbours: Vec<Neighbour>,
     /// The public line of each edge.
     lines: [Line; 2],
+    further: further::Hosts,
     started_at: Instant,
     /// When this process started or last went on after a pause.
     awake_at: Instant,
@@ -200,6 +206,7 @@ impl Fitness {
             own,
             neighbours: config.members.iter().map(Neighbour::new).collect(),
             lines: Default::default(),
+            further: further::Hosts::new(now, &config.further),
             started_at: now,
             awake_at: now,
             apart_at: now,
@@ -283,6 +290,7 @@ impl Fitness {
         if EDGES.contains(&self.config.me) {
             self.judge_lines();
             self.judge_lead();
+            self.probe_further();
         }
         self.judge_move();
         for to in 0..self.neighbours.len() {
@@ -304,8 +312,9 @@ impl Fitness {
             echo: self.neighbours[to].echo,
             report: self.own.clone(),
             relayed: relayed.cloned().collect(),
+            sightings: if EDGES.contains(&to) { self.further.sightings() } else { Vec::new() },
         };
-        let bytes = beacon.encode(self.own.at, &self.config.secret);
+        let bytes = beacon.seal(self.own.at, &self.config.secret);
         let public = self.neighbours[to].public_address;
         self.outputs.push_back(Output::Send {
             path: Path::Public,
@@ -317,8 +326,11 @@ impl Fitness {
     }
 
     fn take_beacon(&mut self, now: Instant, path: Path, from: SocketAddr, bytes: &Bytes) {
-        let Some(beacon) = Beacon::decode(now, bytes, &self.config.secret) else {
-            self.refused += 1;
+        let Some(beacon) = Beacon::open(now, bytes, &self.config.secret) else {
+            match responder::Echo::open(now, bytes, &self.config.secret) {
+                Some(echo) => self.take_echo(now, path, &echo),
+                None => self.refused += 1,
+            }
             return;
         };
         let is_fresh = beacon.echo.is_some_and(|echo| {
@@ -329,7 +341,11 @@ impl Fitness {
         if !is_fresh {
             return;
         }
+        let is_of_edge = EDGES.contains(&(beacon.report.member as usize));
         sender.note_beacon(now, path, from, beacon.report);
+        if is_of_edge {
+            self.further.note_sightings(now, &beacon.sightings);
+        }
         for report in beacon.relayed {
             if let Some(author) = self.neighbour_mut(report.member) {
                 author.note_report(report);

@@ -48,25 +48,25 @@ pub struct Stats {
 /// Datagrams dropped, by cause.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Drops {
-    /// CRLF keep-alives and empty datagrams.
+    /// CRLF keep-alives and empty datagrams, which are dropped.
     pub keep_alives: u64,
     /// Responses that answer no branch of ours.
     pub strange_responses: u64,
-    /// No healthy engine where it had to go.
+    /// Datagrams dropped because their site had no healthy engine.
     pub no_engine: u64,
-    /// Not SIP, beyond what is passed on to be answered.
+    /// Datagrams dropped because they are not SIP, beyond those passed on to be answered.
     pub not_sip: u64,
-    /// Too long to be framed for an engine.
+    /// Datagrams dropped because they are too long to be framed for an engine.
     pub too_long: u64,
     /// Probes of sites none of whose engines is healthy.
     pub probes: u64,
     /// Reports of witnesses that are not newer than one that came before, or of too many witnesses.
     pub old_reports: u64,
-    /// Messages of a site that was given up, and has not merged yet.
+    /// Messages dropped because their site was given up, and has not merged yet.
     pub fenced: u64,
-    /// Messages that waited in a socket while this balancer stood still.
+    /// Messages dropped because they waited in a socket while this process was frozen.
     pub stale: u64,
-    /// On the inner socket: not from a configured engine, or not a frame of ours.
+    /// Datagrams on the inner socket that are not valid frames of a configured engine.
     pub bad_frames: u64,
 }
 

@@ -12,6 +12,7 @@ use wire::{Message as _, Reader, Writer};
 
 use crate::fitness::Advice;
 use crate::policy::Fence;
+use crate::shedding::Shedding;
 
 /// Entries of one list; further ones are left out.
 const LIST_MAX: usize = 64;
@@ -60,6 +61,8 @@ pub struct SiteReport {
     pub merged: Vec<u64>,
     /// The sites that it has taken over from, and has given all their calls back to.
     pub returned: Vec<SiteId>,
+    /// The new calls that the engine wants dropped. An older release does not read so far.
+    pub shedding: Option<Shedding>,
 }
 
 impl SitesSeen {
@@ -95,7 +98,7 @@ impl SitesSeen {
 
 impl SiteReport {
     /// ```text
-    /// flags|count|sites (2 each)|count|ids (8 each)|count|sites (2 each)
+    /// flags|count|sites (2 each)|count|ids (8 each)|count|sites (2 each)|shedding, if any
     /// ```
     pub(crate) fn put(&self, out: &mut Vec<u8>) {
         out.put_u8(
@@ -107,6 +110,9 @@ impl SiteReport {
         put_list(&self.heard_by_others, out, |site, out| out.put_u16(site.0));
         put_list(&self.merged, out, |id, out| out.put_u64(*id));
         put_list(&self.returned, out, |site, out| out.put_u16(site.0));
+        if let Some(shedding) = &self.shedding {
+            shedding.put(out);
+        }
     }
 
     pub(crate) fn read(mut from: &[u8]) -> Option<Self> {
@@ -119,6 +125,7 @@ impl SiteReport {
             heard_by_others: list(&mut from, site)?,
             merged: list(&mut from, |from| from.try_get_u64().ok())?,
             returned: list(&mut from, site).unwrap_or_default(),
+            shedding: Shedding::read(&mut from),
         })
     }
 }

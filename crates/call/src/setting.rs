@@ -69,6 +69,8 @@ pub struct Setting {
     pub edge: Edge,
     /// The edges, where each replaces that name by its own.
     pub edges: edges::Edges,
+    /// The names of the relays that this engine has given up. Their calls leave without asking.
+    pub lost_relays: Vec<String>,
     /// Timer values of RFC 3261.
     pub timers: SipTimers,
     /// Timer values of RFC 4028.
@@ -225,6 +227,7 @@ impl Setting {
             here,
             secret,
             edge,
+            lost_relays: Vec::new(),
             edges: edges::Edges::default(),
             timers: SipTimers::default(),
             session: SessionTimers::default(),

@@ -26,3 +26,9 @@ pub(crate) mod servlet;
 pub(crate) mod session_timers;
 pub(crate) mod subscription;
 pub(crate) mod trunk;
+
+/// Gives a list room for its usual number of items, before one is added. By itself it would take
+/// room for four, and legs and transactions have hundreds of bytes each.
+pub(crate) fn reserve_usual<T>(list: &mut Vec<T>, usual: usize) {
+    list.reserve_exact(usual.saturating_sub(list.len()));
+}

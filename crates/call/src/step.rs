@@ -19,7 +19,7 @@ use vocab::Instant;
 
 use crate::container::chain;
 use crate::io::input_output::{Changed, Effect, Input, Step};
-use crate::records::bindings::{keep_alive, reg_event, second_flow};
+use crate::records::bindings::{keep_alive, reg_event, rest, second_flow};
 use crate::records::resource;
 use crate::records::subscription::{self, notifying};
 use crate::records::trunk::registration;
@@ -45,9 +45,9 @@ impl Call {
     /// As [`Call::step`], where the caller has the call as it was: at this step, or at the first of
     /// several. [`Step::changed`] counts from there.
     ///
-    /// `before` may be left out if [`Call::is_moved_on_by`] holds for the first of the steps. Each
-    /// step is then taken to have changed the crossing section. Without a `meter`, outside legs
-    /// are not judged.
+    /// `before` may be left out if [`Call::is_moved_on_by`] or [`Call::is_moved_on_by_reply`] holds
+    /// for the first of the steps. Each step is then taken to have changed the crossing section.
+    /// Without a `meter`, outside legs are not judged.
     pub fn step_since(
         &mut self,
         before: Option<&Call>,
@@ -161,7 +161,8 @@ impl Stepper<'_> {
         for _ in 0..DUE_ROUNDS_MAX {
             let next = [self.call.crossing.next_deadline_of_sip(), self.call.local.next_deadline()];
             let ping = self.call.crossing.next_ping();
-            if next.into_iter().flatten().chain(ping).all(|at| at > self.env.now) {
+            let resting = self.call.crossing.next_deadline_of_rest();
+            if next.into_iter().flatten().chain(ping).chain(resting).all(|at| at > self.env.now) {
                 return;
             }
             registration::drive(self, |it| it.fire());
@@ -169,6 +170,7 @@ impl Stepper<'_> {
             self.fire_server_txs();
             self.fire_client_txs();
             self.fire_sessions();
+            rest::fire(&mut self.call.crossing.applications, &self.env);
             self.fire_application_timers();
             edges::follow(self, Input::Due);
             second_flow::fire(&mut self.call.crossing.applications, &self.env, &mut self.effects);

@@ -10,8 +10,10 @@ use memchr::memmem;
 use vocab::{Flow, Transport};
 
 use crate::config::Listener;
-use crate::scan::{Kind, Scan, first_value, lines_called};
+use crate::scan::{Kind, Scan, first_value, headers, lines_called};
 
+/// The headers in whose URIs an engine names itself.
+const RENAMED: [&[u8]; 3] = [b"contact", b"m", b"record-route"];
 const VIA_UDP: &[u8] = b"SIP/2.0/UDP ";
 
 /// The name of one edge among several, for its datagrams.
@@ -19,24 +21,45 @@ const VIA_UDP: &[u8] = b"SIP/2.0/UDP ";
 pub struct OwnName {
     ours: Bytes,
     listener: Listener,
+    /// Engines write the name of this very edge, as they do for the first one of a deployment.
+    is_ours: bool,
 }
 
 impl OwnName {
     /// `ours` is the `host:port` that engines write. With the `port` 0, none is named.
     #[must_use]
     pub fn new(ours: Bytes, host: String, port: u16) -> Self {
-        Self { ours, listener: Listener { transport: Transport::Udp, host: Some(host), port } }
+        let is_ours = ours == format!("{host}:{port}");
+        let listener = Listener { transport: Transport::Udp, host: Some(host), port };
+        Self { ours, listener, is_ours }
     }
 
     /// The message as it leaves through this edge.
     #[must_use]
     pub fn apply(&self, message: &[u8]) -> Bytes {
+        if self.is_named_in(message) {
+            return Bytes::copy_from_slice(message);
+        }
         let (transport, listener) = (Transport::Udp, Some(&self.listener));
         Naming { transport, listener, offers_alias: false }.apply(
             message,
             &Scan::of(message),
             &self.ours,
         )
+    }
+
+    /// Whether renaming would change nothing. That shows without reading beyond the top Via.
+    fn is_named_in(&self, message: &[u8]) -> bool {
+        if !self.is_ours {
+            return false;
+        }
+        if message.starts_with(b"SIP/") {
+            return true;
+        }
+        let Some(via) = lines_called(message, b"via", b"v").next() else { return false };
+        let params = via.strip_prefix(VIA_UDP).and_then(|rest| rest.strip_prefix(&self.ours[..]));
+        params.is_some_and(|params| params.starts_with(b";"))
+            && !first_value(via).ends_with(Flow::VIA_AS_WRITTEN.as_bytes())
     }
 }
 
@@ -72,9 +95,10 @@ impl Naming<'_> {
                 edits.push((range(message, &via[via.len()..]), ";alias".to_owned()));
             }
         }
-        let contacts = lines_called(message, b"contact", b"m");
-        let routes = lines_called(message, b"record-route", b"record-route");
-        for line in contacts.chain(routes).filter(|_| !ours.is_empty()) {
+        for (name, line) in headers(message) {
+            if ours.is_empty() || !RENAMED.iter().any(|known| name.eq_ignore_ascii_case(known)) {
+                continue;
+            }
             for at in memmem::find_iter(line, ours) {
                 let (before, rest) = line.split_at(at);
                 let (place, after) = rest.split_at(ours.len());
@@ -157,8 +181,19 @@ mod tests {
         let cancel = |mark: &str| {
             format!("CANCEL sip:c SIP/2.0\r\nVia: SIP/2.0/UDP all:5060;branch=z{mark}\r\n\r\n")
         };
-        let own = OwnName::new("all:5060".into(), "edge2".into(), 0);
-        assert_eq!(own.apply(cancel(Flow::VIA_AS_WRITTEN).as_bytes()), cancel(""));
+        for (host, port) in [("edge2", 0), ("all", 5060)] {
+            let own = OwnName::new("all:5060".into(), host.into(), port);
+            assert_eq!(own.apply(cancel(Flow::VIA_AS_WRITTEN).as_bytes()), cancel(""));
+        }
+    }
+
+    #[test]
+    fn the_first_edge_renames_a_via_that_names_the_second() {
+        let bye = |at: &str| format!("BYE sip:c SIP/2.0\r\nVia: SIP/2.0/UDP {at};branch=z\r\n\r\n");
+        let own = OwnName::new("all:5060".into(), "all".into(), 5060);
+        for written in ["all:5060", "all:50600", "edge2:5060"] {
+            assert_eq!(own.apply(bye(written).as_bytes()), bye("all:5060"));
+        }
     }
 
     #[test]

@@ -126,16 +126,28 @@ pub fn lines_called<'a>(
     long: &'a [u8],
     compact: &'a [u8],
 ) -> impl Iterator<Item = &'a [u8]> {
+    headers(datagram)
+        .filter(move |(name, _)| {
+            name.eq_ignore_ascii_case(long) || name.eq_ignore_ascii_case(compact)
+        })
+        .map(|(_, value)| value)
+}
+
+/// The name and the value of every header line, in order.
+pub(crate) fn headers(datagram: &[u8]) -> impl Iterator<Item = (&[u8], &[u8])> {
     Lines(datagram)
         .take(LINES_MAX)
         .skip_while(|line| line.is_empty())
         .skip(1)
         .take_while(|line| !line.is_empty())
         .filter_map(split_header)
-        .filter(move |(name, _)| {
-            name.eq_ignore_ascii_case(long) || name.eq_ignore_ascii_case(compact)
-        })
-        .map(|(_, value)| value)
+}
+
+/// A message without its body, and without the two line ends before that.
+pub fn head_of(datagram: &[u8]) -> &[u8] {
+    let mut ends = memchr::memchr_iter(b'\r', datagram);
+    let end = ends.find(|at| datagram[*at..].starts_with(b"\r\n\r\n"));
+    &datagram[..end.unwrap_or(datagram.len())]
 }
 
 /// The lines of a header section, continuation lines with the line they continue.

@@ -257,6 +257,10 @@ pub(crate) fn labels(
 ) -> Box<[Label]> {
     let mut labels = call.labels();
     labels.extend(call.edge_labels(edges));
+    // A call without a relay or an edge of its own has nothing to move.
+    if !labels.is_empty() && call.moves_first() {
+        labels.push(Label::MOVES_FIRST);
+    }
     call.add_paid_labels(&mut labels);
     let had = had.iter().filter(|label| label.is_counted() && !is_of_leg(**label));
     for label in had.chain(gained.iter().map(|(label, _)| label)) {

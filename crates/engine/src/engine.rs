@@ -2,12 +2,13 @@
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
+use std::net::SocketAddr;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use call::{Destination, Heard, Peer};
-use sip_message::StatusCode;
+use sip_message::{Method, StatusCode};
 use tier_protocol::{Cause, Command, GateMessage, Reply, SCHEMA_FIRST};
 use vocab::{CallKey, Instant, Mark, ReplicaId, SiteId, ViewNumber};
 
@@ -202,9 +203,8 @@ impl Engine {
                 }
                 self.sites.note_doubt(now, may);
             }
-            Input::EdgesLost(lost) => {
-                self.config.setting.update(|it| it.edges.lost.clone_from(&lost))
-            }
+            Input::EdgesLost(lost) => self.lose_edges(now, &lost),
+            Input::RelaysLost(lost) => self.lose_relays(now, &lost),
             Input::StoodStill => self.tellers.outdate(),
             Input::Clock(wall) => self.config.setting.note_clock(now, wall),
             Input::Drain(true) => self.takes = Takes::Nothing,
@@ -294,6 +294,20 @@ impl Engine {
         (old.setting, old.admission, old.limits) = (setting, admission, limits);
     }
 
+    fn lose_edges(&mut self, now: Instant, lost: &[SocketAddr]) {
+        if !lost.is_empty() {
+            self.overload.takeover.note_loss(now);
+        }
+        self.config.setting.update(|it| it.edges.lost = lost.to_vec());
+    }
+
+    fn lose_relays(&mut self, now: Instant, lost: &[String]) {
+        if !lost.is_empty() {
+            self.overload.takeover.note_loss(now);
+        }
+        self.config.setting.update(|it| it.lost_relays = lost.to_vec());
+    }
+
     fn set_tenants(&mut self, tenants: Vec<crate::Tenant>) {
         for tenant in tenants {
             let domain = tenant.domain.clone();
@@ -313,7 +327,11 @@ impl Engine {
                     self.config.setting.update(|it| it.schema_max = schema);
                 }
                 let outranked = self.sites.outranks_any();
+                let heard = self.sites.count_alive();
                 self.sites.note(now, message);
+                if self.sites.count_alive() < heard {
+                    self.overload.takeover.note_loss(now);
+                }
                 // A cached header lacks the newest acknowledgements, which say what has crossed.
                 if self.sites.outranks_any() && !outranked {
                     self.cache.clear();
@@ -414,11 +432,22 @@ impl Engine {
             return self.refuse_closed(&arrival);
         }
         if !self.turns.has_room(&self.config.limits, key, &arrival) {
+            let is_first_request = arrival.begins() && arrival.sip().is_some();
+            let is_invite = arrival.request().is_some_and(|it| it.method == Method::Invite);
+            if is_first_request && self.overload.takeover.puts_off(now, is_invite, &mut self.stats)
+            {
+                return;
+            }
             return self.refuse_overload(&arrival);
         }
         if (arrival.registers() || arrival.subscribes())
             && let Some(away) = self.sends_away(now, key, &arrival)
         {
+            let pace =
+                if arrival.registers() { &mut self.registrations } else { &mut self.subscriptions };
+            if pace.is_brisk() && self.overload.takeover.puts_off(now, false, &mut self.stats) {
+                return pace.forget_last();
+            }
             self.stats.refused_registrations += u64::from(arrival.registers());
             self.stats.refused_subscriptions += u64::from(arrival.subscribes());
             return self.refuse_until(&arrival, StatusCode::SERVICE_UNAVAILABLE, away);
@@ -580,10 +609,7 @@ impl Engine {
             Reply::NotHere { key, turn } => self.on_not_here(now, key, turn),
             // It was handled above, because it counts whatever view it comes from.
             Reply::StaleView { .. } => {}
-            Reply::Lost { key: _, record, unseen_for } => {
-                let bills = crate::step::bill_lost(&record, unseen_for, now, &self.config.setting);
-                self.transmit(bills, record.header.stamp.epoch);
-            }
+            Reply::Lost { key: _, record, unseen_for } => self.bill_lost(now, &record, unseen_for),
             Reply::Announce { key, editions, sites } => {
                 news::pass_on(&mut self.tier, Some(key), &editions, &sites);
             }

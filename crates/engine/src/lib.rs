@@ -60,6 +60,7 @@ mod stateless;
 mod stats;
 mod step;
 mod store;
+mod takeover;
 mod tellers;
 mod terminations;
 mod tier;

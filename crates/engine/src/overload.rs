@@ -28,6 +28,7 @@ use vocab::{Instant, TokenSecret};
 use crate::config::Config;
 use crate::registrations::Registrations;
 use crate::stats::Stats;
+use crate::takeover::Takeover;
 pub use flood::Flood;
 use glance::Glance;
 use memory::Memory;
@@ -61,6 +62,7 @@ pub(crate) struct Overload {
     pub(crate) waited: Duration,
     /// As [`crate::Input::Repeats`] said of the next datagram.
     pub(crate) repeats: bool,
+    pub(crate) takeover: Takeover,
     lag: TierLag,
     pressure: Pressure,
     /// Call-IDs, so that the request that answers a challenge passes like a repetition.
@@ -80,6 +82,7 @@ impl Overload {
         Self {
             waited: Duration::ZERO,
             repeats: false,
+            takeover: Takeover::default(),
             lag: TierLag::default(),
             pressure: Pressure::default(),
             taken: Memory::new(TAKEN_FOR),
@@ -146,6 +149,7 @@ impl Overload {
         let call = name_of(request.call_id, secret);
         let transaction = call ^ secret.authenticate(&[request.via]);
         let via = via::Top::of(request.via);
+        let is_invite = method == "INVITE";
         if !self.refused.has(transaction) {
             // A client of RFC 7339 has held back its share already. Of a repetition only the
             // engine that got the first copy knows whether it was taken.
@@ -160,6 +164,10 @@ impl Overload {
                 stats.urgent_in_backlog += 1;
                 return Verdict::Passes;
             }
+            if self.takeover.puts_off(now, is_invite, stats) {
+                stats.surplus_invites += u64::from(is_invite);
+                return Verdict::Ends;
+            }
             if repeats {
                 stats.dropped_overload += 1;
                 return Verdict::Ends;
@@ -168,7 +176,7 @@ impl Overload {
         }
         stats.refused_overload += 1;
         stats.refused_backlog += 1;
-        stats.refused_backlog_invites += u64::from(method == "INVITE");
+        stats.surplus_invites += u64::from(is_invite);
         if via.has_oc {
             self.clients_until = now + CLIENTS_FOR;
         }

@@ -36,6 +36,7 @@ pub(crate) struct Plan {
 pub(crate) struct Outset<'a> {
     setting: &'a Setting,
     arrivals: &'a [Arrival],
+    repeats: bool,
     was_whole: bool,
     was_acknowledged: bool,
     had_ended: bool,
@@ -60,6 +61,7 @@ impl<'a> Outset<'a> {
         Some(Self {
             setting,
             arrivals,
+            repeats,
             was_whole: header.is_some_and(RecordHeader::is_whole),
             was_acknowledged: header.is_some() && call.is_acknowledged(setting),
             had_ended: call.has_ended() && !(repeats && is_under_way),
@@ -77,6 +79,14 @@ impl<'a> Outset<'a> {
         let has_ended = call.has_ended();
         let is_idle = changed == Changed::Nothing && !self.was_whole;
         if self.had_ended && has_ended || is_idle || call.is_busy() {
+            return Plan::default();
+        }
+        // The backup's copy outlasts all that a resting phone is told without a change of it.
+        if changed != Changed::Crossing
+            && !self.repeats
+            && call.is_resting()
+            && self.arrivals.iter().all(|it| it.sip().is_some())
+        {
             return Plan::default();
         }
         // The application that chose the level may have left a call that is ending.

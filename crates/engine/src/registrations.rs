@@ -35,6 +35,17 @@ impl Registrations {
         Self { interval, ahead, next_at: start, all_until: start }
     }
 
+    /// Whether the phones of a lost host get through while they repeat their requests. A pace that
+    /// an operator has set below the default needs Retry-After to spread them.
+    pub(crate) fn is_brisk(&self) -> bool {
+        self.interval <= Duration::from_millis(1)
+    }
+
+    /// The last one was not sent away after all, and counts when it is repeated.
+    pub(crate) fn forget_last(&mut self) {
+        self.all_until = self.all_until - self.interval;
+    }
+
     /// Counts one that came: whether there is room for it, or the longest that it is to be sent
     /// away for. `least`: the shortest.
     pub(crate) fn come(&mut self, now: Instant, least: Duration) -> Result<(), Duration> {

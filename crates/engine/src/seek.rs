@@ -199,7 +199,10 @@ impl Engine {
         // The registration that another site has forwarded a REGISTER to has expired meanwhile.
         let registers =
             |it: &&mut Arrival| it.is_named() && it.told().is_none() && it.was_forwarded();
-        turn.arrivals.iter_mut().filter(registers).for_each(|it| it.origin = Origin::Outside);
+        // A returning site would refuse it, although its phone has asked a site that serves.
+        if self.sites.is_serving() {
+            turn.arrivals.iter_mut().filter(registers).for_each(|it| it.origin = Origin::Outside);
+        }
         let (mut sought, others) = split(std::mem::take(&mut turn.arrivals), Arrival::is_sought);
         let unanswered = sought.extract_if(.., |it| self.may_live_behind_cut(it)).count();
         self.stats.dropped_homeless += unanswered as u64;

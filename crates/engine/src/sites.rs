@@ -183,6 +183,10 @@ impl Sites {
         now < self.twins_until && !self.alive.is_empty()
     }
 
+    pub(crate) fn count_alive(&self) -> usize {
+        self.alive.len()
+    }
+
     pub(crate) fn hears_any(&self) -> bool {
         !self.alive.is_empty()
     }

@@ -38,6 +38,7 @@ impl Standby {
             | Input::Clock(_)
             | Input::MayBeReplaced(_)
             | Input::EdgesLost(_)
+            | Input::RelaysLost(_)
             | Input::Changed(_)
             | Input::Tenants(_)
             | Input::Groups { .. }

@@ -40,23 +40,26 @@ pub struct Stats {
     pub refused_overload: u64,
     /// Of them, those refused because messages waited too long.
     pub refused_backlog: u64,
-    /// Of those, the INVITEs.
-    pub refused_backlog_invites: u64,
+    /// The INVITEs that were refused or put off because messages waited too long.
+    pub surplus_invites: u64,
     /// How often messages began to wait too long.
     pub backlogs: u64,
-    /// Emergency and priority calls that passed when they would have been refused for that.
+    /// Emergency and priority calls that passed when they would have been refused for overload.
     pub urgent_in_backlog: u64,
+    /// Requests that found no room during a takeover or a return, and were left to their
+    /// repetition.
+    pub put_off_in_takeover: u64,
     /// REGISTERs refused with 503, as more came than the engine takes.
     pub refused_registrations: u64,
-    /// SUBSCRIBEs and PUBLISHes that were sent away in the same manner.
+    /// SUBSCRIBEs and PUBLISHes refused with 503, as more came than the engine takes.
     pub refused_subscriptions: u64,
     /// Turns of watchers whose resource could not be read. They are handed again.
     pub resources_unread: u64,
     /// INVITEs refused beyond a bound of their user.
     pub bound_user: u64,
-    /// The same, of their peer.
+    /// INVITEs refused beyond a bound of their peer.
     pub bound_peer: u64,
-    /// The same, of their source.
+    /// INVITEs refused beyond a bound of their source.
     pub bound_source: u64,
     /// Emergency calls of strangers that were refused beyond their bound at once.
     pub bound_emergency: u64,
@@ -93,7 +96,7 @@ pub struct Stats {
     pub released: u64,
     /// Of them, accounting records.
     pub accounts: u64,
-    /// Due calls worked.
+    /// Calls that were processed because a timer was due.
     pub due: u64,
     /// Calls that were stepped because a relay or a mixer of theirs died.
     pub nudged: u64,
@@ -179,8 +182,8 @@ pub struct Stats {
     pub entries_poison: u64,
     /// Records and tombstones of those batches that were stored.
     pub entries_stored: u64,
-    /// Those that were stale.
+    /// Entries of batches that were older than the copy here.
     pub entries_stale: u64,
-    /// Those whose sender must yield.
+    /// Entries of batches from a site that no longer owns the call.
     pub entries_superseded: u64,
 }

@@ -141,8 +141,11 @@ impl Form {
     /// Says in the hints how the record crosses.
     fn follow(&mut self, plan: Plan, job: &Job<'_>) {
         let had = |number| job.start.header().is_some_and(|it| it.has_hint_of(number));
-        // The other site's copy must lose the transactions that have ended here.
-        let is_news = plan.is_news || !plan.is_whole && had(RecordHeader::WHOLE);
+        // The other site's copy must lose the transactions that have ended here. That of a resting
+        // phone has only a response to lose, which can wait for its renewal.
+        let is_trimmed = !plan.is_whole && had(RecordHeader::WHOLE);
+        let may_wait = || self.call.is_resting() && !had(RecordHeader::UNDER_WAY);
+        let is_news = plan.is_news || is_trimmed && !may_wait();
         self.plan = Plan { is_news, ..plan };
         let is_under_way = !self.boundary || self.ended;
         if plan.is_whole {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use call::{Effect, Heard};
-use tier_protocol::{Command, Refusal};
+use tier_protocol::{Command, Record, RecordHeader, Refusal};
 use vocab::{CallKey, Epoch, Instant, PartitionId, ReplicaId, Stamp, ViewNumber};
 
 use crate::arrival::Arrival;
@@ -44,6 +44,18 @@ impl Engine {
         turn.wake_at = now + self.renew_after();
         turn.state = State::Store(Box::new(storing));
         self.turns.keep(key, turn);
+    }
+
+    /// Bills a call that all sites may have lost. Nothing is put for it, so its CDRs go to the
+    /// replicas by themselves: the backup site may never have heard of the call.
+    pub(crate) fn bill_lost(&mut self, now: Instant, record: &Record, unseen_for: Duration) {
+        let RecordHeader { key, stamp, .. } = *record.header;
+        let mut bills = crate::step::bill_lost(record, unseen_for, now, &self.config.setting);
+        if let Some(cdrs) = crate::cdrs::pack(&mut bills, now, &self.config.setting) {
+            let command = |view| Command::CopyCdrs { view, key, base: stamp, cdrs: cdrs.clone() };
+            self.tier.tell_everybody(key, command);
+        }
+        self.transmit(bills, stamp.epoch);
     }
 
     pub(crate) fn renew_after(&self) -> Duration {
@@ -108,8 +120,11 @@ impl Engine {
                 let is_kept = goes_on && !flags.ended && !has_bills && number != 0;
                 self.tier.unlock_everywhere(wait, (key, token), is_kept.then_some((stamp, number)));
                 // A registration, or a call that has ended, is seldom needed again soon, and many
-                // would push all calls out.
-                if let Some(call) = call.filter(|it| !it.is_only_timers() && !it.has_ended()) {
+                // would push all calls out. The answer to a ping takes its record out again.
+                if let Some(call) = call
+                    && (!call.is_only_timers() || call.expects_pong())
+                    && !call.has_ended()
+                {
                     self.cache.insert(key, Cached { header: record.header, call });
                 }
             }

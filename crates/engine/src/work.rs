@@ -11,7 +11,7 @@ use tier_protocol::resource;
 use tier_protocol::{Cause, Doubt, Phase, PutFlags, Record, RecordHeader, StrikeKind, Tombstone};
 use vocab::{CallKey, Epoch, Instant, LockToken, SiteId, Stamp, TokenSecret, Version};
 
-use crate::arrival::{Arrival, Kind, Origin};
+use crate::arrival::{Arrival, Content, Kind, Origin};
 use crate::batching;
 use crate::bounds::{self, Hindrance};
 use crate::cache::{Cached, Lent};
@@ -34,10 +34,11 @@ impl Engine {
     /// for the lock. Only a turn that puts may do so, as a put finds out if the lock has ended.
     pub(crate) fn begin_turn(&mut self, now: Instant, key: CallKey, mut turn: Turn) {
         turn.is_batched = false;
+        let may_have_twins = self.sites.may_have_twins(now);
         let fits = |stamp| {
-            self.cache
-                .get(key)
-                .is_some_and(|it| it.header.stamp == stamp && is_moved_on(&it.call, &turn))
+            self.cache.get(key).is_some_and(|it| {
+                it.header.stamp == stamp && is_moved_on(&it.call, &turn, may_have_twins)
+            })
         };
         let Some((stamp, number)) = self.tier.unlocks.reclaim(now, key, fits) else {
             return self.ask(now, key, turn);
@@ -55,6 +56,7 @@ impl Engine {
         record: Option<Record>,
     ) {
         let Some(mut turn) = self.take_for_grant(key, &grant) else { return };
+        self.overload.takeover.note_grant(now, grant.cause);
         let Some(record) = record else {
             return self.work_nothing(now, key, turn, grant);
         };
@@ -252,7 +254,7 @@ impl Engine {
     ) {
         let kept = grant.base.and_then(|stamp| self.cache.take(key, stamp));
         match kept {
-            Some(cached) if is_moved_on(&cached.call, &turn) => {
+            Some(cached) if is_moved_on(&cached.call, &turn, self.sites.may_have_twins(now)) => {
                 self.stats.cache_hits += 1;
                 self.step(now, key, turn, grant, Start::Lent(&Lent::from(cached)));
             }
@@ -649,9 +651,16 @@ fn by_time(
 
 /// Whether the turn's first message changes the call for sure. A stranger has no token, and so
 /// cannot cause puts in this way.
-fn is_moved_on(call: &Call, turn: &Turn) -> bool {
-    let first = turn.arrivals.first().filter(|arrival| arrival.has_token);
-    first.and_then(Arrival::sip).is_some_and(|(message, _)| call.is_moved_on_by(message))
+fn is_moved_on(call: &Call, turn: &Turn, may_have_twins: bool) -> bool {
+    let Some(first) = turn.arrivals.first() else { return false };
+    match &first.content {
+        Content::Sip(message, _) => first.has_token && call.is_moved_on_by(message),
+        // A lent call is never taken for a false start, and a reply does not prove that it is none.
+        Content::Replied(replied) => {
+            !may_have_twins && turn.seek.has_twin.is_none() && call.is_moved_on_by_reply(replied)
+        }
+        Content::Told(_) | Content::Found => false,
+    }
 }
 
 /// A record that has slept may have missed a revocation, and a refresh gives no password.

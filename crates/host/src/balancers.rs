@@ -232,8 +232,12 @@ impl Balancers {
         (is_any_silent, heard)
     }
 
-    /// One edge is believed at a time, because two may differ for a moment.
     fn advice(&self, now: Instant) -> &[HostAdvice] {
+        self.believed(now).map_or(&[], |advice| &advice.hosts)
+    }
+
+    /// One edge is believed at a time, because two may differ for a moment.
+    fn believed(&self, now: Instant) -> Option<&Advice> {
         let advising = self.all.iter().filter_map(|seen| {
             let (said, at) = seen.verdict.as_ref()?;
             if said.advice.hosts.is_empty() || now.since(*at) > HEARD_WITHIN {
@@ -241,17 +245,18 @@ impl Balancers {
             }
             let is_near = Some(seen.address) == self.near;
             let rank = if is_near { *at + NEAR_ADVICE_FOR } else { *at };
-            Some((rank, &said.advice.hosts))
+            Some((rank, &said.advice))
         });
-        advising.max_by_key(|(rank, _)| *rank).map_or(&[], |(_, hosts)| hosts)
+        advising.max_by_key(|(rank, _)| *rank).map(|(_, advice)| advice)
     }
 
     pub(crate) fn changed_advice(&mut self, now: Instant) -> Option<Advice> {
-        let hosts = self.advice(now);
-        if hosts == self.told.hosts {
+        let none = Advice::default();
+        let advice = self.believed(now).unwrap_or(&none);
+        if *advice == self.told {
             return None;
         }
-        self.told = Advice { hosts: hosts.to_vec() };
+        self.told = advice.clone();
         Some(self.told.clone())
     }
 

@@ -74,6 +74,8 @@ pub(crate) struct EngineSide<E> {
     pub(crate) is_draining: bool,
     /// The engine reaches no relay that works, although there is one.
     pub(crate) lacks_relay: bool,
+    /// The new calls that the edges are to drop.
+    pub(crate) shedding: Option<balancer::Shedding>,
     /// It had an input, and not all of its outputs are taken.
     pub(crate) is_busy: bool,
     /// The other sites of the configuration.
@@ -119,6 +121,7 @@ impl<E: EngineCore> EngineSide<E> {
             is_serving: false,
             is_draining: false,
             lacks_relay: false,
+            shedding: None,
             is_busy: false,
             configured: site.peers.keys().copied().collect(),
             peers: Vec::new(),

@@ -1,6 +1,7 @@
 //! Turns the events of a step into those of the feed, with their ids and ranks (decision 63).
 //!
-//! Every site makes the same of them. A driver calls this away from its main loop.
+//! Every site makes the same of them. Stores keep the steps, and call this when they are read. So
+//! the number, ids and ranks of the events of a step must stay the same in later releases.
 
 use std::hash::Hasher;
 
@@ -19,8 +20,24 @@ const TIME_MAX_MS: u64 = (1 << 48) - 1;
 /// The events of a step that was stored in this epoch.
 #[must_use]
 pub fn read(events: &Events, epoch: Epoch) -> Vec<CallEvent> {
+    read_some(events, epoch, &|_| true).into_iter().map(|(_, event)| event).collect()
+}
+
+/// What [`read`] makes of some events of a step, each with its place among all that it makes.
+#[must_use]
+pub fn read_some(
+    events: &Events,
+    epoch: Epoch,
+    is_wanted: &dyn Fn(&Event) -> bool,
+) -> Vec<(u64, CallEvent)> {
     let mut all = Vec::new();
+    let mut next = 0;
     for event in &events.list {
+        let place = next;
+        next += types(event).len() as u64;
+        if !is_wanted(event) {
+            continue;
+        }
         let (name, what) = describe(event, events);
         let mut told = about(&events.subject, epoch, &name, events.at_ms, what);
         let mut billed = None;
@@ -32,15 +49,32 @@ pub fn read(events: &Events, epoch: Epoch) -> Vec<CallEvent> {
                 ..told.clone()
             });
         }
-        all.push(told);
-        all.extend(billed);
+        all.push((place, told));
+        all.extend(billed.map(|leg| (place + 1, leg)));
     }
-    for (order, event) in (0..).zip(&mut all) {
+    for (place, event) in &mut all {
         // One event of a step makes at most two of the feed.
-        event.order = events.earlier.wrapping_mul(2).wrapping_add(order);
+        event.order = events.earlier.wrapping_mul(2).wrapping_add(*place as u32);
         event.site = events.site.0;
     }
     all
+}
+
+/// The types of the events that [`read`] makes of this one.
+#[must_use]
+pub fn types(event: &Event) -> &'static [&'static str] {
+    match event {
+        Event::Admitted(_) => &["admitted"],
+        Event::Attempt(_) => &["attempt"],
+        Event::Rang { .. } => &["rang"],
+        Event::Answered { .. } => &["answered"],
+        Event::Transferred { .. } => &["transferred"],
+        Event::Ended(end) if end.bill.is_some() => &["ended", "trunk_leg"],
+        Event::Ended(_) => &["ended"],
+        Event::Routed { .. } => &["routed"],
+        Event::Quality(_) => &["quality"],
+        Event::MessageLeft(_) => &["message_left"],
+    }
 }
 
 /// An event of a record. `name` tells it from all other events of that record.

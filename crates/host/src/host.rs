@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 
 use bytes::Bytes;
 use engine::Engine;
+use replica::Congestion;
 use site_gate::GateInput;
 use tier_protocol::frame::TierFrame;
 use tier_protocol::{Record, dictionary};
@@ -41,7 +42,12 @@ impl<E: EngineCore> Host<E> {
         let Config { site, start, engine, tier } = config;
         let mut pending = Pending::default();
         let own_engine = engine.as_ref().map(|engine| engine.id);
-        let tier = tier.map(|tier| Tier::new(now, &site, tier, own_engine, &mut pending));
+        let mut tier = tier.map(|tier| Tier::new(now, &site, tier, own_engine, &mut pending));
+        if let Some(tier) = &mut tier
+            && own_engine.is_some()
+        {
+            tier.replica.note_congestion(Congestion::Clear);
+        }
         if tier.is_some() {
             // Its first messages say when it wants to be woken; the queue's may come late.
             pending.for_gate(GateInput::Wake);
@@ -333,6 +339,24 @@ impl<E: EngineCore> Host<E> {
     pub fn note_relays(&mut self, is_stranded: bool) {
         if let Some(side) = &mut self.engine {
             side.lacks_relay = is_stranded;
+        }
+    }
+
+    /// Takes what waits in this process, to which the moving of records yields. The driver says it
+    /// before each turn. It counts only where the engine and the replica share the process.
+    pub fn note_congestion(&mut self, congestion: Congestion) {
+        if self.engine.is_some()
+            && let Some(tier) = &mut self.tier
+            && tier.replica.note_congestion(congestion)
+        {
+            self.pending.for_replica(replica::Input::Wake);
+        }
+    }
+
+    /// Takes what [`engine::Flood`] wants dropped, which the pongs pass on to the edges.
+    pub fn note_shedding(&mut self, shedding: Option<balancer::Shedding>) {
+        if let Some(side) = &mut self.engine {
+            side.shedding = shedding;
         }
     }
 

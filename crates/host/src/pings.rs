@@ -126,6 +126,7 @@ impl<E> EngineSide<E> {
                 heard_by_others,
                 merged: condition.merged.clone(),
                 returned: condition.returned.clone(),
+                shedding: self.shedding.clone(),
             }
         });
         // A site that has restarted may wait in vain for its backup, while a third one hears it.

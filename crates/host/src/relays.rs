@@ -13,14 +13,16 @@
 //! This is a value beside the [`crate::Host`], because the program's orders and probes run as
 //! tasks of their own. Deliberately absent: the protocol of a relay, and mixers, which taps choose.
 
-use std::hash::Hasher;
+mod room;
+
 use std::time::Duration;
 
 use admin_api::{HopState, RelayStatus};
 pub use balancer::fitness::Advice;
 use balancer::fitness::{RelayChoice, RelayProof};
 use call::media::order::{Done, Order, Task};
-use siphasher::sip::SipHasher13;
+pub use room::Usage;
+pub use tier_protocol::RelayLoad;
 use vocab::{Instant, Label, LabelKind};
 
 /// The target of the log lines, which operators' filters name.
@@ -51,8 +53,21 @@ pub struct Relay {
     pub name: String,
     /// Where it takes commands.
     pub control: std::net::SocketAddr,
-    /// The site that it stands at; `None` at an edge.
+    /// The site that prefers it; `None` at an edge.
     pub site: Option<u16>,
+    /// The host of a deployment that runs it.
+    pub host: Option<RelayHost>,
+}
+
+/// What a deployment knows of one of its own relays.
+#[derive(Clone, Copy, Debug)]
+pub struct RelayHost {
+    /// The site that the host stands at.
+    pub site: u16,
+    /// The host has no edge, so its relay gets calls only once the edges have vouched for it.
+    pub is_further: bool,
+    /// rtpengine's `max-sessions`.
+    pub calls_max: Option<u64>,
 }
 
 /// What one probe found.
@@ -148,10 +163,15 @@ struct Watched {
     since: Instant,
     choice: RelayChoice,
     proof: RelayProof,
+    /// The edges have said at some time that it carries sound.
+    was_proven: bool,
+    usage: Option<Usage>,
     /// Since when the edge of its host has been silent, in whose process the tap runs.
     tap_away_since: Option<Instant>,
     /// Its calls have been nudged to leave it.
     is_left: bool,
+    /// The engine was last told that it is given up.
+    is_told_lost: bool,
     nudged_at: Instant,
     /// It answers again, and the calls that wait for a relay have yet to be nudged.
     is_back: bool,
@@ -190,6 +210,18 @@ impl Watched {
         }
     }
 
+    fn is_further(&self) -> bool {
+        self.relay.host.is_some_and(|host| host.is_further)
+    }
+
+    fn takes_calls(&self) -> bool {
+        self.was_proven || !self.is_further()
+    }
+
+    fn is_usable(&self) -> bool {
+        self.takes_calls() && self.proof != RelayProof::Fails && !self.is_dead()
+    }
+
     fn is_dead(&self) -> bool {
         matches!(self.found, Found::Silent | Found::Closed)
     }
@@ -205,8 +237,11 @@ impl Relays {
             since: now,
             choice: RelayChoice::Usual,
             proof: RelayProof::None,
+            was_proven: false,
+            usage: None,
             tap_away_since: None,
             is_left: false,
+            is_told_lost: false,
             nudged_at: now,
             is_back: false,
             again_at: None,
@@ -256,10 +291,12 @@ impl Relays {
     /// Takes the advice of the edges. Gives the labels of the calls that have to move.
     pub fn advise(&mut self, now: Instant, advice: &Advice) -> Vec<Label> {
         for watched in &mut self.all {
-            let host =
-                advice.hosts.iter().find(|host| host.relay.as_ref() == Some(&watched.relay.name));
-            watched.choice = host.map_or(RelayChoice::Usual, |host| host.relay_choice);
-            watched.proof = host.map_or(RelayProof::None, |host| host.relay_proof);
+            let said = advice.on_relay(&watched.relay.name);
+            let unadvised =
+                if watched.is_further() { RelayChoice::Second } else { RelayChoice::Usual };
+            watched.choice = said.map_or(unadvised, |(choice, _)| choice);
+            watched.proof = said.map_or(RelayProof::None, |(_, proof)| proof);
+            watched.was_proven |= watched.proof == RelayProof::Carries;
             if watched.choice == RelayChoice::Last && watched.proof == RelayProof::None {
                 watched.tap_away_since.get_or_insert(now);
             } else {
@@ -299,20 +336,34 @@ impl Relays {
     /// Whether the tap of a relay stays away, while a new session would go to a relay with one.
     fn has_lost_tap(&self, now: Instant, relay: usize) -> bool {
         let is_better = |other: &Watched| {
-            other.choice < RelayChoice::Last && !other.is_dead() && other.shunned_until.is_none()
+            other.choice < RelayChoice::Last && other.is_usable() && other.shunned_until.is_none()
         };
         self.all[relay].tap_away_since.is_some_and(|since| now.since(since) >= TAP_AWAY_MAX)
             && self.all.iter().any(is_better)
     }
 
     fn has_usable(&self) -> bool {
-        self.all.iter().any(|watched| watched.proof != RelayProof::Fails && !watched.is_dead())
+        self.all.iter().any(Watched::is_usable)
     }
 
     /// Whether this engine reaches no relay that works, although the edges know of one.
     #[must_use]
     pub fn is_stranded(&self) -> bool {
         !self.has_usable() && self.all.iter().any(|watched| watched.proof == RelayProof::Carries)
+    }
+
+    /// The relays at which the check of a session would be given up, if those have changed. The
+    /// driver asks in each turn, and passes them on as [`engine::Input::RelaysLost`].
+    pub fn changed_losses(&mut self, now: Instant) -> Option<Vec<String>> {
+        let mut has_changed = false;
+        for relay in 0..self.all.len() {
+            let carries = self.all[relay].proof == RelayProof::Carries;
+            let is_lost = self.is_outdone(relay) || !carries && self.is_given_up(now, relay);
+            has_changed |= self.all[relay].is_told_lost != is_lost;
+            self.all[relay].is_told_lost = is_lost;
+        }
+        let lost = self.all.iter().filter(|it| it.is_told_lost);
+        has_changed.then(|| lost.map(|it| it.relay.name.clone()).collect())
     }
 
     /// Whether an order is to hear that its relay is gone, upon which its call moves.
@@ -369,30 +420,18 @@ impl Relays {
         watched.is_dead()
             && (watched.found == Found::Closed
                 || now.since(watched.since) >= NUDGE_EVERY
-                || !self.all.iter().all(Watched::is_dead))
+                || self.all.iter().any(|other| other.takes_calls() && !other.is_dead()))
     }
 
     /// Begins to carry an order: to the relay that it names, unless that has left the
     /// configuration, or else to the best that takes it.
-    ///
-    /// The relays at edges and at this site come first. Among them the name of the call decides
-    /// (rendezvous hashing), so that each engine that carries a first order chooses the same one,
-    /// and a recording finds its beginning at the tap when its phone gets another session.
     #[must_use]
     pub fn errand(&self, order: &Order) -> Errand {
         if !order.relay.is_empty() {
             let named = self.all.iter().position(|it| it.relay.name == order.relay);
             return Errand { left: named.into_iter().collect(), begins: false, failed: Vec::new() };
         }
-        let mut left: Vec<usize> = (0..self.all.len()).collect();
-        left.sort_by_cached_key(|index| {
-            let (Relay { name, site, .. }, mut lot) = (&self.all[*index].relay, SipHasher13::new());
-            lot.write(order.call().as_bytes());
-            lot.write(name.as_bytes());
-            let is_shunned = self.all[*index].shunned_until.is_some();
-            let choice = self.all[*index].choice;
-            (is_shunned, choice, site.is_some_and(|site| site != self.here), lot.finish())
-        });
+        let mut left = self.ranked_for(order.call());
         left.reverse();
         Errand { left, begins: true, failed: Vec::new() }
     }
@@ -463,6 +502,7 @@ impl Relays {
             failures: it.failures,
             timeouts: it.timeouts,
             silent_calls: 0,
+            usage: it.shown_usage(),
         };
         self.all.iter().map(one).collect()
     }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 use crate::protocol::{Action, Happened, Step};
 use crate::{Application, Call, Event, EventKind, Key, Refused, RefusedKind, Request};
@@ -174,16 +174,13 @@ impl<A: Application> Hosted for A {
     }
 
     fn run(&self, step: &Step, container: &mut dyn Container) -> Ran {
-        let (state, unknown) = match read_state(&step.state) {
-            Ok(read) => read,
+        let state = match read_state(&step.state) {
+            Ok(state) => state,
             Err(error) => return Ran::Unreadable(error.to_string()),
         };
         let mut call = Call { step, state, container };
         let result = call_back(self, &mut call, &step.event);
-        match serde_json::to_value(&call.state) {
-            Ok(Value::Object(fields)) => {
-                Ran::Through(Value::Object(unknown.into_iter().chain(fields).collect()), result)
-            }
+        match write_state(&call.state, &step.state) {
             Ok(state) => Ran::Through(state, result),
             Err(error) => {
                 let reason = format!("the state cannot be written as JSON: {error}");
@@ -237,28 +234,46 @@ pub fn said(panic: &(dyn Any + Send)) -> &str {
     text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("a panic without words")
 }
 
-/// A stored state, and those of its top-level fields that this version does not know.
-fn read_state<S>(stored: &Value) -> serde_json::Result<(S, Map<String, Value>)>
+/// Reads a stored state. Top-level fields that it lacks get their defaults.
+fn read_state<S>(stored: &Value) -> serde_json::Result<S>
 where
     S: Serialize + DeserializeOwned + Default,
 {
     let fields = match stored {
-        Value::Null => return Ok((S::default(), Map::new())),
+        Value::Null => return Ok(S::default()),
         Value::Object(fields) => fields,
-        _ => return Ok((S::deserialize(stored)?, Map::new())),
+        _ => return S::deserialize(stored),
     };
-    let state = S::deserialize(stored).or_else(|error| {
+    S::deserialize(stored).or_else(|error| {
         // An older version may have written it, without the fields that were added since.
         let Value::Object(mut filled) = serde_json::to_value(S::default())? else {
             return Err(error);
         };
         filled.extend(fields.clone());
         S::deserialize(Value::Object(filled))
-    })?;
-    let known = serde_json::to_value(&state)?;
-    let mut unknown = fields.clone();
-    unknown.retain(|name, _| known.get(name).is_none());
-    Ok((state, unknown))
+    })
+}
+
+/// Writes a state, with those top-level fields of the stored one that this version does not know.
+fn write_state<S>(state: &S, stored: &Value) -> serde_json::Result<Value>
+where
+    S: Serialize + DeserializeOwned + Default,
+{
+    let mut written = serde_json::to_value(state)?;
+    if let Value::Object(fields) = &mut written
+        && let Value::Object(before) = stored
+        && before.keys().any(|name| !fields.contains_key(name))
+    {
+        // A field is also missing if the callback has removed it. Such a one is known, and so
+        // survives a round trip without the callback.
+        let known = serde_json::to_value(read_state::<S>(stored)?)?;
+        for (name, value) in before {
+            if known.get(name).is_none() {
+                fields.entry(name).or_insert_with(|| value.clone());
+            }
+        }
+    }
+    Ok(written)
 }
 
 #[cfg(test)]

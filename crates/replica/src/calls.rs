@@ -11,6 +11,7 @@ pub(crate) mod census;
 mod hand;
 mod labels;
 mod lock;
+mod precedence;
 mod put;
 mod removals;
 pub(crate) mod saved;

@@ -95,6 +95,13 @@ impl Cdrs {
         self.open.insert(key, kept);
     }
 
+    /// An engine has billed a lost call. No put can undo that, so its CDRs are never open.
+    pub(crate) fn note_lost(&mut self, cx: &mut Context, (key, stamp): Id, bytes: Bytes) {
+        if cx.config.backup_to.is_some() {
+            self.install(cx, &PutCdrs { key, stamp, bytes });
+        }
+    }
+
     /// What was put under this lock counts.
     pub(crate) fn commit(&mut self, cx: &mut Context, key: CallKey, token: LockToken) {
         if self.open.get(&key).is_some_and(|it| it.stamp.token == token)

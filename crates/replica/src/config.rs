@@ -144,7 +144,7 @@ pub struct Limits {
     pub waiters_per_call_max: usize,
     /// Calls handed to engines and not yet given back, all causes but `Asked` together.
     pub handed_max: usize,
-    /// Of those, calls that are to wake.
+    /// Of those, calls that are to wake. As many may be nudged.
     pub waking_max: usize,
     /// Of those, watchers that are to be notified of their resource's state.
     pub telling_max: usize,
@@ -265,7 +265,7 @@ impl Default for Pace {
             begin_refused_for: Duration::from_secs(300),
             activate_per_s: 20_000,
             refill_per_s: 2_000,
-            hand_back_per_s: 1_000,
+            hand_back_per_s: 4_000,
             notify_per_s: 4_000,
             copy_per_s: 20_000,
             compare_per_s: 10_000,

@@ -13,6 +13,7 @@ use crate::disk::Saved;
 use crate::input_output::{GateBound, Output, SiteStatus};
 use crate::planted::Planted;
 use crate::stats::Counts;
+use crate::throttle::Throttle;
 use crate::unsaved::Unsaved;
 
 /// A home counts as heard for so long after a ping that said so, unless a later one routes it here.
@@ -33,6 +34,7 @@ pub(crate) struct Context {
     pub(crate) heard_at: BTreeMap<(SiteId, EngineId), Instant>,
     /// Until then no call is handed by time alone.
     pub(crate) held_until: Instant,
+    pub(crate) throttle: Throttle,
     pub(crate) counts: Counts,
     pub(crate) unsaved: Unsaved,
     pub(crate) planted: Option<Planted>,
@@ -49,6 +51,7 @@ impl Context {
             routed_at: BTreeMap::new(),
             heard_at: BTreeMap::new(),
             held_until: Instant(0),
+            throttle: Throttle::default(),
             counts: Counts::default(),
             unsaved: Unsaved::default(),
             planted: None,
@@ -128,7 +131,8 @@ impl Context {
             | Command::Poisoned { .. }
             | Command::Nudge { .. }
             | Command::Announce { .. }
-            | Command::Retract { .. } => true,
+            | Command::Retract { .. }
+            | Command::CopyCdrs { .. } => true,
             Command::LockAndGet { .. } => is_current && is_owned && self.leads(),
             Command::Get { .. } | Command::Count { .. } | Command::Find { .. } => {
                 is_current && is_owned && !self.is_joining()
@@ -180,6 +184,12 @@ impl Context {
 
     /// Has a change written to the replica's disk.
     pub(crate) fn save(&mut self, change: Saved) {
+        self.save_soon(change);
+        self.unsaved.hurry();
+    }
+
+    /// The same for a change that may wait a moment, to share its write with others.
+    pub(crate) fn save_soon(&mut self, change: Saved) {
         if self.config.saves != Saves::Nothing {
             let has_room = self.unsaved.note(self.now, change, self.config.limits.calls_max);
             self.counts.disk_dropped += u64::from(!has_room);

@@ -81,6 +81,8 @@ pub(crate) struct Lasting {
     ask: u64,
     open: Option<Open>,
     not_before: Instant,
+    /// When the changes that wait for others are written.
+    gathers_until: Instant,
     begins_anew: bool,
     holders: Holders,
     checks: Checks,
@@ -101,6 +103,7 @@ impl Lasting {
             ask: now.0,
             open: None,
             not_before: now,
+            gathers_until: Instant::NEVER,
             begins_anew: false,
             holders: Holders::default(),
             checks: Checks::default(),
@@ -187,7 +190,7 @@ impl Lasting {
     /// When billed calls next need work, even while all else is quiet.
     #[inline]
     pub(crate) fn due_at(&self) -> Instant {
-        self.billed.due_at().min(self.lost.due_at())
+        self.billed.due_at().min(self.lost.due_at()).min(self.gathers_until)
     }
 
     pub(crate) fn ends(&mut self) -> &mut Ends {
@@ -265,6 +268,7 @@ impl Lasting {
             self.holders.run(cx, calls, outbound, homes);
             self.backfill.run(cx, calls);
         }
+        self.gathers_until = Instant::NEVER;
         if self.open.is_none() && self.not_before <= cx.now {
             self.ask_disk(cx, calls);
         }
@@ -306,7 +310,8 @@ impl Lasting {
         }
         // A write could replace a row that is not read yet by an older copy from the queue.
         let may_write = self.stage != Stage::Opening && !self.is_reading(cx.now);
-        let has_changes = cx.unsaved.len() > 0 || self.begins_anew || self.holders.have_changed();
+        let has_changes =
+            cx.unsaved.due_at() <= cx.now || self.begins_anew || self.holders.have_changed();
         let is_turn_of_read = rows_max > 0 && self.ask.is_multiple_of(2);
         if may_write && has_changes && !is_turn_of_read {
             self.write(cx, calls);
@@ -314,6 +319,8 @@ impl Lasting {
             self.ask += 1;
             self.open = Some(Open { at: cx.now, write: None });
             cx.out.push_back(Output::Disk(DiskAsk::Read { ask: self.ask, after, rows_max }));
+        } else if may_write {
+            self.gathers_until = cx.unsaved.due_at();
         }
     }
 

@@ -46,6 +46,7 @@ mod pushes;
 mod quarantine;
 mod spill;
 pub mod stats;
+mod throttle;
 mod unsaved;
 mod values;
 mod view;
@@ -63,6 +64,7 @@ pub use input_output::{
 #[doc(hidden)]
 pub use planted::Planted;
 pub use stats::{CallStory, CallSummary, CopyStats, ResourceSummary, Stats};
+pub use throttle::Congestion;
 pub use tier_protocol::Steering;
 pub use view::{Conflict, outside};
 
@@ -125,6 +127,12 @@ impl Replica {
         let limits = &mut self.partition.cx_mut().config.limits;
         (limits.calls_max, limits.bytes_max) = (new.calls_max, new.bytes_max);
         limits.waiters_per_call_max = new.waiters_per_call_max;
+    }
+
+    /// Takes what waits in a process that also has the engine. Returns whether that has changed,
+    /// in which case an [`Input::Wake`] has to follow.
+    pub fn note_congestion(&mut self, congestion: Congestion) -> bool {
+        self.partition.cx_mut().throttle.note(congestion)
     }
 
     /// Puts a bug back, for the simulator's proof of itself.

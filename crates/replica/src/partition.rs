@@ -153,6 +153,9 @@ impl Partition {
                 self.put(engine, record, base, flags);
                 put_cdrs::note(self, id, base, cdrs);
             }
+            Command::CopyCdrs { view: _, key, base, cdrs } => {
+                self.outbound.cdrs_mut().note_lost(cx, (key, base), cdrs);
+            }
             Command::Unlock { view: _, key, token } => self.unlock(key, token),
             Command::Renew { view: _, key, token } => self.calls.prolong(cx, key, token),
             Command::Delete { view: _, tombstone, base, cdrs } => {
@@ -210,6 +213,9 @@ impl Partition {
             self.want_row(key, Why::Activate);
         }
         self.run_bulks();
+        if self.calls.labels().owes_nudges() && self.calls.are_nudges_next() {
+            nudges::hand(self);
+        }
         self.hand();
         nudges::hand(self);
         let Self { cx, calls, outbound, homes, .. } = self;

@@ -13,6 +13,7 @@ mod labels;
 mod lasting;
 mod lock;
 mod many;
+mod moving;
 mod ordered;
 mod protection;
 mod quarantine;

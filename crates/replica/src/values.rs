@@ -110,6 +110,16 @@ pub(crate) struct Awaited {
 pub(crate) struct Line {
     pub(crate) home: SiteId,
     pub(crate) is_spilled: bool,
+    pub(crate) precedence: Precedence,
+}
+
+/// The order in which the records of a lost site wake.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Precedence {
+    Emergency,
+    Call,
+    /// A registration, a subscription or a resource.
+    Resting,
 }
 
 /// When a part has something to do by time alone, and what. Each part that keeps times has one

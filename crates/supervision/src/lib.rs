@@ -32,6 +32,8 @@ pub enum Program {
     Relay,
     /// The replicas, and in a site with one host also the engine.
     Site,
+    /// The tap of a host that has a relay and no edge.
+    Tap,
     /// The witness.
     Witness,
 }
@@ -46,6 +48,7 @@ impl Program {
             Self::Engine => "engine",
             Self::Relay => "rtpengine",
             Self::Site => "site",
+            Self::Tap => "tap",
             Self::Witness => "witness",
         }
     }
@@ -53,8 +56,8 @@ impl Program {
     /// The program that has this name.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
-        use Program::{Bird, Edge, Engine, Relay, Site, Witness};
-        [Bird, Edge, Engine, Relay, Site, Witness].into_iter().find(|it| it.name() == name)
+        use Program::{Bird, Edge, Engine, Relay, Site, Tap, Witness};
+        [Bird, Edge, Engine, Relay, Site, Tap, Witness].into_iter().find(|it| it.name() == name)
     }
 }
 

@@ -84,7 +84,8 @@ impl Supervisor {
     fn advance_drain(&mut self) {
         let Some(mut drain) = self.drain.take() else { return };
         let stays = |program| self.lives.get(&program).is_some_and(Life::stays);
-        if stays(Program::Edge) && stays(Program::Relay) && !drain.is_over(self.clock) {
+        let can_tell_sites = stays(Program::Edge) || stays(Program::Tap);
+        if can_tell_sites && stays(Program::Relay) && !drain.is_over(self.clock) {
             self.outputs.extend(drain.advance(self.clock));
             self.drain = Some(drain);
             return;

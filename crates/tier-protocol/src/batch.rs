@@ -37,6 +37,8 @@ const METHOD_ZSTD: u8 = 1;
 const METHOD_ZSTD_DICTIONARY: u8 = 2;
 /// Of the number of the dictionary.
 const NUMBER_BYTES: usize = 2;
+/// Most messages take less than this beside their body, so the buffer of a batch need not grow.
+const BESIDE_BODY_BYTES: usize = 160;
 
 /// Entries of one batch that make no sense and are passed over; with more it is not a batch.
 pub const BAD_ENTRIES_MAX: usize = 64;
@@ -66,6 +68,13 @@ impl Entry {
         match self {
             Self::Record(record) => record.header.stamp,
             Self::Tombstone(tombstone) => tombstone.stamp,
+        }
+    }
+
+    fn body_bytes(&self) -> usize {
+        match self {
+            Self::Record(record) => record.body_bytes(),
+            Self::Tombstone(_) => 0,
         }
     }
 }
@@ -211,7 +220,7 @@ pub fn encode(entries: &[Entry]) -> Bytes {
 /// Writes `entries`, in their order, for a receiver that reads the dictionaries up to `reads`.
 #[must_use]
 pub fn encode_for(entries: &[Entry], reads: u16) -> Encoded {
-    let raw = delimited(entries);
+    let raw = delimited(entries, Entry::body_bytes);
     // Compression fails for lack of memory alone; the batch then crosses as it is.
     let number = reads.min(dictionary::NEWEST);
     let small = match dictionary::compress(number, &raw) {
@@ -228,8 +237,9 @@ pub fn encode_for(entries: &[Entry], reads: u16) -> Encoded {
 }
 
 /// The messages one after the other, each behind its length.
-fn delimited(messages: &[impl Message]) -> BytesMut {
-    let mut raw = BytesMut::new();
+fn delimited<M: Message>(messages: &[M], body_bytes: fn(&M) -> usize) -> BytesMut {
+    let room = messages.iter().map(|message| body_bytes(message) + BESIDE_BODY_BYTES).sum();
+    let mut raw = BytesMut::with_capacity(room);
     for message in messages {
         Writer::new(&mut raw).delimited(|out| message.write(out));
     }

@@ -118,5 +118,21 @@ message! {
         pub backup_to: Option<SiteId> = 11,
         /// Of a site: its records by phase.
         pub census: Census = 12,
+        /// The relays that an engine can use.
+        pub relays: Vec<RelayLoad> = 20,
+    }
+}
+
+message! {
+    /// What one relay carries for all sites.
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+    pub struct RelayLoad {
+        /// The site with which the relay would be lost.
+        pub site: Option<SiteId> = 1,
+        /// Its sessions, and for how many it has ports.
+        pub calls: Share = 2,
+        /// The packets a second that it forwards in user space, and how many its cores are good
+        /// for. That room is 0 if it is unknown.
+        pub packets: Share = 3,
     }
 }

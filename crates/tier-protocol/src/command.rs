@@ -160,6 +160,18 @@ message! {
             /// The versions.
             editions: Vec<Edition> = 56 as List,
         },
+        /// CDRs for the backup site that belong to no put: those of a [`crate::Reply::Lost`]. No
+        /// reply. It holds in any view. An older release takes it for a [`Self::Confirm`].
+        CopyCdrs = 9 with 62 {
+            /// View the engine believes in.
+            view: ViewNumber = 2,
+            /// The call.
+            key: CallKey = 3,
+            /// The stamp of the record that they were made from.
+            base: Stamp = 8,
+            /// The CDRs, as of a put.
+            cdrs: Bytes = 40,
+        },
         /// Asks a member that is not the primary whether it serves this view: then what the primary
         /// said before is true.
         Confirm = 9 {
@@ -259,6 +271,7 @@ impl Command {
             | Self::Nudge { key, .. }
             | Self::Announce { key, .. }
             | Self::Retract { key, .. }
+            | Self::CopyCdrs { key, .. }
             | Self::Confirm { key, .. }
             | Self::Unlock { key, .. }
             | Self::Renew { key, .. }
@@ -281,6 +294,7 @@ impl Command {
             | Self::Nudge { view, .. }
             | Self::Announce { view, .. }
             | Self::Retract { view, .. }
+            | Self::CopyCdrs { view, .. }
             | Self::Confirm { view, .. }
             | Self::Put { view, .. }
             | Self::Unlock { view, .. }

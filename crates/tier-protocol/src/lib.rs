@@ -25,7 +25,7 @@ mod tests;
 pub mod view;
 
 pub use batch::{BatchError, Entry, PutCdrs};
-pub use census::{Census, Load, Phase, Share};
+pub use census::{Census, Load, Phase, RelayLoad, Share};
 pub use command::{Command, PutFlags, Veto};
 pub use frame::{Decoder, Frame, FrameError, SiteFrame, TierFrame};
 pub use merge::{Condition, Fenced, MergeMessage};

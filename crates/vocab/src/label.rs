@@ -31,6 +31,8 @@ pub enum LabelKind {
     Mixer = 9,
     /// An edge whose own address its peers send to.
     Edge = 10,
+    /// The only label of this kind is [`Label::MOVES_FIRST`].
+    Precedence = 11,
 }
 
 /// A kind in the highest four bits, and the hash of a name. Stored records fix both.
@@ -38,6 +40,9 @@ pub enum LabelKind {
 pub struct Label(pub u64);
 
 impl Label {
+    /// Marks an emergency call, which leaves a lost site, edge or relay before all other records.
+    pub const MOVES_FIRST: Self = Self((LabelKind::Precedence as u64) << HASH_BITS);
+
     /// The label of a name: the same in every process of every site.
     #[must_use]
     pub fn new(kind: LabelKind, name: &str) -> Self {

@@ -2,6 +2,7 @@
 
 mod connections;
 mod fence;
+mod overload;
 mod patience;
 mod regions;
 mod weather;
@@ -471,6 +472,7 @@ fn with_all_dead_a_request_is_refused_and_an_ack_is_not() {
     let mut world = World::new();
     world.kill(SITE1);
     world.kill(SITE2);
+    world.pass(4_000);
     let refused = world.outside(&request("INVITE", 1, None));
     let [Sent::Out(to, text)] = &refused[..] else { panic!("{refused:?}") };
     assert_eq!(*to, caller());

@@ -37,6 +37,7 @@ fn frames() -> Vec<EdgeFrame> {
         heard_by_others: vec![SiteId(1)],
         merged: vec![3, u64::MAX],
         returned: vec![SiteId(2)],
+        shedding: crate::Shedding::new(0.25, &["112".into(), "15".into()]),
     };
     vec![
         EdgeFrame::Stream(StreamFrame::Inbound(to, None, bytes.clone())),

@@ -8,11 +8,26 @@ use super::line::State;
 use super::{EDGES, Fitness, rival_of};
 
 message! {
-    /// The advice about all hosts with an edge. It is empty outside a deployment.
+    /// The advice about all hosts with an edge or a relay. It is empty outside a deployment.
     #[derive(Clone, Debug, Default, PartialEq, Eq)]
     pub struct Advice {
-        /// One entry for each such host.
+        /// One entry for each host with an edge.
         pub hosts: Vec<HostAdvice> = 1,
+        /// One entry for each further host with a relay.
+        pub further: Vec<RelayAdvice> = 2,
+    }
+}
+
+message! {
+    /// The advice about one relay.
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    pub struct RelayAdvice {
+        /// The name of the relay.
+        pub name: String = 1,
+        /// Whether new calls take the relay.
+        pub choice: RelayChoice = 2,
+        /// Whether running calls stay at the relay.
+        pub proof: RelayProof = 3,
     }
 }
 
@@ -79,9 +94,24 @@ choice! {
     }
 }
 
+impl Advice {
+    /// What is said of the relay that has this name.
+    #[must_use]
+    pub fn on_relay(&self, name: &str) -> Option<(RelayChoice, RelayProof)> {
+        if let Some(host) = self.hosts.iter().find(|host| host.relay.as_deref() == Some(name)) {
+            return Some((host.relay_choice, host.relay_proof));
+        }
+        let relay = self.further.iter().find(|relay| relay.name == name)?;
+        Some((relay.choice, relay.proof))
+    }
+}
+
 impl Fitness {
     pub(crate) fn advice(&self) -> Advice {
-        Advice { hosts: EDGES.into_iter().filter_map(|edge| self.advice_on(edge)).collect() }
+        Advice {
+            hosts: EDGES.into_iter().filter_map(|edge| self.advice_on(edge)).collect(),
+            further: self.further_advice(),
+        }
     }
 
     /// Whether the other host's relay can take the calls of this one's.
@@ -135,7 +165,7 @@ impl Fitness {
         }
     }
 
-    fn relay_proof(&self, edge: usize) -> RelayProof {
+    pub(super) fn relay_proof(&self, edge: usize) -> RelayProof {
         // A host that is cut off must not move calls to itself: its re-INVITEs would wait in the
         // buffers of connections, and reach the phones when the other site has taken over.
         let report = if self.seems_cut_off() { self.report(edge) } else { self.heard(edge) };

@@ -7,17 +7,16 @@
 //! the clocks of the hosts need not agree.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use vocab::{Instant, SiteId, TokenSecret};
-use wire::{Clock, Frame, List, Message as _, Reader, Writer, message};
+use wire::{Clock, Frame, List, Message, Reader, Writer, message};
 
 use super::Path;
 use super::mover::Stance;
 use crate::policy::{Failover, Fence, Policy, Routes};
-
-const MAGIC: &[u8; 4] = b"RHB1";
 
 /// One datagram from a member to another.
 #[derive(Debug)]
@@ -28,6 +27,8 @@ pub(super) struct Beacon {
     pub(super) report: Report,
     /// The reports of members that the receiver does not hear itself.
     pub(super) relayed: Vec<Report>,
+    /// What one edge tells the other of the further hosts.
+    pub(super) sightings: Vec<Sighting>,
 }
 
 message! {
@@ -36,6 +37,21 @@ message! {
         echo: Option<Stamp> = 2,
         report: Report = 3,
         relayed: Vec<Report> = 4,
+        sightings: Vec<Sighting> = 9,
+    }
+}
+
+/// When an edge has last proven the line of the further host at this address.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Sighting {
+    pub(super) public: SocketAddr,
+    pub(super) at: Instant,
+}
+
+message! {
+    impl struct Sighting {
+        public: SocketAddr = 1,
+        at: Instant = 2,
     }
 }
 
@@ -208,20 +224,27 @@ message! {
 
 wire::element! { impl Fence { by: SiteId, id: u64 } }
 
-impl Beacon {
-    pub(super) fn encode(&self, now: Instant, secret: &TokenSecret) -> Bytes {
+impl Signed for Beacon {
+    const MAGIC: &'static [u8; 4] = b"RHB1";
+}
+
+/// A datagram between the sockets for beacons.
+pub(super) trait Signed: Message + Sized {
+    const MAGIC: &'static [u8; 4];
+
+    fn seal(&self, now: Instant, secret: &TokenSecret) -> Bytes {
         let mut body = BytesMut::with_capacity(256);
         let mut writer = Writer::new(&mut body);
         writer.clock.now = now;
         self.write(&mut writer);
-        let mac = secret.sign(&[MAGIC, &body]);
-        [&MAGIC[..], &mac.to_be_bytes(), &body].concat().into()
+        let mac = secret.sign(&[Self::MAGIC, &body]);
+        [&Self::MAGIC[..], &mac.to_be_bytes(), &body].concat().into()
     }
 
     /// `None` for anything that a host of this deployment has not written.
-    pub(super) fn decode(now: Instant, bytes: &Bytes, secret: &TokenSecret) -> Option<Self> {
-        let (mac, body) = bytes.strip_prefix(MAGIC)?.split_first_chunk()?;
-        if !secret.verifies(&[MAGIC, body], u64::from_be_bytes(*mac)) {
+    fn open(now: Instant, bytes: &Bytes, secret: &TokenSecret) -> Option<Self> {
+        let (mac, body) = bytes.strip_prefix(Self::MAGIC)?.split_first_chunk()?;
+        if !secret.verifies(&[Self::MAGIC, body], u64::from_be_bytes(*mac)) {
             return None;
         }
         let frame =

@@ -19,11 +19,11 @@ use super::{EDGES, Fitness, Path, SILENT_AFTER, lags, rival_of};
 /// New calls avoid a line that lags by so much.
 pub(super) const LATE_AFTER: Duration = Duration::from_millis(600);
 /// Running calls leave a line that lags by so much.
-const DOWN_AFTER: Duration = Duration::from_secs(1);
+pub(super) const DOWN_AFTER: Duration = Duration::from_secs(1);
 /// Speech is choppy from this loss on.
-const LOSSY_PERCENT: u8 = 8;
+pub(super) const LOSSY_PERCENT: u8 = 8;
 /// A line with at most this loss is worth a move from a lossy one.
-const CLEAN_PERCENT: u8 = 3;
+pub(super) const CLEAN_PERCENT: u8 = 3;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum State {

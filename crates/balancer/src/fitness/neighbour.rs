@@ -23,7 +23,7 @@ pub(super) struct Neighbour {
 
 /// The beacons that came on one path.
 #[derive(Debug, Default)]
-struct Arrivals {
+pub(super) struct Arrivals {
     at: Option<Instant>,
     life: u64,
     number: u64,
@@ -58,8 +58,8 @@ impl Neighbour {
         report: Report,
     ) {
         let is_new = match path {
-            Path::Public => self.public.note(now, &report),
-            Path::Private => self.private.note(now, &report),
+            Path::Public => self.public.note(now, report.life, report.number),
+            Path::Private => self.private.note(now, report.life, report.number),
         };
         if is_new && path == Path::Public && self.is_witness {
             self.public_address = from;
@@ -86,21 +86,21 @@ impl Neighbour {
 
 impl Arrivals {
     /// Returns whether the beacon is newer than all before it.
-    fn note(&mut self, now: Instant, report: &Report) -> bool {
-        if self.at.is_some() && self.life == report.life {
-            let Some(missing) = report.number.checked_sub(self.number + 1) else { return false };
+    pub(super) fn note(&mut self, now: Instant, life: u64, number: u64) -> bool {
+        if self.at.is_some() && self.life == life {
+            let Some(missing) = number.checked_sub(self.number + 1) else { return false };
             if missing <= BURST_MAX {
                 self.lost = (self.lost << missing) | ((1 << missing) - 1);
             }
             self.lost <<= 1;
         }
         self.at = Some(now);
-        self.life = report.life;
-        self.number = report.number;
+        self.life = life;
+        self.number = number;
         true
     }
 
-    fn reception(&self) -> Reception {
+    pub(super) fn reception(&self) -> Reception {
         Reception { at: self.at, loss_percent: (self.lost.count_ones() * 100 / u128::BITS) as u8 }
     }
 }

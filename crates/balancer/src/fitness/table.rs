@@ -8,7 +8,7 @@ use super::line::State;
 use super::{EDGES, Fitness, Path, rival_of};
 
 /// A path without an exchange for so long is shown as cut.
-const CUT_AFTER: Duration = Duration::from_millis(1_500);
+pub(super) const CUT_AFTER: Duration = Duration::from_millis(1_500);
 
 /// How well a part does its job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,10 +53,11 @@ pub struct Row {
 }
 
 impl Fitness {
-    /// A row for each member, as this edge has last judged it.
+    /// A row for each member and then each further host, as this edge has last judged it.
     #[must_use]
     pub fn table(&self) -> Vec<Row> {
-        (0..self.config.members.len()).map(|member| self.row(member)).collect()
+        let members = (0..self.config.members.len()).map(|member| self.row(member));
+        members.chain(self.further_rows()).collect()
     }
 
     fn row(&self, member: usize) -> Row {
@@ -133,7 +134,7 @@ impl Fitness {
     }
 }
 
-fn grade_of(answers: Option<bool>) -> Grade {
+pub(super) fn grade_of(answers: Option<bool>) -> Grade {
     match answers {
         Some(true) => Grade::Fit,
         Some(false) => Grade::Unfit,

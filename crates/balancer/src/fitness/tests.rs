@@ -1,5 +1,6 @@
 //! Two edges and a witness on a network whose paths fail one by one.
 
+mod further;
 mod moves;
 
 use super::*;
@@ -22,6 +23,7 @@ struct Hosts {
     lossy: Vec<usize>,
     /// All that host a has received.
     recorded: Vec<Input>,
+    further: Option<Responder>,
 }
 
 fn config(me: usize, life: u64) -> Config {
@@ -34,6 +36,7 @@ fn config(me: usize, life: u64) -> Config {
     };
     Config {
         members: [("a", 1, 1), ("b", 2, 2), ("w", 0, 3)].map(member).into(),
+        further: Vec::new(),
         me,
         life,
         secret: TokenSecret::new([7; 32]),
@@ -57,6 +60,7 @@ impl Hosts {
             cuts: Vec::new(),
             lossy: Vec::new(),
             recorded: Vec::new(),
+            further: None,
         }
     }
 
@@ -95,7 +99,10 @@ impl Hosts {
         self.cores[member].tick(now, self.traffic[member].clone());
         while let Output::Send { path, to, bytes } = self.cores[member].poll_output() {
             let members = &self.cores[member].config.members;
-            let to = members.iter().position(|it| it.public == to || it.private == to).unwrap();
+            let Some(to) = members.iter().position(|it| it.public == to || it.private == to) else {
+                self.echo(member, path, to, &bytes);
+                continue;
+            };
             let input = Input::Beacon { path, from: members[member].public, bytes };
             let is_lost = path == Path::Public
                 && (self.lossy.contains(&member) || self.lossy.contains(&to))

@@ -87,7 +87,7 @@ pub(super) fn of(judge: &Judge, now: Instant, site: SiteId) -> Option<Advice> {
         Standing::Suspected | Standing::Recovering => {
             let to = judge.detour(now, site).filter(|_| served_by == site)?.0;
             let what = format!(
-                "this balancer cannot reach site {number}, and site {to} can: its messages pass \
+                "this edge cannot reach site {number}, and site {to} can: its messages pass \
                  through site {to}, and are answered only if an engine of site {number} runs"
             );
             Some(Advice { what, steps: Vec::new() })
@@ -114,7 +114,7 @@ fn fail_over(judge: &Judge, now: Instant, site: SiteId) -> Advice {
         what += ", and its calls were sent back to it by order";
     } else if judge.detour_of(now, site) == Some((to, Detour::InDoubt)) {
         what += &format!(
-            ", or only cut off together with another balancer, which no witness can tell. Its \
+            ", or only cut off together with another edge, which no witness can tell. Its \
              messages go to site {} and wake their calls, unless its `activation` forbids that; \
              quiet calls sleep until you have made sure that it is dead, and give these orders",
             to.0
@@ -145,28 +145,37 @@ fn done(home: SiteId, to: SiteId, order: &Order) -> Advice {
 }
 
 fn fail_back(judge: &Judge, home: SiteId, by: SiteId) -> Advice {
+    if by != home && is_taken_over(judge, home) && judge.is_way_home_open(home) {
+        return wait_for_way_home(judge, home, by);
+    }
     let site = home.0;
-    let what = match by == home {
-        true => format!("site {site} is healthy and has its calls back, but it gets no new ones"),
-        false if has_returned(judge, home) && judge.is_way_home_open(home) => format!(
-            "site {site} is healthy and has its calls back: new ones follow by themselves when it \
-             has been in touch for {} s, or at once by order",
-            judge.way_home_after(home).as_secs()
-        ),
-        false if is_taken_over(judge, home) && judge.is_way_home_open(home) => format!(
-            "site {site} is healthy and its calls are served by site {}: they go back by \
-             themselves when it has been in touch for {} s",
-            by.0,
-            judge.way_home_after(home).as_secs()
-        ),
-        false => format!(
+    let what = if by == home {
+        format!("site {site} is healthy and has its calls back, but it gets no new ones")
+    } else {
+        format!(
             "site {site} is healthy and its calls are served by site {}: send them back, and new \
              calls as before",
             by.0
-        ),
+        )
     };
     let (serves, weights) = ([(home, home)].into(), weights_with(judge, home));
     Advice { what, steps: vec![Step::Route { serves, weights }] }
+}
+
+/// The judge undoes its own takeover, so no order is due. An order would also cut short the wait
+/// that keeps calls away from a site that fails again and again.
+fn wait_for_way_home(judge: &Judge, home: SiteId, by: SiteId) -> Advice {
+    let calls = if has_returned(judge, home) {
+        "has its calls back: new ones follow".to_owned()
+    } else {
+        format!("its calls are served by site {}: they go back", by.0)
+    };
+    let what = format!(
+        "site {} is healthy and {calls} by themselves when it has been in touch for {} s",
+        home.0,
+        judge.way_home_after(home).as_secs()
+    );
+    Advice { what, steps: Vec::new() }
 }
 
 /// The shares in new calls once `home` is back. A site that is still away gets none.

@@ -25,7 +25,7 @@ use crate::dialog::walk::Walk;
 use crate::dialog::{Dialog, StaleTarget};
 use crate::message::flow::PeerFlow;
 use crate::message::header_rules::Edit;
-use crate::state::binding::{Binding, Connected, SecondFlow};
+use crate::state::binding::{self, Binding, Connected, SecondFlow};
 use crate::state::chain::Applications;
 use crate::state::crossing::Crossing;
 use crate::state::journal::Journal;
@@ -117,7 +117,9 @@ message! {
         connected: Option<Box<Connected>> = 24,
         fingerprint: u32 = 72,
         second: Option<Box<SecondFlow>> = 73,
-        newer: Bytes = 74 as Rest,
+        refreshes: u8 = 74 as UnlessDefault,
+        rest: Option<binding::Rest> = 75,
+        newer: Bytes = 76 as Rest,
     }
 }
 

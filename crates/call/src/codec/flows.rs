@@ -3,13 +3,14 @@
 //! versions carry along unread.
 
 use std::net::SocketAddr;
+use std::time::Duration;
 
 use vocab::{Instant, Peer};
 use wire::{Numbers, choice, message};
 
 use crate::dialog::StaleTarget;
 use crate::message::flow::PeerFlow;
-use crate::state::binding::{Connected, SecondFlow};
+use crate::state::binding::{Connected, Rest, SecondFlow};
 use crate::state::flow_recovery::{FlowRecovery, LostRing, RingStage};
 
 message! {
@@ -46,6 +47,18 @@ message! {
         due_at: Option<Instant> = 5,
         awaited: Option<u16> = 6,
         misses: u8 = 7,
+    }
+}
+
+message! {
+    impl struct Rest {
+        lasts: Duration = 1,
+        covered: Duration = 2,
+        renew_at: Instant = 3,
+        contacts: u64 = 4,
+        ends_at: Instant = 5,
+        call_id: Option<u64> = 6,
+        edge_changes: u8 = 7,
     }
 }
 

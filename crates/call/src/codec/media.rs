@@ -31,7 +31,8 @@ message! {
         misses: u8 = 9,
         watch: Option<Watch> = 10,
         meters: Vec<Meter> = 11,
-        newer: Bytes = 12 as Rest,
+        plain_names: u32 = 12,
+        newer: Bytes = 13 as Rest,
     }
 }
 

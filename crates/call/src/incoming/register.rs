@@ -13,7 +13,7 @@ use crate::message::answer::Answer;
 use crate::message::destination::Destination;
 use crate::message::fields::tagged;
 use crate::message::routing::reply_peer;
-use crate::records::bindings;
+use crate::records::bindings::{self, rest};
 use crate::setting::{REGISTRAR, Setting};
 use crate::stepper::Stepper;
 use crate::transaction::ServerKey;
@@ -50,6 +50,7 @@ pub(crate) fn on_register(step: &mut Stepper<'_>, request: &Request, key: Server
         query.headers.remove(&HeaderName::Contact);
         query
     });
+    let earlier = rest::before_register(step.call.crossing.application_mut(REGISTRAR));
     let (decision, asked) = step.consult(REGISTRAR, None, |registrar, cx| {
         registrar.on_initial_request(cx, query.as_ref().unwrap_or(request))
     });
@@ -68,6 +69,8 @@ pub(crate) fn on_register(step: &mut Stepper<'_>, request: &Request, key: Server
         Some(Decision::Respond(reply)) => reply,
         Some(Decision::BackToBack(_) | Decision::Defer) | None => Reply::new(StatusCode::NOT_FOUND),
     };
+    let state = step.call.crossing.application_mut(REGISTRAR);
+    rest::after_register(state, &earlier, request, &reply, &step.env);
     match (!is_remembered).then(|| step.serve(request, key, source, None, REGISTRAR)).flatten() {
         Some(server_tx) => step.respond_to(server_tx, request, reply.into()),
         None => {

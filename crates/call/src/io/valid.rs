@@ -197,7 +197,7 @@ pub(crate) fn reply(reply: &Reply, is_of_dialog: bool) -> Result<Answer, Refused
 /// A value as it is stored.
 pub(crate) fn printed(value: &Value, what: &str) -> Result<Bytes, Refused> {
     at_most(depth(value), DEPTH_MAX, "levels of JSON")?;
-    let text = value.to_string();
+    let text = text_of(value);
     at_most(text.len(), BYTES_MAX, what)?;
     Ok(text.into())
 }
@@ -210,8 +210,13 @@ pub(crate) fn shared_state(value: &Value) -> Result<Bytes, Refused> {
 /// Like [`printed`], for what may fill most of a reply.
 pub(crate) fn printed_large(value: &Value, what: &str) -> Result<Bytes, Refused> {
     at_most(depth(value), DEPTH_MAX, "levels of JSON")?;
-    let text = value.to_string();
+    let text = text_of(value);
     at_most(text.len(), 3 * BYTES_MAX, what).map(|()| text.into())
+}
+
+/// `to_string` would pass each token through a formatter.
+fn text_of(value: &Value) -> Vec<u8> {
+    serde_json::to_vec(value).expect("a value has only texts as keys")
 }
 
 /// JSON from outside; no bytes at all stand for null.

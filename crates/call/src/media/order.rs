@@ -40,7 +40,7 @@ pub struct Order {
     /// A [`Task::Check`] also asks for [`Done::reception`]. An older engine ignores it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sound_check: Option<SoundCheck>,
-    /// What is known of the phones, for a task with SDP. An older engine ignores it.
+    /// What is known of the phones, for a task with SDP or an end. An older engine ignores it.
     #[serde(flatten)]
     pub ends: Ends,
     /// What a tap needs beside the task. An older engine or tap ignores it.
@@ -149,6 +149,9 @@ pub struct Ends {
     /// The offer as the relay should have heard it. The relay gets it right before the answer.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub offer: Option<Box<Order>>,
+    /// No tap has ever had an order about the phones, so [`Task::Delete`] concerns only the relay.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_untapped: bool,
 }
 
 impl Order {

@@ -96,7 +96,10 @@ impl Media<'_> {
         ends: Ends,
     ) {
         let order = self.make_order(aim, doing, about, task, ends);
-        let number = self.sound.fresh().to_be_bytes();
+        let is_plain = aim == Aim::Check
+            || matches!(order.task, Task::Offer { .. } | Task::Answer { .. } | Task::Delete);
+        let number = if is_plain { self.sound.fresh_plain() } else { self.sound.fresh() };
+        let number = number.to_be_bytes();
         let id = self.env.setting.secret.call_key(&[b"order", order.session.as_bytes(), &number]);
         let body = printed(&order);
         let session = about.0.id;
@@ -180,11 +183,13 @@ impl Media<'_> {
         })
     }
 
-    /// Asks the relay of each session whether it still has it.
+    /// Asks the relay of each session whether it still has it, unless the relay is given up.
     pub(super) fn check_sessions(&mut self) {
         for session in self.sound.sessions.clone() {
             self.sound.orders.retain(|it| (it.aim, it.session) != (Aim::Check, session.id));
-            if !session.relay.is_empty() {
+            if self.env.setting.lost_relays.contains(&session.relay) {
+                self.end_session(session.id);
+            } else if !session.relay.is_empty() {
                 self.order(Aim::Check, 0, (&session, session.a), Task::Check);
             }
         }

@@ -11,7 +11,7 @@ use interface::Relay;
 use sip_message::{Method, StatusCode};
 
 use super::Media;
-use super::order::Task;
+use super::order::{Ends, Task};
 use crate::dialog::leg::{Leg, LegState};
 use crate::io::outside::NoticeKind;
 use crate::message::sdp::reader::Sdp;
@@ -88,7 +88,7 @@ impl Media<'_> {
 
     /// Adds a session, which a relay will make by the task `first`.
     pub(super) fn add_session(&mut self, a: u16, b: Option<u16>, first: &Task) -> Session {
-        let mut session = Session { id: self.sound.fresh(), a, b, ..Session::default() };
+        let mut session = Session { id: self.sound.fresh_plain(), a, b, ..Session::default() };
         let mut legs = session.legs().filter_map(|leg| self.crossing.leg(leg));
         session.is_moved = legs.any(|leg| self.is_in_mid_call(leg));
         let mut phones = session.legs().filter_map(|leg| self.sound.known(leg));
@@ -186,7 +186,8 @@ impl Media<'_> {
         let session = self.sound.sessions.remove(at);
         self.sound.orders.retain(|order| order.session != id || order.aim == Aim::Keep);
         if !session.relay.is_empty() {
-            self.order(aim, 0, (&session, session.a), Task::Delete);
+            let ends = Ends { is_untapped: self.sound.is_untapped(), ..Ends::default() };
+            self.order_with(aim, 0, (&session, session.a), Task::Delete, ends);
         }
         Some(session)
     }

@@ -27,6 +27,9 @@ const FRESH_FOR: Duration = Duration::from_millis(1_500);
 const REFRESHES_MAX: u8 = 5;
 /// The pause while a phone has yet to be heard.
 const WAIT_EVERY: Duration = Duration::from_secs(1);
+/// The same once the check is no longer fresh, where no SRTP could need mending. The calls of a
+/// whole relay are checked together, while others still wait for their move.
+const WAIT_UNENCRYPTED_EVERY: Duration = Duration::from_secs(4);
 /// A call without sound for this long is silent. A muted phone has sent RTCP by then (RFC 3550
 /// §6.2).
 const SILENT_AFTER: Duration = Duration::from_secs(10);
@@ -61,10 +64,13 @@ impl Finding {
     }
 
     /// The time until the next check, if there is one.
-    fn pause(self, is_fresh: bool, is_late: bool) -> Option<Duration> {
+    fn pause(self, is_fresh: bool, is_late: bool, has_srtp: bool) -> Option<Duration> {
         match (self, is_late) {
             (Self::Sound, _) | (Self::Pause, true) => None,
             (Self::Rejected, _) if is_fresh => Some(MEND_EVERY),
+            (Self::Pause | Self::Unreached, false) if !is_fresh && !has_srtp => {
+                Some(WAIT_UNENCRYPTED_EVERY)
+            }
             (_, false) => Some(WAIT_EVERY),
             (_, true) => Some(WATCH_EVERY),
         }
@@ -119,13 +125,15 @@ impl Media<'_> {
         let finding = self.finding(&checked, reception);
         let is_fresh = checked.sound_check(now) == SoundCheck::Fresh;
         let is_late = checked.is_silent || now.since(checked.checked_since?) >= SILENT_AFTER;
+        let has_srtp =
+            checked.legs().any(|leg| self.sound.phone(leg).profile == Some(Profile::Srtp));
         self.seek_held(&checked, reception, is_fresh);
         let is_refreshed = !is_fresh && self.refresh_rejected(id, reception).is_some();
         let fault =
             if checked.is_silent || is_late && !is_refreshed { finding.fault() } else { None };
         let session = self.sound.session(id)?;
         session.is_silent = fault.is_some();
-        let next_at = finding.pause(is_fresh, is_late).map(|pause| now + pause);
+        let next_at = finding.pause(is_fresh, is_late, has_srtp).map(|pause| now + pause);
         session.check_at = session.check_at.or(next_at);
         if finding == Finding::Sound {
             session.refreshes = 0;

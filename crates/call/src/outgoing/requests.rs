@@ -14,6 +14,7 @@ use crate::state::client_transaction::{Cancel, ClientMachine, ClientTransaction,
 use crate::state::crossing::{Crossing, dialogs_of_leg};
 use crate::state::flow_recovery::FlowRecovery;
 use crate::state::next_hop::{FALLBACK_T1, Fallback};
+use crate::state::reserve_usual;
 use crate::stepper::Stepper;
 use crate::transaction::{Client, ClientKey, InviteClient, Packet, Reliability};
 
@@ -71,6 +72,7 @@ impl Stepper<'_> {
             let (machine, outcome) = Client::begin(key, packet, udp, now, timers);
             (ClientMachine::Other(machine), outcome, None)
         };
+        reserve_usual(&mut self.call.local.client_txs, 2);
         self.call.local.client_txs.push(ClientTransaction {
             machine,
             leg,

@@ -16,6 +16,7 @@ use crate::message::routing::reply_peer;
 use crate::query::Known;
 use crate::query::forked_invite::asked_for;
 use crate::state::prack::ReliableSender;
+use crate::state::reserve_usual;
 use crate::state::server_transaction::{ServerMachine, ServerTransaction};
 use crate::stepper::Stepper;
 use crate::transaction::{
@@ -210,6 +211,7 @@ fn begin_server_tx(
     };
     let tag = if dialog.is_none() { step.call.crossing.fresh_ordinal() } else { 0 };
     let id = step.call.local.fresh_server_tx();
+    reserve_usual(&mut step.call.local.server_txs, 2);
     step.call.local.server_txs.push(ServerTransaction {
         id,
         machine,

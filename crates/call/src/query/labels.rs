@@ -44,6 +44,13 @@ impl Call {
         used.into_iter().map(Edges::label).collect()
     }
 
+    /// Whether a caller has dialled an emergency number, or a trunk leg leads to one.
+    #[must_use]
+    pub fn moves_first(&self) -> bool {
+        let mut outside = self.crossing.legs.iter().filter_map(|leg| leg.paid.as_ref());
+        self.is_emergency() || outside.any(|paid| paid.is_emergency)
+    }
+
     /// The edge through which the peer of a leg is reached.
     pub(crate) fn flow_of(&self, leg: &Leg) -> Option<Flow> {
         if leg.is_hairpin() {

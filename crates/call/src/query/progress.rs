@@ -8,8 +8,10 @@
 use sip_message::{Message, Method, Request};
 
 use crate::dialog::leg::LegState;
+use crate::io::outside::Replied;
 use crate::state::call::{Call, of_registrar};
 use crate::state::client_transaction::ClientTransaction;
+use crate::state::media::Aim;
 use crate::state::server_transaction::ServerTransaction;
 
 impl Call {
@@ -37,6 +39,16 @@ impl Call {
                 is_passing && self.local.client_txs.iter().any(ClientTransaction::is_pending)
             }
         }
+    }
+
+    /// Whether this reply is sure to change the call. A relay's reply to an offer, an answer or a
+    /// deletion is, because it takes its order out of the crossing section.
+    #[must_use]
+    pub fn is_moved_on_by_reply(&self, replied: &Replied) -> bool {
+        let Some(sound) = &self.crossing.sound else { return false };
+        let order = sound.orders.iter().find(|order| order.id == replied.id.0);
+        order.is_some_and(|order| matches!(order.aim, Aim::Held | Aim::Delete))
+            && of_registrar(self).is_none()
     }
 }
 

@@ -27,6 +27,12 @@ impl Call {
         self.crossing.chain.members.iter().any(|member| member.is_busy)
     }
 
+    /// Whether it is a registration with a resting phone, and has no transaction.
+    #[must_use]
+    pub fn is_resting(&self) -> bool {
+        self.local.transactions() == 0 && self.crossing.next_deadline_of_rest().is_some()
+    }
+
     /// Whether one of its callers has dialled an emergency number.
     #[must_use]
     pub fn is_emergency(&self) -> bool {

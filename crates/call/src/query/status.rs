@@ -35,6 +35,15 @@ impl Call {
             && self.local.is_quiet()
     }
 
+    /// Whether a phone that has answered its last ping has got a new one, and will soon answer.
+    #[must_use]
+    pub fn expects_pong(&self) -> bool {
+        let mut phones = self.crossing.applications.iter().flat_map(|state| &state.phones);
+        phones.any(|kept| {
+            kept.unanswered == 1 || kept.second.as_ref().is_some_and(|second| second.misses == 1)
+        })
+    }
+
     /// Whether the call is at a transaction boundary: everything is answered and acknowledged, and
     /// nothing of ours is on its way. Another site could go on with it.
     #[must_use]

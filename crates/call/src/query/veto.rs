@@ -1,5 +1,5 @@
 //! The container's rule for crossing: what speaks against copying a call elsewhere now, read from
-//! the call's own history. A closed list; `docs/operating/hints.md` tells it to operators.
+//! the call's own history. A closed list; `docs/operating/replication.md` explains it.
 
 use servlet::Hint;
 

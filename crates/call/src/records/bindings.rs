@@ -6,6 +6,7 @@
 
 pub(crate) mod keep_alive;
 pub(crate) mod reg_event;
+pub(crate) mod rest;
 pub(crate) mod second_flow;
 
 use std::net::SocketAddr;
@@ -58,6 +59,13 @@ pub(crate) fn change(
         if setting.edges.are_fixed() && phone.path.is_empty() && has_logged_in() {
             second = second_flow::after_register(before.as_ref(), sender, expires_at, env);
         }
+        // A phone that has been there all the time has heard of each change of its mailbox.
+        let knows_its_mail = before.as_ref().is_some_and(|it| {
+            !it.phone.is_silent
+                && it.peers().any(|peer| peer == sender)
+                && it.rest.is_some_and(|rest| rest::is_same_boot(&rest, request, env))
+        });
+        let earlier_rest = before.as_ref().and_then(|it| it.rest);
         let same = before.filter(|it| it.phone.contact == phone.contact && it.source == source);
         let mut kept = Binding {
             is_at_source: is_at_source(&phone, request, sender.addr, setting),
@@ -72,10 +80,14 @@ pub(crate) fn change(
             made_by,
             fingerprint: fingerprint_of(request),
             second,
+            refreshes: 0,
+            rest: None,
             newer: Bytes::new(),
         };
-        kept.ping_at = keep_alive::of(&kept, setting).map(|pings| now + pings.every);
-        super::mwi::tell(&kept.phone.user, made_by, env, effects);
+        kept.ping_at = keep_alive::after_register(&kept, earlier_rest, env);
+        if !knows_its_mail {
+            super::mwi::tell(&kept.phone.user, made_by, env, effects);
+        }
         state.phones.reserve_exact(1);
         state.phones.insert(0, kept);
     }

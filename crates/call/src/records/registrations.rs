@@ -14,6 +14,7 @@ use servlet::{Application, Cx, Decision, Phone};
 use sip_message::{HeaderName, Method, NameAddr, Request, Uri};
 use vocab::{CallKey, Instant, Transport};
 
+use super::bindings::rest;
 use crate::io::outside::{Question, REPLY_BYTES_MAX, Replied};
 use crate::message::flow;
 use crate::setting::applications::record_of;
@@ -168,7 +169,8 @@ fn contacts(
     registrar: &dyn Application,
 ) -> Option<Vec<Registered>> {
     // The timers of a dormant copy do not fire, so it may hold bindings that have expired.
-    let call = remaining(call, now)?;
+    let mut call = remaining(call, now)?;
+    rest::show(call.crossing.application_mut(REGISTRAR), now);
     let ApplicationState { attributes, timers, phones, .. } = of_registrar(&call)?;
     let limits = servlet::Limits::default();
     let scene = Scene { now, sessions: &[], current: None, attributes, timers, limits };

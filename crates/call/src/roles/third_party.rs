@@ -29,6 +29,7 @@ use crate::state::call::Call;
 use crate::state::client_transaction::Purpose;
 use crate::state::crossing::Crossing;
 use crate::state::news::News;
+use crate::state::reserve_usual;
 use crate::stepper::Stepper;
 use crate::ua::invite::{acknowledge_offer, describe};
 
@@ -65,6 +66,7 @@ pub(crate) fn call(
         describe(&mut request.headers, &leg.sdp);
         request.body = leg.sdp.clone();
     }
+    reserve_usual(&mut step.call.crossing.legs, 2);
     step.call.crossing.legs.push(leg);
     request.headers.set(HeaderName::MaxForwards, forwards.to_string());
     step.known().propose_session(id, &Method::Invite, &mut request.headers);

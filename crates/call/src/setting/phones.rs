@@ -12,6 +12,8 @@ pub struct PhoneSetting {
     /// Users' phones may get the two messages that bend RFC 3261 to outlive an edge: a probe whose
     /// answer goes to the other edge, and the ACK of a 2xx that nobody has seen.
     pub second_flow: bool,
+    /// A refresh that changes nothing need not cross or be saved.
+    pub may_rest: bool,
 }
 
 /// What keeps the way to a phone open.

@@ -1,6 +1,7 @@
 //! A binding: a registered phone, and the address or connection at which it is reached.
 
 use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
 
 use bytes::Bytes;
 use servlet::Phone;
@@ -12,6 +13,8 @@ use crate::setting::edges::Edges;
 
 /// Earlier connections of a phone that are remembered.
 const EARLIER_MAX: usize = 8;
+/// A phone that has lately changed its edge so often uses both edges in turn.
+const EDGE_CHANGES_MIN: u8 = 3;
 
 /// A phone, with what the container knows of it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,7 +41,41 @@ pub(crate) struct Binding {
     pub(crate) fingerprint: u32,
     /// `None` unless each edge has an address of its own.
     pub(crate) second: Option<Box<SecondFlow>>,
+    /// Its refreshes in a row before it came to rest.
+    pub(crate) refreshes: u8,
+    /// `None` while each of its refreshes crosses.
+    pub(crate) rest: Option<Rest>,
     pub(crate) newer: Bytes,
+}
+
+/// The times of a binding whose refreshes do not cross. Its timer is the expiry of its copies.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Rest {
+    /// Each refresh makes the binding last for so long.
+    pub(crate) lasts: Duration,
+    /// The copies outlast each refresh by at least this time.
+    pub(crate) covered: Duration,
+    /// When the copies are prolonged.
+    pub(crate) renew_at: Instant,
+    /// The hash of the Contact headers, which shows a change that only the registrar can read.
+    pub(crate) contacts: u64,
+    /// The true expiry. Like the two fields below, it is nothing that another site misses.
+    pub(crate) ends_at: Instant,
+    /// The hash of the Call-ID of the last REGISTER at this site.
+    pub(crate) call_id: Option<u64>,
+    /// How often a refresh came through another edge than the last; each renewal halves it.
+    pub(crate) edge_changes: u8,
+}
+
+impl Rest {
+    pub(crate) fn due_at(&self) -> Instant {
+        self.ends_at.min(self.renew_at)
+    }
+
+    /// The expiry that a copy has to assume, as it knows nothing of the last refreshes.
+    pub(crate) fn latest_end(&self, stored_until: Instant, now: Instant) -> Instant {
+        stored_until.min(now + self.lasts).max(self.ends_at)
+    }
 }
 
 /// The way to a phone through the edge that its calls do not take.
@@ -83,6 +120,46 @@ impl Binding {
     /// All ways on which the phone is known to be reached.
     pub(crate) fn peers(&self) -> impl Iterator<Item = Peer> + use<> {
         self.peer().into_iter().chain(self.second_peer())
+    }
+
+    /// Takes from a newer state of this binding all that another site would not miss.
+    pub(crate) fn take_local_changes(&mut self, newer: &Self) {
+        self.ping_at = newer.ping_at;
+        self.unanswered = newer.unanswered;
+        if self.alternates_to(newer) {
+            self.source = newer.source;
+            self.flow = newer.flow;
+            self.since_ms = newer.since_ms;
+            self.connected.clone_from(&newer.connected);
+            self.second.clone_from(&newer.second);
+        }
+        if let Some(rest) = &mut self.rest
+            && let Some(newer_rest) = &newer.rest
+        {
+            rest.ends_at = newer_rest.ends_at;
+            rest.call_id = newer_rest.call_id;
+            rest.edge_changes = newer_rest.edge_changes;
+            self.made_by = newer.made_by;
+        }
+        if let Some(second) = &mut self.second
+            && let Some(newer) = &newer.second
+        {
+            second.due_at = newer.due_at;
+            second.awaited = newer.awaited;
+            second.misses = newer.misses;
+            second.kept_until_ms = newer.kept_until_ms;
+            // Behind some NATs each probe finds a way that never proves itself.
+            if !second.is_proven {
+                second.peer = newer.peer;
+            }
+        }
+    }
+
+    /// Whether a phone that uses both edges in turn has only exchanged its two flows.
+    fn alternates_to(&self, newer: &Self) -> bool {
+        newer.rest.is_some_and(|rest| rest.edge_changes >= EDGE_CHANGES_MIN)
+            && self.peer() == newer.second_peer()
+            && self.second_peer() == newer.peer()
     }
 
     /// Exchanges the two flows if only the second one is of use. Returns `Some` if it has.

@@ -97,7 +97,8 @@ impl Call {
     #[must_use]
     pub fn next_deadline(&self) -> Option<Instant> {
         let watch = self.crossing.sound.as_ref().and_then(|sound| Some(sound.watch.as_ref()?.at));
-        let deadlines = [self.crossing.next_deadline(), self.local.next_wake(), watch];
+        let rest = self.crossing.next_deadline_of_rest();
+        let deadlines = [self.crossing.next_deadline(), self.local.next_wake(), watch, rest];
         deadlines.into_iter().flatten().chain(self.crossing.next_ping()).min()
     }
 

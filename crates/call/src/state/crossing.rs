@@ -210,17 +210,7 @@ impl Crossing {
             }
         }
         for (state, newer) in told.applications.iter_mut().zip(&self.applications) {
-            for (kept, newer) in state.phones.iter_mut().zip(&newer.phones) {
-                kept.ping_at = newer.ping_at;
-                kept.unanswered = newer.unanswered;
-                if let Some(second) = &mut kept.second
-                    && let Some(newer) = &newer.second
-                {
-                    second.due_at = newer.due_at;
-                    second.awaited = newer.awaited;
-                    second.misses = newer.misses;
-                }
-            }
+            state.take_local_changes(newer);
         }
         if let Some(told) = &mut told.registration
             && let Some(newer) = &self.registration
@@ -245,6 +235,12 @@ impl Crossing {
         let trunk = self.registration.as_ref().and_then(|it| it.pings.next_at);
         let second = phones.clone().filter_map(|it| it.second.as_ref()?.due_at);
         phones.filter_map(|it| it.ping_at).chain(second).chain(trunk).min()
+    }
+
+    /// When the next resting binding expires, or is to be renewed.
+    pub(crate) fn next_deadline_of_rest(&self) -> Option<Instant> {
+        let phones = self.applications.iter().flat_map(|state| &state.phones);
+        phones.filter_map(|kept| Some(kept.rest.as_ref()?.due_at())).min()
     }
 
     /// The next deadline that another site would have to keep.

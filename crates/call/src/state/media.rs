@@ -26,6 +26,9 @@ pub(crate) struct MediaState {
     pub(crate) doings: Vec<Doing>,
     /// Names sessions, orders and verbs. 0 is never given.
     pub(crate) counter: u32,
+    /// How many of those names went to sessions and orders in which no tap has a part. It is no
+    /// flag, because an older engine would give orders to a tap without setting one.
+    pub(crate) plain_names: u32,
     /// No relay could be had; none is asked for until then.
     pub(crate) without_until: Option<Instant>,
     /// How often in a row no relay could be had.
@@ -379,6 +382,17 @@ impl MediaState {
     pub(crate) fn fresh(&mut self) -> u32 {
         self.counter = self.counter.wrapping_add(1).max(1);
         self.counter
+    }
+
+    /// A name for something in which no tap has a part.
+    pub(crate) fn fresh_plain(&mut self) -> u32 {
+        self.plain_names = self.plain_names.wrapping_add(1);
+        self.fresh()
+    }
+
+    /// Whether it is certain that no tap knows of the call. After a takeover it never is.
+    pub(crate) fn is_untapped(&self) -> bool {
+        self.plain_names == self.counter
     }
 
     pub(crate) fn phone(&mut self, leg: u16) -> &mut Phone {

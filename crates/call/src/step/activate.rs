@@ -15,7 +15,7 @@ use crate::dialog::session_timer::Refresher;
 use crate::incoming::response;
 use crate::message::answer::Answer;
 use crate::message::fields::CSEQ_MAX;
-use crate::records::bindings::keep_alive;
+use crate::records::bindings::{keep_alive, rest};
 use crate::records::subscription;
 use crate::records::trunk::registration;
 use crate::roles::proxy;
@@ -59,6 +59,7 @@ impl Call {
         self.step_over(env.setting);
         self.adopt_legs(env.setting);
         self.local.doubt_rseqs(env.setting);
+        rest::take_over(&mut self.crossing.applications, env);
         self.crossing.spread_deadlines(env);
         self.await_lost_answers(env);
         keep_alive::take_over(&mut self.crossing.applications, env);

@@ -59,7 +59,9 @@ impl Call {
             return None;
         }
         let subscription = self.crossing.subscription.as_ref().and_then(|it| it.expires_at());
-        let has_lapsed = self.has_lapsed(now) || subscription.is_some_and(|at| at <= now);
+        let has_lapsed = self.has_lapsed(now)
+            || self.have_contacts_expired(now)
+            || subscription.is_some_and(|at| at <= now);
         self.accounts_if(now, setting, |trial| {
             // A refresh of ours may have had no answer, or a 2xx no ACK.
             trial.fire_server_txs();
@@ -95,6 +97,15 @@ impl Call {
         let contacts = of_registrar(self).map(|state| &state.timers).filter(|it| !it.is_empty());
         self.crossing.proxied.iter().any(|proxied| proxied.until <= now)
             || !self.has_parties() && contacts.is_some_and(|it| it.values().all(|at| *at <= now))
+    }
+
+    /// Whether every contact of a registration is past its true expiry. For a resting contact,
+    /// that expiry is valid only once the record is awake.
+    fn have_contacts_expired(&self, now: Instant) -> bool {
+        let Some(state) = of_registrar(self) else { return false };
+        !self.has_parties()
+            && !state.timers.is_empty()
+            && state.timers.keys().all(|timer| state.has_expired(timer, now))
     }
 
     /// The accounting records of all callers, if `expires` says so of a clone of the call.

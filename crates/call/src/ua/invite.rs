@@ -22,6 +22,7 @@ use crate::outgoing::{self, Launch};
 use crate::state::client_transaction::{Acked, Cancel, ClientMachine, ClientTransaction, Purpose};
 use crate::state::journal::callers::Invite;
 use crate::state::local::Local;
+use crate::state::reserve_usual;
 use crate::stepper::Stepper;
 use crate::transaction::{Packet, cancel_of};
 
@@ -99,6 +100,7 @@ impl Stepper<'_> {
             let identity = cdr.as_ref().map_or(&nobody, |cdr| cdr.identity.get());
             self.call.crossing.note_caller(id, Invite { request, identity, source }, &self.env);
         }
+        reserve_usual(&mut self.call.crossing.legs, 2);
         self.call.crossing.legs.push(Leg {
             call_id: Some(headers.call_id().ok()?.clone()),
             dialogs: vec![dialog],
@@ -134,6 +136,7 @@ impl Stepper<'_> {
         let packet = outgoing::ack(self, Some(index), outgoing);
         let client_tx = &mut self.call.local.client_txs[index];
         client_tx.is_acknowledged = true;
+        reserve_usual(&mut client_tx.acks, 1);
         client_tx.acks.push(Acked { tag: tag.unwrap_or_default(), packet });
     }
 

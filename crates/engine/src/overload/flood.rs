@@ -69,9 +69,9 @@ impl Flood {
         }
         self.next_at = now + EVERY;
         // Refused REGISTERs do not count, because no share of INVITEs would make them fewer.
-        let Stats { refused_backlog_invites, datagrams, .. } = stats();
-        let before = std::mem::replace(&mut self.counted, (refused_backlog_invites, datagrams));
-        let refused = refused_backlog_invites.saturating_sub(before.0);
+        let Stats { surplus_invites, datagrams, .. } = stats();
+        let before = std::mem::replace(&mut self.counted, (surplus_invites, datagrams));
+        let refused = surplus_invites.saturating_sub(before.0);
         // A refused INVITE is followed by its ACK.
         let others = datagrams.saturating_sub(before.1).saturating_sub(2 * refused);
         let excess = refused as f64 / REFUSALS_MIN.max(others / OTHERS_MIN) as f64;
@@ -104,7 +104,7 @@ mod tests {
         for times in loads.iter().flat_map(|times| [times; 20]) {
             let come = (200.0 * times * (1.0 - flood.dropped)) as u64;
             calls = come.min(2_400_u64.saturating_sub(come) / 11);
-            stats.refused_backlog_invites += come - calls;
+            stats.surplus_invites += come - calls;
             stats.datagrams += 6 * calls + 2 * (come - calls);
             flood.look(flood.next_at, || stats);
         }

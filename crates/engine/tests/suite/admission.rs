@@ -1,5 +1,7 @@
 //! The admission stage within an engine: what strangers cost, and what other sites make of it.
 
+mod resting;
+
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -163,4 +165,25 @@ fn an_identity_from_outside_is_not_believed_where_nobody_logs_in() {
     let invite = replaced(&register("alice", 1, 600), "REGISTER", "INVITE");
     world.deliver(1, ALICE, replaced(&invite, "Expires", "rehome-identity: barred\r\nExpires"));
     assert_eq!(world.take(BOB).len(), 1);
+}
+
+#[test]
+fn only_an_emergency_call_is_labelled_to_move_first() {
+    for (dialled, moves_first) in [("sip:112@", true), ("sip:bob@", false)] {
+        let mut world = World::at(SiteId(1));
+        let edge = call::FixedEdge { inner: BOB, sent_by: "edge.test".into(), public: Vec::new() };
+        world.config.setting.edges.all.push(edge);
+        let networks = vec![ALICE.to_string().parse().expect("an address")];
+        let peer = admission::TrustedPeer { name: "p".into(), networks, ..Default::default() };
+        world
+            .guard(admission::Config { peers: [peer].into_iter().collect(), ..Default::default() });
+        world.add_engine(GUARDED);
+        let flow = Some(vocab::Flow { edge: BOB, connection: None });
+        let source = vocab::Peer { flow, ..ALICE.into() };
+        let bytes = replaced(&crate::ua::new_invite("first"), "sip:bob@", dialled);
+        world.input(GUARDED, Input::Datagram { source, bytes, offered_by: None });
+        let labels = &world.last_put().header.labels;
+        assert!(labels.contains(&call::Edges::label(BOB)));
+        assert_eq!(labels.contains(&vocab::Label::MOVES_FIRST), moves_first);
+    }
 }

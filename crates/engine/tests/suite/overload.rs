@@ -202,3 +202,30 @@ fn a_client_of_rfc_7339_is_told_what_to_hold_back_and_when_to_stop() {
     stand(&mut world, 1, Duration::ZERO);
     assert!(advice(&mut world, "idle").1[2] <= over, "it would end another engine's control");
 }
+
+#[test]
+fn after_the_loss_of_a_site_or_an_edge_a_request_is_left_to_its_repetition() {
+    for is_edge in [false, true] {
+        let mut world = world();
+        world.sites(&[2], &[2], 0);
+        if is_edge {
+            world.input(1, Input::EdgesLost(vec![BOB]));
+        } else {
+            world.sites(&[], &[2], 0);
+        }
+        stand(&mut world, 1, MAX * 10);
+        let invite = new_invite("patient");
+        world.deliver(1, ALICE, invite.clone());
+        assert!(world.take(ALICE).is_empty());
+        assert_eq!(world.count(|stats| stats.put_off_in_takeover), 1);
+        assert_eq!(world.count(|stats| stats.surplus_invites), 1, "the filter follows this count");
+        let emergency = changed(&new_invite("urgent"), "sip:bob@", "sip:112@");
+        assert_eq!(status(&mut world, &emergency), 100);
+        stand(&mut world, 1, Duration::ZERO);
+        assert_eq!(status(&mut world, &invite), 100);
+
+        world.advance(Duration::from_secs(30));
+        stand(&mut world, 1, MAX);
+        assert_eq!(status(&mut world, &new_invite("late")), 503, "the takeover is over");
+    }
+}

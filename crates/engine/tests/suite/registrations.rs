@@ -11,13 +11,14 @@ use applications::registrar::{Config, Registrar};
 use engine::Limits;
 use servlet::Application;
 use sip_message::{Bytes, HeaderName, Message, Response};
-use tier_protocol::{EngineMessage, Entry, Hint};
+use tier_protocol::{EngineMessage, Entry, GateMessage, Hint, PullAnswer, SiteState};
 use vocab::SiteId;
 
 use crate::basic::answered;
 use crate::inbox::apply;
+use crate::missing::asked;
 use crate::ua::{Ua, names, responses};
-use crate::world::{ALICE, World, b2bua, secret};
+use crate::world::{ALICE, World, b2bua, secret, sites};
 
 /// The registrar of the domain `home.test`.
 pub(crate) fn registrar() -> Arc<dyn Application> {
@@ -260,4 +261,44 @@ fn d44_a_released_versions_registration_is_read_and_ours_has_its_key_and_attribu
     assert_eq!(contacts(&answer(&mut backup, 1, invite("bob", 1))), sent_to("bob"));
     assert_eq!(answer(&mut backup, 1, register("bob", 1, 600)).status.code(), 500, "its CSeq");
     assert_eq!(contacts(&answer(&mut backup, 1, register("bob", 2, 600))).1.len(), 1);
+}
+
+#[test]
+fn the_phones_of_a_lost_site_all_get_through_by_their_repetitions() {
+    let mut world = world(1, Limits::default());
+    world.sites(&[2], &[2], 0);
+    world.sites(&[], &[2], 0);
+    let mut waiting: Vec<_> = (0..600).map(|n| register(&format!("user{n}"), 1, 600)).collect();
+    for (pause_ms, left) in [(500, 350), (1_000, 100), (2_000, 0)] {
+        waiting.retain(|request| {
+            world.deliver(1, ALICE, request.clone());
+            world.take(ALICE).is_empty()
+        });
+        assert_eq!(waiting.len(), left);
+        world.advance(Duration::from_millis(pause_ms));
+    }
+    assert_eq!(world.refusals(), []);
+}
+
+#[test]
+fn a_site_that_returns_slowly_does_not_refuse_what_the_other_one_forwards() {
+    let mut home = world(1, Limits::default());
+    answer(&mut home, 1, register("alice", 1, 600));
+    let mut backup = world(2, Limits::default());
+    apply(&mut backup, 1, &[Entry::Record(home.last_put().trimmed())]);
+    let key = home.last_put().header.key;
+    backup.sites(&[1], &[1], 0);
+    let mut home = world(1, Limits::default());
+    for (state, heard) in [(SiteState::Returning, &[][..]), (SiteState::Serving, &["200"])] {
+        home.gate(1, sites(state, &[2], &[2], 0));
+        home.advance(Duration::from_secs(3));
+        backup.deliver(1, ALICE, register("alice", 2, 600));
+        let Some(EngineMessage::ForwardTo { message, .. }) = backup.messages.pop() else {
+            panic!("it is not forwarded");
+        };
+        home.gate(1, GateMessage::Forwarded { from: SiteId(2), message });
+        let turn = asked(&mut home);
+        home.gate(1, GateMessage::Pulled { key, turn, answer: PullAnswer::NoSuch });
+        assert_eq!(names(&home.take(ALICE)), heard);
+    }
 }

@@ -393,6 +393,7 @@ impl World {
             | Command::Nudge { .. }
             | Command::Announce { .. }
             | Command::Retract { .. }
+            | Command::CopyCdrs { .. }
             | Command::Get { .. }
             | Command::Unlock { .. }
             | Command::Renew { .. }

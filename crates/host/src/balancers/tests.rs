@@ -24,7 +24,10 @@ fn chosen(use_of_near_edge: EdgeUse, peer: SocketAddr) -> SocketAddr {
         relay_choice: Default::default(),
         relay_proof: Default::default(),
     };
-    let advice = Advice { hosts: vec![advice_on(1, use_of_near_edge), advice_on(2, EdgeUse::All)] };
+    let advice = Advice {
+        further: Vec::new(),
+        hosts: vec![advice_on(1, use_of_near_edge), advice_on(2, EdgeUse::All)],
+    };
     let sites = SitesSeen { advice, ..SitesSeen::default() };
     let mut balancers = Balancers::new(now, config);
     balancers.note_ping(now, edge(1), Some(&Verdict { is_missed: false, sites: Some(sites) }));

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use admin_api::{Need, Takeover};
-use tier_protocol::{Load, Share};
+use tier_protocol::{Load, RelayLoad, Share};
 use vocab::SiteId;
 
 /// One core, in the unit of a [`Load`].
@@ -37,6 +37,10 @@ pub(super) fn sum(loads: &[Load]) -> Load {
         sum.active = sum.active.saturating_add(load.active);
         sum.calls_per_hour = sum.calls_per_hour.saturating_add(load.calls_per_hour);
         sum.census = sum.census.plus(load.census);
+        // All engines tell of the same relays, as far as they reach them.
+        if load.relays.len() > sum.relays.len() {
+            sum.relays.clone_from(&load.relays);
+        }
         for (home, calls) in &load.dormant {
             let kept = dormant.entry(*home).or_default();
             *kept = kept.saturating_add(*calls);
@@ -75,12 +79,13 @@ pub(super) fn judge((home, lost): (SiteId, &Load), (by, left): (SiteId, &Load)) 
         if is_other && one.room > 0 { other } else { one }
     };
     let processes = tighter(cpu(|load| load.engines), cpu(|load| load.primaries));
-    let needs = vec![
+    let mut needs = vec![
         need("calls", left.records, 1),
         need("record_bytes", left.record_bytes, each),
         need("memory", left.memory, each.saturating_add(BYTES_BESIDE_RECORD)),
         tighter(processes, cpu(|load| load.cpu)),
     ];
+    needs.extend(needs_of_relays(home, &left.relays));
     let calls_per_hour = lost.calls_per_hour;
     // A thousandth of a core is 3.6 s of CPU time in an hour.
     let call_cpu_us = || lost.cpu.used.saturating_mul(3_600_000) / calls_per_hour;
@@ -92,6 +97,22 @@ pub(super) fn judge((home, lost): (SiteId, &Load), (by, left): (SiteId, &Load)) 
         calls_per_hour,
         call_cpu_us: (calls_per_hour >= 3_600).then(call_cpu_us),
     }
+}
+
+/// What the relays that outlive `home` would have to carry.
+fn needs_of_relays(home: SiteId, relays: &[RelayLoad]) -> Vec<Need> {
+    let left = || relays.iter().filter(|relay| relay.site != Some(home));
+    let need = |of: &str, share: fn(&RelayLoad) -> Share| Need {
+        of: of.into(),
+        needed: relays.iter().map(|relay| share(relay).used).fold(0, u64::saturating_add),
+        room: left().map(|relay| share(relay).room).fold(0, u64::saturating_add),
+    };
+    let mut needs = vec![need("relay_calls", |relay| relay.calls)];
+    if left().map(|relay| relay.packets.room).min() > Some(0) {
+        needs.push(need("relay_packets", |relay| relay.packets));
+    }
+    needs.retain(|need| need.needed > 0);
+    needs
 }
 
 #[cfg(test)]

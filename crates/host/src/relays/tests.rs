@@ -9,7 +9,8 @@ const NOW: Instant = Instant(1_000_000_000);
 /// At site 1, with a relay at each of these sites.
 fn relays(sites: &[u16]) -> Relays {
     let control = ([192, 0, 2, 1], 2223).into();
-    let relay = |site: &u16| Relay { name: format!("r{site}"), control, site: Some(*site) };
+    let relay =
+        |site: &u16| Relay { name: format!("r{site}"), control, site: Some(*site), host: None };
     Relays::new(NOW, 1, sites.iter().map(relay).collect())
 }
 
@@ -121,7 +122,7 @@ fn advice(proofs: &[RelayProof]) -> Advice {
         relay_choice: RelayChoice::Usual,
         relay_proof: *proof,
     };
-    Advice { hosts: proofs.iter().zip(1..).map(host).collect() }
+    Advice { further: Vec::new(), hosts: proofs.iter().zip(1..).map(host).collect() }
 }
 
 #[test]
@@ -175,4 +176,49 @@ fn only_calls_that_need_the_tap_leave_a_relay_whose_edge_stays_silent() {
     assert!(!relays.gives_up(NOW + TAP_AWAY_MAX, 0, &order("r1")));
     relays.note(NOW, 1, Found::Silent);
     assert!(!relays.gives_up(NOW + TAP_AWAY_MAX, 0, &digits));
+}
+
+fn usage(calls: u64, cores: u64) -> Usage {
+    Usage { calls, ports: 10_000, cores: Some(cores), ..Usage::default() }
+}
+
+/// How many of 1,000 new calls each of three relays is asked for first.
+fn shares(relays: &Relays) -> [u32; 3] {
+    let mut shares = [0; 3];
+    for call in 0..1_000 {
+        let order = Order { session: format!("{call}"), ..order("") };
+        shares[relays.errand(&order).relay().unwrap()] += 1;
+    }
+    shares
+}
+
+#[test]
+fn calls_are_spread_by_room_and_pass_a_crowded_relay() {
+    let mut relays = relays(&[1, 2, 3]);
+    relays.all[2].relay.site = Some(1);
+    for (relay, cores) in [1, 4, 3].into_iter().enumerate() {
+        relays.note_usage(relay, usage(0, cores));
+    }
+    assert!(matches!(shares(&relays), [200..300, 0, 700..800]), "{:?}", shares(&relays));
+    relays.note_usage(0, Usage { user_packets: 40_000, ..usage(400, 1) });
+    assert_eq!(shares(&relays), [0, 0, 1_000]);
+    relays.note_usage(2, usage(2_300, 3));
+    assert_eq!(shares(&relays), [0, 1_000, 0]);
+    relays.note_usage(1, Usage { used_ports: 9_500, ..usage(1_200, 4) });
+    assert!(matches!(shares(&relays), [75..175, 450..550, 325..425]), "{:?}", shares(&relays));
+}
+
+#[test]
+fn a_further_relay_gets_no_call_and_is_no_room_before_its_line_is_proven() {
+    let mut relays = relays(&[1]);
+    relays.all[0].relay.host = Some(RelayHost { site: 2, is_further: true, calls_max: Some(7) });
+    relays.note(NOW, 0, Found::Alive);
+    relays.note_usage(0, usage(0, 1));
+    assert_eq!(relays.errand(&order("")).relay(), None);
+    assert_eq!(relays.errand(&order("r1")).relay(), Some(0));
+    assert_eq!(relays.loads(), []);
+    relays.advise(NOW, &advice(&[RelayProof::Carries]));
+    assert_eq!(relays.errand(&order("")).relay(), Some(0));
+    assert_eq!(relays.loads()[0].site, Some(vocab::SiteId(2)));
+    assert_eq!(relays.loads()[0].calls.room, 7);
 }

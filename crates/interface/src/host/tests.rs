@@ -1,6 +1,6 @@
 //! A state passes between versions of an application without loss.
 
-use serde_json::json;
+use serde_json::{Map, json};
 
 use super::*;
 
@@ -12,15 +12,19 @@ struct State {
 
 #[test]
 fn a_missing_field_has_its_default_and_an_unknown_one_is_kept() {
-    let (state, unknown) = read_state::<State>(&json!({ "old": 1, "newer": true })).unwrap();
+    let stored = json!({ "old": 1, "newer": true });
+    let state = read_state::<State>(&stored).unwrap();
     assert_eq!(state, State { old: 1, added: 0 });
-    assert_eq!(Value::Object(unknown), json!({ "newer": true }));
+    let written = write_state(&state, &stored).unwrap();
+    assert_eq!(written, json!({ "old": 1, "added": 0, "newer": true }));
 }
 
 #[test]
 fn the_entries_of_a_map_are_not_taken_for_unknown_fields() {
-    let (state, unknown) = read_state::<Map<String, Value>>(&json!({ "a": 1 })).unwrap();
-    assert_eq!((state.len(), unknown.len()), (1, 0));
+    let stored = json!({ "a": 1, "b": 2 });
+    let mut state = read_state::<Map<String, Value>>(&stored).unwrap();
+    state.remove("a");
+    assert_eq!(write_state(&state, &stored).unwrap(), json!({ "b": 2 }));
 }
 
 #[test]

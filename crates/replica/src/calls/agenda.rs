@@ -34,6 +34,11 @@ impl Kind {
     pub(crate) const HANDED: [Self; 5] =
         [Self::Quarantine, Self::Resume, Self::Due, Self::Activate, Self::HandBack];
     const COUNT: usize = 6;
+
+    /// Whether the call changes its site for this reason.
+    pub(crate) fn is_move(self) -> bool {
+        matches!(self, Self::Activate | Self::HandBack)
+    }
 }
 
 /// A call's places in the queues.

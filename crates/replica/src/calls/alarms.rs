@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use hashbrown::HashMap;
 use tier_protocol::RecordHeader;
-use vocab::{CallKey, Instant, LabelKind};
+use vocab::{CallKey, Instant, Label, LabelKind};
 
 use crate::calls::Calls;
 use crate::values::Line;
@@ -72,7 +72,8 @@ impl Calls {
         match header.and_then(|header| Some((header.home(), wakes_after(header)?))) {
             Some((home, after)) => {
                 let at = call.after_put(after).max(call.not_before);
-                self.alarms.set(key, Line { home, is_spilled: false }, at);
+                let precedence = self.precedence(key);
+                self.alarms.set(key, Line { home, is_spilled: false, precedence }, at);
             }
             None => self.alarms.clear(key),
         }
@@ -86,5 +87,7 @@ fn wakes_after(header: &RecordHeader) -> Option<Duration> {
 }
 
 fn is_urgent(header: &RecordHeader) -> bool {
-    header.has_hint_of(RecordHeader::KEEPS_ALIVE) || header.has_hint_of(RecordHeader::UNDER_WAY)
+    header.has_hint_of(RecordHeader::KEEPS_ALIVE)
+        || header.has_hint_of(RecordHeader::UNDER_WAY)
+        || header.labels.contains(&Label::MOVES_FIRST)
 }

@@ -130,6 +130,11 @@ impl Calls {
         self.may_hand(cx) && (!is_woken || self.handed.waking < cx.config.limits.waking_max)
     }
 
+    /// The same for a nudge. An engine on a thread of its own is held back by this bound alone.
+    pub(crate) fn may_nudge(&self, cx: &Context) -> bool {
+        self.may_hand(cx) && self.handed.nudged < cx.config.limits.waking_max
+    }
+
     /// Whether a call in memory is being woken, or is to be.
     pub(crate) fn is_waking(&self) -> bool {
         self.agenda.len(Kind::Activate) > 0 || self.handed.waking > 0

@@ -12,7 +12,9 @@ use vocab::{CallKey, Instant, Label, LabelKind};
 
 use crate::calls::Calls;
 use crate::calls::call::Call;
+use crate::context::Context;
 use crate::pace::Pacer;
+use crate::values::Precedence;
 
 const SECOND: Duration = Duration::from_secs(1);
 const MINUTE: Duration = Duration::from_secs(60);
@@ -21,18 +23,28 @@ const MINUTE: Duration = Duration::from_secs(60);
 const BEGUN_MAX: usize = 1 << 20;
 /// Every engine reports the same death, so a call takes no second nudge of a label for this long.
 const QUIET_FOR: Duration = Duration::from_secs(1);
-/// Each nudged call may send two re-INVITEs, and new calls must get through beside them.
+/// Each nudged call may send two re-INVITEs, and new calls must get through beside them. This
+/// pace holds only for a replica that is not told how busy its engines and their relays are.
 const NUDGES_PER_S: u32 = 1_000;
 /// Keys in one answer to `Find`. The engine works on all of them at once.
 const FOUND_MAX: usize = 64;
 
 /// The lines in which calls wait for their nudge, in the order in which they are served. Spilled
-/// calls come last, so that a database that is away delays no other.
+/// calls come last, so that a database that is away delays no other. While it answers, a spilled
+/// emergency call is fetched at once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Rank {
+    Emergency,
     Talking,
     SettingUp,
+    SpilledEmergency,
     Spilled,
+}
+
+impl Rank {
+    fn is_emergency(self) -> bool {
+        matches!(self, Self::Emergency | Self::SpilledEmergency)
+    }
 }
 
 /// The index.
@@ -184,19 +196,52 @@ impl Labels {
         true
     }
 
-    fn first(&self, may_fetch: bool) -> Option<&(Rank, CallKey)> {
-        self.waiting.first().filter(|(rank, _)| may_fetch || *rank != Rank::Spilled)
+    /// The calls that can be nudged, once for each such label.
+    pub(super) fn nudgeable(&self) -> impl Iterator<Item = CallKey> {
+        self.users.keys().map(|(_, key)| *key)
+    }
+
+    pub(crate) fn owes_nudges(&self) -> bool {
+        !self.waiting.is_empty()
+    }
+
+    fn first(&self, may_fetch: bool) -> Option<(Rank, CallKey)> {
+        let first = *self.waiting.first()?;
+        if !may_fetch {
+            return (first.0 < Rank::SpilledEmergency).then_some(first);
+        }
+        let spilled = self.waiting.range((Rank::SpilledEmergency, CallKey([0; 16]))..).next();
+        let urgent = spilled.filter(|(rank, _)| *rank == Rank::SpilledEmergency);
+        Some(urgent.copied().unwrap_or(first))
     }
 
     /// When the next call is to be nudged. `may_fetch`: a spilled call can be fetched now.
-    pub(super) fn nudge_at(&self, now: Instant, may_fetch: bool) -> Option<Instant> {
-        self.first(may_fetch).map(|_| self.pacer.wake_at(now))
+    pub(super) fn nudge_at(&self, cx: &Context, may_fetch: bool) -> Option<Instant> {
+        let (rank, _) = self.first(may_fetch)?;
+        Some(if rank.is_emergency() {
+            cx.now
+        } else if cx.throttle.congestion().is_some() {
+            cx.throttle.opens_at()
+        } else {
+            self.pacer.wake_at(cx.now)
+        })
     }
 
     /// The call whose turn has come. It is owed its nudge until [`Self::settle`].
-    pub(crate) fn next_nudge(&mut self, now: Instant, may_fetch: bool) -> Option<CallKey> {
-        self.first(may_fetch)?;
-        self.pacer.take(now).then(|| self.waiting.pop_first())?.map(|(_, key)| key)
+    pub(crate) fn next_nudge(&mut self, cx: &Context, may_fetch: bool) -> Option<CallKey> {
+        let (rank, key) = self.first(may_fetch)?;
+        let may_go = if rank.is_emergency() {
+            true
+        } else if cx.throttle.congestion().is_some() {
+            cx.throttle.opens_at() <= cx.now
+        } else {
+            self.pacer.take(cx.now)
+        };
+        if !may_go {
+            return None;
+        }
+        self.waiting.remove(&(rank, key));
+        Some(key)
     }
 }
 
@@ -230,8 +275,10 @@ impl Calls {
             return;
         }
         let rank = match self.get(key).map(Call::was_at_boundary) {
+            Some(_) if self.precedence(key) == Precedence::Emergency => Rank::Emergency,
             Some(true) => Rank::Talking,
             Some(false) => Rank::SettingUp,
+            None if self.precedence(key) == Precedence::Emergency => Rank::SpilledEmergency,
             None => Rank::Spilled,
         };
         self.labels.owed.insert(key, rank);

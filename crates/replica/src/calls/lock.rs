@@ -44,6 +44,8 @@ pub(crate) struct Handed {
     pub(super) all: usize,
     /// Of those, locks of calls that are to wake.
     pub(super) waking: usize,
+    /// Of those, locks of calls that are nudged.
+    pub(super) nudged: usize,
     /// Of those, locks of watchers that are to be notified.
     pub(super) news: usize,
 }
@@ -60,6 +62,7 @@ impl Handed {
     fn note(&mut self, cause: Cause) {
         self.all += usize::from(is_handed(cause));
         self.news += usize::from(matches!(cause, Cause::News { .. }));
+        self.nudged += usize::from(cause == Cause::Nudged);
         self.waking += usize::from(cause == Cause::Activate);
     }
 
@@ -67,6 +70,7 @@ impl Handed {
     pub(super) fn back(&mut self, cause: Cause) {
         self.all -= usize::from(is_handed(cause));
         self.news -= usize::from(matches!(cause, Cause::News { .. }));
+        self.nudged -= usize::from(cause == Cause::Nudged);
         self.waking -= usize::from(cause == Cause::Activate);
     }
 }
@@ -295,8 +299,10 @@ impl Calls {
     /// When a lease ends, or a call is nudged. `may_fetch`: a spilled call can be fetched now.
     pub(crate) fn next_wake(&self, cx: &Context, may_fetch: bool) -> Wake {
         let lease = Wake::NEVER.or(self.leases.first().map(|(at, _)| *at), Reason::Lease);
-        let nudge_at = self.labels.nudge_at(cx.now, may_fetch);
-        lease.or(nudge_at.filter(|_| self.may_hand(cx)), Reason::Hand)
+        if !self.may_nudge(cx) {
+            return lease;
+        }
+        lease.or(self.labels.nudge_at(cx, may_fetch), Reason::Hand)
     }
 
     pub(crate) fn locks_len(&self) -> usize {

@@ -341,7 +341,9 @@ impl Calls {
         self.spilled.insert(self.here, key, Spilled::new(parts));
         self.remove(key);
         if let Some(at) = alarm {
-            self.alarms.set(key, Line { home: parts.stamp.epoch.site, is_spilled: true }, at);
+            let precedence = self.precedence(key);
+            let line = Line { home: parts.stamp.epoch.site, is_spilled: true, precedence };
+            self.alarms.set(key, line, at);
         }
     }
 

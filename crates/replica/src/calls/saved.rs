@@ -6,7 +6,7 @@ use tier_protocol::{Record, RecordHeader, Tombstone};
 use vocab::CallKey;
 
 use crate::calls::Calls;
-use crate::calls::call::Call;
+use crate::calls::call::{Call, Row};
 use crate::config::Saves;
 use crate::context::Context;
 use crate::disk::Saved;
@@ -35,22 +35,39 @@ pub(crate) fn row_of_idle(record: &Record) -> Saved {
     Saved::Record(record)
 }
 
+/// Whether a change may wait for others. The first row of a billed call at its home is what keeps
+/// its bill, and its CDR tells its end. A call that was in the database would return from its row.
+fn may_wait(call: &Call) -> bool {
+    let is_billed = call.header().is_some_and(RecordHeader::is_billed);
+    is_billed && (call.is_saved || call.is_dormant()) && matches!(call.row(), Row::None)
+}
+
+/// Has the row of a call replaced by its end, if it has one, and else removed.
+pub(crate) fn remove_row(cx: &mut Context, key: CallKey, call: &Call) {
+    if may_wait(call) {
+        cx.save_soon(Saved::Nothing(key));
+    } else {
+        cx.save(Saved::Nothing(key));
+    }
+}
+
 impl Calls {
     /// Has the present state of a call saved, whatever its kind.
     pub(crate) fn save(&mut self, cx: &mut Context, key: CallKey) {
         let call = self.get_mut(key).filter(|call| !call.is_stub() && !call.is_hollow());
         let Some(call) = call else { return };
         let Some(record) = call.record().filter(|it| may_save(cx, &it.header)) else { return };
+        let save = if may_wait(call) { Context::save_soon } else { Context::save };
         if !call.has_ended() {
             let mut record = record.trimmed();
             record.header.age = call.age(cx.now);
             if record.header.is_billed() {
                 record.header.deadline = Some(record.header.age);
             }
-            cx.save(Saved::Record(record));
+            save(cx, Saved::Record(record));
             call.is_saved = true;
         } else if call.is_saved {
-            cx.save(Saved::End(Tombstone { key, stamp: record.header.stamp }));
+            save(cx, Saved::End(Tombstone { key, stamp: record.header.stamp }));
         }
     }
 

@@ -18,8 +18,11 @@ use crate::stats::{BulkKind, BulkStats};
 pub(super) const AHEAD: usize = 256;
 
 /// One piece of bulk work.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Bulk {
+    /// The calls that an activation wakes ahead of its cursor. They are listed at its first step,
+    /// when the site's last batches are stored.
+    first: Option<Vec<CallKey>>,
     cursor: Option<CallKey>,
     total: u64,
     done: u64,
@@ -27,6 +30,18 @@ pub(super) struct Bulk {
 }
 
 impl Bulk {
+    /// The next call that is woken ahead of the cursor. An alarm may have woken some meanwhile.
+    fn next_exposed(&mut self, calls: &Calls, home: SiteId) -> Option<CallKey> {
+        let first = self.first.get_or_insert_with(|| calls.exposed_with(home));
+        while let Some(key) = first.pop() {
+            self.done += 1;
+            if calls.brief(key).is_some_and(|it| it.is_dormant && it.stamp.epoch.site == home) {
+                return Some(key);
+            }
+        }
+        None
+    }
+
     pub(super) fn left(&self) -> u64 {
         self.total.saturating_sub(self.done)
     }
@@ -40,8 +55,9 @@ impl Homes {
             BulkKind::HandBack => calls.moved_len(site),
             BulkKind::Evacuate => calls.len_with_spilled(),
         };
-        let fresh = Bulk { cursor: None, total: total as u64, done: 0, is_running: true };
-        let bulk = self.bulks.entry((kind, site)).or_insert(fresh);
+        let fresh =
+            Bulk { first: None, cursor: None, total: total as u64, done: 0, is_running: true };
+        let bulk = self.bulks.entry((kind, site)).or_insert_with(|| fresh.clone());
         // Marks that are ordered anew have lost what they did: the site came back empty. Of calls
         // that are to be given away those are left that were passed while nobody wanted them.
         let begins_anew = match kind {
@@ -59,6 +75,7 @@ impl Homes {
         }
         if let Some(bulk) = self.bulks.get_mut(&(kind, site)) {
             bulk.is_running = false;
+            bulk.first = None;
             bulk.cursor = None;
         }
     }
@@ -124,6 +141,12 @@ impl Homes {
         {
             return None;
         }
+        if kind == BulkKind::Activate
+            && let Some(bulk) = self.bulks.get_mut(&which)
+            && let Some(key) = bulk.next_exposed(calls, site)
+        {
+            return Some(key);
+        }
         let next = self.next_of(calls, which);
         match self.bulks.get_mut(&which).filter(|_| next.is_some()) {
             Some(bulk) => {
@@ -169,7 +192,8 @@ impl Homes {
             kind: *kind,
             site: *site,
             total: bulk.total,
-            done: bulk.done,
+            // The cursor counts a call again that was queued ahead of it, and still sleeps.
+            done: bulk.done.min(bulk.total),
             is_running: bulk.is_running,
         });
         all.collect()

@@ -14,7 +14,7 @@ use crate::calls::agenda::Kind;
 use crate::context::{Context, HEARD_FOR};
 use crate::homes::Homes;
 use crate::homes::bulk::AHEAD;
-use crate::values::Line;
+use crate::values::{Line, Precedence};
 
 /// A route counts for so long after a ping that named it.
 const ROUTED_FOR: Duration = Duration::from_secs(2);
@@ -42,18 +42,29 @@ impl Homes {
         self.waiting.contains(&home) && !cx.sites.contains_key(&home)
     }
 
-    /// The earliest alarm that counts, and for whose call there is room. `may_fetch`: a spilled
-    /// call can be fetched now.
+    /// Of the alarms that count and have room, the most urgent one that is due, or else the
+    /// earliest. `may_fetch`: a spilled call can be fetched now.
     pub(super) fn next_alarm(
         &self,
         cx: &Context,
         calls: &Calls,
         may_fetch: bool,
     ) -> Option<(Instant, CallKey, Line)> {
+        // No alarm counts at a site that has never stood in for another one.
+        if cx.routed_at.is_empty() {
+            return None;
+        }
         let counts =
             |line: &Line| self.stands_in_for(cx, line.home) && (may_fetch || !line.is_spilled);
-        let ready = calls.alarms().firsts().filter(|(_, _, line)| counts(line));
-        ready.min().filter(|_| calls.agenda().len(Kind::Activate) < AHEAD)
+        let queued = calls.agenda().len(Kind::Activate);
+        let has_room = |line: &Line| match line.precedence {
+            Precedence::Emergency => true,
+            Precedence::Call => queued < AHEAD,
+            // The other half is left to the calls that only an order wakes.
+            Precedence::Resting => queued < AHEAD / 2,
+        };
+        let ready = calls.alarms().firsts().filter(|(_, _, line)| counts(line) && has_room(line));
+        ready.min_by_key(|&(at, key, line)| (at.max(cx.now), line.precedence, at, key))
     }
 
     /// Wakes the calls whose alarms are due. If one is spilled, it is returned: the caller fetches
@@ -74,7 +85,7 @@ impl Homes {
                 return Some(key);
             }
             if calls.is_free(key) {
-                calls.arm(key, Kind::Activate, cx.now);
+                calls.queue_for_waking(cx.now, key);
             }
         }
     }

@@ -2,7 +2,6 @@
 
 use vocab::{CallKey, SiteId};
 
-use crate::calls::agenda::Kind;
 use crate::partition::Partition;
 use crate::spill::Why;
 use crate::stats::BulkKind;
@@ -38,7 +37,7 @@ impl Partition {
             BulkKind::Activate if is_spilled => self.want_row(key, Why::Activate),
             BulkKind::Activate => {
                 if self.calls.is_free(key) {
-                    self.calls.arm(key, Kind::Activate, self.cx.now);
+                    self.calls.queue_for_waking(self.cx.now, key);
                 }
             }
             BulkKind::HandBack if is_spilled => self.want_row(key, Why::Needed),

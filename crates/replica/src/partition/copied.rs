@@ -280,7 +280,8 @@ impl Partition {
         self.calls.labels_mut().set(key, &labels);
         self.calls.watchers_mut().set(key, topic, state.is_dormant.then_some(stamp.epoch.site));
         if let Some(after) = wakes_in {
-            let line = Line { home: stamp.epoch.site, is_spilled: true };
+            let precedence = self.calls.precedence(key);
+            let line = Line { home: stamp.epoch.site, is_spilled: true, precedence };
             self.calls.alarms_mut().set(key, line, self.cx.now + after);
         }
         self.cx.counts.copied_in += 1;

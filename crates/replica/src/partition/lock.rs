@@ -1,19 +1,27 @@
 //! What follows from a lock's grant, and from its end.
 
-use tier_protocol::{Cause, Reply};
+use std::time::Duration;
+
+use tier_protocol::{Cause, RecordHeader, Reply};
 use vocab::{CallKey, EngineId, Instant, LockToken};
 
 use crate::calls::Asked;
 use crate::calls::agenda::Kind;
 use crate::calls::call::{Call, Teardown};
+use crate::context::Context;
 use crate::partition::Partition;
 use crate::planted::Planted;
+use crate::throttle::Congestion;
 use crate::values::{Ending, Waiter};
 
 /// After this many expired leases, a call in quarantine is removed without a BYE.
 const ENDINGS_MAX: u32 = 64;
 /// One part in this many of a partition's room is kept for calls: no subscription may begin in it.
 const KEPT_FOR_CALLS: usize = 10;
+/// While messages wait, the pings of a registration are put off by this time, again and again.
+const PINGS_PUT_OFF_BY: Duration = Duration::from_millis(200);
+/// Pings that are so late leave in any case, because the phone's NAT is closing.
+const PINGS_LATE_MAX: Duration = Duration::from_secs(2);
 
 impl Partition {
     /// A turn asks for the lock of a call.
@@ -192,7 +200,8 @@ impl Partition {
         for kind in Kind::HANDED {
             while let Some((at, key)) = self.calls.agenda().first(kind) {
                 let has_room = at <= self.cx.now && self.calls.has_room(&self.cx, kind);
-                if !has_room || !self.homes.may_pass(self.cx.now, kind) {
+                let yields = kind.is_move() && self.cx.now < self.calls.moves_at(&self.cx, key);
+                if !has_room || yields || !self.homes.may_pass(self.cx.now, kind) {
                     break;
                 }
                 self.calls.disarm(key, kind);
@@ -220,6 +229,9 @@ impl Partition {
                 (call.teardown() == Teardown::Pending).then_some(Cause::Quarantined)
             }
             Kind::Resume => call.is_unreleased().then_some(Cause::Resume),
+            Kind::Due if has_timers && may_put_pings_off(cx, call) => {
+                return calls.arm(key, Kind::Due, cx.now + PINGS_PUT_OFF_BY);
+            }
             Kind::Due if has_timers => Some(Cause::Due),
             Kind::Due => {
                 if !homes.wakes_by_deadline(cx, calls, call) {
@@ -261,6 +273,9 @@ impl Partition {
             | Cause::Nudged
             | Cause::News { .. } => {}
         }
+        if kind.is_move() {
+            cx.throttle.count_move(cx.now);
+        }
         let doubt = homes.doubt(cx, calls, key);
         calls.grant(cx, key, engine, cause, None, doubt);
     }
@@ -269,9 +284,21 @@ impl Partition {
     pub(super) fn hand_at(&self) -> Option<Instant> {
         let kinds = Kind::HANDED.into_iter().filter(|kind| self.calls.has_room(&self.cx, *kind));
         let times = kinds.filter_map(|kind| {
-            let (at, _) = self.calls.agenda().first(kind)?;
-            Some(self.homes.passes_at(at, kind).max(self.cx.held_until))
+            let (at, key) = self.calls.agenda().first(kind)?;
+            let at = self.homes.passes_at(at, kind).max(self.cx.held_until);
+            Some(if kind.is_move() { at.max(self.calls.moves_at(&self.cx, key)) } else { at })
         });
         times.min()
     }
+}
+
+/// Whether a registration that is due yields to messages that wait. Phones that were taken over
+/// together are due together in each later round, and this draws them apart.
+fn may_put_pings_off(cx: &Context, call: &Call) -> bool {
+    if cx.throttle.congestion() != Some(Congestion::Messages) || !call.is_at_boundary() {
+        return false;
+    }
+    let Some(header) = call.header() else { return false };
+    header.has_hint_of(RecordHeader::KEEPS_ALIVE)
+        && header.deadline.is_some_and(|after| cx.now < call.after_put(after) + PINGS_LATE_MAX)
 }

@@ -212,7 +212,7 @@ impl Partition {
     pub(super) fn drop_record(&mut self, key: CallKey) {
         let Some(call) = self.calls.get(key) else { return };
         if call.is_saved() {
-            self.cx.save(crate::disk::Saved::Nothing(key));
+            crate::calls::saved::remove_row(&mut self.cx, key, call);
         }
         let row = self.calls.empty(key);
         self.outbound.forget_record(key);

@@ -100,7 +100,7 @@ impl Partition {
         self.calls.take_back(key, record, self.cx.now, only_crosses);
         self.cx.counts.fetched += 1;
         if activates && self.calls.get(key).is_some_and(Call::is_dormant) {
-            self.calls.arm(key, Kind::Activate, self.cx.now);
+            self.calls.queue_for_waking(self.cx.now, key);
         }
         if is_asked {
             // However short its rest is, it stays for the next questions.

@@ -101,10 +101,10 @@ fn talking_calls_are_nudged_first_and_many_engines_nudge_once() {
 #[test]
 fn many_calls_are_nudged_at_a_pace() {
     let mut bench = Bench::new();
-    (0..500).for_each(|number| put(&mut bench, wide_key(number), BOUNDARY, &[relay()]));
+    (0..120).for_each(|number| put(&mut bench, wide_key(number), BOUNDARY, &[relay()]));
     assert_eq!(grants(bench.input(nudge(A))).len(), 11);
     assert_eq!(grants(&bench.pass(ms(100))).len(), 100);
-    assert_eq!(grants(&bench.pass(ms(400))).len(), 389);
+    assert_eq!(grants(&bench.pass(ms(400))).len(), 9);
 }
 
 #[test]

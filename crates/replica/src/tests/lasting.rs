@@ -222,6 +222,30 @@ fn with_billed_call() -> File {
     file
 }
 
+#[test]
+fn an_answer_is_saved_at_once_and_later_changes_of_billed_calls_share_a_write() {
+    let billed = |record: &mut Record| {
+        record.header.hints = vec![(OF_CALLS, Hint::Steady), (RecordHeader::BILLED, Hint::Steady)];
+    };
+    let (mut bench, mut file) = saved();
+    for call in 2..=4 {
+        bench.turn(key(call), BOUNDARY, billed);
+        file.serve(&mut bench);
+        assert!(file.records().contains(&call));
+    }
+    bench.turn(key(2), BOUNDARY, billed);
+    bench.turn(key(3), ENDED, billed);
+    bench.delete(key(3));
+    assert!(bench.disk_asks.is_empty());
+    bench.pass(ms(50));
+    file.serve(&mut bench);
+    assert_eq!(file.records(), [1, 2, 4]);
+    bench.delete(key(4));
+    bench.delete(key(1));
+    file.serve(&mut bench);
+    assert_eq!(file.records(), [2], "the end of a registration waits for nothing");
+}
+
 /// Answers for some seconds that there is no such call. Returns the ages at which it was billed.
 fn deny(bench: &mut Bench, from: Option<SiteId>) -> Vec<u64> {
     let mut ages_s = Vec::new();

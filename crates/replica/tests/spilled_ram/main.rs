@@ -20,7 +20,7 @@ const MEMBER: ReplicaId = ReplicaId(2);
 const VIEW: ViewNumber = ViewNumber(7);
 const CALLS: usize = 100_000;
 const PAGE: usize = 256;
-/// The promise of `docs/operating/limits.md`.
+/// The promise of `docs/operating/state-tier.md`.
 const BYTES_MAX: usize = 200;
 
 /// Resident bytes of this process.

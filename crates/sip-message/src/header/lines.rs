@@ -9,8 +9,9 @@ use super::HeaderName;
 use super::parsed::{Parsed, Places};
 use crate::grammar::{self, CommaSplit};
 
-/// Lines that a usual message has at most; more cost one more allocation.
-const USUAL_LINES: usize = 16;
+/// Lines that a usual message has at most; more cost one more allocation. They are as many as fit
+/// into 1 KiB, because the fast paths of allocators end there.
+const USUAL_LINES: usize = 1_024 / size_of::<Line>();
 
 /// Ordered header lines. Cloning shares the bytes.
 ///

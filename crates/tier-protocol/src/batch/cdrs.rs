@@ -47,7 +47,8 @@ pub fn encode_with_cdrs(entries: &[Entry], cdrs: &[PutCdrs], reads: u16) -> Enco
         small.expect("compression fails only for lack of memory, as any allocation does")
     };
     let length = |bytes: usize| u32::try_from(bytes).expect("a batch has a few MiB at most");
-    let (entries, cdrs) = (delimited(entries), delimited(cdrs));
+    let entries = delimited(entries, Entry::body_bytes);
+    let cdrs = delimited(cdrs, |put| put.bytes.len());
     let small = compress(&cdrs);
     let mut content = SKIPPABLE.to_vec();
     content.put_u32_le(length(size_of::<u32>() + small.len()));

@@ -122,3 +122,58 @@ fn the_first_message_after_a_silence_waits_for_a_round_of_pings() {
         assert_eq!(world.outside(&bye(SITE1)), server, "the next one does not wait");
     }
 }
+
+#[test]
+fn no_request_is_refused_while_the_last_site_stalls_or_answers_late() {
+    let mut world = World::new();
+    world.kill(SITE1);
+    world.kill(SITE2);
+    for second in 0..20 {
+        for method in ["INVITE", "REGISTER", "SUBSCRIBE", "OPTIONS"] {
+            assert_eq!(world.outside(&request(method, 1, None)), [], "{method} at {second} s");
+        }
+        answer_late(&mut world, true);
+    }
+    world.start(SITE2);
+    assert_eq!(invite(&mut world), [Sent::In(SITE2, None)]);
+}
+
+#[test]
+fn a_request_is_refused_at_once_when_the_ports_of_all_engines_are_closed() {
+    let mut world = World::new();
+    world.kill(SITE1);
+    world.kill(SITE2);
+    for addr in world.dead.clone() {
+        world.input(Input::EngineUnreachable { addr });
+    }
+    assert!(is_refusal(&invite(&mut world)));
+}
+
+/// An engine of site 2 takes a second to answer a ping.
+fn answer_late(world: &mut World, serving: bool) {
+    let pong = EdgeFrame::Pong {
+        nonce: world.now.0,
+        engine: vocab::EngineId(1),
+        serving,
+        knows_flows: true,
+        reads_verdicts: true,
+        peers: Vec::new(),
+        report: None,
+    };
+    world.pass(1_000);
+    world.input(Input::Engine { from: engine(SITE2, 0), bytes: pong.encode(&secret()) });
+}
+
+#[test]
+fn a_site_that_answers_without_serving_is_waited_for_as_long_as_a_request_lasts() {
+    let mut world = World::new();
+    world.kill(SITE1);
+    world.kill(SITE2);
+    for _ in 0..30 {
+        answer_late(&mut world, false);
+        assert_eq!(invite(&mut world), []);
+    }
+    answer_late(&mut world, false);
+    answer_late(&mut world, false);
+    assert!(is_refusal(&invite(&mut world)));
+}

@@ -66,7 +66,23 @@ fn a_refill_a_paused_return_and_an_operator_s_route_keep_it_away() {
             world.order(S1, S2);
         }
         assert_eq!(world.way_home(S1), None);
+        assert_eq!(world.advice(S1).expect("it is away").steps.len(), 1);
     }
+}
+
+#[test]
+fn no_order_is_advised_while_the_route_goes_home_by_itself() {
+    let mut world = World::new(true);
+    world.report(S1, whole());
+    world.fail_over(S1);
+    world.way_home(S1);
+    world.fail_over(S1);
+    world.revive(S1);
+    world.pass(45 * SECOND);
+    assert_eq!(world.standing(S1), Standing::Healthy);
+    let advice = world.advice(S1).expect("it is away");
+    assert!(advice.what.contains("by themselves"), "{}", advice.what);
+    assert_eq!(advice.steps, []);
 }
 
 #[test]

@@ -162,9 +162,14 @@ pub(crate) fn hear(
     match second.peer {
         Some(peer) if peer.flow != source.flow => return None,
         Some(_) => {
+            let slot = keep_alive::next_slot(setting.phones.keep_alive?, env);
+            // The first flow joins at once. Later, the pings of a whole site would move together.
+            if !second.is_proven {
+                kept.ping_at = kept.ping_at.map(|at| at.min(slot));
+            }
             second.is_proven = true;
             second.misses = 0;
-            second.due_at = Some(env.now + setting.phones.keep_alive?.every);
+            second.due_at = Some(slot);
         }
         // A phone that has answered to the first edge may have no filter before it.
         None => {
@@ -174,6 +179,7 @@ pub(crate) fn hear(
         }
     }
     second.awaited = None;
+    keep_alive::replace_silent_flow(kept, env);
     Some(())
 }
 

@@ -49,6 +49,25 @@ fn a_browser_is_rung_on_its_connection_until_pings_find_that_gone() {
 }
 
 #[test]
+fn a_registration_stays_decoded_for_the_answer_to_its_ping() {
+    let pings = KeepAlive { every: Duration::from_secs(20), asks: true, is_for_all: false };
+    let mut setting = setting(SiteId(1), vec![b2bua(), registrar()]);
+    setting.phones.keep_alive = Some(pings);
+    let world = World::of_setting(Limits::default(), setting);
+    let mut office = Office { world, closed: Vec::new() };
+    let mut ann = Phone::on("ann", Tcp, 1);
+    office.deliver(ann.peer, ann.register("").print());
+    assert_eq!(office.heard(&ann), "200");
+    office.world.kill(2);
+    assert_eq!(office.world.count(|stats| stats.cached), 0);
+    office.after(20);
+    assert_eq!(office.world.count(|stats| stats.cached), 1);
+    office.accept(&ann, Method::Options);
+    assert_eq!(office.world.count(|stats| stats.cache_hits), 1);
+    assert_eq!(office.world.count(|stats| stats.cached), 0);
+}
+
+#[test]
 fn nothing_begins_on_a_connection_while_an_older_engine_is_about() {
     let (mut office, mut ann) = (Office::new(), Phone::on("ann", Tcp, 1));
     let mut sites = crate::world::sites(SiteState::Serving, &[], &[], 0);

@@ -92,3 +92,23 @@ fn no_number_of_another_process_overflows() {
     let site = [load.clone(), load];
     assert!(!judged(&site, &site).fits);
 }
+
+#[test]
+fn the_relays_that_are_left_need_room_for_the_sound_of_all() {
+    let relay = |site, calls| RelayLoad {
+        site: Some(SiteId(site)),
+        calls: Share { used: calls, room: 2_499 },
+        packets: Share { used: calls * 100, room: 200_000 },
+    };
+    let short_with = |relays| {
+        let one = Load { relays, ..engine(2, 10) };
+        short(&[engine(1, 10), primary(1, 10, 0, 0)], &[one.clone(), one, primary(2, 10, 0, 0)])
+    };
+    assert_eq!(short_with(vec![relay(1, 1_000), relay(2, 1_000)]), []);
+    assert_eq!(
+        short_with(vec![relay(1, 1_500), relay(1, 0), relay(2, 1_500)]),
+        [("relay_calls".into(), 3_000, 2_499), ("relay_packets".into(), 300_000, 200_000)]
+    );
+    assert_eq!(short_with(vec![relay(1, 1_500), relay(2, 0), relay(2, 1_500)]), []);
+    assert_eq!(short_with(vec![relay(1, 1)]), [("relay_calls".into(), 1, 0)]);
+}

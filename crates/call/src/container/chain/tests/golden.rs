@@ -44,9 +44,10 @@ fn with_sound() -> Stage {
     stage.relay("Play A", &json!({ "ms": 2_000 }));
     stage.sends("alice", Method::Invite);
     stage.hears("a", "request caller", &[]);
-    // That release knew nothing of codecs, and did not watch for missing RTP.
+    // That release knew nothing of codecs or of untapped calls, and did not watch for missing RTP.
     let sound = stage.world.call.crossing.sound.as_mut().expect("sound");
     sound.watch = None;
+    sound.plain_names = 0;
     sound.phones[0].codecs = 0;
     sound.phones[0].lacks_info = false;
     let places = sound.doings.iter_mut().flat_map(|doing| &mut doing.place);

@@ -2,6 +2,7 @@
 //! phone hears.
 
 mod codecs;
+mod ending;
 mod missing_rtp;
 mod quality;
 mod relay;
@@ -45,6 +46,8 @@ struct Scene {
     actions: Vec<Value>,
     /// How many effects the relay has seen.
     seen: usize,
+    /// How many replies of the relay an engine would have stepped without a copy of the call.
+    uncopied: usize,
 }
 
 impl Scene {
@@ -68,7 +71,7 @@ impl Scene {
             told: Bytes::new(),
         };
         let phones = PHONES.map(|name| (name, handset.clone())).into();
-        Self { stage, relay: Model::default(), phones, actions: Vec::new(), seen: 0 }
+        Self { stage, relay: Model::default(), phones, actions: Vec::new(), seen: 0, uncopied: 0 }
     }
 
     /// Alice talks with the desk.
@@ -158,7 +161,15 @@ impl Scene {
             && let Some(result) = self.relay.carry_out(order, self.stage.world.now)
         {
             let result = result.map(|done| json!(done).to_string().into());
-            self.stage.input(Input::Replied(&Replied { id: question.id, result, affinity: None }));
+            let replied = Replied { id: question.id, result, affinity: None };
+            let before = self.stage.world.call.clone();
+            self.stage.input(Input::Replied(&replied));
+            if before.is_moved_on_by_reply(&replied) {
+                let after = &self.stage.world.call;
+                assert!(!after.crossing.is_told_by(&before.crossing, u32::MAX), "it is news");
+                assert!(!after.is_moved_on_by_reply(&replied), "its repetition is none");
+                self.uncopied += 1;
+            }
         }
         true
     }
@@ -218,4 +229,12 @@ impl Scene {
         self.stage.response(name, &response);
         if is_described { request.body.clone() } else { Bytes::new() }
     }
+}
+
+#[test]
+fn the_replies_about_offer_answer_and_end_need_no_copy_of_the_call() {
+    let mut scene = Scene::talking(Relay::Always);
+    scene.stage.sends("alice", Method::Bye);
+    scene.run(1);
+    assert_eq!(scene.uncopied, 3);
 }

@@ -134,3 +134,16 @@ fn each_move_of_two_srtp_phones_has_keys_of_its_own_even_if_a_phone_would_ignore
         assert!(stage.ordered_ends().key_seed.is_some_and(|it| Some(it) != seed));
     }
 }
+
+#[test]
+fn a_call_leaves_a_lost_relay_without_asking_it_and_a_muted_phone_costs_few_checks() {
+    let mut stage = Stage::relayed();
+    let relay = stage.world.call.crossing.sound.as_ref().expect("sound").sessions[0].relay.clone();
+    stage.world.setting.lost_relays = vec![relay];
+    stage.input(Input::Nudged);
+    let orders: Vec<_> = stage.orders().into_iter().map(|order| order.1).collect();
+    assert_eq!(orders, ["Delete A", "Offer A"]);
+    stage.relay("Delete A", &json!({}));
+    stage.moves();
+    assert_eq!(stage.receives(["quiet", "heard"], 30).len(), 4);
+}

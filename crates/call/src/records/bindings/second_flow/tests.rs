@@ -9,6 +9,7 @@ use super::*;
 use crate::message::fields::{MAGIC, kept_request};
 use crate::setting::edges::FixedEdge;
 use crate::setting::phones::KeepAlive;
+use crate::state::binding::Rest;
 use crate::state::crossing::Crossing;
 use crate::tests::{key, setting};
 
@@ -63,6 +64,8 @@ impl User {
             made_by: 0,
             fingerprint: 0,
             second: after_register(None, phone_at(1), now + HOUR, &env),
+            refreshes: 0,
+            rest: None,
             newer: Default::default(),
         });
         Self { now, setting, states: vec![state] }
@@ -86,6 +89,10 @@ impl User {
 
     fn phone(&self) -> &Binding {
         &self.states[0].phones[0]
+    }
+
+    fn second_ping_at(&self) -> Instant {
+        self.phone().second.as_ref().unwrap().due_at.unwrap()
     }
 
     /// What is sent after so many seconds.
@@ -141,4 +148,74 @@ fn a_phone_whose_edge_is_lost_stays_registered_for_a_day_by_its_answers() {
         user.answer(&ping, to);
     }
     assert_eq!(user.now.since(Instant(0)).as_secs() / 60, 25 * 60);
+}
+
+#[test]
+fn a_late_answer_does_not_move_the_next_ping() {
+    let [prompt, late] = [0, 900].map(|delay_ms| {
+        let mut user = User::with_both_flows();
+        user.now = user.second_ping_at();
+        let (to, ping) = user.after(0).unwrap();
+        user.now = user.now + Duration::from_millis(delay_ms);
+        user.answer(&ping, to);
+        user.second_ping_at()
+    });
+    assert_eq!(late, prompt);
+}
+
+#[test]
+fn flows_that_have_answered_together_are_pinged_evenly_within_one_interval() {
+    let setting = &User::registered().setting;
+    let pings = setting.phones.keep_alive.unwrap();
+    let now = Instant(7_654_321_000);
+    let mut by_second = [0; 20];
+    for user in 0..10_000_u32 {
+        let key = setting.secret.call_key(&[&user.to_be_bytes()]);
+        let pause = keep_alive::next_slot(pings, &Env { key, now, setting }).since(now);
+        assert!(!pause.is_zero() && pause < pings.every, "{pause:?}");
+        by_second[usize::try_from(pause.as_secs()).unwrap()] += 1;
+    }
+    assert!(by_second.iter().all(|count| (400..600).contains(count)), "{by_second:?}");
+}
+
+#[test]
+fn both_flows_are_pinged_in_one_turn_unless_that_adds_a_ping_or_delays_one() {
+    let user = User::with_both_flows();
+    let env = Env { key: key(), now: user.now, setting: &user.setting };
+    let after = |seconds| user.now + Duration::from_secs(seconds);
+    for (pace_s, second_s, first_s) in [(23, 8, 8), (23, 2, 20), (13, 8, 20), (23, 64, 20)] {
+        let mut kept = user.phone().clone();
+        kept.second.as_mut().unwrap().due_at = Some(after(second_s));
+        let earlier = Rest {
+            lasts: HOUR,
+            covered: HOUR,
+            renew_at: after(1_200),
+            contacts: 0,
+            ends_at: after(3_600 - pace_s),
+            call_id: None,
+            edge_changes: 0,
+        };
+        let first_at = keep_alive::after_register(&kept, Some(earlier), &env);
+        assert_eq!(first_at, Some(after(first_s)), "{pace_s} {second_s}");
+    }
+}
+
+#[test]
+fn a_first_flow_that_falls_silent_is_replaced_as_soon_as_the_second_has_answered() {
+    for answers_first in [true, false] {
+        let mut user = User::with_both_flows();
+        let (to, ping) = user.after(20).unwrap();
+        if answers_first {
+            user.answer(&ping, to);
+        }
+        user.states[0].phones[0].unanswered = 5;
+        user.states[0].phones[0].ping_at = Some(user.now);
+        assert_eq!(user.after(0).unwrap().0, phone_at(1));
+        if !answers_first {
+            assert!(user.phone().phone.is_silent);
+            user.answer(&ping, to);
+        }
+        assert!(!user.phone().phone.is_silent);
+        assert_eq!(user.phone().peer(), Some(phone_at(2)));
+    }
 }
