@@ -10,6 +10,7 @@
 //! that.
 
 mod index;
+mod line;
 mod retention;
 
 use std::fs::File;
@@ -22,14 +23,12 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
 
 use call::Cdr;
-use interface::identity::{ATTESTATION, VERSTAT};
 use node_base::clock::wall_time;
-use serde_json::json;
-use servlet::EndReason;
 use tokio::sync::oneshot;
 use vocab::Epoch;
 
 pub use index::CdrIndex;
+use line::line;
 pub use retention::start_retention;
 
 /// Ends the name of the file with the CDRs of other sites.
@@ -40,6 +39,9 @@ const WAITING_MAX: u64 = 65_536;
 const AT_ONCE_MAX: u64 = 1_024;
 /// Between two tries on a disk that takes nothing.
 const AGAIN_AFTER: Duration = Duration::from_secs(1);
+/// The pause between two writes of copies. Their batches stay on the durable queue meanwhile, so it
+/// risks nothing, and leaves the disk to the syncs that calls wait for.
+const COPIES_PAUSE: Duration = Duration::from_millis(50);
 
 /// What has become of the lines; told to the metrics.
 #[derive(Debug, Default)]
@@ -136,7 +138,7 @@ impl Drop for CdrWriter {
 struct Writer {
     path: PathBuf,
     rotate_bytes: u64,
-    /// The first file gets the mode of this one.
+    /// A writer of copies knows the file of the own CDRs, whose mode its first file gets.
     beside: Option<PathBuf>,
     /// `None` after a failure.
     file: Option<File>,
@@ -178,6 +180,9 @@ impl Writer {
             for listener in listeners {
                 // Nobody listens while the process ends.
                 let _ended = listener.send(());
+            }
+            if self.beside.is_some() && lines < AT_ONCE_MAX {
+                std::thread::sleep(COPIES_PAUSE);
             }
         }
     }
@@ -264,74 +269,6 @@ fn open(path: &Path) -> io::Result<File> {
         Err(error) => return Err(error),
     }
     Ok(file)
-}
-
-/// A record as a line. Every site makes the same line of it.
-fn line(account: &Cdr, epoch: Epoch) -> String {
-    let ms = |at| account.wall_ms(at);
-    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-    let known = |bytes: &[u8]| (!bytes.is_empty()).then(|| text(bytes));
-    let without_push = |uri: String| {
-        uri.split(';').filter(|it| !it.starts_with("pn-")).collect::<Vec<_>>().join(";")
-    };
-    let (why, status) = match account.why {
-        EndReason::Bye => ("bye", None),
-        EndReason::Cancelled => ("cancelled", None),
-        EndReason::Failed(status) => ("failed", Some(status.code())),
-        EndReason::Expired => ("expired", None),
-        EndReason::Lost => ("lost", None),
-        EndReason::Ended => ("ended", None),
-    };
-    let id = format!("{}-{:06x}-{}", account.key, account.salt, account.leg);
-    let mut record = json!({
-        "id": id,
-        "epoch": { "n": epoch.n, "site": epoch.site.0 },
-        "from": text(&account.from),
-        "to": text(&account.to),
-        "call_id": text(&account.call_id),
-        "begun_ms": ms(account.begun_at),
-        "answered_ms": account.answered_at.map(ms),
-        "ended_ms": ms(account.ended_at),
-        "why": why,
-        "status": status,
-        "call": known(account.call.as_bytes()),
-        "payer": known(&account.payer),
-        "dialled": known(&account.dialled),
-        "reached": known(&account.reached).map(without_push),
-        "ended_by": known(&account.ended_by),
-        "referred_by": known(&account.referred_by),
-    });
-    for (field, name) in [("tenant", &account.tenant), ("trunk", &account.trunk)] {
-        if !name.is_empty() {
-            record[field] = name.as_str().into();
-        }
-    }
-    if account.transport.is_stream() {
-        record["transport"] = account.transport.name().into();
-    }
-    if !account.identity.is_empty() {
-        let identity = interface::identity::Identity::read(&account.identity);
-        record["identity"] = serde_json::json!({
-            "user": identity.user,
-            "proven": identity.is_proven,
-            "peer": identity.peer,
-            "asserted": identity.asserted,
-            "source": identity.source,
-            "emergency": identity.is_emergency,
-        });
-        if identity.is_private || identity.is_withheld {
-            record["identity"]["withheld"] = true.into();
-        }
-        for (field, word) in [("verstat", VERSTAT), ("attestation", ATTESTATION)] {
-            if let Some(text) = interface::identity::word(&account.identity, word) {
-                record["identity"][field] = text.into();
-            }
-        }
-        if let Some(ims) = interface::Ims::read(&account.identity) {
-            record["ims"] = json!(ims);
-        }
-    }
-    format!("{record}\n")
 }
 
 #[cfg(test)]

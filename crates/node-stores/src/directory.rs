@@ -89,6 +89,14 @@ impl Store {
         self.within(TransactionBehavior::Deferred, work)
     }
 
+    /// One statement needs no transaction, which would cost those who poll more than the statement.
+    pub(crate) fn query<T>(
+        &self,
+        statement: impl FnOnce(&Tables<'_>) -> rusqlite::Result<T>,
+    ) -> Result<T, String> {
+        statement(&Tables(&self.connection, self.id)).map_err(|error| told(&self.path, &error))
+    }
+
     pub(crate) fn change<T>(
         &self,
         work: impl FnOnce(&mut Tables<'_>) -> rusqlite::Result<T>,
@@ -98,12 +106,12 @@ impl Store {
 
     /// The position of the last change.
     pub fn end(&self) -> Result<u64, String> {
-        self.read(|log| log.end())
+        self.query(|log| log.end())
     }
 
     /// The value of a key, unless it is removed.
     pub fn get(&self, key: &str) -> Result<Option<String>, String> {
-        self.read(|log| Ok(log.get(key)?.and_then(|entry| entry.value)))
+        self.query(|log| Ok(log.get(key)?.and_then(|entry| entry.value)))
     }
 
     /// The keys that begin with `prefix`, without it, and their values.

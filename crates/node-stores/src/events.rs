@@ -5,10 +5,12 @@
 //!
 //! | module | its job |
 //! |---|---|
+//! | `item` | the stored form of the events of one step |
 //! | `chunk` | the compressed form of some events that follow each other in a log |
 //! | `terms` | the words by which an event is found |
 //! | `database` | the tables, and finding chunks |
 //! | `writer`, `filing`, `sums` | the writing thread, what it stores of a chunk, and the figures |
+//! | `recent` | what the writing thread remembers, to recognise what comes twice |
 //! | `retention`, `erasure` | deleting what is old, and what is of an erased tenant |
 //! | `question`, `view`, `search`, `reader` | reading |
 
@@ -17,8 +19,10 @@ mod database;
 mod erasure;
 mod error;
 mod filing;
+mod item;
 mod question;
 mod reader;
+mod recent;
 mod retention;
 mod search;
 mod sums;
@@ -33,12 +37,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
 use std::time::Duration;
 
-use admin_api::call_event::CallEvent;
 use bytes::Bytes;
+use call::Events;
 use node_base::log::limiter::LogLimiter;
 use node_config::Config;
 use office::life::Life;
 use tokio::sync::oneshot;
+use vocab::Epoch;
 
 use database::Database;
 pub use error::StoreError;
@@ -52,9 +57,6 @@ const WAITING_MAX: u64 = 131_072;
 /// Questions that may wait for the reading thread.
 const QUESTIONS_MAX: usize = 256;
 const DAY_MS: u64 = 86_400_000;
-
-/// Decodes events on the writing thread, so that the loop that carries SIP need not.
-pub type Packed = Box<dyn FnOnce() -> Vec<CallEvent> + Send>;
 
 type Asked = (Question, oneshot::Sender<Result<Bytes, StoreError>>);
 
@@ -145,24 +147,20 @@ impl EventStore {
         self.shared.settings.site
     }
 
-    /// Takes events of this process.
-    pub fn append(&self, events: Vec<CallEvent>) {
-        self.append_packed(Box::new(move || events));
+    /// Takes the events of a step that this process has stored in this epoch.
+    pub fn append(&self, events: Events, epoch: Epoch) {
+        self.offer(1, Job::Own(events, epoch));
     }
 
-    /// Takes the events of one step of this process.
-    pub fn append_packed(&self, events: Packed) {
-        self.offer(1, Job::Own(events));
-    }
-
-    /// Takes the events of so many steps, which have crossed with their calls. The receiver hears
+    /// Takes the events of steps that have crossed with their calls. The receiver hears
     /// when they are as safe as they will get, and fails if they are dropped.
-    pub fn keep_copies(&self, steps: u64, events: Packed) -> oneshot::Receiver<()> {
+    pub fn keep_copies(&self, steps: Vec<(Events, Epoch)>) -> oneshot::Receiver<()> {
+        let count = steps.len() as u64;
         let (written, receiver) = oneshot::channel();
         if self.shared.settings.folder.is_some() {
-            self.offer(steps, Job::Copies { steps, events, written: Some(written) });
+            self.offer(count, Job::Copies { steps, written: Some(written) });
         } else {
-            self.offer(steps, Job::Copies { steps, events, written: None });
+            self.offer(count, Job::Copies { steps, written: None });
             let _heard = written.send(());
         }
         receiver

@@ -109,6 +109,10 @@ impl Offices {
     /// Takes what has been stored since the last time.
     pub fn catch_up(&mut self) -> Result<(), String> {
         let Some(store) = &self.store else { return Ok(()) };
+        // Most looks find nothing, and need no transaction.
+        if store.end()? == self.position {
+            return Ok(());
+        }
         store.read(|log| take_news(log, &mut self.catalog, &mut self.position))
     }
 

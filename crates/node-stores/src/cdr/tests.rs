@@ -42,6 +42,20 @@ fn account(leg: u16) -> Cdr {
 }
 
 #[test]
+fn the_fields_of_a_line_are_in_the_order_in_which_earlier_releases_write_them() {
+    let account = Cdr {
+        tenant: "a.test".into(),
+        trunk: "carrier".into(),
+        transport: vocab::Transport::Tls,
+        identity: "user=ann".into(),
+        ..account(3)
+    };
+    let text = line(&account, EPOCH);
+    let sorted: serde_json::Value = serde_json::from_str(&text).expect("JSON");
+    assert_eq!(text, format!("{sorted}\n"));
+}
+
+#[test]
 fn a_line_says_who_when_and_why() {
     let text = line(&account(3), EPOCH);
     assert!(text.ends_with('\n'));

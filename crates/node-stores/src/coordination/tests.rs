@@ -15,7 +15,7 @@ const PATIENCE: Duration = Duration::from_secs(15);
 async fn etcd_conforms() {
     let scratch = Scratch::new("conforms");
     let etcd = Etcd::start(scratch.path());
-    conforms(store(&[&etcd])).await;
+    conforms(EtcdSetting { timeout: PATIENCE, ..store(&[&etcd]) }).await;
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! A chunk holds events with consecutive positions of one log, as compressed lines of JSON.
+//! A chunk holds events with consecutive positions of one log, as compressed items.
 //!
 //! Stores keep, index and exchange whole chunks, because a row for each event would cost more than
 //! its call. A chunk's position is that of its last event.
@@ -7,91 +7,94 @@ use std::cell::RefCell;
 
 use admin_api::call_event::CallEvent;
 use admin_api::feed::Run;
+use bytes::Bytes;
 use zstd::bulk::{Compressor, Decompressor};
 
 use super::StoreError;
+use super::item::{Item, Stored};
 
-/// Whoever wants one event has to inflate its whole chunk.
-pub(super) const EVENTS_MAX: usize = 128;
+/// A chunk takes no further item when it has so many events, because whoever wants one event has to
+/// inflate all.
+const EVENTS_MAX: u64 = 256;
 /// No chunk of ours inflates to more.
-const TEXT_BYTES_MAX: u64 = 32 << 20;
-
-/// Text that most events have, for chunks that are too small to repeat themselves. Stored chunks
-/// need these very bytes, so they must never change.
-const DICTIONARY: &str = concat!(
-    r#""type":"routed","application":"menu","kind":"queue","name":"","outcome":null,"waited_ms":"#,
-    r#""type":"quality","leg":1,"trunk":null,"codec":"PCMA","packets_in":0,"packets_out":0,"#,
-    r#""loss_percent":0.0,"jitter_ms":0.0,"mos":4.4}"type":"trunk_leg","direction":"out","#,
-    r#""trunk":"","payer":"sip:","begun_ms":1,"rang_ms":1,"answered_ms":1,"ended_ms":1,"#,
-    r#""emergency":false,"estimated":false}"type":"ended","leg":0,"why":"bye","status":null,"#,
-    r#""reason":null,"ended_by":"caller","duration_ms":"type":"attempt","leg":1,"to":"+","#,
-    r#""trunk":null,"address":"type":"admitted","leg":0,"from":"+","to":"","call_id":"","#,
-    r#""user":"sip:","trunk":null,"source":":5060","hairpin":false,"emergency":false}"#,
-    r#""type":"rang","leg":1,"type":"answered","leg":1,"codec":null}{"id":"","rank":"0000000","#,
-    r#""conversation":"","key":"","at_ms":1,"order":0,"site":1,"tenant":""#,
-);
+const INFLATED_BYTES_MAX: u64 = 32 << 20;
 
 thread_local! {
     static COMPRESSOR: RefCell<Compressor<'static>> = RefCell::new(compressor());
-    static DECOMPRESSOR: RefCell<Decompressor<'static>> = RefCell::new(
-        Decompressor::with_dictionary(DICTIONARY.as_bytes()).expect("any text is a dictionary"),
-    );
+    static DECOMPRESSOR: RefCell<Decompressor<'static>> = RefCell::default();
 }
 
 fn compressor() -> Compressor<'static> {
-    let made = Compressor::with_dictionary(1, DICTIONARY.as_bytes());
-    let mut compressor = made.expect("any text is a dictionary");
+    let mut compressor = Compressor::new(1).expect("every zstd has this level");
     compressor.include_checksum(true).expect("every zstd has checksums");
     compressor
 }
 
 /// An inflated chunk.
 pub(super) struct Chunk {
-    pub(super) position: u64,
-    text: String,
+    /// Each item with the position of its first event.
+    pub(super) items: Vec<(u64, Stored)>,
 }
 
 impl Chunk {
     pub(super) fn inflate(position: u64, body: &[u8]) -> Result<Self, StoreError> {
         let damaged = || StoreError::Damaged(format!("the chunk at {position} cannot be read"));
-        let Ok(Some(size @ 1..=TEXT_BYTES_MAX)) = zstd::zstd_safe::get_frame_content_size(body)
+        let Ok(Some(size @ 1..=INFLATED_BYTES_MAX)) = zstd::zstd_safe::get_frame_content_size(body)
         else {
             return Err(damaged());
         };
         let bytes = DECOMPRESSOR.with_borrow_mut(|zstd| zstd.decompress(body, size as usize));
-        let text = String::from_utf8(bytes.map_err(|_| damaged())?).map_err(|_| damaged())?;
-        Ok(Self { position, text })
+        let mut rest = Bytes::from(bytes.map_err(|_| damaged())?);
+        let mut items = Vec::new();
+        while !rest.is_empty() {
+            if items.len() as u64 == EVENTS_MAX + u64::from(u16::MAX) {
+                return Err(damaged());
+            }
+            items.push((0, Stored::take(&mut rest).ok_or_else(damaged)?));
+        }
+        let mut next = position + 1;
+        for (first, item) in items.iter_mut().rev() {
+            next = next.saturating_sub(item.count());
+            *first = next;
+        }
+        Ok(Self { items })
     }
 
-    /// The line of each event, with its position.
-    pub(super) fn lines(&self) -> impl Iterator<Item = (u64, &str)> {
-        let first = (self.position + 1).saturating_sub(self.text.lines().count() as u64);
-        (first..).zip(self.text.lines())
+    /// The events of the items that pass a test, each with its position.
+    pub(super) fn events(&self, passes: impl Fn(&Stored) -> bool) -> Vec<(u64, CallEvent)> {
+        let mut all = Vec::new();
+        for (first, item) in self.items.iter().filter(|(_, item)| passes(item)) {
+            all.extend(item.events(&[]).into_iter().map(|(place, event)| (first + place, event)));
+        }
+        all
     }
 
-    /// The events whose line has this text. Looking for it is much cheaper than parsing.
-    pub(super) fn events_with(&self, text: &str) -> Vec<(u64, CallEvent)> {
-        let lines = self.lines().filter(|(_, line)| line.contains(text));
-        lines.filter_map(|(position, line)| Some((position, parse(line)?))).collect()
+    pub(super) fn decode(self) -> Vec<Item> {
+        self.items.into_iter().map(|(_, stored)| Item::of_stored(stored)).collect()
     }
 }
 
-/// `None` for a line that only a later release can read. It stays in its chunk.
-pub(super) fn parse(line: &str) -> Option<CallEvent> {
-    serde_json::from_str(line).ok()
+/// Divides items into those of one chunk each.
+pub(super) fn divide(items: &[Item]) -> impl Iterator<Item = &[Item]> {
+    let mut events = 0;
+    items.split_inclusive(move |item| {
+        events += item.stored.count();
+        let is_full = events >= EVENTS_MAX;
+        if is_full {
+            events = 0;
+        }
+        is_full
+    })
 }
 
-pub(super) fn pack(events: &[CallEvent]) -> Result<Vec<u8>, StoreError> {
-    let mut text = Vec::with_capacity(400 * events.len());
-    for event in events {
-        serde_json::to_writer(&mut text, event)?;
-        text.push(b'\n');
-    }
-    compress(&text)
+/// The number of events in these items.
+pub(super) fn count(items: &[Item]) -> u64 {
+    items.iter().map(|item| item.stored.count()).sum()
 }
 
-pub(super) fn compress(text: &[u8]) -> Result<Vec<u8>, StoreError> {
-    Ok(COMPRESSOR.with_borrow_mut(|zstd| zstd.compress(text))?)
+pub(super) fn pack(items: &[Item]) -> Result<Vec<u8>, StoreError> {
+    let all: Vec<&[u8]> = items.iter().map(|item| item.stored.bytes()).collect();
+    Ok(COMPRESSOR.with_borrow_mut(|zstd| zstd.compress(&all.concat()))?)
 }
 
 /// The form in which chunks travel: a line of JSON with the runs, in which each chunk is given by

@@ -1,7 +1,8 @@
 //! The tables of the store, and how chunks are found in them.
 //!
 //! The index is SQLite's FTS5, which appends and merges. A B-tree over numbers would write a page
-//! for each of them.
+//! for each of them. Each commit that adds to the index still writes several pages, so the terms of
+//! the newest chunks wait in a small table, which every scan reads too.
 
 use std::fs::File;
 use std::ops::{Range, RangeInclusive};
@@ -12,21 +13,24 @@ use ring::rand::{SystemRandom, generate};
 use rusqlite::{Connection, Params};
 
 use super::chunk::Chunk;
-use super::terms::Term;
+use super::terms::{self, Term};
 use super::{Settings, StoreError};
 
 const FILE: &str = "events.sqlite";
-/// The row of a chunk is its position, followed by so many bits for the number of its log. Rows
-/// are thus in the order of time.
-const LOG_BITS: u32 = 11;
-const LOG_MAX: i64 = (1 << LOG_BITS) - 1;
-pub(super) const POSITION_MAX: u64 = (1 << (63 - LOG_BITS)) - 1;
+/// The row of a chunk is its position times this, plus the number of its log. Rows are thus in the
+/// order of time. It is a prime because FTS5 hashes deleted rows by their lowest bits: with a power
+/// of two, all rows of a log would share one slot, and merging would take twice as long.
+const LOGS_MAX: i64 = 2_039;
+pub(super) const POSITION_MAX: u64 = (1 << 52) - 1;
 /// The number of the store's own log.
 pub(super) const OWN: i64 = 0;
 /// A chunk is timely if all its events have happened so near to its position.
 pub(super) const TIMELY_MS: u64 = 30_000;
 /// Rows that are looked up at a time.
 const ROWS_AT_ONCE: usize = 64;
+/// Waiting terms join the index when they are of so many chunks, or have so many bytes.
+const UNINDEXED_CHUNKS_MAX: i64 = 48;
+const UNINDEXED_BYTES_MAX: i64 = 32 << 10;
 
 const TABLES: &str = "
     PRAGMA auto_vacuum = INCREMENTAL;
@@ -40,11 +44,18 @@ const TABLES: &str = "
     CREATE TABLE IF NOT EXISTS chunks (id INTEGER PRIMARY KEY, first_ms, last_ms, body);
     CREATE VIRTUAL TABLE IF NOT EXISTS terms
         USING fts5(words, content = '', contentless_delete = 1, detail = none, tokenize = ascii);
+    CREATE TABLE IF NOT EXISTS unindexed (id INTEGER PRIMARY KEY, first_ms, last_ms, words);
     CREATE TABLE IF NOT EXISTS outranked (id INTEGER PRIMARY KEY);
     CREATE TABLE IF NOT EXISTS copies (id INTEGER PRIMARY KEY, came_ms, prints, body);
     CREATE TABLE IF NOT EXISTS sums (width_ms, start_ms, sort, tenant, name, sums,
         PRIMARY KEY (width_ms, start_ms, sort, tenant, name)) WITHOUT ROWID;
     CREATE TABLE IF NOT EXISTS readers (name PRIMARY KEY, place);";
+
+/// A store in memory is small, so it deletes as fast as it stores. With the defaults of FTS5, which
+/// are 4 segments and 10 % of deleted rows, it would rewrite its index all the time.
+const MERGE_LATER: &str = "
+    INSERT INTO terms (terms, rank) VALUES ('automerge', 8);
+    INSERT INTO terms (terms, rank) VALUES ('deletemerge', 20);";
 
 /// A connection to the store.
 pub(super) struct Database {
@@ -93,6 +104,9 @@ impl Database {
         sql.set_prepared_statement_cache_capacity(48);
         sql.busy_timeout(Duration::from_millis(500))?;
         sql.execute_batch(TABLES)?;
+        if settings.folder.is_none() {
+            sql.execute_batch(MERGE_LATER)?;
+        }
         let random = generate::<[u8; 8]>(&SystemRandom::new());
         let random = random.map_err(|_| StoreError::Failed("there is no randomness".into()))?;
         let log = format!("{}-{:x}", settings.site, u64::from_be_bytes(random.expose()) >> 16);
@@ -146,7 +160,7 @@ impl Database {
         let next = logs.len() as i64;
         match logs.into_iter().find(|(_, span)| span.log == name) {
             Some(known) => Ok(known),
-            None if next <= LOG_MAX => Ok((next, Span { log: name.into(), ..Span::default() })),
+            None if next < LOGS_MAX => Ok((next, Span { log: name.into(), ..Span::default() })),
             None => Err(StoreError::Failed(format!("it holds {next} logs, and takes no more"))),
         }
     }
@@ -173,6 +187,40 @@ impl Database {
         Chunk::inflate(position_of(row), &self.body(row)?)
     }
 
+    /// Stores a chunk with the times of its events and with its sorted terms.
+    pub(super) fn insert(
+        &self,
+        row: i64,
+        time_ms: RangeInclusive<u64>,
+        body: &[u8],
+        sorted: &[Term],
+    ) -> Result<(), StoreError> {
+        let first_ms = signed(*time_ms.start());
+        let last_ms = signed(*time_ms.end());
+        let words = terms::spell(sorted).into_bytes();
+        self.execute("INSERT INTO chunks VALUES (?, ?, ?, ?)", (row, first_ms, last_ms, body))?;
+        self.execute("INSERT INTO unindexed VALUES (?, ?, ?, ?)", (row, first_ms, last_ms, words))?;
+        let is_full = "SELECT count(*) >= ? OR sum(length(words)) >= ? FROM unindexed";
+        let bounds = [UNINDEXED_CHUNKS_MAX, UNINDEXED_BYTES_MAX];
+        let is_full: bool = self.sql.prepare_cached(is_full)?.query_row(bounds, |it| it.get(0))?;
+        if is_full {
+            let index = "INSERT INTO terms (rowid, words)
+                SELECT id, CAST(words AS TEXT) FROM unindexed ORDER BY id";
+            self.execute(index, [])?;
+            self.execute("DELETE FROM unindexed", [])?;
+        }
+        Ok(())
+    }
+
+    /// Removes a chunk and its terms.
+    pub(super) fn remove(&self, row: i64) -> Result<(), StoreError> {
+        self.execute("DELETE FROM chunks WHERE id = ?", [row])?;
+        if self.execute("DELETE FROM unindexed WHERE id = ?", [row])? == 0 {
+            self.execute("DELETE FROM terms WHERE rowid = ?", [row])?;
+        }
+        Ok(())
+    }
+
     /// The row of the next chunk of a scan.
     pub(super) fn next(&self, scan: &mut Scan) -> Result<Option<i64>, StoreError> {
         if scan.ahead.is_empty() && !scan.is_exhausted {
@@ -184,11 +232,14 @@ impl Database {
     fn look_ahead(&self, scan: &mut Scan) -> Result<(), StoreError> {
         let (start, end) = scan.rows.clone().into_inner();
         let earliest = row_at(scan.time_ms.start.saturating_sub(TIMELY_MS));
-        let latest = row_at(scan.time_ms.end.saturating_add(TIMELY_MS)) | LOG_MAX;
+        let latest = row_at(scan.time_ms.end.saturating_add(TIMELY_MS)) + LOGS_MAX - 1;
         let timely = start.max(earliest)..=end.min(latest);
         let mut rows = self.select(scan, &timely, None)?;
         if timely != scan.rows {
             rows.extend(self.select(scan, &scan.rows, Some(Term::UNTIMELY))?);
+        }
+        if !scan.terms.is_empty() || timely != scan.rows {
+            rows.extend(self.select_unindexed(scan)?);
         }
         rows.sort_unstable_by_key(|row| if scan.newest_first { -row } else { *row });
         rows.dedup();
@@ -201,6 +252,28 @@ impl Database {
         rows.reverse();
         scan.ahead = rows;
         Ok(())
+    }
+
+    fn select_unindexed(&self, scan: &Scan) -> Result<Vec<i64>, StoreError> {
+        let mut select = self.sql.prepare_cached(
+            "SELECT id, words FROM unindexed
+             WHERE id >= ? AND id <= ? AND last_ms >= ? AND first_ms < ?",
+        )?;
+        let from_ms = signed(scan.time_ms.start);
+        let to_ms = signed(scan.time_ms.end);
+        let mut waiting = select.query([*scan.rows.start(), *scan.rows.end(), from_ms, to_ms])?;
+        let wanted: Vec<String> = scan.terms.iter().map(|any| terms::spell(any)).collect();
+        let mut rows = Vec::new();
+        while let Some(found) = waiting.next()? {
+            let row = found.get(0)?;
+            let words = found.get_ref(1)?.as_blob().unwrap_or_default();
+            if scan.log.is_none_or(|log| log == log_of(row))
+                && wanted.iter().all(|any| terms::has_any(words, any.as_bytes()))
+            {
+                rows.push(row);
+            }
+        }
+        Ok(rows)
     }
 
     fn select(
@@ -222,7 +295,7 @@ impl Database {
         let order = if scan.newest_first { "DESC" } else { "ASC" };
         let mut select = self.sql.prepare_cached(&format!(
             "SELECT id FROM {source} AND {row} >= ?2 AND {row} <= ?3
-             AND (?4 IS NULL OR {row} & {LOG_MAX} = ?4) AND last_ms >= ?5 AND first_ms < ?6
+             AND (?4 IS NULL OR {row} % {LOGS_MAX} = ?4) AND last_ms >= ?5 AND first_ms < ?6
              ORDER BY {row} {order} LIMIT {ROWS_AT_ONCE}"
         ))?;
         let from_ms = signed(scan.time_ms.start);
@@ -242,7 +315,7 @@ pub(super) fn set_aside(settings: &Settings) -> Result<(), StoreError> {
 }
 
 pub(super) fn row_of(position: u64, log: i64) -> i64 {
-    (signed(position.min(POSITION_MAX)) << LOG_BITS) | log
+    signed(position.min(POSITION_MAX)) * LOGS_MAX + log
 }
 
 /// The first row that can have been stored at a time.
@@ -251,11 +324,11 @@ pub(super) fn row_at(ms: u64) -> i64 {
 }
 
 pub(super) fn position_of(row: i64) -> u64 {
-    (row >> LOG_BITS) as u64
+    (row / LOGS_MAX) as u64
 }
 
 pub(super) fn log_of(row: i64) -> i64 {
-    row & LOG_MAX
+    row % LOGS_MAX
 }
 
 pub(super) fn signed(number: u64) -> i64 {

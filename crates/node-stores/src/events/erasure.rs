@@ -10,9 +10,10 @@ use admin_api::call_event::{CallEvent, Ended, Happened, TrunkLeg};
 use office::life::Life;
 
 use super::database::{Database, Scan};
+use super::item::Item;
 use super::terms::Term;
 use super::view::{Beginnings, OUTLASTS_MS};
-use super::{StoreError, chunk, filing, sums};
+use super::{StoreError, filing, sums};
 
 /// Chunks that are looked at in one transaction, behind which new events have to wait.
 const AT_ONCE_MAX: usize = 256;
@@ -79,29 +80,30 @@ fn erase_in(
     domain: &str,
     beginnings: &mut Beginnings<'_>,
 ) -> Result<bool, StoreError> {
-    let mut text = String::new();
-    let mut events = Vec::new();
+    let mut items = Vec::new();
     let mut has_changed = false;
-    for (_, line) in database.chunk(row)?.lines() {
-        let mut parsed = chunk::parse(line);
-        if let Some(event) = &mut parsed
-            && event.tenant.as_deref() == Some(domain)
-            && beginnings.is_earlier(event)?
-        {
-            sums::erase(database, event)?;
-            *event = blanked(std::mem::take(event));
-            text += &serde_json::to_string(event)?;
+    for item in database.chunk(row)?.decode() {
+        let is_of_domain = item.content.tenant() == Some(domain);
+        let mut events = if is_of_domain { item.stored.events(&[]) } else { Vec::new() };
+        let mut is_erased = false;
+        for (_, event) in &mut events {
+            if beginnings.is_earlier(event)? {
+                sums::erase(database, event)?;
+                *event = blanked(std::mem::take(event));
+                is_erased = true;
+            }
+        }
+        if is_erased {
+            // The events of a later release have positions too.
+            events.resize_with(item.stored.count() as usize, Default::default);
+            items.extend(events.into_iter().map(|(_, event)| Item::of_event(event)));
             has_changed = true;
         } else {
-            text += line;
+            items.push(item);
         }
-        text.push('\n');
-        events.extend(parsed);
     }
     if has_changed {
-        filing::remove(database, row)?;
-        let body = chunk::compress(text.as_bytes())?;
-        filing::insert(database, row, &body, &Vec::from_iter(&events))?;
+        filing::replace(database, row, &items)?;
     }
     Ok(has_changed)
 }

@@ -2,22 +2,23 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
 
 use admin_api::call_event::CallEvent;
 use admin_api::feed::{Run, figures};
-use siphasher::sip::SipHasher13;
 
 use super::StoreError;
 use super::chunk::{self, Chunk};
-use super::database::{Database, OWN, Scan, TIMELY_MS, log_of, position_of, row_of, signed};
+use super::database::{Database, OWN, Scan, TIMELY_MS, log_of, position_of, row_of};
+use super::item::Item;
+use super::recent::Counted;
 use super::sums::Sums;
 use super::terms::{self, Term};
 
 /// What a transaction has stored.
 #[derive(Default)]
 pub(super) struct Filed {
-    /// The [`fingerprint`] of each event.
+    pub(super) events: u64,
+    /// The [`Item::print`] of each item.
     pub(super) prints: Vec<u64>,
     /// The first row with an event of each tenant.
     pub(super) tenants: BTreeMap<String, i64>,
@@ -25,30 +26,33 @@ pub(super) struct Filed {
 
 pub(super) struct Filing<'a> {
     database: &'a Database,
+    counted: &'a mut Counted,
     sums: Sums,
     filed: Filed,
 }
 
-/// Is the same for two events if one of them adds nothing to the other.
-pub(super) fn fingerprint(event: &CallEvent) -> u64 {
-    let of_rank = SipHasher13::new().hash(event.rank.as_bytes());
-    SipHasher13::new_with_keys(of_rank, 0).hash(event.id.as_bytes())
-}
-
 impl<'a> Filing<'a> {
-    pub(super) fn new(database: &'a Database) -> Self {
-        Self { database, sums: Sums::default(), filed: Filed::default() }
+    pub(super) fn new(
+        database: &'a Database,
+        counted: &'a mut Counted,
+    ) -> Result<Self, StoreError> {
+        if database.spans()?.iter().all(|span| span.through == 0) {
+            counted.note_empty_store();
+        }
+        Ok(Self { database, counted, sums: Sums::default(), filed: Filed::default() })
     }
 
-    /// Appends events to the store's own log.
-    pub(super) fn append(&mut self, now_ms: u64, events: &[CallEvent]) -> Result<(), StoreError> {
-        if events.is_empty() {
+    /// Appends items to the store's own log.
+    pub(super) fn append(&mut self, now_ms: u64, items: &[Item]) -> Result<(), StoreError> {
+        if items.is_empty() {
             return Ok(());
         }
         let (_, mut span) = self.database.logs()?.swap_remove(0);
-        for some in events.chunks(chunk::EVENTS_MAX) {
-            let placed: Vec<_> = some.iter().map(|event| (span.append(now_ms), event)).collect();
-            self.file(row_of(span.through, OWN), &chunk::pack(some)?, &placed)?;
+        for some in chunk::divide(items) {
+            for _ in 0..chunk::count(some) {
+                span.append(now_ms);
+            }
+            self.file(row_of(span.through, OWN), &chunk::pack(some)?, some)?;
         }
         self.database.save_log(OWN, &span)
     }
@@ -60,9 +64,7 @@ impl<'a> Filing<'a> {
             // The damage is the other store's, so this one must not be set aside for it.
             let chunk = Chunk::inflate(position, body)
                 .map_err(|_| StoreError::Failed("another store sends a damaged chunk".into()))?;
-            let events = chunk.events_with("");
-            let placed: Vec<_> = events.iter().map(|(position, it)| (*position, it)).collect();
-            self.file(row_of(position, log), body, &placed)?;
+            self.file(row_of(position, log), body, &chunk.decode())?;
         }
         self.database.save_log(log, &span)
     }
@@ -72,41 +74,61 @@ impl<'a> Filing<'a> {
         Ok(self.filed)
     }
 
-    fn file(
-        &mut self,
-        row: i64,
-        body: &[u8],
-        events: &[(u64, &CallEvent)],
-    ) -> Result<(), StoreError> {
-        self.count(log_of(row), events)?;
-        for (_, event) in events {
-            self.filed.prints.push(fingerprint(event));
-            let Some(tenant) = &event.tenant else { continue };
+    fn file(&mut self, row: i64, body: &[u8], items: &[Item]) -> Result<(), StoreError> {
+        let ids = self.count(row, items)?;
+        self.filed.events += chunk::count(items);
+        for item in items {
+            self.filed.prints.push(item.print);
+            let Some(tenant) = item.content.tenant() else { continue };
             if self.filed.tenants.get(tenant).is_none_or(|first| row < *first) {
-                self.filed.tenants.insert(tenant.clone(), row);
+                self.filed.tenants.insert(tenant.into(), row);
             }
         }
-        insert(self.database, row, body, &Vec::from_iter(events.iter().map(|(_, event)| *event)))
+        insert(self.database, row, body, items, ids)
     }
 
-    /// Adds events to the figures. Of those with one id, only the one that counts is in them.
-    fn count(&mut self, log: i64, events: &[(u64, &CallEvent)]) -> Result<(), StoreError> {
-        let mut counted = events.to_vec();
-        counted.retain(|(_, event)| figures::of(event).is_some());
-        if counted.is_empty() {
-            return Ok(());
+    /// Adds the events of a chunk to the figures, and returns the ids of those that have a share.
+    fn count(&mut self, row: i64, items: &[Item]) -> Result<Vec<Term>, StoreError> {
+        let mut first = (position_of(row) + 1).saturating_sub(chunk::count(items));
+        let mut added = Vec::new();
+        let mut ids = Vec::new();
+        let mut doubtful = Vec::new();
+        for item in items {
+            for (place, event) in item.content.countable() {
+                if !self.sums.add(&event, 1) {
+                    continue;
+                }
+                let id = Term::id(&event.id);
+                if self.counted.note(id, &item.content) {
+                    doubtful.push(id);
+                }
+                ids.push(id);
+                added.push((row_of(first + place, log_of(row)), event));
+            }
+            first += item.stored.count();
         }
-        let stored = self.namesakes(&counted)?;
+        if !doubtful.is_empty() {
+            let stored = self.namesakes(doubtful)?;
+            self.take_back_outranked(&stored, &added)?;
+        }
+        Ok(ids)
+    }
+
+    /// Of the events with one id, only the one that counts stays in the figures.
+    fn take_back_outranked(
+        &mut self,
+        stored: &[(i64, CallEvent)],
+        added: &[(i64, CallEvent)],
+    ) -> Result<(), StoreError> {
         // Every store must choose the same one, in whichever order it has got them.
         let merit = |(row, event): (i64, &CallEvent)| (event.rank.clone(), Reverse(row));
         let mut best: BTreeMap<&str, (i64, &CallEvent)> = BTreeMap::new();
-        for (row, event) in &stored {
+        for (row, event) in stored {
             let known = best.entry(&event.id).or_insert((*row, event));
             *known = std::cmp::max_by_key(*known, (*row, event), |it| merit(*it));
         }
-        for (position, event) in counted {
-            let mut loser = (row_of(position, log), event);
-            self.sums.add(event, 1);
+        for (row, event) in added {
+            let mut loser = (*row, event);
             let Some(winner) = best.get_mut(event.id.as_str()) else {
                 best.insert(&event.id, loser);
                 continue;
@@ -120,13 +142,13 @@ impl<'a> Filing<'a> {
         Ok(())
     }
 
-    /// The events of the stored chunks that have the id of one of these, each with its own row.
-    fn namesakes(&self, events: &[(u64, &CallEvent)]) -> Result<Vec<(i64, CallEvent)>, StoreError> {
+    /// The events of the stored chunks that have one of these ids, each with its own row.
+    fn namesakes(&self, ids: Vec<Term>) -> Result<Vec<(i64, CallEvent)>, StoreError> {
         let mut scan = Scan::of([]);
-        scan.terms.push(events.iter().map(|(_, event)| Term::id(&event.id)).collect());
+        scan.terms.push(ids);
         let mut found = Vec::new();
         while let Some(row) = self.database.next(&mut scan)? {
-            for (position, event) in self.database.chunk(row)?.events_with("") {
+            for (position, event) in self.database.chunk(row)?.events(|_| true) {
                 found.push((row_of(position, log_of(row)), event));
             }
         }
@@ -134,39 +156,36 @@ impl<'a> Filing<'a> {
     }
 }
 
-/// Stores a chunk and its terms.
-pub(super) fn insert(
+/// Gives a stored chunk other items. The figures stay as they are.
+pub(super) fn replace(database: &Database, row: i64, items: &[Item]) -> Result<(), StoreError> {
+    let mut ids = Vec::new();
+    for (_, event) in items.iter().flat_map(|item| item.content.countable()) {
+        if figures::of(&event).is_some() {
+            ids.push(Term::id(&event.id));
+        }
+    }
+    database.remove(row)?;
+    insert(database, row, &chunk::pack(items)?, items, ids)
+}
+
+/// Stores a chunk with the terms of its items, and with those of the ids that are in the figures.
+fn insert(
     database: &Database,
     row: i64,
     body: &[u8],
-    events: &[&CallEvent],
+    items: &[Item],
+    ids: Vec<Term>,
 ) -> Result<(), StoreError> {
     let stored_ms = position_of(row) / 1_000;
-    let first_ms = events.iter().map(|event| event.at_ms).min().unwrap_or(stored_ms);
-    let last_ms = events.iter().map(|event| event.at_ms).max().unwrap_or(stored_ms);
-    let mut all = Vec::new();
+    let times = || items.iter().filter_map(|item| item.content.at_ms());
+    let first_ms = times().min().unwrap_or(stored_ms);
+    let last_ms = times().max().unwrap_or(stored_ms);
+    let mut all = ids;
     if stored_ms.abs_diff(first_ms).max(stored_ms.abs_diff(last_ms)) >= TIMELY_MS {
         all.push(Term::UNTIMELY);
     }
-    for event in events {
-        terms::add(event, &mut all);
-        if figures::of(event).is_some() {
-            all.push(Term::id(&event.id));
-        }
-    }
+    terms::add(items, &mut all);
     all.sort_unstable();
     all.dedup();
-    let mut words = String::new();
-    for term in all {
-        write!(words, "{term} ").expect("a string takes everything");
-    }
-    let values = (row, signed(first_ms), signed(last_ms), body);
-    database.execute("INSERT INTO chunks VALUES (?, ?, ?, ?)", values)?;
-    database.execute("INSERT INTO terms (rowid, words) VALUES (?, ?)", (row, words)).map(drop)
-}
-
-/// Removes a chunk and its terms.
-pub(super) fn remove(database: &Database, row: i64) -> Result<(), StoreError> {
-    database.execute("DELETE FROM chunks WHERE id = ?", [row])?;
-    database.execute("DELETE FROM terms WHERE rowid = ?", [row]).map(drop)
+    database.insert(row, first_ms..=last_ms, body, &all)
 }

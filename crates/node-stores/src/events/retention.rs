@@ -1,7 +1,7 @@
 //! Deletes the oldest chunks, by their age and by the size of the store.
 
 use super::database::{Database, Scan, log_of, position_of, row_at, signed};
-use super::{Settings, StoreError, filing, sums};
+use super::{Settings, StoreError, sums};
 
 /// Chunks that are deleted in one transaction, behind which new events have to wait.
 const AT_ONCE_MAX: usize = 1_024;
@@ -31,7 +31,7 @@ pub(super) fn trim(
         }
         early += u64::from(row >= kept_from);
         excess = excess.saturating_sub(database.body(row)?.len() as u64);
-        filing::remove(database, row)?;
+        database.remove(row)?;
         let note = "UPDATE logs SET deleted = max(deleted, ?) WHERE number = ?";
         database.execute(note, [signed(position_of(row)), log_of(row)])?;
         last = Some(row);

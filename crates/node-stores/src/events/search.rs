@@ -82,7 +82,8 @@ pub(super) fn events_of(database: &Database, id: &str) -> Result<Vec<CallEvent>,
     while events.len() < EVENTS_MAX
         && let Some(row) = database.next(&mut scan)?
     {
-        let near = database.chunk(row)?.events_with(id).into_iter().map(|(_, event)| event);
+        let near = database.chunk(row)?.events(|item| item.may_be_of_conversation(id));
+        let near = near.into_iter().map(|(_, event)| event);
         events.extend(near.filter(|event| event.conversation == id));
     }
     Ok(events)
@@ -116,7 +117,7 @@ impl Finder<'_> {
         while budget > 0
             && let Some(row) = database.next(&mut scan)?
         {
-            let events = database.chunk(row)?.events_with(viewer.domain().unwrap_or_default());
+            let events = database.chunk(row)?.events(|item| item.may_be_of_tenant(viewer.domain()));
             budget = budget.saturating_sub(events.len().max(1));
             for (_, event) in events.into_iter().rev() {
                 let Some(event) = view.show(event)? else { continue };

@@ -18,22 +18,27 @@ const OF_KEY: &str = "FROM sums WHERE (width_ms, start_ms, sort, tenant, name) =
 /// The primary key of a row.
 type Key = (i64, i64, &'static str, String, String);
 
-/// What a transaction adds to the rows.
+/// What a transaction adds to the rows of minutes.
 #[derive(Default)]
 pub(super) struct Sums(BTreeMap<Key, BTreeMap<String, i64>>);
 
 impl Sums {
-    /// Adds the share of an event so many times.
-    pub(super) fn add(&mut self, event: &CallEvent, times: i64) {
-        let Some(share) = figures::of(event) else { return };
-        for key in keys(event.at_ms, &share) {
-            let values = share.sums.iter().map(|(name, it)| (name.clone(), signed(*it) * times));
-            add_all(self.0.entry(key).or_default(), values);
-        }
+    /// Adds the share of an event so many times, and says whether it has one.
+    pub(super) fn add(&mut self, event: &CallEvent, times: i64) -> bool {
+        let Some(share) = figures::of(event) else { return false };
+        let sums = self.0.entry(key(MINUTE_MS, event.at_ms, &share)).or_default();
+        add_all(sums, share.sums.into_iter().map(|(name, it)| (name, signed(it) * times)));
+        true
     }
 
     pub(super) fn save(self, database: &Database) -> Result<(), StoreError> {
-        for (key, mut sums) in self.0 {
+        let mut rows = self.0.clone();
+        for ((_, start_ms, sort, tenant, name), sums) in self.0 {
+            let width_ms = signed(HOUR_MS);
+            let hour = (width_ms, start_ms - start_ms % width_ms, sort, tenant, name);
+            add_all(rows.entry(hour).or_default(), sums);
+        }
+        for (key, mut sums) in rows {
             let mut select = database.sql.prepare_cached(&format!("SELECT sums {OF_KEY}"))?;
             let stored: Option<String> =
                 select.query_row(key.clone(), |it| it.get(0)).optional()?;
@@ -46,12 +51,10 @@ impl Sums {
     }
 }
 
-fn keys(at_ms: u64, share: &figures::Share<'_>) -> [Key; 2] {
-    [MINUTE_MS, HOUR_MS].map(|width_ms| {
-        let start_ms = signed(at_ms - at_ms % width_ms);
-        let tenant = share.tenant.unwrap_or_default();
-        (signed(width_ms), start_ms, share.of, tenant.to_owned(), share.name.to_owned())
-    })
+fn key(width_ms: u64, at_ms: u64, share: &figures::Share<'_>) -> Key {
+    let start_ms = signed(at_ms - at_ms % width_ms);
+    let tenant = share.tenant.unwrap_or_default();
+    (signed(width_ms), start_ms, share.of, tenant.to_owned(), share.name.to_owned())
 }
 
 fn parse(text: &str) -> BTreeMap<String, i64> {
@@ -70,8 +73,8 @@ pub(super) fn erase(database: &Database, event: &CallEvent) -> Result<(), StoreE
     if let Some(share) = figures::of(event)
         && share.tenant.is_some()
     {
-        for key in keys(event.at_ms, &share) {
-            database.execute(&format!("DELETE {OF_KEY}"), key)?;
+        for width_ms in [MINUTE_MS, HOUR_MS] {
+            database.execute(&format!("DELETE {OF_KEY}"), key(width_ms, event.at_ms, &share))?;
         }
     }
     Ok(())

@@ -1,11 +1,15 @@
 //! Stores whose writers are stepped by hand, in virtual time.
 
-use admin_api::call_event::{Admitted, Ended, Happened, TrunkLeg};
+mod steps;
+
+use admin_api::call_event::{Admitted, CallEvent, Ended, Happened, TrunkLeg};
 use admin_api::feed::{self, Cursor, Figures, FiguresQuery, Page, Reading, Search, TooLate};
 use serde::de::DeserializeOwned;
 use test_support::scratch::Scratch;
 
+use super::item::Item;
 use super::*;
+use steps::{EPOCH, end, step};
 
 /// A whole hour, long before any clock that runs these tests.
 const START_MS: u64 = 1_440_000_000_000;
@@ -49,7 +53,7 @@ impl Store {
 
     /// `ms` counts from [`START_MS`], like all times below.
     fn append(&mut self, ms: u64, events: Vec<CallEvent>) {
-        self.writer.take(START_MS + ms, Job::Own(Box::new(move || events)));
+        events.into_iter().for_each(|event| self.writer.take_own(Item::of_event(event)));
         self.writer.write(START_MS + ms, Duration::from_millis(ms)).unwrap();
     }
 
@@ -154,23 +158,6 @@ fn a_cursor_goes_on_at_a_replaced_host_and_after_a_restart() {
     let rest = replaced.rest(&Filter::default(), Some(first.cursor));
     assert_eq!([first.events, rest].concat(), written);
     assert_eq!(replaced.search(&Viewer::Operator, MOBILE, 0..99).len(), 70);
-}
-
-#[test]
-fn a_copy_joins_the_feed_only_if_its_origin_died_with_it() {
-    let mut a = Store::new(1, "copies");
-    let mut b = Store::new(2, "copies");
-    let both = [call("told", MOBILE, 0..1), call("untold", MOBILE, 0..1)].concat();
-    let events = both.clone();
-    b.writer.take(START_MS, Job::Copies { steps: 0, events: Box::new(|| events), written: None });
-    b.append(1, Vec::new());
-    let mut b = Store::in_folder(2, b.stop());
-    a.append(1, both[..3].into());
-    b.fetch(&a);
-    b.append(1_000, Vec::new());
-    assert_eq!(b.all(), both[..3]);
-    b.append(6_000, Vec::new());
-    assert_eq!(b.all(), both);
 }
 
 #[test]
@@ -311,8 +298,7 @@ fn a_full_disk_is_counted_and_loses_nothing_once_it_has_room() {
     };
     allow(&store, 1);
     let events: Vec<_> = (0..300).flat_map(|n| call(&n.to_string(), MOBILE, 0..n)).collect();
-    let given = events.clone();
-    store.writer.take(START_MS, Job::Own(Box::new(|| given)));
+    events.iter().for_each(|event| store.writer.take_own(Item::of_event(event.clone())));
     assert!(store.writer.write(START_MS, Duration::ZERO).is_err());
     assert_eq!(store.shared.counts.failures.load(Ordering::Relaxed), 1);
     assert!(store.all().is_empty());
@@ -345,15 +331,16 @@ fn a_reader_in_the_process_skips_the_past_and_goes_on_from_its_commit() {
     let store = EventStore::start(settings(1, &scratch)).unwrap();
     let mut reader = store.reader("test", "ended");
     let now = node_base::clock::wall_time().0 - START_MS;
-    let ids = |reader: &mut Reader| -> Vec<String> {
-        reader.next(Duration::from_secs(60)).unwrap().into_iter().map(|it| it.id).collect()
+    let times = |reader: &mut Reader| -> Vec<u64> {
+        reader.next(Duration::from_secs(60)).unwrap().iter().map(|it| it.at_ms - START_MS).collect()
     };
-    store.append([call("past", MOBILE, 0..0), call("one", MOBILE, now..now)].concat());
-    assert_eq!(ids(&mut reader), ["one-ended"]);
+    store.append(step(1, 0, vec![end()]), EPOCH);
+    store.append(step(2, now, vec![end()]), EPOCH);
+    assert_eq!(times(&mut reader), [now]);
     reader.commit().unwrap();
-    store.append(call("two", MOBILE, now..now));
-    assert_eq!(ids(&mut reader), ["two-ended"]);
-    assert_eq!(ids(&mut store.reader("test", "ended")), ["two-ended"]);
+    store.append(step(3, now + 1, vec![end()]), EPOCH);
+    assert_eq!(times(&mut reader), [now + 1]);
+    assert_eq!(times(&mut store.reader("test", "ended")), [now + 1]);
 }
 
 #[test]
@@ -361,6 +348,36 @@ fn events_beyond_the_bound_are_dropped_while_the_disk_hangs() {
     let scratch = Scratch::new("events-hanging");
     let store = EventStore::start(settings(1, &scratch)).unwrap();
     let _hanging = locked(&store.shared.writing);
-    (0..WAITING_MAX + 5).for_each(|_| store.append(Vec::new()));
+    (0..WAITING_MAX + 5).for_each(|_| store.append(step(1, 0, Vec::new()), EPOCH));
     assert_eq!(store.shared.counts.dropped.load(Ordering::Relaxed), 5);
+}
+
+#[test]
+fn the_rows_of_one_log_differ_in_the_bits_that_the_index_hashes() {
+    let slots = (0..128).map(|position| database::row_of(position, database::OWN) % 128);
+    assert_eq!(slots.collect::<std::collections::BTreeSet<_>>().len(), 128);
+    let last = database::row_of(u64::MAX, 7);
+    assert_eq!(database::position_of(last), database::POSITION_MAX);
+    assert_eq!(database::log_of(last), 7);
+}
+
+#[test]
+fn a_store_in_memory_keeps_its_newest_calls_while_it_turns_over() {
+    let scratch = Scratch::new("events-memory");
+    let bytes_max = 1 << 20;
+    let shared =
+        Arc::new(Shared::new(Settings { folder: None, bytes_max, ..settings(1, &scratch) }));
+    let writer = Writer::new(shared.clone());
+    let mut store = Store { writer, shared, lives: Arc::default(), scratch };
+    let name = |n: u64| (n + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15).to_string();
+    let admission = |n: u64| call(&name(n), &name(!n / 2), 0..0).swap_remove(0);
+    let has = |store: &Store, n: u64| {
+        let question = Question::Conversations(Viewer::Operator, vec![name(n)]);
+        !store.ask::<Vec<CallEvent>>(&question).is_empty()
+    };
+    for round in 0..80_u64 {
+        store.append(round, (500 * round..).take(500).map(admission).collect());
+        assert!(has(&store, 500 * round.saturating_sub(5)), "{round}");
+    }
+    assert!(!has(&store, 15_000));
 }

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use admin_api::call_event::{CallEvent, Happened};
-use admin_api::feed::{Logs, Span, show_to_tenant, type_of};
+use admin_api::feed::{Logs, Span, show_to_tenant};
 use serde::{Deserialize, Serialize};
 
 use super::database::{Database, log_of, row_of};
 use super::terms::Term;
-use super::{DAY_MS, StoreError, chunk};
+use super::{DAY_MS, StoreError};
 
 /// A call may outlast its tenant by so long.
 pub(super) const OUTLASTS_MS: u64 = DAY_MS;
@@ -134,17 +134,6 @@ impl Filtered<'_> {
     fn earliest_ms(&self) -> u64 {
         self.filter.from_ms.unwrap_or(0).max(self.filter.viewer.since_ms())
     }
-
-    /// The event of a line, if it has a wanted type. Most other lines are not even parsed.
-    fn parse(&self, line: &str) -> Option<CallEvent> {
-        let Filter { types, viewer, .. } = self.filter;
-        let may_have_type = types.is_empty() || types.iter().any(|it| line.contains(it.as_str()));
-        if !may_have_type || !line.contains(viewer.domain().unwrap_or_default()) {
-            return None;
-        }
-        let event = chunk::parse(line)?;
-        (types.is_empty() || types.iter().any(|it| it == type_of(&event))).then_some(event)
-    }
 }
 
 impl Logs for Filtered<'_> {
@@ -174,17 +163,23 @@ impl Logs for Filtered<'_> {
         let mut view = View::new(database, &filter.viewer);
         let mut events = Vec::new();
         while let Some(row) = database.next(&mut scan)? {
-            for (position, line) in database.chunk(row)?.lines() {
-                if position > span.after
-                    && let Some(event) = self.parse(line)
-                    && scan.time_ms.contains(&event.at_ms)
-                    && !(filter.once && outranked.exists([row_of(position, log_of(row))])?)
-                    && let Some(event) = view.show(event)?
-                {
-                    events.push((position, event));
+            for (first, item) in database.chunk(row)?.items {
+                let is_read = first + item.count() <= span.after.saturating_add(1);
+                if is_read || !item.may_be_of_tenant(filter.viewer.domain()) {
+                    continue;
                 }
-                if events.len() >= limit {
-                    return Ok(events);
+                for (place, event) in item.events(&filter.types) {
+                    let position = first + place;
+                    if position > span.after
+                        && scan.time_ms.contains(&event.at_ms)
+                        && !(filter.once && outranked.exists([row_of(position, log_of(row))])?)
+                        && let Some(event) = view.show(event)?
+                    {
+                        events.push((position, event));
+                    }
+                    if events.len() >= limit {
+                        return Ok(events);
+                    }
                 }
             }
         }

@@ -9,32 +9,34 @@ use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
-use admin_api::call_event::CallEvent;
 use admin_api::feed::ADOPTED_AFTER_MS;
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
+use call::Events;
 use node_base::clock::{Clock, wall_time};
 use tokio::sync::oneshot;
+use vocab::Epoch;
 
 use super::chunk::{self, Chunk};
 use super::database::{Database, signed};
 use super::erasure::Erasures;
-use super::filing::{Filed, Filing, fingerprint};
-use super::{Packed, Shared, StoreError, locked, retention};
+use super::filing::{Filed, Filing};
+use super::item::Item;
+use super::recent::{Counted, Recent};
+use super::{Shared, StoreError, locked, retention};
 use crate::expiry::ExpiryClock;
 
 const WRITE_EVERY: Duration = Duration::from_millis(100);
 /// An idle writer looks for work so often, and so often it tries a disk that has failed.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// A transaction takes no further events when it has so many.
+/// A transaction takes no further steps when it has so many.
 const AT_ONCE_MAX: usize = 4_096;
-/// At least so many stored events are remembered. One that comes again later is stored again.
+/// At least so many stored steps are remembered. One that comes again later is stored again.
 const RECENT_MAX: usize = 100_000;
 
 pub(super) enum Job {
-    Own(Packed),
+    Own(Events, Epoch),
     Copies {
-        steps: u64,
-        events: Packed,
+        steps: Vec<(Events, Epoch)>,
         written: Option<oneshot::Sender<()>>,
     },
     Extend {
@@ -54,8 +56,11 @@ pub(super) fn weight_of(chunks: &Bytes) -> u64 {
 pub(super) struct Writer {
     shared: Arc<Shared>,
     unwritten: Unwritten,
-    /// The fingerprints of the newest stored events, and of those before them.
-    recent: [HashSet<u64>; 2],
+    /// Steps are packed here.
+    room: BytesMut,
+    /// The prints of the newest stored items.
+    recent: Recent,
+    counted: Counted,
     erasures: Erasures,
     expiry: ExpiryClock,
     /// When another store last had more than it could send. The copies' logs are on their way then.
@@ -67,18 +72,22 @@ pub(super) struct Writer {
 
 #[derive(Default)]
 struct Unwritten {
-    own: Vec<CallEvent>,
-    copies: Vec<CallEvent>,
+    own: Vec<Item>,
+    copies: Vec<Item>,
     steps: u64,
     listeners: Vec<oneshot::Sender<()>>,
 }
 
 impl Writer {
     pub(super) fn new(shared: Arc<Shared>) -> Self {
+        // A store in memory waits for no log, and so needs to remember only a few seconds.
+        let recent_max = if shared.settings.folder.is_some() { RECENT_MAX } else { AT_ONCE_MAX };
         Self {
             shared,
             unwritten: Unwritten::default(),
-            recent: Default::default(),
+            room: BytesMut::new(),
+            recent: Recent::new(recent_max),
+            counted: Counted::new(recent_max),
             erasures: Erasures::default(),
             expiry: ExpiryClock::default(),
             lagged_ms: wall_time().0,
@@ -123,17 +132,21 @@ impl Writer {
 
     pub(super) fn take(&mut self, now_ms: u64, job: Job) {
         match job {
-            Job::Own(events) => {
+            Job::Own(events, epoch) => {
                 self.unwritten.steps += 1;
-                self.unwritten.own.extend(events());
+                let item = Item::of_step(events, epoch, &mut self.room);
+                self.take_own(item);
             }
-            Job::Copies { steps, events, written } => {
-                self.unwritten.steps += steps;
+            Job::Copies { steps, written } => {
+                self.unwritten.steps += steps.len() as u64;
                 self.unwritten.listeners.extend(written);
-                // No log comes to a store in memory, so its copies have nothing to wait for.
-                match self.shared.settings.folder {
-                    Some(_) => self.unwritten.copies.extend(events()),
-                    None => self.unwritten.own.extend(events()),
+                for (events, epoch) in steps {
+                    let item = Item::of_step(events, epoch, &mut self.room);
+                    // No log comes to a store in memory, so its copies have nothing to wait for.
+                    match self.shared.settings.folder {
+                        Some(_) => self.unwritten.copies.push(item),
+                        None => self.take_own(item),
+                    }
                 }
             }
             Job::Extend { log, chunks, done } => {
@@ -142,6 +155,10 @@ impl Writer {
             }
             Job::Flush(tried) => self.flushes.push(tried),
         }
+    }
+
+    pub(super) fn take_own(&mut self, item: Item) {
+        self.unwritten.own.push(item);
     }
 
     pub(super) fn extend(
@@ -157,7 +174,7 @@ impl Writer {
             if database.spans()?[0].log != log {
                 return Err(refused("the chunks are meant for another store"));
             }
-            let mut filing = Filing::new(database);
+            let mut filing = Filing::new(database, &mut self.counted)?;
             runs.into_iter().try_for_each(|run| filing.extend(run))?;
             filing.finish()
         })?;
@@ -171,27 +188,30 @@ impl Writer {
     /// Stores what has come, and does a part of the upkeep. After an error, all is tried again.
     pub(super) fn write(&mut self, now_ms: u64, uptime: Duration) -> Result<(), StoreError> {
         let shared = self.shared.clone();
-        let mut taken = HashSet::new();
-        for events in [&mut self.unwritten.own, &mut self.unwritten.copies] {
-            events.retain(|event| {
-                let print = fingerprint(event);
-                !self.recent.iter().any(|set| set.contains(&print)) && taken.insert(print)
+        let Unwritten { own, copies, .. } = &mut self.unwritten;
+        let mut taken = HashSet::with_capacity(own.len() + copies.len());
+        for items in [own, copies] {
+            items.retain(|item| {
+                item.stored.count() > 0
+                    && !self.recent.contains(item.print)
+                    && taken.insert(item.print)
             });
         }
+        self.counted.set_time(now_ms, uptime);
         let expiry_ms = self.expiry.read(now_ms, uptime);
         let (filed, adopted, deleted_early) = shared.write(|database| {
             let deleted_early = retention::trim(database, &shared.settings, expiry_ms)?;
             let adopted = self.take_due_copies(database, now_ms)?;
             keep_aside(database, now_ms, &self.unwritten.copies)?;
-            let mut filing = Filing::new(database);
+            let mut filing = Filing::new(database, &mut self.counted)?;
             filing.append(now_ms, &adopted)?;
             filing.append(now_ms, &self.unwritten.own)?;
-            Ok((filing.finish()?, adopted.len(), deleted_early))
+            Ok((filing.finish()?, adopted, deleted_early))
         })?;
         self.note(filed);
         let written = std::mem::take(&mut self.unwritten);
         shared.counts.waiting.fetch_sub(written.steps, Ordering::Relaxed);
-        shared.counts.adopted.fetch_add(adopted as u64, Ordering::Relaxed);
+        shared.counts.adopted.fetch_add(chunk::count(&adopted), Ordering::Relaxed);
         if shared.settings.folder.is_some() {
             shared.counts.deleted_early.fetch_add(deleted_early, Ordering::Relaxed);
         }
@@ -199,33 +219,22 @@ impl Writer {
             // Nobody listens while the process ends.
             let _ended = listener.send(());
         }
-        self.is_behind |= adopted >= AT_ONCE_MAX;
+        self.is_behind |= adopted.len() >= AT_ONCE_MAX;
         self.erase()
     }
 
     fn note(&mut self, filed: Filed) {
-        self.shared.counts.written.fetch_add(filed.prints.len() as u64, Ordering::Relaxed);
-        // A store in memory waits for no log, and so needs to remember only a few seconds.
-        let is_durable = self.shared.settings.folder.is_some();
-        let recent_max = if is_durable { RECENT_MAX } else { AT_ONCE_MAX };
+        self.shared.counts.written.fetch_add(filed.events, Ordering::Relaxed);
         for print in filed.prints {
-            if self.recent[0].len() >= recent_max {
-                self.recent.swap(0, 1);
-                self.recent[0].clear();
-            }
-            self.recent[0].insert(print);
+            self.recent.insert(print);
         }
         self.erasures.note_stored(filed.tenants);
     }
 
     /// Removes the copies that a log has brought, and those that have waited long enough for that.
     /// Returns the latter.
-    fn take_due_copies(
-        &self,
-        database: &Database,
-        now_ms: u64,
-    ) -> Result<Vec<CallEvent>, StoreError> {
-        let is_stored = |print: u64| self.recent.iter().any(|set| set.contains(&print));
+    fn take_due_copies(&self, database: &Database, now_ms: u64) -> Result<Vec<Item>, StoreError> {
+        let is_stored = |print: u64| self.recent.contains(print);
         // The clock may have been set back since.
         let is_long_ago = |ms: u64| now_ms.abs_diff(ms) >= ADOPTED_AFTER_MS;
         let mut select = database.sql.prepare_cached("SELECT * FROM copies ORDER BY id")?;
@@ -241,10 +250,9 @@ impl Writer {
                 if !is_long_ago(came_ms as u64) || !is_long_ago(self.lagged_ms) {
                     break;
                 }
-                for (_, event) in Chunk::inflate(0, &body)?.events_with("") {
-                    let print = fingerprint(&event);
-                    if !is_stored(print) && taken.insert(print) {
-                        due.push(event);
+                for item in Chunk::inflate(0, &body)?.decode() {
+                    if !is_stored(item.print) && taken.insert(item.print) {
+                        due.push(item);
                     }
                 }
             }
@@ -274,9 +282,9 @@ impl Writer {
     }
 }
 
-fn keep_aside(database: &Database, now_ms: u64, copies: &[CallEvent]) -> Result<(), StoreError> {
-    for some in copies.chunks(chunk::EVENTS_MAX) {
-        let prints: Vec<u8> = some.iter().flat_map(|it| fingerprint(it).to_le_bytes()).collect();
+fn keep_aside(database: &Database, now_ms: u64, copies: &[Item]) -> Result<(), StoreError> {
+    for some in chunk::divide(copies) {
+        let prints: Vec<u8> = some.iter().flat_map(|it| it.print.to_le_bytes()).collect();
         let values = (signed(now_ms), prints, chunk::pack(some)?);
         database.execute("INSERT INTO copies VALUES (NULL, ?, ?, ?)", values)?;
     }

@@ -12,10 +12,14 @@ use vocab::{CallKey, SiteId, TokenSecret, WallTime};
 
 use crate::database::row::{stamp_bytes, stamp_of};
 
+/// A write changes a few bytes in each of about ten pages, and the log takes whole pages. Still
+/// smaller ones would split most records. A file keeps the page size with which it was made.
 const SET_UP: &str = "
+    PRAGMA page_size = 2048;
     PRAGMA locking_mode = EXCLUSIVE;
     PRAGMA journal_mode = WAL;
     PRAGMA synchronous = FULL;
+    PRAGMA wal_autocheckpoint = 2000;
     PRAGMA journal_size_limit = 16777216;
     BEGIN;
     CREATE TABLE IF NOT EXISTS saved (
@@ -29,6 +33,9 @@ const READ: &str =
     "SELECT key, is_end, written_ms, checksum, body FROM saved WHERE key > ? ORDER BY key LIMIT ?";
 const WRITE: &str = "INSERT INTO saved VALUES (?1, ?2, ?3, ?4, ?5)
     ON CONFLICT (key) DO UPDATE SET is_end = ?2, written_ms = ?3, checksum = ?4, body = ?5";
+/// An end gets a new row, because SQLite merges pages only when it deletes from them. In the place
+/// of its record, each end would keep a page to itself until it expires.
+const WRITE_END: &str = "INSERT OR REPLACE INTO saved VALUES (?1, ?2, ?3, ?4, ?5)";
 
 pub(super) struct File {
     connection: Connection,
@@ -96,7 +103,8 @@ impl File {
             checksum = !checksum;
         }
         let values = params![key.0, is_end, now, checksum, &body[..]];
-        self.connection.prepare_cached(WRITE)?.execute(values).map(drop)
+        let statement = if is_end { WRITE_END } else { WRITE };
+        self.connection.prepare_cached(statement)?.execute(values).map(drop)
     }
 
     fn read(&self, after: Option<CallKey>, rows_max: usize, now: i64) -> Result<Vec<Saved>> {

@@ -78,3 +78,22 @@ fn a_file_that_an_older_release_left_alone_is_not_read() {
     note_start(folder.path()).unwrap();
     assert!(!path.exists());
 }
+
+#[test]
+fn the_end_of_a_call_gives_the_room_of_its_record_back() {
+    const CALLS: u8 = 250;
+    const AT_ONCE: u8 = 10;
+    let folder = Scratch::in_memory("lasting-room");
+    let mut keeper = Keeper::new(folder.path(), secret());
+    for call in 0..CALLS {
+        let mut record = registered(call);
+        record.crossing = vec![call; 1_800].into();
+        let mut rows = vec![Saved::Record(record)];
+        rows.extend(call.checked_sub(AT_ONCE).map(end));
+        assert_eq!(keeper.answer(&write(false, rows)), DiskMessage::Written { ask: 2 });
+    }
+    // Closing copies the log into the file.
+    drop(keeper);
+    let bytes = fs::metadata(folder.path().join(NAME)).unwrap().len();
+    assert!(bytes < 500 * u64::from(CALLS), "{bytes}");
+}

@@ -41,7 +41,7 @@ use read::{Found, Opened};
 const GROUP_MAX: usize = 256;
 /// Removals wait so long to share the commit of the next batch, because a commit of their own
 /// would double the syncs.
-const REMOVALS_WAIT: Duration = Duration::from_millis(10);
+const REMOVALS_WAIT: Duration = Duration::from_millis(100);
 /// How often a file that cannot be written is tried again.
 const RETRY_EVERY: Duration = Duration::from_secs(1);
 /// A file that the disk does not give so often in a row is a damaged one.

@@ -18,6 +18,8 @@ pub(super) struct Cache {
     state: Mutex<State>,
     /// It is held while two readings are compared, so the engine only tries it.
     changes: Mutex<Changes>,
+    /// When the look at the source began that is under way.
+    look_began: Mutex<Option<Instant>>,
     log: LogLimiter,
 }
 
@@ -47,6 +49,7 @@ impl Cache {
             source,
             state: Mutex::new(state),
             changes: Mutex::default(),
+            look_began: Mutex::default(),
             log: LogLimiter::default(),
         })
     }
@@ -60,6 +63,22 @@ impl Cache {
 
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Runs a look at the source. What it finds is dated to its beginning, because it may miss a
+    /// change that is made meanwhile, and `rehome users` waits for a date after its change.
+    pub(super) fn during_look(&self, look: impl FnOnce(&Self)) {
+        *self.look_began() = Some(Instant::now());
+        look(self);
+        *self.look_began() = None;
+    }
+
+    fn look_began(&self) -> MutexGuard<'_, Option<Instant>> {
+        self.look_began.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn read_at(&self) -> Instant {
+        self.look_began().unwrap_or_else(Instant::now)
     }
 
     /// Looks at the users, if they have ever been read.
@@ -144,7 +163,7 @@ impl Cache {
             accounts: Some(accounts),
             left_out,
             is_restored: false,
-            confirmed: Instant::now(),
+            confirmed: self.read_at(),
             trouble: None,
         };
         let old = std::mem::replace(&mut *self.state(), new);
@@ -187,7 +206,7 @@ impl Cache {
 
     /// The source has not changed.
     pub(super) fn confirm(&self) {
-        self.state().confirmed = Instant::now();
+        self.state().confirmed = self.read_at();
     }
 
     pub(super) fn fail(&self, why: String) {
@@ -198,13 +217,19 @@ impl Cache {
         self.state().trouble = Some(why);
     }
 
+    pub(super) fn confirmed(&self) -> Instant {
+        self.state().confirmed
+    }
+
     pub(super) fn status(&self) -> DirectoryStatus {
+        let confirmed = self.confirmed();
+        let as_of = self.changes().and_then(|changes| changes.behind_since()).unwrap_or(confirmed);
         let state = self.state();
         DirectoryStatus {
             source: self.source.clone(),
             users: state.accounts.as_deref().map_or(0, Accounts::len) as u64,
             left_out: state.left_out,
-            age_ms: state.confirmed.elapsed().as_millis().try_into().unwrap_or(u64::MAX),
+            age_ms: as_of.elapsed().as_millis().try_into().unwrap_or(u64::MAX),
             trouble: state.trouble.clone(),
         }
     }

@@ -198,7 +198,7 @@ impl Reading {
             self.laid_over.clear();
         }
         loop {
-            let page = self.store.read(|log| log.after(self.position))?;
+            let page = self.store.query(|log| log.after(self.position))?;
             let Some((last, _)) = page.last() else { break };
             for (_, entry) in &page {
                 take(cache, entry, &self.domains);

@@ -38,6 +38,8 @@ pub(super) struct Changes {
     pub(super) is_deliberate: bool,
     /// The names in the rows that it left out.
     unusable: BTreeSet<String>,
+    /// The date of the reading whose changes the engine was told last.
+    told_as_of: Option<std::time::Instant>,
 }
 
 pub(super) fn hashes(account: &Account) -> Hashes {
@@ -103,6 +105,13 @@ impl Changes {
         }
     }
 
+    /// The date of what the engine knows, while it has yet to be told of a changed or locked user.
+    /// Until then it goes by the password that it remembers.
+    pub(super) fn behind_since(&self) -> Option<std::time::Instant> {
+        let are_all_new = self.certain.values().take(TOLD_MAX).all(Vec::is_empty);
+        if are_all_new && self.locked.is_empty() { None } else { self.told_as_of }
+    }
+
     fn is_unusable(&self, address: &str) -> bool {
         address.rsplit_once('@').is_some_and(|(name, _)| self.unusable.contains(name))
     }
@@ -119,9 +128,13 @@ impl Directory {
         self.tell_at = now + TELL_EVERY;
         let mut changed = Vec::new();
         let mut locked = Vec::new();
-        for mut changes in self.sources.iter().filter_map(|source| source.changes()) {
+        for source in &self.sources {
+            let Some(mut changes) = source.changes() else { continue };
             changed.extend(std::iter::from_fn(|| changes.certain.pop_first()).take(TOLD_MAX));
             locked.extend(std::iter::from_fn(|| changes.locked.pop_first()).take(TOLD_MAX));
+            if changes.behind_since().is_none() {
+                changes.told_as_of = Some(source.confirmed());
+            }
         }
         let revoked =
             changed.into_iter().filter_map(|(address, old)| self.revocation(&address, old));

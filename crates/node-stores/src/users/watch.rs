@@ -42,7 +42,7 @@ pub(super) fn repeat(
     let thread = std::thread::Builder::new().name("users".into()).spawn(move || {
         while let Some(cache) = cache.upgrade() {
             let began = Instant::now();
-            look(&cache);
+            cache.during_look(&mut look);
             std::thread::sleep((began.elapsed() * PAUSE_FACTOR).clamp(every, PAUSE_MAX));
         }
     });

@@ -142,15 +142,17 @@ static ssize_t room_for(int fd, off_t at, size_t length) {
     int64_t growth = at + (int64_t)length - status.st_size;
     if (growth <= 0) return length;
     if (growth > (int64_t)length) growth = length;
-    int64_t room = control->room;
-    if (growth > room) {
-        control->writes_refused++;
-        control->room = 0;
-        ssize_t fits = (int64_t)length - growth + room;
-        return fits > 0 ? fits : -1;
-    }
-    control->room = room - growth;
-    return length;
+    /* The test may change the room at any moment, and its value must not be overwritten. */
+    int64_t room, left;
+    do {
+        room = control->room;
+        if (room < 0) return length;
+        left = growth > room ? 0 : room - growth;
+    } while (!__sync_bool_compare_and_swap(&control->room, room, left));
+    if (growth <= room) return length;
+    control->writes_refused++;
+    ssize_t fits = (int64_t)length - growth + room;
+    return fits > 0 ? fits : -1;
 }
 
 static ssize_t positioned(int fd, const void *bytes, size_t length, off_t at) {

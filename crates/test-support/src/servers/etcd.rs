@@ -114,7 +114,8 @@ impl Etcd {
             ("--initial-cluster-state", state),
         ];
         let arguments = arguments.iter().flat_map(|(key, value)| [*key, *value]);
-        let arguments = arguments.map(str::to_owned).collect();
+        // No test cuts the power of etcd, and a sync on a busy disk can outlast a test's timeout.
+        let arguments = arguments.chain(["--unsafe-no-fsync"]).map(str::to_owned).collect();
         Self { arguments, log: folder.join(format!("{name}.log")), client, process: None }
     }
 

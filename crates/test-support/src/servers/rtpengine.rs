@@ -1,10 +1,19 @@
 //! A real rtpengine, which relays in user space.
 
-use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 use std::path::Path;
+use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::{Duration, SystemTime};
 
 use super::{Process, START, User, free_port, wait_for};
+
+/// The ranges of RTP ports lie above the ports that Linux gives away.
+const FIRST_PORT: u16 = 61_000;
+const RANGE_PORTS: u16 = 500;
+const RANGES: u16 = 9;
+
+/// Ranges are taken in turn, so that a new relay gets no sound that was meant for a dead one.
+static NEXT_RANGE: AtomicU16 = AtomicU16::new(0);
 
 /// It is killed when this is dropped.
 #[derive(Debug)]
@@ -14,6 +23,7 @@ pub struct Rtpengine {
     pub control: SocketAddr,
     arguments: Vec<String>,
     process: Process,
+    _claim: Option<TcpListener>,
 }
 
 impl Rtpengine {
@@ -25,19 +35,17 @@ impl Rtpengine {
     /// The same at an address of this host, with more arguments.
     pub fn start_at(folder: &Path, name: &str, ip: IpAddr, more: &[&str]) -> Self {
         let control = SocketAddr::new(ip, free_port());
-        // Above the ports that Linux gives away. Each relay has its own, or it would take the
-        // sound that was meant for a dead one.
-        let first = 61_000 + control.port() % 9 * 500;
+        let (first, claim) = claim_range(ip);
         let arguments = format!(
             "--config-file=none --table=-1 --foreground --log-stderr --log-level=5 --num-threads=2 \
              --interface={ip} --listen-ng={control} --listen-http={control} --port-min={first} \
              --port-max={}",
-            first + 499
+            first + RANGE_PORTS - 1
         );
         let arguments = arguments.split(' ').chain(more.iter().copied());
         let arguments: Vec<String> = arguments.map(str::to_owned).collect();
         let process = run(&arguments, control, &folder.join(format!("rtpengine-{name}.log")));
-        Self { name: name.into(), control, arguments, process }
+        Self { name: name.into(), control, arguments, process, _claim: claim }
     }
 
     /// Its `[[media.relays]]`, to which `site` and `tap` may be added.
@@ -84,6 +92,21 @@ impl Rtpengine {
         let what = format!("{count} sessions at relay {}", self.name);
         wait_for(&what, START, || self.sessions().len() == count);
     }
+}
+
+/// The first port of a range, and a TCP socket on it that keeps other relays out of that range.
+///
+/// rtpengine also binds ports that another rtpengine has, and then takes that one's sound. A range
+/// is shared only if all are claimed, because tests that each wait for a second one would hang.
+fn claim_range(ip: IpAddr) -> (u16, Option<TcpListener>) {
+    let next = || FIRST_PORT + NEXT_RANGE.fetch_add(1, Ordering::Relaxed) % RANGES * RANGE_PORTS;
+    for _ in 0..RANGES {
+        let first = next();
+        if let Ok(claim) = TcpListener::bind((ip, first)) {
+            return (first, Some(claim));
+        }
+    }
+    (next(), None)
 }
 
 fn run(arguments: &[String], control: SocketAddr, log: &Path) -> Process {

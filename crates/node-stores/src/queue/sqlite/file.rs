@@ -24,8 +24,11 @@ use super::mark::Mark;
 
 /// Bytes of commits after which the write-ahead log is copied into the file, and begins anew.
 const CHECKPOINT_BYTES: usize = 4 << 20;
-/// What a commit takes beside its payload, roughly: a page of the tally, one of the table.
-const COMMIT_BYTES: usize = 2 * 4_096;
+/// Each commit changes a few bytes of the header, the free list, the table's root and the tally,
+/// and the log takes whole pages. A file keeps the page size with which it was made.
+const SMALL_PAGES: &str = "PRAGMA page_size = 1024";
+/// What a commit takes beside its payload, roughly.
+const COMMIT_BYTES: usize = 8 << 10;
 /// Files that were put aside and are kept.
 const KEPT_MAX: usize = 2;
 /// Batches that were set aside and are kept, and bytes of them; the oldest make room.
@@ -203,6 +206,7 @@ fn bytes_of(change: &Change) -> usize {
 pub(super) fn connect(path: &Path) -> rusqlite::Result<Connection> {
     let connection = crate::sqlite::open(path)?;
     connection.busy_timeout(Duration::from_secs(5))?;
+    connection.execute_batch(SMALL_PAGES)?;
     // With a write-ahead log a commit is one sync, of the log; `FULL` is that each one is synced.
     // Nobody else uses the file, so the index of the log needs no room on the disk.
     connection.execute_batch(
@@ -287,6 +291,7 @@ fn write_fresh(
     }
     let write = || -> rusqlite::Result<Connection> {
         let mut connection = crate::sqlite::open(fresh)?;
+        connection.execute_batch(SMALL_PAGES)?;
         connection.execute_batch("PRAGMA journal_mode = DELETE; PRAGMA synchronous = FULL;")?;
         let transaction = connection.transaction()?;
         make_tables(&transaction)?;

@@ -120,7 +120,9 @@ fn examine(
     }
     if rows.bad > 0 {
         let why = format!("{} rows are not what was written", rows.bad);
-        return Err((why, Some(rows.bad)));
+        // A damaged page can show rows that were never written, so only the tally knows the loss.
+        let lost = tally.ok().flatten().as_ref().and_then(missing);
+        return Err((why, lost));
     }
     let tally = tally.map_err(|error| (format!("its tally cannot be read: {error}"), None))?;
     let tally = tally.ok_or_else(|| ("its tally is not what was written".to_owned(), None))?;

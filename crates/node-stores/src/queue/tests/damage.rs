@@ -19,6 +19,7 @@ struct Original {
 const FILE: &str = "queue.sqlite";
 const LOG: &str = "queue.sqlite-wal";
 const MARK: &str = "queue.mark";
+const PAGE: usize = 1_024;
 
 fn settings(folder: &Path) -> Settings {
     Settings { place: Location::Sqlite(folder.join(FILE)), ..bounds(1) }
@@ -95,9 +96,9 @@ fn offsets(name: &str, length: usize, step: usize) -> Vec<usize> {
     let step =
         if std::env::var("REHOME_TEST_SIZE").is_ok_and(|size| size == "full") { 1 } else { step };
     let is_header = |at: usize| match name {
-        FILE => at < 100 || at % 4_096 < 12,
+        FILE => at < 100 || at % PAGE < 12,
         // Of the log, and of its first frames.
-        LOG => at < 32 + 24 || (at - 32) % (4_096 + 24) < 24 && at < 20_000,
+        LOG => at < 32 + 24 || (at - 32) % (PAGE + 24) < 24 && at < 5 * PAGE,
         _ => true,
     };
     (0..length).filter(|at| is_header(*at) || at % step == 0).collect()

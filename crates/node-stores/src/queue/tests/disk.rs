@@ -71,6 +71,24 @@ impl Desk {
         }
         heard
     }
+
+    /// Appends batches from `row` on, six at once, until one is refused. It returns those that
+    /// were taken. Their number varies, because timing decides which of them share a commit.
+    fn fill(&mut self, row: &mut u64, batch: fn(u64) -> QueuedBatch) -> Vec<u64> {
+        let mut appended = Vec::new();
+        for _ in 0..20 {
+            for _ in 0..6 {
+                self.order(Command::Append(batch(*row)));
+                *row += 1;
+            }
+            let heard = self.hear_of(6);
+            appended.extend(heard.appended);
+            if !heard.refused.is_empty() {
+                return appended;
+            }
+        }
+        panic!("the disk is not full after {} batches", appended.len());
+    }
 }
 
 #[test]
@@ -108,16 +126,10 @@ fn child_of_a_full_disk(folder: PathBuf) {
 
     // A little room: for a part of a commit, of a checkpoint, of a file.
     let mut held: Vec<u64> = (3..=20).chain(62..=64).collect();
-    let (mut row, mut refused) = (100, 0);
-    for room in (0..60_000).step_by(8_300).chain([4 << 20, 5 << 20]) {
+    let mut row = 100;
+    for room in (0..15_000).step_by(2_075).chain([4 << 20, 5 << 20]) {
         disk.leave_room(Some(room));
-        for _ in 0..6 {
-            let batch = if room > 1 << 20 { large(row) } else { batch(row) };
-            desk.order(Command::Append(batch));
-            row += 1;
-        }
-        let heard = desk.hear_of(6);
-        refused += heard.refused.len();
+        let appended = desk.fill(&mut row, if room > 1 << 20 { large } else { batch });
         disk.leave_room(None);
         // A checkpoint can fail after the last answer, so only a further batch shows the state.
         desk.order(Command::Append(batch(row)));
@@ -134,12 +146,11 @@ fn child_of_a_full_disk(folder: PathBuf) {
         desk.order(Command::Remove(row));
         row += 1;
         if room > 1 << 20 {
-            heard.appended.iter().for_each(|row| desk.order(Command::Remove(*row)));
+            appended.iter().for_each(|row| desk.order(Command::Remove(*row)));
         } else {
-            held.extend(heard.appended);
+            held.extend(appended);
         }
     }
-    assert!(refused > 8, "{refused}");
     assert_eq!(desk.close(), []);
     assert_holds(&settings, held);
 }
@@ -377,4 +388,14 @@ fn child_that_cannot_read(folder: PathBuf) {
     }
     assert_eq!(desk.next(), Answer::Back);
     desk.append(7..=7);
+}
+
+#[test]
+fn a_commit_writes_little_beside_its_batch() {
+    const COMMITS: u64 = 100;
+    let scratch = Scratch::in_memory("queue_commit_bytes");
+    let (mut desk, _) = Desk::load(&of(scratch.path()));
+    (1..=COMMITS).for_each(|row| desk.append([row]));
+    let logged = std::fs::metadata(scratch.path().join("queue.sqlite-wal")).unwrap().len();
+    assert!(logged < COMMITS * 4_096, "{logged}");
 }

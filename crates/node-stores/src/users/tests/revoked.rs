@@ -58,6 +58,21 @@ fn an_empty_reading_and_an_unusable_row_leave_it_to_the_next_good_reading() {
 }
 
 #[test]
+fn a_reading_counts_as_told_only_with_the_last_of_its_revocations() {
+    let rows =
+        |password: u8| Vec::from_iter((0..1_001).map(|nth| format!("u{nth}:{password}"))).join(" ");
+    let behind_since = |it: &Directory| it.sources[1].changes().unwrap().behind_since();
+    let mut directory = directory();
+    read(&mut directory, 1, &rows(1));
+    told(&mut directory);
+    let first_reading = directory.sources[1].confirmed();
+    read(&mut directory, 1, &rows(2));
+    assert_eq!(behind_since(&directory), Some(first_reading));
+    assert_eq!(told(&mut directory).len(), 1);
+    assert_eq!(behind_since(&directory), None);
+}
+
+#[test]
 fn a_source_that_fails_revokes_and_verifies_nothing() {
     let mut directory = directory();
     directory.sources[1].fail("it is away".into());
