@@ -5,6 +5,7 @@
 
 pub mod allowed;
 pub mod audio_file;
+pub mod beat;
 pub mod clock;
 pub mod espeak;
 pub mod files;

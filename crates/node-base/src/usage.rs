@@ -5,7 +5,7 @@ use std::fs;
 use std::hash::{Hash, Hasher};
 use std::time::Duration;
 
-use nix::sys::resource::{Resource, UsageWho, getrlimit, getrusage};
+use nix::sys::resource::{Resource, UsageWho, getrlimit, getrusage, setrlimit};
 use nix::sys::time::TimeValLike;
 
 /// The numbers of this moment, for a status.
@@ -16,6 +16,13 @@ pub fn status() -> Option<admin_api::Process> {
         open_files: open_files(),
         files_max: getrlimit(Resource::RLIMIT_NOFILE).map_or(0, |(soft, _)| soft),
     })
+}
+
+/// Raises the limit of open files as far as a process may, and returns it.
+pub fn raise_files_max() -> std::io::Result<usize> {
+    let (soft, hard) = getrlimit(Resource::RLIMIT_NOFILE)?;
+    let files = setrlimit(Resource::RLIMIT_NOFILE, hard, hard).map_or(soft, |()| hard);
+    Ok(usize::try_from(files).unwrap_or(usize::MAX))
 }
 
 /// Of all threads, in user and kernel mode.

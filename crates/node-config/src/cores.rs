@@ -577,22 +577,43 @@ pub fn may_choose(config: &Config) -> bool {
         })
 }
 
+/// The relays of an engine.
+pub fn relays(config: &Config) -> Vec<host::relays::Relay> {
+    let host_of = |name: &str| {
+        let host = config.member.as_ref()?.relays.get(name)?;
+        Some(host::relays::RelayHost {
+            site: host.site,
+            is_further: host.is_further,
+            calls_max: host.calls_max,
+        })
+    };
+    let all = config.media.iter().flat_map(|media| &media.relays);
+    let known = all.map(|relay| host::relays::Relay {
+        name: relay.name.clone(),
+        control: relay.control,
+        site: relay.site,
+        host: host_of(&relay.name),
+    });
+    known.collect()
+}
+
 /// The fitness core of an edge or a witness of a deployment. `life` differs at each start.
 pub fn fitness(config: &Config, life: u64) -> Option<balancer::fitness::Config> {
     let section = config.member.as_ref()?.fitness.as_ref()?;
-    let members = section.probers.iter().map(|prober| balancer::fitness::Member {
+    let member = |prober: &crate::sections::member::Prober| balancer::fitness::Member {
         name: prober.name.clone(),
         site: SiteId(prober.site),
         public: prober.public,
         private: prober.private,
         edge: prober.edge,
-    });
-    if members.len() < 2 {
+    };
+    if section.probers.len() < 2 {
         return None;
     }
     let probation_ms = config.balancer.as_ref().map_or(0, |balancer| balancer.healthy_after_ms);
     Some(balancer::fitness::Config {
-        members: members.collect(),
+        members: section.probers.iter().map(member).collect(),
+        further: section.further.iter().map(member).collect(),
         me: section.probers.iter().position(|prober| prober.name == section.host)?,
         life,
         secret: secret(config),

@@ -2,19 +2,24 @@
 //! a datagram or in the body of a POST.
 //!
 //! For half a minute, rtpengine answers a cookie that it has seen with the reply that it gave then.
-//! So a command can be repeated. Each command has a socket of its own, on which a host says at once
-//! that nothing listens. A process that is out of file descriptors uses a spare one in turn.
+//! So a command can be repeated. Commands queue for a place in the relay's window.
+//!
+//! Sockets are kept, and each carries one command at a time: a host then says at once that nothing
+//! listens, and the tunnel to another host brings only one reply to a socket. A process that is out
+//! of file descriptors uses a spare one in turn.
+
+mod json;
+mod window;
 
 use std::hash::{BuildHasher, RandomState};
 use std::net::SocketAddr;
-use std::sync::Arc;
-use std::time::Duration;
+use std::sync::{Arc, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
 use std::{fmt, io};
 
-use call::media::order::{BAD_SDP, Party};
+use call::media::order::{BAD_SDP, Party, Task};
 use node_clients::failure::Failure;
 use serde::Serialize;
-use serde_bencode::value::Value as Bencoded;
 use serde_json::Value;
 use tokio::io::Interest;
 use tokio::net::UdpSocket;
@@ -22,17 +27,24 @@ use tokio::sync::{Mutex, OnceCell};
 use tokio::time::timeout;
 
 use crate::tap_protocol::socket_to;
+use json::Json;
+use window::{Priority, Window};
 
 /// What one datagram holds.
 pub(crate) const DATAGRAM_MAX: usize = 65_507;
 /// How long each copy of a command is waited for, in milliseconds.
 const WAITS_MS: [u64; 5] = [100, 200, 400, 600, 700];
+/// A command that finds no place in the window for so long counts as unanswered.
+const QUEUED_MAX: Duration = Duration::from_secs(2);
 
 /// The control port of one relay.
 #[derive(Clone, Debug)]
 pub(crate) struct Ng {
     control: SocketAddr,
     spare: Arc<OnceCell<Mutex<UdpSocket>>>,
+    /// The sockets on which no reply is outstanding.
+    idle: Arc<std::sync::Mutex<Vec<UdpSocket>>>,
+    window: Arc<Window>,
 }
 
 /// Why a command was not done.
@@ -46,7 +58,21 @@ pub(crate) enum Error {
 
 impl Ng {
     pub(crate) fn new(control: SocketAddr) -> Self {
-        Self { control, spare: Arc::default() }
+        Self {
+            control,
+            spare: Arc::default(),
+            idle: Arc::default(),
+            window: Arc::new(Window::new()),
+        }
+    }
+
+    /// Whether a further command would have to queue.
+    pub(crate) fn is_congested(&self) -> bool {
+        self.window.is_full()
+    }
+
+    fn idle(&self) -> MutexGuard<'_, Vec<UdpSocket>> {
+        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Sends a command of texts, numbers, lists and objects, and repeats it for up to 2 s.
@@ -56,15 +82,30 @@ impl Ng {
 
     /// The same for a command that is encoded already.
     pub(crate) async fn send(&self, message: &[u8]) -> Result<Value, Error> {
+        self.send_with(Priority::Normal, message).await
+    }
+
+    /// Like [`Self::ask`], but the command yields to others if its task is a check or an end.
+    pub(crate) async fn ask_for(&self, task: &Task, command: &Value) -> Result<Value, Error> {
+        let can_wait = matches!(task, Task::Check | Task::Count | Task::Delete);
+        let priority = if can_wait { Priority::Low } else { Priority::Normal };
+        self.send_with(priority, &encode(&cookie(), command)?).await
+    }
+
+    async fn send_with(&self, priority: Priority, message: &[u8]) -> Result<Value, Error> {
         if message.len() > DATAGRAM_MAX {
             return Err(Error::Refused("the command is too long for a datagram".into()));
         }
+        let Ok(_place) = timeout(QUEUED_MAX, self.window.enter(priority)).await else {
+            return Err(Error::Silent(format!("{}: earlier commands still wait", self.control)));
+        };
         let reply = self.exchange(message, WAITS_MS.map(Duration::from_millis)).await;
         decode(&reply.map_err(|error| Error::Silent(format!("{}: {error}", self.control)))?)
     }
 
     /// Sends `message` once for each of `waits`, until there is a reply. Copies are counted, not
     /// time, so a process that stood still for a while does not take that for the relay's silence.
+    /// It passes the queue, so that a busy relay does not seem dead to a probe.
     pub(crate) async fn exchange(
         &self,
         message: &[u8],
@@ -72,26 +113,51 @@ impl Ng {
     ) -> io::Result<Vec<u8>> {
         let open_spare = || async { socket_to(self.control).await.map(Mutex::new) };
         let spare = self.spare.get_or_try_init(open_spare).await?;
-        if let Ok(socket) = socket_to(self.control).await {
-            return exchange_on(&socket, message, waits).await;
+        let kept = self.idle().pop();
+        let opened = match kept {
+            Some(socket) => Ok(socket),
+            None => socket_to(self.control).await,
+        };
+        let Ok(socket) = opened else {
+            return exchange_on(&*spare.lock().await, message, waits).await.map(|it| it.bytes);
+        };
+        let sent_at = Instant::now();
+        let reply = exchange_on(&socket, message, waits).await;
+        match &reply {
+            Ok(reply) => {
+                self.window.note_round_trip(sent_at, sent_at.elapsed());
+                if !reply.was_asked_twice {
+                    self.idle().push(socket);
+                }
+            }
+            Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => {
+                self.idle().push(socket);
+            }
+            // The kept sockets may be bound to an address that this machine has lost.
+            Err(_) => self.idle().clear(),
         }
-        let socket = spare.lock().await;
-        // Probes reuse their cookie, so a late reply must not pass for this one.
-        while socket.try_recv(&mut [0]).is_ok() {}
-        exchange_on(&socket, message, waits).await
+        reply.map(|it| it.bytes)
     }
+}
+
+struct Reply {
+    bytes: Vec<u8>,
+    /// A second reply may follow on the same socket.
+    was_asked_twice: bool,
 }
 
 async fn exchange_on(
     socket: &UdpSocket,
     message: &[u8],
     waits: impl IntoIterator<Item = Duration>,
-) -> io::Result<Vec<u8>> {
+) -> io::Result<Reply> {
+    // Probes reuse their cookie, so a late reply must not pass for this one.
+    while socket.try_recv(&mut [0]).is_ok() {}
     let cookie = message.split_inclusive(|byte| *byte == b' ').next().unwrap_or_default();
-    for wait in waits {
+    for (copy, wait) in waits.into_iter().enumerate() {
         socket.send(message).await?;
         if let Ok(reply) = timeout(wait, reply_to(cookie, socket)).await {
-            return reply;
+            return Ok(Reply { bytes: reply?, was_asked_twice: copy > 0 });
         }
     }
     Err(io::ErrorKind::TimedOut.into())
@@ -182,7 +248,7 @@ pub(crate) fn encode(cookie: &str, command: &impl Serialize) -> Result<Vec<u8>, 
 
 pub(crate) fn decode(message: &[u8]) -> Result<Value, Error> {
     let body = message.splitn(2, |byte| *byte == b' ').nth(1).unwrap_or_default();
-    let reply = serde_bencode::from_bytes(body).map_or(Value::Null, json_of);
+    let reply = serde_bencode::from_bytes(body).map_or(Value::Null, |Json(reply)| reply);
     match reply["result"].as_str() {
         Some("ok" | "pong") => Ok(reply),
         Some(result) => Err(match reply["error-reason"].as_str().unwrap_or(result) {
@@ -193,12 +259,5 @@ pub(crate) fn decode(message: &[u8]) -> Result<Value, Error> {
     }
 }
 
-fn json_of(value: Bencoded) -> Value {
-    let text = |bytes: Vec<u8>| String::from_utf8_lossy(&bytes).into_owned();
-    match value {
-        Bencoded::Bytes(bytes) => text(bytes).into(),
-        Bencoded::Int(number) => number.into(),
-        Bencoded::List(items) => items.into_iter().map(json_of).collect(),
-        Bencoded::Dict(all) => all.into_iter().map(|(key, of)| (text(key), json_of(of))).collect(),
-    }
-}
+#[cfg(test)]
+mod tests;

@@ -47,6 +47,8 @@ struct Counts {
     sender: Option<IpAddr>,
     /// The relay counts a packet from a wrong address as accepted too, as rtpengine 10.5 does.
     counts_strangers: bool,
+    /// The stream has been given to the kernel module.
+    is_in_kernel: bool,
     /// The stream, if it has seen one whose keys are in the SDP.
     srtp: Option<Stream>,
 }
@@ -73,11 +75,14 @@ impl Counts {
     fn of(reply: &Value, party: Party) -> Self {
         let Some(audio) = audio_of(reply, party) else { return Self::default() };
         let count = |at: usize, name: &str| audio["streams"][at]["stats"][name].as_u64();
+        let flags = audio["streams"][0]["flags"].as_array();
+        let has_flag = |name: &str| flags.is_some_and(|all| all.iter().any(|flag| flag == name));
         Self {
             accepted: count(0, "packets").unwrap_or(0),
             rejected: count(0, "errors").unwrap_or(0),
             reports: count(1, "packets").unwrap_or(0),
             counts_strangers: audio["streams"][0].get("stats_out").is_none(),
+            is_in_kernel: has_flag("kernelized") && !has_flag("no kernel support"),
             sender: audio["streams"][0]["endpoint"]["address"]
                 .as_str()
                 .and_then(|it| it.parse().ok()),
@@ -88,7 +93,9 @@ impl Counts {
     fn packets(self) -> Packets {
         let Self { mut accepted, rejected, reports, .. } = self;
         if self.counts_strangers {
-            accepted = accepted.saturating_sub(rejected);
+            // The kernel module counts a stranger's packet only as an error, so too many may be
+            // subtracted. But it gets only streams whose phone was heard.
+            accepted = accepted.saturating_sub(rejected).max(u64::from(self.is_in_kernel));
         }
         Packets { accepted, rejected, reports }
     }
@@ -217,6 +224,25 @@ impl Receiver<'_> {
     }
 
     async fn query(&self) -> Result<Value, Error> {
-        self.ng.ask(&json!({ "command": "query", "call-id": self.order.session })).await
+        let command = json!({ "command": "query", "call-id": self.order.session });
+        self.ng.ask_for(&self.order.task, &command).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_phone_whose_new_port_the_kernel_module_drops_counts_as_heard_before() {
+        for (flags, accepted) in
+            [(json!(["kernelized"]), 1), (json!(["kernelized", "no kernel support"]), 0)]
+        {
+            let stats = json!({ "packets": 200, "errors": 300 });
+            let stream = json!({ "local port": 20_000, "flags": flags, "stats": stats });
+            let audio = json!({ "type": "audio", "streams": [stream] });
+            let reply = json!({ "tags": { "a": { "medias": [audio] } } });
+            assert_eq!(packets_of(&reply, Party::A).accepted, accepted);
+        }
     }
 }

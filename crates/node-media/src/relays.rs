@@ -11,6 +11,7 @@
 
 pub mod beside;
 mod client;
+mod deletion;
 mod guard;
 mod lone;
 mod new_port;
@@ -29,7 +30,7 @@ use std::time::{Duration, Instant};
 use admin_api::{PortStatus, StatusReply};
 use call::media::order::{Order, SILENCE, Task};
 use call::{Question, Replied, Whom};
-use host::relays::{COUNT_EVERY, Found, PAUSE};
+use host::relays::{COUNT_EVERY, Found, PAUSE, RelayLoad, Usage};
 use node_base::clock::Clock;
 use node_base::log::limiter::LogLimiter;
 use node_clients::failure::Failure;
@@ -40,7 +41,7 @@ use node_stores::objects::Storage;
 use tokio::runtime::Handle;
 
 use crate::prompts::Sounds;
-use client::Relay;
+use client::{Relay, Statistics};
 use guard::Guard;
 use pool::Relays;
 use watch::Watch;
@@ -48,12 +49,12 @@ use watch::Watch;
 /// The kinds of orders, and how many of each may be on their way. Callers who are waited for to
 /// press a key, and slow downloads, must not keep a new call from its session.
 const LANES: [(&str, usize); 7] = [
-    ("sessions", 256),
-    ("ends", 256),
+    ("sessions", 4_096),
+    ("ends", 4_096),
     ("sounds", 64),
     ("taps", 256),
     ("digits", 4_096),
-    ("checks", 256),
+    ("checks", 4_096),
     ("prefetches", 64),
 ];
 /// An order is dropped after this, so that the call's repetition gets a new attempt.
@@ -81,14 +82,10 @@ impl Media {
         let all = section.relays.iter().map(Relay::new).collect::<Result<_, _>>()?;
         let sounds = Sounds::new(Some(section), Storage::of(config)?);
         let taps = crate::tap_protocol::open(config, events);
-        let known = section.relays.iter().map(|it| host::relays::Relay {
-            name: it.name.clone(),
-            control: it.control,
-            site: it.site,
-        });
+        let known = node_config::cores::relays(config);
         let own_tap = config.tap.as_ref().map(|tap| tap.listen);
         let clock = Clock::start();
-        let health = host::relays::Relays::new(clock.now(), config.site.id, known.collect()).into();
+        let health = host::relays::Relays::new(clock.now(), config.site.id, known).into();
         let media = Arc::new(Self {
             relays: Relays { clock, health, all, guard: Guard::of(config), sounds, taps, own_tap },
             lanes: LANES.map(|(_, max)| Arc::new(InFlight::new(max))),
@@ -100,7 +97,7 @@ impl Media {
         let dead_after = Duration::from_millis(section.dead_after_ms.into());
         for index in 0..section.relays.len() {
             tokio::spawn(media.clone().watch(index, dead_after));
-            tokio::spawn(media.clone().watch_timeouts(index));
+            tokio::spawn(media.clone().watch_statistics(index));
         }
         Ok(Some(media))
     }
@@ -110,6 +107,9 @@ impl Media {
         let mut watch = Watch::new(relay.ng.clone(), dead_after);
         loop {
             let found = watch.probe().await;
+            if found != Found::Alive {
+                relay.deletion.forget_version();
+            }
             let nudged = self.relays.health().note(self.relays.clock.now(), index, found);
             if found != Found::Nothing {
                 relay.probes.send_replace(());
@@ -117,18 +117,30 @@ impl Media {
             match nudged {
                 Some(label) if self.events.send(Report::Nudge(label)).await.is_err() => return,
                 Some(_) => {}
+                None if found == Found::Alive => node_base::beat::next(PAUSE).await,
                 None => tokio::time::sleep(PAUSE).await,
             }
         }
     }
 
-    /// rtpengine ends a session that has had no packet for a minute, and tells nobody.
-    async fn watch_timeouts(self: Arc<Self>, index: usize) {
+    /// Reads how full a relay is, and its timeouts: rtpengine ends a session that has had no packet
+    /// for a minute, and tells nobody.
+    async fn watch_statistics(self: Arc<Self>, index: usize) {
         let (relays, mut is_told) = (&self.relays, false);
+        let tap = relays.taps.get(&relays.all[index].config.name);
+        let mut cores = None;
         while !self.events.is_closed() {
             tokio::time::sleep(COUNT_EVERY).await;
-            match relays.all[index].timeouts().await {
-                Ok(count) => {
+            if let Some(tap) = tap
+                && let Ok(pulse) = tap.pulse().await
+            {
+                cores = pulse.cores;
+            }
+            match relays.all[index].statistics().await {
+                Ok(Statistics { timeouts: count, usage }) => {
+                    if let Some(usage) = usage {
+                        relays.health().note_usage(index, Usage { cores, ..usage });
+                    }
                     is_told = false;
                     let nudged = relays.health().note_timeouts(relays.clock.now(), index, count);
                     if let Some(label) = nudged {
@@ -154,9 +166,25 @@ impl Media {
         labels
     }
 
+    /// What the usable relays carry.
+    pub fn loads(&self) -> Vec<RelayLoad> {
+        self.relays.health().loads()
+    }
+
     /// Whether this engine reaches no relay that works, although the edges know of one.
     pub fn is_stranded(&self) -> bool {
         self.relays.health().is_stranded()
+    }
+
+    /// The names of the relays that are given up, if those have changed.
+    pub fn changed_losses(&self) -> Option<Vec<String>> {
+        self.relays.health().changed_losses(self.relays.clock.now())
+    }
+
+    /// Whether orders queue for a living relay. Those for a dead one must not delay its calls.
+    pub fn is_congested(&self) -> bool {
+        let mut relays = self.relays.all.iter().enumerate();
+        relays.any(|(index, it)| it.ng.is_congested() && !self.relays.health().is_dead(index))
     }
 
     /// Sends an order on its way, or drops it. It never waits.

@@ -59,14 +59,14 @@ function siteCard({ site, engines, processes, partitions }) {
   return card(
     `Site ${site}`,
     engines.length > 0 && [
-      h("h3", {}, "Engines, as the balancer sees them"),
+      h("h3", {}, "Engines, as the edge sees them"),
       table(["Address", "State", "Messages to it", "Messages from it"], engineRows),
     ],
     h("h3", {}, "Processes"),
     table(
       PROCESS_COLUMNS,
       processes.map(processRow),
-      "The balancer's file names no admin address of this site.",
+      "The edge's file names no admin address of this site.",
     ),
     h("h3", {}, "Partitions"),
     table(
@@ -93,10 +93,10 @@ function edgeCard({ balancers, route }) {
   });
   return card(
     "Edge",
-    h("h3", {}, "Balancers"),
+    h("h3", {}, "Edges"),
     table(PROCESS_COLUMNS, balancers.map(processRow)),
     h("h3", {}, "Witnesses"),
-    table(["Name", "State"], witnessRows, "None has reported since this balancer started."),
+    table(["Name", "State"], witnessRows, "None has reported since this edge started."),
   );
 }
 

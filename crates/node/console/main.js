@@ -59,7 +59,7 @@ function frame() {
     notice = h("a", { class: `strip ${latest.level}`, href: "#overview" }, latest.headline);
   }
   show(part("#notice"), notice);
-  const role = latest?.route ? "balancer" : `site ${latest?.sites[0]?.site}`;
+  const role = latest?.route ? "edge" : `site ${latest?.sites[0]?.site}`;
   const who = latest?.deployment ? `host ${latest.deployment.seen_from}` : role;
   show(
     part("#where"),

@@ -46,7 +46,7 @@ async function setRoute(route, order) {
     if (!isRefusal(error, 409)) throw error;
     throw new Error("The routing has changed since this preview. Cancel, and look again.");
   });
-  return "The routing is changed at this balancer.";
+  return "The routing is changed at this edge.";
 }
 
 /**
@@ -65,7 +65,7 @@ const admin = ({ ca_file }, address) =>
 const asCommand = (command) => h("div", {}, note("The same in a terminal:"), h("pre", {}, command));
 
 const everyBalancer = () =>
-  note("Give this order at your other balancers, too, unless they share the route with this one.");
+  note("Give this order at your other edges, too, unless they share the route with this one.");
 
 /**
  * Shows what a step will do, and gives its order once that is confirmed.

@@ -10,6 +10,7 @@ mod conditions;
 pub(crate) mod conferences;
 pub(crate) mod end;
 pub(crate) mod feed;
+mod followed;
 mod forward;
 pub(crate) mod history;
 pub(crate) mod mail;

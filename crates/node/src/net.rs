@@ -2,6 +2,7 @@
 
 pub(crate) mod capture;
 mod dscp;
+pub(crate) mod flood_filter;
 mod invite_filter;
 pub(crate) mod link;
 pub(crate) mod local_edge;

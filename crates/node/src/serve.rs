@@ -1,5 +1,6 @@
 //! Starts a process in its role, and runs the owner of its cores until SIGTERM.
 
+mod descriptors;
 mod gathering;
 mod life;
 mod signals;
@@ -117,6 +118,9 @@ pub fn serve(mut config: Config) -> Result<(), StartError> {
         && let Some(identity) = config.admin.as_ref().and_then(|admin| admin.identity())
     {
         own.show_to_browsers(identity);
+    }
+    if let Err(error) = descriptors::reserve() {
+        tracing::debug!(%error, "the table of file descriptors grows when it has to");
     }
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
@@ -242,12 +246,16 @@ impl Owner for TapShell {
     fn receive(&mut self, _: Instant) -> usize {
         0
     }
-    fn take(&mut self, _: Instant, event: Event) {
-        TapShell::take(self, event);
+    fn take(&mut self, now: Instant, event: Event) {
+        TapShell::take(self, now, event);
     }
-    fn turn(&mut self, _: Instant) {}
+    fn turn(&mut self, now: Instant) {
+        if let Some(responder) = &mut self.responder {
+            responder.turn(now);
+        }
+    }
     fn wake_at(&self) -> Instant {
-        self.0.now() + DRAIN_FOR
+        self.responder.as_ref().map_or(self.clock.now() + DRAIN_FOR, |it| it.wake_at)
     }
     fn has_messages(&self) -> bool {
         false
@@ -378,7 +386,11 @@ async fn serve_balancer(config: Config, life: Life) -> Result<(), StartError> {
     let (sockets, edge) = Sockets::open(&config, source).named(|| "[[listener]]".into())?;
     let setting = balancer::Config { edge, ..node_config::cores::balancer(&config, balancer) };
     let engines = balancer.site.iter().flat_map(|site| site.engines.iter().copied());
-    let tunnels = tunnels(&config, End::Balancer, engines);
+    let near = engines.clone().find(|engine| engine.ip() == balancer.inner.ip());
+    let mut tunnels = tunnels(&config, End::Balancer, engines);
+    if let Some((member, near)) = config.member.as_ref().zip(near) {
+        tunnels.offer_lane(&member.home, near);
+    }
     let core = balancer::Balancer::new(clock.now(), setting);
     let orders = (Orders::new(balancer, sender.clone()), Runbook::new(&config, balancer));
     let mut shell = BalancerShell::new(core, clock, (outer, inner, sockets), tunnels, orders);
@@ -419,7 +431,7 @@ async fn serve_tap(config: Config, life: Life) -> Result<(), StartError> {
     let (clock, (sender, events)) = (Clock::start(), event::channel());
     start_admin(&config, &sender).await?;
     tracing::info!(role = "tap", "ready");
-    run(&mut TapShell(clock, config.keyring()), clock, events, life, Gathering::default()).await;
+    run(&mut TapShell::new(clock, &config), clock, events, life, Gathering::default()).await;
     Ok(())
 }
 
@@ -482,6 +494,17 @@ fn tunnels(config: &Config, end: End, peers: impl IntoIterator<Item = SocketAddr
     Tunnels::new(end, node_config::cores::secret(config), config.site.require_encryption, peers)
 }
 
+fn tunnels_to_edges(config: &Config, edges: Vec<SocketAddr>) -> Tunnels {
+    let mut tunnels = tunnels(config, End::Engine, edges);
+    if let Some(member) = &config.member
+        && let Some((known, here)) = member.edge.zip(member.edge_here)
+    {
+        tunnels.alias = Some((known, here));
+        tunnels.offer_lane(&member.home, known);
+    }
+    tunnels
+}
+
 /// What all links of the process share.
 fn links(config: &Config, sender: &mpsc::Sender<Event>) -> Links {
     Links {
@@ -536,9 +559,7 @@ fn engine_shell(
     let mut transport = match (&sip.edge, sip.listen) {
         (Some(edge), _) => {
             let udp = bind_udp("sip.edge", edge.listen, sip.receive_buffer_bytes)?;
-            let mut tunnels = tunnels(config, End::Engine, edge.balancers.to_vec());
-            tunnels.alias = config.member.as_ref().and_then(|it| it.edge.zip(it.edge_here));
-            SipTransport::behind(udp, tunnels)
+            SipTransport::behind(udp, tunnels_to_edges(config, edge.balancers.to_vec()))
         }
         (None, listen) => {
             let listen = listen.expect("a checked engine listens or has an edge");

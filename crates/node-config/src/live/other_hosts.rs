@@ -19,7 +19,8 @@ fn has_same_hosts(running: &Config, new: &Config) -> bool {
 }
 
 fn names_of_probers(member: &Member) -> impl Iterator<Item = &String> {
-    member.fitness.iter().flat_map(|fitness| &fitness.probers).map(|prober| &prober.name)
+    let all = member.fitness.iter().flat_map(|it| it.probers.iter().chain(&it.further));
+    all.map(|prober| &prober.name)
 }
 
 fn keeps_own_name(running: &Config, new: &Config) -> bool {
@@ -32,7 +33,7 @@ pub(super) fn is_live(running: &Config, new: &Config, key: &[&str]) -> bool {
     let names_a_host = matches!(
         key,
         ["member", "processes" | "edges" | "edge" | "mover", ..]
-            | ["member", "fitness", "probers", ..]
+            | ["member", "fitness", "probers" | "further", ..]
             | ["sip", "advertise"]
             | ["sip", "edge", "balancers"]
             | ["sites", "peer", _, "address"]
@@ -61,6 +62,7 @@ pub(super) fn take(next: &mut Resolved, running: &Config, new: &Config) {
             && let Some(new) = &new.fitness
         {
             fitness.probers.clone_from(&new.probers);
+            fitness.further.clone_from(&new.further);
         }
     }
     if let Some(sip) = &mut next.sip

@@ -40,7 +40,7 @@ pub struct Crossing {
     /// at once. Default: `2000`.
     pub refill_per_s: Option<u32>,
     /// Calls that are given back, or moved by `rehome evacuate`, each second in one partition. At
-    /// the limit: the rest waits. Default: `1000`.
+    /// the limit: the rest waits. Default: `4000`.
     pub hand_back_per_s: Option<u32>,
     /// The replica of a partition that reads, compresses and sends its batches: `primary`, or
     /// `youngest`, the member that joined last. The primary decides in both cases what is sent.

@@ -55,6 +55,8 @@ pub enum Rule {
     CurrentDiallingPlans,
     /// A UDP phone is probed, so that its NAT admits the other edge too.
     SecondFlow,
+    /// A further host of a deployment runs a relay, if phones can reach it.
+    FurtherHostsRelay,
 }
 
 /// What a rule would change at one place of a file.
@@ -148,6 +150,11 @@ const RULES: &[Entry] = &[
         rule: Rule::SecondFlow,
         since: 2027,
         changes: super::registrar::changes_for_second_flow,
+    },
+    Entry {
+        rule: Rule::FurtherHostsRelay,
+        since: 2027,
+        changes: super::media::changes_for_further_hosts,
     },
 ];
 

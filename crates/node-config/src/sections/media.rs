@@ -8,6 +8,7 @@ use std::time::Duration;
 use ipnet::IpNet;
 use serde::Deserialize;
 
+use super::edition::Change;
 use crate::Resolved;
 use crate::check::Findings;
 
@@ -140,6 +141,18 @@ pub(crate) fn check(config: &Resolved, findings: &mut Findings<'_>) {
     for (index, relay) in media.relays.iter().enumerate() {
         check_relay(config, relay, &media.relays[..index], findings);
     }
+}
+
+pub(crate) fn changes_for_further_hosts(config: &Resolved) -> Vec<Change> {
+    let hosts = config.member.iter().flat_map(|member| &member.relays_by_edition);
+    let change = |name| Change {
+        key: "deployment".into(),
+        what: format!(
+            "host {name} relays media too: install rtpengine there and open its RTP ports to \
+             everybody, or give it `carries = \"calls\"`"
+        ),
+    };
+    hosts.map(change).collect()
 }
 
 fn check_relay(config: &Resolved, relay: &Relay, before: &[Relay], findings: &mut Findings<'_>) {

@@ -50,6 +50,25 @@ pub struct Member {
     pub listen_v6: Option<SocketAddr>,
     /// What an edge runs to make an address or DNS records follow its fitness.
     pub mover: Option<Mover>,
+    /// For an engine: the hosts that run a relay, by their names.
+    #[serde(default)]
+    pub relays: BTreeMap<String, RelayHost>,
+    /// For an engine: the further hosts that the edition would give a relay.
+    #[serde(default)]
+    pub relays_by_edition: Vec<String>,
+}
+
+/// One of `member.relays`.
+#[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub struct RelayHost {
+    /// The site of the host.
+    pub site: u16,
+    /// The host has no edge.
+    pub is_further: bool,
+    /// rtpengine's `max-sessions`.
+    pub calls_max: Option<u64>,
 }
 
 /// `member.fitness`.
@@ -65,6 +84,16 @@ pub struct Fitness {
     pub runs_relays: bool,
     /// The hosts of both edges, and then the witnesses.
     pub probers: Vec<Prober>,
+    /// The hosts that have a relay and no edge.
+    #[serde(default)]
+    pub further: Vec<Prober>,
+}
+
+impl Fitness {
+    /// This host, if it is a further one.
+    pub fn own_further(&self) -> Option<&Prober> {
+        self.further.iter().find(|prober| prober.name == self.host)
+    }
 }
 
 /// One of `member.fitness.probers`.

@@ -144,7 +144,9 @@ impl Registrar {
             is_for_all: self.keep_alive_all,
         });
         let second_flow = self.second_flow.unwrap_or(config.follows(Rule::SecondFlow));
-        call::PhoneSetting { has_path: self.resolved().has_path, keep_alive, second_flow }
+        // A server that stands alone only appends a line for a refresh, and syncs nothing.
+        let may_rest = !config.stands_alone();
+        call::PhoneSetting { has_path: self.resolved().has_path, keep_alive, second_flow, may_rest }
     }
 }
 

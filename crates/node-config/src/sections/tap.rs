@@ -18,6 +18,7 @@ use crate::secrets::Secret;
 /// The names of all mixers fit into one datagram of a tap.
 const MIXERS_MAX: usize = 64;
 const NAME_BYTES_MAX: usize = 64;
+const FILES_PER_PARTY: usize = 4;
 /// How long `rehome check` waits for a mixer.
 const EXAMINE_FOR: Duration = Duration::from_secs(1);
 
@@ -34,9 +35,8 @@ pub struct Tap {
     /// each prompt to the relay anew.
     pub relay_http: Option<SocketAddr>,
     /// Phones that are recorded, copied or in a conference at one time; each takes up to four file
-    /// descriptors.
-    #[serde(default = "parties_max")]
-    pub parties_max: NonZeroUsize,
+    /// descriptors. Default: one for each 16 files that the process may open, from 200 to 1000.
+    pub parties_max: Option<NonZeroUsize>,
     /// A phone that has sent neither RTP nor RTCP for this long gets no media of its conference
     /// until it sends again.
     #[serde(default = "silent_s")]
@@ -45,9 +45,17 @@ pub struct Tap {
     pub ca_file: Option<PathBuf>,
 }
 
-/// Each takes up to four descriptors, and many systems allow 1,024.
-fn parties_max() -> NonZeroUsize {
-    NonZeroUsize::new(200).expect("it is not zero")
+impl Tap {
+    /// How many parties the tap takes in a process that may open so many files. By default they get
+    /// a quarter of the files, and are no more than its one thread is expected to serve.
+    pub fn parties_within(&self, files: usize) -> usize {
+        self.parties_max.map_or((files / 4 / FILES_PER_PARTY).clamp(200, 1_000), NonZeroUsize::get)
+    }
+
+    /// How many of those files the parties may take.
+    pub fn files_within(&self, files: usize) -> usize {
+        self.parties_within(files).saturating_mul(FILES_PER_PARTY)
+    }
 }
 
 fn silent_s() -> NonZeroU64 {

@@ -21,7 +21,14 @@ fn the_example_of_the_page_is_a_route_a_peer_and_an_account() {
     let file = scratch.write("carrier.password", "\u{feff}sesame\r\n");
     let page = include_str!("../../../../docs/guide/trunks.md");
     let text = page.split("```").nth(1).and_then(|it| it.strip_prefix("toml")).expect("an example");
-    let text = text.replace("\"carrier.password\"", &format!("{file:?}"));
+    let office = r#"edition = 2027
+site = { id = 1, data_dir = "data" }
+sip = { listen = "0.0.0.0:5060", advertise = "pbx.example.com:5060" }
+registrar = { domains = ["pbx.example.com"] }
+user = [{ name = "alice", password = "change-me-1" }, { name = "bob", password = "change-me-2" }]
+ring = { numbers = { "+4930123456" = "alice" } }
+b2bua = { next_hop = "carrier" }"#;
+    let text = format!("{office}{text}").replace("\"carrier.password\"", &format!("{file:?}"));
     let (config, _) = parse("trunk.toml", &text, None).expect("it can start");
     assert!(!format!("{config:?}").contains("sesame"));
     let name = &config.trunk[0].name;

@@ -41,7 +41,11 @@ async fn watch_relay(mut watch: Watch, beside: watch::Sender<Beside>) {
         if found != Found::Nothing {
             beside.send_modify(|beside| beside.relay = Some(found == Found::Alive));
         }
-        tokio::time::sleep(if found == Found::Restarted { RESTART_TOLD_FOR } else { PAUSE }).await;
+        if found == Found::Restarted {
+            tokio::time::sleep(RESTART_TOLD_FOR).await;
+        } else {
+            node_base::beat::next(PAUSE).await;
+        }
     }
 }
 
@@ -49,6 +53,6 @@ async fn watch_tap(client: Client, beside: watch::Sender<Beside>) {
     loop {
         let answers = client.pulse().await.is_ok();
         beside.send_modify(|beside| beside.tap = Some(answers));
-        tokio::time::sleep(ASK_TAP_EVERY).await;
+        node_base::beat::next(ASK_TAP_EVERY).await;
     }
 }

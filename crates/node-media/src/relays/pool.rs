@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Mutex, MutexGuard};
-use std::time::Duration;
 
 use call::QuestionId;
 use call::media::order::{Done, Order, Party, SILENCE, Task};
@@ -23,9 +22,6 @@ use crate::pieces::Pieces;
 use crate::prompts::Sounds;
 use crate::reception::packets_of;
 use crate::tap_protocol::Client;
-
-/// The end of a session waits so long for the last reading of its sound.
-const LAST_READING_WITHIN: Duration = Duration::from_millis(500);
 
 pub(super) struct Relays {
     pub(super) clock: Clock,
@@ -138,6 +134,7 @@ impl Relays {
                 done = sound_check::carry(&relay.ng, tap, order).await?;
             }
             Task::Check => drop(session.query().await?),
+            Task::Delete if ends.is_untapped => done = self.delete(index, &session).await?,
             Task::Delete => {
                 // The session ends also when its tap is away.
                 let (deleted, _) =
@@ -180,18 +177,13 @@ impl Relays {
         Ok(done)
     }
 
-    /// The reply to `delete` has no figures in rtpengine 10.5, so the session is queried first.
-    /// A relay that seems dead gets only a moment, which the deletion needs.
+    /// A relay that seems dead gets only a moment, which leaves no time for a last reading.
     async fn delete(&self, index: usize, session: &Session<'_>) -> Result<Done, Error> {
-        let mut done = Done::default();
         let patience = self.health().patience(index, &Task::Delete);
-        if patience != Patience::Brief
-            && let Ok(Ok(reply)) = tokio::time::timeout(LAST_READING_WITHIN, session.query()).await
-        {
-            done.readings = Some(readings::of(&reply));
+        if patience == Patience::Brief {
+            return session.delete().await.map(|_| Done::default());
         }
-        session.delete().await?;
-        Ok(done)
+        session.relay.deletion.carry(session).await
     }
 
     /// A recording whose tap has died with its relay is made of its pieces here.

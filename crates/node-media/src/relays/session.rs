@@ -221,14 +221,24 @@ impl Session<'_> {
 
     /// All that the relay knows of the session.
     pub(super) async fn query(&self) -> Result<Value, Error> {
-        self.relay.ng.ask(&json!({ "command": "query", "call-id": self.order.session })).await
+        let command = json!({ "command": "query", "call-id": self.order.session });
+        self.relay.ng.ask_for(&self.order.task, &command).await
     }
 
     /// Frees the ports at once. A session that is unknown counts as deleted.
-    pub(super) async fn delete(&self) -> Result<(), Error> {
+    pub(super) async fn delete(&self) -> Result<Value, Error> {
         let command =
             json!({ "command": "delete", "call-id": self.order.session, "delete-delay": 0 });
-        self.relay.ng.ask(&command).await.map(drop)
+        self.relay.ng.ask_for(&self.order.task, &command).await
+    }
+
+    /// Deletes a party, and with it a session that has only one other party.
+    pub(super) async fn delete_party(&self, party: Party) -> Result<Value, Error> {
+        let command = json!({
+            "command": "delete", "call-id": self.order.session, "from-tag": tag(party),
+            "delete-delay": 0,
+        });
+        self.relay.ng.ask_for(&self.order.task, &command).await
     }
 
     /// Keeps the other party's sound from this one, which could not make sense of two streams.

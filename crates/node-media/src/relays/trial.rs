@@ -51,7 +51,7 @@ async fn play(session: &Session<'_>) -> Result<&'static str, Error> {
         .player
         .play(&crate::ng::cookie(), session.order, tone.map_err(Error::Refused)?)
         .await?;
-    session.relay.timeouts().await?;
+    session.relay.statistics().await?;
     Ok(match timeout(HEARD_WITHIN, ear.recv(&mut [0; 12])).await {
         Ok(Ok(_)) => "makes a session, and its tone arrives here",
         // Engines need no way to the relay's media ports, so a firewall may rightly be between.

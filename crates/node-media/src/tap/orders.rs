@@ -36,6 +36,7 @@ pub(super) struct Orders {
     /// `None` without `tap.relay_http`.
     pub(super) shelf: Option<Arc<Shelf>>,
     section: Tap,
+    parties_max: usize,
     ng: Ng,
     recordings: Recordings,
     /// By session and tag.
@@ -136,6 +137,7 @@ impl Orders {
         section: &Tap,
         storage: Option<Storage>,
     ) -> Result<Self, String> {
+        let files = node_base::usage::raise_files_max().map_err(|error| error.to_string())?;
         let mixers = Mixers::of(config)?;
         mixers.watch();
         let ng = Ng::new(section.relay);
@@ -146,6 +148,7 @@ impl Orders {
             mixers,
             streams: Streams::new(section.ca_file.clone()),
             section: section.clone(),
+            parties_max: section.parties_within(files),
             shelf: section.relay_http.is_some().then(|| Shelf::new(player, sounds)),
             ng,
             recordings: Recordings::new(storage),
@@ -240,9 +243,10 @@ impl Orders {
         if parties.get(&name).is_some_and(|heard| heard.ear.running.is_over()) {
             parties.remove(&name);
         }
-        if parties.len() >= self.section.parties_max.get() && !parties.contains_key(&name) {
+        if parties.len() >= self.parties_max && !parties.contains_key(&name) {
             counters::PARTIES_REFUSED.count();
-            return Err(Failure::Rejected("the tap is full: raise `tap.parties_max`".into()));
+            let why = "the tap is full: raise `tap.parties_max`, or a host's `tap_parties_max`";
+            return Err(Failure::Rejected(why.into()));
         }
         Ok(work(parties.entry(name).or_insert_with(|| {
             let at = AtRelay { ng: self.ng.clone(), session: order.session.clone(), party };

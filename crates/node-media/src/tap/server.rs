@@ -31,12 +31,14 @@ pub(super) struct Server {
     orders: Orders,
     held: Mutex<BTreeSet<u64>>,
     life: u64,
+    cores: Option<u64>,
     began: Instant,
     stranger_log: LogLimiter,
 }
 
 impl Server {
     pub(super) fn new(socket: UdpSocket, secret: Keyring, tap: &Tap, orders: Orders) -> Self {
+        let is_beside_relay = tap.relay.ip().is_loopback() || tap.relay.ip() == tap.listen.ip();
         Self {
             socket,
             secret,
@@ -44,6 +46,7 @@ impl Server {
             orders,
             held: Mutex::default(),
             life: rtp::random(),
+            cores: is_beside_relay.then(|| node_base::usage::Machine::read().cores),
             began: Instant::now(),
             stranger_log: LogLimiter::default(),
         }
@@ -83,7 +86,8 @@ impl Server {
                 let (life, uptime_s) = (self.life, self.began.elapsed().as_secs());
                 let (mixers, news) = (self.orders.mixers.living(), self.orders.streams.news());
                 let keeps_prompts = self.orders.shelf.is_some();
-                let pulse = Pulse { life, uptime_s, mixers, news, keeps_prompts };
+                let pulse =
+                    Pulse { life, uptime_s, mixers, news, keeps_prompts, cores: self.cores };
                 self.reply(id, Reply::Pulse(pulse), from).await;
             }
             None if is_relay && self.orders.keys.note(bytes).is_some() => {}

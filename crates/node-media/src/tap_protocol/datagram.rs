@@ -63,6 +63,9 @@ pub(crate) struct Pulse {
     /// The tap takes [`Request::Play`].
     #[serde(default)]
     pub(crate) keeps_prompts: bool,
+    /// The cores of the relay's machine, if the tap runs there.
+    #[serde(default)]
+    pub(crate) cores: Option<u64>,
 }
 
 /// A reply has the `id` of its request.

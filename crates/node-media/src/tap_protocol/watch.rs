@@ -51,6 +51,6 @@ pub(crate) async fn watch(client: Client, relay: String, events: Reports) {
             Err(why) if !std::mem::replace(&mut is_silent, true) => tracing::warn!("{why}"),
             Err(_) => {}
         }
-        tokio::time::sleep(PING_EVERY).await;
+        node_base::beat::next(PING_EVERY).await;
     }
 }

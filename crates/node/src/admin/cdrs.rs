@@ -123,7 +123,7 @@ impl Sources {
             return self.ask_sites(&question).await;
         }
         let file = self.file.clone().ok_or_else(|| {
-            Refusal::conflict("it has no CDRs: ask a balancer, or engines with [accounting]".into())
+            Refusal::conflict("it has no CDRs: ask an edge, or engines with [accounting]".into())
         })?;
         let read = timeout(READ_WITHIN, read(file, question)).await.map_err(|_| Refusal {
             status: 503,

@@ -23,7 +23,7 @@ use super::remote::{self, Remote};
 use super::scope::Scope;
 use source::{Source, Unanswered};
 
-const NO_STORE: &str = "no events are kept here: ask an engine, or a balancer whose `admin` of \
+const NO_STORE: &str = "no events are kept here: ask an engine, or an edge whose `admin` of \
     [[balancer.site]] names all engines, and look at `events.enabled`";
 
 /// Readers that found no place to wait in.

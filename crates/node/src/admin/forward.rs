@@ -56,13 +56,12 @@ impl Forwarder {
     /// Who is asked in turn; nobody if this process answers itself.
     fn candidates(&self, method: &Method, uri: &Uri) -> Vec<&Remote> {
         let route = uri.path().strip_prefix("/v1/").unwrap_or_default();
+        let knows_no_site = matches!(self.role, Role::Witness | Role::Tap);
         let is_balancer = |role| role == Role::Balancer;
         let (answers, is_of_site): (fn(Role) -> bool, bool) = match route.split('/').next() {
-            Some("route" | "overview" | "cdrs") if self.role == Role::Witness => {
-                (is_balancer, false)
-            }
+            Some("route" | "overview" | "cdrs") if knows_no_site => (is_balancer, false),
             Some("sites") if uri.query() == Some("of=site") => (Role::has_tier, true),
-            Some("sites") if self.role == Role::Witness => (is_balancer, false),
+            Some("sites") if knows_no_site => (is_balancer, false),
             Some("history" | "trace")
                 if !uri.query().is_some_and(|it| it.contains(super::history::LOCAL)) =>
             {
@@ -109,7 +108,7 @@ async fn pass(
     if !is_unchecked {
         let (_, scope) = tokens::check(&forwarder.tokens, &request)?;
         if scope.tenant().is_some() && forwarder.site.is_none() {
-            return Err(super::scope::refusal("is not passed on by this balancer: ask an engine"));
+            return Err(super::scope::refusal("is not passed on by this edge: ask an engine"));
         }
     }
     let (head, body) = request.into_parts();

@@ -105,7 +105,7 @@ impl Request {
         engine: Option<(&Log, &BTreeMap<String, Vec<Seen>>)>,
     ) -> Answer {
         let (log, hops) =
-            engine.ok_or_else(|| Refusal::wrong_role("it sees no SIP; ask a balancer"))?;
+            engine.ok_or_else(|| Refusal::wrong_role("it sees no SIP; ask an edge"))?;
         if !log.is_on() {
             return Err(Refusal::conflict(
                 "no messages are kept: `limits.history_mib` is 0".into(),

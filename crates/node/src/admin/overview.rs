@@ -80,7 +80,7 @@ async fn overview(
     let mut deployment = None;
     match (status.role.as_str(), &status.balancer) {
         ("witness" | "tap", _) => {
-            return Err(Refusal::wrong_role("this process knows no calls: ask a balancer"));
+            return Err(Refusal::wrong_role("this process knows no calls: ask an edge"));
         }
         (_, Some(balancer)) => {
             let policy: RouteReply = own.get("/v1/route", Ask::Route).await.map_err(away)?;
@@ -124,7 +124,8 @@ async fn overview(
     let page = gatherer.phones(&overview).await;
     conditions::add(&mut overview, &last, page.as_deref().map(Phones::of));
     if let Some((deployment, page)) = overview.deployment.as_mut().zip(page) {
-        deployment.hosts.iter_mut().for_each(|host| phones::add_survivors(host, &page));
+        let lost = phones::lost_edges(&deployment.hosts, &overview.findings);
+        deployment.hosts.iter_mut().for_each(|host| phones::add_survivors(host, &page, &lost));
     }
     Ok(Json(overview))
 }

@@ -28,7 +28,7 @@ const ANSWER_BYTES_MAX: usize = 4 << 20;
 /// Longer than a site waits for its owner, so that its own refusal arrives.
 const PASSED_WITHIN: Duration = Duration::from_secs(8);
 
-pub(super) const WANTS_TOKEN: &str = "it wants its token: in the balancer's file, set \
+pub(super) const WANTS_TOKEN: &str = "it wants its token: in the edge's file, set \
     `admin_token` of this site, and `admin.token`";
 
 /// Routes that are passed on, without `/v1/`. A `*` stands for one segment.
@@ -81,12 +81,14 @@ pub(super) fn peers(config: &File) -> Vec<Remote> {
     balancer.peers.0.iter().map(|&address| Remote { address, token: token.cloned() }).collect()
 }
 
-/// The witnesses of a deployment, which take the same token as its edges.
+/// The witnesses of a deployment and the taps of its further hosts, which take the edges' token.
 pub(super) fn witnesses(config: &File) -> Vec<Remote> {
     let Some(balancer) = &config.balancer else { return Vec::new() };
     let token = balancer.peer_token.as_ref().map(|token| &token.0);
     let all = config.member.iter().flat_map(|member| &member.processes);
-    let witnesses = all.filter(|process| process.role == node_config::Role::Witness);
+    let witnesses = all.filter(|process| {
+        [node_config::Role::Witness, node_config::Role::Tap].contains(&process.role)
+    });
     witnesses.map(|process| Remote { address: process.admin, token: token.cloned() }).collect()
 }
 
@@ -151,7 +153,7 @@ async fn pass(
     // The route is judged and sent as it was written, so both ends read the same.
     let written = head.uri.path().splitn(7, '/').nth(6).unwrap_or_default();
     if !is_passed(&head.method, written) {
-        let error = format!("a balancer does not pass this request on: ask {}", remote.at());
+        let error = format!("an edge does not pass this request on: ask {}", remote.at());
         return Err(Refusal { status: 403, error });
     }
     let bytes_max = if written == "dial-plan" { FILE_BODY_BYTES_MAX } else { BODY_BYTES_MAX };

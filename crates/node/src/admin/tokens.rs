@@ -3,7 +3,7 @@
 //! `admin.token` opens every route. A token with a role opens the routes of that role (see
 //! `roles`). An application's token opens only its events and its recordings.
 
-use std::path::PathBuf;
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -14,12 +14,11 @@ use axum::response::Response;
 use node_config::Config;
 use node_config::sections::member::{LOOK_DIGESTS, TOKEN_DIGESTS};
 use node_config::source::applied::digest;
-use node_stores::directory::LOOK_EVERY;
 use tokio::sync::watch;
 
 use super::roles::{self, Access};
 use super::scope::Scope;
-use super::{Refusal, bounded, origin, strict};
+use super::{Refusal, bounded, followed, origin, strict};
 
 /// Requests without a valid token.
 pub(super) static REFUSED_TOKEN: AtomicU64 = AtomicU64::new(0);
@@ -43,10 +42,7 @@ impl Tokens {
         let lesser = config.admin.iter().flat_map(|admin| {
             [(Access::Operate, &admin.operate_token), (Access::Look, &admin.look_token)]
         });
-        let of_hosts = config.member.iter().flat_map(|member| {
-            [(Access::Administer, TOKEN_DIGESTS), (Access::Look, LOOK_DIGESTS)]
-                .map(|(role, file)| (role, follow(member.home.join(file))))
-        });
+        let of_hosts = config.member.iter().flat_map(|member| follow_digests(&member.home));
         Self {
             operator: config.admin.as_ref().and_then(|admin| Some(admin.token.clone()?.0)),
             by_role: lesser.filter_map(|(role, token)| Some((role, token.clone()?.0))).collect(),
@@ -106,16 +102,15 @@ impl Tokens {
     }
 }
 
-/// Keeps reading a file on a thread, because tokens are checked in the loop that carries SIP.
-fn follow(file: PathBuf) -> watch::Receiver<String> {
-    let read = move || std::fs::read_to_string(&file).unwrap_or_default();
-    let (sender, text) = watch::channel(read());
-    std::thread::spawn(move || {
-        while sender.send(read()).is_ok() {
-            std::thread::sleep(LOOK_EVERY);
-        }
-    });
-    text
+/// Keeps reading the files on a thread, because tokens are checked in the loop that carries SIP.
+fn follow_digests(home: &Path) -> Vec<(Access, watch::Receiver<String>)> {
+    let mut texts = Vec::new();
+    for (role, name) in [(Access::Administer, TOKEN_DIGESTS), (Access::Look, LOOK_DIGESTS)] {
+        let (sender, text) = watch::channel(String::new());
+        followed::follow(home.join(name), move |digests| drop(sender.send(digests)));
+        texts.push((role, text));
+    }
+    texts
 }
 
 /// Handlers find the role and the scope of the token among the extensions of the request.

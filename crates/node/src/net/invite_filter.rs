@@ -1,16 +1,16 @@
 //! A socket filter (classic BPF) with which the kernel drops a share of the initial INVITEs.
 //!
 //! It drops only what it is certain of: `INVITE sip:` to a user who is no emergency number,
-//! with a line `To: ...>` near the top, which cannot have a tag. The lot is a hash of the lines
-//! before that one, so a retransmission shares the fate of its first copy.
+//! with a line `To: ...>` near the top, which cannot have a tag. The [`Lot`] is a hash, so a
+//! retransmission shares the fate of its first copy.
 //!
 //! Classic BPF has no loops, and a load beyond the end drops the datagram. So each search is
 //! unrolled, and follows a check of the length.
 
 use nix::libc::{
-    BPF_ABS, BPF_ADD, BPF_ALU, BPF_B, BPF_IMM, BPF_IND, BPF_JA, BPF_JEQ, BPF_JGE, BPF_JGT, BPF_JMP,
-    BPF_LD, BPF_LDX, BPF_LEN, BPF_MEM, BPF_MISC, BPF_MUL, BPF_RET, BPF_RSH, BPF_STX, BPF_SUB,
-    BPF_TAX, BPF_TXA, BPF_X,
+    BPF_ABS, BPF_ADD, BPF_ALU, BPF_B, BPF_H, BPF_IMM, BPF_IND, BPF_JA, BPF_JEQ, BPF_JGE, BPF_JGT,
+    BPF_JMP, BPF_LD, BPF_LDX, BPF_LEN, BPF_MEM, BPF_MISC, BPF_MUL, BPF_RET, BPF_RSH, BPF_ST,
+    BPF_STX, BPF_SUB, BPF_TAX, BPF_TXA, BPF_X,
 };
 use socket2::SockFilter;
 
@@ -21,9 +21,21 @@ const USER: u32 = PAYLOAD + "INVITE sip:".len() as u32;
 const LINE_MAX: u32 = 80;
 /// Bytes that are searched for To after one check of the length.
 const BLOCK: u32 = 48;
+/// Bytes of a Call-ID that count for its lot.
+const CALL_ID_MAX: u32 = 64;
+const MULTIPLIER: u32 = 0x9e37_79b1;
+
+/// What decides whether an INVITE is among the dropped share.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Lot {
+    /// The lines before To. This makes the shorter program.
+    OfRequest,
+    /// The Call-ID, if it is found. So a caller who has been challenged gets through again.
+    OfCall,
+}
 
 /// The program that drops `share` of the INVITEs whose To begins within about `window` bytes.
-pub(super) fn program(share: f64, emergency: &[String], window: u32) -> Vec<SockFilter> {
+pub(super) fn program(share: f64, emergency: &[String], window: u32, lot: Lot) -> Vec<SockFilter> {
     let mut it = Program::default();
     it.require_length(USER + 4);
     for (at, text) in [(0, b"INVI"), (4, b"TE s"), (7, b"sip:")] {
@@ -33,6 +45,10 @@ pub(super) fn program(share: f64, emergency: &[String], window: u32) -> Vec<Sock
     it.spare(emergency);
     it.find_to(window);
     it.require_no_tag();
+    if lot == Lot::OfCall {
+        it.find_call_id(window);
+        it.hash_call_id();
+    }
     it.op(BPF_LD | BPF_MEM, 0);
     it.pass_if(BPF_JGT, (share * f64::from(u32::MAX)) as u32);
     it.op(BPF_RET, 0);
@@ -49,6 +65,8 @@ struct Program {
     code: Vec<(u32, u8, u8, u32)>,
     /// The jumps that wait for [`Self::end_search`].
     hits: Vec<usize>,
+    /// The jumps that leave the lot as it is, and wait for the end of [`Self::hash_call_id`].
+    settled: Vec<usize>,
 }
 
 impl Program {
@@ -80,7 +98,7 @@ impl Program {
                 self.test(BPF_JEQ, word(b"To: "), 0, 2);
                 self.hit(at - 1);
                 self.op(BPF_ALU | BPF_ADD | BPF_X, 0);
-                self.op(BPF_ALU | BPF_MUL, 0x9e37_79b1);
+                self.op(BPF_ALU | BPF_MUL, MULTIPLIER);
                 self.op(BPF_MISC | BPF_TAX, 0);
             }
         }
@@ -119,6 +137,71 @@ impl Program {
         self.pass_if(BPF_JGT, word(b">\r\nz"));
     }
 
+    /// Leaves in X the offset of the line feed before the Call-ID.
+    fn find_call_id(&mut self, window: u32) {
+        const NAME: &[u8] = b"\nCall-ID: ";
+        // One load in each stride meets one of the seven words of the name.
+        const STRIDE: u32 = 7;
+        for block in (USER..window).step_by((STRIDE * STRIDE) as usize) {
+            self.op(BPF_LD | BPF_LEN, 0);
+            self.settle_unless(BPF_JGE, block + STRIDE * STRIDE);
+            for at in (block..block + STRIDE * STRIDE).step_by(STRIDE as usize) {
+                self.op(BPF_LD | BPF_ABS, at);
+                for (left, text) in (0..STRIDE as u8).rev().zip(NAME.windows(4)) {
+                    self.test(BPF_JEQ, word(text), left, if left == 0 { 2 } else { 0 });
+                }
+                self.hit(at + 1 - STRIDE);
+            }
+        }
+        self.settle();
+        self.land_hits();
+        self.op(BPF_MISC | BPF_TAX, 0);
+        self.op(BPF_LD | BPF_LEN, 0);
+        self.op(BPF_ALU | BPF_SUB | BPF_X, 0);
+        self.settle_unless(BPF_JGE, STRIDE + NAME.len() as u32 + CALL_ID_MAX);
+        for at in 0..STRIDE {
+            self.op(BPF_LD | BPF_IND, at);
+            self.test(BPF_JEQ, word(b"\nCal"), 0, 2);
+            self.hit(at);
+        }
+        self.settle();
+        self.land_hits();
+        self.op(BPF_ALU | BPF_ADD | BPF_X, 0);
+        self.op(BPF_MISC | BPF_TAX, 0);
+        // The hit may have been `Call-Info`.
+        self.op(BPF_LD | BPF_IND, 5);
+        self.settle_unless(BPF_JEQ, word(b"-ID:"));
+    }
+
+    /// Replaces the lot with a hash of the value of the line at X, two bytes at a time.
+    fn hash_call_id(&mut self) {
+        const VALUE: u32 = "\nCall-ID:".len() as u32;
+        self.op(BPF_STX, 1);
+        self.op(BPF_ST, 0);
+        for at in (VALUE..VALUE + CALL_ID_MAX).step_by(2) {
+            self.op(BPF_LD | BPF_H | BPF_IND, at);
+            self.op(BPF_LDX | BPF_MEM, 0);
+            self.op(BPF_ALU | BPF_ADD | BPF_X, 0);
+            self.op(BPF_ALU | BPF_MUL, MULTIPLIER);
+            self.op(BPF_ST, 0);
+            self.op(BPF_LDX | BPF_MEM, 1);
+            self.op(BPF_LD | BPF_B | BPF_IND, at + 1);
+            self.settle_unless(BPF_JGT, word(b"\r"));
+        }
+        self.hits = std::mem::take(&mut self.settled);
+        self.land_hits();
+    }
+
+    fn settle_unless(&mut self, test: u32, operand: u32) {
+        self.test(test, operand, 1, 0);
+        self.settle();
+    }
+
+    fn settle(&mut self) {
+        self.settled.push(self.code.len());
+        self.op(BPF_JMP | BPF_JA, 0);
+    }
+
     /// Two instructions that leave a search with this value in A.
     fn hit(&mut self, value: u32) {
         self.op(BPF_LD | BPF_IMM, value);
@@ -129,6 +212,10 @@ impl Program {
     /// A search without a hit passes the datagram.
     fn end_search(&mut self) {
         self.pass();
+        self.land_hits();
+    }
+
+    fn land_hits(&mut self) {
         for at in self.hits.drain(..) {
             self.code[at].3 = (self.code.len() - at - 1) as u32;
         }

@@ -3,17 +3,20 @@
 
 use std::net::SocketAddr;
 
+use balancer::Shedding;
 use bytes::Bytes;
 use call::Peer;
 use host::{Balancers, EngineCore, Host};
 use vocab::{Instant, Mark};
 
+use crate::net::flood_filter::FloodFilter;
 use crate::net::local_edge::LocalEdge;
 use crate::net::tunnel::Tunnels;
 use crate::net::udp::Udp;
 
 pub(crate) struct SipTransport {
     udp: Udp,
+    filter: FloodFilter,
     /// `None` behind balancers.
     edge: Option<Box<LocalEdge>>,
     /// `None` without balancers.
@@ -22,25 +25,39 @@ pub(crate) struct SipTransport {
 
 impl SipTransport {
     pub(crate) fn direct(udp: Udp, edge: LocalEdge) -> Self {
-        Self { udp, edge: Some(Box::new(edge)), tunnels: None }
+        Self { udp, filter: FloodFilter::default(), edge: Some(Box::new(edge)), tunnels: None }
     }
 
     pub(crate) fn behind(udp: Udp, tunnels: Tunnels) -> Self {
-        Self { udp, edge: None, tunnels: Some(tunnels) }
+        Self { udp, filter: FloodFilter::default(), edge: None, tunnels: Some(tunnels) }
     }
 
     pub(crate) async fn ready(&self) {
-        let Some(edge) = &self.edge else { return self.udp.ready().await };
+        let streams = async {
+            match (&self.edge, &self.tunnels) {
+                (Some(edge), _) => edge.ready().await,
+                (None, Some(tunnels)) => tunnels.ready().await,
+                (None, None) => std::future::pending().await,
+            }
+        };
         tokio::select! {
             biased;
             () = self.udp.ready() => {}
-            () = edge.ready() => {}
+            () = streams => {}
         }
+    }
+
+    /// When [`Self::flush`] has frames to write.
+    pub(crate) fn wake_at(&self) -> Instant {
+        self.tunnels.as_ref().map_or(Instant::NEVER, Tunnels::wake_at)
     }
 
     /// As [`Udp::watch`].
     pub(crate) fn watch(&mut self, is_watched: bool) {
         self.udp.watch(is_watched);
+        if let Some(tunnels) = &mut self.tunnels {
+            tunnels.watch(is_watched);
+        }
     }
 
     /// As [`Udp::send_apart`].
@@ -48,9 +65,12 @@ impl SipTransport {
         self.udp.send_apart()
     }
 
-    /// As [`Udp::drop_invites`].
-    pub(crate) fn drop_invites(&self, share: f64, emergency: &[String]) -> std::io::Result<()> {
-        self.udp.drop_invites(share, emergency)
+    /// Has the kernel drop new calls where they arrive: at this socket, or at the balancers.
+    pub(crate) fn shed(&mut self, host: &mut Host<impl EngineCore>, shedding: Option<Shedding>) {
+        match self.edge {
+            Some(_) => self.filter.set(shedding, [&self.udp]),
+            None => host.note_shedding(shedding),
+        }
     }
 
     /// The edge in this process, if no balancers are in front.
@@ -69,7 +89,10 @@ impl SipTransport {
         if let Some(edge) = &mut self.edge {
             edge.flush(now);
         }
-        self.udp.flush();
+        match &mut self.tunnels {
+            Some(tunnels) => tunnels.flush(now, &mut self.udp),
+            None => self.udp.flush(),
+        }
     }
 
     pub(crate) fn dropped(&self) -> u64 {

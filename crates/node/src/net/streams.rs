@@ -103,7 +103,7 @@ impl Sockets {
         let listeners = config.listener.iter().enumerate().map(open).collect::<io::Result<_>>()?;
         let random = ring::rand::generate(&ring::rand::SystemRandom::new());
         let random = random.map_err(|_| io::Error::other("the system gives no random numbers"))?;
-        let room = tcp::make_room()?;
+        let room = tcp::make_room(config)?;
         let edge = edge::Config {
             life: u64::from_le_bytes(random.expose()),
             listeners: config.listener.iter().map(Listener::advertised).collect(),

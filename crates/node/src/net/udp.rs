@@ -21,6 +21,7 @@ use nix::sys::socket::{
 };
 use tokio::io::Interest;
 
+use super::invite_filter::{self, Lot};
 use sender::{Queue, Sender};
 
 /// Datagrams in one system call.
@@ -31,7 +32,7 @@ const SLOT_BYTES: usize = 65_536 + 1_088;
 /// Datagrams that wait to be sent.
 const QUEUE_MAX: usize = 16_384;
 /// A socket that is full, or cannot be watched for lack of descriptors, is looked at so often.
-const LOOK_EVERY: Duration = Duration::from_millis(1);
+pub(super) const LOOK_EVERY: Duration = Duration::from_millis(1);
 
 /// A second descriptor of the socket, which the runtime watches.
 type Watched = tokio::io::unix::AsyncFd<UdpSocket>;
@@ -127,15 +128,21 @@ impl Udp {
     /// Has the kernel drop this share of the initial INVITEs, but none to these numbers.
     pub(crate) fn drop_invites(&self, share: f64, emergency: &[String]) -> io::Result<()> {
         let socket = socket2::SockRef::from(&self.socket);
-        let attach =
-            |window| socket.attach_filter(&super::invite_filter::program(share, emergency, window));
-        if share > 0.0 && attach(576).is_ok() {
+        let attach = |window, lot| {
+            socket.attach_filter(&invite_filter::program(share, emergency, window, lot))
+        };
+        if share > 0.0 && attach(576, Lot::OfCall).is_ok() {
             return Ok(());
         }
         // `net.core.optmem_max` bounds the old and the new filter together, often to 20 KiB. It is
         // no error that there is no old one.
         drop(socket.detach_filter());
-        if share > 0.0 { attach(576).or_else(|_| attach(256)) } else { Ok(()) }
+        if share <= 0.0 {
+            return Ok(());
+        }
+        attach(576, Lot::OfCall)
+            .or_else(|_| attach(576, Lot::OfRequest))
+            .or_else(|_| attach(256, Lot::OfRequest))
     }
 
     #[cfg(test)]

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use admin_api::{RouteOrder, RouteReply, SiteHealth, SitesReply};
 use balancer::health::Standing;
-use balancer::{Balancer, Input, Output, Policy, RouteRefusal};
+use balancer::{Balancer, EdgeFrame, FrameClass, Input, Output, Policy, RouteRefusal};
 use engine::Refusals;
 use node_base::clock::Clock;
 use node_stores::route_file::{Route, RouteFile, RouteWriter};
@@ -19,6 +19,7 @@ use vocab::{Instant, SiteId};
 
 use crate::admin::{Answer, Ask, Body, Refusal};
 use crate::event::Event;
+use crate::net::flood_filter::FloodFilter;
 use crate::net::streams::Sockets;
 use crate::net::tunnel::Tunnels;
 use crate::net::udp::Udp;
@@ -36,6 +37,7 @@ pub(crate) struct BalancerShell {
     outer: Udp,
     /// The second public socket of an edge that has both address families.
     pub(crate) outer_v6: Option<Udp>,
+    filter: FloodFilter,
     inner: Udp,
     tunnels: Tunnels,
     sockets: Sockets,
@@ -69,6 +71,7 @@ impl BalancerShell {
             clock,
             outer,
             outer_v6: None,
+            filter: FloodFilter::default(),
             inner,
             tunnels,
             sockets,
@@ -132,6 +135,8 @@ impl BalancerShell {
             }
         };
         tokio::select! {
+            biased;
+            () = self.tunnels.ready() => {}
             () = self.outer.ready() => {}
             () = outer_v6 => {}
             () = self.inner.ready() => {}
@@ -140,16 +145,23 @@ impl BalancerShell {
     }
 
     pub(crate) fn wake_at(&self) -> Instant {
-        self.wake_at.min(self.fitness.as_ref().map_or(Instant::NEVER, FitnessShell::wake_at))
+        let fitness = self.fitness.as_ref().map_or(Instant::NEVER, FitnessShell::wake_at);
+        self.wake_at.min(fitness).min(self.tunnels.wake_at())
     }
 
     /// Takes datagrams that wait; says how many.
     pub(crate) fn receive(&mut self, now: Instant) -> usize {
         let core = &mut self.core;
         self.inner.refusals(|addr| core.handle_input(now, Input::EngineUnreachable { addr }));
+        let mut has_pong = false;
         let inner = self.tunnels.receive(now, &mut self.inner, |from, bytes| {
+            has_pong |= EdgeFrame::class(&bytes) == FrameClass::Pong;
             core.handle_input(now, Input::Engine { from, bytes });
         });
+        // Without any pong no engine serves, and the filter must still go.
+        if has_pong || self.wake_at <= now {
+            self.filter.set(core.shedding(), self.outer_v6.iter().chain([&self.outer]));
+        }
         let mut outer = 0;
         for socket in self.outer_v6.iter_mut().chain([&mut self.outer]) {
             outer += socket.receive(|source, bytes| {
@@ -198,7 +210,7 @@ impl BalancerShell {
                 }
             }
         }
-        self.inner.flush();
+        self.tunnels.flush(now, &mut self.inner);
         self.outer.flush();
         self.outer_v6.iter_mut().for_each(Udp::flush);
         self.sockets.flush(now, &mut self.core);
@@ -310,7 +322,7 @@ impl BalancerShell {
             },
             Ask::Bgp(order) => match &mut self.fitness {
                 Some(fitness) => Body::json(&fitness.note_bgp(now, &order)),
-                None => Err(Refusal::wrong_role("this balancer is no edge of a deployment")),
+                None => Err(Refusal::wrong_role("this edge belongs to no deployment")),
             },
             Ask::Status => Body::json(&self.status(now)),
             Ask::Metrics => Ok(Body::metrics(&self.status(now), None)),
@@ -319,9 +331,9 @@ impl BalancerShell {
             }
             Ask::Route => Body::json(&self.route(now)),
             Ask::SetRoute(order) => self.set_route(now, order),
-            Ask::End(_) => Err(Refusal::wrong_role("a balancer ends nothing; ask an engine")),
+            Ask::End(_) => Err(Refusal::wrong_role("an edge ends nothing; ask an engine")),
             Ask::Applications | Ask::Tell(_) | Ask::History(_) => {
-                Err(Refusal::wrong_role("a balancer runs no applications; ask an engine"))
+                Err(Refusal::wrong_role("an edge runs no applications; ask an engine"))
             }
             Ask::Partitions
             | Ask::MoveSlots(_)
@@ -346,7 +358,7 @@ impl BalancerShell {
             | Ask::Evacuate(_)
             | Ask::RoundTrip(_)
             | Ask::Return(_)
-            | Ask::Forget(_) => Err(Refusal::wrong_role("a balancer keeps no calls")),
+            | Ask::Forget(_) => Err(Refusal::wrong_role("an edge keeps no calls")),
         }
     }
 
@@ -374,6 +386,7 @@ impl BalancerShell {
         }
         crate::admin::report(&mut status);
         status.counters.insert("udp_send_dropped".into(), dropped);
+        status.counters.insert("udp_floods".into(), self.filter.floods);
         self.sockets.report(self.core.edge(), &mut status);
         status.refusals = crate::roles::status::by_method(&self.refusals);
         let left_out = self.refusal_log.all_left_out();
@@ -395,7 +408,7 @@ impl BalancerShell {
         };
         self.core.set_route(now, order).map_err(|refusal| match refusal {
             RouteRefusal::UnknownSite(site) => {
-                Refusal::bad(format!("site {} is not one of this balancer's", site.0))
+                Refusal::bad(format!("site {} is not one of this edge's", site.0))
             }
             RouteRefusal::OldVersion { version, in_force } => {
                 Refusal::conflict(format!("version {version} is not above {in_force}"))

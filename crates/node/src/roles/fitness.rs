@@ -4,6 +4,7 @@
 //! datagrams wake the process.
 
 mod mover;
+pub(crate) mod responder;
 
 use std::net::{SocketAddr, UdpSocket};
 use std::time::Duration;
@@ -63,6 +64,7 @@ impl FitnessShell {
         if let Some(setting) = node_config::cores::fitness(config, 0) {
             self.core.set_secret(setting.secret);
             self.core.readdress(setting.members);
+            self.core.readdress_further(setting.further);
         }
         let section = config.member.as_ref().and_then(|member| member.mover.clone());
         if let Some((mover, section)) = self.mover.as_mut().zip(section) {

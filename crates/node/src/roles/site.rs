@@ -29,6 +29,7 @@ mod stores;
 pub(crate) mod trunks;
 
 use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
 
 use host::{Host, Input, Output};
 use node_base::clock::Clock;
@@ -58,6 +59,9 @@ use trunks::Trunks;
 /// So many datagrams go through lock, step and put together. The group is small so that its memory
 /// can stay in the processor's cache, and be used again by the next group.
 const GROUP: usize = 8;
+/// A turn that has taken so long leaves its further groups to the next one. Pings are answered
+/// between turns, so a process that is short of CPU time would otherwise seem dead.
+const TURN_MAX: Duration = Duration::from_millis(25);
 
 /// The engine as the host drives it.
 pub(crate) struct KeptEngine {
@@ -168,6 +172,8 @@ pub(crate) struct Site {
     backlog: backlog::Backlog,
     /// What the backlog has given to this turn.
     arrived: VecDeque<engine::Input>,
+    /// The last turn has left some of `arrived` to this one.
+    was_cut_short: bool,
     /// SIP wakes the process.
     is_transport_watched: bool,
 }
@@ -195,6 +201,7 @@ impl Site {
             stores,
             links,
             arrived: VecDeque::new(),
+            was_cut_short: false,
             is_transport_watched: true,
         }
     }
@@ -247,6 +254,9 @@ impl Site {
                 break;
             }
         }
+        if self.was_cut_short {
+            return count;
+        }
         count.max(self.backlog.hand_on(now, is_on, |input| self.arrived.push_back(input)))
     }
 
@@ -277,17 +287,23 @@ impl Site {
             .min(trunks)
             .min(users)
             .min(engine.map_or(Instant::NEVER, |shell| shell.flood.wake_at()))
+            .min(engine.map_or(Instant::NEVER, |shell| shell.transport.wake_at()))
             .min(self.meter.wake_at())
             .min(self.rotation.wake_at)
     }
 
     /// Wakes the cores whose moment has come, and lets all speak until they are quiet.
     pub(crate) fn turn(&mut self, now: Instant) {
+        self.host.note_congestion(self.congestion());
         while !self.arrived.is_empty() {
             let group = self.arrived.drain(..GROUP.min(self.arrived.len()));
             give(&mut self.host, now, group);
             self.run(now);
+            if !self.arrived.is_empty() && self.clock.now().since(now) >= TURN_MAX {
+                break;
+            }
         }
+        self.was_cut_short = !self.arrived.is_empty();
         self.tell_trunks(now);
         if let Some(shell) =
             self.engine.as_mut().filter(|it| it.responders.directory.wake_at() <= now)
@@ -308,21 +324,11 @@ impl Site {
         self.backlog.note_turn(now, self.clock.now());
     }
 
-    /// Behind a balancer the socket carries encrypted frames, which no filter can read.
-    fn filter_flood(&mut self, now: Instant) -> Option<()> {
-        let shell = self.engine.as_mut().filter(|shell| shell.transport.own_edge().is_some())?;
-        let (core, floods) = (&self.host.engine()?.core, shell.flood.count);
-        let (share, emergency) = shell.flood.look(now, || core.stats())?;
-        match shell.transport.drop_invites(share, emergency) {
-            _ if shell.flood.count == floods => {}
-            Ok(()) => {
-                tracing::warn!("more INVITEs come than can be refused: the kernel drops some")
-            }
-            Err(error) => {
-                tracing::warn!(%error, "a flood cannot be filtered: raise `net.core.optmem_max`")
-            }
+    fn filter_flood(&mut self, now: Instant) {
+        let Some((shell, engine)) = self.engine.as_mut().zip(self.host.engine()) else { return };
+        if let Some((share, emergency)) = shell.flood.look(now, || engine.core.stats()) {
+            shell.transport.shed(&mut self.host, balancer::Shedding::new(share, emergency));
         }
-        Some(())
     }
 
     fn advise_relays(&mut self, now: Instant) {
@@ -331,6 +337,24 @@ impl Site {
         self.host.note_relays(media.is_stranded());
         if let Some(advice) = self.host.relay_advice(now) {
             give(&mut self.host, now, media.advise(&advice).into_iter().map(engine::Input::Nudge));
+        }
+        self.tell_lost_relays(now);
+    }
+
+    fn tell_lost_relays(&mut self, now: Instant) {
+        let media = self.engine.as_ref().and_then(|shell| shell.responders.media.as_ref());
+        let lost = media.and_then(|media| media.changed_losses());
+        give(&mut self.host, now, lost.map(engine::Input::RelaysLost));
+    }
+
+    fn congestion(&self) -> replica::Congestion {
+        let media = self.engine.as_ref().and_then(|shell| shell.responders.media.as_ref());
+        if media.is_some_and(|media| media.is_congested()) {
+            replica::Congestion::Relay
+        } else if self.backlog.is_behind() {
+            replica::Congestion::Messages
+        } else {
+            replica::Congestion::Clear
         }
     }
 
@@ -401,7 +425,7 @@ impl Site {
             engine::Output::Events { events, epoch } => {
                 shell.capture.iter().for_each(|capture| capture.learn(&events, epoch));
                 if let Some(store) = &shell.events {
-                    store.append_packed(Box::new(move || host::events::read(&events, epoch)));
+                    store.append(events, epoch);
                 }
             }
             engine::Output::CdrCopies { batch, cdrs, events } => {
@@ -476,7 +500,11 @@ impl Site {
             Event::CdrCopiesWritten { batch } => {
                 give(host, now, [engine::Input::CdrCopiesWritten { batch }]);
             }
-            Event::Nudge(label) => give(host, now, [engine::Input::Nudge(label)]),
+            Event::Nudge(label) => {
+                // The calls of a relay that is back must not take it for lost.
+                self.tell_lost_relays(now);
+                give(&mut self.host, now, [engine::Input::Nudge(label)]);
+            }
             Event::Resolved { name: query, found: servers, is_partial } => {
                 give(host, now, [engine::Input::Found { query, servers, is_partial }]);
             }
@@ -541,7 +569,7 @@ impl Site {
     /// Whether messages wait for the next turn: a backlog, or a link that broke while it was
     /// written to.
     pub(crate) fn has_messages(&self) -> bool {
-        self.host.has_work() || !self.backlog.is_empty()
+        self.host.has_work() || self.was_cut_short || !self.backlog.is_empty()
     }
 }
 

@@ -333,6 +333,7 @@ fn engine_counters(shell: &EngineShell, core: &EngineCore, map: &mut BTreeMap<St
     counters!(map, "engine", stats, panics, undecodable, needs_newer);
     counters!(map, "engine", stats, torn_down, not_torn_down, refused_poison);
     counters!(map, "engine", stats, backlogs, refused_backlog, urgent_in_backlog);
+    counters!(map, "engine", stats, put_off_in_takeover);
     counters!(map, "engine", stats, batches_done, batches_deferred, batches_yielded);
     counters!(map, "engine", stats, batches_poison, entries_poison);
     counters!(map, "engine", stats, batches_unwritten, cdr_copies_ignored, byes_undated);

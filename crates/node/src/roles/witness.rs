@@ -137,7 +137,7 @@ impl WitnessShell {
             | Ask::RoundTrip(_)
             | Ask::Return(_)
             | Ask::Forget(_) => Err(Refusal::wrong_role(
-                "a witness probes, and does nothing else: see `rehome status`; balancers judge",
+                "a witness probes, and does nothing else: see `rehome status`; edges judge",
             )),
         }
     }

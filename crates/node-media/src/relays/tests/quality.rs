@@ -45,6 +45,29 @@ async fn a_relay_tells_packets_and_reports_of_each_party_also_when_the_session_e
     let scratch = Scratch::new("media-quality");
     let relay = Rtpengine::start(scratch.path(), "r");
     let mut desk = Desk::new(&format!("{PATIENT}{}", relay.section()));
+    desk.ends.is_untapped = true;
+    assert_ne!(queries_at_the_end_of_a_call(&mut desk).await, 0);
+    relay.wait_sessions(0);
+    assert_eq!(queries_at_the_end_of_a_call(&mut desk).await, 0);
+    relay.wait_sessions(0);
+
+    for offerer in [Party::A, Party::B] {
+        desk.offer("/unanswered", offerer, &Sender::new(1).sdp(), Profile::Rtp).await;
+        desk.order("r/unanswered", Party::A, Task::Delete).await.unwrap();
+        assert!(desk.is_gone("r/unanswered").await);
+    }
+    let repeated = desk.order("r/s", Party::A, Task::Delete).await.unwrap();
+    assert_eq!(repeated.readings, None);
+}
+
+async fn queries(desk: &Desk) -> u64 {
+    let command = serde_json::json!({ "command": "statistics" });
+    let reply = desk.media.relays.all[0].ng.ask(&command).await.unwrap();
+    reply["statistics"]["controlstatistics"]["totalquerycount"].as_u64().unwrap()
+}
+
+/// Makes a call, and checks the readings that its end brings.
+async fn queries_at_the_end_of_a_call(desk: &mut Desk) -> u64 {
     let [a, b] = [111, 222].map(Sender::new);
     let for_b = address_in(&desk.offer("/s", Party::A, &a.sdp(), Profile::Rtp).await.sdp).unwrap();
     let for_a = address_in(&desk.answer("r/s", Party::B, &b.sdp()).await.sdp).unwrap();
@@ -67,6 +90,7 @@ async fn a_relay_tells_packets_and_reports_of_each_party_also_when_the_session_e
         desk.hear().await;
     }
 
+    let before = queries(desk).await;
     let [of_a, of_b] = *desk.order("r/s", Party::A, Task::Delete).await.unwrap().readings.unwrap();
     assert_eq!([of_a.packets, of_a.packets_out, of_b.packets], [16, 20, 20]);
     assert_eq!((of_a.codec.as_str(), of_a.packet_bytes), ("PCMA", 172));
@@ -76,4 +100,5 @@ async fn a_relay_tells_packets_and_reports_of_each_party_also_when_the_session_e
         matches!(of_b.report, Some(Report { loss_percent: 20, jitter_ms: 30, .. })),
         "{of_b:?}"
     );
+    queries(desk).await - before
 }

@@ -119,5 +119,5 @@ async fn empty_replies_are_not_believed_and_their_relay_loses_its_share() {
     for session in ["/1", "/2"] {
         assert_eq!(desk.offer(session, Party::A, &phone.sdp(), Profile::Rtp).await.relay, "good");
     }
-    assert!(desk.relay(0).failures > 0 && desk.media.relays.all[0].timeouts().await.is_err());
+    assert!(desk.relay(0).failures > 0 && desk.media.relays.all[0].statistics().await.is_err());
 }

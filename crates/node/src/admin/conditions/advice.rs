@@ -8,6 +8,7 @@ use super::Condition as C;
 use crate::admin::overview::Phones;
 
 const LOG: &str = "`journalctl -u rehome-host`";
+const LESS_ROOM: &str = "Its calls move to the other relays, which have less room together.";
 
 /// All that is known beside the fault itself.
 pub(super) struct Situation<'a> {
@@ -20,7 +21,8 @@ impl Situation<'_> {
     pub(super) fn advise(&self, fault: &mut Fault) {
         let Some(condition) = C::named(&fault.cause.condition) else { return };
         if condition == C::Blackout {
-            fault.cost = Some("Calls of that moment are lost, and have no CDR.".into());
+            fault.cost =
+                Some("Calls of that moment are lost. Only answered trunk calls get a CDR.".into());
             fault.next_step = Some("Find out what stopped both sites at once.".into());
         }
         if condition == C::DrillFails {
@@ -52,6 +54,8 @@ impl Situation<'_> {
                 "Nothing by itself. But without the witness, a failover may wait for your order."
             }
             _ if host.site == 0 => "Nothing: a witness carries no calls.",
+            _ if host.only_media && is_out => LESS_ROOM,
+            C::LineDown | C::RelayUnfit if host.has_further_relay => LESS_ROOM,
             C::HostDown if host.public.is_some() => {
                 return vec![self.without_site(host), self.without_edge(host)];
             }
@@ -110,7 +114,8 @@ impl Situation<'_> {
                     || it.site == other.site && is(it, &[C::SiteDead])
             })
         };
-        let working = self.deployment.hosts.iter().filter(|it| it.site != 0 && !is_out(it));
+        let working =
+            self.deployment.hosts.iter().filter(|it| it.site != 0 && !it.only_media && !is_out(it));
         let Some(nearest) = working.min_by_key(|other| other.site != host.site) else {
             return "No site in reach can work on calls: all fail, emergency calls too.".into();
         };

@@ -187,6 +187,10 @@ fn explains(cause: &Finding, effect: &Finding, deployment: &DeploymentOverview) 
         return true;
     }
     let is_same_site = effect.site == site || is_cut_off;
+    if host.is_some_and(|host| host.only_media || host.has_further_relay && of_cause == C::LineDown)
+    {
+        return of_effect == C::TakeoverWouldNotFit && FAIL_A_DRILL.contains(&of_cause);
+    }
     let is_witness = host.is_some_and(|host| host.site == 0);
     !is_witness && (is_same_site && is_among(at_its_site) || is_among(anywhere))
 }

@@ -7,7 +7,7 @@ use super::{Condition as C, Found, alarm_if, hosts};
 pub(super) fn look(overview: &Overview) -> Vec<Finding> {
     let mut found = Found::of_site(0);
     for balancer in &overview.balancers {
-        found.subject = format!("The balancer {}", balancer.address);
+        found.subject = format!("The edge {}", balancer.address);
         found.host = hosts::name_at(overview, &balancer.address);
         if let Some(why) = &balancer.error {
             let detail =
@@ -30,8 +30,7 @@ pub(super) fn look(overview: &Overview) -> Vec<Finding> {
     let witnesses: Vec<_> = observers.filter(|it| it.kind == "witness").collect();
     if witnesses.is_empty() && overview.balancers.len() > 1 && overview.sites.len() > 1 {
         found.subject = "No witness".into();
-        let detail =
-            "Without one, several balancers cannot tell a dead data centre from a cut link.";
+        let detail = "Without one, several edges cannot tell a dead data centre from a cut link.";
         found.warn(C::WitnessAway, "reports", detail);
     }
     for witness in witnesses.into_iter().filter(|it| it.silent) {

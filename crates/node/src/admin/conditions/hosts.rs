@@ -88,6 +88,10 @@ impl Found {
         if let Some(why) = &seen.front_error
             && !seen.fitness.heard
         {
+            if seen.host.has_further_relay {
+                let detail = format!("Its tap does not answer: {why}.");
+                return self.warn(C::RelayUnfit, "cannot relay sound", detail);
+            }
             // The edge reports on the other parts, so nothing new is known of them.
             let detail = format!("Its edge does not answer: {why}.");
             return self.alarm(C::EdgeDown, "takes no SIP from phones and carriers", detail);
@@ -113,7 +117,10 @@ impl Found {
             return;
         }
         let fitness = &seen.fitness;
-        if fitness.line == Grade::Unfit {
+        if fitness.line == Grade::Unfit && seen.host.has_further_relay {
+            let detail = "No probe passes UDP 29999 at its public address, so it gets no media.";
+            self.warn(C::LineDown, "is not reached at its RTP ports", detail);
+        } else if fitness.line == Grade::Unfit {
             let detail = "The other hosts hear it over the private link, but its public address \
                 or its BGP session has failed.";
             self.say(C::LineDown, alarm_if(seen.has_edge()), "has lost its public line", detail);

@@ -2,7 +2,6 @@
 //!
 //! Each kind of probe has its own task, so a disk or a mixer that hangs delays no answer.
 
-use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -12,7 +11,6 @@ use admin_api::{
 use node_config::Config;
 use node_config::sections::member::{CONDITIONS, HOSTS};
 use node_media::tap::Mixers;
-use serde::de::DeserializeOwned;
 use tokio::task::spawn_blocking;
 
 use super::disk::DiskProbe;
@@ -20,11 +18,9 @@ use super::settings::Own;
 use super::trends::Trends;
 use super::{Found, poor_trunks, probes, process};
 use crate::admin::feed::Feed;
-use crate::admin::{Ask, Owner, Refusal, answer_to, trunk_figures};
+use crate::admin::{Ask, Owner, Refusal, answer_to, followed, trunk_figures};
 
 const LOOK_EVERY: Duration = Duration::from_secs(5);
-/// An operator looks right after `join`, `apply` or `drill`, and must not be told what was before.
-const SERVICE_EVERY: Duration = Duration::from_millis(200);
 
 pub(crate) struct Monitor {
     owner: Owner,
@@ -46,10 +42,6 @@ struct Seen {
     /// The hosts, as that service knows them.
     deployment: Option<DeploymentOverview>,
     disk: Option<DiskProbe>,
-}
-
-async fn read_json<T: DeserializeOwned + Send + 'static>(file: PathBuf) -> Option<T> {
-    spawn_blocking(|| serde_json::from_slice(&std::fs::read(file).ok()?).ok()).await.ok()?
 }
 
 impl Monitor {
@@ -75,16 +67,18 @@ impl Monitor {
             });
         }
         if let Some(member) = config.member.as_ref().filter(|_| !config.role.is_of_site()) {
-            self.repeat(SERVICE_EVERY, member.home.join(CONDITIONS), |monitor, file| async move {
-                let findings = read_json(file).await;
+            let monitor = self.clone();
+            followed::follow(member.home.join(CONDITIONS), move |text| {
+                let findings = serde_json::from_str(&text);
                 monitor.seen().of_service = findings.unwrap_or_default();
             });
         }
         if let Some(member) = &config.member {
             let file = member.home.join(format!("{}.disk-probe", config.role.as_str()));
             self.seen().disk = Some(DiskProbe::start(file, LOOK_EVERY));
-            self.repeat(SERVICE_EVERY, member.home.join(HOSTS), |monitor, file| async move {
-                if let Some(deployment) = read_json(file).await {
+            let monitor = self.clone();
+            followed::follow(member.home.join(HOSTS), move |text| {
+                if let Ok(deployment) = serde_json::from_str(&text) {
                     monitor.seen().deployment = Some(deployment);
                 }
             });

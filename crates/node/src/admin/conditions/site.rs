@@ -41,10 +41,10 @@ impl Found {
             let Some(status) = &process.status else { continue };
             if have_other_secrets(status, balancer) {
                 let detail = format!("Give {} the same `site.secret_file`.", process.address);
-                self.alarm(C::SecretDiffers, "has another secret than this balancer", detail);
+                self.alarm(C::SecretDiffers, "has another secret than this edge", detail);
             }
             if gives_orders && status.token_role.as_deref() == Some("look") {
-                let detail = "Its `admin_token` at this balancer needs the role `operate`.";
+                let detail = "Its `admin_token` at this edge needs the role `operate`.";
                 self.warn(C::FailoverOff, "would refuse the order to wake calls", detail);
             }
         }
@@ -57,7 +57,7 @@ impl Found {
         let names: Vec<String> = missing
             .map(|one| match one.kind.as_str() {
                 "witness" => format!("witness {}", one.name),
-                "balancer" => "this balancer".into(),
+                "balancer" => "this edge".into(),
                 _ => one.name.clone(),
             })
             .collect();
@@ -74,7 +74,7 @@ impl Found {
                         (age.as_secs(), records(numbers.at_risk + numbers.in_set_up));
                     format!(" When it was last seen here, {age} s ago, {at_risk} had no copy.")
                 });
-                let advice = health.advice.as_ref().map(|it| format!(" The balancer says: {it}."));
+                let advice = health.advice.as_ref().map(|it| format!(" The edge says: {it}."));
                 let detail = format!("{missed} {routed}{risk}{}", advice.unwrap_or_default());
                 self.alarm(C::SiteDead, "is dead", detail);
             }
@@ -83,10 +83,14 @@ impl Found {
                 self.warn(C::SiteRecovering, "answers again", "Wait until it is healthy.");
             }
             (HealthState::Healthy, Some(routed)) => {
+                let detail = match &health.advice {
+                    Some(advice) if health.steps.is_empty() => format!("The edge says: {advice}."),
+                    Some(_) | None => routed,
+                };
                 self.warn(
                     C::TrafficElsewhere,
                     "is healthy, and its traffic goes elsewhere",
-                    routed,
+                    detail,
                 );
             }
             (HealthState::Healthy, None) if !health.steps.is_empty() => {
@@ -132,7 +136,7 @@ impl Found {
         } else if partitions.is_none_or(|all| (primaries(site).len() as u64) < all)
             || engines < site.engines.len()
         {
-            let detail = "A site is seen and compared at a balancer that has the admin addresses \
+            let detail = "A site is seen and compared at an edge that has the admin addresses \
                 of all its engines and state processes in `admin` of [[balancer.site]].";
             self.warn(C::NotSeenInFull, "is not seen in full", detail);
         }

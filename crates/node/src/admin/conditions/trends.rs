@@ -140,7 +140,8 @@ struct Sample {
 }
 
 fn doubted(status: &StatusReply) -> Vec<String> {
-    let edges = status.balancer.iter().flat_map(|it| &it.fitness).filter(|host| host.site != 0);
+    // The first two rows are those of the edges.
+    let edges = status.balancer.iter().flat_map(|it| &it.fitness).take(2);
     let doubted =
         edges.filter(|it| it.line == Grade::Suspect && it.line_loss_percent < LOSS_PERCENT);
     doubted.map(|host| host.name.clone()).collect()

@@ -60,7 +60,7 @@ fn takeovers(page: &mut Page, here: u16, takeovers: &[Takeover]) {
         page.sample("takeover_fits", &labels(takeover, ""), u64::from(takeover.fits));
     }
     let help = "What a takeover would need over what this site has, of `calls`, `record_bytes`, \
-        `memory` and `cpu`.";
+        `memory`, `cpu`, `relay_calls` and `relay_packets`.";
     page.family("takeover_need_ratio", "gauge", help);
     for takeover in &own {
         for need in &takeover.needs {

@@ -37,4 +37,17 @@ pub(super) fn print(page: &mut Page, relays: &[RelayStatus]) {
     for relay in relays {
         page.sample("relay_silent_calls", &labels(relay), relay.silent_calls);
     }
+    let usages = || relays.iter().filter_map(|relay| Some((labels(relay), relay.usage?)));
+    page.family("relay_calls", "gauge", "Calls that a relay carries for all engines.");
+    for (labels, usage) in usages() {
+        page.sample("relay_calls", &labels, usage.calls);
+    }
+    page.family("relay_calls_max", "gauge", "Calls that its ports or its `max-sessions` allow.");
+    for (labels, usage) in usages() {
+        page.sample("relay_calls_max", &labels, usage.calls_max);
+    }
+    page.family("relay_crowded", "gauge", "Whether it is short of ports or cores.");
+    for (labels, usage) in usages() {
+        page.sample("relay_crowded", &labels, u64::from(usage.crowded));
+    }
 }

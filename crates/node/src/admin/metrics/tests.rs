@@ -96,7 +96,7 @@ fn all_figures() -> Figures {
         next_hops: vec![NextHop { state: HopState::Alive, ..Default::default() }],
         trunks: one(),
         directory: one(),
-        relays: vec![admin_api::RelayStatus { state: HopState::Alive, ..Default::default() }],
+        relays: vec![relay()],
         applications: vec![admin_api::Application {
             errors: by(),
             told: by(),
@@ -189,4 +189,9 @@ fn rules_and_dashboard_are_sound_and_name_only_what_is_exported() {
         let (is_sound, said) = promtool(&arguments, Stdio::null());
         assert!(is_sound, "{arguments:?}: {said}");
     }
+}
+
+fn relay() -> admin_api::RelayStatus {
+    let usage = Some(admin_api::RelayUsage::default());
+    admin_api::RelayStatus { state: HopState::Alive, usage, ..Default::default() }
 }

@@ -25,7 +25,7 @@ pub(super) async fn run(roster: Roster, keeper: Keeper, owner: Owner) {
     let mut ends = BTreeMap::new();
     let mut in_flight = JoinSet::new();
     loop {
-        tokio::time::sleep(LOOK_EVERY).await;
+        node_base::beat::next(LOOK_EVERY).await;
         let now_ms = began.elapsed().as_millis() as u64;
         for (tenant, duties) in roster.take_duties() {
             lamps.set(now_ms, &tenant, duties.panel);

@@ -7,11 +7,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use admin_api::{
-    Grade, HostOverview, HostPart, Level, Overview, RegisteredPhone, RegistrationsReply,
+    Finding, Grade, HostOverview, HostPart, Level, Overview, RegisteredPhone, RegistrationsReply,
 };
 use tokio::time::Instant;
 
 use super::{Gatherer, fetch};
+use crate::admin::conditions::Condition;
 
 const PAGE: &str = "/v1/registrations?limit=500";
 const FRESH_FOR: Duration = Duration::from_secs(10);
@@ -33,9 +34,10 @@ pub(super) struct Counted {
 
 fn lacks_an_edge(overview: &Overview) -> bool {
     let statuses = overview.balancers.iter().flat_map(|edge| &edge.status);
-    let mut hosts = statuses.flat_map(|it| &it.balancer).flat_map(|it| &it.fitness);
+    // The first two rows are those of the edges.
+    let mut hosts = statuses.flat_map(|it| &it.balancer).flat_map(|it| it.fitness.iter().take(2));
     overview.balancers.iter().any(|edge| edge.error.is_some())
-        || hosts.any(|host| host.site != 0 && host.line == Grade::Unfit)
+        || hosts.any(|host| host.line == Grade::Unfit)
 }
 
 impl Phones {
@@ -48,11 +50,23 @@ impl Phones {
     }
 }
 
+/// The edges that are out of service. A registration goes on naming such an edge.
+pub(super) fn lost_edges(hosts: &[HostOverview], findings: &[Finding]) -> Vec<String> {
+    let losses = [Condition::HostDown, Condition::LineDown, Condition::EdgeDown];
+    let is_loss = |finding: &Finding| losses.iter().any(|it| it.name() == finding.condition);
+    let is_lost = |host: &&HostOverview| {
+        findings.iter().any(|it| it.host.as_ref() == Some(&host.name) && is_loss(it))
+    };
+    hosts.iter().filter(is_lost).filter_map(|host| host.edge.clone()).collect()
+}
+
 /// Says how many phones the other edge reaches, and names the rest.
-pub(super) fn add_survivors(host: &mut HostOverview, page: &RegistrationsReply) {
+pub(super) fn add_survivors(host: &mut HostOverview, page: &RegistrationsReply, lost: &[String]) {
     let Some(own) = &host.edge else { return };
     let reached: Vec<_> = page.phones.iter().filter(|phone| !phone.edges.is_empty()).collect();
-    let bound = reached.iter().filter(|phone| phone.edges.iter().all(|edge| edge == own));
+    let bound = reached
+        .iter()
+        .filter(|phone| phone.edges.iter().all(|edge| edge == own || lost.contains(edge)));
     let name = |phone: &&RegisteredPhone| {
         let user = phone.user.as_ref().unwrap_or(&phone.contact);
         if phone.agent.is_empty() { user.clone() } else { format!("{user} ({})", phone.agent) }
@@ -106,9 +120,13 @@ mod tests {
             let page =
                 RegistrationsReply { phones: phones.clone(), partitions, ..Default::default() };
             let mut host = HostOverview { edge: Some("a".into()), ..HostOverview::default() };
-            add_survivors(&mut host, &page);
+            add_survivors(&mut host, &page, &[]);
             assert_eq!(host.parts[0].state, wanted);
             assert_eq!(host.sole_way_to, ["here (desk)"]);
         }
+        let page = RegistrationsReply { phones, partitions: 1, ..Default::default() };
+        let mut last = HostOverview { edge: Some("a".into()), ..HostOverview::default() };
+        add_survivors(&mut last, &page, &["b".into()]);
+        assert_eq!(last.parts[0].state, "0 of 3");
     }
 }

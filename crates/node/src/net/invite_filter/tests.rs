@@ -90,3 +90,39 @@ async fn a_share_is_dropped_with_its_retransmissions_until_the_filter_goes() {
     udp.drop_invites(0.0, &[]).unwrap();
     assert!(passes(udp, &dropped[0]).await);
 }
+
+#[tokio::test(flavor = "current_thread")]
+async fn the_answer_to_a_challenge_shares_the_fate_of_its_call() {
+    let udp = &mut filtered(0.5);
+    let mut passed = 0;
+    let mut parted = 0;
+    for call in 0..300 {
+        let id = format!("{}{call}@a", "c".repeat(call % 40));
+        let lines = |cseq| format!("To: <sip:b>\r\nCall-ID: {id}\r\nCSeq: {cseq} INVITE");
+        let first = passes(udp, &invite("bob", &call.to_string(), &lines(1))).await;
+        let second = passes(udp, &invite("bob", &"2".repeat(call % 60), &lines(2))).await;
+        passed += usize::from(first);
+        parted += usize::from(first != second);
+    }
+    assert!((110..190).contains(&passed), "{passed}");
+    let longest = super::program(0.5, &[], 576, super::Lot::OfCall);
+    let socket = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
+    match socket2::SockRef::from(&socket).attach_filter(&longest) {
+        Ok(()) => assert_eq!(parted, 0),
+        // This kernel has room only for the shorter program.
+        Err(error) => assert_eq!(error.kind(), std::io::ErrorKind::OutOfMemory),
+    }
+}
+
+#[tokio::test(flavor = "current_thread")]
+async fn the_search_for_the_call_id_reads_nothing_beyond_the_end() {
+    let udp = &mut filtered(1e-9);
+    for shift in 0..7 {
+        let filler = "x".repeat(90 + shift);
+        let lines = format!("To: <sip:b>\r\nX: {filler}\r\nCall-ID: {filler}");
+        let message = invite("bob", "1", &lines);
+        for length in 100..message.len() {
+            assert!(passes(udp, &message[..length]).await, "{shift} {length}");
+        }
+    }
+}

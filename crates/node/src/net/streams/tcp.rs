@@ -3,7 +3,6 @@
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 
-use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use nix::sys::socket::{setsockopt, sockopt};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 
@@ -18,7 +17,7 @@ pub(super) const SEND_BUFFER_BYTES: u32 = 128 * 1024;
 const PROBES: u32 = 3;
 const PROBE_EVERY_S: u32 = 10;
 /// Open files that are left for links, databases, the admin API and connections that are closing.
-const OTHER_FILES: u64 = 1_024;
+const OTHER_FILES: usize = 1_024;
 
 /// `is_only_v6`: another listener has the same port for IPv4. Otherwise `[::]` takes both.
 pub(super) fn listen(
@@ -80,8 +79,8 @@ fn socket(address: SocketAddr, keep_alive_s: u32) -> io::Result<TcpSocket> {
 
 /// Raises the limit of open files as far as a process may. Returns for how many connections it has
 /// room.
-pub(super) fn make_room() -> io::Result<usize> {
-    let (soft, hard) = getrlimit(Resource::RLIMIT_NOFILE)?;
-    let files = setrlimit(Resource::RLIMIT_NOFILE, hard, hard).map_or(soft, |()| hard);
-    Ok(usize::try_from(files - OTHER_FILES.min(files / 2)).unwrap_or(usize::MAX))
+pub(super) fn make_room(config: &node_config::Config) -> io::Result<usize> {
+    let files = node_base::usage::raise_files_max()?;
+    let of_tap = config.tap.as_ref().map_or(0, |tap| tap.files_within(files));
+    Ok(files - OTHER_FILES.saturating_add(of_tap).min(files / 2))
 }

@@ -7,13 +7,11 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use balancer::Policy;
-use bytes::Bytes;
-use hyper::Method;
 use node_config::sections::balancer::Balancer;
 use node_stores::route_file::Route;
 use tokio::sync::mpsc;
 
-use crate::roles::balancer::site_client::Whom;
+use crate::roles::balancer::site_client::poller::Poller;
 
 /// Time between two questions to another balancer.
 const ASK_EVERY: Duration = Duration::from_millis(500);
@@ -23,26 +21,26 @@ pub(crate) fn follow(balancer: &Balancer) -> mpsc::Receiver<Policy> {
     let (sender, policies) = mpsc::channel(balancer.peers.0.len().max(1));
     for &address in &balancer.peers.0 {
         let token = balancer.peer_token.as_ref().map(|token| token.0.clone());
-        tokio::spawn(follow_one(address, Whom { addresses: vec![address], token }, sender.clone()));
+        tokio::spawn(follow_one(address, Poller::new(address, token), sender.clone()));
     }
     policies
 }
 
-async fn follow_one(peer: SocketAddr, whom: Whom, policies: mpsc::Sender<Policy>) {
+async fn follow_one(peer: SocketAddr, mut poller: Poller, policies: mpsc::Sender<Policy>) {
     let mut was_shared = None;
     loop {
-        let answer = whom.ask::<Route>(Method::GET, "/v1/route", Bytes::new()).await;
+        let answer = poller.get::<Route>("/v1/route").await;
         if was_shared.replace(answer.is_ok()) != Some(answer.is_ok()) {
             match &answer {
                 Ok(_) => tracing::info!(%peer, "the routing policy is shared with a balancer"),
                 Err(why) => tracing::warn!(%peer, why, "the routing policy is not shared"),
             }
         }
-        if let Ok((_, route)) = answer
+        if let Ok(route) = answer
             && policies.send(route.into()).await.is_err()
         {
             return;
         }
-        tokio::time::sleep(ASK_EVERY).await;
+        node_base::beat::next(ASK_EVERY).await;
     }
 }

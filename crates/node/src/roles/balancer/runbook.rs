@@ -137,7 +137,7 @@ impl Runbook {
         Step {
             title,
             effect: format!(
-                "This balancer will send messages for the calls of {homes} to site {}, and new \
+                "This edge will send messages for the calls of {homes} to site {}, and new \
                  calls to {takers}.",
                 by.0
             ),

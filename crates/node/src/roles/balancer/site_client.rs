@@ -1,6 +1,7 @@
 //! Takes a balancer's orders and questions to a site through its admin API, as an operator would.
 
 mod overview;
+pub(crate) mod poller;
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -134,9 +135,13 @@ async fn exchange<T: DeserializeOwned>(
     let stream = node_tls::own::connect_admin(address).await.map_err(said)?;
     let head = http::admin_request(&address.to_string(), token).method(method).uri(path);
     let (status, body) = http::once(stream, head, body, ANSWER_BYTES_MAX).await.map_err(said)?;
+    read_answer(status, &body)
+}
+
+fn read_answer<T: DeserializeOwned>(status: hyper::StatusCode, body: &[u8]) -> Result<T, String> {
     if status.is_success() {
-        return serde_json::from_slice(&body).map_err(said);
+        return serde_json::from_slice(body).map_err(|error| error.to_string());
     }
-    let refusal = serde_json::from_slice::<ErrorReply>(&body);
+    let refusal = serde_json::from_slice::<ErrorReply>(body);
     Err(refusal.map_or_else(|_| "it refuses".to_owned(), |refusal| refusal.error))
 }

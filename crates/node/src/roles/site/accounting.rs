@@ -56,11 +56,7 @@ impl EngineShell {
         if let Some(store) = &self.events
             && !steps.is_empty()
         {
-            let count = steps.len() as u64;
-            let read = move || -> Vec<_> {
-                steps.iter().flat_map(|(step, epoch)| host::events::read(step, *epoch)).collect()
-            };
-            writes.push(store.keep_copies(count, Box::new(read)));
+            writes.push(store.keep_copies(steps));
         }
         tokio::spawn(async move {
             for written in writes {

@@ -87,7 +87,7 @@ impl Site {
             Ask::CancelMove(order) => reply(self.host.cancel_move(now, &order)),
             Ask::Refound => reply(self.host.refound(now)),
             Ask::Route | Ask::SetRoute(_) | Ask::Fit | Ask::Bgp(_) => {
-                Err(Refusal::wrong_role("only a balancer has a routing policy"))
+                Err(Refusal::wrong_role("only an edge has a routing policy"))
             }
         }
     }

@@ -18,6 +18,8 @@ const LEN_MAX: usize = 16_384;
 const BYTES_MAX: usize = 16 << 20;
 /// Batches that are read at once, so that a flood of what never waits here holds up no turn.
 const READS_MAX: usize = 64;
+/// On a slow machine a turn takes longer than this before any message is left over.
+const TURN_MAX: Duration = Duration::from_millis(20);
 
 #[derive(Debug, Default)]
 pub(super) struct Backlog {
@@ -41,6 +43,12 @@ impl Backlog {
 
     pub(super) fn is_empty(&self) -> bool {
         self.waiting.is_empty()
+    }
+
+    /// Whether messages are left over, or the last turn has kept new ones waiting for long.
+    pub(super) fn is_behind(&self) -> bool {
+        let (began, ended) = self.turn;
+        !self.is_empty() || ended.since(began) > TURN_MAX
     }
 
     pub(super) fn note_turn(&mut self, began: Instant, ended: Instant) {

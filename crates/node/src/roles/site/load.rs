@@ -70,11 +70,14 @@ impl Site {
         self.watch_protection(now);
         let answers = self.core().map(|core| core.stats().answers);
         let calls = answers.map(|answers| answers.by_time().map(|(_, calls)| calls).sum());
-        let load = self.meter.measure(
+        let mut load = self.meter.measure(
             now,
             calls.unwrap_or(0),
             node_config::cores::engine_threads(&self.config) as u64,
         );
+        if let Some(media) = self.engine.as_ref().and_then(|it| it.responders.media.as_ref()) {
+            load.relays = media.loads();
+        }
         self.host.handle_input(now, Input::Measured(Box::new(load)));
         self.run(now);
     }

@@ -1,5 +1,6 @@
 //! What the owner of a site answers to an operator's orders.
 
+mod overload;
 mod protection;
 mod shared;
 

@@ -22,7 +22,7 @@ pub(in crate::admin::conditions) fn parts(seen: &Seen, findings: &[Finding]) -> 
         all.push(HostPart { name: name.into(), level, state: state.into() });
     };
     let has_front = seen.front_error.is_none() || fitness.heard;
-    if seen.has_edge() || seen.is_witness() {
+    if seen.has_edge() || seen.is_witness() || host.has_further_relay {
         for (name, down, fit, loss) in [
             ("public line", C::LineDown, fitness.line, fitness.line_loss_percent),
             ("private link", C::LinkDown, fitness.link, fitness.link_loss_percent),
@@ -38,9 +38,11 @@ pub(in crate::admin::conditions) fn parts(seen: &Seen, findings: &[Finding]) -> 
     if seen.has_edge() {
         let holder = fitness.holds_address.then_some((Level::Good, "has address"));
         add("edge", has_front, found(&[(C::EdgeDown, "down")]).or(holder));
+    }
+    if seen.has_edge() || host.has_further_relay {
         add("relay", fitness.relay == Grade::Fit, found(&[(C::RelayUnfit, "down")]));
     }
-    if !seen.is_witness() {
+    if !seen.is_witness() && !host.only_media {
         let is_its_death =
             |it: &Finding| it.site == host.site && it.condition == C::SiteDead.name();
         let has_dead_site = !seen.is_silent && findings.iter().any(is_its_death);

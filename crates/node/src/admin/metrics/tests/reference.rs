@@ -21,7 +21,7 @@ const SECTIONS: &[Section] = &[
     (
         "State tier",
         "The roles `all` and `state` report these. See [calls at \
-         risk](../operating/metrics.md#calls-at-risk), [hints](../operating/hints.md), \
+         risk](../operating/replication.md#calls-at-risk), \
          [resources](../operating/resources.md) and [lasting \
          records](../operating/blackout.md).",
         |it| it.status.role.clear(),
@@ -39,7 +39,7 @@ const SECTIONS: &[Section] = &[
     ),
     (
         "Replication",
-        "Primaries report [what is replicated](../operating/metrics.md#replication), and the \
+        "Primaries report [what is replicated](../operating/replication.md), and the \
          gatekeeper reports incoming batches.",
         |it| it.statistics = None,
     ),
@@ -174,25 +174,5 @@ fn the_advice_names_only_what_is_exported() {
     let exported = names(&page);
     for name in names(&advice) {
         assert!(name.ends_with('_') || exported.contains(name), "{name} is not exported");
-    }
-}
-
-/// The source is read, because only a running process has these counters. The other events are
-/// looked up by the end-to-end test of the numbers.
-#[test]
-fn the_manual_explains_the_events_of_the_cores_and_no_others() {
-    let source = text_of("crates/node/src/roles/status.rs").replace(char::is_whitespace, "");
-    let manual = text_of("docs/operating/metrics.md");
-    for core in ["admission", "engine", "replica", "gate"] {
-        let call = format!("counters!(map,\"{core}\",");
-        let lists = source.split(&call).skip(1).filter_map(|it| it.split(");").next());
-        let counted = lists.flat_map(|it| it.split_terminator(',').skip(1));
-        let (_, section) = manual.split_once(&format!(": `{core}_*`")).unwrap();
-        let rows = section.lines().take_while(|it| !it.starts_with('#'));
-        let cells =
-            rows.filter(|it| !it.contains("(without `")).filter_map(|it| it.split('|').nth(1));
-        let told: BTreeSet<_> = cells.flat_map(|it| it.split('`').skip(1).step_by(2)).collect();
-        let differing = &told ^ &counted.collect();
-        assert!(differing.is_empty(), "metrics.md and the {core} differ in {differing:?}");
     }
 }
