@@ -101,7 +101,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            The balancer cannot reach engine {{ $labels.engine }} of site {{ $labels.site }}
+            The edge cannot reach engine {{ $labels.engine }} of site {{ $labels.site }}
           description: The other engines do its work.
       - alert: RehomeQueueAway
         expr: rehome_queue_away == 1

@@ -73,7 +73,7 @@ pub enum Command {
     Watch(WatchArguments),
     /// Who serves which calls, where a site has several state processes.
     Partitions(PartitionsArguments),
-    /// Other sites, and the calls that are at risk; of a balancer, how it judges the sites.
+    /// Other sites, and the calls that are at risk; of an edge, how it judges the sites.
     #[command(after_help = "Examples:\n  rehome sites\n  \
         rehome sites --admin http://127.0.9.1:8080 --json")]
     Sites(Target),
@@ -131,7 +131,7 @@ pub enum Command {
     Trace(TraceArguments),
     /// The CDR of each call that has ended, once, from all sites that answer.
     ///
-    /// Ask a balancer, or name the engines of all sites. Those that do not answer are named on
+    /// Ask an edge, or name the engines of all sites. Those that do not answer are named on
     /// stderr, and the exit status is then 3.
     #[command(after_help = "Examples:\n  rehome cdrs --admin http://127.0.9.1:8080 --from 2h\n  \
         rehome cdrs --from 2026-11-01 --to 2026-12-01 --csv > november.csv\n  \
@@ -193,7 +193,7 @@ pub enum Command {
     /// The way home of calls: started, paused, aborted. `rehome sites` shows how far it is.
     #[command(subcommand)]
     Return(ReturnCommand),
-    /// The routing policy of a balancer.
+    /// The routing policy of an edge.
     #[command(subcommand)]
     Route(RouteCommand),
     /// Shows the promise: two sites on this machine, one of them killed, every call checked.

@@ -14,6 +14,7 @@ mod print;
 mod progress;
 pub mod sheet;
 mod tls;
+pub mod users_in_force;
 
 use std::process::ExitCode;
 

@@ -8,6 +8,7 @@ mod moving;
 mod outsiders;
 mod phone;
 mod plan;
+pub(crate) mod relay;
 mod wire;
 
 use std::time::{Duration, Instant};
@@ -135,6 +136,9 @@ fn try_both_halves(
     jobs.extend(SITES.map(|it| patiently(format!("site {it}"), move || site(home, layout, it))));
     for it in layout.edges() {
         jobs.push(patiently(format!("edge {}", it.name), move || edge(home, layout, it)));
+    }
+    for it in layout.further_relays() {
+        jobs.push(patiently(format!("relay {}", it.name), move || relay::check(home, layout, it)));
     }
     jobs.push(("emergency routes".into(), Box::new(|| emergency::check(home, layout))));
     if dns::has_names(layout) {

@@ -110,11 +110,12 @@ impl<'a> Expansion<'a> {
         for process in self.layout.processes_of(self.host) {
             let mut layers = vec![self.common(process)];
             match process.role {
-                Role::Balancer => layers.extend([self.edge(), self.fitness()]),
+                Role::Balancer => layers.extend([self.edge(), self.tap(), self.fitness()]),
+                Role::Tap => layers.extend([self.tap(), self.fitness()]),
                 Role::Witness => layers.extend([self.witness(), self.fitness()]),
                 role => {
                     let own = self.layout.site.get(&self.host.site.to_string());
-                    layers.extend([self.site(role), self.engine(role)]);
+                    layers.extend([self.site(role), self.engine(role), self.relays()]);
                     layers.extend(own.map(|sections| json!(sections)));
                 }
             }
@@ -258,7 +259,6 @@ impl<'a> Expansion<'a> {
             })
         };
         let others = layout.processes_near(host).into_iter().filter(|it| it.role == Role::Balancer);
-        let Relay { control, tap, http } = layout.relay(host, host.site);
         json!({
             "listener": self.listeners(),
             "member": { "listen_v6": self.second_family(), "mover": self.mover() },
@@ -271,8 +271,16 @@ impl<'a> Expansion<'a> {
                 "peers": others.skip(1).map(|it| it.admin).collect::<Vec<_>>(),
                 "peer_token_file": home.path(TOKEN),
             },
+        })
+    }
+
+    fn tap(&self) -> Value {
+        let Self { layout, host, .. } = self;
+        let Relay { control, tap, http } = layout.own_relay(host);
+        json!({
             "tap": layout.runs_relays.then(|| json!({
                 "listen": tap, "relay": control, "relay_http": http,
+                "parties_max": host.tap_parties_max,
             })),
             "storage": self.storage(false),
         })
@@ -286,6 +294,8 @@ impl<'a> Expansion<'a> {
             if layout.has_edge(it) {
                 prober["private"] = json!(layout.at(it, port::EDGE_BEACONS));
                 prober["edge"] = json!(layout.edge_id(it));
+            } else if it.site != 0 {
+                prober["private"] = json!(layout.at(it, port::EDGE_BEACONS));
             } else {
                 prober["private"] = json!(layout.at(it, port::WITNESS_BEACONS));
             }
@@ -297,6 +307,7 @@ impl<'a> Expansion<'a> {
             "shares_address": layout.address.is_some(),
             "runs_relays": layout.runs_relays,
             "probers": probers.map(prober).collect::<Vec<_>>(),
+            "further": layout.further_relays().map(prober).collect::<Vec<_>>(),
         }}})
     }
 
@@ -348,20 +359,46 @@ impl<'a> Expansion<'a> {
         })
     }
 
+    /// Whether phones are reached only through the edge that they have registered at.
+    fn has_flows(&self) -> bool {
+        self.layout.address.is_none() || !list(&self.file["listener"]).is_empty()
+    }
+
+    fn relays(&self) -> Value {
+        let Self { layout, host, .. } = self;
+        // No re-INVITE reaches a phone whose flow has died with its edge, or while a provider moves
+        // the address. So each site then prefers the other one's relays, and one death takes either
+        // the signalling or the sound.
+        let prefers_far = self.has_flows() || !layout.has_bgp();
+        let mut relays = Vec::new();
+        let mut owners = BTreeMap::new();
+        for owner in layout.relays() {
+            let Some(slot) = layout.slot(host, owner) else { continue };
+            let Relay { control, http, tap } = layout.relay(host, slot);
+            let site = if prefers_far { 3 - owner.site } else { owner.site };
+            relays.push(json!({
+                "name": owner.name, "site": site, "control": control, "http": http, "tap": tap,
+            }));
+            let calls_max =
+                owner.rtpengine.get("max-sessions").and_then(|it| it.parse::<u32>().ok());
+            let known = json!({
+                "site": owner.site, "is_further": !layout.has_edge(owner), "calls_max": calls_max,
+            });
+            owners.insert(&owner.name, known);
+        }
+        let awaiting = layout.hosts().filter(|it| layout.awaits_edition(it)).map(|it| &it.name);
+        json!({
+            "media": {
+                "relays": layout.runs_relays.then_some(relays),
+                "dead_after_ms": self.unless_set("/media/dead_after_ms", RELAY_DEAD_AFTER_MS),
+            },
+            "member": { "relays": owners, "relays_by_edition": awaiting.collect::<Vec<_>>() },
+        })
+    }
+
     fn engine(&self, role: Role) -> Value {
         let Self { layout, host, file, .. } = self;
-        let has_flows = layout.address.is_none() || !list(&file["listener"]).is_empty();
-        // No re-INVITE reaches a phone while a provider moves the address.
-        let prefers_far = has_flows || !layout.has_bgp();
-        let relay = |it: &Host| {
-            let Relay { control, http, tap } = layout.relay(host, it.site);
-            // No re-INVITE reaches a phone whose flow has died with its edge. So each site prefers
-            // the other one's relay, and one death takes either the signalling or the sound.
-            let name = &it.name;
-            let site = if prefers_far { 3 - it.site } else { it.site };
-            json!({ "name": name, "site": site, "control": control, "http": http, "tap": tap })
-        };
-        let relays: Vec<_> = layout.edges().map(relay).collect();
+        let has_flows = self.has_flows();
         let mut own_hosts = list(&file["admission"]["own_hosts"]);
         for edge in layout.edges() {
             own_hosts.push(uri_host(edge.public()).into());
@@ -376,10 +413,6 @@ impl<'a> Expansion<'a> {
                 "listen": layout.at(host, port::ENGINE_FRAMES),
                 "balancers": layout.edges().map(|it| layout.edge_id(it)).collect::<Vec<_>>(),
             }))},
-            "media": {
-                "relays": layout.runs_relays.then_some(relays),
-                "dead_after_ms": self.unless_set("/media/dead_after_ms", RELAY_DEAD_AFTER_MS),
-            },
             "admission": {
                 "own_hosts": own_hosts,
                 "nonce_s": is_by_dns.then(|| self.unless_set("/admission/nonce_s", DNS_NONCE_S)),
@@ -399,10 +432,10 @@ impl<'a> Expansion<'a> {
     /// `None` where the host runs no relay.
     pub(crate) fn rtpengine(&self) -> Option<String> {
         let Self { layout, host, .. } = self;
-        if !layout.has_edge(host) || !layout.runs_relays {
+        if !layout.has_relay(host) {
             return None;
         }
-        let Relay { control, http, tap } = layout.relay(host, host.site);
+        let Relay { control, http, tap } = layout.own_relay(host);
         let public = layout.ip(host.public());
         let mut interface = match layout.ip_here(host.public()) {
             own if own == public => own.to_string(),

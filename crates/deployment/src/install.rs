@@ -99,7 +99,8 @@ pub(crate) fn settings(
     (settings, contents): (&Settings, &Contents),
     compiled: &Compiled,
 ) -> Outcome<Installed> {
-    let layout = Layout::here(home, settings)?;
+    let mut layout = Layout::here(home, settings)?;
+    layout.assign_slots(home)?;
     let host = layout.host(name)?.clone();
     let expansion = Expansion::new(home, settings, &layout, &host);
     identity::renew(home, &host, layout.both_ips(&host), SystemTime::now())?;

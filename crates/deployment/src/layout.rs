@@ -2,12 +2,12 @@
 
 pub(crate) mod names;
 pub(crate) mod options;
+pub(crate) mod relays;
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
-use node_config::sections::applications::hosted::CONTROL_IP;
 use node_config::source::Source;
 use node_config::{Mistake, Role};
 use node_stores::directory::Settings;
@@ -33,7 +33,7 @@ pub(crate) mod port {
     pub(crate) const TIER: u16 = 9000;
     pub(crate) const SITES: u16 = 9100;
     pub(crate) const STORAGE: u16 = 9300;
-    /// That of an edge or a witness. The next two are those of the site's processes.
+    /// That of an edge, a witness or a tap. The next two are those of the site's processes.
     pub(crate) const ADMIN: u16 = 8080;
 
     /// Whether a host listens there for TCP.
@@ -71,6 +71,12 @@ pub(crate) struct Layout {
     /// The file names no relays of the operator.
     #[serde(skip)]
     pub(crate) runs_relays: bool,
+    /// The file has an edition, by which further hosts run relays too.
+    #[serde(skip)]
+    has_edition: bool,
+    /// Where this machine has the tunnels to the relays of further hosts.
+    #[serde(skip)]
+    slots: BTreeMap<String, u16>,
     /// The applications whose code the hosts run.
     #[serde(skip)]
     pub(crate) hosted: Vec<String>,
@@ -91,6 +97,13 @@ pub(crate) struct Host {
     public: Option<String>,
     /// Where the provider's NAT delivers the moving address while this host has it.
     pub(crate) floating: Option<IpAddr>,
+    /// What a further host of a site takes on: `"calls"`, `"media"` or `"both"`. One for media
+    /// needs neither etcd nor NATS. Default: with `edition = 2027` both, if phones can reach it;
+    /// otherwise calls.
+    carries: Option<String>,
+    /// Phones that its tap records, copies or has in a conference at one time. Default: as for
+    /// `tap.parties_max`.
+    pub(crate) tap_parties_max: Option<std::num::NonZeroU64>,
     /// Further options of its rtpengine, such as `table` or `port-min`.
     #[serde(default)]
     pub(crate) rtpengine: BTreeMap<String, String>,
@@ -145,6 +158,7 @@ pub(crate) struct Process<'a> {
 struct File {
     deployment: Option<Spanned<Layout>>,
     media: Option<toml::Value>,
+    edition: Option<toml::Value>,
     application: Option<toml::Value>,
 }
 
@@ -184,7 +198,7 @@ impl Layout {
 
     /// The same as this machine sees it, which binds and dials its own addresses behind their NAT.
     pub(crate) fn here(home: &Home, settings: &Settings) -> Outcome<Self> {
-        Ok(Self { interfaces: nat::known(home), ..Self::of(settings)? })
+        Ok(Self { interfaces: nat::known(home), slots: relays::slots(home), ..Self::of(settings)? })
     }
 
     /// Looks the names up. One that the DNS does not give keeps its address in `known`.
@@ -195,13 +209,14 @@ impl Layout {
     fn read(file: &str, text: &str, find: impl Fn(&str) -> Option<IpAddr>) -> Outcome<Self> {
         let read = toml::from_str(text)
             .map_err(|it| Mistake::of_configuration(file, text, &it).to_string());
-        let File { deployment: Some(section), media, application } = read? else {
+        let File { deployment: Some(section), media, edition, application } = read? else {
             return Err(format!(
                 "{file} names no hosts\n  remedy: add [deployment], as `rehome init --help` shows"
             ));
         };
         let (top, mut layout, mut found) = (section.span().start, section.into_inner(), Vec::new());
         layout.remove_brackets();
+        layout.has_edition = edition.is_some();
         layout.runs_relays = media.is_none_or(|media| media.get("relays").is_none());
         for (name, section) in application.iter().filter_map(toml::Value::as_table).flatten() {
             if section.get("hosted").and_then(toml::Value::as_bool) == Some(true) {
@@ -228,6 +243,7 @@ impl Layout {
         layout
             .addresses
             .extend(keys.into_iter().filter_map(|key| Some((key.clone(), find(&key)?))));
+        layout.check_relay_count(|what, remedy| wrong(top, what, remedy));
         layout.check_mover(|what, remedy| wrong(top, what, remedy));
         layout.check_sites(|what, remedy| wrong(top, what, remedy));
         for (index, host) in layout.hosts.iter().enumerate() {
@@ -247,9 +263,10 @@ impl Layout {
         }
     }
 
-    /// What phones send SIP to, as far as it has an IPv4 address.
+    /// What phones send SIP or RTP to, as far as it has an IPv4 address.
     fn names_of_ipv4(&self) -> impl Iterator<Item = &str> {
-        let names = self.edges().map(|edge| self.address.as_deref().unwrap_or(edge.public()));
+        let hosts = self.edges().chain(self.further_relays());
+        let names = hosts.map(|host| self.address.as_deref().unwrap_or(host.public()));
         names.filter(|name| self.addresses.get(*name).is_some_and(IpAddr::is_ipv4))
     }
 
@@ -276,6 +293,7 @@ impl Layout {
         {
             wrong(format!("`prefix_length` cannot be {length}"), &format!("write 8 to {bits}"));
         }
+        self.check_relay(host, &mut wrong);
         options::check(host, wrong);
     }
 
@@ -283,10 +301,16 @@ impl Layout {
         for site in SITES {
             let has = |key| self.site.get(&site.to_string()).is_some_and(|it| it.contains_key(key));
             match self.of_site(site).count() {
-                0 => wrong(format!("site {site} has no host"), "give one of `hosts` that `site`"),
+                0 => wrong(
+                    format!("site {site} has no host for calls"),
+                    "give one of `hosts` that `site`",
+                ),
                 2.. if !has("coordination") || !has("queue") => wrong(
                     format!("site {site} has several hosts, which need etcd and NATS"),
-                    &format!("add `coordination` and `queue` to [deployment.site.{site}]"),
+                    &format!(
+                        "add `coordination` and `queue` to [deployment.site.{site}], or give the \
+                         further hosts `carries = \"media\"`"
+                    ),
                 ),
                 _ => {}
             }
@@ -339,11 +363,12 @@ impl Layout {
         })
     }
 
+    /// The hosts that work on the calls of a site; for 0, the witnesses.
     pub(crate) fn of_site(&self, site: u16) -> impl Iterator<Item = &Host> {
-        self.hosts().filter(move |host| host.site == site)
+        self.hosts().filter(move |host| host.site == site && !host.is_only_for_media())
     }
 
-    /// The first host of each site has its edge, its relay and its recordings.
+    /// The first host of each site has its edge, a relay and its recordings.
     pub(crate) fn edges(&self) -> impl Iterator<Item = &Host> {
         SITES.into_iter().filter_map(|site| self.of_site(site).next())
     }
@@ -397,14 +422,6 @@ impl Layout {
         (self.has_edge(host) && host.floating.is_none()).then(|| self.ip(name))
     }
 
-    /// The relay of a site, or the tunnel to it, on the loopback of `host`. Hosts that are tried on
-    /// one machine keep to their own addresses, and the others avoid that of a packaged rtpengine.
-    pub(crate) fn relay(&self, host: &Host, site: u16) -> Relay {
-        let own = Some(self.ip(&host.address)).filter(IpAddr::is_loopback);
-        let at = |port| (own.unwrap_or(CONTROL_IP.into()), port + 10 * site).into();
-        Relay { control: at(2203), tap: at(2204), http: at(2205) }
-    }
-
     /// Where the edge of a host binds its socket for SIP over UDP.
     pub(crate) fn sip_here(&self, host: &Host) -> SocketAddr {
         let own = self.ip_here(self.address.as_deref().unwrap_or(host.public()));
@@ -429,8 +446,12 @@ impl Layout {
         let mut all = Vec::from_iter(self.has_edge(host).then_some(("edge", Role::Balancer, 0)));
         match (host.site, self.of_site(host.site).count()) {
             (0, _) => all.push(("witness", Role::Witness, 0)),
+            _ if host.is_only_for_media() => {}
             (_, 1) => all.push(("site", Role::All, 1)),
             _ => all.extend([("site", Role::State, 1), ("engine", Role::Engine, 2)]),
+        }
+        if self.has_further_relay(host) {
+            all.push(("tap", Role::Tap, 0));
         }
         let process = |(name, role, place)| Process {
             host,

@@ -23,15 +23,18 @@ mod layout;
 mod link;
 mod merging;
 mod nat;
+mod ng;
 mod preview;
 mod proposal;
 mod records;
 pub mod service;
+mod users_in_force;
 mod working_copy;
 
 pub use home::Home;
 pub use layout::is_deployment;
 pub use preview::{HostPreview, preview};
+pub use users_in_force::await_users;
 
 /// A result whose error is for the operator.
 pub type Outcome<T = ()> = Result<T, String>;

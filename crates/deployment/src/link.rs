@@ -44,6 +44,10 @@ pub(crate) enum Request {
     Sync(Message),
     /// The reply is how the call went.
     Drill(DrillCall),
+    /// The reply is how RTP from here has passed the relay of this further host.
+    DrillRelay(String),
+    /// The reply is the two public ports of a brief session at the relay of the host.
+    DrillSession,
     /// After the reply, the connection leads to the relay of the host.
     Tunnel { is_http: bool },
     /// A question about hosted applications, which their gateway reads and answers.

@@ -5,6 +5,7 @@
 
 mod child;
 mod conditions;
+mod kernel;
 mod peers;
 mod probe;
 mod rebase;
@@ -127,12 +128,12 @@ fn keep_files(home: &Home, name: &str, compiled: &Compiled, supervisor: &Supervi
     let (token, mut position) = (identity::make(home)?.token, None);
     let (mut follow_at, mut review_at) = (Instant::now(), Instant::now());
     loop {
-        if let Ok(Some(_)) = Retired::get(&service.store, &token) {
-            let remedy = format!("to use it again, delete {} and join", home.0.display());
-            return Err(format!("{}: {remedy}", link::RETIRED));
-        }
         let (now, end) = (Instant::now(), service.store.end().ok());
         if std::mem::replace(&mut position, end) != end || now >= follow_at {
+            if let Ok(Some(_)) = Retired::get(&service.store, &token) {
+                let remedy = format!("to use it again, delete {} and join", home.0.display());
+                return Err(format!("{}: {remedy}", link::RETIRED));
+            }
             (service.refusal, follow_at) = (service.follow().err(), now + RETRY_EVERY);
         }
         applications.follow(&service.installed);
@@ -217,7 +218,8 @@ impl Service<'_> {
                     !away.contains_key(name)
                         && states.get(name).is_some_and(|it| it.seen == installed.edition)
                 };
-                let is_alone = site != 0 && !backup.any(|host| lives(&host.name));
+                let is_alone =
+                    installed.host.works_on_calls() && !backup.any(|host| lives(&host.name));
                 state.waits =
                     rollout::obstacle(&installed.edition, before, &states, &statuses, is_alone);
                 if state.waits.is_none() {

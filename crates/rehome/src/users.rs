@@ -1,6 +1,7 @@
 //! The commands of `rehome users`: asks for passwords and prints what was done.
 
 mod arguments;
+mod in_force;
 mod sheets;
 
 use std::io::{self, BufRead, IsTerminal, Read, Write};
@@ -25,16 +26,7 @@ struct Report {
 }
 
 pub(crate) fn run(command: &Command, compiled: &Compiled) -> ExitCode {
-    let common = match command {
-        Command::Add(add) => &add.common,
-        Command::List(common)
-        | Command::Export(common)
-        | Command::Import { common, .. }
-        | Command::Remove { common, .. }
-        | Command::Lock { common, .. }
-        | Command::Unlock { common, .. }
-        | Command::Check { common, .. } => common,
-    };
+    let common = command.common();
     let report = load(common.config.as_deref(), compiled)
         .and_then(|config| carry_out(command, &config))
         .unwrap_or_else(|text| Report { json: json!({ "error": text }), text, is_good: false });
@@ -69,6 +61,14 @@ fn carry_out(command: &Command, config: &Config) -> Result<Report, String> {
     let file = file.map(|file| file.display().to_string()).unwrap_or_default();
     if config.source.process().is_some() && report.json["source"] == file {
         report.text += &format!("\nThe processes learn of it by `rehome apply {file}`.");
+    } else if report.is_good && command.waits() {
+        let warnings = in_force::wait(config);
+        if !command.common().json {
+            warnings.iter().for_each(|warning| eprintln!("warning: {warning}"));
+        }
+        if !warnings.is_empty() {
+            report.json["warnings"] = warnings.into();
+        }
     }
     Ok(report)
 }

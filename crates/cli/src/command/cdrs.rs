@@ -52,7 +52,7 @@ pub struct CdrsArguments {
     /// Leaves out the numbers that callers have withheld, for a list that a customer gets.
     #[arg(long)]
     pub hide_withheld: bool,
-    /// The admin address of a balancer, or those of engines with commas between them.
+    /// The admin address of an edge, or those of engines with commas between them.
     /// REHOME_ADMIN when absent.
     #[arg(long, default_value = crate::address::all_by_default())]
     #[arg(value_name = "URL,...", value_delimiter = ',')]

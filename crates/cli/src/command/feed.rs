@@ -1,5 +1,6 @@
 //! `rehome events` and `rehome legs`: print the feed page after page, from whichever host answers.
 
+mod doubles;
 pub(super) mod lines;
 
 use std::io::{self, Write};
@@ -15,6 +16,7 @@ use serde_json::Value;
 use super::Target;
 use super::cdrs::{INCOMPLETE, moment, refuse_unknown_tenant};
 use crate::client::{Client, ClientError};
+use doubles::Doubles;
 use lines::Form;
 
 /// How long a node may hold a request of `--follow`.
@@ -149,10 +151,17 @@ impl<'a> Pages<'a> {
             refuse_unknown_tenant(&self.clients[0], tenant)?;
         }
         out.write_all(form.titles().as_bytes())?;
+        // Whoever reads in instalments has to compare ranks anyway.
+        let is_bill =
+            self.query.once && !self.selection.follow && self.selection.cursor_file.is_none();
+        let mut doubles = Doubles::default();
         loop {
             // Nobody is billed for a drill.
             for event in page.events.iter().filter(|it| !self.query.once || it["drill"] != true) {
                 out.write_all(form.line(event).as_bytes())?;
+                if is_bill {
+                    doubles.note(event);
+                }
             }
             out.flush()?;
             if let Some(file) = &self.selection.cursor_file
@@ -167,6 +176,10 @@ impl<'a> Pages<'a> {
             });
             self.warn(silent.collect());
             if !page.more && !self.selection.follow {
+                if let Some(warning) = doubles.warning() {
+                    eprintln!("{warning}");
+                    return Ok(INCOMPLETE.into());
+                }
                 let is_whole = page.out_of_reach.is_empty() && !self.has_skipped;
                 return Ok(if is_whole { ExitCode::SUCCESS } else { INCOMPLETE.into() });
             }

@@ -152,7 +152,7 @@ impl Cluster {
             });
             Ok(up.then_some(()))
         })?;
-        found.ok_or_else(|| Problem::new(format!("the balancer does not find site {site}")))
+        found.ok_or_else(|| Problem::new(format!("the edge does not find site {site}")))
     }
 
     /// An error when a process that should run has ended.

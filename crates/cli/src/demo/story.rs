@@ -53,7 +53,7 @@ impl<'a> Story<'a> {
         };
         let (caller, callee) = (bind()?, bind()?);
         let callee_addr = callee.local_addr().map_err(Problem::during("cannot open a port"))?;
-        progress.begin("starts a balancer and two sites");
+        progress.begin("starts an edge and two sites");
         let setting = Setting {
             session_expires_s: u32::try_from(plan.session_expires.as_secs()).unwrap_or(u32::MAX),
             allow_forget: options.break_promise,

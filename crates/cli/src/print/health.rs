@@ -47,7 +47,7 @@ fn judged(health: &SiteHealth) -> String {
 fn name(one: &Observation) -> String {
     match one.kind.as_str() {
         "witness" => format!("witness {}", one.name),
-        "balancer" => "this balancer".into(),
+        "balancer" => "this edge".into(),
         _ => one.name.clone(),
     }
 }

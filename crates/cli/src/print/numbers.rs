@@ -83,6 +83,12 @@ fn shortage(Need { of, needed, room }: &Need) -> String {
         "memory" => format!("{} of memory, and it has {}", size(*needed), size(*room)),
         "cpu" if *room == 0 => "it has no engine".into(),
         "cpu" => format!("{:.2} cores, and it may use {:.2}", cores(needed), cores(room)),
+        "relay_calls" => {
+            format!("{needed} relayed calls, and the relays that are left hold {room}")
+        }
+        "relay_packets" => {
+            format!("{needed} RTP packets a second, and the relays that are left carry {room}")
+        }
         of => format!("{needed} of {of}, and it has {room}"),
     }
 }

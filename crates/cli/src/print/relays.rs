@@ -1,11 +1,11 @@
 //! Prints the media relays, one on each line.
 
-use admin_api::{HopState, RelayStatus};
+use admin_api::{HopState, RelayStatus, RelayUsage};
 
 use super::{Lines, span};
 
 pub(super) fn add(lines: &mut Lines, relays: &[RelayStatus]) {
-    for RelayStatus { name, control, site, state, for_ms, sessions, .. } in relays {
+    for RelayStatus { name, control, site, state, for_ms, sessions, usage, .. } in relays {
         // In a deployment, each site may prefer the relay that stands at the other one.
         let place = site.map_or("at an edge".into(), |site| format!("preferred by site {site}"));
         let state = match state {
@@ -13,11 +13,23 @@ pub(super) fn add(lines: &mut Lines, relays: &[RelayStatus]) {
             HopState::Silent => format!("SILENT for {}", span(*for_ms)),
             _ => "not known yet".into(),
         };
+        let now = usage.map(carried).unwrap_or_default();
         lines.add(
             "relay",
-            format!("{name} ({control}) {place}: {state}; {sessions} sessions begun"),
+            format!("{name} ({control}) {place}: {state}; {sessions} sessions begun{now}"),
         );
     }
+}
+
+fn carried(usage: RelayUsage) -> String {
+    let mut text = format!("; {} of {} calls", usage.calls, usage.calls_max);
+    if usage.kernel_packets_per_s > 0 {
+        text += ", in the kernel";
+    }
+    if usage.crowded {
+        text += ", CROWDED";
+    }
+    text
 }
 
 #[cfg(test)]

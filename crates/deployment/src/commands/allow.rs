@@ -51,7 +51,7 @@ pub(super) fn allow(home: &Home, given: Option<&str>) -> Outcome<Report> {
         return Ok(Report { text, json: json!({ "allowed": true }), status: 0 });
     }
     text += " Keep it as secret as a password of root.";
-    for host in others().filter(|host| host.site != 0) {
+    for host in others().filter(|host| host.works_on_calls()) {
         text += &format!("\n  at {}: sudo rehome hosting allow {}", host.name, key.0);
     }
     Ok(Report { text, json: json!({ "allowed": true, "key": key.0 }), status: 0 })

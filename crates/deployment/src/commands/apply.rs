@@ -18,7 +18,7 @@ use crate::entries::{Kind as _, Member, Retired, State};
 use crate::home::{FILES, Home};
 use crate::install::Installed;
 use crate::layout::Layout;
-use crate::link::Link;
+use crate::link::{Link, not_joined};
 use crate::proposal::{self, Proposal, Trial};
 use crate::{About as _, Outcome, edition, within, working_copy};
 
@@ -122,6 +122,7 @@ pub(super) fn propose(
         let how = if *needs_restart { " (restarts one host after the other)" } else { "" };
         text += &format!("{key}: {before} -> {after}{how}\n");
     }
+    text += &super::next_steps::new_relays(&Layout::of(&old.settings)?, &layout);
     let Some(wait_s) = wait_s else {
         let json = json!({ "outcome": "dry_run", "differences": differences });
         return Ok(Report { text: text + "Nothing was changed.", json, status: 0 });
@@ -145,7 +146,11 @@ pub(super) fn propose(
         wait_s = if began.elapsed().as_secs() >= wait_s { 1 } else { wait_s };
         hosts.insert(name, problem);
     }
-    let (outcome, status, last) = match hosts.values().all(Option::is_none) {
+    // A host can only be invited once the file names it, and it gets the file when it joins.
+    let is_applied = hosts
+        .iter()
+        .all(|(name, problem)| problem.as_ref().is_none_or(|why| *why == not_joined(name)));
+    let (outcome, status, last) = match is_applied {
         true => ("applied", 0, "The file is applied."),
         false => ("partly", 3, "The file is stored. Each host takes it when its obstacle is gone."),
     };
@@ -170,6 +175,9 @@ fn refuse_harm_to_hosts(home: &Home, store: &Store, old: &Layout, new: &Layout) 
                 let remedy = "stop it, give it another name, wipe it, and let it join again";
                 return Err(format!("{name} cannot change its site\n  remedy: {remedy}"));
             }
+            // A service that is stopped moves the calls off its relay while all still know that.
+            Ok(is) if old.has_further_relay(was) && !new.has_relay(is) => "takes its relay away",
+            Ok(is) if was.works_on_calls() && !is.works_on_calls() => "takes its calls away",
             Ok(is) if new.ip(&is.address) == old.ip(&was.address) => continue,
             Ok(_) => "gives it another address",
             Err(_) => "would shut it out for good",
@@ -269,12 +277,21 @@ fn differences(
         after: Some("a new content".into()),
         ..ConfigDifference::default()
     });
+    let are_relays_derived = before.iter().chain(after).all(|it| it.layout.runs_relays);
     let [before, after] = [old, new].map(|it| hosts_of(&it.settings.text));
+    let mut needs_restart = false;
+    if are_relays_derived && before != after {
+        // The operator has not written these keys, so the line of the hosts stands for them.
+        let is_of_relay = |key: &str| key.starts_with("media.relays.");
+        needs_restart = all.values().any(|it| it.needs_restart && is_of_relay(&it.key));
+        all.retain(|key, _| !is_of_relay(key));
+    }
     let key = "deployment".into();
     let hosts = (before != after).then(|| ConfigDifference {
         key,
         before,
         after,
+        needs_restart,
         ..ConfigDifference::default()
     });
     hosts.into_iter().chain(all.into_values()).chain(files).collect()

@@ -216,7 +216,7 @@ pub(super) fn await_hosts(
 }
 
 pub(super) fn hosts_away(home: &Home, store: &Store, layout: &Layout) -> Vec<String> {
-    let names = layout.hosts().filter(|host| host.site != 0).map(|host| host.name.clone());
+    let names = layout.hosts().filter(|host| host.works_on_calls()).map(|host| host.name.clone());
     names.filter(|name| Link::to(home, store, name).is_err()).collect()
 }
 

@@ -44,8 +44,10 @@ pub(super) fn of(layout: &Layout, file: &Value) -> String {
     }
     let mut sip: Vec<_> = layout.edges().map(|edge| layout.sip(edge).to_string()).collect();
     sip.dedup();
+    let senders: Vec<_> = layout.edges().chain(layout.further_relays()).map(Host::public).collect();
+    let senders = senders.join(" and ");
     parts.push(format!(
-        "At the carrier, enter and allow {}.\nRTP comes from {both}.",
+        "At the carrier, enter and allow {}.\nRTP comes from {senders}.",
         sip.join(", and as the next address ")
     ));
     parts.extend(private_edges(layout));
@@ -68,16 +70,28 @@ fn ports(layout: &Layout, file: &Value) -> String {
     let names: Vec<_> = layout.edges().map(|edge| edge.name.as_str()).collect();
     let is_large = SITES.iter().any(|site| layout.of_site(*site).count() > 1);
     let of_tier = if is_large { "8080-8082, 9000" } else { "8080-8081" };
+    let further: String = layout.further_relays().map(line_of_relay).collect();
     format!(
-        "Open these ports:\n  to everybody, at {}:  {}\n  \
+        "Open these ports:\n  to everybody, at {}:  {}\n{further}  \
          between the hosts:  UDP 6060-6062, 29999; TCP 7400, {of_tier}, 9100, 9300",
         names.join(" and "),
         public.join(", ")
     )
 }
 
-fn ports_of_relay(edge: &Host) -> String {
-    match rtp_ports(edge).filter(|ports| *ports != RTP_PORTS) {
+/// The ports to open for a changed file.
+pub(super) fn new_relays(old: &Layout, new: &Layout) -> String {
+    let known: Vec<_> = old.relays().map(line_of_relay).collect();
+    let lines: String = new.relays().map(line_of_relay).filter(|it| !known.contains(it)).collect();
+    if lines.is_empty() { lines } else { format!("These ports must be open:\n{lines}") }
+}
+
+fn line_of_relay(host: &Host) -> String {
+    format!("  to everybody, at {}:  {}\n", host.name, ports_of_relay(host))
+}
+
+pub(super) fn ports_of_relay(host: &Host) -> String {
+    match rtp_ports(host).filter(|ports| *ports != RTP_PORTS) {
         Some(ports) => format!("UDP {}-{}", ports.start(), ports.end()),
         None => format!("UDP {}-{}", RTP_PORTS.start(), port::PUBLIC_BEACONS),
     }
@@ -121,6 +135,16 @@ mod tests {
         assert!(usual.contains("UDP 5060, UDP 20000-29999\n"), "{usual}");
         let wide = ports(&layout("", "port-min = '30000', port-max = '60000'"), &Value::Null);
         assert!(wide.contains("UDP 20000-29999, UDP 30000-60000\n"), "{wide}");
+    }
+
+    #[test]
+    fn the_ports_of_a_further_relay_are_named() {
+        let further = "} }, { name = 'c', site = 2, address = '192.0.2.3', carries = 'media', \
+                       rtpengine = {";
+        let grown = layout("", further);
+        let line = "\n  to everybody, at c:  UDP 20000-29999\n";
+        assert!(ports(&grown, &Value::Null).contains(line));
+        assert_eq!(new_relays(&layout("", ""), &grown), format!("These ports must be open:{line}"));
     }
 
     #[test]

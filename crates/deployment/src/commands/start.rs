@@ -45,6 +45,10 @@ pub(super) fn begin(
     if !how.no_start {
         check_machine(&installed).map_err(|why| format!("{why}, and run this command again"))?;
     }
+    if installed.layout.has_further_relay(&installed.host) {
+        let ports = super::next_steps::ports_of_relay(&installed.host);
+        eprintln!("note: open {ports} to everybody, and have the carrier allow RTP from here");
+    }
     home.write(home::NAME, name)?;
     drop(store);
     let is_default = home.is_default();
@@ -95,7 +99,7 @@ fn check_machine(installed: &Installed) -> Outcome {
         eprintln!("note: {} is taken to reach this machine by NAT, at {public}", host.public());
     }
     let [known, own] = layout.both_ips(host);
-    if known != own && host.site != 0 && layout.of_site(host.site).count() > 1 {
+    if known != own && host.works_on_calls() && layout.of_site(host.site).count() > 1 {
         let remedy = "give all hosts an `address` in a private network or a VPN";
         return Err(format!("a site of several hosts cannot meet through NAT\n  remedy: {remedy}"));
     }
@@ -105,8 +109,7 @@ fn check_machine(installed: &Installed) -> Outcome {
         .map(|it| it.admin)
         .chain([layout.at(host, port::SERVICE)]);
     let udp = layout.has_edge(host).then(|| layout.sip_here(host));
-    let udp =
-        udp.into_iter().chain(rtpengine.as_ref().map(|_| layout.relay(host, host.site).control));
+    let udp = udp.into_iter().chain(rtpengine.as_ref().map(|_| layout.own_relay(host).control));
     let tried = tcp.map(|at| (at, TcpListener::bind(at).err()));
     let mut tried = tried.chain(udp.map(|at| (at, UdpSocket::bind(at).err())));
     match tried

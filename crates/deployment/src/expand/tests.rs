@@ -78,3 +78,74 @@ fn a_line_for_bird_cannot_leave_its_protocol() {
         assert!(refusal.contains("BIRD cannot be given the line"), "{refusal}");
     }
 }
+
+/// Hosts a and b with public addresses, and further hosts of site 1 with their keys.
+fn grown(top: &str, further: &[(u8, &str)]) -> Outcome<Settings> {
+    let mut text = format!(
+        "{top}\n[deployment]\nsite.1 = {{ coordination = {{}}, queue = {{}} }}\nhosts = [\n\
+         {{ name = 'a', site = 1, address = '10.1.0.1', public = '192.0.2.1' }},\n\
+         {{ name = 'b', site = 2, address = '10.2.0.1', public = '192.0.2.2' }},\n"
+    );
+    for (nth, keys) in further {
+        text += &format!("{{ {keys} name = 'h{nth}', site = 1, address = '10.1.0.{nth}' }},\n");
+    }
+    text += "]";
+    let addresses = Layout::resolve("d.toml", &text, &Settings::default())?.addresses().clone();
+    Ok(Settings { text, addresses, ..Settings::default() })
+}
+
+#[test]
+fn a_further_host_relays_only_by_its_key_or_the_edition() {
+    for (top, keys, wanted) in [
+        ("", "public = '192.0.2.3',", "site engine"),
+        ("edition = 2027", "", "site engine"),
+        ("edition = 2027", "public = '192.0.2.3',", "site engine tap"),
+        ("edition = 2027", "public = '192.0.2.3', carries = 'calls',", "site engine"),
+        ("", "public = '192.0.2.3', carries = 'both',", "site engine tap"),
+        ("", "public = '192.0.2.3', carries = 'media',", "tap"),
+    ] {
+        let layout = Layout::of(&grown(top, &[(3, keys)]).unwrap()).unwrap();
+        let processes = layout.processes_of(layout.host("h3").unwrap());
+        let names: Vec<_> = processes.iter().map(|process| process.name).collect();
+        assert_eq!(names.join(" "), wanted, "{top} {keys}");
+    }
+    for (top, keys, wanted) in [
+        ("", "carries = 'media',", "give it a `public`"),
+        ("", "carries = 'sound',", "`carries` cannot be"),
+        ("media.relays = []", "carries = 'media',", "your own relays"),
+    ] {
+        let refusal = grown(top, &[(3, keys)]).err().unwrap();
+        assert!(refusal.contains(wanted), "{refusal}");
+    }
+}
+
+#[test]
+fn a_relay_keeps_its_ports_when_another_host_goes_and_a_new_one_comes() {
+    let folder = Scratch::new("slots");
+    let home = Home(folder.path().into());
+    let ports = |numbers: [u8; 2]| -> Vec<u16> {
+        let further = numbers.map(|nth| (nth, "public = '192.0.2.3', carries = 'media',"));
+        let mut layout = Layout::here(&home, &grown("", &further).unwrap()).unwrap();
+        layout.assign_slots(&home).unwrap();
+        let a = layout.host("a").unwrap();
+        let slots = layout.relays().filter_map(|owner| layout.slot(a, owner));
+        slots.map(|slot| layout.relay(a, slot).control.port()).collect()
+    };
+    assert_eq!(ports([3, 4]), [2213, 2223, 2236, 2239]);
+    assert_eq!(ports([4, 5]), [2213, 2223, 2239, 2242]);
+    assert_eq!(ports([5, 6]), [2213, 2223, 2242, 2245], "an engine may still know h3 at 2236");
+    for newest in 7..=35 {
+        assert!(ports([5, newest])[3] > 2245);
+    }
+    assert_eq!(ports([5, 36]), [2213, 2223, 2242, 2236], "the ports do not grow without end");
+}
+
+#[test]
+fn a_further_relay_needs_both_address_families_if_an_edge_has_them() {
+    let mut settings = grown("edition = 2027", &[(3, "public = '192.0.2.3',")]).unwrap();
+    for (public, is_valid) in [("192.0.2.1", false), ("192.0.2.3", true)] {
+        let key = crate::layout::names::key_of_v6(public);
+        settings.addresses.insert(key, "2001:db8::1".parse().unwrap());
+        assert_eq!(Layout::of(&settings).is_ok(), is_valid);
+    }
+}

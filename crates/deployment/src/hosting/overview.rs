@@ -25,7 +25,7 @@ pub(crate) struct Overview {
 impl Overview {
     pub(crate) fn of(store: &Store, layout: &Layout, name: &str) -> Outcome<Self> {
         let mut hosts = BTreeMap::new();
-        for host in layout.hosts().filter(|host| host.site != 0) {
+        for host in layout.hosts().filter(|host| host.works_on_calls()) {
             let mut at_host = AtHost::get(store, &host.name)?.unwrap_or_default();
             let running = at_host.applications.remove(name).unwrap_or_default();
             hosts.insert(host.name.clone(), at_host.is_allowed.then_some(running));

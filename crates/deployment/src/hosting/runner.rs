@@ -96,7 +96,8 @@ impl Runner {
                 follow_at = Instant::now() + FOLLOW_EVERY;
             }
             self.turn();
-            std::thread::sleep(LOOK_EVERY);
+            let is_idle = lock(&self.gateway.applications).is_empty();
+            std::thread::sleep(if is_idle { FOLLOW_EVERY } else { LOOK_EVERY });
         }
     }
 

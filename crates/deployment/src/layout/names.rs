@@ -13,7 +13,7 @@ use crate::Outcome;
 const V6_KEY: &str = " over IPv6";
 
 /// The key under which the settings have the IPv6 address of a name that also has IPv4.
-pub(super) fn key_of_v6(name: &str) -> String {
+pub(crate) fn key_of_v6(name: &str) -> String {
     format!("{name}{V6_KEY}")
 }
 

@@ -59,11 +59,15 @@ pub(super) fn check(host: &Host, mut wrong: impl FnMut(String, &str)) {
     }
     let beacons = port::PUBLIC_BEACONS;
     // A stream also takes the port after its own, for RTCP.
-    let is_clear =
-        |ports: RangeInclusive<u16>| *ports.end() < beacons - 1 || *ports.start() > beacons;
+    let is_clear = |ports: RangeInclusive<u16>| {
+        *ports.start() > port::WITNESS && (*ports.end() < beacons - 1 || *ports.start() > beacons)
+    };
     if !rtp_ports(host).is_some_and(is_clear) {
-        let remedy =
-            format!("write a range that ends below {} or begins above {beacons}", beacons - 1);
+        let remedy = format!(
+            "write a range above {} that ends below {} or begins above {beacons}",
+            port::WITNESS,
+            beacons - 1
+        );
         wrong(format!("{} cannot have this `port-min` and `port-max`", host.name), &remedy);
     }
     // Outside its `protocol`, or in a file that it includes, a line could have BIRD write any file.

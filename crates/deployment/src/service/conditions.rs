@@ -100,6 +100,8 @@ fn hosts(store: &Store, Installed { layout, .. }: &Installed) -> Outcome<Vec<Hos
         edge: (layout.has_edge(host) && layout.address.is_none())
             .then(|| layout.edge_id(host).to_string()),
         public: layout.has_edge(host).then(|| host.public().into()),
+        has_further_relay: layout.has_further_relay(host),
+        only_media: host.is_only_for_media(),
         has_joined: members.contains_key(&host.name),
         ..HostOverview::default()
     });

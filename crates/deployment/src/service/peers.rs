@@ -9,7 +9,7 @@ use node_stores::directory::LOOK_EVERY;
 use crate::entries::{Kind as _, Retired};
 use crate::home::Home;
 use crate::install::Installed;
-use crate::layout::Layout;
+use crate::layout::{Host, Layout};
 use crate::link::{self, Link};
 use crate::{Outcome, identity};
 
@@ -60,10 +60,9 @@ impl Peers {
     fn converse(&self, home: &Home, name: &str) -> Outcome {
         let store = home.store()?;
         let mut link = Link::to(home, &store, name)?;
-        // A change outlasts this site only at a host that would serve its calls then.
         let layout = Layout::of(&store.settings()?)?;
-        let site = layout.host(name)?.site;
-        let is_backup = site != 0 && layout.host(&home.name()?).is_ok_and(|own| own.site != site);
+        let other = layout.host(name)?;
+        let is_backup = layout.host(&home.name()?).is_ok_and(|own| backs_up(other, own));
         while link::is_pinned(&store, name, &link.pin) {
             let exchanged = link.exchange(&store);
             if exchanged.as_ref().is_err_and(|why| why == link::RETIRED) {
@@ -94,5 +93,28 @@ impl Peers {
             .into_iter()
             .filter_map(|(name, it)| Some((name, it?.err()?)))
             .collect()
+    }
+}
+
+/// A change outlasts the site of `own` only at a host that would serve its calls then.
+fn backs_up(other: &Host, own: &Host) -> bool {
+    other.works_on_calls() && other.site != own.site
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn host(keys: &str) -> Host {
+        toml::from_str(&format!("name = 'a'\naddress = '192.0.2.1'\n{keys}")).unwrap()
+    }
+
+    #[test]
+    fn a_change_is_replicated_only_at_a_host_for_calls_of_the_other_site() {
+        let own = host("site = 1");
+        assert!(backs_up(&host("site = 2"), &own));
+        for keys in ["site = 0", "site = 1", "site = 2\ncarries = 'media'"] {
+            assert!(!backs_up(&host(keys), &own), "{keys}");
+        }
     }
 }

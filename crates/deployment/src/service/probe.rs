@@ -11,10 +11,10 @@ use cli::ClientError;
 use serde_json::json;
 use supervision::{Answer, Bgp, PROBE_WITHIN, Program, Progress, Route};
 
-use crate::Outcome;
 use crate::home::Home;
 use crate::install::Installed;
 use crate::nat::is_local;
+use crate::{Outcome, ng};
 
 /// These are two commands for rtpengine, and a part of its reply to the second, in bencode.
 const PING: &str = "d7:command4:pinge";
@@ -53,7 +53,8 @@ impl Probe {
             let program = Program::named(process.name).expect("each process is a program");
             let client = home.client(process.admin)?.waiting(PROBE_WITHIN);
             let admin = Admin { ip: process.admin.ip(), client };
-            if program == Program::Edge {
+            // At a further host, the tap takes the order to drain in place of an edge.
+            if matches!(program, Program::Edge | Program::Tap) {
                 edge = Some(admin.clone());
             }
             let probe = match program {
@@ -63,7 +64,7 @@ impl Probe {
             all.push((program, probe));
         }
         if installed.rtpengine.is_some() {
-            let control = layout.relay(host, host.site).control;
+            let control = layout.own_relay(host).control;
             all.push((Program::Relay, Self::Relay { control, edge }));
         }
         if installed.bird.is_some() {
@@ -94,7 +95,7 @@ impl Probe {
             }
             Self::Edge { admin, .. } => admin.ask_edge(bgp).or_else(failure),
             Self::Process(admin) => admin.ask("/v1/health").or_else(failure),
-            Self::Relay { control, .. } => ask_relay(*control, PING).map(|_| Answer::Ready),
+            Self::Relay { control, .. } => ng::ask(*control, PING).map(|_| Answer::Ready),
             Self::Bird => ask_bird(route),
         };
         match asked {
@@ -110,7 +111,7 @@ impl Probe {
     pub(super) fn drain(&self) -> Progress {
         if let Self::Relay { control, edge: Some(edge) } = self
             && edge.ask_to_drain()
-            && ask_relay(*control, LIST_ONE).is_ok_and(|reply| !reply.contains(EMPTY_LIST))
+            && ng::ask(*control, LIST_ONE).is_ok_and(|reply| !reply.contains(EMPTY_LIST))
         {
             return Progress::CallsLeave;
         }
@@ -165,19 +166,6 @@ fn failure(error: ClientError) -> io::Result<Answer> {
         ClientError::Unreachable { error, .. } => Err(error),
         other => Ok(Answer::Unknown(other.to_string())),
     }
-}
-
-fn ask_relay(control: SocketAddr, command: &str) -> io::Result<String> {
-    let socket = UdpSocket::bind((control.ip(), 0))?;
-    socket.connect(control)?;
-    socket.set_read_timeout(Some(PROBE_WITHIN))?;
-    // rtpengine answers a known cookie from its cache.
-    let cookie = node_base::clock::wall_time().0;
-    let port = socket.local_addr()?.port();
-    socket.send(format!("service-{cookie}-{port} {command}").as_bytes())?;
-    let mut reply = [0; 256];
-    let length = socket.recv(&mut reply)?;
-    Ok(String::from_utf8_lossy(&reply[..length]).into_owned())
 }
 
 fn ask_bird(route: Route) -> io::Result<Answer> {

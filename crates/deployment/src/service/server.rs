@@ -95,12 +95,7 @@ fn converse(
                 answer(home, &store, unstored, &mut Pages::default(), (&token, source), &request)
                     .is_ok()
             };
-            return Ok(tunnel::far_end(
-                &mut stream,
-                layout.relay(own, own.site),
-                is_http,
-                &counts,
-            )?);
+            return Ok(tunnel::far_end(&mut stream, layout.own_relay(own), is_http, &counts)?);
         }
     }
 }
@@ -132,6 +127,8 @@ fn answer(
             Ok(json!(store.offer(Some(heard))?))
         }
         Request::Tunnel { .. } | Request::Hosting(_) => Ok(Value::Null),
+        Request::DrillSession => Ok(json!(drill::relay::open(home, store)?)),
+        Request::DrillRelay(host) => drill::relay::send_through(home, store, host).map(Into::into),
         Request::Drill(call) => drill::call::make(home, store, call).map(Into::into),
     }
 }

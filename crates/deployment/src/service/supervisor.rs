@@ -16,6 +16,7 @@ use node_stores::directory::unstored::Outbox;
 use supervision::{Input, Output, Problem, Program};
 
 use super::child::{Child, Question};
+use super::kernel::Kernel;
 use super::probe::{self, Probe};
 use crate::entries::Crash;
 use crate::home::{Home, PROCESSES};
@@ -42,6 +43,7 @@ struct Shared {
     next: BTreeMap<Program, (Arc<Installed>, Probe)>,
     processes: BTreeMap<Program, Process>,
     is_ending: bool,
+    kernel: Kernel,
 }
 
 struct Process {
@@ -70,6 +72,7 @@ impl Supervisor {
             next: BTreeMap::new(),
             processes: BTreeMap::new(),
             is_ending: false,
+            kernel: Kernel::of_environment(),
         };
         let unstored = Arc::new(Outbox::new().about("a pair of sockets")?);
         Ok(Self { home: home.clone(), own, unstored, shared: Mutex::new(shared) })
@@ -102,7 +105,11 @@ impl Supervisor {
         match output {
             Output::Start(program) => {
                 let (started_with, probe) = shared.next[&program].clone();
-                let child = Child::start(program, self.command(program, &started_with), probe);
+                let mut command = self.command(program, &started_with);
+                if program == Program::Relay && !started_with.host.rtpengine.contains_key("table") {
+                    command.args(shared.kernel.argument(std::time::Instant::now()));
+                }
+                let child = Child::start(program, command, probe);
                 let process = Process { child, started_with, freshness: Freshness::Current };
                 shared.processes.insert(program, process);
             }
@@ -137,10 +144,12 @@ impl Supervisor {
                 .arg(probe::bird_socket())
                 .arg("-c")
                 .arg(self.home.path(BIRD)),
-            Program::Edge | Program::Engine | Program::Site | Program::Witness => command
-                .arg(&self.own)
-                .args(["serve", "--name", program.name(), "--config"])
-                .arg(self.home.path(PROCESSES)),
+            Program::Edge | Program::Engine | Program::Site | Program::Tap | Program::Witness => {
+                command
+                    .arg(&self.own)
+                    .args(["serve", "--name", program.name(), "--config"])
+                    .arg(self.home.path(PROCESSES))
+            }
         };
         command
     }

@@ -3,9 +3,10 @@
 //! rtpengine asks for no password, and is told the keys of SRTP. So it listens on loopback, and
 //! each other host has the same ports on its own loopback, which lead there.
 
-use std::collections::BTreeMap;
+mod sockets;
+
 use std::io::{self, Read as _};
-use std::net::{SocketAddr, TcpListener, TcpStream, UdpSocket};
+use std::net::{TcpListener, TcpStream, UdpSocket};
 use std::ops::DerefMut;
 use std::os::fd::{AsFd as _, BorrowedFd};
 use std::time::{Duration, Instant};
@@ -16,9 +17,10 @@ use node_stores::directory::Store;
 use rustls::{ConnectionCommon, SideData, StreamOwned};
 
 use crate::home::Home;
-use crate::layout::{Layout, Relay, SITES};
+use crate::layout::{Layout, Relay, SITES, relays};
 use crate::link::{Link, Request};
 use crate::{About as _, Outcome};
+use sockets::{Route, Sockets};
 
 /// Engines probe ten times a second. A new connection is quicker than the back-off of TCP.
 const SILENCE_MAX: Duration = Duration::from_secs(2);
@@ -26,34 +28,46 @@ const HTTP_SILENCE_MAX: Duration = Duration::from_secs(60);
 const RETRY_AFTER: Duration = Duration::from_millis(300);
 /// How often either end looks whether the other still belongs to the deployment.
 const RECHECK_EVERY: Duration = Duration::from_secs(1);
-/// Orders that wait for their reply, each on a socket. The engine repeats one that finds no room.
-const SOCKETS_MAX: usize = 512;
-
-/// Whether a datagram is for the tap, and the socket of the engine that it is from or for.
-type Route = (bool, SocketAddr);
+/// So many datagrams that wait already are taken from one source before the others have their turn.
+const TURN_MAX: usize = 16;
 
 /// Either end of a TLS connection.
 pub(super) trait Stream: io::Read + io::Write {
     /// Waits briefly. Says whether the stream has bytes, and then the same of each other socket.
     fn ready(&self, others: &[BorrowedFd<'_>]) -> io::Result<Vec<bool>>;
+
+    /// Whether bytes have been read from the connection, and not yet taken.
+    fn has_decrypted(&self) -> bool;
 }
 
 impl<C: DerefMut<Target = ConnectionCommon<S>>, S: SideData> Stream for StreamOwned<C, TcpStream> {
     fn ready(&self, others: &[BorrowedFd<'_>]) -> io::Result<Vec<bool>> {
         let all = [self.sock.as_fd()].into_iter().chain(others.iter().copied());
         let mut all: Vec<_> = all.map(|it| PollFd::new(it, PollFlags::POLLIN)).collect();
-        let is_decrypted = !self.conn.wants_read();
+        let is_decrypted = self.has_decrypted();
         poll(&mut all, if is_decrypted { 0_u16 } else { 500 })?;
         let mut ready: Vec<_> = all.iter().map(|it| it.any() == Some(true)).collect();
         ready[0] |= is_decrypted;
         Ok(ready)
     }
+
+    fn has_decrypted(&self) -> bool {
+        !self.conn.wants_read()
+    }
 }
 
-fn send(stream: &mut dyn Stream, route: Route, datagram: &[u8]) -> io::Result<()> {
-    let mut frame = Vec::new();
-    crate::link::send(&mut frame, &(route, datagram.len()))?;
-    stream.write_all(&[&frame, datagram].concat())?;
+fn add_frame(frames: &mut Vec<u8>, route: Route, datagram: &[u8]) -> io::Result<()> {
+    crate::link::send(frames, &(route, datagram.len()))?;
+    frames.extend_from_slice(datagram);
+    Ok(())
+}
+
+/// The frames of a turn leave in one write. None waits for a later one.
+fn send(stream: &mut dyn Stream, frames: &[u8]) -> io::Result<()> {
+    if frames.is_empty() {
+        return Ok(());
+    }
+    stream.write_all(frames)?;
     stream.flush()
 }
 
@@ -84,31 +98,47 @@ impl<'a> Watch<'a> {
 
 /// Keeps a tunnel to each relay of another host.
 pub(super) fn start(home: &Home) {
-    for (site, home) in SITES.map(|site| (site, home.clone())) {
-        std::thread::spawn(move || {
-            loop {
-                // The engine reports a relay that it cannot reach.
-                let pause = match home.store().and_then(|store| connect(&home, &store, site)) {
-                    Ok(false) => SILENCE_MAX,
-                    Ok(true) | Err(_) => RETRY_AFTER,
-                };
-                std::thread::sleep(pause);
+    let home = home.clone();
+    std::thread::spawn(move || {
+        let mut kept = Vec::new();
+        loop {
+            for slot in SITES.into_iter().chain(relays::slots(&home).into_values()) {
+                if !kept.contains(&slot) {
+                    kept.push(slot);
+                    let home = home.clone();
+                    std::thread::spawn(move || keep(&home, slot));
+                }
             }
-        });
+            std::thread::sleep(SILENCE_MAX);
+        }
+    });
+}
+
+fn keep(home: &Home, slot: u16) {
+    loop {
+        // The engine reports a relay that it cannot reach.
+        let pause = match home.store().and_then(|store| connect(home, &store, slot)) {
+            Ok(false) => SILENCE_MAX,
+            Ok(true) | Err(_) => RETRY_AFTER,
+        };
+        std::thread::sleep(pause);
     }
 }
 
-/// The other host that has the relay of a site, and the ports that stand for it here.
-fn far_relay(home: &Home, store: &Store, site: u16) -> Outcome<Option<(String, Relay)>> {
-    let layout = Layout::of(&store.settings()?)?;
+/// The other host whose relay has this slot, and the ports that stand for it here.
+fn far_relay(home: &Home, store: &Store, slot: u16) -> Outcome<Option<(String, Relay)>> {
+    let layout = Layout::here(home, &store.settings()?)?;
     let own = layout.host(&home.name()?)?;
-    let far = layout.of_site(site).next().filter(|it| it.name != own.name && own.site != 0);
-    Ok(far.filter(|_| layout.runs_relays).map(|it| (it.name.clone(), layout.relay(own, site))))
+    if !own.works_on_calls() {
+        return Ok(None);
+    }
+    let far = layout.relays().find(|it| it.name != own.name && layout.slot(own, it) == Some(slot));
+    Ok(far.map(|it| (it.name.clone(), layout.relay(own, slot))))
 }
 
 /// Carries datagrams until the connection fails. Says whether a tunnel is needed at all.
-fn connect(home: &Home, store: &Store, site: u16) -> Outcome<bool> {
-    let Some((name, relay)) = far_relay(home, store, site)? else { return Ok(false) };
+fn connect(home: &Home, store: &Store, slot: u16) -> Outcome<bool> {
+    let Some((name, relay)) = far_relay(home, store, slot)? else { return Ok(false) };
     let mut link = Link::to(home, store, &name)?;
     link.ask::<()>(&Request::Tunnel { is_http: false })?;
     let pin = link.pin.clone();
@@ -133,17 +163,32 @@ fn near_end(
     let sockets = [UdpSocket::bind(relay.control)?, UdpSocket::bind(relay.tap)?];
     let (http, mut area, mut watch) =
         (TcpListener::bind(relay.http)?, vec![0; 65_535], Watch::new(counts));
+    for socket in &sockets {
+        socket.set_nonblocking(true)?;
+    }
     while watch.goes_on(SILENCE_MAX) {
         let ready = stream.ready(&[sockets[0].as_fd(), sockets[1].as_fd(), http.as_fd()])?;
         if ready[0] {
-            let ((is_tap, engine), datagram) = receive(stream)?;
+            for _ in 0..TURN_MAX {
+                let ((is_tap, engine), datagram) = receive(stream)?;
+                drop(sockets[usize::from(is_tap)].send_to(&datagram, engine));
+                if !stream.has_decrypted() {
+                    break;
+                }
+            }
             watch.heard_at = Instant::now();
-            drop(sockets[usize::from(is_tap)].send_to(&datagram, engine));
         }
+        let mut frames = Vec::new();
         for (index, socket) in sockets.iter().enumerate().filter(|(index, _)| ready[1 + index]) {
-            let (length, engine) = socket.recv_from(&mut area)?;
-            send(stream, (index == 1, engine), &area[..length])?;
+            for _ in 0..TURN_MAX {
+                let (length, engine) = match socket.recv_from(&mut area) {
+                    Err(error) if error.kind() == io::ErrorKind::WouldBlock => break,
+                    received => received?,
+                };
+                add_frame(&mut frames, (index == 1, engine), &area[..length])?;
+            }
         }
+        send(stream, &frames)?;
         if ready[3] {
             open_http(http.accept()?.0);
         }
@@ -161,33 +206,35 @@ pub(super) fn far_end(
     if is_http {
         return splice(stream, TcpStream::connect(relay.http)?, counts);
     }
-    let mut sockets: BTreeMap<Route, (UdpSocket, Instant)> = BTreeMap::new();
+    let mut sockets = Sockets::new(relay);
     let log = LogLimiter::default();
     let (mut area, mut watch) = (vec![0; 65_535], Watch::new(counts));
     while watch.goes_on(SILENCE_MAX) {
-        let ready =
-            stream.ready(&sockets.values().map(|(it, _)| it.as_fd()).collect::<Vec<_>>())?;
-        let mut is_ready = ready[1..].iter();
-        for (route, (socket, _)) in sockets.extract_if(.., |_, _| is_ready.next() == Some(&true)) {
-            let length = socket.recv(&mut area)?;
-            send(stream, route, &area[..length])?;
+        let ready = stream.ready(&sockets.waiting())?;
+        let mut frames = Vec::new();
+        for (route, socket) in sockets.take_answered(&ready[1..]) {
+            if let Ok(length) = socket.recv(&mut area) {
+                add_frame(&mut frames, route, &area[..length])?;
+                sockets.keep(route, socket);
+            }
         }
-        sockets.retain(|_, (_, asked_at)| asked_at.elapsed() < SILENCE_MAX);
+        send(stream, &frames)?;
+        sockets.close_older_than(SILENCE_MAX);
         if !ready[0] {
             continue;
         }
-        let (route, datagram) = receive(stream)?;
-        watch.heard_at = Instant::now();
-        let known = sockets.remove(&route).map(|(socket, _)| Ok(socket));
-        if sockets.len() >= SOCKETS_MAX {
-            if let Some(left_out) = log.admit() {
+        for _ in 0..TURN_MAX {
+            let (route, datagram) = receive(stream)?;
+            if sockets.has_room_for(route) {
+                sockets.ask(route, &datagram)?;
+            } else if let Some(left_out) = log.admit() {
                 tracing::warn!(left_out, "too many orders of another host wait for the relay");
             }
-            continue;
+            if !stream.has_decrypted() {
+                break;
+            }
         }
-        let socket = known.unwrap_or_else(|| UdpSocket::bind((relay.control.ip(), 0)))?;
-        drop(socket.send_to(&datagram, if route.0 { relay.tap } else { relay.control }));
-        sockets.insert(route, (socket, watch.heard_at));
+        watch.heard_at = Instant::now();
     }
     Ok(())
 }

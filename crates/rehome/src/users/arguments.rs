@@ -35,6 +35,8 @@ pub(crate) enum Command {
         dry_run: bool,
         #[command(flatten)]
         common: Common,
+        #[command(flatten)]
+        wait: Wait,
     },
     /// Prints all users as CSV, without their passwords.
     #[command(after_help = "Examples:\n  rehome users export --config office.toml > staff.csv")]
@@ -46,6 +48,8 @@ pub(crate) enum Command {
         user: String,
         #[command(flatten)]
         common: Common,
+        #[command(flatten)]
+        wait: Wait,
     },
     /// Locks a user whose password was stolen, and ends all calls that the user pays for.
     #[command(after_help = "Its phones are logged out, and can only make emergency calls.\n\n\
@@ -56,6 +60,8 @@ pub(crate) enum Command {
         user: String,
         #[command(flatten)]
         common: Common,
+        #[command(flatten)]
+        wait: Wait,
     },
     /// Lifts the lock of a user.
     #[command(after_help = "Examples:\n  rehome users unlock carol@example.com --generate")]
@@ -67,6 +73,8 @@ pub(crate) enum Command {
         generate: bool,
         #[command(flatten)]
         common: Common,
+        #[command(flatten)]
+        wait: Wait,
     },
     /// Reads all users as a server does and says what is wrong, or tries the password of one.
     #[command(after_help = "Examples:\n  rehome users check --config office.toml\n  \
@@ -80,6 +88,43 @@ pub(crate) enum Command {
         #[command(flatten)]
         common: Common,
     },
+}
+
+impl Command {
+    pub(super) fn common(&self) -> &Common {
+        match self {
+            Self::Add(add) => &add.common,
+            Self::List(common)
+            | Self::Export(common)
+            | Self::Import { common, .. }
+            | Self::Remove { common, .. }
+            | Self::Lock { common, .. }
+            | Self::Unlock { common, .. }
+            | Self::Check { common, .. } => common,
+        }
+    }
+
+    /// Whether the command changes users, and then waits until the servers have the change.
+    pub(super) fn waits(&self) -> bool {
+        match self {
+            Self::Add(add) => !add.wait.no_wait,
+            Self::Import { dry_run: true, .. }
+            | Self::List(_)
+            | Self::Export(_)
+            | Self::Check { .. } => false,
+            Self::Import { wait, .. }
+            | Self::Remove { wait, .. }
+            | Self::Lock { wait, .. }
+            | Self::Unlock { wait, .. } => !wait.no_wait,
+        }
+    }
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Wait {
+    /// Returns once the change is stored, without waiting up to 2 s for the servers to read it.
+    #[arg(long)]
+    no_wait: bool,
 }
 
 #[derive(Debug, Args)]
@@ -98,7 +143,9 @@ pub(crate) struct Add {
     /// NAME, which is of the first domain of the registrar, or NAME@DOMAIN.
     pub(super) user: String,
     #[command(flatten)]
-    pub(super) common: Common,
+    common: Common,
+    #[command(flatten)]
+    wait: Wait,
     /// Changes a user who exists. What no option names stays as it is, also the password.
     #[arg(long)]
     pub(super) change: bool,

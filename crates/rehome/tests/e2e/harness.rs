@@ -25,6 +25,7 @@ pub(crate) mod messages;
 pub(crate) mod netns;
 pub(crate) mod older;
 pub(crate) mod packages;
+pub(crate) mod page;
 pub(crate) mod pair;
 pub(crate) mod phones;
 pub(crate) mod process;

@@ -1,4 +1,4 @@
-//! The example files of two sites as they are shipped, and `when-a-site-dies.md` as it is printed.
+//! The example files of two sites as they are shipped, and `manual-failover.md` as it is printed.
 //!
 //! Site 1 dies twice with nobody at the keyboard. Then `auto_failover` is switched off, and it dies
 //! twice more under the commands of the page. The same calls are held through the first three.
@@ -18,7 +18,7 @@ use crate::harness::stage::{Stage, tail};
 use crate::harness::{config, sized, wait_for};
 use shipped::Shipped;
 
-const PAGE: &str = include_str!("../../../../docs/guide/when-a-site-dies.md");
+const PAGE: &str = include_str!("../../../../docs/operating/manual-failover.md");
 const CALLS: usize = 20;
 
 /// The commands of the page that have not been run yet, each with the output that is shown.
@@ -78,8 +78,7 @@ fn unattended(sites: &mut Shipped, pair: &mut Pair, talks: &mut [Talk], signal: 
     sites.wait_judged(HealthState::Healthy);
     let back = wait_for("the merge", SOON, || sites.route().filter(|it| !it.health[&1].fenced));
     assert_eq!(back.serves[&1], 2);
-    let [home] = &back.health[&1].commands[..] else { panic!("{back:?}") };
-    sites.run(home);
+    sites.run("rehome route set 1=1 --weights 1=1,2=0 --admin http://127.0.9.1:8080");
     took
 }
 

@@ -24,7 +24,11 @@ use crate::registrar::{self, phone::Phone};
 
 const SOON: Duration = Duration::from_secs(20);
 const ALERTS: &str = include_str!("../../../../deploy/monitoring/alerts.yml");
-const MANUAL: &str = include_str!("../../../../docs/operating/metrics.md");
+const MANUAL: &str = concat!(
+    include_str!("../../../../docs/operating/metrics.md"),
+    include_str!("../../../../docs/operating/limits.md"),
+    include_str!("../../../../docs/reference/counters.md"),
+);
 
 /// A call to `number` that rings.
 fn ring(pair: &mut Pair, number: &str) -> (Dialog, Request) {
@@ -67,7 +71,7 @@ fn assert_events_are_known(pages: &str) {
             .any(|it| MANUAL.contains(&it))
     };
     let untold: Vec<_> = events.iter().filter(|event| !is_told(event)).collect();
-    assert!(untold.is_empty(), "metrics.md lacks {untold:?}");
+    assert!(untold.is_empty(), "the manual lacks {untold:?}");
     let named = ALERTS.split("rehome_events_total{name=").skip(1);
     for event in named.filter_map(|rest| rest.split('"').nth(1)).flat_map(|it| it.split('|')) {
         assert!(events.contains(&event), "a rule names the event {event}, which nobody counts");

@@ -78,8 +78,8 @@ fn start(stage: &Stage, sip: &str, more: &str) -> Node {
 fn a_standing_backlog_refuses_new_calls_alone() {
     let stage = Stage::new("overload");
     let [callee, sip] = stage.addresses();
-    let node = start(&stage, &config::sip(sip, &Intake::Listen(sip), callee, 500), "");
-    overload(&stage, node, sip, callee);
+    let mut node = start(&stage, &config::sip(sip, &Intake::Listen(sip), callee, 500), "");
+    overload(&stage, &mut node, sip, callee);
 }
 
 #[test]
@@ -88,15 +88,33 @@ fn so_does_one_of_an_engine_on_its_own_thread_behind_a_balancer() {
     let [callee, outer, inner, edge, admin] = stage.addresses();
     let sip = config::sip(outer, &Intake::Edge { listen: edge, balancer: inner }, callee, 500);
     // This application is never asked to block. With it, the engine gets a thread.
-    let node = start(&stage, &sip, "[test]\nallow_faults = true\nblock_on = \"X-Block\"\n");
+    let mut node = start(&stage, &sip, "[test]\nallow_faults = true\nblock_on = \"X-Block\"\n");
     let text = config::balancer(admin, outer, inner, &[(1, &[edge], 1)]);
     // On a busy machine an answer to a ping may be late.
     let text = config::with_balancer_keys(&text, "down_after_ms = 10000\ndead_after_ms = 30000\n");
-    let _balancer = Node::start(&stage, "balancer", &text, admin);
-    overload(&stage, node, outer, callee);
+    let mut balancer = Node::start(&stage, "balancer", &text, admin);
+    overload(&stage, &mut node, outer, callee);
+
+    let flooder = UdpSocket::bind(stage.address()).expect("the port is free");
+    let mut calls = 0..3_000 * FLOOD;
+    wait_for("the balancer has the kernel drop INVITEs", PATIENCE, || {
+        calls.by_ref().take(FLOOD).for_each(|call| invite_nobody(&flooder, outer, call));
+        (balancer.wait_serving().counters["udp_floods"] > 0).then_some(())
+    });
 }
 
-fn overload(stage: &Stage, mut node: Node, sip: SocketAddr, callee: SocketAddr) {
+/// Sends an INVITE that goes no further if it is taken.
+fn invite_nobody(socket: &UdpSocket, to: SocketAddr, call: usize) {
+    let local = socket.local_addr().expect("it is bound");
+    let invite = format!(
+        "INVITE sip:nobody@b SIP/2.0\r\nVia: SIP/2.0/UDP {local};branch=z9hG4bK{call}\r\n\
+         To: <sip:nobody@b>\r\nFrom: <sip:a@b>;tag=a\r\nCall-ID: flood-{call}\r\n\
+         CSeq: 1 INVITE\r\nContact: <sip:a@{local}>\r\nMax-Forwards: 0\r\n\r\n"
+    );
+    socket.send_to(invite.as_bytes(), to).expect("the loopback takes it");
+}
+
+fn overload(stage: &Stage, node: &mut Node, sip: SocketAddr, callee: SocketAddr) {
     node.wait_serving();
     let pair = &mut Pair::new(stage, callee, sip, T1);
     let flooder = UdpSocket::bind(stage.address()).expect("the port is free");

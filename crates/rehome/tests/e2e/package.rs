@@ -87,3 +87,14 @@ fn the_pods_have_sound_configurations_and_time_to_drain() {
         assert!(grace > config.limits.drain_s.unwrap_or(60) + 10, "{name}");
     }
 }
+
+#[test]
+fn output_that_a_page_does_not_show_is_noticed() {
+    let step =
+        crate::harness::page::steps("# A\n```console\n$ x\none  ... two\n...\nend\n```", "A")
+            .remove(0);
+    assert!(step.shows("one and two\nmore\nend\n"));
+    for printed in ["", "one and three\nend", "end\none and two", "one and two\nend\nmore"] {
+        assert!(!step.shows(printed), "{printed}");
+    }
+}

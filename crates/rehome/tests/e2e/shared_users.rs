@@ -20,8 +20,9 @@ fn a_change_reaches_a_site_that_was_dead_and_an_edit_by_hand_is_not_undone() {
         Node::start(&stage, &format!("site{id}"), &text, at.admin(id)).serving()
     };
     let file = stage.path("site2.toml").display().to_string();
-    let change =
-        |words: &[&str]| program::rehome(&[&["users"], words, &["-c", &file]].concat()).succeeded();
+    let change = |words: &[&str]| {
+        program::rehome(&[&["users"], words, &["--no-wait", "-c", &file]].concat()).succeeded()
+    };
     let has = |user: &str| stage.read("users1.toml").contains(user);
     let arrives = |user| wait_until(user, Duration::from_secs(40), || has(user));
 

@@ -50,6 +50,19 @@ fn time_until_refused(stage: &Stage, server: SocketAddr, user: &str, password: &
     })
 }
 
+/// A command that warns has given up waiting for a busy server. Any other one has waited itself.
+fn wait_if_warned(node: &mut Node, said: &Value) {
+    if said["warnings"][0].is_null() {
+        return;
+    }
+    let began = Instant::now();
+    wait_for("the server to read the change", PATIENCE, || {
+        let waited_ms = began.elapsed().as_millis();
+        let sources = node.try_status()?.directory;
+        sources.iter().all(|source| u128::from(source.age_ms) < waited_ms).then_some(())
+    });
+}
+
 #[test]
 fn users_are_added_changed_and_removed_while_the_server_runs() {
     let stage = Stage::new("users");
@@ -61,17 +74,24 @@ fn users_are_added_changed_and_removed_while_the_server_runs() {
 
     assert!(!users(&stage, "add ann", "first\n").0, "there is no terminal");
     assert!(!users(&stage, "add ann --password-stdin", "\n").0, "the password is empty");
-    assert!(users(&stage, "add ann --password-stdin --dial +44,001 --ring-s 9", "first\r\n").0);
+    assert!(
+        users(&stage, "add ann --password-stdin --dial +44,001 --ring-s 9 --no-wait", "first\r\n")
+            .0
+    );
     let (_, bob) = users(&stage, "add bob --generate", "");
+    wait_if_warned(&mut node, &bob);
     let bobs = bob["password"].as_str().expect("the password is told");
-    node.wait_until("knows both", PATIENCE, |status| status.directory[1].users == 2);
-    assert!(logs_in(&stage, sip, "ann", "first") && logs_in(&stage, sip, "bob", bobs));
+    assert!(logs_in(&stage, sip, "bob", bobs), "the command returns when the user counts: {bob}");
+    assert!(logs_in(&stage, sip, "ann", "first"));
 
-    assert!(users(&stage, "add ann --change --password-stdin --unset ring_s", "second").0);
-    let changed = time_until_refused(&stage, sip, "ann", "first");
+    let (is_changed, said) =
+        users(&stage, "add ann --change --password-stdin --unset ring_s", "second");
+    assert!(is_changed, "{said}");
+    wait_if_warned(&mut node, &said);
+    assert!(!logs_in(&stage, sip, "ann", "first"), "the engine has forgotten the old password");
     assert!(users(&stage, "check ann --password-stdin", "second").0);
     assert!(!users(&stage, "check ann --password-stdin", "first").0);
-    assert!(users(&stage, "remove bob", "").0);
+    assert!(users(&stage, "remove bob --no-wait", "").0);
     let removed = time_until_refused(&stage, sip, "bob", bobs);
     wait_for("their registrations to end", PATIENCE, || {
         let left: admin_api::RegistrationsReply = node.admin().get("/v1/registrations").ok()?;
@@ -83,7 +103,7 @@ fn users_are_added_changed_and_removed_while_the_server_runs() {
         json!([["+44", "001"], null, null])
     );
 
-    assert!(users(&stage, "add ann --change --forward bob", "").0);
+    assert!(users(&stage, "add ann --change --forward bob --no-wait", "").0);
     let (is_good, said) = users(&stage, "check", "");
     assert!(is_good && said["warnings"][0].to_string().contains("forwarded to `bob`"), "{said}");
 
@@ -93,7 +113,6 @@ fn users_are_added_changed_and_removed_while_the_server_runs() {
     assert!(users(&stage, "check", "").1["error"].to_string().contains("users.toml:1:"));
     let down = format!("rehome_directory_up{{source={:?}}} 0", stage.path("users.toml"));
     assert!(node.admin().metrics().expect("it serves").contains(&down));
-    stage
-        .say(&format!("a new password counted after {changed:.1?}, a removal after {removed:.1?}"));
-    assert!(changed.max(removed) < Duration::from_secs(sized(20, 5)));
+    stage.say(&format!("a removal counted after {removed:.1?}"));
+    assert!(removed < Duration::from_secs(sized(20, 5)));
 }

@@ -64,8 +64,9 @@ fn the_page_gives_an_office_that_outlives_its_first_host() {
         let (mut pairs, mut new) = (MOMENTS.map(|it| Pair::new(&world, it, "udp")), String::new());
         let change = |world: &World<'_>| {
             assert!(world.hosts[1].rehome("explain --from dave 112").succeeded().contains("sent"));
-            world.hosts[1].rehome("users remove dave").succeeded();
-            new = world.add_user(1, "erin --change");
+            let removed = world.json(1, "users remove dave");
+            assert!(removed["warnings"].to_string().contains("host a may not have"), "{removed}");
+            new = world.add_user(1, "erin --change --no-wait");
         };
         let is_back = |world: &World<'_>| world.wait(2, "drill", |it| it["passed"] == true);
         for outcome in outage::play(&mut world, &mut pairs, (0, Fault::Killed), change, is_back) {

@@ -17,6 +17,7 @@ mod harness {
     pub(crate) mod netns;
     pub(crate) mod older;
     pub(crate) mod packages;
+    pub(crate) mod page;
     pub(crate) mod process;
     pub(crate) mod program;
     pub(crate) mod sipp;

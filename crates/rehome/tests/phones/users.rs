@@ -86,7 +86,7 @@ fn two_sites(stage: &Stage) -> Outcome {
 /// `rehome users add` or `remove`, on the file that both sites read.
 fn change_users(stage: &Stage, verb: &str, user: &str) {
     let mut command = Command::new(PROGRAM);
-    command.args(["users", verb, user, "--config"]).arg(stage.path("site2.toml"));
+    command.args(["users", verb, user, "--no-wait", "--config"]).arg(stage.path("site2.toml"));
     if verb == "add" {
         let password = File::open(stage.write("password", &office::password(user)));
         command.arg("--password-stdin").stdin(password.expect("it was just written"));

@@ -26,7 +26,7 @@ fn a_dead_site_is_told_with_who_says_so_and_what_to_do() {
     add(&mut lines, &[(1, dead)].into());
     assert_eq!(
         lines.0,
-        "site 1             DEAD for 1.5 s; missed by site 2 (6.4 s), this balancer (6.4 s), \
+        "site 1             DEAD for 1.5 s; missed by site 2 (6.4 s), this edge (6.4 s), \
          witness w1 (6.4 s); nothing new from witness w2\n\
          \u{20}                  site 1 is dead\n\
          recommended        rehome route set 1=2\n\
@@ -41,7 +41,7 @@ fn a_healthy_site_takes_one_line() {
     let healthy = SiteHealth { state, for_ms: 60_000, observers, ..SiteHealth::default() };
     let mut lines = Lines(String::new());
     add(&mut lines, &[(2, healthy)].into());
-    assert_eq!(lines.0, "site 2             healthy for 60.0 s; heard by this balancer\n");
+    assert_eq!(lines.0, "site 2             healthy for 60.0 s; heard by this edge\n");
 }
 
 #[test]

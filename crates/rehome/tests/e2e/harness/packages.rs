@@ -25,9 +25,12 @@ pub(crate) fn pack(program: &Path, folder: &Path, more: &[&str]) -> PathBuf {
 }
 
 /// Leaves `new.deb` in the test's folder: the file in `REHOME_PACKAGE`, or else this program's.
+/// The folder also gets that file under its own name, with the checksums that lie beside it.
 pub(crate) fn provide_new(stage: &Stage) {
     let own = || pack(PROGRAM.as_ref(), &stage.path("new"), &[]);
     let package = std::env::var_os("REHOME_PACKAGE").map_or_else(own, PathBuf::from);
+    let sums = package.with_file_name("SHA256SUMS");
+    output(Command::new("cp").arg(&package).arg(sums).arg(stage.folder()));
     std::fs::copy(package, stage.path("new.deb")).expect("the package is a file");
 }
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 use crate::harness::sipp::{Load, Sipp};
 use crate::harness::stage::Stage;
 use crate::harness::system::System;
-use crate::harness::{netns, packages, wait_for, wait_until};
+use crate::harness::{netns, packages, page, wait_for, wait_until};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 /// All that is named after Rehome, or belongs to its user.
@@ -24,7 +24,7 @@ fn it_is_installed_serves_is_upgraded_under_load_and_is_removed() {
     netns::enter_empty();
     let system = System::boot(&stage, "all");
 
-    system.install("new.deb");
+    page::follow(&system, page::INSTALL, "Installing");
     assert_eq!(system.run("dpkg --verify rehome"), "");
     let units = "systemd-analyze verify --man=no rehome.service rehome@site1.service";
     assert_eq!(system.run(units), "");
@@ -47,10 +47,11 @@ fn calls(system: &System, admin: &str) -> u64 {
 }
 
 fn one_machine(stage: &Stage, system: &System) {
-    system.run("systemctl enable --now rehome");
+    system.run("ip address add 192.0.2.1/32 dev lo");
+    page::follow(system, page::INSTALL, "One machine");
     let main = "/proc/$(systemctl show --value -p MainPID rehome)";
     assert_eq!(system.run(&format!("stat -c %U {main}")), "rehome\n");
-    system.run("rehome users add alice --generate --config /etc/rehome/rehome.toml");
+    system.run("rehome users add carol --generate --config /etc/rehome/rehome.toml");
     let checked =
         system.run("runuser -u rehome -- rehome check -c /etc/rehome/rehome.toml --reach");
     assert!(!checked.contains("chmod"), "{checked}");
@@ -58,7 +59,7 @@ fn one_machine(stage: &Stage, system: &System) {
     system.run("systemctl reload rehome");
     wait_until("the users and the signal", PATIENCE, || {
         let log = system.run("journalctl -u rehome");
-        log.contains("signal=SIGHUP") && log.contains("users=1")
+        log.contains("signal=SIGHUP") && log.contains("users=3")
     });
     assert_eq!(system.run(&format!("echo {main}")), id);
     assert_eq!(system.run("find /var/lib/rehome -perm /077"), "");
@@ -72,7 +73,7 @@ fn one_machine(stage: &Stage, system: &System) {
     let mut callee = Sipp::callee(stage, "uas_patient", callee_at, 1);
     // Longer than `TimeoutStopSec`, so that the process must ask systemd for more time.
     let load = Load { calls: 1, per_second: 10, hold: Duration::from_secs(20) };
-    let edge = SocketAddr::from(([127, 0, 0, 1], 5060));
+    let edge = SocketAddr::from(([192, 0, 2, 1], 5060));
     let mut caller = Sipp::caller_named(stage, "one", "uac_hold_logged", [caller_at, edge], &load);
     wait_until("the call", PATIENCE, || !caller.tags().is_empty());
     system.run("systemctl stop rehome");

@@ -172,9 +172,15 @@ impl Machine {
 
     /// Boots a Debian with systemd on this host, and installs a package of the test's folder.
     pub(super) fn boot(&mut self, stage: &Stage, package: &str) -> &System {
+        let system = self.boot_clean(stage);
+        system.install(package);
+        system
+    }
+
+    /// Boots a Debian that has no Rehome yet.
+    pub(super) fn boot_clean(&mut self, stage: &Stage) -> &System {
         let system = netns::on(Some(&self.host), || System::boot(stage, self.name));
         system.run("cp resolv.conf /etc");
-        system.install(package);
         self.system.insert(system)
     }
 
@@ -248,13 +254,17 @@ impl Machine {
         }
     }
 
-    /// Stops the service as systemd does, and starts it again.
-    pub(super) fn restart(&mut self) {
+    /// Stops the service as systemd does.
+    pub(super) fn stop(&mut self) {
         let pid = fs::read_to_string(self.home.join("service.pid")).expect("the service runs");
         program::run(Command::new("kill").args(["-TERM", pid.trim()])).succeeded();
         let has_ended = || fs::read_link(format!("/proc/{}/exe", pid.trim())).is_err();
         wait_until("the end of the service", 2 * super::SOON, has_ended);
         self.kill();
+    }
+
+    pub(super) fn restart(&mut self) {
+        self.stop();
         self.recover(Fault::Killed);
     }
 

@@ -1,11 +1,11 @@
 //! Hosts that run the Debian package under systemd, with the user and the limits of its unit.
 
 mod application;
+mod guide;
 
 use std::time::Duration;
 
 use super::outage::{Moment, Pair};
-use super::rented::cloud::{self, Cloud};
 use super::world::{Recipe, World};
 use crate::harness::program::assert_has;
 use crate::harness::{let_pass, packages};
@@ -15,29 +15,6 @@ use crate::office::{self, hear_each_other};
 const RESTARTED_AFTER: Duration = Duration::from_secs(70);
 const SILENCE_MAX: Duration = Duration::from_secs(5);
 const RESTARTS: &str = "systemctl show --value -p NRestarts rehome-host";
-
-#[test]
-#[ignore = "needs a clean Debian: from `cargo xtask test --full`, or in REHOME_DEBIAN"]
-fn three_rented_machines_are_prepared_as_printed_and_move_their_records() {
-    office::test("packaged_rented", |stage| {
-        packages::provide_new(stage);
-        let mut cloud = Cloud::new(stage, cloud::Recipe::Dns);
-        stage.write("tsig.key", &stage.read("rehome.key"));
-        for host in &mut cloud.hosts {
-            let is_witness = host.name == "w";
-            let system = host.boot(stage, "new.deb");
-            if !is_witness {
-                system.run(&cloud::block("console", "apt install").replace("$ ", ""));
-            }
-        }
-        cloud.run_commands();
-        assert_has(&cloud.hosts[2].rehome("drill --move").succeeded(), &["has left the records"]);
-        for system in cloud.hosts.iter().flat_map(|host| &host.system) {
-            assert_eq!(system.run(RESTARTS), "0\n");
-            assert_eq!(system.run("find /var/lib/rehome -not -user rehome"), "");
-        }
-    });
-}
 
 #[test]
 #[ignore = "needs a clean Debian: from `cargo xtask test --full`, or in REHOME_DEBIAN"]

@@ -44,6 +44,7 @@ fn a_call_outlasts_a_rolling_restart_and_a_host_that_joins_anew() {
                 w.rehome(&format!("{line} --admin https://{admin}")).succeeded();
             }
         }
+        assert_sip_stays_local(a, "10.1.0.1");
         a.rehome("replication sweep --wait").succeeded();
         let far_relay = cli::Client::new("127.0.0.74:2225", None).expect("it is an address");
         assert_eq!(
@@ -234,4 +235,13 @@ fn mistakes_of_an_operator_cost_no_host_and_no_change() {
         assert_has(&read(&world.hosts[1], "overruled.toml"), &["451"]);
         wait_until("the restart", SOON, || world.hosts[1].home.join("files/cdrs").exists());
     });
+}
+
+/// The edge and the site of a host have each sent SIP through their Unix socket.
+fn assert_sip_stays_local(host: &Machine, address: &str) {
+    for port in [8080, 8081] {
+        let status = host.rehome(&format!("status --json --admin https://{address}:{port}"));
+        let status: Value = serde_json::from_str(&status.succeeded()).expect("it is JSON");
+        assert!(status["counters"]["frames_local"].as_u64() > Some(0), "at port {port}");
+    }
 }

@@ -1,5 +1,5 @@
 //! The world of `docs/guide/deployment.md`: its hosts, a router with BIRD, the DNS and the
-//! carrier. The file and the commands are those of the page.
+//! carrier. The section `[deployment]` and the commands are those of the manual.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 
 use super::SOON;
 use super::machine::Machine;
+use super::rented::cloud;
 use crate::harness::certificates::Authority;
 use crate::harness::kamailio::Kamailio;
 use crate::harness::stage::Stage;
@@ -20,6 +21,7 @@ use crate::phone::{Kind, Phone};
 use crate::script::Script;
 
 const PAGE: &str = include_str!("../../../../../docs/guide/deployment.md");
+const PHONES: &str = include_str!("../../../../../docs/guide/phones.md");
 pub(super) const OLD_MESSAGE: &str =
     "recordings/voicemail/bob@example.net/1798174800000-5f3a09c1-alice.wav";
 const NAMES: [(&str, &str); 3] = [
@@ -78,9 +80,10 @@ fn serve_names(stage: &Stage) -> Script {
     let mut text =
         format!("no-resolv\nno-hosts\nlocal=/#/\nbind-interfaces\nlisten-address={ip}\n");
     text.extend(NAMES.map(|(name, ip)| format!("host-record={name},{ip}\n")));
+    let records = PHONES.split("```").find(|block| block.starts_with("text")).expect("it has them");
     let mirrored =
-        block("text").replace("edge1", "other").replace("edge2", "edge1").replace("other", "edge2");
-    for line in block("text").lines().chain(mirrored.lines()) {
+        records.replace("edge1", "other").replace("edge2", "edge1").replace("other", "edge2");
+    for line in records.lines().chain(mirrored.lines()) {
         if let [name, "SRV", priority, _, port, to] =
             line.split_whitespace().collect::<Vec<_>>()[..]
         {
@@ -125,10 +128,9 @@ impl<'a> World<'a> {
             it.subject_alt_names =
                 NAMES.map(|it| SanType::DnsName(it.0.try_into().expect("ASCII"))).into();
         });
-        assert!(block("toml").lines().count() <= 40);
+        let file = format!("{}{}", include_str!("office.toml"), block("toml"));
         let moves = |line: &str| line.starts_with("bgp") || line.ends_with("that moves");
-        let lines =
-            block("toml").lines().filter(|it| recipe == Recipe::MovingAddress || !moves(it));
+        let lines = file.lines().filter(|it| recipe == Recipe::MovingAddress || !moves(it));
         stage.write("office.toml", &lines.map(|line| format!("{line}\n")).collect::<String>());
         std::fs::create_dir_all(stage.path(OLD_MESSAGE).with_file_name(""))
             .expect("it is writable");
@@ -146,7 +148,7 @@ impl<'a> World<'a> {
 
     /// Runs the commands of the page.
     pub(super) fn run_commands(&self) {
-        let printed = run_block(&self.hosts, block("console"));
+        let printed = run_block(&self.hosts, &cloud::set_up_commands());
         self.stage.write("printed.log", &printed);
     }
 

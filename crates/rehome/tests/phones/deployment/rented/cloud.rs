@@ -27,6 +27,7 @@ const HOSTS: [(&str, u8, &str); 3] =
     [("a", 1, "192.0.2"), ("b", 2, "203.0.113"), ("w", 3, "198.18.3")];
 const NAMES: [&str; 4] =
     ["example.net", "sip.example.net", "edge1.example.net", "edge2.example.net"];
+pub(crate) const EDGES: [&str; 2] = ["192.0.2.1", "203.0.113.1"];
 pub(super) const FLOATING: &str = "198.51.100.10";
 
 /// Stands in for the tool of AWS. The address leaves its holder at once, and arrives after DELAY.
@@ -77,9 +78,31 @@ pub(crate) struct Cloud<'a> {
     _servers: (Script, Kamailio),
 }
 
-pub(crate) fn block(kind: &str, with: &str) -> &'static str {
+fn block(kind: &str, with: &str) -> &'static str {
     let mut blocks = PAGE.split("```").filter_map(|block| block.strip_prefix(kind));
     blocks.find(|block| block.contains(with)).expect("the page has it").trim_start()
+}
+
+/// The commands of the page that start the hosts and drill them.
+pub(crate) fn set_up_commands() -> String {
+    let starts = ["$ sudo rehome init", "$ sudo rehome join", "$ sudo rehome drill"];
+    let is_wanted = |line: &&str| starts.iter().any(|start| line.starts_with(start));
+    PAGE.split_inclusive('\n').filter(is_wanted).collect()
+}
+
+/// Starts a carrier that tries these two addresses of Rehome in turn.
+pub(crate) fn start_carrier(
+    stage: &Stage,
+    name: &str,
+    address: SocketAddr,
+    [first, second]: [&str; 2],
+) -> Kamailio {
+    let text = include_str!("carrier.cfg")
+        .replace("ADDRESS", &address.to_string())
+        .replace("FIRST", first)
+        .replace("SECOND", second);
+    let folder = stage.folder().to_str().expect("a plain path");
+    Kamailio::start(stage, name, &text, &["--atexit=no", "-w", folder])
 }
 
 pub(crate) fn name_all(certificate: &mut rcgen::CertificateParams) {
@@ -161,17 +184,11 @@ impl<'a> Cloud<'a> {
                 printed.replace("move = \"nsupdate\"", "address = \"sip.example.net\"")
             }
         };
-        let [first, second] =
-            if recipe == Recipe::Dns { ["192.0.2.1", "203.0.113.1"] } else { [FLOATING; 2] };
+        let edges = if recipe == Recipe::Dns { EDGES } else { [FLOATING; 2] };
         stage.write("office.toml", &file);
         let authority = Authority::new("phones");
         let ca = authority.issue_with(stage.folder(), "sip", name_all).ca_file;
-        let carrier = include_str!("carrier.cfg")
-            .replace("ADDRESS", &CARRIER.to_string())
-            .replace("FIRST", first)
-            .replace("SECOND", second);
-        let folder = stage.folder().to_str().expect("a plain path");
-        let carrier = Kamailio::start(stage, "carrier", &carrier, &["--atexit=no", "-w", folder]);
+        let carrier = start_carrier(stage, "carrier", CARRIER, edges);
         let _servers = (start_cache(stage, &zone), carrier);
         let carrier = Ear::at(CARRIER.ip());
         Self { hosts, stage, zone, authority, carrier, keepalived, recipe, ca, _servers }
@@ -179,10 +196,12 @@ impl<'a> Cloud<'a> {
 
     /// Runs the commands of the page.
     pub(crate) fn run_commands(&self) {
-        let printed = run_block(&self.hosts, block("console", "rehome init"));
+        let printed = run_block(&self.hosts, &set_up_commands());
         self.stage.write("printed.log", &printed);
         if self.recipe == Recipe::Dns {
-            assert_has(&printed, &[block("text", "Open these ports")]);
+            let shown = block("console", "rehome init");
+            let (_, advice) = shown.split_once("Open these ports").expect("the page shows them");
+            assert_has(&printed, &[advice.trim_end_matches("...\n")]);
         }
     }
 
@@ -214,9 +233,20 @@ impl<'a> Cloud<'a> {
     /// A new user with a public number, and a phone that has logged in.
     pub(crate) fn phone(&self, account: Account, user: &str, number: &str) -> Phone {
         let added = self.json(0, &format!("users add {user} --numbers {number} --generate"));
+        self.log_in(account, user, NAMES[0], added["password"].as_str().expect("it prints one"))
+    }
+
+    /// A phone that has logged in as a user who exists.
+    pub(crate) fn log_in(
+        &self,
+        account: Account,
+        user: &str,
+        domain: &str,
+        password: &str,
+    ) -> Phone {
         let server = if self.recipe == Recipe::Dns { NAMES[0] } else { NAMES[1] };
         let mut settings = json!({
-            "password": added["password"], "ca": self.ca,
+            "domain": domain, "password": password, "ca": self.ca,
             "edges": [format!("sip:{server};transport=udp")],
             "resolver": self.stage.path("resolv.conf"), "nameserver": network::sip_at(53).ip(),
         });

@@ -161,11 +161,11 @@ impl Pair {
         self.answer()
     }
 
-    fn talk(&self) -> Outcome {
+    pub(super) fn talk(&self) -> Outcome {
         hear_each_other(&self.outsider, &self.user).map(drop)
     }
 
-    fn user_hangs_up(&mut self) -> Outcome {
+    pub(super) fn user_hangs_up(&mut self) -> Outcome {
         self.user.tell("hang up", self.users_call)?;
         self.outsider.wait(Event::Ended, self.outsiders_call)
     }

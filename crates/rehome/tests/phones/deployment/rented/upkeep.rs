@@ -62,7 +62,7 @@ fn the_drill_fails_for_a_nat_that_the_file_does_not_name() {
             file = file.replace(&format!(", public = {public:?}"), "");
         }
         stage.write("office.toml", &file);
-        let printed = run_block(&cloud.hosts, cloud::block("console", "rehome init"));
+        let printed = run_block(&cloud.hosts, &cloud::set_up_commands());
         assert_has(&printed, &["only the private address"]);
         let lists = [("REHOME_FIT", "1,edge1.example.net,-"), ("REHOME_UNFIT", "")];
         mover::run(stage, "nsupdate", &lists).succeeded();
@@ -83,7 +83,7 @@ fn hosts_meet_by_their_public_addresses_alone() {
             host.block(&["iifname \"line*\" ip saddr 10.0.0.0/8"]);
         }
         stage.write("office.toml", &file);
-        let commands = cloud::block("console", "rehome init")
+        let commands = cloud::set_up_commands()
             .replace("office.toml", "office.toml --host a")
             .replace("10.1.0.1", "edge1.example.net");
         assert_has(&run_block(&cloud.hosts, &commands), &["RTP both ways"]);

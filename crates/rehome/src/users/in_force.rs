@@ -1,0 +1,29 @@
+//! Waits until a change of users counts, so that a script may log a phone in at once.
+
+use cli::Client;
+use cli::users_in_force::await_engine;
+use node_config::Config;
+
+/// Returns a warning for each server that may still serve without the change.
+pub(super) fn wait(config: &Config) -> Vec<String> {
+    let warning = |who: &str, why: &str| format!("{who} may not have the change yet: {why}");
+    let Some(member) = &config.member else {
+        return Vec::from_iter(await_server(config).err().map(|why| warning("the server", &why)));
+    };
+    match deployment::await_users(&member.home) {
+        Ok(behind) => {
+            behind.iter().map(|(host, why)| warning(&format!("host {host}"), why)).collect()
+        }
+        Err(why) => vec![warning("the hosts", &why)],
+    }
+}
+
+/// A server without `[admin]` cannot be asked.
+fn await_server(config: &Config) -> Result<(), String> {
+    let source = &config.source;
+    let name = source.process().unwrap_or_default();
+    let process = source.outline().processes.into_iter().find(|process| process.name == name);
+    let Some((url, token)) = process.and_then(|it| source.admin_of(&it)) else { return Ok(()) };
+    let ca_file = config.tls.as_ref().map(|tls| tls.ca_file.as_path());
+    await_engine(Client::trusting(&url, token, ca_file).map_err(|error| error.to_string())?)
+}
