@@ -8,6 +8,7 @@ use crate::event::{Event, Sleeper};
 
 /// The next thing on the agenda.
 #[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "the agenda keeps the whole of it in a box")]
 pub(crate) enum Next {
     /// It happens.
     Event(Event),

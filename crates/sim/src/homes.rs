@@ -61,6 +61,7 @@ impl Homes {
             | Command::Nudge { .. }
             | Command::Announce { .. }
             | Command::Retract { .. }
+            | Command::CopyCdrs { .. }
             | Command::Poisoned { .. } => {}
         }
     }

@@ -23,6 +23,7 @@ pub(crate) fn command(command: &Command) -> String {
         Command::Find { labels, .. } => format!("Find {labels:?}"),
         Command::Count { labels, .. } => format!("Count {labels:?}"),
         Command::Announce { editions, .. } => format!("Announce {editions:?}"),
+        Command::CopyCdrs { key, .. } => format!("CopyCdrs {}", short(*key)),
         Command::Retract { editions, .. } => format!("Retract {editions:?}"),
         Command::Nudge { labels, .. } => format!("Nudge {labels:?}"),
         Command::Confirm { .. } => format!("Confirm {key}"),

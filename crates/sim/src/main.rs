@@ -69,7 +69,8 @@ struct Cli {
     /// Plays a named scene with each seed; an unknown name lists them. `deliveries` is a million
     /// deliveries of batches, and `all` is all of them but those of the mixed world: `flapping`,
     /// `steady`, `blackout` and `every-message`. The world `hosts` has the lists `singles`,
-    /// `flaps`, `twins`, `reboots`, `stops`, `pairs`, `rented-singles` and `rented-pairs`, and
+    /// `flaps`, `twins`, `reboots`, `stops`, `pairs`, `rented-singles`, `rented-pairs` and
+    /// `grown-singles`, and
     /// names such as `plain/a.line.cut@0+40`.
     #[arg(long, value_name = "NAME")]
     scenario: Option<String>,

@@ -148,6 +148,7 @@ impl Watch {
             | Command::Nudge { .. }
             | Command::Announce { .. }
             | Command::Retract { .. }
+            | Command::CopyCdrs { .. }
             | Command::Unlock { .. }
             | Command::Renew { .. }
             | Command::StoreDormant { .. }
@@ -204,6 +205,7 @@ impl Watch {
             | Command::Nudge { .. }
             | Command::Announce { .. }
             | Command::Retract { .. }
+            | Command::CopyCdrs { .. }
             | Command::Poisoned { .. } => {}
         }
     }

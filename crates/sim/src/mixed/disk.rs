@@ -12,6 +12,7 @@ use super::layout::Place;
 use super::net::{Mail, Net};
 
 pub(super) const TAKES: Duration = Duration::from_millis(15);
+pub(super) const RECORDS_SAVED: &str = "lasting records that were saved";
 /// Pages are short, so that a few records are read in several steps.
 const PAGE: usize = 3;
 
@@ -24,6 +25,9 @@ pub(super) struct Disk {
 
 impl Disk {
     pub(super) fn ask(&mut self, net: &mut Net, site: usize, request: DiskAsk) {
+        if let DiskAsk::Write { rows, .. } = &request {
+            rows.iter().for_each(|_| net.report.count(RECORDS_SAVED));
+        }
         let answer = self.answer(net.now, request);
         net.give(TAKES, Place::Site(site), Mail::Host(Box::new(host::Input::Disk(answer))));
     }

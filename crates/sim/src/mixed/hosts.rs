@@ -8,7 +8,7 @@
 //! | `plan` | expands the file |
 //! | `scenario`, `catalogue`, `damage` | name, list and hold the faults |
 //! | `world`, `net`, `links`, `flows`, `routers`, `stores` | are machines, networks and disks |
-//! | `services`, `edges`, `witness`, `beacons`, `sites`, `relays` | drive the product's cores |
+//! | `services`, `edges`, `witness`, `tap`, `beacons`, `sites`, `relays` | drive the cores |
 //! | `calls`, `phones` | are the workload |
 //! | `books`, `feed` | are the carrier's books, and the biller who compares the feed with them |
 //! | `judge` | says which complaint no server could have avoided |
@@ -38,6 +38,7 @@ mod services;
 mod sites;
 mod stores;
 mod street;
+mod tap;
 mod witness;
 mod world;
 

@@ -21,6 +21,8 @@ use super::taps::Taps;
 /// The attribute that names the relay, its life and the session.
 pub(super) const SEAT: &str = "a=seat:";
 const NAMES: [&str; 2] = ["east", "west"];
+/// The relays in seats. A deployment can have one at each of its hosts.
+const SEATED: [&str; 5] = [NAMES[0], NAMES[1], "middle", "north", "south"];
 /// `media.dead_after_ms`, as shipped.
 const DEAD_AFTER: Duration = Duration::from_millis(400);
 
@@ -69,23 +71,28 @@ impl Farm {
     }
 
     fn seat(&self, now: Duration, relay: usize, session: &str) -> String {
-        format!("{}/{}/{session}", NAMES[relay], self.life(now, relay))
+        format!("{}/{}/{session}", SEATED[relay], self.life(now, relay))
     }
 
     /// Whether sound that is sent to this seat is passed on.
     pub(super) fn relays(&self, now: Duration, seat: &str) -> bool {
         self.sessions.contains(seat)
-            && (0..NAMES.len()).any(|relay| seat.starts_with(&self.seat(now, relay, "")))
+            && Self::relay_of(seat)
+                .is_some_and(|relay| seat.starts_with(&self.seat(now, relay, "")))
     }
 
     pub(super) fn has_sessions(&self, now: Duration, relay: usize) -> bool {
+        self.sessions_at(now, relay) > 0
+    }
+
+    pub(super) fn sessions_at(&self, now: Duration, relay: usize) -> u64 {
         let of_this_life = self.seat(now, relay, "");
-        self.sessions.iter().any(|seat| seat.starts_with(&of_this_life))
+        self.sessions.iter().filter(|seat| seat.starts_with(&of_this_life)).count() as u64
     }
 
     /// The relay that has given out a seat.
     pub(super) fn relay_of(seat: &str) -> Option<usize> {
-        NAMES.iter().position(|name| seat.starts_with(name))
+        SEATED.iter().position(|name| seat.starts_with(name))
     }
 
     /// `None` if the relay lacks the session.
@@ -122,7 +129,7 @@ impl Farm {
             Task::Delete => drop(self.sessions.remove(&seat)),
             _ => {}
         }
-        Some(Done { relay: NAMES[relay].into(), ..done })
+        Some(Done { relay: SEATED[relay].into(), ..done })
     }
 }
 
@@ -140,7 +147,8 @@ pub(super) struct Desk {
 impl Desk {
     pub(super) fn new(net: &Net, site: usize, farm: Rc<RefCell<Farm>>) -> Self {
         let control = address([203, 0, 113, 9], 2223);
-        let all = NAMES.map(|name| relays::Relay { name: name.into(), control, site: None });
+        let all =
+            NAMES.map(|name| relays::Relay { name: name.into(), control, site: None, host: None });
         let health = Relays::new(net.clock(Place::Site(site)), site as u16 + 1, all.into());
         Self { farm, site, health, probed: Default::default(), errands: Vec::new() }
     }

@@ -87,6 +87,8 @@ pub(super) struct Setup {
     pub(super) saves: bool,
     /// With this the sites have `[accounting]`, and their bills are judged.
     pub(super) billing: Option<Billing>,
+    /// `registrar.refresh_s`.
+    pub(super) refresh_s: Option<u32>,
     /// `timers.call_max_s`.
     pub(super) call_max_s: u32,
     /// `outside_minutes_per_day` of the tenant if there is one, and else of each user. Without it,
@@ -151,14 +153,19 @@ impl Setup {
             self.routes.iter().map(route).chain(self.named_routes.iter().map(named)).collect();
         let b2bua = self.b2bua(routes);
         let domains = vec![DOMAIN.to_owned()];
-        let registrar =
-            registrar::Config { domains: domains.clone(), redirects: false, ..Default::default() };
+        let registrar = registrar::Config {
+            domains: domains.clone(),
+            redirects: false,
+            refresh: self.refresh_s.unwrap_or(u32::MAX),
+            ..Default::default()
+        };
         let applications: Vec<Arc<dyn Application>> =
             vec![Arc::new(b2bua), Arc::new(Registrar::new(registrar))];
         let edge = call::Edge { host: Host::Ip(EDGE.ip()), port: EDGE.port() };
         let mut setting = Setting::new(site_id(site), secret, edge, applications);
         setting.chain.clone_from(&self.chain);
         setting.limits.duration_max_s = self.call_max_s;
+        setting.phones.may_rest = true;
         setting.accounts = self.billing.is_some();
         setting.trunks = Arc::new(self.trunks.clone());
         setting.media = self.relays.as_ref().map(|_| self.media());

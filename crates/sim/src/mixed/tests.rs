@@ -4,6 +4,7 @@ mod access;
 mod hearing;
 mod minutes;
 mod recordings;
+mod resting;
 mod rotation;
 
 use super::every_message::{Blow, Flow, Trial, difference};

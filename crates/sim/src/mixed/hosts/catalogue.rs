@@ -34,13 +34,15 @@ pub enum List {
     RentedSingles,
     /// The same as `Pairs` for those.
     RentedPairs,
-    /// Each service beside an edge is restarted in order, and stopped for long, in all deployments.
+    /// Each service beside a relay is restarted in order, and stopped for long, in all deployments.
     Stops,
+    /// The same as `Singles` for the deployment with further relays.
+    GrownSingles,
 }
 
 impl List {
     /// Each list with its name on the command line.
-    pub const ALL: [(Self, &str); 8] = [
+    pub const ALL: [(Self, &str); 9] = [
         (Self::Singles, "singles"),
         (Self::Flaps, "flaps"),
         (Self::Twins, "twins"),
@@ -49,6 +51,7 @@ impl List {
         (Self::RentedSingles, "rented-singles"),
         (Self::RentedPairs, "rented-pairs"),
         (Self::Stops, "stops"),
+        (Self::GrownSingles, "grown-singles"),
     ];
 
     /// The scenarios. Each pair has another order or offset in each of 16 successive seeds.
@@ -56,15 +59,19 @@ impl List {
     pub fn scenarios(self, seed: u64) -> Vec<Scenario> {
         let mut all = Vec::new();
         let is_rented = matches!(self, Self::RentedSingles | Self::RentedPairs);
-        let is_listed = |shape: &Shape| self == Self::Stops || shape.has_bgp() != is_rented;
+        let is_listed = |shape: &Shape| match self {
+            Self::Stops => true,
+            Self::GrownSingles => *shape == Shape::Grown,
+            _ => *shape != Shape::Grown && shape.has_bgp() != is_rented,
+        };
         for shape in Shape::ALL.into_iter().filter(is_listed) {
             let faults = Fault::all(shape);
             let stories: Vec<Vec<Episode>> = match self {
-                Self::Singles | Self::RentedSingles => {
+                Self::Singles | Self::RentedSingles | Self::GrownSingles => {
                     faults.iter().flat_map(|it| alone(*it)).map(|it| vec![it]).collect()
                 }
                 Self::Stops => {
-                    Fault::stops().into_iter().flat_map(alone).map(|it| vec![it]).collect()
+                    Fault::stops(shape).into_iter().flat_map(alone).map(|it| vec![it]).collect()
                 }
                 Self::Flaps => faults.iter().flat_map(|fault| flapping(*fault)).collect(),
                 Self::Twins => twins(&faults),

@@ -24,7 +24,7 @@ const ASK_EVERY: Duration = Duration::from_millis(500);
 /// An edge takes its order to the next process when one has been silent for so long.
 const ASK_NEXT_AFTER: Duration = Duration::from_millis(250);
 /// An edge misses the hung relay of its host after this time.
-const RELAY_SILENCE_MAX: Duration = Duration::from_secs(1);
+pub(super) const RELAY_SILENCE_MAX: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
 pub(super) struct Edges {

@@ -109,7 +109,7 @@ impl Judge {
         self.faults += 1;
         let Unit { host, part } = fault.unit;
         let may_keep_gate = matches!(part, Part::Host | Part::Link | Part::Service | Part::Site);
-        if may_keep_gate && net.plan.hosts[host].site != 0 {
+        if may_keep_gate && net.plan.keeps_calls(host) {
             self.note_apart(net.now);
         }
         self.survey(net);

@@ -26,6 +26,8 @@ pub(super) enum Shape {
     Dns,
     /// `move` has a provider move the address, from which only its holder can send.
     Floating,
+    /// As `Listener`, with host c for media at site 1 and d at site 2. Only relay c is large.
+    Grown,
 }
 
 /// What can fail at a host.
@@ -46,6 +48,8 @@ pub(super) enum Part {
     Engine,
     Relay,
     Bird,
+    /// The tap of a host without an edge.
+    Tap,
 }
 
 /// One part of one host.
@@ -64,8 +68,8 @@ pub(super) struct Plan {
 }
 
 impl Shape {
-    pub(super) const ALL: [Self; 5] =
-        [Self::Plain, Self::Listener, Self::Large, Self::Dns, Self::Floating];
+    pub(super) const ALL: [Self; 6] =
+        [Self::Plain, Self::Listener, Self::Large, Self::Dns, Self::Floating, Self::Grown];
 
     pub(super) fn name(self) -> &'static str {
         match self {
@@ -74,11 +78,12 @@ impl Shape {
             Self::Large => "large",
             Self::Dns => "dns",
             Self::Floating => "floating",
+            Self::Grown => "grown",
         }
     }
 
     pub(super) fn has_listener(self) -> bool {
-        matches!(self, Self::Listener | Self::Large)
+        matches!(self, Self::Listener | Self::Large | Self::Grown)
     }
 
     pub(super) fn has_bgp(self) -> bool {
@@ -87,7 +92,7 @@ impl Shape {
 
     pub(super) fn plan(self) -> &'static Plan {
         // An expansion changes the working directory, so no two may run at once.
-        static PLANS: LazyLock<[Plan; 5]> = LazyLock::new(|| Shape::ALL.map(Plan::expand));
+        static PLANS: LazyLock<[Plan; 6]> = LazyLock::new(|| Shape::ALL.map(Plan::expand));
         &PLANS[self as usize]
     }
 
@@ -124,12 +129,17 @@ impl Shape {
         if self == Self::Large {
             text += include_str!("plan/large.toml");
         }
+        if self == Self::Grown {
+            text = text.replace("site = 2\n", "site = 2\nrtpengine.max-sessions = '1'\n");
+            text = text.replace("site = 1\n", "site = 1\nrtpengine.max-sessions = '64'\n");
+            text += include_str!("plan/grown.toml");
+        }
         text
     }
 }
 
 impl Part {
-    pub(super) const ALL: [Self; 11] = [
+    pub(super) const ALL: [Self; 12] = [
         Self::Host,
         Self::Line,
         Self::Link,
@@ -141,6 +151,7 @@ impl Part {
         Self::Engine,
         Self::Relay,
         Self::Bird,
+        Self::Tap,
     ];
 
     /// The name in scenarios. A process of Rehome has it in the expansion too.
@@ -157,6 +168,7 @@ impl Part {
             Self::Engine => "engine",
             Self::Relay => "relay",
             Self::Bird => "bird",
+            Self::Tap => "tap",
         }
     }
 
@@ -194,7 +206,7 @@ impl Plan {
             let has = |part: &Part| match part {
                 Part::Host | Part::Link | Part::Service => true,
                 Part::Line => host.has_relay || host.site == 0,
-                Part::Disk => host.site != 0,
+                Part::Disk => host.configs.contains_key(Part::Site.name()),
                 Part::Relay => host.has_relay,
                 Part::Bird => host.has_bird,
                 process => host.configs.contains_key(process.name()),
@@ -214,7 +226,12 @@ impl Plan {
     }
 
     pub(super) fn hosts_of(&self, site: usize) -> impl Iterator<Item = usize> + Clone {
-        (0..self.hosts.len()).filter(move |host| usize::from(self.hosts[*host].site) == site + 1)
+        (0..self.hosts.len())
+            .filter(move |host| self.keeps_calls(*host) && self.site_of(*host) == site)
+    }
+
+    pub(super) fn keeps_calls(&self, host: usize) -> bool {
+        self.hosts[host].configs.contains_key(Part::Site.name())
     }
 
     pub(super) fn is_large(&self, site: usize) -> bool {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use call::media::order::{Done, Order, Reception};
 use call::{Question, Replied};
 use host::Host;
-use host::relays::{self, Errand, Found, Outcome, Patience, Relays};
+use host::relays::{self, Errand, Found, Outcome, Patience, Relays, Usage};
 
 use super::net::Net;
 use super::plan::{HOSTS, Part, Unit};
@@ -14,10 +14,18 @@ use crate::mixed::relays::Farm;
 
 /// A service closes the ports of a tunnel that has been silent for so long.
 const TUNNEL_SILENCE_MAX: Duration = Duration::from_secs(2);
+/// Each relay has many more ports than the calls of a run need.
+const PORTS: u64 = 10_000;
 
 /// The probes of one relay.
 #[derive(Clone, Copy)]
 struct Watch {
+    /// The host of the relay.
+    host: usize,
+    /// The relay's `max-sessions`.
+    calls_max: Option<u64>,
+    /// When its statistics are read next.
+    count_at: Duration,
     /// The life of the relay that has answered last.
     life: Option<usize>,
     /// When the last answer has come, or will come.
@@ -26,12 +34,12 @@ struct Watch {
     waited: Duration,
 }
 
-/// What one life of an engine has to do with the relays. Each has the number of its host.
+/// What one life of an engine has to do with the relays.
 pub(super) struct Desk {
     engine: Unit,
     health: Relays,
     dead_after: Duration,
-    watches: [Watch; 2],
+    watches: Vec<Watch>,
     /// Orders whose relay has not replied.
     errands: Vec<(Box<Question>, Order, Errand)>,
 }
@@ -40,16 +48,21 @@ impl Desk {
     pub(super) fn new(net: &Net, engine: Unit) -> Self {
         let config = net.plan.config(engine);
         let media = config.media.as_ref().expect("the expansion names the relays");
-        let known = media.relays.iter().map(|it| relays::Relay {
-            name: it.name.clone(),
-            control: it.control,
-            site: it.site,
-        });
+        let known = node_config::cores::relays(config);
+        let watch = |relay: &relays::Relay| Watch {
+            host: HOSTS.iter().position(|name| *name == relay.name).expect("a host runs it"),
+            calls_max: relay.host.and_then(|host| host.calls_max),
+            count_at: net.now + relays::COUNT_EVERY,
+            life: None,
+            answered_at: net.now,
+            waited: Duration::ZERO,
+        };
+        let watches = known.iter().map(watch).collect();
         Self {
             engine,
-            health: Relays::new(net.clock(engine), config.site.id, known.collect()),
+            health: Relays::new(net.clock(engine), config.site.id, known),
             dead_after: Duration::from_millis(media.dead_after_ms.into()),
-            watches: [Watch { life: None, answered_at: net.now, waited: Duration::ZERO }; 2],
+            watches,
             errands: Vec::new(),
         }
     }
@@ -66,39 +79,62 @@ impl Desk {
     pub(super) fn probe(&mut self, net: &mut Net, farm: &mut Farm, host: &mut Host) {
         let now = net.clock(self.engine);
         host.note_relays(self.health.is_stranded());
+        let mut nudged = Vec::new();
         if let Some(advice) = host.relay_advice(now) {
             let stances =
                 advice.hosts.iter().map(|it| (it.edge_use, it.relay_choice, it.relay_proof));
             net.note(format_args!("{} is advised {:?}", self.engine, stances.collect::<Vec<_>>()));
-            for label in self.health.advise(now, &advice) {
-                self.tell(net, Duration::ZERO, engine::Input::Nudge(label));
+            for relay in &advice.further {
+                net.note(format_args!("{} is advised {relay:?}", self.engine));
             }
+            nudged = self.health.advise(now, &advice);
         }
-        for (relay, name) in HOSTS[..self.watches.len()].iter().enumerate() {
+        for relay in 0..self.watches.len() {
+            let name = HOSTS[self.watches[relay].host];
+            self.count(net, farm, relay);
             let found = self.look_at(net, farm, relay);
             if let Some(label) = self.health.note(now, relay, found) {
                 net.note(format_args!("{} finds relay {name} {found:?}", self.engine));
-                self.tell(net, Duration::ZERO, engine::Input::Nudge(label));
+                nudged.push(label);
             }
+        }
+        let lost = self.health.changed_losses(now).map(engine::Input::RelaysLost);
+        for input in lost.into_iter().chain(nudged.into_iter().map(engine::Input::Nudge)) {
+            self.tell(net, Duration::ZERO, input);
         }
         for (question, order, errand) in std::mem::take(&mut self.errands) {
             self.carry(net, farm, question, order, errand);
         }
     }
 
+    fn count(&mut self, net: &Net, farm: &Farm, relay: usize) {
+        let Watch { host, count_at, .. } = self.watches[relay];
+        if count_at <= net.now && self.reaches(net, host) {
+            self.watches[relay].count_at = net.now + relays::COUNT_EVERY;
+            let calls = farm.sessions_at(net.now, host);
+            self.health.note_usage(relay, Usage { calls, ports: PORTS, ..Usage::default() });
+        }
+    }
+
     fn look_at(&mut self, net: &mut Net, farm: &Farm, relay: usize) -> Found {
         let here = self.engine.host;
-        if self.reaches(net, relay) && self.watches[relay].answered_at <= net.now {
-            let life = farm.life(net.now, relay);
+        let there = self.watches[relay].host;
+        if self.reaches(net, there) && self.watches[relay].answered_at <= net.now {
+            let life = farm.life(net.now, there);
             let is_same = self.watches[relay].life.is_none_or(|known| known == life);
-            let answered_at = net.now + self.round_trip(net, relay);
-            self.watches[relay] = Watch { life: Some(life), answered_at, waited: Duration::ZERO };
+            let answered_at = net.now + self.round_trip(net, there);
+            self.watches[relay] = Watch {
+                life: Some(life),
+                answered_at,
+                waited: Duration::ZERO,
+                ..self.watches[relay]
+            };
             return if is_same { Found::Alive } else { Found::Restarted };
         }
         let watch = &mut self.watches[relay];
         watch.waited += relays::PAUSE;
-        let is_closed = if relay == here {
-            !net.exists(Part::Relay.at(relay))
+        let is_closed = if there == here {
+            !net.exists(Part::Relay.at(there))
         } else {
             watch.waited >= TUNNEL_SILENCE_MAX && net.runs(Part::Service.at(here))
         };
@@ -135,11 +171,20 @@ impl Desk {
         let mut takes = Duration::ZERO;
         let done = loop {
             let Some(relay) = errand.relay() else { break None };
+            let Watch { host: there, calls_max, .. } = self.watches[relay];
+            let is_full = order.relay.is_empty()
+                && calls_max.is_some_and(|max| farm.sessions_at(net.now, there) >= max);
+            if is_full && self.reaches(net, there) {
+                net.report.count("sessions that a full relay passed on");
+                takes += self.round_trip(net, there);
+                self.health.judge(now, &mut errand, Outcome::Full);
+                continue;
+            }
             let done = match self.health.patience(relay, &order.task) {
                 Patience::WhileItLives if self.health.gives_up(now, relay, &order) => None,
-                _ if self.reaches(net, relay) => {
-                    takes += self.round_trip(net, relay);
-                    farm.carry_out(net.now, relay, &order)
+                _ if self.reaches(net, there) => {
+                    takes += self.round_trip(net, there);
+                    farm.carry_out(net.now, there, &order)
                 }
                 Patience::Brief => None,
                 Patience::Whole | Patience::WhileItLives => {
@@ -148,10 +193,10 @@ impl Desk {
             };
             let outcome = if done.is_some() { Outcome::Done } else { Outcome::Gone };
             if !self.health.judge(now, &mut errand, outcome).goes_on {
-                let has_line = net.damage.is_open(Part::Line.at(relay));
+                let has_line = net.damage.is_open(Part::Line.at(there));
                 let received = if has_line { Reception::Heard } else { Reception::Nothing };
                 let reception = order.sound_check.is_some().then_some([received; 2]);
-                break done.map(|done| Done { relay: HOSTS[relay].into(), reception, ..done });
+                break done.map(|done| Done { relay: HOSTS[there].into(), reception, ..done });
             }
         };
         let done = done.unwrap_or_else(|| relays::gone(&order));

@@ -109,9 +109,10 @@ impl Fault {
         all
     }
 
-    /// The orderly stops of the services beside both edges.
-    pub(super) fn stops() -> [Self; 2] {
-        [0, 1].map(|host| Self { unit: Part::Service.at(host), harm: Harm::Stops })
+    /// The orderly stops of the services beside the relays.
+    pub(super) fn stops(shape: Shape) -> Vec<Self> {
+        let relays = shape.plan().units.iter().filter(|unit| unit.part == Part::Relay);
+        relays.map(|it| Self { unit: Part::Service.at(it.host), harm: Harm::Stops }).collect()
     }
 
     pub(super) fn during(self, after: Duration, lasts: Duration) -> Episode {
@@ -160,7 +161,7 @@ impl FromStr for Scenario {
         let (shape, episodes) = name.split_once('/').ok_or(BadName::Shape)?;
         let shape = Shape::ALL.into_iter().find(|it| it.name() == shape).ok_or(BadName::Shape)?;
         let mut faults = Fault::all(shape);
-        faults.extend(Fault::stops());
+        faults.extend(Fault::stops(shape));
         let episodes = episodes.split_terminator(',').map(|text| Episode::parse(text, &faults));
         Ok(Self { shape, episodes: episodes.collect::<Result<_, _>>()? })
     }

@@ -12,12 +12,13 @@ use super::scenario::Harm;
 const RESTART_AFTER: Duration = Duration::from_secs(3);
 const WATCHDOG: Duration = Duration::from_secs(60);
 
-const PROGRAMS: [(Program, Part); 6] = [
+const PROGRAMS: [(Program, Part); 7] = [
     (Program::Bird, Part::Bird),
     (Program::Edge, Part::Edge),
     (Program::Engine, Part::Engine),
     (Program::Relay, Part::Relay),
     (Program::Site, Part::Site),
+    (Program::Tap, Part::Tap),
     (Program::Witness, Part::Witness),
 ];
 

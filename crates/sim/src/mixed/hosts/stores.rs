@@ -3,14 +3,15 @@
 //! etcd and NATS run on the site's own hosts. They answer while a majority of those has link and
 //! disk, but not during the election that follows the loss of their leader.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use call::events::OUTAGE;
 use call::{Cdr, Events};
 use host::{Input, QueueNews, QueueOrder};
 use replica::{DiskAsk, DiskMessage, StoreAsk, StoreMessage};
 use site_gate::QueuedBatch;
-use vocab::{Epoch, SiteId};
+use vocab::{CallKey, Epoch, SiteId};
 
 use super::feed::Feed;
 use super::net::Net;
@@ -55,6 +56,8 @@ pub(super) struct Stores {
     /// The lines of all hosts' accounting files, as `rehome cdrs` gathers them.
     pub(super) cdrs: Vec<(Cdr, Epoch)>,
     pub(super) feed: Feed,
+    /// The lost calls of which each site has a CDR.
+    lost: [BTreeSet<CallKey>; 2],
     lasting: [Disk; HOSTS.len()],
     queues: [Queue; 2],
     etcd: Coordination,
@@ -70,6 +73,7 @@ impl Stores {
         Self {
             cdrs: Vec::new(),
             feed: Feed::default(),
+            lost: Default::default(),
             lasting: Default::default(),
             queues: Default::default(),
             etcd: Coordination::new(SiteId(1), rng),
@@ -130,6 +134,20 @@ impl Stores {
         self.elected_at <= net.now && net.damage.is_open(Part::Link.at(host))
     }
 
+    fn note_lost(&mut self, net: &mut Net, host: usize, cdrs: &[(Cdr, Epoch)]) {
+        let site = net.plan.site_of(host);
+        for (cdr, _) in cdrs.iter().filter(|(cdr, _)| cdr.ended_by == OUTAGE) {
+            if !self.lost[site].insert(cdr.key) {
+                continue;
+            }
+            if self.lost.iter().all(|calls| calls.contains(&cdr.key)) {
+                net.report.count("lost calls with a CDR at both sites");
+            } else {
+                net.report.count("lost calls with a CDR");
+            }
+        }
+    }
+
     fn carry_out(&mut self, net: &mut Net, Job { by, work, .. }: Job) {
         match work {
             Work::Queue(mut opening, order) => {
@@ -164,6 +182,7 @@ impl Stores {
             }
             Work::Cdrs(batch, cdrs, events) => {
                 self.feed.store(net, by.host, batch.is_some(), &events);
+                self.note_lost(net, by.host, &cdrs);
                 self.cdrs.extend(cdrs);
                 if let Some(batch) = batch {
                     net.give_site(

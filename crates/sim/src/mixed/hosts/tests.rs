@@ -166,3 +166,25 @@ fn calls_that_both_hosts_have_lost_are_billed_and_hung_up() {
         assert!(report.counted("lost trunk legs that were hung up") >= 4, "{report}");
     }
 }
+
+#[test]
+fn calls_fill_further_relays_and_leave_them_when_they_die_or_stop() {
+    for (fault, ended) in
+        [("d.host.dies", 1), ("c.host.dies", 1), ("d.service.stops", 0), ("d.line.cut", 0)]
+    {
+        let Outcome { complaints, report, .. } = play(&format!("grown/{fault}@0+8"), 0);
+        assert_eq!(complaints, [], "{fault}");
+        assert_eq!(report.counted("relays that ended under calls"), ended, "{fault}: {report}");
+        assert!(report.counted("phones moved to another session of a relay") > 0, "{report}");
+    }
+}
+
+/// Some of the calls begin while host b is down, so only the disk of host a has them.
+#[test]
+fn both_sites_get_the_cdr_of_each_lost_call() {
+    let Outcome { complaints, report, .. } = play("plain/b.host.dies@0+14,a.host.dies@8+6", 0);
+    assert_eq!(complaints, []);
+    let lost = report.counted("lost calls with a CDR");
+    assert!(lost > 0, "{report}");
+    assert_eq!(report.counted("lost calls with a CDR at both sites"), lost);
+}

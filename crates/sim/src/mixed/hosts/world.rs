@@ -15,6 +15,7 @@ use super::routers::Routers;
 use super::scenario::{Fault, Harm, Scenario};
 use super::services::{Order, Service};
 use super::sites::Sites;
+use super::tap::Tap;
 use super::witness::Witness;
 use crate::mixed::Outcome;
 use crate::mixed::relays::Death;
@@ -34,6 +35,8 @@ pub(super) struct World {
     sites: Sites,
     edges: Edges,
     witness: Option<Witness>,
+    /// The taps of further hosts, by their hosts.
+    taps: BTreeMap<usize, Tap>,
     routers: Routers,
     provider: Provider,
     services: Vec<Service>,
@@ -61,6 +64,7 @@ impl World {
             sites: Sites::new(net.rng.fork(), Setup { users, ..Setup::default() }),
             edges: Edges::default(),
             witness: None,
+            taps: BTreeMap::new(),
             routers: Routers::new(),
             provider: Provider::default(),
             waiting: BTreeMap::new(),
@@ -112,6 +116,9 @@ impl World {
         }
         self.sites.tick(&mut self.net);
         self.edges.tick(&mut self.net);
+        for tap in self.taps.values_mut() {
+            tap.tick(&mut self.net);
+        }
         self.phones.survey(&mut self.net, &self.sites.around.farm);
     }
 
@@ -147,7 +154,10 @@ impl World {
     fn drain(&mut self, host: usize) {
         let net = &self.net;
         let has_sessions = self.sites.around.farm.has_sessions(net.now, host);
-        let can_drain = net.runs(Part::Edge.at(host)) && self.edges.drain_relay(net, host);
+        let can_drain = match self.taps.get_mut(&host) {
+            Some(tap) => tap.drain_relay(net),
+            None => net.runs(Part::Edge.at(host)) && self.edges.drain_relay(net, host),
+        };
         let progress = if can_drain && has_sessions {
             Progress::CallsLeave
         } else {
@@ -207,6 +217,7 @@ impl World {
         match process.part {
             Part::Service => self.services[process.host].start(net),
             Part::Edge => self.edges.start(net, process),
+            Part::Tap => drop(self.taps.insert(process.host, Tap::start(net, process))),
             Part::Witness => self.witness = Some(Witness::start(net, process)),
             Part::Site | Part::Engine => self.sites.start(net, process),
             _ => {}
@@ -267,6 +278,7 @@ impl World {
         }
         match (process.part, &mut self.witness) {
             (Part::Edge, _) => self.edges.take(net, &mut self.phones.flows, process, mail),
+            (Part::Tap, _) => self.taps.get_mut(&process.host).expect("it runs").take(mail),
             (Part::Witness, Some(witness)) => witness.take(net, mail),
             _ => self.sites.take(net, process, mail),
         }
