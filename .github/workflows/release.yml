@@ -19,13 +19,17 @@ jobs:
   package:
     runs-on: ubuntu-latest
     # The program needs a C library that is as new as the one that it was built with.
-    container: rust:1.95-bookworm
+    container:
+      image: rust:1.95-bookworm
+      # The training of the profile-guided build makes network namespaces.
+      options: --privileged
     steps:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+      - run: rustup component add llvm-tools
       - name: Build the package
-        run: REHOME_COMMIT="$GITHUB_SHA" cargo xtask package --tag "$GITHUB_REF_NAME"
+        run: REHOME_COMMIT="$GITHUB_SHA" cargo xtask package --pgo --tag "$GITHUB_REF_NAME"
       - uses: actions/upload-artifact@v5
         with:
           name: package

@@ -2,6 +2,7 @@
 //! are never absolute promises.
 
 mod application;
+mod busy_hour;
 mod call;
 mod connections;
 mod crossing;
@@ -42,7 +43,7 @@ use clap::{Parser, Subcommand, value_parser};
                   cargo xtask bench memory\n  cargo xtask bench memory --calls 1000000 --json\n  \
                   cargo xtask bench tier\n  cargo xtask bench tier --seconds 10 --json"
 )]
-struct Cli {
+pub(crate) struct Cli {
     #[command(subcommand)]
     what: Option<What>,
     #[command(flatten)]
@@ -55,6 +56,17 @@ enum What {
     #[command(after_help = "Examples:\n  cargo xtask bench application\n  \
                   cargo xtask bench application --rate 100 --seconds 10 --json")]
     Application(application::Options),
+    /// The hosts of `rehome init` beside two Kamailio nodes with the same duties; root.
+    ///
+    /// It measures resting phones, calls, relayed sound and the death of a host, in network
+    /// namespaces of its own. The hosts' files are in TMPDIR, which must be on a disk. A whole run
+    /// takes about a quarter of an hour. The exit status is 1 if a server has missed a duty, and
+    /// else 0, whether or not the goals are met.
+    #[command(after_help = "Examples:\n  sudo -E cargo xtask bench busy-hour --json\n  \
+                  sudo -E cargo xtask bench busy-hour --part rest --phones 0,5000\n  \
+                  sudo -E cargo xtask bench busy-hour --part calls --profile target/busy.perf\n  \
+                  sudo -E cargo xtask bench busy-hour --part takeover --before /usr/bin/rehome")]
+    BusyHour(busy_hour::Options),
     /// CPU and set-up time of a call beside Kamailio: in one process, at two sites, and deployed.
     ///
     /// Each round starts a fresh server, loads it with SIPp until its plateau, and counts the
@@ -165,6 +177,7 @@ pub(crate) fn run(root: &Path, arguments: &[String]) -> Result<(), String> {
     match what {
         None => table::run(root, &table),
         Some(What::Application(options)) => application::run(root, &options),
+        Some(What::BusyHour(options)) => busy_hour::run(root, &options),
         Some(What::Call(options)) => call::run(root, &options),
         Some(What::Connections(options)) => connections::run(root, &options),
         Some(What::Crossing(options)) => crossing::run(root, &options),

@@ -23,7 +23,7 @@ pub(crate) const TEST: &[Program] = &[
         package: "sip-tester",
         what_for: "caller and callee of the end-to-end tests",
     },
-    Program { name: "ip", package: "iproute2", what_for: "the network of `xtask wan`" },
+    IP,
     Program { name: "etcd", package: "etcd-server", what_for: "where state processes agree" },
     Program { name: "postgres", package: "postgresql", what_for: "the database behind a store" },
     Program { name: "aiosmtpd", package: "python3-aiosmtpd", what_for: "a mail server" },
@@ -135,6 +135,14 @@ pub(crate) const CONNECTIONS: &[Program] = &[
 /// What places the calls of every bench.
 pub(crate) const LOAD: Program =
     Program { name: "sipp", package: "sip-tester", what_for: "the load" };
+
+/// What joins network namespaces.
+pub(crate) const IP: Program =
+    Program { name: "ip", package: "iproute2", what_for: "the networks of tests and benches" };
+
+/// What watches a site during a takeover.
+pub(crate) const CURL: Program =
+    Program { name: "curl", package: "curl", what_for: "asking a site for its status" };
 
 /// What each host of a deployment runs beside Rehome.
 pub(crate) const RELAY: Program =

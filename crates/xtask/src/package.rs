@@ -4,6 +4,7 @@
 //! binutils, but no root. Deliberately absent: a source package, and signatures.
 
 mod notices;
+mod pgo;
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
@@ -25,6 +26,7 @@ const COPIED: &[(&str, &str)] = &[
     ("deploy/move/aws", "usr/share/rehome/move/aws"),
     ("deploy/move/hetzner", "usr/share/rehome/move/hetzner"),
     ("deploy/move/nsupdate", "usr/share/rehome/move/nsupdate"),
+    ("deploy/relay/kernel-module", "usr/share/rehome/relay/kernel-module"),
     ("deploy/snmp/REHOME-MIB.txt", "usr/share/snmp/mibs/REHOME-MIB.txt"),
     ("deploy/snmp/snmpd.conf", "usr/share/doc/rehome/snmpd.conf"),
     ("docs", "usr/share/doc/rehome"),
@@ -46,16 +48,20 @@ const DESCRIPTION: &str = "SIP application server whose calls survive the loss o
 
 /// What `cargo xtask package` takes.
 #[derive(clap::Args)]
-#[command(after_help = "Examples:\n  cargo xtask package\n  cargo xtask package --tag v0.3.0\n  \
+#[command(after_help = "Examples:\n  cargo xtask package\n  cargo xtask package --tag v0.4.0\n  \
     cargo xtask package --program target/release/my-server --out /tmp/package")]
 pub(crate) struct Options {
     /// Packs this program, which is built already. Without it, a release is built first.
     #[arg(long, value_name = "FILE")]
     program: Option<PathBuf>,
+    /// Optimises by a profile of the benches, as for a published package. It takes twice as long,
+    /// and needs root and `rustup component add llvm-tools`.
+    #[arg(long, conflicts_with = "program")]
+    pgo: bool,
     /// Where package and checksum go, in place of earlier ones; `target/package` without it.
     #[arg(long, value_name = "FOLDER")]
     out: Option<PathBuf>,
-    /// The release, like v0.3.0 or v0.3.0-rc1. Without it, the version names time and commit.
+    /// The release, like v0.4.0 or v0.4.0-rc1. Without it, the version names time and commit.
     #[arg(long)]
     tag: Option<String>,
     /// Whom the package names as its maintainer: `Name <address>`.
@@ -69,6 +75,7 @@ pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
     let target = root.join(target);
     let program = match &options.program {
         Some(program) => program.clone(),
+        None if options.pgo => pgo::build(root, &target)?,
         None => build(run::cargo_command(), root)?,
     };
     let out = options.out.clone().unwrap_or_else(|| target.join("package"));

@@ -214,6 +214,7 @@ pub(crate) fn run(root: &Path, form: Form, only: Option<&str>) -> ExitCode {
     let (background, tests, left_out) = Default::default();
     let run = Run { root, form, is_whole: only.is_none(), background, tests, left_out };
     let mut outcomes = Vec::new();
+    let mut problems = Vec::new();
     for step in STEPS.iter().filter(|step| only.is_none_or(|name| name == step.name)) {
         if run.is_whole && form < step.from {
             let why = if step.from == Form::Full { "with --full" } else { "without --quick" };
@@ -225,11 +226,16 @@ pub(crate) fn run(root: &Path, form: Form, only: Option<&str>) -> ExitCode {
         let outcome = run.background.report(root, step.name).unwrap_or_else(|| (step.run)(&run));
         if let Err(problem) = &outcome {
             println!("error: {problem}");
+            problems.push(format!("error in {}: {problem}", step.name));
         }
         outcomes.push((step.name, outcome.is_ok(), started.elapsed()));
     }
     for (why, names) in run.left_out.take() {
         println!("\nleft out ({why}):\n  {}", Vec::from_iter(names).join("\n  "));
+    }
+    // The end of a long log is what people read, and often all that CI keeps.
+    for problem in problems {
+        println!("\n{problem}");
     }
     report(root, is_report, &outcomes)
 }

@@ -5,13 +5,13 @@
 //! transaction-stateful proxy with dialog state (Kamailio). The two servers of a pair take turns,
 //! in the order A B B A, so that a machine that becomes faster or slower does so for both alike.
 
-mod deployment;
-mod host;
+pub(super) mod deployment;
+pub(super) mod host;
 mod login;
 mod peers;
 mod protected;
 mod report;
-mod rig;
+pub(super) mod rig;
 mod round;
 mod waits;
 

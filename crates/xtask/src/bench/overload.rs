@@ -8,8 +8,10 @@
 
 mod callee;
 mod callers;
+mod deployed;
+mod dialling;
 mod share;
-mod text;
+pub(super) mod text;
 pub(super) mod threads;
 
 use std::net::{Ipv4Addr, SocketAddr};
@@ -24,10 +26,13 @@ use super::process::Server;
 use super::register::build;
 use super::site::{Folder, write};
 use callers::{Outcome, Pace};
+use dialling::Dialling;
 use share::Share;
 
 /// Multiples of the peak, each with the goal for its goodput in percent of the peak.
 const LOADS: [(u32, f64); 4] = [(1, 95.0), (2, 90.0), (5, 75.0), (10, 50.0)];
+/// The goal of a deployment at each of those loads.
+const DEPLOYED_GOAL: f64 = 80.0;
 /// The goal for requests within calls that are answered, in percent.
 const WITHIN_GOAL: f64 = 99.9;
 /// The goal for 99 of 100 set-ups.
@@ -40,7 +45,8 @@ const FILLS: [f64; 2] = [0.97, 0.85];
 
 #[derive(Args)]
 pub(crate) struct Options {
-    /// Seconds that count at each load; 3 s before and 3 s after them have the same load.
+    /// Seconds that count at each load; 3 s before and 3 s after them have the same load
+    /// (8 s before for rehome-init).
     #[arg(long, default_value_t = 5, value_parser = value_parser!(u32).range(1..=120))]
     seconds: u32,
     /// Percent of one core that each server gets.
@@ -63,6 +69,8 @@ enum Contestant {
     Rehome,
     /// Rehome, with callers who obey RFC 7339.
     RehomeOc,
+    /// The hosts of `rehome init`, with callers who log in. The whole first host has two shares.
+    RehomeInit,
     /// Kamailio with `pipelimit`.
     Kamailio,
 }
@@ -72,6 +80,7 @@ impl Contestant {
         match self {
             Self::Rehome => "rehome",
             Self::RehomeOc => "rehome-oc",
+            Self::RehomeInit => "rehome-init",
             Self::Kamailio => "kamailio",
         }
     }
@@ -92,11 +101,14 @@ impl Row {
     }
 
     fn missed(&self) -> Vec<&'static str> {
-        let Outcome { within_percent, p99_ms, .. } = self.outcome;
+        let Outcome { within_percent, p99_ms, emergency_percent, has_failed_over, .. } =
+            self.outcome;
         let goals = [
             ("goodput", self.percent_of_peak() >= self.goal),
             ("within calls", within_percent.is_some_and(|it| it >= WITHIN_GOAL)),
             ("p99", p99_ms.is_some_and(|it| it < P99_GOAL_MS)),
+            ("emergency calls", emergency_percent.is_none_or(|it| it >= 100.0)),
+            ("same site", !has_failed_over),
         ];
         goals.into_iter().filter(|(_, is_met)| !is_met).map(|(name, _)| name).collect()
     }
@@ -108,7 +120,7 @@ impl Row {
         };
         let missed = self.missed();
         println!(
-            "{:<9} {:>3}x {:>9.0} {:>7.0} {:>9.0} {:>8.0} {:>6.0} ({:.0}) {:>14} {:>12}  {}",
+            "{:<11} {:>3}x {:>9.0} {:>7.0} {:>9.0} {:>8.0} {:>6.0} ({:.0}) {:>14} {:>12}  {}",
             self.who.name(),
             self.times,
             it.offered_per_s,
@@ -137,6 +149,7 @@ impl Row {
             "percent_of_peak_goal": self.goal,
             "within_calls_percent": it.within_percent.map(round),
             "set_up_p99_ms": it.p99_ms.map(round),
+            "emergency_calls_percent": it.emergency_percent.map(round),
             "missed": self.missed(),
         })
     }
@@ -160,6 +173,18 @@ pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
             let setting = Setting::Rehome { refuses: true };
             let outcome = rig.measure(setting, Pace::Offers { per_s, obeys }, seconds)?;
             rows.push_mut(Row { who, times, goal, peak, outcome }).print();
+        }
+    }
+    if is_wanted(&Contestant::RehomeInit) {
+        let share = Share::for_host(2 * options.percent)?;
+        let rig = Rig { share: &share, ..rig };
+        let peak = deployed::measure(&rig, Pace::Waits, seconds)?.good_per_s;
+        head(&format!("rehome-init, with twice the share: a peak of {peak:.0} calls/s"));
+        for (times, _) in LOADS {
+            let pace = Pace::Offers { per_s: peak * f64::from(times), obeys: false };
+            let outcome = deployed::measure(&rig, pace, seconds)?;
+            let who = Contestant::RehomeInit;
+            rows.push_mut(Row { who, times, goal: DEPLOYED_GOAL, peak, outcome }).print();
         }
     }
     if is_wanted(&Contestant::Kamailio) {
@@ -193,7 +218,7 @@ pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
 
 fn head(peak: &str) {
     println!(
-        "\n{peak}\nserver    load offered/s  sent/s refused/s   good/s   % of peak  \
+        "\n{peak}\nserver      load offered/s  sent/s refused/s   good/s   % of peak  \
          BYE % ({WITHIN_GOAL})  p99 ms ({P99_GOAL_MS})  missed"
     );
 }
@@ -236,7 +261,7 @@ impl Rig<'_> {
         };
         let log = self.folder.join("server.log");
         let mut server = Server::start_logged(name, command, &log)?;
-        let outcome = callers::place(callee, listen, pace, seconds);
+        let outcome = callers::place(callee, listen, Dialling::Stranger, pace, seconds);
         let ended = || Err(format!("{name} has ended"));
         if server.is_alive() { outcome } else { ended() }.map_err(|problem| {
             format!("{problem}; it said:\n{}", std::fs::read_to_string(&log).unwrap_or_default())

@@ -55,7 +55,8 @@ mod tests {
 
     #[test]
     fn a_port_that_is_taken_is_not_given() {
-        let holder = TcpListener::bind(address().unwrap()).unwrap();
+        // The socket that has looked at a port lives on briefly in a child of a parallel test.
+        let holder = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
         let taken = holder.local_addr().unwrap().port();
         assert!(port_of(taken..taken + 1).unwrap_err().starts_with("no port of"));
     }

@@ -30,6 +30,11 @@ pub(crate) fn tie(command: &mut Command) -> &mut Command {
 pub(crate) struct Threads(BTreeMap<String, u64>);
 
 impl Threads {
+    /// Reads the CPU times of the threads of the process with this id.
+    pub(crate) fn of(process: &str) -> Result<Self, String> {
+        threads_of(process).map(Self)
+    }
+
     /// What the threads have used since then. One that has ended meanwhile does not count.
     pub(crate) fn ns_since(&self, earlier: &Self) -> u64 {
         let used = |(id, ns): (&String, &u64)| ns.saturating_sub(*earlier.0.get(id).unwrap_or(&0));
@@ -76,6 +81,12 @@ impl Server {
     /// The id of its first process.
     pub(crate) fn id(&self) -> u32 {
         self.child.id()
+    }
+
+    /// Kills all its processes at once.
+    pub(crate) fn kill(&self) {
+        // A group that is gone already is what is wanted.
+        let _ = killpg(Pid::from_raw(self.id().cast_signed()), Signal::SIGKILL);
     }
 
     /// Whether it still runs.
@@ -134,14 +145,8 @@ impl Server {
     /// Memory of the whole process group that is in RAM, in bytes, without that of files. A page
     /// that its processes share counts once.
     pub(crate) fn pss_bytes(&self) -> Result<u64, String> {
-        let of_member = |entry: std::fs::DirEntry| {
-            let read = |name| std::fs::read_to_string(entry.path().join(name)).ok();
-            ticks_of(&read("stat")?, self.child.id())?;
-            let sums = read("smaps_rollup")?;
-            Some(bytes_of(&sums, "Pss_Anon:")? + bytes_of(&sums, "Pss_Shmem:")?)
-        };
-        let entries = std::fs::read_dir("/proc").map_err(|error| format!("/proc: {error}"))?;
-        let sum = entries.flatten().filter_map(of_member).reduce(|sum, one| sum + one);
+        let sum =
+            self.members()?.iter().filter_map(|id| own_bytes(id)).reduce(|sum, one| sum + one);
         sum.ok_or_else(|| format!("/proc does not tell the memory of {}", self.name))
     }
 
@@ -156,6 +161,12 @@ impl Server {
 /// CPU time of a process's threads that live, in nanoseconds; `self` is this process.
 pub(crate) fn cpu_ns(process: &str) -> Result<u64, String> {
     Ok(threads_of(process)?.values().sum())
+}
+
+/// Memory of a process that is in RAM, without that of files, and with its part of shared pages.
+pub(crate) fn own_bytes(process: &str) -> Option<u64> {
+    let sums = std::fs::read_to_string(format!("/proc/{process}/smaps_rollup")).ok()?;
+    Some(bytes_of(&sums, "Pss_Anon:")? + bytes_of(&sums, "Pss_Shmem:")?)
 }
 
 fn threads_of(process: &str) -> Result<BTreeMap<String, u64>, String> {

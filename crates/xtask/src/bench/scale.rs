@@ -40,7 +40,7 @@ pub(crate) struct Options {
     /// Rounds of half a second for each figure of a turn.
     #[arg(long, default_value_t = 7, value_parser = value_parser!(u32).range(1..))]
     rounds: u32,
-    /// Calls whose memory is measured; as many are held before them.
+    /// Calls in each of the six batches whose memory is measured.
     #[arg(long, default_value_t = 10_000, value_parser = value_parser!(u32).range(100..))]
     held: u32,
     /// Engines of the sites whose highest rate is searched.
@@ -107,7 +107,7 @@ pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
 
 /// Puts the parts that were measured in the place of those in the file, and leaves the others. So a
 /// part that fails costs no earlier one, and can be repeated alone.
-fn store(file: &Path, measured: &Value) -> Result<(), String> {
+pub(super) fn store(file: &Path, measured: &Value) -> Result<(), String> {
     let text = std::fs::read_to_string(file).unwrap_or_default();
     let mut all: Map<String, Value> = serde_json::from_str(&text).unwrap_or_default();
     all.extend(measured.as_object().cloned().unwrap_or_default());

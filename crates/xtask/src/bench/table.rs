@@ -1,7 +1,8 @@
 //! `cargo xtask bench` without a name: Rehome beside all its peers in one table, with the goals.
 //!
 //! It measures nothing of its own. The rows come from the JSON of `bench call` and `bench tier`,
-//! which is either fresh or stored.
+//! which is either fresh or stored. The first row is the stored one of `bench busy-hour`, because
+//! that bench takes root.
 
 mod plot;
 mod row;
@@ -12,7 +13,7 @@ use clap::Args;
 use serde_json::{Value, json};
 
 use super::site::{self, write};
-use super::{call, tier};
+use super::{busy_hour, call, tier};
 use row::Row;
 
 /// Seconds for each figure of the state tier.
@@ -50,7 +51,14 @@ pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
     };
     let call = take("call", &|| call::measure(root, &program, &options.sizes))?;
     let tier = take("tier", &|| tier::measure(root, &program, TIER_S))?;
-    let rows = row::all(&call, &tier)?;
+    let mut rows = row::all(&call, &tier)?;
+    match read(&results.join(busy_hour::RESULT)).ok().as_ref().and_then(row::of_busy_hour) {
+        Some(headline) => {
+            println!("\nThe first row is the stored result of `cargo xtask bench busy-hour`.");
+            rows.insert(0, headline);
+        }
+        None => println!("\n`cargo xtask bench busy-hour --part calls --json` adds a first row."),
+    }
     print!("\n{}", table(&rows));
     if options.json {
         let all = json!({"bench": "table", "rows": rows.iter().map(Row::json).collect::<Vec<_>>()});

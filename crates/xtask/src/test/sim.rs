@@ -24,6 +24,7 @@ const FULL: &[&str] = &[
     "--world hosts --scenario reboots",
     "--world hosts --scenario stops",
     "--world hosts --scenario rented-singles --from 0 --excused-max 18",
+    "--world hosts --scenario grown-singles --from 0",
     "--world hosts --seeds 10000",
 ];
 /// Each `--excused-max` may only fall.

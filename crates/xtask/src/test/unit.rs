@@ -53,10 +53,19 @@ pub(super) fn step(run: &Run) -> Result<(), String> {
         }
         Ok::<(), String>(())
     })?;
-    let failed = ended.iter().filter(|(_, status)| !status.success());
-    problems.extend(failed.map(|(took, status)| format!("{} failed: {status}", took.name)));
+    for (took, status) in ended.iter().filter(|(_, status)| !status.success()) {
+        let log = fs::read(logs.join(format!("{}.log", took.name))).unwrap_or_default();
+        let tests = failed_tests(&String::from_utf8_lossy(&log));
+        problems.push(format!("{} failed: {status}{tests}", took.name));
+    }
     print!("{}", times::table(ended.into_iter().map(|it| it.0).collect(), began.elapsed()));
     if problems.is_empty() { Ok(()) } else { Err(problems.join("\nerror: ")) }
+}
+
+/// The names that a test program lists at the end of its output, each on a new line.
+fn failed_tests(log: &str) -> String {
+    let Some((_, end)) = log.rsplit_once("\nfailures:") else { return String::new() };
+    end.split("\n\n").next().unwrap_or_default().to_owned()
 }
 
 /// `None` without cases, because a program that is given no names runs all its tests.
@@ -87,4 +96,16 @@ fn in_turn(
         Ok(ended)
     };
     jobs.into_iter().map(one).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_failed_tests_are_named_without_their_output() {
+        let log = "\nfailures:\n\n---- a stdout ----\n\nfailures:\n    a\n    b\n\ntest result";
+        assert_eq!(failed_tests(log), "\n    a\n    b");
+        assert_eq!(failed_tests("running 2 tests\n"), "");
+    }
 }

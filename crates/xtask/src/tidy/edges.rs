@@ -160,6 +160,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
             "tier-protocol",
             "site-gate",
             "engine",
+            "host",
             "balancer",
             "applications",
             "admin-api",

@@ -18,47 +18,72 @@ use crate::bench::site::write;
 /// The name of each host, and that of its part in the table.
 const NAMES: [(&str, &str); 3] = [("a", "host 1"), ("b", "host 2"), ("w", "witness")];
 const SIP_PORT: u16 = 5060;
-const SERVICE_PORT: u16 = 7400;
+pub(crate) const SERVICE_PORT: u16 = 7400;
 /// Each question starts a program, and a site that has joined late is healthy only after 30 s.
 const ASK_EVERY: Duration = Duration::from_millis(500);
 
-/// Sets the hosts up as an operator does, and waits until calls are protected.
+/// Three hosts that serve.
+pub(crate) struct Deployed {
+    pub(crate) parts: Vec<Server>,
+    pub(crate) active: Host,
+    pub(crate) standby: Host,
+}
+
 pub(super) fn start(program: &Path, files: &Path, callee: u16, rate: u32) -> Result<Rig, String> {
-    let ips = free_addresses()?;
-    let hosts = [0, 1, 2].map(|nth| Host {
-        program: program.to_owned(),
-        home: files.join(NAMES[nth].0),
-        ip: ips[nth],
-    });
-    let mut init = hosts[0].command();
-    init.args(["init", "--no-start", "--host", "a"]).arg(file(files, ips, callee, rate)?);
-    let begun = Host::answer(init)?;
-    let mut parts = Vec::new();
-    for (host, (name, part)) in hosts.iter().zip(NAMES) {
-        if let Some(line) = begun["join"][name].as_str() {
-            let mut join = host.command();
-            join.args(line.split(' ').skip(1)).arg("--no-start");
-            Host::answer(join)?;
-        }
-        let mut serve = host.command();
-        serve.arg("serve");
-        parts.push(Server::start_logged(part, serve, &host.home.with_extension("log"))?);
-        let listens = || TcpStream::connect((host.ip, SERVICE_PORT)).is_ok();
-        wait_until(&mut parts, "the service of a host listens", listens)?;
-    }
-    let [one, two, _] = hosts;
-    for host in [&one, &two] {
-        wait_until(&mut parts, "both hosts serve and protect their calls", || {
-            std::thread::sleep(ASK_EVERY);
-            host.site().is_ok_and(|it| protects(&it)) && host.edge().is_ok_and(|it| routes(&it))
-        })?;
-    }
+    let deployed = Deployed::start(program, files, callee, &login::sections(rate))?;
     Ok(Rig {
-        parts,
-        edge: Some(SocketAddr::from((one.ip, SIP_PORT))),
-        waiting: Some(Admin::Host(one)),
-        backup: Some(Backup::Site(vec![Admin::Host(two)])),
+        edge: Some(deployed.sip()),
+        parts: deployed.parts,
+        waiting: Some(Admin::Host(deployed.active)),
+        backup: Some(Backup::Site(vec![Admin::Host(deployed.standby)])),
     })
+}
+
+impl Deployed {
+    /// Sets the hosts up as an operator does, and waits until calls are protected. `more` ends
+    /// their file.
+    pub(crate) fn start(
+        program: &Path,
+        files: &Path,
+        callee: u16,
+        more: &str,
+    ) -> Result<Self, String> {
+        let ips = free_addresses()?;
+        let hosts = [0, 1, 2].map(|nth| Host {
+            program: program.to_owned(),
+            home: files.join(NAMES[nth].0),
+            ip: ips[nth],
+        });
+        let mut init = hosts[0].command();
+        init.args(["init", "--no-start", "--host", "a"]).arg(file(files, ips, callee, more)?);
+        let begun = Host::answer(init)?;
+        let mut parts = Vec::new();
+        for (host, (name, part)) in hosts.iter().zip(NAMES) {
+            if let Some(line) = begun["join"][name].as_str() {
+                let mut join = host.command();
+                join.args(line.split(' ').skip(1)).arg("--no-start");
+                Host::answer(join)?;
+            }
+            let mut serve = host.command();
+            serve.arg("serve");
+            parts.push(Server::start_logged(part, serve, &host.home.with_extension("log"))?);
+            let listens = || TcpStream::connect((host.ip, SERVICE_PORT)).is_ok();
+            wait_until(&mut parts, "the service of a host listens", listens)?;
+        }
+        let [one, two, _] = hosts;
+        for host in [&one, &two] {
+            wait_until(&mut parts, "both hosts serve and protect their calls", || {
+                std::thread::sleep(ASK_EVERY);
+                host.site().is_ok_and(|it| protects(&it)) && host.edge().is_ok_and(|it| routes(&it))
+            })?;
+        }
+        Ok(Self { parts, active: one, standby: two })
+    }
+
+    /// Where the edge of the first host takes SIP.
+    pub(crate) fn sip(&self) -> SocketAddr {
+        (self.active.ip, SIP_PORT).into()
+    }
 }
 
 /// The ports of a host are fixed, so a second deployment on the machine needs other addresses.
@@ -69,23 +94,27 @@ fn free_addresses() -> Result<[Ipv4Addr; 3], String> {
     free.ok_or_else(|| format!("port {SERVICE_PORT} is taken on loopback"))
 }
 
-fn file(files: &Path, [a, b, w]: [Ipv4Addr; 3], callee: u16, rate: u32) -> Result<PathBuf, String> {
+fn file(
+    files: &Path,
+    [a, b, w]: [Ipv4Addr; 3],
+    callee: u16,
+    more: &str,
+) -> Result<PathBuf, String> {
     let text = format!(
         "[deployment]\nhosts = [{{ name = 'a', site = 1, address = '{a}' }}, \
          {{ name = 'b', site = 2, address = '{b}' }}, {{ name = 'w', address = '{w}' }}]\n\
          [registrar]\ndomains = ['{a}']\n[b2bua]\nnext_hop = '127.0.0.1:{callee}'\n\
-         [accounting]\nfile = 'calls.jsonl'\n[media]\nrelay = 'never'\n{}",
-        login::sections(rate)
+         [accounting]\nfile = 'calls.jsonl'\n[media]\nrelay = 'never'\n{more}"
     );
     write(files, "deployment.toml", &text)
 }
 
-fn protects(site: &Value) -> bool {
+pub(crate) fn protects(site: &Value) -> bool {
     let link = &site["protection"]["link"];
     site["state"] == "serving" && link.is_object() && link["unprotected"].is_null()
 }
 
-fn routes(edge: &Value) -> bool {
+pub(crate) fn routes(edge: &Value) -> bool {
     let sites = ["1", "2"].map(|site| &edge["balancer"]["health"][site]);
     sites.iter().all(|site| site["state"] == "healthy" && site["fenced"] == false)
 }

@@ -10,14 +10,14 @@ use serde_json::Value;
 
 use crate::bench::process::tie;
 
-pub(super) struct Host {
-    pub(super) program: PathBuf,
-    pub(super) home: PathBuf,
-    pub(super) ip: Ipv4Addr,
+pub(crate) struct Host {
+    pub(crate) program: PathBuf,
+    pub(crate) home: PathBuf,
+    pub(crate) ip: Ipv4Addr,
 }
 
 impl Host {
-    pub(super) fn command(&self) -> Command {
+    pub(crate) fn command(&self) -> Command {
         let mut command = Command::new(&self.program);
         // These would be meant for another server.
         command.env_remove("REHOME_ADMIN").env_remove("REHOME_TOKEN").env_remove("REHOME_CA");
@@ -26,7 +26,7 @@ impl Host {
     }
 
     /// Runs a command to its end, and reads its JSON.
-    pub(super) fn answer(mut command: Command) -> Result<Value, String> {
+    pub(crate) fn answer(mut command: Command) -> Result<Value, String> {
         let output = tie(&mut command).arg("--json").output();
         let output = output.map_err(|error| format!("rehome did not start: {error}"))?;
         let answer = serde_json::from_slice(&output.stdout).ok();
@@ -36,12 +36,12 @@ impl Host {
     }
 
     /// The status of its edge.
-    pub(super) fn edge(&self) -> Result<Value, String> {
+    pub(crate) fn edge(&self) -> Result<Value, String> {
         self.status(8080)
     }
 
     /// The status of its site.
-    pub(super) fn site(&self) -> Result<Value, String> {
+    pub(crate) fn site(&self) -> Result<Value, String> {
         self.status(8081)
     }
 

@@ -91,14 +91,14 @@ impl Backup {
 }
 
 /// Asks a Kamailio at its control socket.
-pub(super) fn kamcmd(control: &std::path::Path, question: &str) -> Result<String, String> {
+pub(crate) fn kamcmd(control: &std::path::Path, question: &str) -> Result<String, String> {
     let mut command = Command::new("kamcmd");
-    command.arg("-s").arg(format!("unix:{}", control.display())).arg(question);
+    command.arg("-s").arg(format!("unix:{}", control.display())).args(question.split(' '));
     run::capture(command)
 }
 
 /// Waits until `is_so`, or until one of the processes has ended.
-pub(super) fn wait_until(
+pub(crate) fn wait_until(
     parts: &mut [Server],
     what: &str,
     is_so: impl Fn() -> bool,

@@ -13,12 +13,15 @@ use std::ops::Range;
 use std::time::{Duration, Instant};
 
 use super::callee::Callee;
+use super::dialling::Dialling;
 use super::text::{self, ALLOW, NO_BODY, T1, T2};
 
 const HOLD: Duration = Duration::from_secs(1);
 /// Of load before the time that counts, and after it. The last call that counts has its second,
 /// and its BYE two more.
 const MARGIN: Duration = Duration::from_secs(3);
+/// Challenges cost so little that a server takes seconds of work before it notices an overload.
+const LEAD_WITH_LOGIN: Duration = Duration::from_secs(8);
 /// Callers who wait send as many INVITEs at once as are answered within this time.
 const QUEUE: Duration = Duration::from_millis(100);
 /// INVITEs between two looks at the sockets. Callers who are late offer less, which is printed.
@@ -49,10 +52,14 @@ pub(super) struct Outcome {
     pub(super) within_percent: Option<f64>,
     /// From the first INVITE to the 200.
     pub(super) p99_ms: Option<f64>,
+    /// Of the emergency calls, those that were answered.
+    pub(super) emergency_percent: Option<f64>,
+    /// The site of a deployment has lost calls to its standby.
+    pub(super) has_failed_over: bool,
 }
 
 enum Call {
-    Calling { since: Instant, is_heard: bool },
+    Calling { since: Instant, is_heard: bool, proof: String },
     Answered { bye: String, counts: bool },
 }
 
@@ -62,6 +69,8 @@ struct Counts {
     sent: u32,
     refused: u32,
     good: u32,
+    emergencies: u32,
+    emergencies_answered: u32,
     set_ups: Vec<Duration>,
 }
 
@@ -69,7 +78,9 @@ struct Callers {
     socket: UdpSocket,
     at: SocketAddr,
     server: SocketAddr,
+    dialling: Dialling,
     pace: Pace,
+    began: Instant,
     counted: Range<Instant>,
     counts: Counts,
     calls: BTreeMap<u64, Call>,
@@ -88,12 +99,13 @@ struct Callers {
 pub(super) fn place(
     mut callee: Callee,
     server: SocketAddr,
+    dialling: Dialling,
     pace: Pace,
     seconds: u32,
 ) -> Result<Outcome, String> {
     let buffer = &mut vec![0; 65_536];
     // Its calls are not those of the load, whose Call-IDs have another port.
-    let mut first = Callers::new(server, Pace::Offers { per_s: 10.0, obeys: false }, 0)?;
+    let mut first = Callers::new(server, dialling, Pace::Offers { per_s: 10.0, obeys: false }, 0)?;
     let deadline = Instant::now() + START_WITHIN;
     while !first.calls.values().any(|call| matches!(call, Call::Answered { .. })) {
         first.turn(&mut callee, buffer);
@@ -101,11 +113,12 @@ pub(super) fn place(
             return Err(format!("no call was answered within {START_WITHIN:?}"));
         }
     }
-    let mut callers = Callers::new(server, pace, seconds)?;
+    let mut callers = Callers::new(server, dialling, pace, seconds)?;
     while Instant::now() < callers.counted.end + MARGIN {
         callers.turn(&mut callee, buffer);
     }
-    let Counts { offered, sent, refused, good, mut set_ups } = callers.counts;
+    let Counts { offered, sent, refused, good, emergencies, emergencies_answered, mut set_ups } =
+        callers.counts;
     set_ups.sort_unstable();
     let per_s = |count: u32| f64::from(count) / f64::from(seconds);
     let p99 = set_ups.get(set_ups.len() * 99 / 100);
@@ -116,18 +129,29 @@ pub(super) fn place(
         good_per_s: per_s(good),
         within_percent: p99.map(|_| 100.0 * f64::from(good) / set_ups.len() as f64),
         p99_ms: p99.map(|time| time.as_secs_f64() * 1e3),
+        emergency_percent: (emergencies > 0)
+            .then(|| 100.0 * f64::from(emergencies_answered) / f64::from(emergencies)),
+        has_failed_over: false,
     })
 }
 
 impl Callers {
-    fn new(server: SocketAddr, pace: Pace, seconds: u32) -> Result<Self, String> {
+    fn new(
+        server: SocketAddr,
+        dialling: Dialling,
+        pace: Pace,
+        seconds: u32,
+    ) -> Result<Self, String> {
         let ((socket, at), now) = (text::socket()?, Instant::now());
+        let lead = if dialling == Dialling::Users { LEAD_WITH_LOGIN } else { MARGIN };
         Ok(Self {
             socket,
             at,
             server,
+            dialling,
             pace,
-            counted: now + MARGIN..now + MARGIN + Duration::from_secs(seconds.into()),
+            began: now,
+            counted: now + lead..now + lead + Duration::from_secs(seconds.into()),
             counts: Counts::default(),
             calls: BTreeMap::new(),
             due: BinaryHeap::new(),
@@ -150,7 +174,7 @@ impl Callers {
             let is_due = match self.pace {
                 Pace::Waits => (self.calling as f64) < self.window,
                 Pace::Offers { per_s, .. } => {
-                    (self.tried as f64) < per_s * (now + MARGIN - self.counted.start).as_secs_f64()
+                    (self.tried as f64) < per_s * (now - self.began).as_secs_f64()
                 }
             };
             if !is_due {
@@ -170,10 +194,16 @@ impl Callers {
             return;
         }
         self.counts.sent += counts;
+        if self.dialling.is_emergency(self.tried) {
+            self.counts.emergencies += counts;
+        }
         self.calling += 1;
-        self.calls.insert(self.tried, Call::Calling { since: now, is_heard: false });
+        self.calls.insert(
+            self.tried,
+            Call::Calling { since: now, is_heard: false, proof: String::new() },
+        );
         self.due.push(Reverse((now + T1, self.tried, false, T1 * 2)));
-        text::send(&self.socket, &self.invite(self.tried), self.server);
+        text::send(&self.socket, &self.invite(self.tried, ""), self.server);
     }
 
     fn repeat(&mut self, now: Instant) {
@@ -181,8 +211,8 @@ impl Callers {
             && let Some(Reverse((_, number, is_bye, after))) = self.due.pop()
         {
             let next = match self.calls.get(&number) {
-                Some(Call::Calling { is_heard: false, .. }) => {
-                    text::send(&self.socket, &self.invite(number), self.server);
+                Some(Call::Calling { is_heard: false, proof, .. }) => {
+                    text::send(&self.socket, &self.invite(number, proof), self.server);
                     after * 2
                 }
                 Some(Call::Answered { bye, .. }) if is_bye => {
@@ -212,12 +242,20 @@ impl Callers {
         if status >= 200 {
             text::send(&self.socket, &self.follow(number, "ACK", status, response), self.server);
         }
-        let Call::Calling { since, is_heard } = self.calls.get_mut(&number)? else { return None };
+        if status == 407 {
+            return self.log_in(number, response);
+        }
+        let Call::Calling { since, is_heard, .. } = self.calls.get_mut(&number)? else {
+            return None;
+        };
         *is_heard = true;
         let (took, counts) = (now - *since, self.counted.contains(&now));
         match status {
             ..200 => return Some(()),
             200..300 => {
+                if self.dialling.is_emergency(number) && self.counted.contains(since) {
+                    self.counts.emergencies_answered += 1;
+                }
                 let bye = self.follow(number, "BYE", status, response);
                 self.calls.insert(number, Call::Answered { bye, counts });
                 self.due.push(Reverse((now + HOLD, number, true, T1)));
@@ -229,7 +267,20 @@ impl Callers {
             }
         }
         self.calling -= 1;
-        self.window = (self.window + if took < QUEUE { 0.1 } else { -0.1 }).max(4.0);
+        // In a deployment a set-up also waits for its challenge, and twice for the other site.
+        let queue = if self.dialling == Dialling::Users { 3 * QUEUE } else { QUEUE };
+        self.window = (self.window + if took < queue { 0.1 } else { -0.1 }).max(4.0);
+        Some(())
+    }
+
+    /// Answers the first challenge of a call. The timer of the first INVITE repeats the second.
+    fn log_in(&mut self, number: u64, challenge: &str) -> Option<()> {
+        let Call::Calling { proof, .. } = self.calls.get_mut(&number)? else { return None };
+        if proof.is_empty() {
+            let line = self.dialling.proof(number, self.server, challenge)?;
+            proof.clone_from(&line);
+            text::send(&self.socket, &self.invite(number, &line), self.server);
+        }
         Some(())
     }
 
@@ -245,40 +296,44 @@ impl Callers {
     }
 
     /// The lines that all requests of a call have. The INVITE's branch ends with nothing.
-    fn head(&self, number: u64, (method, uri): (&str, &str), branch: &str) -> String {
+    fn head(&self, number: u64, (method, uri): (&str, &str), cseq: u32, branch: &str) -> String {
         let (at, port) = (self.at, self.at.port());
         let oc = match self.pace {
             Pace::Offers { obeys: true, .. } => ";oc;oc-algo=\"loss\"",
             Pace::Offers { .. } | Pace::Waits => "",
         };
-        let cseq = if method == "BYE" { 2 } else { 1 };
+        let from = self.dialling.caller(number, at, self.server);
         format!(
             "{method} {uri} SIP/2.0\r\n\
-             Via: SIP/2.0/UDP {at};branch=z9hG4bK-{port}-{number}{branch};rport{oc}\r\n\
-             Max-Forwards: 70\r\nFrom: <sip:caller@{at}>;tag=c{number}\r\n\
+             Via: SIP/2.0/UDP {at};branch=z9hG4bK-{port}-{number}-{cseq}{branch};rport{oc}\r\n\
+             Max-Forwards: 70\r\nFrom: <{from}>;tag=c{number}\r\n\
              Call-ID: {number}-{port}@127.0.0.1\r\nCSeq: {cseq} {method}\r\n"
         )
     }
 
-    fn invite(&self, number: u64) -> String {
-        let uri = format!("sip:service@{}", self.server);
-        let (head, at, end) = (self.head(number, ("INVITE", &uri), ""), self.at, &self.with_body);
-        format!("{head}To: <{uri}>\r\nContact: <sip:caller@{at}>\r\n{ALLOW}{end}")
+    fn invite(&self, number: u64, proof: &str) -> String {
+        let uri = self.dialling.target(number, self.server);
+        let cseq = if proof.is_empty() { 1 } else { 2 };
+        let (head, at, end) =
+            (self.head(number, ("INVITE", &uri), cseq, ""), self.at, &self.with_body);
+        format!("{head}To: <{uri}>\r\nContact: <sip:caller@{at}>\r\n{proof}{ALLOW}{end}")
     }
 
     /// The ACK or the BYE that follows a final response (RFC 3261 §12.2.1.1, §17.1.1.3).
     fn follow(&self, number: u64, method: &str, status: u16, response: &str) -> String {
+        let of_invite = if text::value(response, "CSeq:").starts_with('2') { 2 } else { 1 };
+        let cseq = of_invite + u32::from(method == "BYE");
         let mut request = if status < 300 {
             let contact = text::value(response, "Contact:");
             let uri = contact.split(['<', '>']).nth(1).unwrap_or(contact);
-            let mut head = self.head(number, (method, uri), method);
+            let mut head = self.head(number, (method, uri), cseq, method);
             // One server stands between the two ends, so the routes have no order.
             for route in text::values(response, "Record-Route:") {
                 head.extend(["Route: ", route, "\r\n"]);
             }
             head
         } else {
-            self.head(number, (method, &format!("sip:service@{}", self.server)), "")
+            self.head(number, (method, &self.dialling.target(number, self.server)), cseq, "")
         };
         request.extend(["To: ", text::value(response, "To:"), "\r\n", NO_BODY]);
         request

@@ -12,12 +12,17 @@ pub(super) struct Share(PathBuf);
 
 impl Share {
     pub(super) fn new(percent: u32) -> Result<Self, String> {
-        Self::make(percent, None)
+        Self::make(percent, 0, false)
+    }
+
+    /// A second group, beside that of [`Self::new`].
+    pub(super) fn for_host(percent: u32) -> Result<Self, String> {
+        Self::make(percent, 1, false)
     }
 
     /// One of several groups among which the threads of a process are divided.
     pub(super) fn for_thread(percent: u32, nth: usize) -> Result<Self, String> {
-        Self::make(percent, Some(nth))
+        Self::make(percent, nth, true)
     }
 
     /// Moves one thread here.
@@ -27,11 +32,17 @@ impl Share {
         std::fs::write(&file, thread).map_err(|error| format!("{}: {error}", file.display()))
     }
 
-    fn make(percent: u32, thread: Option<usize>) -> Result<Self, String> {
+    /// Moves a process here, with all its threads.
+    pub(super) fn take_process(&self, process: &str) -> Result<(), String> {
+        let file = self.0.join("cgroup.procs");
+        std::fs::write(&file, process).map_err(|error| format!("{}: {error}", file.display()))
+    }
+
+    fn make(percent: u32, nth: usize, is_threaded: bool) -> Result<Self, String> {
         let (quota, all) = (PERIOD_US * percent / 100, Path::new("/sys/fs/cgroup"));
         let (parent, settings) = match all.join("cgroup.controllers").exists() {
             true => {
-                let kind = thread.map(|_| ("cgroup.type", "threaded".to_owned()));
+                let kind = is_threaded.then(|| ("cgroup.type", "threaded".to_owned()));
                 (
                     all.to_owned(),
                     kind.into_iter().chain([("cpu.max", format!("{quota} {PERIOD_US}"))]).collect(),
@@ -43,7 +54,7 @@ impl Share {
             }
         };
         remove_left_over(&parent);
-        let group = parent.join(format!("{PREFIX}{}-{}", std::process::id(), thread.unwrap_or(0)));
+        let group = parent.join(format!("{PREFIX}{}-{nth}", std::process::id()));
         let failed = |path: &Path, error: std::io::Error| {
             format!(
                 "{}: {error}\nThis bench limits its servers by a control group. It needs root \

@@ -8,8 +8,8 @@ use std::time::Duration;
 use nix::sys::socket::{setsockopt, sockopt};
 
 /// RFC 3261 §17.1.1.1, §17.1.2.2.
-pub(super) const T1: Duration = Duration::from_millis(500);
-pub(super) const T2: Duration = Duration::from_secs(4);
+pub(crate) const T1: Duration = Duration::from_millis(500);
+pub(crate) const T2: Duration = Duration::from_secs(4);
 
 /// The end of a message with an offer or an answer.
 pub(super) fn with_body() -> String {
@@ -19,7 +19,7 @@ pub(super) fn with_body() -> String {
 }
 
 /// The end of any other message.
-pub(super) const NO_BODY: &str = "Content-Length: 0\r\n\r\n";
+pub(crate) const NO_BODY: &str = "Content-Length: 0\r\n\r\n";
 pub(super) const ALLOW: &str = "Allow: INVITE, ACK, CANCEL, BYE, OPTIONS, UPDATE\r\n";
 
 /// A socket on which nobody sleeps. A server pays for waking the receiver of a datagram on its own
@@ -46,12 +46,12 @@ pub(super) fn send(socket: &UdpSocket, message: &str, to: SocketAddr) {
 }
 
 /// The values of the lines that begin with `name`, which has its colon.
-pub(super) fn values<'a>(message: &'a str, name: &'a str) -> impl Iterator<Item = &'a str> {
+pub(crate) fn values<'a>(message: &'a str, name: &'a str) -> impl Iterator<Item = &'a str> {
     let head = message.lines().take_while(|line| !line.is_empty());
     head.filter_map(move |line| line.strip_prefix(name)).map(str::trim)
 }
 
 /// The first of them, or nothing.
-pub(super) fn value<'a>(message: &'a str, name: &'a str) -> &'a str {
+pub(crate) fn value<'a>(message: &'a str, name: &'a str) -> &'a str {
     values(message, name).next().unwrap_or_default()
 }

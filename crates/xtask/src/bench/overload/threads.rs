@@ -9,6 +9,7 @@ use serde_json::json;
 
 use super::callee::Callee;
 use super::callers::{self, Pace};
+use super::dialling::Dialling;
 use super::{Rig, Share};
 use crate::bench::ports;
 use crate::bench::process::Server;
@@ -85,7 +86,8 @@ fn peak(root: &Path, program: &Path, threads: usize, options: &Options) -> Resul
     for (worker, share) in workers(&server).iter().zip(&shares[1..]) {
         share.take(worker)?;
     }
-    let peak = callers::place(callee, listen, Pace::Waits, options.seconds)?.good_per_s;
+    let peak = callers::place(callee, listen, Dialling::Stranger, Pace::Waits, options.seconds)?
+        .good_per_s;
     println!("{threads:>2} threads: {peak:.0} calls/s");
     Ok(peak)
 }

@@ -1,9 +1,10 @@
 //! Resident memory of a call that SIPp holds, in one process of Rehome and in Kamailio.
 //!
-//! Both get the same number of calls twice, and rest after each batch until its transactions are
-//! gone. Only the growth by the second batch counts. The first has paid for the memory that
-//! transactions take while calls are set up, which neither server needs to give back, and
-//! 10,000 calls have filled the cache of Rehome's engine. With fewer, that cache counts too.
+//! Both get the same batches of calls, and rest after each until its transactions are gone. The
+//! figure is the slope of a line through the readings, because an allocator takes and returns
+//! memory in steps that can double a single difference. The first batch only gives the starting
+//! point. It pays for the memory of transactions, which neither server needs to give back, and
+//! 10,000 calls fill the cache of Rehome's engine. With fewer, that cache counts too.
 
 use std::process::Command;
 use std::time::Duration;
@@ -16,6 +17,8 @@ use crate::bench::ports;
 use crate::bench::process::Server;
 use crate::bench::site;
 
+/// Batches after the first.
+const BATCHES: u32 = 5;
 const RATE: u32 = 500;
 const T1_MS: u64 = 500;
 /// The end of Rehome's transactions after 64 T1, and time for an allocator to give pages back.
@@ -30,11 +33,16 @@ pub(super) fn measure(rig: &Rig, calls: u32) -> Result<Value, String> {
     let peer = kamailio(rig, of_peer, callee, calls)?;
     let servers = [("rehome", &rehome.server, sip), ("kamailio", &peer, of_peer)];
     let mut callers = Vec::new();
-    let first = batch(rig, &servers, calls, &mut callers)?;
-    let second = batch(rig, &servers, calls, &mut callers)?;
-    let [ours, theirs] = [0, 1].map(|at| second[at].saturating_sub(first[at]) / u64::from(calls));
+    let mut readings = [Vec::new(), Vec::new()];
+    for _ in 0..=BATCHES {
+        let bytes = batch(rig, &servers, calls, &mut callers)?;
+        readings[0].push(bytes[0]);
+        readings[1].push(bytes[1]);
+    }
+    let [ours, theirs] = readings.each_ref().map(|bytes| (slope(bytes) / f64::from(calls)) as u64);
     let ratio = ours as f64 / theirs.max(1) as f64;
-    println!("\nResident bytes of a held call, from {calls} to {} calls", 2 * calls);
+    let last = (BATCHES + 1) * calls;
+    println!("\nResident bytes of a held call: the slope from {calls} to {last} calls");
     println!("rehome    {ours:>6}  a B2BUA with one copy of each call");
     println!("kamailio  {theirs:>6}  a proxy with tm and dialog");
     println!("rehome / kamailio: {ratio:.2}");
@@ -43,8 +51,23 @@ pub(super) fn measure(rig: &Rig, calls: u32) -> Result<Value, String> {
         "calls": calls,
         "rehome_bytes_per_call": ours,
         "kamailio_bytes_per_call": theirs,
+        "rehome_bytes_after_each_batch": readings[0],
+        "kamailio_bytes_after_each_batch": readings[1],
         "ratio": short(ratio),
     }))
+}
+
+/// The growth from one reading to the next, by least squares.
+fn slope(readings: &[u64]) -> f64 {
+    let middle = (readings.len() - 1) as f64 / 2.0;
+    let mut covariance = 0.0;
+    let mut variance = 0.0;
+    for (index, reading) in readings.iter().enumerate() {
+        let distance = index as f64 - middle;
+        covariance += distance * *reading as f64;
+        variance += distance * distance;
+    }
+    covariance / variance
 }
 
 /// Gives each server, at its port, more calls to hold. Returns the memory of each after the rest.
@@ -79,7 +102,7 @@ fn kamailio(rig: &Rig, sip: u16, callee: u16, calls: u32) -> Result<Server, Stri
         .replace("@LISTEN@", &format!("127.0.0.1:{sip}"))
         .replace("@TARGET@", &format!("127.0.0.1:{callee}"));
     // Pages of its pool that it never touches are not resident.
-    let pool_mib = (256 + calls / 100).to_string();
+    let pool_mib = (256 + (BATCHES + 1) * calls / 200).to_string();
     let mut command = Command::new("kamailio");
     command.args(["-DD", "-E", "-m", &pool_mib, "-M", "32", "-x", "tlsf", "-X", "tlsf"]);
     command.arg("-w").arg(&folder).arg("-Y").arg(&folder);
@@ -90,4 +113,15 @@ fn kamailio(rig: &Rig, sip: u16, callee: u16, calls: u32) -> Result<Server, Stri
         return Ok(server);
     }
     Err(format!("kamailio did not open UDP port {sip}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_step_of_the_allocator_hardly_moves_the_slope() {
+        assert_eq!(slope(&[500, 600, 700, 800, 900, 1000]), 100.0);
+        assert_eq!(slope(&[500, 670, 700, 800, 900, 1000]), 94.0);
+    }
 }

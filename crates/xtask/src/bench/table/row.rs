@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 
+use crate::bench::busy_hour::{CALL_GOAL, HEADLINE_RATE};
 use crate::bench::spread::{Spread, short};
 
 /// Turns in flight that the table shows: a site that is nearly idle, and a busy one.
@@ -72,6 +73,30 @@ pub(super) fn all(call: &Value, tier: &Value) -> Result<Vec<Row>, String> {
         rows.push(of_turn(tier, depth).ok_or_else(|| lacks("tier"))?);
     }
     Ok(rows)
+}
+
+/// The call of `bench busy-hour`, if both servers were measured and did all their duties.
+pub(super) fn of_busy_hour(result: &Value) -> Option<Row> {
+    let part = &result[format!("calls_{HEADLINE_RATE}")];
+    if !part["missed_duties"].as_array()?.is_empty() {
+        return None;
+    }
+    let figure = |column: &str, name: &str| Spread::from_json(&part[column][name]);
+    let set_up = |column| {
+        Some([figure(column, "set_up_median_ms")?.median, figure(column, "set_up_p99_ms")?.median])
+    };
+    let peer = figure("kamailio", "call_cpu_us")?;
+    Some(Row {
+        what: format!("Busy hour, with relays, {HEADLINE_RATE} calls/s"),
+        own: figure("rehome", "call_cpu_us")?,
+        peer_name: "Kamailio, same duties",
+        peer,
+        ratio: figure("ratio", "call_cpu_us")?,
+        noise: Some(peer.most / peer.least),
+        goal: Some(CALL_GOAL),
+        wait_ms: None,
+        set_up_ms: Some([set_up("rehome")?, set_up("kamailio")?]),
+    })
 }
 
 fn of_call(row: &Value, what: &str, peer_name: &'static str) -> Option<Row> {
