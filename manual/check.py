@@ -17,6 +17,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
+import counters
 from pages import BLOCK, CODE, CONTENTS, ROOT, anchors, links, pages, target
 
 # A check that passes one of these checks nothing.
@@ -29,6 +30,12 @@ WRONG = [
     "```toml\nring = { no_such_key = 1 }\n```",
     "```toml\n[ring\n```",
 ]
+# The manual stays shorter than this. To make room for a new topic, cut an old one or a repetition.
+WORDS_MAX = 100_000
+# A program has written the rest of a page from such a comment on.
+GENERATED = re.compile(r"<!--[^>]*(?:do not edit|is generated)")
+# The commands and files of these pages are checked like those of the guide.
+RECIPES = [ROOT / "README.md", ROOT / "docs/operating/hand-made-sites.md"]
 HOSTS = "192.0.2.10 sip.example.net\n192.0.2.1 edge1.example.net\n203.0.113.1 edge2.example.net\n"
 ALONE = 'ip link set lo up && mount --bind hosts /etc/hosts && exec "$0" check office.toml'
 CERTIFICATE = (
@@ -132,9 +139,18 @@ def refused_files(program: Path, text: str) -> Iterator[str]:
 
 def findings(program: Path, page: Path, text: str) -> list[str]:
     found = list(broken_links(page, text))
-    if page == ROOT / "README.md" or page.parent == ROOT / "docs/guide":
+    if page in RECIPES or page.parent == ROOT / "docs/guide":
         found += [*refused_commands(program, text), *refused_files(program, text)]
     return [f"{page.relative_to(ROOT)}: {finding}" for finding in found]
+
+
+def written_words(texts: dict[Path, str]) -> int:
+    """Counts the words of `docs/` as `wc -w` does, without decisions and generated text."""
+    return sum(
+        len(GENERATED.split(text)[0].split())
+        for page, text in texts.items()
+        if page.is_relative_to(ROOT / "docs") and not page.is_relative_to(ROOT / "docs/decisions")
+    )
 
 
 def main(program: Path) -> int:
@@ -146,8 +162,13 @@ def main(program: Path) -> int:
     for page in texts:
         if page.is_relative_to(CONTENTS.parent) and not {page, page.parent} & listed:
             found.append(f"docs/README.md does not list {page.relative_to(ROOT)}")
+    if counters.PAGE.read_text("utf-8") != counters.reference():
+        found.append("docs/reference/counters.md is out of date; run: python3 manual/counters.py")
     found += [f"not noticed: {it}" for it in WRONG if not findings(program, ROOT / "README.md", it)]
-    print(*found, f"{len(texts)} pages, {len(found)} findings", sep="\n")
+    words = written_words(texts)
+    if words >= WORDS_MAX:
+        found.append(f"docs/ has {words:,} words, and must stay below {WORDS_MAX:,}")
+    print(*found, f"{len(texts)} pages, {words:,} words, {len(found)} findings", sep="\n")
     return 1 if found else 0
 
 

@@ -257,21 +257,22 @@ def markdown_rows(schema: Schema) -> Iterator[list[str]]:
         yield from map(cells, fields(schema))
 
 
-def markdown_blocks(page: Path) -> Iterator[str]:
-    mark = f"<!-- The rest of this page: {NOTICE} -->"
-    yield page.read_text("utf-8").partition(mark)[0] + mark
+def markdown_blocks() -> Iterator[str]:
+    yield "# Events and actions of applications"
+    yield f"<!-- {NOTICE} -->"
+    yield "These are the types of [the application protocol](../applications-http.md)."
     for name in dict.fromkeys(["Step", "Outcome", "Happened", "Action", *sorted(TYPES)]):
         head, *rows = markdown_rows(TYPES[name])
-        yield from [f"### {name}", textwrap.fill(description(TYPES[name]), 100)]
+        yield from [f"## {name}", textwrap.fill(description(TYPES[name]), 100)]
         yield "\n".join(f"| {' | '.join(row)} |" for row in [head, ["---"] * len(head), *rows])
 
 
 def main() -> None:
-    page = SDK.parent / "docs/applications-http.md"
+    page = SDK.parent / "docs/reference/application-types.md"
     files = {
         SDK / "python/src/rehome/protocol.py": "\n\n\n".join(python_blocks()) + "\n",
         SDK / "typescript/src/protocol.ts": "\n\n".join(typescript_blocks()) + "\n",
-        page: "\n\n".join(markdown_blocks(page)) + "\n",
+        page: "\n\n".join(markdown_blocks()) + "\n",
     }
     for file, text in files.items():
         if "--check" not in sys.argv:

@@ -157,7 +157,7 @@ def api_blocks() -> Iterator[str]:
         "named here. A request that fails gets an `ErrorReply`, which says why. Each route names "
         "the lowest [role](../security.md#who-may-do-what) that opens it, which is `x-role` in "
         "that document. The tokens of [tenants](../operating/tenants.md) and of "
-        "[applications](../operating/applications.md) open only their own routes."
+        "[applications](../applications.md#the-way-in) open only their own routes."
     )
     for path, methods in sorted(API["paths"].items()):
         for method, operation in methods.items():
