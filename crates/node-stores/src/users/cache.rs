@@ -20,6 +20,8 @@ pub(super) struct Cache {
     changes: Mutex<Changes>,
     /// When the look at the source began that is under way.
     look_began: Mutex<Option<Instant>>,
+    /// The date of the last reading of which the engine has all revocations.
+    told_as_of: Mutex<Instant>,
     log: LogLimiter,
 }
 
@@ -50,6 +52,7 @@ impl Cache {
             state: Mutex::new(state),
             changes: Mutex::default(),
             look_began: Mutex::default(),
+            told_as_of: Mutex::new(Instant::now()),
             log: LogLimiter::default(),
         })
     }
@@ -221,9 +224,27 @@ impl Cache {
         self.state().confirmed
     }
 
+    fn told_as_of(&self) -> MutexGuard<'_, Instant> {
+        self.told_as_of.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Counts the last reading as told, unless this source's `changes` still hold a revocation.
+    pub(super) fn note_told(&self, changes: &Changes) {
+        if changes.are_told() {
+            *self.told_as_of() = self.confirmed();
+        }
+    }
+
+    /// The date of the reading that the engine goes by.
+    pub(super) fn in_force_as_of(&self) -> Instant {
+        if let Some(changes) = self.changes() {
+            self.note_told(&changes);
+        }
+        *self.told_as_of()
+    }
+
     pub(super) fn status(&self) -> DirectoryStatus {
-        let confirmed = self.confirmed();
-        let as_of = self.changes().and_then(|changes| changes.behind_since()).unwrap_or(confirmed);
+        let as_of = self.in_force_as_of();
         let state = self.state();
         DirectoryStatus {
             source: self.source.clone(),

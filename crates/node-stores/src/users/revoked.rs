@@ -28,6 +28,8 @@ type Changed = BTreeMap<String, Vec<Hashes>>;
 pub(super) struct Changes {
     certain: Changed,
     held: Changed,
+    /// The new users. They are told last, so that an import delays no revocation.
+    added: BTreeSet<String>,
     /// The users who have been locked.
     locked: BTreeSet<String>,
     /// The users who have been removed, each with the time at which that was seen.
@@ -38,8 +40,6 @@ pub(super) struct Changes {
     pub(super) is_deliberate: bool,
     /// The names in the rows that it left out.
     unusable: BTreeSet<String>,
-    /// The date of the reading whose changes the engine was told last.
-    told_as_of: Option<std::time::Instant>,
 }
 
 pub(super) fn hashes(account: &Account) -> Hashes {
@@ -64,6 +64,9 @@ impl Changes {
         let Some(old) = old else { return };
         let mut all = std::mem::take(&mut self.held);
         all.append(&mut self.certain);
+        for address in std::mem::take(&mut self.added) {
+            all.entry(address).or_default();
+        }
         for (address, was) in old {
             if new.get(address).is_none_or(|is| (is.md5, is.sha256) != (was.md5, was.sha256)) {
                 all.entry(address.clone()).or_default().push(hashes(was));
@@ -80,7 +83,20 @@ impl Changes {
             if present.is_none() && !is_held {
                 self.removed.insert(address.clone(), wall_time().0);
             }
-            if is_held { &mut self.held } else { &mut self.certain }.insert(address, earlier);
+            if is_held {
+                self.held.insert(address, earlier);
+            } else {
+                self.note_certain(address, earlier);
+            }
+        }
+    }
+
+    fn note_certain(&mut self, address: String, earlier: Vec<Hashes>) {
+        if earlier.is_empty() {
+            self.added.insert(address);
+        } else {
+            self.added.remove(&address);
+            self.certain.entry(address).or_default().extend(earlier);
         }
     }
 
@@ -97,19 +113,22 @@ impl Changes {
         if old.is_some() && !is_present {
             self.removed.insert(address.into(), wall_time().0);
         }
-        let earlier = self.certain.entry(address.into()).or_default();
-        earlier.extend(old.map(hashes));
+        let mut earlier = Vec::from_iter(old.map(hashes));
         // A usable row ends the doubt, or the phones of a former user would ring for this one.
         if is_present {
             earlier.extend(self.held.remove(address).into_iter().flatten());
         }
+        self.note_certain(address.into(), earlier);
     }
 
-    /// The date of what the engine knows, while it has yet to be told of a changed or locked user.
-    /// Until then it goes by the password that it remembers.
-    pub(super) fn behind_since(&self) -> Option<std::time::Instant> {
-        let are_all_new = self.certain.values().take(TOLD_MAX).all(Vec::is_empty);
-        if are_all_new && self.locked.is_empty() { None } else { self.told_as_of }
+    /// Whether the engine has been told of each changed or locked user. Until then it goes by the
+    /// password that it remembers.
+    pub(super) fn are_told(&self) -> bool {
+        self.certain.is_empty() && self.locked.is_empty()
+    }
+
+    fn pop(&mut self) -> Option<(String, Vec<Hashes>)> {
+        self.certain.pop_first().or_else(|| Some((self.added.pop_first()?, Vec::new())))
     }
 
     fn is_unusable(&self, address: &str) -> bool {
@@ -130,11 +149,9 @@ impl Directory {
         let mut locked = Vec::new();
         for source in &self.sources {
             let Some(mut changes) = source.changes() else { continue };
-            changed.extend(std::iter::from_fn(|| changes.certain.pop_first()).take(TOLD_MAX));
+            changed.extend(std::iter::from_fn(|| changes.pop()).take(TOLD_MAX));
             locked.extend(std::iter::from_fn(|| changes.locked.pop_first()).take(TOLD_MAX));
-            if changes.behind_since().is_none() {
-                changes.told_as_of = Some(source.confirmed());
-            }
+            source.note_told(&changes);
         }
         let revoked =
             changed.into_iter().filter_map(|(address, old)| self.revocation(&address, old));

@@ -61,15 +61,25 @@ fn an_empty_reading_and_an_unusable_row_leave_it_to_the_next_good_reading() {
 fn a_reading_counts_as_told_only_with_the_last_of_its_revocations() {
     let rows =
         |password: u8| Vec::from_iter((0..1_001).map(|nth| format!("u{nth}:{password}"))).join(" ");
-    let behind_since = |it: &Directory| it.sources[1].changes().unwrap().behind_since();
     let mut directory = directory();
     read(&mut directory, 1, &rows(1));
     told(&mut directory);
     let first_reading = directory.sources[1].confirmed();
     read(&mut directory, 1, &rows(2));
-    assert_eq!(behind_since(&directory), Some(first_reading));
+    assert_eq!(directory.sources[1].in_force_as_of(), first_reading);
+    let next_reading = directory.sources[1].changes().unwrap();
+    assert_eq!(directory.sources[1].in_force_as_of(), first_reading);
+    drop(next_reading);
     assert_eq!(told(&mut directory).len(), 1);
-    assert_eq!(behind_since(&directory), None);
+    assert_eq!(directory.sources[1].in_force_as_of(), directory.sources[1].confirmed());
+}
+
+#[test]
+fn an_import_of_many_users_delays_no_revocation() {
+    let imported = Vec::from_iter((0..2_000).map(|nth| format!("a{nth}:1"))).join(" ");
+    let mut directory = directory();
+    assert_eq!(read(&mut directory, 1, &format!("{imported} ann:1")), "bob");
+    assert_eq!(directory.sources[1].in_force_as_of(), directory.sources[1].confirmed());
 }
 
 #[test]
