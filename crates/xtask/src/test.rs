@@ -16,6 +16,7 @@ mod background;
 mod choice;
 mod idle;
 mod lists;
+mod panics;
 mod programs;
 mod sim;
 pub(crate) mod soak;

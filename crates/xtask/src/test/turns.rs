@@ -15,7 +15,7 @@ use nix::sched::{CloneFlags, unshare};
 
 use super::programs::Test;
 use super::times::{self, Took};
-use super::{Run, background, lists};
+use super::{Run, background, lists, panics};
 use crate::{run, wan};
 
 /// What the test harness says of one test that passed.
@@ -159,7 +159,8 @@ impl Turns {
             return Ok((took, None));
         }
         println!("{name}: FAILED after {seconds:.1} s\n{said}");
-        let problem = format!("{name} failed; what it printed is in {}", log.display());
+        let why = panics::excerpt(&said);
+        let problem = format!("{name} failed; what it printed is in {}{why}", log.display());
         Ok((took, Some(problem)))
     }
 }

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use super::choice::{self, Case};
 use super::programs::Test;
 use super::times::{self, Took};
-use super::{Form, PROFILE, Run, idle, lists};
+use super::{Form, PROFILE, Run, idle, lists, panics};
 use crate::run;
 
 /// Property tests draw the same cases in each short run, and fresh ones in the full form.
@@ -55,8 +55,10 @@ pub(super) fn step(run: &Run) -> Result<(), String> {
     })?;
     for (took, status) in ended.iter().filter(|(_, status)| !status.success()) {
         let log = fs::read(logs.join(format!("{}.log", took.name))).unwrap_or_default();
-        let tests = failed_tests(&String::from_utf8_lossy(&log));
-        problems.push(format!("{} failed: {status}{tests}", took.name));
+        let log = String::from_utf8_lossy(&log);
+        let tests = failed_tests(&log);
+        let why = panics::excerpt(&log);
+        problems.push(format!("{} failed: {status}{tests}{why}", took.name));
     }
     print!("{}", times::table(ended.into_iter().map(|it| it.0).collect(), began.elapsed()));
     if problems.is_empty() { Ok(()) } else { Err(problems.join("\nerror: ")) }
