@@ -1,7 +1,7 @@
 <?xml version="1.0" encoding="UTF-8"?>
 <!--
   A caller who hangs up while it rings, -d milliseconds after the 180, when the site that rang is
-  no longer there.
+  no longer there. It logs each 180 (-trace_logs).
 
   It succeeds when the CANCEL was answered, with 200 or 481 (RFC 3261 section 9.2). Nothing is asked
   of the INVITE, whose transaction went with the site.
@@ -34,7 +34,9 @@ a=rtpmap:8 PCMA/8000
   </send>
 
   <recv response="100" optional="true"/>
-  <recv response="180"/>
+  <recv response="180">
+    <action><log message="rang [call_number] [timestamp]"/></action>
+  </recv>
 
   <!-- The site is killed meanwhile; -d says how long this lasts. -->
   <pause/>

@@ -9,7 +9,7 @@ use crate::harness::held::HeldCalls;
 use crate::harness::many_sites::{Layout, ManySite, ManySites};
 use crate::harness::sipp::Load;
 use crate::harness::stage::Stage;
-use crate::harness::{let_pass, sized, wait_for, wait_until};
+use crate::harness::{config, let_pass, sized, wait_for, wait_until};
 
 struct Held {
     sites: ManySites,
@@ -25,7 +25,8 @@ fn held(stage: &Stage, calls: u32, hold: Duration) -> Held {
 
 fn held_by(stage: &Stage, layout: &Layout, calls: u32, hold: Duration) -> Held {
     let callee_at = stage.address();
-    let sites = ManySites::start_on(stage, callee_at, layout);
+    let layout = Layout { balancer: config::PATIENT, ..layout.clone() };
+    let sites = ManySites::start_on(stage, callee_at, &layout);
     let load = Load { calls, per_second: 100, hold };
     let sipp = HeldCalls::place(stage, callee_at, sites.edge, &load);
     Held { sites, sipp, calls, hold }

@@ -7,7 +7,7 @@ use admin_api::{HealthState, RouteReply, SiteHealth, SitesReply};
 
 use crate::harness::admin::Admin;
 use crate::harness::held::HeldCalls;
-use crate::harness::judged::{DEAD_AFTER, Judged, is_healthy_to_all};
+use crate::harness::judged::{DEAD_AFTER, Judged, PATIENT_JUDGE, is_healthy_to_all};
 use crate::harness::many_sites::{Layout, ManySites};
 use crate::harness::pair::{End, Pair, T1};
 use crate::harness::program::{assert_has, rehome_at};
@@ -71,7 +71,7 @@ fn a_dead_site_of_many_processes_is_given_up_by_itself() {
     let calls = sized(100_u32, 1_000);
     let all = u64::from(calls);
     let callee_at = stage.address();
-    let layout = Layout { auto_failover: true, ..Layout::default() };
+    let layout = Layout { auto_failover: true, balancer: PATIENT_JUDGE, ..Layout::default() };
     let mut sites = ManySites::start_on(&stage, callee_at, &layout);
     let load = Load { calls, per_second: 100, hold: Duration::ZERO };
     let load = Load { hold: load.placing() + Duration::from_secs(14), ..load };

@@ -7,13 +7,12 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use sip_message::{Method, Request};
 
-use crate::harness::config;
 use crate::harness::pair::{End, Pair, SOON, T1};
 use crate::harness::process::Node;
 use crate::harness::sipp::{Load, Sipp};
-use crate::harness::sized;
 use crate::harness::stage::Stage;
 use crate::harness::two_sites::TwoSites;
+use crate::harness::{config, sized, wait_until};
 
 /// A site whose link has just broken may live: for 2 s what is not known here is not denied. "At
 /// once" allows that, and one repetition after T1.
@@ -61,7 +60,7 @@ fn site_killed_while_sipp_rings() {
     let stage = Stage::new("site_killed_while_sipp_rings");
     let calls: u32 = sized(100, 400);
     let [callee_at, caller_at] = stage.addresses();
-    let mut sites = TwoSites::start(&stage, callee_at);
+    let mut sites = TwoSites::start(&stage, callee_at).with_patient_balancer(&stage);
     let placing = Duration::from_millis(u64::from(calls) * 10);
     let before_cancel = placing + Duration::from_secs(3);
     let rings = before_cancel + Duration::from_secs(3);
@@ -69,9 +68,11 @@ fn site_killed_while_sipp_rings() {
     let load = Load { calls, per_second: 100, hold: before_cancel };
     let mut caller = Sipp::caller(&stage, "uac_cancel_lost", caller_at, sites.edge, &load);
 
-    sites.one.wait_until("rings for every call", placing + SOON, |status| {
-        status.calls_active == u64::from(calls)
+    // A call is active before its 180 has left the site, and the caller cancels only after that.
+    wait_until("the 180 of every call", placing + SOON, || {
+        caller.steps().values().filter(|call| call.rang.is_some()).count() == calls as usize
     });
+    sites.one.wait_until("has every call", SOON, |status| status.calls_active == u64::from(calls));
     sites.lose_site_1();
     let cancelled = caller.finish(before_cancel + Duration::from_secs(20));
     let ended = callee.finish(rings + Duration::from_secs(20));
@@ -95,7 +96,8 @@ fn early_calls_complete_at_the_other_site() {
     let stage = Stage::new("early_calls_complete");
     let calls: u32 = sized(100, 400);
     let [callee_at, caller_at] = stage.addresses();
-    let mut sites = TwoSites::start_as(&stage, callee_at, config::early);
+    let mut sites =
+        TwoSites::start_as(&stage, callee_at, config::early).with_patient_balancer(&stage);
     let placing = Duration::from_millis(u64::from(calls) * 10);
     let rings = placing + Duration::from_secs(5);
     let mut callee = Sipp::callee_after(&stage, "uas_late", callee_at, calls, rings);

@@ -10,6 +10,10 @@ use super::certificates::CertificateFiles;
 /// Guards loopback for the length of a test, nothing else.
 pub(crate) const SECRET: &str = "5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a";
 
+/// With this key a balancer sends no new call elsewhere while a site waits for a processor. A
+/// killed site is still noticed at once, by its closed port.
+pub(crate) const PATIENT: &str = "down_after_ms = 4000\n";
+
 /// How SIP reaches an engine.
 pub(crate) enum Intake {
     /// Plain SIP.

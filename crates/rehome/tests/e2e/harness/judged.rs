@@ -15,6 +15,8 @@ use super::two_sites::{Addresses, TwoSites};
 pub(crate) const DEAD_AFTER: Duration = Duration::from_millis(1_500);
 /// A site that was dead and that all hear for so long is healthy.
 pub(crate) const HEALTHY_AFTER: Duration = Duration::from_millis(3_000);
+/// As [`config::PATIENT`], but shorter than [`DEAD_AFTER`], which the configuration demands.
+pub(crate) const PATIENT_JUDGE: &str = "down_after_ms = 1200\n";
 
 /// The two sites, the witness, and the relays through which the sites reach each other.
 pub(crate) struct Judged {
@@ -30,6 +32,7 @@ impl Judged {
         let [witness_admin, probes] = stage.addresses();
         let links = at.links.map(|target| Relay::start(stage.address(), target));
         let text = at.judging(&at.balancer(0), auto_failover, [DEAD_AFTER, HEALTHY_AFTER]);
+        let text = config::with_balancer_keys(&text, PATIENT_JUDGE);
         let balancer = Node::start(stage, "balancer", &text, at.balancer_admin);
         let one = at.start_site(stage, 1, &config::sites(at.links[0], 2, links[1].address()));
         let two = at.start_site(stage, 2, &config::sites(at.links[1], 1, links[0].address()));

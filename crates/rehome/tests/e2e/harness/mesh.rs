@@ -46,6 +46,7 @@ impl Mesh {
         let behind: Vec<(u16, &[SocketAddr], u32)> =
             behind.map(|((id, engines), (_, weight))| (id, &engines[..], *weight)).collect();
         let text = config::balancer(front, edge, inner, &behind);
+        let text = config::with_balancer_keys(&text, config::PATIENT);
         let balancer = Node::start(stage, "balancer", &text, front);
         let authority = Authority::new("sites");
         let peers: Vec<_> = numbers.clone().zip(&all).map(|(id, (.., link))| (id, *link)).collect();

@@ -40,6 +40,8 @@ pub(crate) struct Figures {
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Steps {
     pub(crate) invited: Option<f64>,
+    /// The caller had the 180.
+    pub(crate) rang: Option<f64>,
     pub(crate) answered: Option<f64>,
     /// The caller sent its re-INVITE, or its BYE where it sends none.
     pub(crate) asked: Option<f64>,
@@ -217,6 +219,7 @@ impl Sipp {
             let steps = calls.entry(number).or_default();
             match *name {
                 "invited" => steps.invited = Some(seconds),
+                "rang" => steps.rang = Some(seconds),
                 "asking" => steps.asked = Some(seconds),
                 "answered" => steps.answered = Some(seconds),
                 "refreshed" => steps.refreshed = Some(seconds),

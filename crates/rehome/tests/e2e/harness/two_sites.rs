@@ -122,10 +122,9 @@ impl TwoSites {
         self.balancer.wait_engines_of(Duration::from_secs(10), |site| sites.contains(site));
     }
 
-    /// Starts the balancer anew, so that it takes no site of a busy machine for silent. A killed
-    /// one is still noticed at once, by its closed port.
+    /// Starts the balancer anew with [`config::PATIENT`].
     pub(crate) fn with_patient_balancer(mut self, stage: &Stage) -> Self {
-        restart_balancer_with(stage, &mut self.balancer, "down_after_ms = 4000\n");
+        restart_balancer_with(stage, &mut self.balancer, config::PATIENT);
         self.wait_engines_of(&[1, 2]);
         self
     }
