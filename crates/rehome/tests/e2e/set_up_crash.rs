@@ -10,9 +10,10 @@ use sip_message::{Method, Request};
 use user_agent::Dialog;
 
 use crate::harness::direct_site::DirectSite;
-use crate::harness::pair::{End, Pair};
+use crate::harness::pair::{End, Pair, SOON};
 use crate::harness::stage::Stage;
 use crate::harness::tap::TurnMessage;
+use crate::harness::wait_until;
 
 /// Shorter than RFC 3261's, for both sides alike: repetitions do not cost the test a minute.
 const T1: Duration = Duration::from_millis(100);
@@ -157,7 +158,10 @@ fn killed_before_180(stage: &Stage) -> Told {
     // RFC 3261 §17.1.1.2: the INVITE is repeated, the same bytes from another engine; the agent
     // compares them.
     case.pair.let_work(4 * T1);
-    assert!(case.pair.callee.repetitions > 0, "nobody repeated the INVITE");
+    wait_until("a repetition of the INVITE", SOON, || {
+        case.pair.turn();
+        case.pair.callee.repetitions > 0
+    });
     case.ring(&there);
     case.answer_and_end(caller, &there)
 }
