@@ -5,6 +5,7 @@ use std::time::Duration;
 use admin_api::{BackupReply, OrderReply, SitesReply};
 
 use crate::harness::held::HeldCalls;
+use crate::harness::process::has_nothing_at_risk;
 use crate::harness::program::ask;
 use crate::harness::sipp::Load;
 use crate::harness::stage::Stage;
@@ -43,6 +44,9 @@ fn a_sweep_restores_the_copies_that_a_site_lost_silently() {
     wait_until("copies of all calls", SOON, || {
         sweeps += 1;
         let _reply: SitesReply = ask(&one, &["replication", "sweep", "--site", "2", "--wait"]);
+        // The next sweep would find a copy missing again that still waits on the queue.
+        sites.one.wait_until("has sent what was found", SOON, has_nothing_at_risk);
+        sites.two.wait_until("has applied it", SOON, |status| status.inbox_batches == 0);
         kept() == all
     });
     let reply: SitesReply = ask(&one, &["replication", "sweep", "--wait"]);
