@@ -164,7 +164,7 @@ fn h41_an_application_asks_slapd_and_a_soap_service_and_values_stay_values() {
             assert_eq!(call(&mut pair, "alice", number), 404, "{number}");
         }
         assert_eq!(call(&mut pair, "unknown", "+49301234"), 503);
-        let log = stage.read(&format!("{path}.log"));
-        assert!(log.contains(".NoSuchCustomer: we do not know this caller"), "{log}");
+        let fault = ".NoSuchCustomer: we do not know this caller";
+        stage.wait_logged(&format!("{path}.log"), fault, PATIENCE);
     }
 }

@@ -128,8 +128,8 @@ fn a_lone_server_has_its_registrations_again_after_it_was_killed() {
     node.start_again();
     assert_eq!(node.wait_serving().counters["keep_file_damaged"], 1);
     assert_eq!(["al", "bo", "cy"].map(|user| bo.finds(user).concat()), found);
-    let log = stage.read("site1.log");
-    assert!(log.contains("are damaged") && stage.path("data1/kept.damaged").exists(), "{log}");
+    stage.wait_logged("site1.log", "are damaged", SOON);
+    assert!(stage.path("data1/kept.damaged").exists());
 }
 
 #[test]

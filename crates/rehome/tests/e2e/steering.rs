@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use admin_api::{BackupReply, OrderReply, ReturnStatus, SitesReply, StatusReply};
+use admin_api::{BackupReply, OrderReply, ReturnStatus, SitesReply, StatisticsReply, StatusReply};
 use sip_message::Method;
 
 use crate::harness::agent::Heard;
@@ -50,8 +50,12 @@ fn replication_stops_starts_and_goes_to_a_third_site_under_load() {
     });
 
     let _order: OrderReply = ask(&one, &["replication", "stop", "--site", "2"]);
-    // What was on its way when it was ordered has come by then.
-    mesh.site(1).wait_until("keeps marks", SOON, |status| at_risk(status, 2) >= all / 20);
+    // A batch that left before the order still arrives, however long site 2 takes to save it.
+    wait_until("the last batch", SOON, || {
+        let told: StatisticsReply = one.get("/v1/statistics").expect("it answers");
+        told.outbound[&2].stopped && told.outbound[&2].in_flight == 0
+    });
+    mesh.site(2).wait_until("has applied it", SOON, |status| status.inbox_batches == 0);
     let before = asleep(&mut mesh, 2);
     let stopped =
         mesh.site(1).wait_until("keeps more marks", SOON, |status| at_risk(status, 2) >= all / 5);
