@@ -22,9 +22,15 @@ const named = (where, role, name) => where.getByRole(role, { name, exact: true }
 const region = (name) => named(page, "region", name);
 const press = (where, name) => named(where, "button", name).click();
 const see = (where, text) => where.getByText(text).first().waitFor();
-const go = (name) => named(page.getByRole("navigation"), "link", name).click();
 const pick = (name, label) => named(dialog, "combobox", name).last().selectOption({ label });
 const type = (label, text) => dialog.getByLabel(label, { exact: true }).last().fill(text);
+
+/** The page changes a moment after the click, and the old one may have buttons of the same name. */
+async function go(name) {
+  const link = named(page.getByRole("navigation"), "link", name);
+  await link.click();
+  await link.and(page.locator('[aria-current="page"]')).waitFor();
+}
 
 async function api(path, method = "GET", body = undefined) {
   const headers = { Authorization: `Bearer ${operator}`, "Content-Type": "application/json" };

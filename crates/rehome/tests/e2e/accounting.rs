@@ -9,7 +9,7 @@ use crate::harness::process::Node;
 use crate::harness::sipp::{Load, Sipp};
 use crate::harness::stage::Stage;
 use crate::harness::two_sites::{Addresses, TwoSites};
-use crate::harness::{program, sized, wait_until};
+use crate::harness::{config, program, sized, wait_until};
 
 /// Small enough that files are rotated.
 const ROTATE_BYTES: u32 = 16_384;
@@ -33,7 +33,9 @@ fn wait_written(site: &mut Node, records: u64) {
 
 /// Two sites behind a balancer that knows their admin addresses.
 fn start(stage: &Stage, at: &Addresses) -> TwoSites {
-    let text = at.judging(&at.balancer(0), false, [Duration::from_secs(3); 2]);
+    // The first calls must all begin at site 1, even if it waits for a processor.
+    let text = config::with_balancer_keys(&at.balancer(0), "down_after_ms = 2500\n");
+    let text = at.judging(&text, false, [Duration::from_secs(3); 2]);
     let balancer = Node::start(stage, "balancer", &text, at.balancer_admin);
     let [one, two] = [1, 2].map(|id| at.start_site(stage, id, &at.sites(id, "on_message")));
     let mut sites = TwoSites { edge: at.edge, balancer, one, two };
@@ -54,6 +56,7 @@ fn check_listed(at: &Addresses, mut lines: Vec<Value>) {
         let mut tries = (0..10).map(|_| command.output().expect("it runs"));
         let output = tries.find(|it| it.status.code() == Some(3)).expect("one site answers");
         let said = String::from_utf8_lossy(&output.stderr);
+        let said = said.trim_start_matches("waiting for the index of the new CDRs\n");
         assert!(said.starts_with(&format!("no CDRs from {silent}: ")), "{said}");
         let listed = serde_json::Deserializer::from_slice(&output.stdout).into_iter();
         assert_eq!(listed.collect::<Result<Vec<Value>, _>>().expect("lines of JSON"), lines);
@@ -155,9 +158,9 @@ fn d33_a_call_has_one_record_wherever_it_ends() {
     assert!(one.iter().all(|record| home(record) == Some(1)));
     assert!(two.iter().all(|record| home(record) == Some(2)), "under the epoch of the take-over");
     check_listed(&at, [one, two].concat());
-    check_recent(&at, short + long);
     wait_until("the ends of both legs of each call in the feed", hold, || {
         ends.extend(read_ends(&stage, &at));
         ends.len() == 2 * (short + long) as usize
     });
+    check_recent(&at, short + long);
 }

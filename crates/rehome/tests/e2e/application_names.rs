@@ -106,8 +106,8 @@ fn it_is_missed_loudly(stage: &Stage, engine: &mut Node, call: &str) {
     let (_, metrics) = http(admin, "GET /metrics", "", "");
     let sample = r#"rehome_application_errors_total{application="click",kind="missing"}"#;
     assert!(metrics.contains(sample), "{metrics}");
-    let log = stage.read("lacking.log");
-    assert!(log.contains(&format!("application=click call={call} kind=missing")), "{log}");
+    let line = format!("application=click call={call} kind=missing");
+    stage.wait_logged("lacking.log", &line, PATIENCE);
 }
 
 #[test]

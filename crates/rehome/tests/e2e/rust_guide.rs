@@ -12,7 +12,7 @@ use sip_message::Method;
 
 use crate::harness::agent::{Agent, Heard};
 use crate::harness::process::Node;
-use crate::harness::stage::{Stage, tail};
+use crate::harness::stage::Stage;
 use crate::harness::two_sites::TwoSites;
 use crate::harness::{example, wait_for};
 
@@ -94,6 +94,5 @@ fn the_time_limit_holds_after_the_site_has_died() {
     let bye = |it: &Heard| it.request(&Method::Bye).map(|_| it.at - answered_at);
     let talked = hear(&mut alice, &mut bob, bye).max(hear(&mut bob, &mut alice, bye));
     stage.say(&format!("site 2 ended the call after {talked:.2?} of its 20 s"));
-    let log = tail(&stage.path("site2.log"), usize::MAX);
-    assert!(log.contains(r#"the time is over caller="caller""#), "{log}");
+    stage.wait_logged("site2.log", r#"the time is over caller="caller""#, Duration::from_secs(20));
 }

@@ -88,6 +88,11 @@ fn a_tenant_is_made_called_suspended_exported_and_erased() {
         &["suspended: (none) -> true", "by the token of c.test"],
     );
 
+    for path in ["/v1/cdrs?tenant=c.test", "/v1/events?tenant=c.test"] {
+        wait_until(&format!("the first call in {path}"), PATIENCE, || {
+            all.client("operator").text("GET", path, "").is_ok_and(|it| it.contains("+497113330"))
+        });
+    }
     let folder = all.stage.path("export");
     all.make(&format!("export c.test {}", folder.display()));
     assert_eq!(std::fs::read(folder.join("prompts/hello.wav")).ok(), Some(wav()));
