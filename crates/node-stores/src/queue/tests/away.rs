@@ -39,6 +39,11 @@ fn quick(nats: &Nats) -> Settings {
     of(&Server { timeout: Duration::from_millis(1_500), ..server(&[nats]) })
 }
 
+/// A killed server is reported twice: when its connection breaks, and when the next one is refused.
+fn is_last_reason(why: &str) -> bool {
+    why.starts_with("nats://") && why.contains("refused")
+}
+
 #[test]
 fn a_full_queue_refuses_and_takes_again_after_a_removal() {
     let scratch = Scratch::new("queue_full");
@@ -70,9 +75,14 @@ fn what_a_killed_server_acknowledged_is_there_when_it_is_back() {
     let mut nats = Nats::start(scratch.path());
     let settings = quick(&nats);
     let (mut desk, _) = Desk::load(&settings);
-    (1..=ROWS).for_each(|row| desk.order(Command::Append(batch(row))));
+    // The orders keep a fixed lead, so that the server cannot finish them before it is killed.
+    let mut orders = (1..=ROWS).map(|row| Command::Append(batch(row)));
+    orders.by_ref().take(600).for_each(|order| desk.order(order));
     let (mut held, mut refused, mut is_away) = (Vec::new(), 0, false);
     while held.len() as u64 + refused < ROWS {
+        if let Some(order) = orders.next() {
+            desk.order(order);
+        }
         match desk.next() {
             Answer::Appended(row) => {
                 held.push(row);
@@ -81,13 +91,13 @@ fn what_a_killed_server_acknowledged_is_there_when_it_is_back() {
                 }
             }
             Answer::Refused(_) => refused += 1,
-            Answer::Away { .. } => is_away = true,
+            Answer::Away { why } => is_away = is_last_reason(&why),
             other => panic!("{other:?}"),
         }
     }
     assert!(held.len() >= 600 && refused > 0, "{} held, {refused} refused", held.len());
-    if !is_away {
-        desk.is_away();
+    while !is_away {
+        is_away = is_last_reason(&desk.is_away());
     }
     desk.is_refused(ROWS + 1);
     // A removal is kept until it is back.
@@ -174,7 +184,7 @@ fn a_start_without_the_server_is_told_loaded_when_it_is_back() {
     desk.append(4..=4);
     // Its end while the server is away waits for nobody.
     nats.kill();
-    desk.is_away();
+    while !is_last_reason(&desk.is_away()) {}
     desk.order(Command::Append(batch(5)));
     desk.order(Command::Remove(1));
     assert_eq!(desk.close(), [Answer::Refused(5)]);

@@ -25,8 +25,11 @@ fn a_stream_that_may_lose_what_it_acknowledged_is_not_used() {
     on(&server, async |context| {
         context.create_consumer_on_stream(consumer, INBOX).await.unwrap();
     });
-    let why = desk.is_away();
-    assert!(why.contains("has consumers (1)") && why.contains("nats consumer rm"), "{why}");
+    // The open connection reports the consumer, and then the attempt at a new one does.
+    for _ in 0..2 {
+        let why = desk.is_away();
+        assert!(why.contains("has consumers (1)") && why.contains("nats consumer rm"), "{why}");
+    }
     desk.is_refused(4);
     on(&server, async |context| {
         context.delete_consumer_from_stream("curious", INBOX).await.unwrap();
