@@ -131,7 +131,8 @@ fn an_isolated_host_is_cut_from_all_and_the_others_are_not() {
 
 #[test]
 fn a_cut_stops_what_is_under_way() {
-    let mut wan = Wan::start("--hosts a,b --delay-ms 100");
+    // The delay is long, so that the cut comes before the arrival on a busy machine too.
+    let mut wan = Wan::start("--hosts a,b --delay-ms 2000");
     let (a, b) = (wan.udp("a", 5060), wan.udp("b", 5060));
     a.send_to(b"lost", wan.address("b", 5060)).unwrap();
     wan.say("cut a b");
@@ -176,7 +177,8 @@ fn flapping_passes_and_blocks_in_turns() {
     wan.say("flap a b up_ms=60 down_ms=40");
     let started_at = Instant::now();
     let (mut turns, mut passed) = (Vec::new(), 0);
-    while turns != [true, false, true, false, true] {
+    // On a busy machine, the link may be down already when the first packet is sent.
+    while !turns.ends_with(&[true, false, true, false, true]) {
         assert!(started_at.elapsed() < DEADLINE, "{turns:?}");
         a.send_to(b"flap", wan.address("b", 5060)).unwrap();
         let forwarded = wan.count("a>b", "forwarded");
