@@ -20,6 +20,7 @@ use crate::harness::pair::{End, Pair, Talk};
 use crate::harness::process::Node;
 use crate::harness::program::ask;
 use crate::harness::stage::Stage;
+use crate::harness::wait_until;
 
 /// A panic prints its backtrace first: no message may be repeated meanwhile, and break a turn more.
 const T1: Duration = Duration::from_millis(500);
@@ -180,6 +181,18 @@ fn rows(data: &Path, table: &str) -> i64 {
     connection.query_row(&count, [], |row| row.get(0)).expect("a table of the queue")
 }
 
+/// Waits until the removal of every batch is written, which no status tells. It reads copies of
+/// the queue, because a living site keeps its own locked.
+fn wait_removals_written(stage: &Stage, data: &Path, patience: Duration) {
+    let copy = stage.subfolder("copy");
+    wait_until("an empty queue on the disk", patience, || {
+        for name in ["queue.sqlite", "queue.sqlite-wal"] {
+            std::fs::copy(data.join(name), copy.join(name)).expect("the site has it open");
+        }
+        rows(&copy, "queued") == 0
+    });
+}
+
 #[test]
 fn d54_a_poison_record_costs_no_other_and_the_queue_goes_on() {
     let stage = Stage::new("quarantine_record");
@@ -216,7 +229,7 @@ fn d54_a_poison_record_costs_no_other_and_the_queue_goes_on() {
     assert!(list.calls.iter().all(|call| call.dormant && call.strikes == 2), "{list:?}");
     let dropped: OrderReply = ask(&admin, &["quarantine", "drop", "--all"]);
     assert_eq!(dropped.calls, 3);
-    // While it lives nobody else reads its queue.
+    wait_removals_written(&stage, &data, patience);
     node.kill();
     assert_eq!((rows(&data, "set_aside"), rows(&data, "queued")), (1, 0));
     stage.say("one of four records could not be read, three could not be woken; the site went on");
