@@ -278,9 +278,14 @@ fn d10_a_replica_joins_under_load() {
     storm.note_kill();
     let_pass(Duration::from_secs(1));
     many.start_state(follower);
+    // The view looks whole for as long as it names the process that was killed.
+    let healed = wait_for("a view with the new member", Duration::from_secs(30), || {
+        let joined = many.view(follower).filter(|view| view.role == "member")?;
+        let primary = many.primary(0);
+        let view = many.view(primary).filter(|view| view.number >= joined.number)?;
+        Some(view.healed_after_ms)
+    });
     many.wait_whole(2);
-    let healed = many.primary(0);
-    let healed = many.view(healed).expect("it answers").healed_after_ms;
     let copied = many.counter("replica_copied_in");
     let what = format!("a follower killed and joined again: whole after {healed} ms");
     storm.judge(&stage, &mut many, &format!("{what}, {copied} calls copied"));
