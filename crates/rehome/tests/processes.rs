@@ -84,11 +84,12 @@ fn sigterm_ends_a_node_with_success_and_a_restart_counts() {
     assert_eq!(status_until(&node, |status| status.state == "serving").start, 2);
 }
 
-/// A balancer in front of `sites`: number and engines' edge addresses.
+/// A balancer in front of `sites`: number and engines' edge addresses. It is patient, because it
+/// would otherwise send a call to site 2 while site 1 waits for a processor.
 fn balancer(ports: &Ports, sites: &[(u16, &[SocketAddr])]) -> String {
     let mut text = format!(
         "role = \"balancer\"\n[site]\nsecret = \"{SECRET}\"\n[admin]\nlisten = \"{}\"\n\
-         [balancer]\nlisten = \"{}\"\ninner = \"{}\"\n",
+         [balancer]\nlisten = \"{}\"\ninner = \"{}\"\ndown_after_ms = 4000\n",
         ports.admin, ports.sip, ports.edge
     );
     for (id, engines) in sites {

@@ -35,7 +35,7 @@ fn sections(stage: &Stage, site: u16, intake: &Intake, relay: &Rtpengine) -> Str
          [users]\nhome_prefixes = ['+49']\n[notifier]\n{}\
          [[trunk]]\nname = 'carrier'\ndomain = 'carrier.test'\nto = ['{CARRIER}']\n\
          format = '+e164'\n\
-         [accounting]\nfile = {:?}\n[media]\n{}",
+         [accounting]\nfile = {:?}\n[media]\ndead_after_ms = 20000\n{}",
         config::sip(EDGE, intake, CARRIER, 500).replace(&CARRIER.to_string(), "carrier"),
         users.collect::<String>(),
         stage.path(&format!("cdrs-{site}.jsonl")),

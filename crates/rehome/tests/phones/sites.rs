@@ -58,7 +58,8 @@ fn start(
     level: fn(&str) -> String,
 ) -> TwoSites {
     let at = Addresses { edge: EDGE, ..Addresses::new(stage, NOBODY) };
-    let balancer = Node::start(stage, "balancer", &at.balancer(0), at.balancer_admin);
+    let text = config::with_balancer_keys(&at.balancer(0), config::PATIENT);
+    let balancer = Node::start(stage, "balancer", &text, at.balancer_admin);
     let [one, two] = [(1, at.engines[0]), (2, at.engines[1])].map(|(id, listen)| {
         let sip = sip(id, &Intake::Edge { listen, balancer: at.inner });
         whole_site(stage, id, at.admin(id), &sip, &level(&at.sites(id, "on_message")))

@@ -138,9 +138,7 @@ fn start([edge, one, two, engine]: &[Ports; 4]) -> [Node; 4] {
         Node::start(name, ports, &config.replace(&format!("secret = \"{SECRET}\""), &file))
     };
     let (nobody, connect) = (engine.sip, format!("[tier]\nconnect = '{}'\nname = 'e'\n", two.tier));
-    // On a busy machine a process may stand still for a while.
-    let front = balancer(edge, &[(1, &[one.edge]), (2, &[engine.edge])])
-        .replace("[balancer]\n", "[balancer]\ndown_after_ms = 4000\n");
+    let front = balancer(edge, &[(1, &[one.edge]), (2, &[engine.edge])]);
     let nodes = [
         start("edge", edge, front),
         start("site 1", one, paired(1, "all", edge, [one, two], nobody) + OFFICE),
