@@ -3,9 +3,13 @@
 use std::thread;
 use std::time::{Duration, Instant};
 
-use super::machine::Fault;
+use admin_api::StatusReply;
+use serde_json::Value;
+
+use super::machine::{Fault, Machine};
+use super::upkeep::{ask, read};
 use super::world::World;
-use crate::harness::let_pass;
+use crate::harness::{let_pass, wait_for};
 use crate::office::hear_each_other;
 use crate::phone::{Call, Event, Kind, Outcome, Phone};
 
@@ -130,6 +134,16 @@ impl Pair {
     }
 }
 
+/// A site stops waiting for a slow backup site, so a call that rings may not have crossed yet.
+fn wait_protected(host: &Machine) {
+    let token = read(host, "admin.token");
+    wait_for("the protection of calls", super::SOON, || {
+        let reply = ask(host, &token, ("GET", "/v1/status"), &Value::Null).ok()?;
+        let status: StatusReply = serde_json::from_value(reply).expect("it is a status");
+        status.protection.filter(|it| it.unprotected().is_none())
+    });
+}
+
 /// Has a host fail and return, with `meanwhile` before its return and `until_back` after it.
 /// Returns for each pair its figure, or how its call was lost.
 pub(super) fn play(
@@ -140,6 +154,7 @@ pub(super) fn play(
     until_back: impl FnOnce(&World<'_>),
 ) -> Vec<Outcome<Duration>> {
     pairs.iter_mut().for_each(|pair| pair.prepare().expect("calls work before the fault"));
+    wait_protected(&world.hosts[0]);
     world.hosts[host].suffer(fault);
     let figures: Vec<_> = thread::scope(|scope| {
         let all: Vec<_> = pairs.iter_mut().map(|it| scope.spawn(|| it.live_through())).collect();
