@@ -11,12 +11,13 @@ use std::time::Duration;
 use serde_json::Value;
 
 use crate::harness::config::{self, Intake};
-use crate::harness::process::Node;
 use crate::harness::sipp::{Load, Sipp};
 use crate::harness::stage::Stage;
-use crate::harness::two_sites::{restart_balancer_with, whole_site};
+use crate::harness::two_sites::whole_site;
 use crate::harness::{example, messages, sized, wait_for, wait_until};
 
+/// With these keys a balancer gives up no engine that stands still on a busy machine.
+const VERY_PATIENT: &str = "down_after_ms = 10000\ndead_after_ms = 20000\n";
 /// Patience with what takes a few seconds at most.
 const SOON: Duration = Duration::from_secs(40);
 
@@ -34,12 +35,6 @@ fn chain(phones: &[SocketAddr], ring_ms: u32, early: bool) -> String {
 fn callers(stage: &Stage, name: &str, scenario: &str, edge: SocketAddr, calls: u32) -> Sipp {
     let load = Load { calls, per_second: 50, hold: Duration::from_secs(1) };
     Sipp::caller_named(stage, name, scenario, [stage.address(), edge], &load)
-}
-
-/// Starts the balancer anew, so that it gives up no engine that stands still on a busy machine.
-fn make_patient(stage: &Stage, balancer: &mut Node) {
-    restart_balancer_with(stage, balancer, "down_after_ms = 10000\ndead_after_ms = 20000\n");
-    balancer.wait_engines_up(SOON);
 }
 
 /// Waits until the callee has got a BYE for each call, and checks that it was called no more often.

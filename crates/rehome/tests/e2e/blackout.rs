@@ -97,7 +97,7 @@ fn put(admin: &Admin, state: &str) {
 fn boxes_hear_an_update_after_both_sites_were_killed() {
     let (mut stage, count) = (Stage::new("blackout"), sized(600, 100_000));
     stage.configure("site", NOTIFIER.into());
-    let mut sites = TwoSites::start(&stage, stage.address()).with_patient_balancer(&stage);
+    let mut sites = TwoSites::start(&stage, stage.address());
     put(&sites.one.admin(), "1");
     let mut boxes = Boxes::subscribe(&stage, sites.edge, count);
     for (before, state) in [("1", "2"), ("2", "3")] {

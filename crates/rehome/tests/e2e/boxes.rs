@@ -88,7 +88,7 @@ fn every_box_hears_each_update_once_through_two_deaths_of_its_site() {
     let (mut stage, boxes, per_s) = (Stage::new("boxes"), sized(1_000, 10_000), sized(400, 2_000));
     let limits = format!("[limits]\nnotify_per_s = {per_s}\nsubscriptions_per_s = 50000\n");
     stage.configure("site", format!("\n[notifier]\nopen = [\"update\"]\n{limits}"));
-    let sites = TwoSites::start(&stage, stage.address()).with_patient_balancer(&stage);
+    let sites = TwoSites::start(&stage, stage.address());
     push(&sites.one, 1);
     let load = format!("{} -m {boxes} -l {boxes} -r {per_s} -d 1000", sites.edge);
     let _boxes =

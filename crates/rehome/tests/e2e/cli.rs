@@ -144,7 +144,7 @@ fn policy(reply: &RouteReply) -> (u64, BTreeMap<u16, u16>, BTreeMap<u16, u32>) {
 fn commands_against_live_processes() {
     let stage = Stage::new("cli_live");
     let callee_at = stage.address();
-    let mut sites = TwoSites::start(&stage, callee_at).with_patient_balancer(&stage);
+    let mut sites = TwoSites::start(&stage, callee_at);
     let (one, two) = (sites.one.admin(), sites.two.admin());
     let mut pair = Pair::new(&stage, callee_at, sites.edge, T1);
     let mut talks = pair.calls(4);
@@ -205,7 +205,7 @@ fn commands_against_live_processes() {
 fn a_backup_can_be_deleted() {
     let stage = Stage::new("cli_delete");
     let callee_at = stage.address();
-    let mut sites = TwoSites::start(&stage, callee_at).with_patient_balancer(&stage);
+    let mut sites = TwoSites::start(&stage, callee_at);
     let two = sites.two.admin();
     let mut pair = Pair::new(&stage, callee_at, sites.edge, T1);
     pair.call().expect("the call is answered");

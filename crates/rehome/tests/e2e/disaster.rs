@@ -32,7 +32,7 @@ fn silent_prepaid_calls_end_on_time_once_their_dead_site_is_routed_elsewhere() {
     let limit = "[limits]\nregistrations_per_s = 100000\n";
     stage.configure("site", format!("\n[registrar]\ndomains = [\"{DOMAIN}\"]\n\n{limit}"));
     let callee_at = stage.address();
-    let mut sites = TwoSites::start(&stage, callee_at).with_patient_balancer(&stage);
+    let mut sites = TwoSites::start(&stage, callee_at);
     let mut phones = Phones::new(&stage, sites.edge, DOMAIN, users);
     phones.register(users, Duration::from_secs(15), PATIENCE);
     sites.wait_crossed(users as u64);

@@ -94,7 +94,7 @@ fn a_standstill_causes_no_second_call_and_no_take_over() -> Result<(), String> {
     let mut stage = Stage::new("flows-still");
     let [tcp, callee] = stage.addresses();
     stage.configure("balancer", listener(tcp));
-    let mut sites = TwoSites::start(&stage, callee);
+    let mut sites = TwoSites::start_behind(&stage, callee, "");
     let caller = Agent::over("caller", Stream::tcp(tcp));
     let mut pair = Pair { caller, callee: Agent::new("callee", callee, sites.edge) };
     let mut talk = pair.call()?;

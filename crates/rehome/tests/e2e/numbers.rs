@@ -146,7 +146,7 @@ fn a_backup_site_that_is_too_small_is_told_of() {
     let mut stage = Stage::new("numbers_takeover");
     stage.configure("site2", "[limits]\ncalls_max = 3\n".into());
     let callee_at = stage.address();
-    let sites = TwoSites::start(&stage, callee_at).with_patient_balancer(&stage);
+    let sites = TwoSites::start(&stage, callee_at);
     let mut pair = Pair::new(&stage, callee_at, sites.edge, T1);
     let wait_fits = |fits: u8| {
         let sample = format!("\nrehome_takeover_fits{{home=\"1\",by=\"2\"}} {fits}\n");

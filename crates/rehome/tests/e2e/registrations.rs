@@ -31,7 +31,7 @@ fn d39_half_of_all_users_register_again_when_their_site_is_lost() {
     stage.configure("site1", registrar(5_000));
     stage.configure("site2", registrar(per_s));
     let [callee_at, caller_at, new_at] = stage.addresses();
-    let mut sites = TwoSites::start(&stage, callee_at);
+    let mut sites = TwoSites::start_behind(&stage, callee_at, "");
     let mut phones = Phones::new(&stage, sites.edge, DOMAIN, users);
     let patience = Duration::from_secs(60);
     phones.register(users, Duration::from_millis(users as u64 * 2), patience);

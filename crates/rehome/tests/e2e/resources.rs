@@ -209,7 +209,7 @@ fn boxes_that_rest_in_databases_miss_no_update_when_their_site_restarts_or_dies(
     let more = "\n[notifier]\nopen = [\"update\"]\n[database]\nurl = \"sqlite\"\n\
                 [spill]\nafter_s = 1\ndormant_after_s = 1\n[crossing]\nrefill_per_s = 15\n";
     stage.configure("site", more.into());
-    let mut sites = TwoSites::start(&stage, stage.address()).with_patient_balancer(&stage);
+    let mut sites = TwoSites::start(&stage, stage.address());
     let socket = UdpSocket::bind(stage.address()).expect("the port is free");
     socket.set_nonblocking(true).expect("a socket can be that");
     let mut boxes = Boxes { socket, edge: sites.edge, heard: Vec::new() };

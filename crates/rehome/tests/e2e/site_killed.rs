@@ -14,7 +14,7 @@ fn site_killed_while_held() {
     let stage = Stage::new("site_killed_while_held");
     let calls = sized(500, 1_000);
     let callee_at = stage.address();
-    let mut sites = TwoSites::start(&stage, callee_at).with_patient_balancer(&stage);
+    let mut sites = TwoSites::start(&stage, callee_at);
     // Long enough that the first call still stands when the last one has crossed.
     let hold = Duration::from_secs(u64::from(calls / 100) + 12);
     let load = Load { calls, per_second: 100, hold };

@@ -25,7 +25,7 @@ fn site_killed_while_ringing() {
     let stage = Stage::new("site_killed_while_ringing");
     let calls = sized(40, 200);
     let callee_at = stage.address();
-    let mut sites = TwoSites::start(&stage, callee_at);
+    let mut sites = TwoSites::start_behind(&stage, callee_at, "");
     // Until its second ping, site 2 does not know that the balancer hears it, and doubts a death.
     sites.balancer.wait_until("finds site 2 healthy", SOON, |status| {
         let health = status.balancer.as_ref().and_then(|balancer| balancer.health.get(&2));
@@ -60,7 +60,7 @@ fn site_killed_while_sipp_rings() {
     let stage = Stage::new("site_killed_while_sipp_rings");
     let calls: u32 = sized(100, 400);
     let [callee_at, caller_at] = stage.addresses();
-    let mut sites = TwoSites::start(&stage, callee_at).with_patient_balancer(&stage);
+    let mut sites = TwoSites::start(&stage, callee_at);
     let placing = Duration::from_millis(u64::from(calls) * 10);
     let before_cancel = placing + Duration::from_secs(3);
     let rings = before_cancel + Duration::from_secs(3);
@@ -96,8 +96,7 @@ fn early_calls_complete_at_the_other_site() {
     let stage = Stage::new("early_calls_complete");
     let calls: u32 = sized(100, 400);
     let [callee_at, caller_at] = stage.addresses();
-    let mut sites =
-        TwoSites::start_as(&stage, callee_at, config::early).with_patient_balancer(&stage);
+    let mut sites = TwoSites::start_as(&stage, callee_at, config::early);
     let placing = Duration::from_millis(u64::from(calls) * 10);
     let rings = placing + Duration::from_secs(5);
     let mut callee = Sipp::callee_after(&stage, "uas_late", callee_at, calls, rings);

@@ -21,7 +21,7 @@ fn a_sweep_restores_the_copies_that_a_site_lost_silently() {
     let (calls, per_second) = sized((100_u32, 25), (2_000, 100));
     let all = u64::from(calls);
     let callee_at = stage.address();
-    let mut sites = TwoSites::start(&stage, callee_at).with_patient_balancer(&stage);
+    let mut sites = TwoSites::start(&stage, callee_at);
     // A call is compared that has not been put for 10 s.
     let hold = Duration::from_secs(u64::from(calls / per_second) + 45);
     let load = Load { calls, per_second, hold };

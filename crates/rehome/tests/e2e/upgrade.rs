@@ -118,7 +118,7 @@ fn each_release_at_each_site() -> impl Iterator<Item = (&'static str, (PathBuf, 
 /// hung up at site 2.
 fn lost_and_taken_over(stage: &Stage, calls: u32) -> [u64; 3] {
     let callee_at = stage.address();
-    let mut sites = TwoSites::start(stage, callee_at);
+    let mut sites = TwoSites::start_behind(stage, callee_at, "");
     let hold = Duration::from_secs(u64::from(calls / 100) + 40);
     let load = Load { calls, per_second: 100, hold };
     let mut sipp = HeldCalls::place(stage, callee_at, sites.edge, &load);
@@ -162,7 +162,7 @@ fn d44_sites_of_two_versions_back_each_other_up() {
 fn registered_to_and_fro(stage: &mut Stage, new_site: &'static str) {
     stage.configure("site", registrar::section(""));
     stage.configure(new_site, "keep_alive = \"crlf\"\n".into());
-    let mut sites = TwoSites::start(stage, stage.address());
+    let mut sites = TwoSites::start_behind(stage, stage.address(), "");
     let [mut desk, mut soft] = [(); 2].map(|()| Phone::new(stage, "al", sites.edge));
     desk.registers(&format!("<sip:desk@10.0.0.1>{INSTANCE}, <sip:gone@10.0.0.1>;q=0.1"));
     sites.wait_crossed(1);

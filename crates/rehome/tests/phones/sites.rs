@@ -58,8 +58,7 @@ fn start(
     level: fn(&str) -> String,
 ) -> TwoSites {
     let at = Addresses { edge: EDGE, ..Addresses::new(stage, NOBODY) };
-    let text = config::with_balancer_keys(&at.balancer(0), config::PATIENT);
-    let balancer = Node::start(stage, "balancer", &text, at.balancer_admin);
+    let balancer = at.start_balancer(stage, config::PATIENT);
     let [one, two] = [(1, at.engines[0]), (2, at.engines[1])].map(|(id, listen)| {
         let sip = sip(id, &Intake::Edge { listen, balancer: at.inner });
         whole_site(stage, id, at.admin(id), &sip, &level(&at.sites(id, "on_message")))

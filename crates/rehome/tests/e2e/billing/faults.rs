@@ -3,12 +3,12 @@
 use std::net::SocketAddr;
 
 use super::service::Billing;
-use super::{SOON, callers, chain, make_patient, wait_hung_up};
+use super::{SOON, VERY_PATIENT, callers, chain, wait_hung_up};
 use crate::harness::process::Node;
 use crate::harness::sipp::Sipp;
 use crate::harness::stage::Stage;
 use crate::harness::two_sites::TwoSites;
-use crate::harness::{example, sized, wait_for, wait_until};
+use crate::harness::{config, example, sized, wait_for, wait_until};
 
 /// Runs the chain in the processes whose names begin with `names`. Gives the addresses of the
 /// callee and of the billing service.
@@ -19,6 +19,15 @@ fn install(stage: &mut Stage, names: &'static str, early: bool) -> [SocketAddr; 
     stage.run_as("", &example::program());
     stage.configure(names, chain(&[callee], 60_000, early) + &service);
     [callee, billing]
+}
+
+/// Starts the balancer anew with [`VERY_PATIENT`].
+fn make_patient(stage: &Stage, balancer: &mut Node) {
+    let text = stage.read("balancer.toml");
+    stage.write("balancer.toml", &config::with_balancer_keys(&text, VERY_PATIENT));
+    balancer.kill();
+    balancer.start_again();
+    balancer.wait_engines_up(SOON);
 }
 
 /// Questions with this outcome, at all of these engines.
@@ -130,8 +139,7 @@ fn site_dies_while_billing_thinks(mut stage: Stage, scenario: &str, early: bool)
     let [callee_at, billing_at] = install(&mut stage, "site", early);
     let (billing, calls) = (Billing::default(), sized(5, 50));
     billing.open(billing_at);
-    let mut sites = TwoSites::start(&stage, stage.address());
-    make_patient(&stage, &mut sites.balancer);
+    let mut sites = TwoSites::start_behind(&stage, stage.address(), VERY_PATIENT);
     let callee = Sipp::callee(&stage, "uas_patient", callee_at, 2 * calls);
 
     billing.hold(&["charge"]);

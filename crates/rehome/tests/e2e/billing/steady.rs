@@ -23,8 +23,7 @@ fn a_call_crosses_when_all_its_applications_say_that_it_is_steady() {
          [service.billing]\nurl = 'http://{billing_at}/'\n"
     );
     stage.configure("site", more);
-    let mut sites = TwoSites::start(&stage, callee_at);
-    make_patient(&stage, &mut sites.balancer);
+    let sites = TwoSites::start_behind(&stage, callee_at, VERY_PATIENT);
     let _callee = Sipp::callee(&stage, "uas_patient", callee_at, 1);
     let load = Load { calls: 1, per_second: 10, hold: 3 * SOON };
     let caller = Sipp::caller(&stage, "uac_hold_logged", caller_at, sites.edge, &load);

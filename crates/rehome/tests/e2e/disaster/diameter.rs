@@ -48,7 +48,7 @@ fn every_second_is_charged_once_at_freediameter_when_the_site_dies() {
     stage.run_as("site", &example::program());
     stage.configure("site", format!("\n{prepaid}{service}"));
     let callee_at = stage.address();
-    let mut sites = TwoSites::start(&stage, callee_at).with_patient_balancer(&stage);
+    let mut sites = TwoSites::start(&stage, callee_at);
     for site in [&mut sites.one, &mut sites.two] {
         site.wait_until("has both peers", PATIENCE, is_connected);
     }

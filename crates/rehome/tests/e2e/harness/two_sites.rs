@@ -70,6 +70,12 @@ impl Addresses {
         config::sites_waking(self.links[own], 3 - id, self.links[other], activation)
     }
 
+    /// Starts a balancer that sends new calls to site 1, with these keys in `[balancer]`.
+    pub(crate) fn start_balancer(&self, stage: &Stage, keys: &str) -> Node {
+        let text = config::with_balancer_keys(&self.balancer(0), keys);
+        Node::start(stage, "balancer", &text, self.balancer_admin)
+    }
+
     /// Starts site `id` as one process, with `more` after its `[sip]`.
     pub(crate) fn start_site(&self, stage: &Stage, id: u16, more: &str) -> Node {
         whole_site(stage, id, self.admin(id), &self.sip(id), more)
@@ -77,15 +83,24 @@ impl Addresses {
 }
 
 impl TwoSites {
-    /// Starts all three; returns when calls can be placed.
+    /// Starts all three, with a [`config::PATIENT`] balancer; returns when calls can be placed.
     pub(crate) fn start(stage: &Stage, callee: SocketAddr) -> Self {
         Self::start_as(stage, callee, str::to_owned)
     }
 
     /// The same, with the sites' SIP sections changed.
     pub(crate) fn start_as(stage: &Stage, callee: SocketAddr, sip: fn(&str) -> String) -> Self {
+        Self::start_all(stage, callee, config::PATIENT, sip)
+    }
+
+    /// The same as [`Self::start`], with these keys in `[balancer]` and defaults for the others.
+    pub(crate) fn start_behind(stage: &Stage, callee: SocketAddr, keys: &str) -> Self {
+        Self::start_all(stage, callee, keys, str::to_owned)
+    }
+
+    fn start_all(stage: &Stage, callee: SocketAddr, keys: &str, sip: fn(&str) -> String) -> Self {
         let at = Addresses::new(stage, callee);
-        let balancer = Node::start(stage, "balancer", &at.balancer(0), at.balancer_admin);
+        let balancer = at.start_balancer(stage, keys);
         let [one, two] = [1, 2].map(|id| {
             whole_site(stage, id, at.admin(id), &sip(&at.sip(id)), &at.sites(id, "on_message"))
         });
@@ -96,7 +111,7 @@ impl TwoSites {
 
     /// Starts the balancer, site 1, and a site 2 that the test makes. Nothing is waited for.
     pub(crate) fn start_with(stage: &Stage, at: &Addresses, two: impl FnOnce() -> Node) -> Self {
-        let balancer = Node::start(stage, "balancer", &at.balancer(0), at.balancer_admin);
+        let balancer = at.start_balancer(stage, config::PATIENT);
         let one = at.start_site(stage, 1, &at.sites(1, "on_message"));
         Self { edge: at.edge, balancer, one, two: two() }
     }
@@ -120,13 +135,6 @@ impl TwoSites {
     /// Waits until the balancer hears every engine of the sites: before, it may answer 503.
     pub(crate) fn wait_engines_of(&mut self, sites: &[u16]) {
         self.balancer.wait_engines_of(Duration::from_secs(10), |site| sites.contains(site));
-    }
-
-    /// Starts the balancer anew with [`config::PATIENT`].
-    pub(crate) fn with_patient_balancer(mut self, stage: &Stage) -> Self {
-        restart_balancer_with(stage, &mut self.balancer, config::PATIENT);
-        self.wait_engines_of(&[1, 2]);
-        self
     }
 
     /// Kills site 1, and routes its calls and all new ones to site 2.
@@ -159,12 +167,4 @@ pub(crate) fn whole_site(
     let data = stage.subfolder(&format!("data{id}"));
     let text = [top, &config::head("all", id, Some(&data), admin), sip, sites].concat();
     Node::start(stage, &format!("site{id}"), &text, admin)
-}
-
-/// Adds keys to `[balancer]` in `balancer.toml`, and starts the balancer again with them.
-pub(crate) fn restart_balancer_with(stage: &Stage, balancer: &mut Node, keys: &str) {
-    let text = stage.read("balancer.toml");
-    stage.write("balancer.toml", &config::with_balancer_keys(&text, keys));
-    balancer.kill();
-    balancer.start_again();
 }

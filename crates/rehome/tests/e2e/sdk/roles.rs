@@ -53,7 +53,7 @@ fn an_application_that_may_activates_the_backup_of_a_dead_site() {
         "site",
         format!("[application.a]\n{keys}[application.b]\n{keys}may_order_backup = true\n"),
     );
-    let mut sites = TwoSites::start(&stage, callee).with_patient_balancer(&stage);
+    let mut sites = TwoSites::start(&stage, callee);
     let (mut pair, admin) = (Pair::new(&stage, callee, sites.edge, T1), sites.two.admin());
     pair.call().expect("a call");
     sites.wait_crossed(1);
