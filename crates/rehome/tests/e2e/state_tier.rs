@@ -244,6 +244,7 @@ fn an_etcd_that_is_away_loses_no_call() {
     let follower = many.follower(0);
     many.kill_state(follower);
     many.start_state(follower);
+    many.wait_joined(follower);
     many.wait_whole(2);
 }
 
@@ -265,6 +266,7 @@ fn one_of_three_etcd_nodes_is_killed_and_nobody_notices() {
     let follower = many.follower(0);
     many.kill_state(follower);
     many.start_state(follower);
+    many.wait_joined(follower);
     many.wait_whole(2);
 }
 

@@ -34,11 +34,7 @@ fn roll(many: &mut Many, to: &Path) -> Duration {
     }
     for index in 0..many.states.len() {
         many.states[index].node.replace(to, "-TERM");
-        // The view looks whole for as long as it names the process that has ended.
-        many.states[index].node.wait_until("has joined", Duration::from_secs(30), |status| {
-            let view = status.view.as_ref();
-            view.is_some_and(|view| matches!(view.role.as_str(), "member" | "primary"))
-        });
+        many.wait_joined(index);
         many.wait_whole(1);
     }
     let states = many.states.iter().map(|state| &state.node);

@@ -172,6 +172,15 @@ impl Many {
         assert!(whole.is_some(), "the views are not whole: {:#?}", self.partitions());
     }
 
+    /// Waits until a state process that was started again has joined its view. The view looks
+    /// whole before that, for as long as it names the process that has ended.
+    pub(crate) fn wait_joined(&mut self, index: usize) {
+        self.states[index].node.wait_until("has joined", SOON, |status| {
+            let view = status.view.as_ref();
+            view.is_some_and(|view| matches!(view.role.as_str(), "member" | "primary"))
+        });
+    }
+
     pub(crate) fn wait_engines(&mut self, count: usize) {
         self.balancer.wait_until("hears its engines", SOON, |status| {
             status.balancer.as_ref().is_some_and(|seen| {
