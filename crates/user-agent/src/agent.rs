@@ -326,6 +326,15 @@ impl UserAgent {
         }
     }
 
+    /// Repeats its unanswered requests as if they had first been sent now.
+    pub fn restart_timers(&mut self, now: Duration) {
+        for asked in self.asked.values_mut().filter(|it| it.next_at.is_some()) {
+            asked.next_at = Some(now + self.t1);
+            asked.interval = self.t1;
+            asked.give_up_at = Some(now + 64 * self.t1);
+        }
+    }
+
     /// Repeats what is due. Returns what it gives up: requests without a final answer, and 2xx
     /// without an ACK.
     pub fn wake(&mut self, now: Duration) -> Vec<Message> {

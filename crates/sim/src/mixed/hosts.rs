@@ -72,4 +72,6 @@ pub fn run(
 }
 
 #[cfg(test)]
+mod loss_tests;
+#[cfg(test)]
 mod tests;

@@ -404,7 +404,8 @@ impl Line {
 
     fn judge_in_dialog(&mut self, now: Duration, request: &Request) -> StatusCode {
         let from_tag = request.headers.from_tag().ok().flatten();
-        let is_known = self.dialog.as_ref().is_some_and(|it| it.remote.tag() == from_tag.as_ref());
+        let is_known = self.dialog.as_ref().is_some_and(|it| it.remote.tag() == from_tag.as_ref())
+            && request.headers.call_id().is_ok_and(|id| *id == self.call_id());
         let Some(cseq) = request.headers.cseq().ok().filter(|_| is_known) else {
             return StatusCode::CALL_DOES_NOT_EXIST;
         };

@@ -54,6 +54,16 @@ pub(super) struct Phones {
 }
 
 impl Followed {
+    fn plan_wake(&mut self, net: &mut Net, number: usize) {
+        let wanted = self.call.wake_at().map(|at| at.max(net.now));
+        if wanted != self.wake_at
+            && let Some(at) = wanted
+        {
+            net.at(at, Event::WakeCall(number));
+        }
+        self.wake_at = wanted;
+    }
+
     fn note_glare(&mut self, now: Duration, message: &[u8]) {
         if message.starts_with(b"SIP/2.0 491") {
             self.glared_at = Some(now);
@@ -233,13 +243,7 @@ impl Phones {
         input(&mut it.call, &mut stage);
         it.call.act(&mut stage);
         let Stage { deeds, complaints, .. } = stage;
-        let wanted = it.call.wake_at().map(|at| at.max(net.now));
-        if wanted != it.wake_at
-            && let Some(at) = wanted
-        {
-            net.at(at, Event::WakeCall(number));
-        }
-        it.wake_at = wanted;
+        it.plan_wake(net, number);
         for deed in deeds {
             match deed {
                 Deed::Send { from, to, bytes, is_stream } => {
@@ -257,6 +261,10 @@ impl Phones {
                     {
                         it.case.pressed.push((net.now, pressed));
                         self.judge.follow_requests(&mut it.case);
+                    }
+                    if self.street.has_just_moved(net.now, from) {
+                        it.call.talk.lines[phone].agent.restart_timers(net.now);
+                        it.plan_wake(net, number);
                     }
                     if is_stream {
                         self.flows.write_to_edge(net, datagram);

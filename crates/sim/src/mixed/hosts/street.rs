@@ -2,7 +2,8 @@
 //!
 //! As real stacks do, a phone sends a request to the Contact of its dialog or else by the DNS, and
 //! never takes a transaction elsewhere. Only a REGISTER follows the DNS, and a carrier's first
-//! INVITE goes to the next address after 4 s, or after a 503 of the edge (RFC 3263 §4.3).
+//! INVITE goes to the next address after 4 s, or after a 503 of the edge (RFC 3263 §4.3). That INVITE
+//! gets the timers of a new transaction, but keeps its branch.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -30,6 +31,8 @@ struct Phone {
     target: Option<usize>,
     /// The first edge has refused the INVITE of this carrier.
     was_refused: bool,
+    /// When the INVITE of this carrier first went to the next address.
+    moved_at: Option<Duration>,
     /// By its branch, where each request went first, and when.
     requests: BTreeMap<Bytes, (usize, Duration)>,
 }
@@ -61,6 +64,11 @@ fn refreshes_target(message: &[u8]) -> bool {
 }
 
 impl Street {
+    /// Whether this carrier has turned to the next address at this moment.
+    pub(super) fn has_just_moved(&self, now: Duration, carrier: SocketAddr) -> bool {
+        self.0.get(&carrier).is_some_and(|phone| phone.moved_at == Some(now))
+    }
+
     /// Gives a phone's datagram its edge, and the source that this edge sees.
     pub(super) fn lead_out(&mut self, net: &Net, datagram: &mut Datagram) -> Option<Pressed> {
         let own = datagram.from;
@@ -79,6 +87,9 @@ impl Street {
                     pressed = Some(Pressed { host, is_new_call, first_at: since });
                 }
                 let has_given_up = phone.was_refused || since + NEXT_ADDRESS_AFTER <= net.now;
+                if is_of_carrier && has_given_up && request.method == Method::Invite {
+                    phone.moved_at.get_or_insert(net.now);
+                }
                 if is_of_carrier && has_given_up { 1 } else { host }
             }
             Message::Response(response) => {
