@@ -4,6 +4,8 @@
 //! remembers which request made it, and a repetition of that request gets the present contacts, at
 //! any site. A REGISTER that leaves no entry, such as a removal, has a transaction as usual.
 
+use std::net::IpAddr;
+
 use servlet::{Decision, Reply};
 use sip_message::{HeaderName, Method, Request, Response, StatusCode};
 use vocab::Peer;
@@ -26,10 +28,21 @@ pub(crate) fn is_for_it(servlet: u16, request: &Request) -> bool {
 }
 
 /// Equal for the repetitions of a request.
-fn hash(request: &Request, setting: &Setting) -> u64 {
+fn hash(request: &Request, source: Peer, setting: &Setting) -> u64 {
     let names = [HeaderName::Via, HeaderName::CallId, HeaderName::CSeq];
     let [via, id, cseq] =
         names.map(|name| request.headers.get(&name).map_or(&[][..], |value| value));
+    // The Via has the source port by now, and a NAT may use another port for each edge.
+    if setting.edges.are_fixed()
+        && !source.transport.is_stream()
+        && let Ok(Some(branch)) = request.headers.top_branch()
+    {
+        let host = match source.addr.ip() {
+            IpAddr::V4(ip) => ip.to_ipv6_mapped(),
+            IpAddr::V6(ip) => ip,
+        };
+        return setting.secret.authenticate(&[b"register", &host.octets(), &branch, id, cseq]);
+    }
     setting.secret.authenticate(&[b"register", via, id, cseq])
 }
 
@@ -42,7 +55,7 @@ pub(crate) fn on_register(step: &mut Stepper<'_>, request: &Request, key: Server
     if is_overtaken {
         return step.refuse(request, source, Answer::new(StatusCode::SERVER_INTERNAL_ERROR));
     }
-    let made_by = hash(request, step.env.setting);
+    let made_by = hash(request, source, step.env.setting);
     let mut phones = step.call.crossing.applications.iter().flat_map(|state| &state.phones);
     // Without a Contact, a REGISTER only asks what is registered (§10.2.3).
     let query = phones.any(|kept| kept.made_by == made_by).then(|| {
