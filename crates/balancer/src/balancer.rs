@@ -75,6 +75,8 @@ pub struct Config {
     pub edge: edge::Config,
     /// What its datagrams name, if not the address that all balancers have in common.
     pub own_name: Option<edge::OwnName>,
+    /// That common address, for the requests that a balancer writes itself.
+    pub common_name: Option<edge::OwnName>,
     /// A request whose Call-ID begins with `rehome-drill-SITE-` goes to that site, even a standby.
     pub aims_drills: bool,
 }
@@ -99,6 +101,7 @@ impl Config {
             health: health::Config::default(),
             edge: edge::Config::default(),
             own_name: None,
+            common_name: None,
             aims_drills: false,
         }
     }

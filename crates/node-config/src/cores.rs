@@ -662,6 +662,8 @@ pub fn balancer(config: &Config, balancer: &Balancer) -> balancer::Config {
         let (host, port) = crate::sections::listeners::host_and_port(text)?;
         Some(edge::OwnName::new(ours(config), crate::sections::listeners::in_uri(host), port))
     });
+    let Edge { host, port } = own_edge(config);
+    core.common_name = Some(edge::OwnName::new(ours(config), host.to_string(), port));
     core.aims_drills = config.member.is_some();
     core.ping_every = Duration::from_millis(balancer.ping_ms);
     core.down_after = Duration::from_millis(balancer.down_after_ms);

@@ -75,7 +75,8 @@ impl Balancer {
 
     fn check_line(&mut self, now: Instant, fitness: &Fitness) {
         let Some(unproven_for) = fitness.own_address_unproven_for() else { return };
-        let Some(own_name) = self.config.own_name.clone() else { return };
+        let name = self.config.own_name.as_ref().or(self.config.common_name.as_ref());
+        let Some(own_name) = name.cloned() else { return };
         let site = fitness.config().own().site;
         for peer in self.consulted.line_check.take_due(now, unproven_for) {
             let request =

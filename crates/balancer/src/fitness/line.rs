@@ -104,10 +104,13 @@ impl Fitness {
     }
 
     /// For how long no beacon has passed the line of this edge, once that is suspicious. `None`
-    /// also for a moving address, whose responses may reach the other edge.
+    /// also for a moving address, unless both edges agree that its responses would arrive here.
     pub(crate) fn own_address_unproven_for(&self) -> Option<Duration> {
-        let lasted = self.own.at.since(self.proof_by_beacon(self.config.me)?);
-        if self.config.shares_address || lasted < LATE_AFTER {
+        let me = self.config.me;
+        let lasted = self.own.at.since(self.proof_by_beacon(me)?);
+        let is_holder =
+            self.holder() == Some(me) && !self.is_within(Some(self.apart_at), LATE_AFTER);
+        if self.config.shares_address && !is_holder || lasted < LATE_AFTER {
             return None;
         }
         Some(lasted)

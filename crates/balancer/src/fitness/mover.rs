@@ -11,6 +11,7 @@ use std::time::Duration;
 use vocab::Instant;
 use wire::message;
 
+use super::line::{DOWN_AFTER, LATE_AFTER, State};
 use super::{EDGES, Fitness, Path, SILENT_AFTER, lags, rival_of};
 
 /// An edge counts as gone after this silence, and a vote for its claim lapses.
@@ -60,6 +61,8 @@ message! {
 #[derive(Debug, Default)]
 pub(super) struct Mover {
     running: Option<Move>,
+    /// The run has no other reason than [`Fitness::is_holder_unreached`].
+    is_on_suspicion: bool,
     /// Since when each edge has been fit without a break.
     fit_since: [Option<Instant>; 2],
     reviewed_at: Instant,
@@ -122,6 +125,10 @@ impl Fitness {
         self.vote();
         let may_run = self.has_majority() || self.may_act_alone();
         match (&self.mover.running, wish) {
+            // A request that waits for this host's own line must not succeed when that is back.
+            (Some(_), _) if self.mover.is_on_suspicion && self.is_holder_cleared() => {
+                self.end_move(false)
+            }
             (Some(run), _) if !may_run || now.since(run.began_at) >= MOVES_WITHIN => {
                 self.end_move(false)
             }
@@ -129,6 +136,7 @@ impl Fitness {
                 self.own.stance.ran_at = Some(now);
                 self.own.stance.published = 0;
                 self.mover.running = Some(run);
+                self.mover.is_on_suspicion = self.is_holder_unreached();
             }
             (Some(_) | None, _) => {}
         }
@@ -187,7 +195,36 @@ impl Fitness {
         let is_nowhere = self.witnesses().any(|witness| self.heard(witness).is_some())
             && !self.is_within(sip_at.max(Some(self.apart_at)), NOWHERE_AFTER)
             && (self.mover.tries > 0 || !self.is_move_under_way());
-        (!self.is_fit(rival_of(me)) || is_nowhere && self.own.parts.leads).then(|| vec![me])
+        let has_rival_failed = !self.is_fit(rival_of(me)) || self.is_holder_unreached();
+        (has_rival_failed || is_nowhere && self.own.parts.leads).then(|| vec![me])
+    }
+
+    /// Whether the other edge has the address and passes for fit, although neither beacons nor SIP
+    /// pass its line any more. Without a witness, the provider decides whose line has failed: only
+    /// a host with a line can ask it. Any SIP ends the suspicion, so the address never goes back.
+    fn is_holder_unreached(&self) -> bool {
+        let rival = rival_of(self.config.me);
+        let beacon_at = self.proof_by_beacon(rival);
+        let sip_at = self.rival_traffic().and_then(|it| it.sip_at);
+        let parted_at = self.exchange(self.config.me, rival, Path::Public);
+        // A witness that has lost both edges just as they parted points to a fault of both lines.
+        let is_blind =
+            |it| self.is_gone(it) || lags(self.proof_by_beacon(it), parted_at, SILENT_AFTER);
+        self.is_rival_fit_holder()
+            && parted_at.is_some()
+            && self.witnesses().all(is_blind)
+            && !self.is_within(beacon_at.max(Some(self.apart_at)), GONE_AFTER)
+            && !lags(beacon_at, sip_at, LATE_AFTER)
+    }
+
+    fn is_holder_cleared(&self) -> bool {
+        let proven_at = self.lines[rival_of(self.config.me)].proven_at;
+        self.is_rival_fit_holder() && self.is_within(proven_at, LATE_AFTER)
+    }
+
+    fn is_rival_fit_holder(&self) -> bool {
+        let rival = rival_of(self.config.me);
+        self.holder() == Some(rival) && self.is_fit(rival)
     }
 
     /// The first fit edge keeps the records. An edge that has left them returns after probation.
@@ -266,7 +303,20 @@ impl Fitness {
         let is_witnessed = self.has_outlived_rival()
             && self.mover.outvotes_since.is_some_and(|at| self.own.at.since(at) >= SILENT_AFTER);
         let is_left_alone = self.has_line_of_its_own() && self.has_lost_others_in_turn();
-        !self.config.shares_address && (is_witnessed || is_left_alone)
+        !self.config.shares_address && (is_witnessed || is_left_alone || self.has_only_line())
+    }
+
+    /// Whether the other edge's own reports show that no phone reaches it, while this line works.
+    /// An edge that is gone may have its line back, and may have taken over.
+    fn has_only_line(&self) -> bool {
+        let own = self.lines[self.config.me];
+        let rival = rival_of(self.config.me);
+        let Some(report) = self.report(rival) else { return false };
+        own.state == State::Fit
+            && self.is_within(own.proven_at, LATE_AFTER)
+            && self.lines[rival].state == State::Down
+            && self.is_within(Some(report.at), GONE_AFTER)
+            && lags(report.traffic.sip_at, Some(report.at), DOWN_AFTER)
     }
 
     /// Witnesses pass on each report that they hear, so they miss a silent edge too. Their beacons

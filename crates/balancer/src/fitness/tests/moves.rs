@@ -177,3 +177,64 @@ fn a_run_that_failed_for_want_of_a_line_is_repeated_when_the_line_is_back() {
     hosts.cuts.clear();
     assert_eq!(runs(&mut hosts, 1, &[], true), [(B, vec![B], vec![A])]);
 }
+
+/// Host a has the floating address, and a line is cut some time after a fault of the witness.
+fn parted_after(fault: fn(&mut Hosts), line: usize) -> Hosts {
+    let mut hosts = moving(true);
+    runs(&mut hosts, 5, &[A], true);
+    fault(&mut hosts);
+    runs(&mut hosts, 5, &[A], true);
+    hosts.cut(line, Path::Public);
+    hosts
+}
+
+#[test]
+fn without_a_witness_the_address_leaves_a_holder_that_nothing_reaches_and_does_not_go_back() {
+    let faults: [fn(&mut Hosts); 2] = [|it| it.stopped.push(W), |it| it.cut(W, Path::Public)];
+    for fault in faults {
+        let mut hosts = parted_after(fault, A);
+        assert_eq!(runs(&mut hosts, 3, &[], true), [(B, vec![B], vec![A])]);
+        assert_eq!(runs(&mut hosts, 1, &[B], true), []);
+        assert!(runs(&mut hosts, 200, &[], true).iter().all(|(host, ..)| *host == B));
+    }
+}
+
+#[test]
+fn a_holder_that_no_beacon_reaches_asks_its_phones_and_keeps_the_address_if_they_answer() {
+    let mut hosts = parted_after(|it| it.stopped.push(W), B);
+    hosts.pass(800);
+    let asks = EDGES.map(|edge| hosts.cores[edge].own_address_unproven_for().is_some());
+    assert_eq!(asks, [true, false]);
+    hosts.traffic[A].sip_at = Some(hosts.now);
+    assert_eq!(runs(&mut hosts, 60, &[], true), []);
+}
+
+#[test]
+fn a_holder_is_not_suspected_when_the_witness_loses_both_lines() {
+    let mut hosts = parted_after(|_| {}, A);
+    hosts.cut(B, Path::Public);
+    assert_eq!(runs(&mut hosts, 8, &[], true), []);
+}
+
+#[test]
+fn a_run_on_suspicion_ends_when_the_holder_is_reached_again() {
+    let mut hosts = parted_after(|it| it.stopped.push(W), B);
+    hosts.pass(5_000);
+    assert!(hosts.cores[B].wanted_move().is_some());
+    hosts.cuts.clear();
+    hosts.pass(300);
+    assert_eq!(hosts.cores[B].wanted_move(), None);
+}
+
+#[test]
+fn an_edge_whose_line_is_down_serves_no_site_unless_sip_still_reaches_it() {
+    let both = vec![SiteId(1), SiteId(2)];
+    for (sip_at, served) in [(vec![B], vec![]), (vec![A, B], both.clone())] {
+        let mut hosts = moving(false);
+        runs(&mut hosts, 5, &EDGES, true);
+        hosts.cut(A, Path::Public);
+        runs(&mut hosts, 2, &sip_at, true);
+        assert_eq!(hosts.cores[B].served_elsewhere(), Some(served));
+        assert_eq!(hosts.cores[A].served_elsewhere(), Some(both.clone()));
+    }
+}

@@ -132,9 +132,24 @@ fn a_floating_address_leaves_a_dead_host_while_the_witness_is_away() {
 
 #[test]
 fn an_edge_without_a_witness_asks_its_phones_whether_its_line_works() {
-    for name in ["dns/w.host.dies,a.host.dies@10+35", "dns/a.line.cut,w.witness.dies@0.9+35"] {
+    for name in [
+        "dns/w.host.dies,a.host.dies@10+35",
+        "dns/a.line.cut,w.witness.dies@0.9+35",
+        "floating/w.host.dies,b.line.cut@10+35",
+        "listener/w.witness.dies,b.line.blackhole@1.4+35",
+    ] {
         assert_eq!(play(name, 0).complaints, [], "{name}");
     }
+}
+
+#[test]
+fn a_floating_address_leaves_a_host_without_a_line_while_the_witness_is_away() {
+    assert_eq!(play("floating/a.line.cut,w.witness.dies@0.9+35", 0).complaints, []);
+}
+
+#[test]
+fn a_site_behind_a_cut_link_is_given_up_in_time_if_its_edge_has_no_line() {
+    assert_eq!(play("dns/a.line.cut,b.link.cut@0.9+35", 0).complaints, []);
 }
 
 #[test]
