@@ -6,6 +6,7 @@ mod accounting;
 mod basic;
 mod cancelling;
 mod doubt;
+mod edge_loss;
 mod failing;
 mod forking;
 mod fuzzed;

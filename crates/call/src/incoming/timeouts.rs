@@ -50,8 +50,9 @@ impl Stepper<'_> {
             self.effects.carry_out(&repeated);
             if repeated.send.is_some() {
                 self.call.look_for_inviter(id, &self.env, &mut self.effects);
-                if self.call.is_ack_lost_with_edge(id, &self.env) {
+                if let Some(answer) = self.call.answer_with_lost_ack(id, &self.env) {
                     self.on_ack_of_2xx(id, None);
+                    self.call.keep_repeating(id, answer);
                 }
             }
             if repeated.event == Some(Event::NoAck) {

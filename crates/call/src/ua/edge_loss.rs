@@ -9,7 +9,7 @@
 
 use std::net::SocketAddr;
 
-use sip_message::{NameAddr, Uri};
+use sip_message::{NameAddr, StatusCode, Uri};
 use vocab::Peer;
 
 use super::flow_lookup::{Found, Sought};
@@ -24,7 +24,9 @@ use crate::setting::applications::record_of;
 use crate::setting::{Env, Setting};
 use crate::state::call::Call;
 use crate::state::client_transaction::ClientMachine;
+use crate::state::server_transaction::ServerTransaction;
 use crate::transaction::invite_client::{InviteClient, State};
+use crate::transaction::{Packet, Unacknowledged};
 
 /// How often a peer is asked to use the other edge.
 const TRIES_MAX: u8 = 3;
@@ -161,15 +163,64 @@ impl Call {
         effects.push(Notice::effect("", env.key, NoticeKind::FlowMoved, text));
     }
 
-    /// Whether a 2xx waits in vain, because its peer sends each ACK to an edge that is lost. The
-    /// repetitions have left through the other edge, so the peer has the 2xx.
-    pub(crate) fn is_ack_lost_with_edge(&self, id: u16, env: &Env<'_>) -> bool {
-        let Some(server_tx) = self.local.server_tx(id) else { return false };
-        let Some(answer) = &server_tx.unacknowledged else { return false };
-        let leg = server_tx.leg.and_then(|leg| self.crossing.leg(leg));
-        let stale = leg.and_then(|leg| leg.dialogs[0].stale_target.as_ref());
-        answer.repeat.interval >= env.setting.timers.t1 * OVERDUE_T1
-            && stale.is_some_and(|stale| env.setting.edges.is_lost(stale.edge))
+    /// The 2xx of a request, if it waits in vain because the peer sends each ACK to a lost edge.
+    /// The repetitions have left through the other edge, so the peer probably has it.
+    pub(crate) fn answer_with_lost_ack(&self, id: u16, env: &Env<'_>) -> Option<Unacknowledged> {
+        let server_tx = self.local.server_tx(id)?;
+        let answer = server_tx.unacknowledged.as_ref()?;
+        let stale = self.crossing.leg(server_tx.leg?)?.dialogs[0].stale_target.as_ref()?;
+        let is_overdue = answer.repeat.interval >= env.setting.timers.t1 * OVERDUE_T1;
+        (is_overdue && env.setting.edges.is_lost(stale.edge)).then(|| answer.clone())
+    }
+
+    /// Goes on repeating a 2xx whose ACK is only presumed, because the peer may lack it after all.
+    /// Its transaction no longer belongs to the leg, and so holds nothing up.
+    pub(crate) fn keep_repeating(&mut self, id: u16, answer: Unacknowledged) {
+        if let Some(server_tx) = self.local.server_tx_mut(id) {
+            server_tx.leg = None;
+            server_tx.unacknowledged = Some(answer);
+        }
+    }
+
+    /// Stops repeating each 2xx with a presumed ACK whose peer has changed its edge, or has left.
+    pub(crate) fn forget_needless_answers(&mut self, env: &Env<'_>) {
+        for index in 0..self.local.server_txs.len() {
+            let server_tx = &self.local.server_txs[index];
+            if is_ack_presumed(server_tx) && self.stale_leg_of(server_tx, env).is_none() {
+                self.local.server_txs[index].unacknowledged = None;
+            }
+        }
+    }
+
+    /// The 2xx that a caller may lack who has refused a refresh with 481, if that caller is going
+    /// to be asked again.
+    pub(crate) fn answer_in_doubt(
+        &self,
+        id: u16,
+        status: StatusCode,
+        env: &Env<'_>,
+    ) -> Option<Packet> {
+        if status != StatusCode::CALL_DOES_NOT_EXIST {
+            return None;
+        }
+        let stale = self.crossing.leg(id)?.dialogs[0].stale_target.as_ref()?;
+        if stale.tries >= TRIES_MAX || !env.setting.edges.is_lost(stale.edge) {
+            return None;
+        }
+        let invite = self.local.server_txs.iter().find(|it| {
+            it.is_initial && is_ack_presumed(it) && self.stale_leg_of(it, env) == Some(id)
+        })?;
+        Some(invite.unacknowledged.as_ref()?.response.clone())
+    }
+
+    /// The leg on which a request came, while its peer has yet to change its edge.
+    fn stale_leg_of(&self, server_tx: &ServerTransaction, env: &Env<'_>) -> Option<u16> {
+        let leg = self.crossing.legs.iter().find(|leg| {
+            leg.dialogs[0].stale_target.is_some()
+                && leg.dialogs[0].remote_tag.as_ref() == Some(&server_tx.from_tag)
+                && self.call_id_of(leg, &env.setting.secret) == server_tx.call_id
+        })?;
+        Some(leg.id)
     }
 
     /// The leg that is to get its target refresh now. Only a nudge repeats one.
@@ -210,6 +261,10 @@ impl Call {
         self.local.open_invite_from(leg).is_some()
             || self.local.open_invite_to(leg).is_some_and(|index| !is_overdue(index))
     }
+}
+
+fn is_ack_presumed(server_tx: &ServerTransaction) -> bool {
+    server_tx.leg.is_none() && server_tx.unacknowledged.is_some()
 }
 
 /// What the registrar is asked, if the peer of a leg is a user's phone.

@@ -192,11 +192,9 @@ impl Stepper<'_> {
                 return self.call.crossing.restart_timer(id, self.env.now);
             }
         }
-        // §10: "if the response to the refresh is a 481 or a 408", the session is over.
-        if status == StatusCode::CALL_DOES_NOT_EXIST || status == StatusCode::REQUEST_TIMEOUT {
-            return self.end_pair(id, EndReason::Lost);
-        }
-        if self.call.crossing.is_left_silent(id, status) {
+        if let Some(answer) = self.call.answer_in_doubt(id, status, &self.env) {
+            self.effects.send(answer);
+        } else if self.call.crossing.is_ended_by(id, status) {
             return self.end_pair(id, EndReason::Lost);
         }
         self.call.crossing.retry_refresh(id, status, self.env.now);
@@ -204,6 +202,11 @@ impl Stepper<'_> {
 }
 
 impl Crossing {
+    /// §10: "if the response to the refresh is a 481 or a 408", the session is over.
+    fn is_ended_by(&self, id: u16, status: StatusCode) -> bool {
+        matches!(status.code(), 408 | 481) || self.is_left_silent(id, status)
+    }
+
     /// Plans the next try of a refresh that was refused with this status.
     fn retry_refresh(&mut self, id: u16, status: StatusCode, now: Instant) {
         let Some(leg) = self.leg(id) else { return };

@@ -2,8 +2,8 @@
 //!
 //! As real stacks do, a phone sends a request to the Contact of its dialog or else by the DNS, and
 //! never takes a transaction elsewhere. Only a REGISTER follows the DNS, and a carrier's first
-//! INVITE goes to the next address after 4 s, or after a 503 of the edge (RFC 3263 §4.3). That INVITE
-//! gets the timers of a new transaction, but keeps its branch.
+//! INVITE goes to the next address after 4 s, or after a 503 of the edge (RFC 3263 §4.3). That
+//! INVITE gets the timers of a new transaction, but keeps its branch.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
