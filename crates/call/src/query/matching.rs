@@ -9,7 +9,10 @@ use vocab::{SiteId, Token, TokenKind};
 use super::Known;
 use crate::dialog::leg::Leg;
 use crate::message::fields::{MAGIC, from_tag, to_tag};
+use crate::setting::Setting;
+use crate::state::call::Call;
 use crate::state::client_transaction::{ClientTransaction, Purpose};
+use crate::state::server_transaction::ServerTransaction;
 
 impl Known<'_> {
     pub(crate) fn mint(&self, kind: TokenKind, site: SiteId, ordinal: u16) -> String {
@@ -61,7 +64,7 @@ impl Known<'_> {
         let cseq = ack.headers.cseq().ok()?.number;
         let mut server_txs = self.call.local.server_txs.iter();
         let server_tx = server_txs.find(|server_tx| {
-            server_tx.leg == Some(leg)
+            server_tx.leg.or_else(|| self.call.stale_leg_of(server_tx, self.setting)) == Some(leg)
                 && server_tx.cseq == cseq
                 && server_tx.is_invite()
                 && server_tx.unacknowledged.is_some()
@@ -81,6 +84,22 @@ impl Known<'_> {
             return Some(client_tx.fork);
         }
         Some(self.call.crossing.leg(client_tx.leg)?.dialogs.first()?.fork)
+    }
+}
+
+impl Call {
+    /// The leg on which a request came, while its peer has yet to change its edge.
+    pub(crate) fn stale_leg_of(
+        &self,
+        server_tx: &ServerTransaction,
+        setting: &Setting,
+    ) -> Option<u16> {
+        let leg = self.crossing.legs.iter().find(|leg| {
+            leg.dialogs[0].stale_target.is_some()
+                && leg.dialogs[0].remote_tag.as_ref() == Some(&server_tx.from_tag)
+                && self.call_id_of(leg, &setting.secret) == server_tx.call_id
+        })?;
+        Some(leg.id)
     }
 }
 

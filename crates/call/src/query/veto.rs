@@ -100,7 +100,7 @@ impl Veto {
                     || call.crossing.proxied.iter().any(|proxied| proxied.server_tx.is_some())
             }
             Self::NoAck => {
-                serves(|server_tx| server_tx.unacknowledged.is_some())
+                serves(|it| it.unacknowledged.is_some() && !it.is_ack_presumed())
                     || asks(|client_tx| client_tx.is_open_invite() && !client_tx.is_pending())
             }
             Self::Leaving => legs(LegState::Leaving),

@@ -93,6 +93,11 @@ impl ServerTransaction {
         matches!(self.machine, ServerMachine::Invite(_))
     }
 
+    /// Whether it still repeats a 2xx, although the call has gone on as if the ACK had come.
+    pub(crate) fn is_ack_presumed(&self) -> bool {
+        self.leg.is_none() && self.unacknowledged.is_some()
+    }
+
     /// Whether a final response is still owed.
     pub(crate) fn is_pending(&self) -> bool {
         match &self.machine {

@@ -66,3 +66,19 @@ fn a_caller_that_does_not_hear_the_other_edge_keeps_her_call() {
     assert!(!has_bye(&world.after(secs(60))));
     assert!(world.call.at_boundary());
 }
+
+#[test]
+fn the_real_ack_ends_the_repetitions() {
+    let (mut world, at_alice, _) = with_presumed_ack();
+    let request = &world.within(Method::Ack, &at_alice);
+    world.input(Input::Request { request, source: alice_at(1) });
+    assert_eq!(responses(&world.after(secs(60))), []);
+}
+
+#[test]
+fn the_repetitions_do_not_keep_the_call_from_crossing() {
+    let (mut world, at_alice, reinvite) = with_presumed_ack();
+    alice_responds(&mut world, &reinvite, StatusCode::NOT_ACCEPTABLE_HERE);
+    assert_eq!(responses(&world.after(secs(2))), [at_alice]);
+    assert!(world.call.at_boundary());
+}

@@ -24,7 +24,6 @@ use crate::setting::applications::record_of;
 use crate::setting::{Env, Setting};
 use crate::state::call::Call;
 use crate::state::client_transaction::ClientMachine;
-use crate::state::server_transaction::ServerTransaction;
 use crate::transaction::invite_client::{InviteClient, State};
 use crate::transaction::{Packet, Unacknowledged};
 
@@ -186,7 +185,7 @@ impl Call {
     pub(crate) fn forget_needless_answers(&mut self, env: &Env<'_>) {
         for index in 0..self.local.server_txs.len() {
             let server_tx = &self.local.server_txs[index];
-            if is_ack_presumed(server_tx) && self.stale_leg_of(server_tx, env).is_none() {
+            if server_tx.is_ack_presumed() && self.stale_leg_of(server_tx, env.setting).is_none() {
                 self.local.server_txs[index].unacknowledged = None;
             }
         }
@@ -208,19 +207,9 @@ impl Call {
             return None;
         }
         let invite = self.local.server_txs.iter().find(|it| {
-            it.is_initial && is_ack_presumed(it) && self.stale_leg_of(it, env) == Some(id)
+            it.is_initial && it.is_ack_presumed() && self.stale_leg_of(it, env.setting) == Some(id)
         })?;
         Some(invite.unacknowledged.as_ref()?.response.clone())
-    }
-
-    /// The leg on which a request came, while its peer has yet to change its edge.
-    fn stale_leg_of(&self, server_tx: &ServerTransaction, env: &Env<'_>) -> Option<u16> {
-        let leg = self.crossing.legs.iter().find(|leg| {
-            leg.dialogs[0].stale_target.is_some()
-                && leg.dialogs[0].remote_tag.as_ref() == Some(&server_tx.from_tag)
-                && self.call_id_of(leg, &env.setting.secret) == server_tx.call_id
-        })?;
-        Some(leg.id)
     }
 
     /// The leg that is to get its target refresh now. Only a nudge repeats one.
@@ -261,10 +250,6 @@ impl Call {
         self.local.open_invite_from(leg).is_some()
             || self.local.open_invite_to(leg).is_some_and(|index| !is_overdue(index))
     }
-}
-
-fn is_ack_presumed(server_tx: &ServerTransaction) -> bool {
-    server_tx.leg.is_none() && server_tx.unacknowledged.is_some()
 }
 
 /// What the registrar is asked, if the peer of a leg is a user's phone.
