@@ -20,6 +20,8 @@ const GONE_AFTER: Duration = Duration::from_millis(1_500);
 const HOLDS_FOR: Duration = Duration::from_millis(2_500);
 /// An address at which no SIP has arrived for so long is taken to be assigned to nobody.
 const NOWHERE_AFTER: Duration = Duration::from_secs(10);
+/// A peer that has answered within this time is expected to answer a check of the line too.
+const ANSWERS_FOR: Duration = Duration::from_mins(1);
 /// A run is ended after this time, and a provider gets as long again to carry it out.
 const MOVES_WITHIN: Duration = Duration::from_mins(1);
 /// The pause after a failed run begins so, and doubles up to `DOUBLINGS_MAX` times.
@@ -207,10 +209,14 @@ impl Fitness {
         let beacon_at = self.proof_by_beacon(rival);
         let sip_at = self.rival_traffic().and_then(|it| it.sip_at);
         let parted_at = self.exchange(self.config.me, rival, Path::Public);
+        // The silence of a holder without UDP peers says nothing, and its connections may work.
+        let response_at = self.rival_traffic().and_then(|it| it.response_at);
+        let has_peers_to_ask = !lags(response_at, beacon_at, ANSWERS_FOR);
         // A witness that has lost both edges just as they parted points to a fault of both lines.
         let is_blind =
             |it| self.is_gone(it) || lags(self.proof_by_beacon(it), parted_at, SILENT_AFTER);
         self.is_rival_fit_holder()
+            && has_peers_to_ask
             && parted_at.is_some()
             && self.witnesses().all(is_blind)
             && !self.is_within(beacon_at.max(Some(self.apart_at)), GONE_AFTER)

@@ -182,6 +182,7 @@ fn a_run_that_failed_for_want_of_a_line_is_repeated_when_the_line_is_back() {
 fn parted_after(fault: fn(&mut Hosts), line: usize) -> Hosts {
     let mut hosts = moving(true);
     runs(&mut hosts, 5, &[A], true);
+    hosts.traffic[A].response_at = Some(hosts.now);
     fault(&mut hosts);
     runs(&mut hosts, 5, &[A], true);
     hosts.cut(line, Path::Public);
@@ -206,6 +207,13 @@ fn a_holder_that_no_beacon_reaches_asks_its_phones_and_keeps_the_address_if_they
     let asks = EDGES.map(|edge| hosts.cores[edge].own_address_unproven_for().is_some());
     assert_eq!(asks, [true, false]);
     hosts.traffic[A].sip_at = Some(hosts.now);
+    assert_eq!(runs(&mut hosts, 60, &[], true), []);
+}
+
+#[test]
+fn a_holder_without_peers_on_udp_is_not_suspected() {
+    let mut hosts = parted_after(|it| it.stopped.push(W), B);
+    hosts.traffic[A].response_at = None;
     assert_eq!(runs(&mut hosts, 60, &[], true), []);
 }
 
