@@ -129,7 +129,7 @@ message! {
     pub struct RelayLoad {
         /// The site with which the relay would be lost.
         pub site: Option<SiteId> = 1,
-        /// Its sessions, and for how many it has ports.
+        /// The relay's sessions, and for how many it has ports.
         pub calls: Share = 2,
         /// The packets a second that it forwards in user space, and how many its cores are good
         /// for. That room is 0 if it is unknown.

@@ -11,7 +11,7 @@ message! {
     /// The advice about all hosts with an edge or a relay. It is empty outside a deployment.
     #[derive(Clone, Debug, Default, PartialEq, Eq)]
     pub struct Advice {
-        /// One entry for each host with an edge.
+        /// The advice about each host that has an edge.
         pub hosts: Vec<HostAdvice> = 1,
         /// One entry for each further host with a relay.
         pub further: Vec<RelayAdvice> = 2,

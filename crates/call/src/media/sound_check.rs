@@ -27,7 +27,7 @@ const FRESH_FOR: Duration = Duration::from_millis(1_500);
 const REFRESHES_MAX: u8 = 5;
 /// The pause while a phone has yet to be heard.
 const WAIT_EVERY: Duration = Duration::from_secs(1);
-/// The same once the check is no longer fresh, where no SRTP could need mending. The calls of a
+/// The pause of an older check in a call that has no SRTP to mend. The calls of a
 /// whole relay are checked together, while others still wait for their move.
 const WAIT_UNENCRYPTED_EVERY: Duration = Duration::from_secs(4);
 /// A call without sound for this long is silent. A muted phone has sent RTCP by then (RFC 3550

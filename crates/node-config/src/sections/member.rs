@@ -58,7 +58,7 @@ pub struct Member {
     pub relays_by_edition: Vec<String>,
 }
 
-/// One of `member.relays`.
+/// A relay that `member.relays` lists.
 #[derive(Clone, Debug, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]

@@ -44,7 +44,7 @@ pub(crate) struct Handed {
     pub(super) all: usize,
     /// Of those, locks of calls that are to wake.
     pub(super) waking: usize,
-    /// Of those, locks of calls that are nudged.
+    /// The number of locks that are held for nudged calls.
     pub(super) nudged: usize,
     /// Of those, locks of watchers that are to be notified.
     pub(super) news: usize,

@@ -36,7 +36,7 @@ pub enum List {
     RentedPairs,
     /// Each service beside a relay is restarted in order, and stopped for long, in all deployments.
     Stops,
-    /// The same as `Singles` for the deployment with further relays.
+    /// Each single fault, in the deployment with further relays.
     GrownSingles,
 }
 

@@ -19,7 +19,7 @@ pub(super) struct Evidence {
     pub(super) seconds: f64,
     pub(super) mix: Mix,
     pub(super) tally: Tally,
-    /// These two are read outside the round, so they span a little more.
+    /// The books are read outside the round, so they span a little more.
     pub(super) before: Books,
     pub(super) after: Books,
 }

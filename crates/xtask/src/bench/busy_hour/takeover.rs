@@ -236,7 +236,7 @@ impl Drop for Scene {
     }
 }
 
-/// Those of the calls whose parties have heard each other since then, or soon do.
+/// The calls whose parties have heard each other after `since`, or soon do.
 fn with_sound(rig: &Rig, calls: &[usize], since: Instant) -> Vec<usize> {
     let is_heard = |parties: &Parties, call: usize| parties.calls.sound.is_heard(call, since);
     rig.load.wait(4 * RTP_EVERY, |parties| {

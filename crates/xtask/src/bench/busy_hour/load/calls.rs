@@ -28,7 +28,7 @@ pub(crate) struct Plan {
     pub(crate) hold: Option<Duration>,
     /// The pause between two packets of a party.
     pub(crate) rtp_every: Duration,
-    /// One of so many calls has full RTP all the same.
+    /// Every Nth call sends RTP at the full rate, whatever `rtp_every` says.
     pub(crate) probe_every: Option<usize>,
 }
 
