@@ -1,13 +1,16 @@
 //! Serves HTTP within bounds: on open connections, and on the size and the time of a request.
 //!
 //! A connection is a *stranger* until one of its requests has been admitted. When all places are
-//! taken, the oldest stranger makes room; without one, further connections wait in the kernel. Idle
-//! connections are closed, because the pools of clients would keep their places for ever.
+//! taken, a stranger or a tenant's connection makes room. Only the operator's own connections can
+//! keep a new one waiting for long, which matters because a process that does not answer its probe
+//! is killed. Idle connections are closed, because the pools of clients would keep their places for
+//! ever.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::pin::Pin;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
@@ -49,8 +52,12 @@ pub(super) static OF_PAGES: Bounds = Bounds {
 const HEAD_BYTES_MAX: usize = 64 * 1024;
 /// After an accept that failed (out of descriptors, most likely).
 const PAUSE: Duration = Duration::from_secs(1);
+/// A tenant with more connections than this makes room before anybody else does.
+const SHARE_OF_TENANT: usize = 16;
+/// A full server looks this often whether its strangers have turned out to be a tenant's.
+const LOOK_EVERY: Duration = Duration::from_millis(20);
 
-/// Strangers that have made room.
+/// Connections that have made room.
 pub(super) static EVICTED: AtomicU64 = AtomicU64::new(0);
 /// Requests whose head was too large.
 pub(super) static TOO_LARGE: AtomicU64 = AtomicU64::new(0);
@@ -75,45 +82,91 @@ pub(super) struct Bounds {
 #[derive(Clone, Copy)]
 pub(super) struct Source(pub(super) std::net::IpAddr);
 
-/// Whether a connection is no stranger. Each of its requests has this among its extensions.
-#[derive(Clone, Default)]
-struct IsKnown(Arc<AtomicBool>);
+/// Who has made the last admitted request of a connection. The last one counts, because a proxy
+/// uses one connection for several clients in turn.
+#[derive(Default)]
+enum Holder {
+    #[default]
+    Stranger,
+    /// The tenant with this domain.
+    Tenant(String),
+    /// The operator, or one of the operator's applications.
+    Operator,
+}
 
-/// The request was admitted, so its connection keeps its place.
-pub(super) fn vouch_for(request: &Request) {
-    if let Some(IsKnown(is_known)) = request.extensions().get() {
-        is_known.store(true, Ordering::Relaxed);
+/// The place of a connection. Each of its requests has this among its extensions.
+#[derive(Clone, Default)]
+struct Place(Arc<Mutex<Holder>>);
+
+impl Place {
+    fn holder(&self) -> MutexGuard<'_, Holder> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// The request was admitted as the operator's, so its connection keeps its place.
+pub(super) fn vouch_for(request: &Request) {
+    if let Some(place) = request.extensions().get::<Place>() {
+        *place.holder() = Holder::Operator;
+    }
+}
+
+/// The request was admitted as a tenant's, so its connection counts towards that tenant's share.
+pub(super) fn count_for_tenant(request: &Request, domain: &str) {
+    if let Some(place) = request.extensions().get::<Place>() {
+        *place.holder() = Holder::Tenant(domain.into());
+    }
+}
+
+struct Connection {
+    place: Place,
+    grace_ends: Instant,
+    task: AbortHandle,
 }
 
 #[derive(Default)]
 struct Connections {
     tasks: JoinSet<()>,
-    /// The oldest first, each with the end of its grace.
-    strangers: Vec<(Instant, IsKnown, AbortHandle)>,
+    /// The open connections, with the oldest one first.
+    all: Vec<Connection>,
     full_log: LogLimiter,
 }
 
 impl Connections {
+    /// The index of the connection that has to make room; `None` if the new one has to wait.
+    fn next_to_close(&self, now: Instant) -> Option<usize> {
+        let mut strangers = Vec::new();
+        let mut by_tenant: BTreeMap<String, Vec<usize>> = BTreeMap::new();
+        for (index, connection) in self.all.iter().enumerate() {
+            match &*connection.place.holder() {
+                Holder::Stranger => strangers.push(index),
+                Holder::Tenant(domain) => by_tenant.entry(domain.clone()).or_default().push(index),
+                Holder::Operator => {}
+            }
+        }
+        let of_largest_tenant = by_tenant.into_values().max_by_key(Vec::len).unwrap_or_default();
+        if of_largest_tenant.len() > SHARE_OF_TENANT || strangers.is_empty() {
+            return of_largest_tenant.first().copied();
+        }
+        strangers.into_iter().find(|index| self.all[*index].grace_ends <= now)
+    }
+
     async fn make_room(&mut self, Bounds { connections_max, grace, name, evicted, .. }: Bounds) {
         loop {
             while self.tasks.try_join_next().is_some() {}
-            self.strangers.retain(|(_, IsKnown(is_known), task)| {
-                !is_known.load(Ordering::Relaxed) && !task.is_finished()
-            });
+            self.all.retain(|connection| !connection.task.is_finished());
             if self.tasks.len() < connections_max {
                 return;
             }
             if self.full_log.admit().is_some() {
                 tracing::warn!(
-                    "all {connections_max} connections of {name} are taken, so further \
-                     ones wait: make the connection pools of its clients smaller"
+                    "all {connections_max} connections of {name} are taken, so some are closed or \
+                     wait: make the connection pools of its clients smaller"
                 );
             }
-            let now = Instant::now();
-            let mut wait = self.strangers.first().map_or(grace, |(until, ..)| *until - now);
-            if wait.is_zero() {
-                self.strangers.remove(0).2.abort();
+            let mut wait = LOOK_EVERY;
+            if let Some(index) = self.next_to_close(Instant::now()) {
+                self.all.remove(index).task.abort();
                 evicted.fetch_add(1, Ordering::Relaxed);
                 wait = grace;
             }
@@ -141,12 +194,13 @@ pub(super) async fn serve_with(
         match listener.accept().await {
             Ok((stream, from)) => {
                 open.make_room(bounds).await;
-                let is_known = IsKnown::default();
+                let place = Place::default();
                 let source = Source(from.ip().to_canonical());
                 let served =
-                    converse(opener(stream), source, router.clone(), is_known.clone(), bounds);
+                    converse(opener(stream), source, router.clone(), place.clone(), bounds);
                 let task = open.tasks.spawn(served);
-                open.strangers.push((Instant::now() + bounds.grace, is_known, task));
+                let grace_ends = Instant::now() + bounds.grace;
+                open.all.push(Connection { place, grace_ends, task });
             }
             Err(error) => {
                 tracing::warn!(%error, "a connection to {} cannot be taken", bounds.name);
@@ -160,13 +214,13 @@ async fn converse(
     stream: AdminStream,
     source: Source,
     router: Router,
-    is_known: IsKnown,
+    place: Place,
     bounds: Bounds,
 ) {
     let wait_max = bounds.wait_max;
     let router = TowerToHyperService::new(router);
     let service = service_fn(move |mut request: Request<Incoming>| {
-        request.extensions_mut().insert(is_known.clone());
+        request.extensions_mut().insert(place.clone());
         request.extensions_mut().insert(source);
         let answer = timeout(wait_max, router.call(request));
         let late = || Refusal { status: 408, error: "the request took too long".into() };

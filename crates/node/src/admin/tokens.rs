@@ -128,23 +128,28 @@ pub(super) async fn want_operator(
 /// Admits the request of an operator or a tenant, and says what its token is good for.
 pub(super) fn check(tokens: &Tokens, request: &Request) -> Result<(Access, Scope), Refusal> {
     let needed = roles::needed(request.method(), request.uri().path());
-    let role = match tokens.config.as_ref().and_then(|it| Scope::of_tenant(it, request.headers())) {
-        Some(tenant) => {
-            tenant.admit_tenant(request.uri().path()).inspect_err(|_| {
-                REFUSED_ROLE.fetch_add(1, Ordering::Relaxed);
-            })?;
-            (needed, tenant)
-        }
-        None => (tokens.admit(request.headers(), needed, None)?, Scope::All),
-    };
+    let (role, scope) =
+        match tokens.config.as_ref().and_then(|it| Scope::of_tenant(it, request.headers())) {
+            Some(tenant) => {
+                tenant.admit_tenant(request.uri().path()).inspect_err(|_| {
+                    REFUSED_ROLE.fetch_add(1, Ordering::Relaxed);
+                })?;
+                (needed, tenant)
+            }
+            None => (tokens.admit(request.headers(), needed, None)?, Scope::All),
+        };
     if tokens.operator.is_none() {
         origin::admit_host(request.headers())?;
     }
     if !request.method().is_safe() {
         origin::admit(request.headers())?;
     }
-    bounded::vouch_for(request);
-    strict::check_query(request).map(|()| role)
+    match scope.tenant() {
+        Some(domain) => bounded::count_for_tenant(request, domain),
+        None => bounded::vouch_for(request),
+    }
+    strict::check_query(request)?;
+    Ok((role, scope))
 }
 
 /// Compares without saying by its time how much of a guess was right. No token is empty.

@@ -13,7 +13,7 @@ const SHORT: Duration = Duration::from_millis(50);
 const WITHIN: Duration = Duration::from_secs(20);
 const GET: &str = "GET / HTTP/1.1\r\n\r\n";
 
-/// It admits the requests for `/`, and reads their bodies.
+/// It admits the requests for `/`, and reads their bodies. Each path below `/tenant` is a tenant.
 async fn server(bounds: Bounds) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
@@ -21,7 +21,11 @@ async fn server(bounds: Bounds) -> SocketAddr {
         vouch_for(&request);
         drop(axum::body::to_bytes(request.into_body(), usize::MAX).await);
     };
-    tokio::spawn(serve(listener, Router::new().route("/", any(admit)), bounds));
+    let admit_tenant = |request: Request| async move {
+        count_for_tenant(&request, request.uri().path());
+    };
+    let router = Router::new().route("/", any(admit)).route("/tenant/{name}", any(admit_tenant));
+    tokio::spawn(serve(listener, router, bounds));
     address
 }
 
@@ -64,6 +68,40 @@ async fn a_stranger_makes_room_and_an_admitted_client_does_not() {
         admitted.write_all(GET.as_bytes()).await.unwrap();
         assert_eq!(status(&mut admitted).await, "200");
     }
+}
+
+/// A connection on which a request of this tenant has been answered.
+async fn tenant(address: SocketAddr, name: &str) -> TcpStream {
+    let mut client = client(address, &format!("GET /tenant/{name} HTTP/1.1\r\n\r\n")).await;
+    assert_eq!(status(&mut client).await, "200");
+    client
+}
+
+#[tokio::test]
+async fn a_tenant_with_too_many_connections_loses_only_its_own() {
+    let connections_max = 2 * SHARE_OF_TENANT;
+    let address = server(Bounds { connections_max, ..BOUNDS }).await;
+    let mut operator = client(address, GET).await;
+    assert_eq!(status(&mut operator).await, "200");
+    let neighbour = tenant(address, "modest").await;
+    let stranger = client(address, "").await;
+    let mut leaked = Vec::new();
+    for _ in 0..2 * connections_max {
+        leaked.push(tenant(address, "leaking").await);
+    }
+    assert_eq!(status(&mut leaked[0]).await, "");
+    let probe = client(address, "").await;
+    for mut other in [probe, operator, neighbour, stranger] {
+        other.write_all(GET.as_bytes()).await.unwrap();
+        assert_eq!(status(&mut other).await, "200");
+    }
+}
+
+#[tokio::test]
+async fn tenants_within_their_shares_do_not_keep_the_operator_out() {
+    let address = server(Bounds { connections_max: 2, ..BOUNDS }).await;
+    let _tenants = [tenant(address, "a").await, tenant(address, "b").await];
+    assert_eq!(status(&mut client(address, GET).await).await, "200");
 }
 
 #[tokio::test]
