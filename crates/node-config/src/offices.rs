@@ -222,12 +222,10 @@ impl Catalog {
         if built.mistakes.is_empty() {
             return Vec::new();
         }
-        let known = self.built(tenant).mistakes;
-        let is_known = |new: &Mistake| {
-            known.iter().any(|old| {
-                old.object == new.object && old.field == new.field && old.what == new.what
-            })
-        };
+        let present = self.built(tenant).mistakes;
+        let known: BTreeSet<_> =
+            present.iter().map(|old| (&old.object, &old.field, &old.what)).collect();
+        let is_known = |new: &Mistake| known.contains(&(&new.object, &new.field, &new.what));
         built.mistakes.iter().filter(|mistake| !is_known(mistake)).cloned().collect()
     }
 }

@@ -4,6 +4,8 @@
 //! application of that kind takes the call, and a call whose destination is gone fails and never
 //! leaves through a carrier.
 
+use std::collections::BTreeMap;
+
 use interface::identity::{APPLICATION, KIND};
 use sip_message::Uri;
 use telephone::{Number, Plan};
@@ -188,38 +190,109 @@ pub struct Extension {
     pub domain: Option<String>,
 }
 
+impl Extension {
+    /// Whether its numbers can be dialled in this domain.
+    #[must_use]
+    pub fn is_in(&self, domain: &str) -> bool {
+        self.domain.as_ref().is_none_or(|own| own == domain)
+    }
+}
+
+/// The places of extensions, by a text as it is written and by its canonical spelling.
+#[derive(Clone, Debug, Default)]
+struct Index(BTreeMap<String, Vec<usize>>);
+
+impl Index {
+    /// Places have to be added in rising order.
+    fn add(&mut self, text: &str, place: usize, plan: Plan) {
+        self.add_spelling(text, place);
+        if let Ok(number) = Number::typed(text, plan)
+            && number.canonical() != text
+        {
+            self.add_spelling(&number.canonical(), place);
+        }
+    }
+
+    fn add_spelling(&mut self, spelling: &str, place: usize) {
+        let places = self.0.entry(spelling.into()).or_default();
+        if places.last() != Some(&place) {
+            places.push(place);
+        }
+    }
+
+    /// The places that have this name, or any spelling of this number, in rising order.
+    fn places(&self, text: &str, plan: Plan) -> &[usize] {
+        // The calls of most offices are spared the parsing.
+        if self.0.is_empty() {
+            return &[];
+        }
+        if let Some(number) = Number::dialled(text, plan)
+            && let Some(places) = self.0.get(&*number.canonical())
+        {
+            return places;
+        }
+        self.0.get(text).map_or(&[], Vec::as_slice)
+    }
+}
+
 /// Finds the objects of one office. Users change by themselves, and are looked up in the call.
+///
+/// It has indexes, because the check of an office looks up each of its numbers and destinations.
 #[derive(Clone, Debug, Default)]
 pub struct Resolver {
-    /// How numbers are dialled.
-    pub plan: Plan,
-    /// Of two with one number, the first takes the call.
-    pub extensions: Vec<Extension>,
+    plan: Plan,
+    extensions: Vec<Extension>,
+    by_name: Index,
+    by_number: Index,
 }
 
 impl Resolver {
+    /// Of two extensions with one number, the first takes the call.
+    #[must_use]
+    pub fn new(plan: Plan, extensions: Vec<Extension>) -> Self {
+        let mut by_name = Index::default();
+        let mut by_number = Index::default();
+        for (place, extension) in extensions.iter().enumerate() {
+            by_name.add(&extension.name, place, plan);
+            for number in &extension.numbers {
+                by_number.add(number, place, plan);
+            }
+        }
+        Self { plan, extensions, by_name, by_number }
+    }
+
+    /// All extensions, in the order in which they are offered a call.
+    #[must_use]
+    pub fn extensions(&self) -> &[Extension] {
+        &self.extensions
+    }
+
+    /// The extensions of any domain that have this number in any spelling, in the same order.
+    pub fn owners_of<'a>(&'a self, number: &str) -> impl Iterator<Item = &'a Extension> + use<'a> {
+        self.by_number.places(number, self.plan).iter().map(|place| &self.extensions[*place])
+    }
+
     /// The object that a destination means in a domain, or else the destination as it is. `None`
     /// if it names an object that the office lacks.
     #[must_use]
     pub fn resolve<'a>(&'a self, to: Destination<'a>, domain: &str) -> Option<Destination<'a>> {
-        let is_same =
-            |one: &str, other: &str| one == other || Number::is_same(one, other, self.plan);
         let object = |it: &'a Extension| Destination::Object(it.kind, &it.name);
-        let mut all = self.extensions.iter();
         match to {
             Destination::Address(_) | Destination::Mailbox(_) => Some(to),
             Destination::Trunk { .. } | Destination::Application { .. } => Some(to),
             Destination::Object(Kind::User, _) => Some(to),
             Destination::Object(kind, name) => {
-                all.find(|it| it.kind == kind && is_same(name, &it.name)).map(object)
+                let places = self.by_name.places(name, self.plan);
+                let mut namesakes = places.iter().map(|place| &self.extensions[*place]);
+                namesakes.find(|it| it.kind == kind).map(object)
             }
             Destination::Dialled(dialled) => {
-                let has_it = |it: &&Extension| {
-                    it.domain.as_ref().is_none_or(|own| own == domain)
-                        && it.numbers.iter().any(|number| is_same(dialled, number))
-                };
-                Some(all.find(has_it).map_or(to, object))
+                let owner = self.owners_of(dialled).find(|it| it.is_in(domain));
+                Some(owner.map_or(to, object))
             }
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

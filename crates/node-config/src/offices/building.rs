@@ -316,7 +316,7 @@ impl Builder<'_> {
         );
         owners
             .extend(office.file.voicemail.iter().map(|it| (it.number.clone(), "voicemail".into())));
-        let mut all = destinations::resolver(office).extensions;
+        let mut all = destinations::extensions(office);
         all.sort_by_cached_key(|it| self.stored.get(it.kind, &it.name).is_some());
         for extension in &all {
             let office::destination::Extension { kind, name, numbers, .. } = extension;

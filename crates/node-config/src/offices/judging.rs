@@ -119,9 +119,7 @@ impl Catalog {
             }
         }
         if is_by_tenant {
-            let beyond =
-                proposal.steps.iter().filter_map(|it| beyond_rights(it, &all[&it.address.tenant]));
-            refuse(Cause::Forbidden, beyond.collect())?;
+            refuse(Cause::Forbidden, steps_beyond_rights(proposal, &all))?;
         }
         refuse(Cause::Invalid, mistakes)?;
         refuse(Cause::Conflict, self.clashes_with_own_numbers(proposal, &all))?;
@@ -188,10 +186,21 @@ fn refuse(cause: Cause, mistakes: Vec<Mistake>) -> Result<(), Refusal> {
     if mistakes.is_empty() { Ok(()) } else { Err(Refusal { cause, mistakes }) }
 }
 
+/// The mistakes of all steps that a tenant's token may not take. `built` has their offices.
+fn steps_beyond_rights(proposal: &Proposal, built: &BTreeMap<String, Built<'_>>) -> Vec<Mistake> {
+    let mut mistakes = Vec::new();
+    for (tenant, built) in built {
+        let Some(rules) = built.office.as_ref().and_then(admission::resolved) else { continue };
+        for step in proposal.steps.iter().filter(|step| step.address.tenant == *tenant) {
+            mistakes.extend(beyond_rights(step, &rules));
+        }
+    }
+    mistakes
+}
+
 /// What a tenant's token may not write. A menu calls without the bars of a user, and other sounds
 /// than prompts are the operator's files and servers, or the voicemail of other tenants.
-fn beyond_rights(step: &Step, built: &Built<'_>) -> Option<Mistake> {
-    let rules = admission::resolved(built.office.as_ref()?)?;
+fn beyond_rights(step: &Step, rules: &::admission::Config) -> Option<Mistake> {
     let is_own_sound = |sound: &str| {
         sound.is_empty() || ["prompt:", "tone:"].iter().any(|it| sound.starts_with(it))
     };
@@ -213,7 +222,7 @@ fn beyond_rights(step: &Step, built: &Built<'_>) -> Option<Mistake> {
     let is_forward = step.address.kind == Kind::Switch;
     for (field, value) in &step.after.as_ref()?.fields {
         let old = step.before.as_ref().and_then(|object| object.fields.get(field));
-        let known = old.map(fields::texts).unwrap_or_default();
+        let known = BTreeSet::from_iter(old.map(fields::texts).unwrap_or_default());
         for text in fields::texts(value).into_iter().filter(|text| !known.contains(text)) {
             let mut target = text.clone();
             crate::sections::country::tidy_target(&mut target);

@@ -65,7 +65,7 @@ fn owner_among<'a>(mut tenants: impl Iterator<Item = &'a Tenant>, number: &str) 
 /// The numbers of users are checked with the users.
 fn public_numbers(built: &Built<'_>) -> BTreeSet<String> {
     let Some(office) = &built.office else { return BTreeSet::new() };
-    let extensions = destinations::resolver(office).extensions;
+    let extensions = destinations::extensions(office);
     let of_objects = extensions.iter().flat_map(|extension| &extension.numbers);
     let written = of_objects.chain(office.ring.iter().flat_map(|ring| ring.numbers.keys()));
     let read = written.filter_map(|number| Number::typed(number, office.plan).ok());

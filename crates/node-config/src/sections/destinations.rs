@@ -7,8 +7,17 @@ use super::trunk::FORMAT_ABROAD;
 use crate::Office;
 use crate::mistake::nearest;
 
-/// The menus, groups, queues and rooms of an office, in the order in which they are offered a call.
+/// A wrong name is compared with at most so many others, because an office can have thousands of
+/// both.
+const SUGGESTED_FROM_MAX: usize = 50;
+
+/// Indexes the extensions of an office. Make it once for all look-ups of a check.
 pub fn resolver(office: &Office<'_>) -> Resolver {
+    Resolver::new(office.plan, extensions(office))
+}
+
+/// The menus, groups, queues and rooms of an office, in the order in which they are offered a call.
+pub(crate) fn extensions(office: &Office<'_>) -> Vec<Extension> {
     let numbered = |kind, number: &String| Extension {
         kind,
         name: number.clone(),
@@ -21,16 +30,12 @@ pub fn resolver(office: &Office<'_>) -> Resolver {
     let queues = office.call_queue.iter().map(|queue| numbered(Kind::Queue, &queue.number));
     let rooms = office.conference.iter().map(|room| numbered(Kind::Room, &room.number));
     let lots = office.parking.iter().map(super::parking::extension);
-    Resolver {
-        plan: office.plan,
-        extensions: menus
-            .chain(switches)
-            .chain(groups)
-            .chain(queues)
-            .chain(lots)
-            .chain(rooms)
-            .collect(),
-    }
+    menus.chain(switches).chain(groups).chain(queues).chain(lots).chain(rooms).collect()
+}
+
+fn is_of_parking(resolver: &Resolver, number: &str) -> bool {
+    let mut lots = resolver.owners_of(number).filter(|owner| owner.kind == Kind::Parking);
+    lots.any(|lot| lot.numbers.iter().any(|own| own == number))
 }
 
 /// The remedy for a text that leads nowhere in this office.
@@ -46,16 +51,15 @@ pub fn lack(office: &Office<'_>, resolver: &Resolver, text: &str) -> Option<Stri
             Some("add [users]".into())
         }
         Destination::Object(kind, name) if resolver.resolve(destination, "").is_none() => {
-            let of_kind = resolver.extensions.iter().filter(|it| it.kind == kind);
-            let names: Vec<_> = of_kind.map(|it| it.name.as_str()).collect();
+            let of_kind = resolver.extensions().iter().filter(|it| it.kind == kind);
+            let names: Vec<_> =
+                of_kind.take(SUGGESTED_FROM_MAX).map(|it| it.name.as_str()).collect();
             Some(match nearest(name, &names) {
                 Some(near) => format!("did you mean `{}:{near}`?", kind.word()),
                 None => format!("the office needs a {} `{name}` for that", kind.word()),
             })
         }
-        Destination::Dialled(number)
-            if office.parking.iter().any(|lot| lot.numbers().any(|own| own == number)) =>
-        {
+        Destination::Dialled(number) if is_of_parking(resolver, number) => {
             Some("only users park calls; a queue lets callers wait".into())
         }
         Destination::Trunk { name, .. } => match office.trunk(name) {

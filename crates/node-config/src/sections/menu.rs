@@ -4,7 +4,7 @@
 
 pub(crate) mod recorded;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use applications::menu::hours::{Holiday, Hours, Opening};
@@ -115,11 +115,14 @@ pub(crate) fn install(office: &Office<'_>, findings: &mut Findings<'_>) -> Optio
         host: Address::of(&format!("sip:{}", sip.advertise))?.domain,
     };
     let resolver = &destinations::resolver(office);
+    let mut numbers_by_domain: BTreeMap<String, BTreeSet<&String>> = BTreeMap::new();
     for (index, section) in office.menu.iter().enumerate() {
         let mut reader =
             Reader { office, resolver, all: &all, section, index: index.to_string(), findings };
         let menu = reader.menu();
-        reader.check_names(&menu);
+        let taken = numbers_by_domain.entry(menu.domain.clone()).or_default();
+        reader.check_names(&menu, taken);
+        taken.extend(&section.number.0);
         reader.check_relays(&menu);
         reader.check_recording();
         all.menus.insert(key(section.kind, &section.name), menu);
@@ -176,7 +179,8 @@ impl Reader<'_, '_> {
         domain.unwrap_or(&self.all.host).to_ascii_lowercase()
     }
 
-    fn check_names(&mut self, menu: &Menu) {
+    /// `taken` has the numbers of the earlier menus of its domain.
+    fn check_names(&mut self, menu: &Menu, taken: &BTreeSet<&String>) {
         let (all, name) = (self.all, &self.section.name);
         if all.menus.contains_key(&key(self.section.kind, name)) {
             self.mistake(&["name"], format!("two menus are called `{name}`"), "rename one");
@@ -185,11 +189,9 @@ impl Reader<'_, '_> {
             let what = format!("`{}` is not among `registrar.domains`", menu.domain);
             self.mistake(&["domain"], what, "add it there, or remove `domain`");
         }
-        let others = all.menus.values().filter(|other| other.domain == menu.domain);
-        let voicemail = self.office.file.voicemail.iter().map(|voicemail| &voicemail.number);
-        let taken: Vec<_> = others.flat_map(|other| &other.numbers).chain(voicemail).collect();
+        let voicemail = self.office.file.voicemail.as_ref().map(|voicemail| &voicemail.number);
         for number in &menu.numbers {
-            if taken.contains(&number) {
+            if taken.contains(number) || voicemail == Some(number) {
                 let what = format!("`{number}` is the number of another menu, or of voicemail");
                 self.mistake(&["number"], what, "give each its own number");
             } else if !is_name(number) {

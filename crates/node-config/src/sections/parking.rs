@@ -1,5 +1,7 @@
 //! `[[parking]]`: the lots in which users park calls.
 
+use std::collections::BTreeSet;
+
 use applications::parking::{Lot, Parking, SLOTS_MAX};
 use office::Kind;
 use office::destination::{Destination, Extension, Resolver};
@@ -36,6 +38,7 @@ pub(super) fn check(office: &Office<'_>, findings: &mut Findings<'_>) {
         findings.mistake(&["parking", "0"], what, "add [[media.relays]], and [users]");
     }
     let resolver = destinations::resolver(office);
+    let repeated = repeated_numbers(&resolver);
     for (index, lot) in office.parking.iter().enumerate() {
         let place = index.to_string();
         let path = |key| ["parking", place.as_str(), key];
@@ -47,7 +50,7 @@ pub(super) fn check(office: &Office<'_>, findings: &mut Findings<'_>) {
         }
         let slots = lot.slots.iter().map(|slot| ("slots", slot));
         for (key, number) in slots.chain([("number", &lot.number)]) {
-            if let Some((what, remedy)) = mistake_in_number(number, &resolver) {
+            if let Some((what, remedy)) = mistake_in_number(number, &resolver, &repeated) {
                 findings.mistake(&path(key), what, remedy);
                 break;
             }
@@ -68,15 +71,30 @@ pub(super) fn check(office: &Office<'_>, findings: &mut Findings<'_>) {
     }
 }
 
-fn mistake_in_number(number: &str, resolver: &Resolver) -> Option<(String, &'static str)> {
+/// The numbers that the office has more than once.
+fn repeated_numbers(resolver: &Resolver) -> BTreeSet<&str> {
+    let mut seen = BTreeSet::new();
+    let mut repeated = BTreeSet::new();
+    for number in resolver.extensions().iter().flat_map(|extension| &extension.numbers) {
+        if !seen.insert(number) {
+            repeated.insert(number.as_str());
+        }
+    }
+    repeated
+}
+
+fn mistake_in_number(
+    number: &str,
+    resolver: &Resolver,
+    repeated: &BTreeSet<&str>,
+) -> Option<(String, &'static str)> {
     if !(1..=DIGITS_MAX).contains(&number.len()) || !number.bytes().all(|it| it.is_ascii_digit()) {
         return Some((
             format!("{number:?} is no extension"),
             "write 1 to 6 digits; list each slot",
         ));
     }
-    let all = resolver.extensions.iter().flat_map(|extension| &extension.numbers);
-    if all.filter(|other| *other == number).count() == 1 {
+    if !repeated.contains(number) {
         return None;
     }
     let Destination::Object(kind, name) = resolver.resolve(Destination::Dialled(number), "")?

@@ -1,5 +1,6 @@
 //! `[[ring_group]]`: users who ring together or in turn.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use applications::group::{Group, Groups, MEMBERS_MAX};
@@ -84,12 +85,13 @@ pub(super) fn check(office: &Office<'_>, findings: &mut Findings<'_>) {
         return findings.mistake(&["ring_group", "0"], what, "add [registrar] and [users]");
     }
     let resolver = destinations::resolver(office);
+    let mut names = BTreeSet::new();
     for (index, group) in office.ring_group.iter().enumerate() {
         let mut wrong = |key: &str, what: String, remedy: &str| {
             findings.mistake(&["ring_group", &index.to_string(), key], what, remedy);
         };
         let name = &group.name;
-        if office.ring_group[..index].iter().any(|other| other.name == *name) {
+        if !names.insert(name) {
             wrong("name", format!("two ring groups are called `{name}`"), "rename one");
         }
         check_numbers(&resolver, group, &mut wrong);
@@ -111,16 +113,13 @@ pub(super) fn check(office: &Office<'_>, findings: &mut Findings<'_>) {
 }
 
 fn check_numbers(resolver: &Resolver, group: &Section, wrong: &mut impl FnMut(&str, String, &str)) {
+    let is_other = |owner: &&Extension| owner.kind != Kind::Group || owner.name != group.name;
     for number in &group.number.0 {
-        let is_same = |other: &String| telephone::Number::is_same(number, other, resolver.plan);
-        let has_it = |other: &&Extension| {
-            (other.kind != Kind::Group || other.name != group.name)
-                && other.numbers.iter().any(is_same)
-        };
         if Destination::parse(number) != Some(Destination::Dialled(number)) {
             let what = format!("`{number}` cannot be dialled");
             wrong("number", what, "write one number, or a name without spaces");
-        } else if let Some(Extension { kind, name, .. }) = resolver.extensions.iter().find(has_it) {
+        } else if let Some(Extension { kind, name, .. }) = resolver.owners_of(number).find(is_other)
+        {
             let what = format!("{number} is the number of the {} `{name}`", kind.word());
             wrong("number", what, "give each its own number");
         }

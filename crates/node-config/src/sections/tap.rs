@@ -1,5 +1,6 @@
 //! `[tap]`, `[[media.mixers]]` and `[[conference]]`.
 
+use std::collections::BTreeMap;
 use std::net::{SocketAddr, TcpStream};
 use std::num::{NonZeroU64, NonZeroUsize};
 use std::path::{Path, PathBuf};
@@ -174,8 +175,11 @@ fn mixers(mixers: &[Mixer], findings: &mut Findings<'_>) {
 
 pub(super) fn conferences(office: &Office<'_>, findings: &mut Findings<'_>) {
     let rooms = &office.conference;
+    let mut by_number = BTreeMap::new();
     for (index, room) in rooms.iter().enumerate() {
-        if let Some((key, what, remedy)) = room.mistake(&rooms[..index]) {
+        // Only an earlier room with the same number can be in the way.
+        let rival = by_number.insert(&room.number, std::slice::from_ref(room));
+        if let Some((key, what, remedy)) = room.mistake(rival.unwrap_or_default()) {
             findings.mistake(&["conference", &index.to_string(), key], what, remedy);
         }
         let Room { ask_pin, wrong_pin, welcome, .. } = room;

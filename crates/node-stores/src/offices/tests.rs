@@ -543,3 +543,15 @@ fn a_tenants_token_leaves_a_bounded_number_of_tombstones() {
     host.ask(Some("filed.test"), &json!({ "filed.test/menus/new": {} })).unwrap();
     host.make(json!({ "a.test/menus/new": {} }));
 }
+
+#[test]
+fn only_the_queues_within_a_circle_lead_back_to_themselves() {
+    let mut host = Host::with_customer("objects-circle");
+    let mut edits = json!({});
+    for (number, next) in [(701, "703"), (702, "queue:703"), (703, "702"), (704, "701")] {
+        edits[format!("a.test/queues/{number}")] = json!({ "agents": ["11"], "otherwise": next });
+    }
+    let Err(ChangeError::Refused(refusal)) = host.ask(None, &edits) else { panic!("it passes") };
+    let names: Vec<_> = refusal.mistakes.iter().map(|it| it.object.name.as_str()).collect();
+    assert_eq!(names, ["702", "703"]);
+}

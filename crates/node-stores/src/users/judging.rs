@@ -11,7 +11,7 @@ use node_config::sections::users::account::{self, Account};
 use node_config::sections::users::domains::Domains;
 use node_config::sections::users::password;
 use node_config::{Config, Office};
-use office::destination::Destination;
+use office::destination::{Destination, Resolver};
 use office::{Address, Cause, Fields, Kind, Mistake, OPERATOR, Proposal, Refusal, Step};
 use serde_json::{Value, json};
 
@@ -101,6 +101,7 @@ pub(crate) fn check(
         };
         let mut office = Users::read(catalog.file(), built, tenant, &steps)?;
         steps.iter().try_for_each(|step| office.take(step))?;
+        office.index_numbers();
         steps.iter().try_for_each(|step| office.check(step))?;
     }
     Ok(())
@@ -117,6 +118,12 @@ struct Users<'a> {
     /// The operator's users, where a tenant's new numbers could be theirs.
     neighbours: BTreeMap<String, Account>,
     has_database: bool,
+    /// Finds the objects of the office.
+    resolver: Resolver,
+    /// The users who have each name, number and login name.
+    by_alias: BTreeMap<String, Vec<String>>,
+    /// A number and its user, for each object that would take the calls of a user.
+    hidden: BTreeMap<(Kind, String), (String, String)>,
 }
 
 fn address_of(user: &str) -> Address {
@@ -149,6 +156,9 @@ impl<'a> Users<'a> {
             elsewhere: BTreeMap::new(),
             neighbours: BTreeMap::new(),
             has_database: manager.database.is_some(),
+            resolver: built.office.as_ref().map(destinations::resolver).unwrap_or_default(),
+            by_alias: BTreeMap::new(),
+            hidden: BTreeMap::new(),
         };
         let mut domains = Vec::new();
         if tenant == OPERATOR || steps.iter().any(|step| step.address.kind == Kind::Tenant) {
@@ -197,6 +207,22 @@ impl<'a> Users<'a> {
         Ok(())
     }
 
+    /// Goes through the numbers of all users once, so that no step of a batch has to.
+    fn index_numbers(&mut self) {
+        for (user, account) in &self.accounts {
+            for alias in account.aliases(user).chain([user.clone()]) {
+                self.by_alias.entry(alias).or_default().push(user.clone());
+            }
+            let Address { tenant, name, .. } = address_of(user);
+            for number in account.numbers.iter().chain([&name]) {
+                for owner in self.resolver.owners_of(number).filter(|it| it.is_in(&tenant)) {
+                    let object = (owner.kind, owner.name.clone());
+                    self.hidden.entry(object).or_insert_with(|| (number.clone(), user.clone()));
+                }
+            }
+        }
+    }
+
     fn check(&self, step: &Step) -> Result<(), Refusal> {
         let address = &step.address;
         let Some(office) = self.office else {
@@ -211,10 +237,10 @@ impl<'a> Users<'a> {
             (Kind::Tenant, _) => self.locked_out(address),
             (Kind::User, _) => self.of_user(office, step),
             (Kind::Switch, Some(_)) => {
-                self.lacks_owner(office, address).or_else(|| self.hidden_by(office, address))
+                self.lacks_owner(office, address).or_else(|| self.hidden_by(address))
             }
             (Kind::Trunk, Some(_)) => self.within_blocks(office, address),
-            (_, Some(_)) => self.hidden_by(office, address),
+            (_, Some(_)) => self.hidden_by(address),
             (_, None) => self.forward_to(address),
         };
         mistake.map_or(Ok(()), |mistake| Err(mistake.into()))
@@ -243,10 +269,9 @@ impl<'a> Users<'a> {
         let address = &step.address;
         let user = account::address(&address.name, &address.tenant);
         let account = self.accounts.get(&user)?;
-        let resolver = destinations::resolver(office);
         if step.changed_fields().any(|field| field == "forward") {
             for text in &account.forward {
-                if let Some(remedy) = destinations::lack(office, &resolver, text) {
+                if let Some(remedy) = destinations::lack(office, &self.resolver, text) {
                     return Some(Mistake::new(
                         address,
                         "forward",
@@ -271,16 +296,13 @@ impl<'a> Users<'a> {
                 return taken(format!("{number} is a number of the PBX `{pbx}`"));
             }
             if let Some(Destination::Object(kind, name)) =
-                resolver.resolve(Destination::Dialled(number), &address.tenant)
+                self.resolver.resolve(Destination::Dialled(number), &address.tenant)
             {
                 return taken(format!("{number} is the number of the {} `{name}`", kind.word()));
             }
         }
-        let own: Vec<_> = account.aliases(&user).chain([user.clone()]).collect();
-        for (other, account) in self.accounts.iter().filter(|(other, _)| **other != user) {
-            if let Some(alias) =
-                account.aliases(other).chain([other.clone()]).find(|it| own.contains(it))
-            {
+        for alias in account.aliases(&user).chain([user.clone()]) {
+            if let Some(other) = self.by_alias[&alias].iter().find(|other| **other != user) {
                 return taken(format!("{alias} belongs to {other}"));
             }
         }
@@ -299,25 +321,10 @@ impl<'a> Users<'a> {
     }
 
     /// An object would take the calls of a user who has its number.
-    fn hidden_by(&self, office: &Office<'_>, object: &Address) -> Option<Mistake> {
-        let mut resolver = destinations::resolver(office);
-        resolver.extensions.retain(|it| it.kind == object.kind && it.name == object.name);
-        self.accounts.iter().find_map(|(user, account)| {
-            let Address { tenant, name, .. } = address_of(user);
-            let is_its = |number: &&String| {
-                matches!(
-                    resolver.resolve(Destination::Dialled(number), &tenant),
-                    Some(Destination::Object(..))
-                )
-            };
-            let number = account.numbers.iter().chain([&name]).find(is_its)?;
-            Some(Mistake::new(
-                object,
-                "number",
-                format!("{number} belongs to {user}"),
-                "give each its own number",
-            ))
-        })
+    fn hidden_by(&self, object: &Address) -> Option<Mistake> {
+        let (number, user) = self.hidden.get(&(object.kind, object.name.clone()))?;
+        let what = format!("{number} belongs to {user}");
+        Some(Mistake::new(object, "number", what, "give each its own number"))
     }
 
     fn forward_to(&self, removed: &Address) -> Option<Mistake> {

@@ -150,12 +150,13 @@ impl Slips<'_> {
         let nobodies = crate::sections::call_queue::targets(queue).filter(|it| is_nobody(it.1));
         let mut slips: Vec<_> =
             nobodies.map(|(key, it)| (key, format!("`{it}` is no user: its calls fail"))).collect();
-        let menus = office.menus.iter().flat_map(|all| all.menus.values());
-        let mut numbers =
-            (office.listed_users().iter().flat_map(|it| it.numbers.iter().chain([&it.name])))
-                .chain(menus.flat_map(|menu| &menu.numbers))
-                .chain(office.conference.iter().map(|room| &room.number));
-        if numbers.any(|number| Number::is_same(number, &queue.number, office.plan)) {
+        let mut owners = self.ring.resolver.owners_of(&queue.number);
+        let mut of_users =
+            office.listed_users().iter().flat_map(|it| it.numbers.iter().chain([&it.name]));
+        if owners
+            .any(|it| matches!(it.kind, Kind::Menu | Kind::Schedule | Kind::Number | Kind::Room))
+            || of_users.any(|number| Number::is_same(number, &queue.number, office.plan))
+        {
             let what = "a user, a menu or a conference has this number too: choose another";
             slips.push(("number", what.into()));
         }
