@@ -26,6 +26,8 @@ pub struct UserLine {
     pub source: String,
     /// Whether a phone can log in as this user.
     pub has_password: bool,
+    /// Where the switch `forward.USER` sends all of the user's calls; absent while it is off.
+    pub forward_all: Option<String>,
     /// What the user may do.
     pub settings: UserSettings,
 }

@@ -52,7 +52,7 @@ use emergency::Collisions;
 pub use import::{Imported, Sheet};
 pub use journal::Journal;
 pub use judging::objection;
-pub use manage::{Listing, Manager, Password, Written, random_password};
+pub use manage::{ForwardOfAll, Listing, Manager, Password, Written, random_password};
 pub use replicated::{Follower, account_of};
 
 /// The users of an engine. Its threads end soon after it is dropped.

@@ -248,6 +248,7 @@ export interface Settings {
 export interface User {
   user: string;
   has_password: boolean;
+  forward_all?: string | null;
   settings: Settings;
 }
 

@@ -116,6 +116,7 @@ function edit(overview, user, done) {
     field("Logs in as (if that differs)", login),
     field("Own numbers and extensions (with commas)", numbers),
     field("Forward to (users or numbers, with commas)", forward),
+    user?.forward_all && note(forwardNotice(user.forward_all)),
     field("May also dial numbers that begin with", dial),
     h(
       "div",
@@ -195,15 +196,28 @@ function remove(overview, user, done) {
   });
 }
 
+/** @param {string} to */
+function forwardNotice(to) {
+  return `A forward of all calls to ${to} is on, until this user's forward switch is turned off.`;
+}
+
+/** @param {User | undefined} user */
+function forwardsOf(user) {
+  const unanswered = user?.settings.forward.join(", ") ?? "";
+  if (!user?.forward_all) return unanswered || "–";
+  return [badge("warning", `all calls to ${user.forward_all}`), " ", unanswered];
+}
+
 /** @type {(now: () => Overview, user: User, done: () => void) => HTMLElement} */
-function lockButton(now, { user, settings }, done) {
+function lockButton(now, { user, settings, forward_all }, done) {
   const locked = !settings.locked;
   const verb = locked ? "Lock" : "Unlock";
   const effect = locked
     ? "The calls that this user pays for end, and its phones can only make emergency calls."
     : "Whoever has the password can call again. If it was stolen, change it first.";
+  const text = forward_all ? `${effect} ${forwardNotice(forward_all)}` : effect;
   return button(verb, () =>
-    confirm(`${verb} ${user}`, [h("p", {}, effect), ...reach(now())], verb, async () => {
+    confirm(`${verb} ${user}`, [h("p", {}, text), ...reach(now())], verb, async () => {
       await change(now(), user, "PUT", { settings: { ...settings, locked } }).finally(done);
       return `${user} is ${locked ? "locked" : "unlocked"}.`;
     }),
@@ -263,7 +277,7 @@ async function content(now, search, reload) {
         user?.settings.locked && badge("warning", "locked"),
       ],
       own.length > 0 ? own.map((it) => h("div", {}, phoneLine(it), mayEnd && unregister(it))) : "–",
-      user?.settings.forward.join(", ") || "–",
+      forwardsOf(user),
       mayEnd &&
         h(
           "div",

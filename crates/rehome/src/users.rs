@@ -10,7 +10,7 @@ use std::process::ExitCode;
 use console::Term;
 use node_config::Config;
 use node_config::sections::applications::Compiled;
-use node_stores::users::{Manager, Password, Written, random_password};
+use node_stores::users::{ForwardOfAll, Manager, Password, Written, random_password};
 use serde_json::{Map, Value, json};
 
 use arguments::Add;
@@ -84,12 +84,7 @@ fn carry_out_on(command: &Command, config: &Config, users: &mut Manager) -> Resu
             sheets::import(file, *dry_run, config, users)
         }
         Command::Export(_) => Ok(sheets::export(users.list()?.users().collect())),
-        Command::List(_) => {
-            let listing = users.list()?;
-            listing.mistakes.iter().for_each(|mistake| eprintln!("warning: {mistake}"));
-            let users: Vec<Value> = listing.users().collect();
-            Ok(Report { text: table(&users), json: json!({ "users": users }), is_good: true })
-        }
+        Command::List(_) => list(users),
         Command::Check { user: None, .. } => {
             let listing = users.list()?;
             let (count, mistakes) = (listing.users().len(), &listing.mistakes);
@@ -112,6 +107,19 @@ fn carry_out_on(command: &Command, config: &Config, users: &mut Manager) -> Resu
     }
 }
 
+fn list(users: &mut Manager) -> Result<Report, String> {
+    let listing = users.list()?;
+    listing.mistakes.iter().for_each(|mistake| eprintln!("warning: {mistake}"));
+    let mut all: Vec<Value> = listing.users().collect();
+    for user in &mut all {
+        let address = user["user"].as_str().unwrap_or_default();
+        if let Some(forward) = users.forward_of_all(address)? {
+            user["forward_all"] = forward.to.into();
+        }
+    }
+    Ok(Report { text: table(&all), json: json!({ "users": all }), is_good: true })
+}
+
 fn add(add: &Add, users: &mut Manager) -> Result<Report, String> {
     let mut fields = json!(add.fields).as_object().cloned().unwrap_or_default();
     fields.retain(|key, value| !value.is_null() || add.unset.contains(key));
@@ -127,14 +135,17 @@ fn add(add: &Add, users: &mut Manager) -> Result<Report, String> {
         },
     };
     let done = users.put(&add.user, add.change, fields, password)?;
-    let report = written(&done, if add.change { "changed in" } else { "added to" });
+    let mut report = written(&done, if add.change { "changed in" } else { "added to" });
+    name_forward(&mut report, &done.user, users);
     Ok(with_password(report, generated))
 }
 
 fn lock(user: &str, users: &mut Manager) -> Result<Report, String> {
     let fields = Map::from_iter([("locked".into(), true.into())]);
-    let mut report = written(&users.put(user, true, fields, || Ok(Password::Keep))?, "locked in");
+    let done = users.put(user, true, fields, || Ok(Password::Keep))?;
+    let mut report = written(&done, "locked in");
     report.text += "\nIts registrations and the calls that it pays for end within seconds.";
+    name_forward(&mut report, &done.user, users);
     Ok(report)
 }
 
@@ -142,8 +153,24 @@ fn unlock(user: &str, generates: bool, users: &mut Manager) -> Result<Report, St
     let fields = Map::from_iter([("locked".into(), Value::Null)]);
     let generated = generates.then(random_password).transpose()?;
     let password = || Ok(generated.clone().map_or(Password::Keep, Password::Set));
-    let report = written(&users.put(user, true, fields, password)?, "unlocked in");
+    let done = users.put(user, true, fields, password)?;
+    let mut report = written(&done, "unlocked in");
+    name_forward(&mut report, &done.user, users);
     Ok(with_password(report, generated))
+}
+
+/// Tells of a forward of all calls, because a thief may have set it with the old password.
+fn name_forward(report: &mut Report, user: &str, users: &Manager) {
+    match users.forward_of_all(user) {
+        Ok(Some(ForwardOfAll { to, switch })) => {
+            report.text += &format!("\nA forward of all its calls to {to} is on. To end it:");
+            report.text += &format!("\n  rehome objects patch {switch} on:=false");
+            report.json["forward_all"] = to.into();
+        }
+        Ok(None) => {}
+        // The change is made, and a generated password must still be shown.
+        Err(why) => eprintln!("warning: the forward of {user} cannot be read: {why}"),
+    }
 }
 
 fn with_password(mut report: Report, generated: Option<String>) -> Report {
@@ -194,9 +221,10 @@ fn table(users: &[Value]) -> String {
         return "there is no user yet: `rehome users add` makes one".into();
     }
     let mut lines = vec![String::new(); 1 + users.len()];
-    let used = ["numbers", "login", "outside_minutes_per_day", "locked", "email", "record"]
-        .into_iter()
-        .filter(|key| users.iter().any(|it| !it[key].is_null()));
+    let used =
+        ["numbers", "login", "outside_minutes_per_day", "locked", "email", "record", "forward_all"]
+            .into_iter()
+            .filter(|key| users.iter().any(|it| !it[key].is_null()));
     for key in KEYS.split(' ').chain(used) {
         let cells = std::iter::once(key.to_owned()).chain(users.iter().map(|it| cell(&it[key])));
         let cells: Vec<String> = cells.collect();

@@ -555,3 +555,19 @@ fn only_the_queues_within_a_circle_lead_back_to_themselves() {
     let names: Vec<_> = refusal.mistakes.iter().map(|it| it.object.name.as_str()).collect();
     assert_eq!(names, ["702", "703"]);
 }
+
+#[test]
+fn a_forward_of_all_calls_is_found_by_its_user_while_it_is_on() {
+    let mut host = Host::with_customer("objects-forward-of-all");
+    let users = crate::users::Manager::of(host.offices.catalog.file()).unwrap();
+    for (user, switch) in
+        [("11@a.test", "a.test/switches/forward.11"), ("boss@own.test", "-/switches/forward.boss")]
+    {
+        assert!(users.forward_of_all(user).unwrap().is_none());
+        host.make(json!({ switch: { "on": true, "to": "0171999" } }));
+        assert_eq!(users.forward_of_all(user).unwrap().unwrap().to, "0171999");
+        assert!(users.forward_of_all("11@filed.test").unwrap().is_none());
+        host.make(json!({ switch: { "on": false } }));
+        assert!(users.forward_of_all(user).unwrap().is_none());
+    }
+}

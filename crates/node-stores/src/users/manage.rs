@@ -15,6 +15,8 @@ use node_config::sections::users::account::{self, Account, Accounts};
 use node_config::sections::users::domains::Domains;
 use node_config::sections::users::entries::{self, MISTAKES_MAX};
 use node_config::sections::users::password;
+use office::switch::{FORWARD, Position, Switches};
+use office::{Kind, OPERATOR, Object};
 use ring::rand::{SystemRandom, generate};
 use serde_json::{Map, Value, json};
 
@@ -68,6 +70,14 @@ pub struct Written {
     pub source: String,
     /// Everybody could read the file before, and now only its owner can.
     pub was_public: bool,
+}
+
+/// A switch that sends all calls of a user elsewhere, as `*72` sets it.
+pub struct ForwardOfAll {
+    /// The destination.
+    pub to: String,
+    /// The path of the switch, as `rehome objects` takes it.
+    pub switch: String,
 }
 
 /// All users.
@@ -350,6 +360,26 @@ impl Manager {
         let found = listing.users.remove_entry(&address);
         listing.users = found.into_iter().collect();
         Ok(listing.users().next())
+    }
+
+    /// The forward of all calls of `name@domain`, if it is on. It is an object of the office, so it
+    /// outlasts a lock and a new password.
+    pub fn forward_of_all(&self, user: &str) -> Result<Option<ForwardOfAll>, String> {
+        let Some(store) = &self.replicated else { return Ok(None) };
+        let Some((name, domain)) = user.rsplit_once('@') else { return Ok(None) };
+        let is_own = self.domains.own.iter().any(|own| own.eq_ignore_ascii_case(domain));
+        let tenant = if is_own { OPERATOR } else { domain };
+        let first_domain = if is_own { &self.domains.own[0] } else { domain };
+        let names = Switches { domain: first_domain.to_ascii_lowercase(), ..Switches::default() };
+        let uri = format!("sip:{}", interface::user_resource(name, domain));
+        let Some(switch) = names.name_of(FORWARD, &uri) else { return Ok(None) };
+        let address = office::Address::new(tenant, Kind::Switch, &switch);
+        let Some(object) = store.read(|log| Object::read(log, &address))? else { return Ok(None) };
+        let Position { on: true, to: Some(to), .. } = Position::of(&object) else {
+            return Ok(None);
+        };
+        let path = office::Address::new(domain, Kind::Switch, &switch);
+        Ok(Some(ForwardOfAll { to, switch: path.to_string() }))
     }
 
     /// Why the token of its tenant may not add this user; see [`office::tombstones`].

@@ -148,7 +148,7 @@ async fn list(
         {
             reply.total += 1;
             if reply.users.len() < limit {
-                reply.users.push(user);
+                reply.users.push(with_forward(user, manager, &scope)?);
             }
         }
         if scope.tenant().is_none() {
@@ -168,7 +168,10 @@ async fn one(
     let found = users.with(scope, move |manager, scope| {
         let found =
             manager.find(&user).map_err(|why| scope.unreadable(why))?.map(|it| line(it, &scope));
-        found.ok_or_else(|| Refusal { status: 404, error: format!("there is no user `{user}`") })
+        let Some(found) = found else {
+            return Err(Refusal { status: 404, error: format!("there is no user `{user}`") });
+        };
+        with_forward(found, manager, &scope)
     });
     found.await.map(Json)
 }
@@ -179,8 +182,16 @@ fn line(user: Value, scope: &Scope) -> UserLine {
         user: text("user"),
         source: scope.tenant().map_or_else(|| text("source"), Into::into),
         has_password: user["algorithms"].as_array().is_some_and(|all| !all.is_empty()),
+        forward_all: None,
         settings: UserSettings::deserialize(&user).unwrap_or_default(),
     }
+}
+
+/// Adds the forward of all calls, which is read only for the users that an answer shows.
+fn with_forward(mut line: UserLine, manager: &Manager, scope: &Scope) -> Result<UserLine, Refusal> {
+    let forward = manager.forward_of_all(&line.user).map_err(|why| scope.unreadable(why))?;
+    line.forward_all = forward.map(|forward| forward.to);
+    Ok(line)
 }
 
 /// The fields of an entry. A default is a null, which takes its key out of the entry.

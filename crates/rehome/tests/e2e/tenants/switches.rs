@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::provider::Party::{self, A100, B100, B101, CarrierOfB};
 use super::provider::{PATIENCE, Provider, header};
 use super::{Probes, breach_by};
-use crate::harness::program::assert_has;
+use crate::harness::program::{assert_has, rehome};
 use crate::harness::stage::Stage;
 use crate::harness::wait_until;
 
@@ -103,6 +103,15 @@ fn a_user_forwards_all_calls_within_the_own_rights() {
     assert_eq!(all.rung_for(B100, "101"), [B101]);
     assert_eq!(all.dial_code(B101, "*72*101"), "200 Switched On");
     assert_eq!(all.switch("forward.101")["to"], "069123456");
+    for path in ["/v1/users", "/v1/users/101"] {
+        let shown = all.client("b").text("GET", path, "").expect("the user is its own");
+        assert_has(&shown, &[r#""forward_all":"069123456""#]);
+    }
+    let file = all.stage.path("site.toml").display().to_string();
+    let listed = rehome(&["users", "list", "--config", &file]).succeeded();
+    assert_has(&listed, &["forward_all", "069123456"]);
+    let unlocked = rehome(&["users", "unlock", "101@b.test", "--no-wait", "--config", &file]);
+    assert_has(&unlocked.succeeded(), &["069123456", "b.test/switches/forward.101 on:=false"]);
 
     all.objects("b", "patch b.test/switches/forward.101 to=+44123456789").succeeded();
     assert_eq!(all.dial_code(B100, "101"), "403 Forwarding Not Allowed");
