@@ -76,18 +76,26 @@ fn older_hosts<'a>(
     Ok(older)
 }
 
-/// Fails if the file's edition refuses one of these users, who come as addresses with their rows.
-/// Without the edition, it returns a warning for each of them.
-pub(crate) fn check_users(users: &[(String, String)], hosts: &[Installed]) -> Outcome<Vec<String>> {
-    let mut configs = hosts.iter().flat_map(|host| host.configs.values());
-    let Some(config) = configs.find(|it| it.role.has_engine()) else { return Ok(Vec::new()) };
+/// A sentence for each of these users who has an emergency number.
+pub(crate) fn hidden_emergency_numbers(
+    users: &[(String, String)],
+    hosts: &[Installed],
+) -> Vec<String> {
+    let Some(config) = crate::proposal::engine(hosts) else { return Vec::new() };
     let numbers = CountryNumbers::of(config);
     let domains = Domains::of(config);
-    let hidden: Vec<_> = users
+    users
         .iter()
         .filter_map(|(_, row)| account_of(row, &domains).ok())
         .filter_map(|(address, account)| numbers.hidden_by_user(&address, &account))
-        .collect();
+        .collect()
+}
+
+/// Fails if the file's edition refuses one of these users, who come as addresses with their rows.
+/// Without the edition, it returns a warning for each of them.
+pub(crate) fn check_users(users: &[(String, String)], hosts: &[Installed]) -> Outcome<Vec<String>> {
+    let Some(config) = crate::proposal::engine(hosts) else { return Ok(Vec::new()) };
+    let hidden = hidden_emergency_numbers(users, hosts);
     if config.follows(Rule::EmergencyNumbersAreReserved) && !hidden.is_empty() {
         return Err(format!("{}\n  remedy: {}", hidden.join("\n"), emergency::REMEDY));
     }

@@ -4,6 +4,8 @@ use std::io::{self, Read as _};
 use std::path::Path;
 
 use node_config::sections::applications::Compiled;
+use node_config::sections::users::account;
+use node_config::sections::users::domains::Domains;
 use node_stores::directory::{Contents, Settings, USER};
 use node_stores::offices::Backup;
 use serde::{Deserialize, Serialize};
@@ -14,7 +16,7 @@ use super::{First, Report, apply, init};
 use crate::home::Home;
 use crate::layout::{Layout, names};
 use crate::proposal::{self, Proposal, Trial};
-use crate::{About as _, Outcome, drill};
+use crate::{About as _, Outcome, drill, edition};
 
 const FORMAT: u32 = 1;
 const WAIT_S: u64 = 20;
@@ -98,18 +100,18 @@ pub(super) fn restore(
     let hosts = Trial::new()?.check(&proposal, compiled)?;
     proposal::add_offices(&hosts, objects.offices());
     let domains = proposal::domains(proposal::engine(&hosts).into_iter());
-    let users = users.iter().map(|user| {
-        let account = node_stores::users::account_of(&user.to_string(), &domains);
-        Ok((account.about(format!("the user {}", user["name"]))?.0, user.to_string()))
-    });
-    let users = users.collect::<Outcome<Vec<_>>>()?;
+    let Users { rows: users, unusable } = Users::read(&users, &domains)?;
     if home.name().is_err() {
-        return init::found(
-            home,
-            (&proposal, Office { users, objects, ..Office::default() }),
-            first,
-            compiled,
-        );
+        // The deployment has held these users, so none of them may keep it from coming back.
+        let mut warnings = proposal.warnings(&hosts);
+        warnings.extend(unusable);
+        warnings.extend(edition::hidden_emergency_numbers(&users, &hosts));
+        let office = Office { users, objects, ..Office::default() };
+        return init::found(home, (&proposal, office), &warnings, first, compiled);
+    }
+    // In a running deployment, such a row would replace a user who may have been mended since.
+    if !unusable.is_empty() {
+        return Err(unusable.join("\n"));
     }
     if !objects.is_empty()
         && let Some(host) = home.store()?.hosts_without_objects()?.first()
@@ -128,6 +130,40 @@ pub(super) fn restore(
         &format!("\n{count} users are as in the export. Those who were added since stay.");
     report.json["users"] = count.into();
     Ok(report)
+}
+
+/// The users of an export.
+#[derive(Default)]
+struct Users {
+    /// The address and the row of each user, usable or not.
+    rows: Vec<(String, String)>,
+    /// A sentence for each user whom engines leave out. Changes at two hosts can leave such a user.
+    unusable: Vec<String>,
+}
+
+impl Users {
+    fn read(exported: &[Value], domains: &Domains) -> Outcome<Self> {
+        let mut users = Self::default();
+        for user in exported {
+            let row = user.to_string();
+            match node_stores::users::account_of(&row, domains) {
+                Ok((address, _)) => users.rows.push((address, row)),
+                Err(why) => {
+                    let Some(address) = address_in(user) else {
+                        return Err(format!("the user {}: {why}", user["name"]));
+                    };
+                    users.unusable.push(format!("{address} cannot log in or be called: {why}"));
+                    users.rows.push((address, row));
+                }
+            }
+        }
+        Ok(users)
+    }
+}
+
+/// The address in a user's row. Only a row that was edited by hand can lack it.
+fn address_in(user: &Value) -> Option<String> {
+    Some(account::address(user["name"].as_str()?, user["domain"].as_str()?))
 }
 
 /// The exported text with the present `[deployment]`, since hosts may have been replaced meanwhile.

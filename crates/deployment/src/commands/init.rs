@@ -1,5 +1,6 @@
 //! `rehome init`: makes the directory of a new deployment at its first host.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use node_config::sections::applications::Compiled;
@@ -24,18 +25,20 @@ pub(super) fn init(
     start::must_be_new(home)?;
     let office = Office::read(file, compiled)?;
     let proposal = Proposal::read(file, office.text.clone(), &Proposal::default())?;
-    found(home, (&proposal, office), first, compiled)
+    let hosts = Trial::new()?.check(&proposal, compiled)?;
+    let mut warnings = proposal.warnings(&hosts);
+    warnings.extend(edition::check_users(&office.users, &hosts)?);
+    found(home, (&proposal, office), &warnings, first, compiled)
 }
 
+/// Makes the first host from a proposal that has passed its checks with these warnings.
 pub(super) fn found(
     home: &Home,
     (proposal, office): (&Proposal, Office),
+    warnings: &BTreeSet<String>,
     first: &First,
     compiled: &Compiled,
 ) -> Outcome<Report> {
-    let hosts = Trial::new()?.check(proposal, compiled)?;
-    let mut warnings = proposal.warnings(&hosts);
-    warnings.extend(edition::check_users(&office.users, &hosts)?);
     let layout = Layout::of(&proposal.settings)?;
     let own = own_host(home, &layout, first.host.as_deref())?;
     if office.recordings.is_some() && !layout.has_edge(own) {

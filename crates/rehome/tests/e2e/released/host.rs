@@ -90,3 +90,22 @@ fn its_export_is_restored_on_a_new_machine() {
     program::run(&mut host.command(&restore)).succeeded();
     host.assert_exports_what_the_release_did();
 }
+
+#[test]
+fn a_new_machine_keeps_and_names_the_users_that_a_merge_has_left_invalid() {
+    let host = Host::new("released_odd_export");
+    fs::remove_dir_all(host.stage.path("a")).expect("it is recorded");
+    let mut export: Value = serde_json::from_str(&host.stage.read("export.json")).expect("JSON");
+    let text = export["settings"]["text"].as_str().expect("it has the file");
+    export["settings"]["text"] = format!("edition = 2027\ncountry = 'DE'\n{text}").into();
+    let users = export["users"].as_array_mut().expect("it has users");
+    users.push(json!({ "name": "bo", "domain": "gone.test", "locked": true }));
+    users.push(json!({ "name": "cy", "domain": "home.test", "numbers": ["110"] }));
+    host.stage.write("export.json", &export.to_string());
+
+    let restore = ["restore", "export.json", "--host", "a", "--no-start"];
+    let told = program::run(&mut host.command(&restore));
+    program::assert_has(&told.err, &["warning: bo@gone.test cannot log in", "cy@home.test"]);
+    told.succeeded();
+    host.assert_exports_what_the_release_did();
+}
