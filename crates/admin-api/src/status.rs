@@ -149,6 +149,8 @@ pub struct StatusReply {
     pub emergency_routes: Option<EmergencyRoutes>,
     /// A sentence for each mistake that a merge has left in an object; at most ten.
     pub broken_objects: Vec<String>,
+    /// A sentence for each tenant that has used 80 % of its share of the storage; at most ten.
+    pub short_shares: Vec<String>,
     /// The relays of sound, as this engine sees them.
     pub relays: Vec<RelayStatus>,
     /// The applications of this engine.

@@ -35,6 +35,8 @@ struct Lists {
     refuses_tokens: bool,
     /// The offices that were put in force since [`Roster::take_duties`].
     duties: BTreeMap<String, Duties>,
+    /// A sentence for each tenant whose share of the storage was short at the last sweep.
+    short_shares: Vec<String>,
 }
 
 impl Roster {
@@ -114,6 +116,16 @@ impl Roster {
     /// The first mistakes of the objects that are in force.
     pub fn mistakes(&self, max: usize) -> Vec<String> {
         self.lists().mistakes.values().flatten().take(max).map(Mistake::to_string).collect()
+    }
+
+    /// Keeps what a sweep of the storage has found, for the warning.
+    pub fn set_short_shares(&self, sentences: Vec<String>) {
+        self.lists().short_shares = sentences;
+    }
+
+    /// The first sentences about tenants whose share of the storage is short.
+    pub fn short_shares(&self, max: usize) -> Vec<String> {
+        self.lists().short_shares.iter().take(max).cloned().collect()
     }
 
     /// The tenant with this domain, if it is an object.

@@ -231,6 +231,8 @@ impl Volume {
     pub(super) fn status(&self) -> StorageStatus {
         let state = self.state();
         StorageStatus {
+            objects_max: Some(self.objects_max),
+            bytes_max: Some(self.bytes_max),
             mirror: self.mirror.map(|address| address.to_string()),
             mirror_trouble: state.mirror_trouble.clone(),
             full: state.full,

@@ -9,6 +9,7 @@
 //! Each engine sweeps by itself, so a host that was away erases what it still has. No other key is
 //! ever deleted here, apart from old ones below `recordings/`.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU16;
 
@@ -22,6 +23,8 @@ use office::{Kind, OPERATOR};
 use crate::objects::{Object, Storage};
 
 pub(super) const DAY_MS: u64 = 86_400_000;
+/// The storage, or a share of it, is short when this much of it is used.
+pub const SHORT_PERCENT: u64 = 80;
 
 /// The rules of all offices.
 pub struct Retention {
@@ -80,6 +83,8 @@ pub struct Swept {
     pub boxes: Vec<Address>,
     /// The tenants that have used up their share.
     pub full: BTreeSet<String>,
+    /// A sentence for each tenant whose share is short or used up, with the fullest share first.
+    pub short_shares: Vec<String>,
 }
 
 impl Retention {
@@ -184,6 +189,22 @@ impl Retention {
                 swept.full.insert(domain.clone());
             }
         }
+        swept.short_shares = self.short_shares(&used);
         Ok(swept)
+    }
+
+    /// See [`Swept::short_shares`]. `used` has the bytes of each domain.
+    pub(super) fn short_shares(&self, used: &BTreeMap<String, u64>) -> Vec<String> {
+        let mut short = Vec::new();
+        for (domain, bytes) in used {
+            let Some(bytes_max) = self.rules(domain).bytes_max else { continue };
+            // A tenant with a share of 0 is meant to store nothing.
+            let Some(percent) = bytes.saturating_mul(100).checked_div(bytes_max) else { continue };
+            if percent >= SHORT_PERCENT {
+                short.push((percent, domain));
+            }
+        }
+        short.sort_by_key(|(percent, _)| Reverse(*percent));
+        short.iter().map(|(percent, domain)| format!("{domain} has used {percent} %")).collect()
     }
 }

@@ -571,3 +571,17 @@ fn a_forward_of_all_calls_is_found_by_its_user_while_it_is_on() {
         assert!(users.forward_of_all(user).unwrap().is_none());
     }
 }
+
+#[test]
+fn short_shares_of_the_storage_are_named_with_the_fullest_first() {
+    let mut host = Host::new("objects-short-shares");
+    let mut used = std::collections::BTreeMap::from([("filed.test".to_owned(), 5_000)]);
+    for (domain, bytes_max) in
+        [("a.test", 1_001), ("b.test", 1_000), ("c.test", 400), ("d.test", 0)]
+    {
+        host.make(json!({ domain: { "storage_bytes_max": bytes_max } }));
+        used.insert(domain.into(), 800);
+    }
+    let retention = Retention::of(&host.offices.catalog).unwrap();
+    assert_eq!(retention.short_shares(&used), ["c.test has used 200 %", "b.test has used 80 %"]);
+}

@@ -66,6 +66,7 @@ pub(crate) fn of_site(site: &Site, now: Instant) -> StatusReply {
         status.counters.extend(site.notices.counters_of_phones());
         status.directory = shell.responders.directory.status();
         status.broken_objects = site.config.roster.mistakes(10);
+        status.short_shares = site.config.roster.short_shares(10);
         status.emergency_routes = Some(site.config.roster.emergency_routes(10));
         status.emergency_numbers_taken = shell.responders.directory.emergency_numbers_taken();
         shell.responders.directory.count(&mut status.counters);

@@ -158,6 +158,9 @@ fn effects(cause: C, level: Level) -> Effects {
         C::HostAway => {
             Effects { at_its_host: &[&[C::HostAway]], anywhere: &[&[C::RelayDown]], ..none }
         }
+        // Both sites keep the same files, and sweep them by the same shares.
+        C::StorageShort => Effects { anywhere: &[&[C::StorageShort]], ..none },
+        C::ShareShort => Effects { anywhere: &[&[C::ShareShort]], ..none },
         C::ProbeNeverWorked => Effects { anywhere: &[&[C::ProbeNeverWorked]], ..none },
         _ => none,
     }

@@ -3,14 +3,18 @@
 use std::collections::BTreeMap;
 
 use admin_api::{HopState, NextHop, StatusReply, TrunkState};
+use node_stores::offices::retention::SHORT_PERCENT;
 
 use super::{Condition as C, Found, alarm_if};
 
 const DAY_S: u64 = 86_400;
 const USERS_AGE_MS: u64 = 60_000;
+/// A short storage is an alarm when this much of it is used.
+const STORAGE_ALARM_PERCENT: u64 = 90;
 
 pub(super) fn look(found: &mut Found, status: &StatusReply) {
     stores(found, status);
+    room_in_storage(found, status);
     carriers(found, status);
     relays(found, status);
     silent_calls(found, status);
@@ -117,6 +121,39 @@ fn stores(found: &mut Found, status: &StatusReply) {
         if let Some(why) = source.trouble.clone().or_else(stale) {
             found.warn(C::UsersStale, "cannot read its users", why);
         }
+    }
+}
+
+fn room_in_storage(found: &mut Found, status: &StatusReply) {
+    if !status.short_shares.is_empty() {
+        let detail = format!(
+            "{}. At 100 %, a tenant gets no new voicemail, recordings or prompts. Raise its \
+             `storage_bytes_max`, or set its `keep_days`.",
+            status.short_shares.join("; ")
+        );
+        found.warn(C::ShareShort, "has a tenant whose share of the storage is short", detail);
+    }
+    let Some(storage) = &status.storage else { return };
+    for (key, used, bound) in [
+        ("bytes_max", storage.bytes, storage.bytes_max),
+        ("objects_max", storage.objects, storage.objects_max),
+    ] {
+        let Some(bound) = bound else { continue };
+        let percent = used.saturating_mul(100) / bound.max(1);
+        if percent < SHORT_PERCENT {
+            continue;
+        }
+        let detail = format!(
+            "{percent} % of `storage.{key}` is used. At 100 %, new voicemail and recordings are \
+             lost. Raise that bound, set `storage.keep_days`, or delete recordings."
+        );
+        let level = alarm_if(percent >= STORAGE_ALARM_PERCENT);
+        found.say(
+            C::StorageShort,
+            level,
+            "is short of storage for voicemail and recordings",
+            detail,
+        );
     }
 }
 

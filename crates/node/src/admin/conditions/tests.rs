@@ -54,6 +54,25 @@ fn a_payer_at_its_bound_is_an_alarm_and_a_full_trunk_a_warning() {
 }
 
 #[test]
+fn storage_that_runs_short_is_a_warning_and_then_an_alarm() {
+    for (bytes, objects, expected) in [
+        (799, 79, ""),
+        (800, 0, "StorageShort"),
+        (900, 0, "StorageShort!"),
+        (800, 90, "StorageShort!"),
+    ] {
+        let storage =
+            json!({ "bytes": bytes, "bytes_max": 1_000, "objects": objects, "objects_max": 100 });
+        let status = status(json!({ "storage": storage }));
+        assert_eq!(raised(|found| process::look(found, &status)), expected);
+    }
+    let of_older_release = status(json!({ "storage": { "bytes": 900 } }));
+    assert_eq!(raised(|found| process::look(found, &of_older_release)), "");
+    let with_short_share = status(json!({ "short_shares": ["a.test has used 80 %"] }));
+    assert_eq!(raised(|found| process::look(found, &with_short_share)), "ShareShort");
+}
+
+#[test]
 fn calls_that_stay_silent_are_an_alarm() {
     for (calls, expected) in [(0, ""), (1, "SilentCalls!")] {
         let status = status(json!({ "relays": [{ "state": "alive", "silent_calls": calls }] }));

@@ -42,7 +42,11 @@ async fn sweep(
     if swept.deleted > 0 {
         tracing::info!(objects = swept.deleted, "expired and erased sounds were deleted");
     }
-    keeper.with(move |offices| offices.catalog.set_full(swept.full)).await?;
+    let noted = keeper.with(move |offices| {
+        offices.catalog.set_full(swept.full);
+        offices.catalog.file().roster.set_short_shares(swept.short_shares);
+    });
+    noted.await?;
     let Some(boxes) = boxes else { return Ok(()) };
     for user in &swept.boxes {
         // The next message mends a lamp that cannot be set now.
