@@ -3,6 +3,7 @@
 //! Without that key nothing changes, so a misdialled call replaces no greeting.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use interface::host::Part;
@@ -39,8 +40,8 @@ pub struct Recorder {
 pub struct Slot {
     /// The order that saves it, still without a recording.
     pub order: NewPrompt,
-    /// The users who may record it.
-    pub users: Vec<Address>,
+    /// The users who may record it. All numbers of a menu share this list.
+    pub users: Arc<[Address]>,
 }
 
 /// The body of a question to [`PROMPTS`].

@@ -29,7 +29,7 @@ pub(crate) fn application(office: &Office<'_>) -> Option<Recorder> {
                 menu: Some((menu.name.clone(), field.into())),
                 ..NewPrompt::default()
             };
-            let slot = Slot { order, users: switch::users(office, &menu.recorded_by) };
+            let slot = Slot { order, users: switch::users(office, &menu.recorded_by).into() };
             for number in &menu.number.0 {
                 slots.insert(format!("{code}{}", number.trim_start_matches('+')), slot.clone());
             }
