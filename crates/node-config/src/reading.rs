@@ -88,7 +88,7 @@ pub(super) fn read<'a>(
         let Some(table) = reader.top.get_ref().as_table() else { break };
         let table = Spanned::new(reader.top.span(), table.clone());
         let is_sure = |section: &String| SELF_CONTAINED.contains(&section.as_str());
-        match serde_path_to_error::deserialize(Deserializer::from(table.clone())) {
+        match typed(table.clone()) {
             Ok(config) if reader.unsure.iter().all(is_sure) => {
                 let Reader { mistakes, unsure, .. } = reader;
                 return Ok(Reading { config, table, mistakes, unsure });
@@ -111,6 +111,12 @@ pub(super) fn read<'a>(
     Err(reader.mistakes)
 }
 
+/// The one place that reads a [`File`]. Each other kind of deserializer would make the compiler
+/// write the readers of all its sections once more.
+fn typed(table: Spanned<DeTable<'_>>) -> Result<File, serde_path_to_error::Error<toml::de::Error>> {
+    serde_path_to_error::deserialize(Deserializer::from(table))
+}
+
 impl Mistake {
     /// Like [`Self::of_toml`], and knows a line that would be right at the top of a configuration.
     #[must_use]
@@ -120,7 +126,8 @@ impl Mistake {
         let key = mistake.what.strip_prefix("unknown field `").and_then(|it| it.split('`').next());
         // Missing keys are told last, so the line's own key and value have been accepted by then.
         if key.is_some_and(|key| line.trim_start().starts_with(key))
-            && toml::from_str::<File>(line).is_err_and(|it| it.message() == "missing field `site`")
+            && let Ok(alone) = DeTable::parse(line)
+            && typed(alone).is_err_and(|it| it.inner().message() == "missing field `site`")
         {
             mistake.remedy = "move it above the first section".into();
         }
