@@ -1,5 +1,5 @@
 //! Every chore of the project is `cargo xtask ...`: test, tidy, sim, bench, load, dictionary, wan,
-//! soak, manual, package, install.
+//! try, soak, manual, package, install.
 
 mod bench;
 mod dictionary;
@@ -9,6 +9,7 @@ mod manual;
 mod package;
 mod run;
 mod sdk;
+mod short_loop;
 mod test;
 mod tidy;
 mod tier;
@@ -23,7 +24,7 @@ use clap::{Parser, Subcommand};
 #[command(
     about = "Chores of the Rehome project",
     after_help = "Examples:\n  cargo xtask test\n  cargo xtask test --full\n  \
-                  cargo xtask test --quick\n  \
+                  cargo xtask test --quick\n  cargo xtask try balancer fitness::\n  \
                   cargo xtask test --only tidy\n  cargo xtask sim --seeds 1000\n  \
                   cargo xtask sim --replay 42\n  cargo xtask bench call\n  \
                   cargo xtask bench crossing --short\n  \
@@ -53,6 +54,8 @@ enum Chore {
         #[arg(long)]
         only: Option<String>,
     },
+    /// Builds only the named tests or program, incrementally, and runs that.
+    Try(short_loop::Options),
     /// Checks dependency edges, purity of the cores, sizes and words.
     Tidy,
     /// Simulates two sites in virtual time.
@@ -95,6 +98,7 @@ fn main() -> ExitCode {
             };
             return test::run(&root, form, only.as_deref());
         }
+        Chore::Try(options) => short_loop::run(&root, &options),
         Chore::Tidy => tidy::run(&root),
         Chore::Sim { arguments } => run::cargo(
             &root,

@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 pub(crate) fn run(root: &Path) -> Result<(), String> {
     let mut findings = edges::check(root)?;
     findings.extend(faults::check(root)?);
+    findings.extend(crate::short_loop::check_features(root)?);
     let mut files = Vec::new();
     for file in rust_files(root)? {
         let source = std::fs::read_to_string(&file)

@@ -280,6 +280,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
             "user-agent",
         ],
     ),
+    ("features", &["rehome", "test-support"]),
     // Its loads and benches speak to state processes as an engine does.
     ("xtask", &["vocab", "tier-protocol"]),
 ];
