@@ -34,6 +34,93 @@ ADDED = {
     "GB": {"short_premium": r"118\d{3}"},
     "US": {"carrier": r"101\d{4}", "short_free": "711"},
 }
+# The emergency numbers that libphonenumber lacks. Android's list of emergency numbers (eccdata,
+# revision 3) names all of them but Italy's coast guard.
+FURTHER_EMERGENCY = {
+    "AT": "128 140",
+    "BR": "185",
+    "CH": "143 145 147 1414",
+    "CI": "185",
+    "CM": "118 119",
+    "DZ": "1548",
+    "EC": "115",
+    "ES": "061 062 080 091 092 1006",
+    "FR": "115 119 191 196 197",
+    "GA": "177",
+    "GN": "122 1717",
+    "GQ": "113 115",
+    "HT": "115 116",
+    "IQ": "130",
+    "IT": "1530",
+    "JP": "118",
+    "KR": "122",
+    "LA": "1190 1191 1195",
+    "LS": "121 122 123",
+    "LY": "1515",
+    "MA": "150 190",
+    "MM": "191 192",
+    "MR": "117 118",
+    "PA": "104",
+    "PE": "110",
+    "RS": "192 193 194",
+    "RU": "104",
+    "SA": "998",
+    "SB": "988",
+    "SD": "333",
+    "SN": "15",
+    "SZ": "933",
+    "TK": "111",
+    "TL": "110",
+    "UY": "104 105 106",
+    "UZ": "101 102 103",
+    "VU": "111 113",
+}
+# The one number for police, ambulance and fire, where that list and libphonenumber agree on it.
+MAIN_EMERGENCY = {
+    "000": "AU",
+    "111": "NZ",
+    "112": "AT AZ BE BG BI CH CY CZ DE DK EE ES FI FO FR GE GL GR HR HU IE IN IS IT KP KW LB LI LT "
+    "LU LV MC MT NL PL PT RO RU SE SI SK TZ ZA",
+    "117": "CF",
+    "123": "CO",
+    "199": "YE",
+    "888": "SO",
+    "911": "AG AI AR AS AW BM BZ CA CR DM DO EC FM GD GU JO KY LR MH MP MX PH PR PW PY TC TV US UY "
+    "VC VE VG VI WS",
+    "919": "BS",
+    "991": "ET",
+    "999": "BD BH CK FK GB HK KE MO MY NU SS",
+    "9999": "OM",
+}
+# libphonenumber lists 112 in these regions because mobile phones translate it. Trunks do not.
+MOBILE_112 = {"AU", "CA", "US"}
+# The public services that libphonenumber lacks, or takes for codes of single carriers or for SMS.
+PUBLIC_CODES = {
+    "AT": "14[127]|1450",
+    "CA": "[235]11",
+    "NL": r"113|140\d{2,3}",
+    "NZ": "105|1737",
+    "US": "[235]11",
+}
+# Directory enquiries and operators connect their callers to any number, past all bars. In most
+# countries they begin with 118, and long codes that do not begin with 1 are paid services.
+NOT_PUBLIC = r"118\d{0,3}|[2-9]\d{4,5}"
+ENQUIRIES = {
+    "AU": r"12\d{2,4}",
+    "BE": r"1[2-4]\d\d",
+    "BR": "102",
+    "CA": "411",
+    "CH": r"10[78]\d\d",
+    "CN": "114",
+    "ES": r"10[357]\d{1,2}",
+    "GB": "100|15[35]|195",
+    "IL": "1?144",
+    "JP": "104",
+    "NL": r"18\d\d",
+    "NO": r"18\d\d",
+    "SG": "100",
+    "US": r"411|11\d\d",
+}
 # Here a further prefix is the ordinary way to dial, and no way around the operator's carrier.
 ORDINARY_PREFIXES = {"BO", "BR", "BY", "CO", "LT"}
 
@@ -123,14 +210,35 @@ def dialling(metadata, main) -> dict[str, str]:
     return fields | without_trunk_prefix(metadata, main)
 
 
+def aliases(region: str, numbers: list[str]) -> dict[str, str]:
+    """Finds the main emergency number, and which of 112 and 911 only stand for it."""
+    national = set(numbers)
+    if region in MOBILE_112:
+        national.discard("112")
+    for main_number, regions in MAIN_EMERGENCY.items():
+        if region in regions.split():
+            assert main_number in national, region
+            foreign = sorted({"112", "911"} - national)
+            return {"emergency_main": main_number, "emergency_aliases": " ".join(foreign)}
+    return {}
+
+
 def short_codes(region: str) -> dict[str, str]:
     metadata = PhoneMetadata.short_metadata_for_region(region)
+    further = {"emergency_further": FURTHER_EMERGENCY.get(region, "")}
     if metadata is None:
-        return {}
+        return further
     emergency = metadata.emergency
     numbers = spelled_out(pattern_of(emergency), emergency.possible_length) if emergency else []
     return {
         "emergency": " ".join(numbers),
+        **further,
+        **aliases(region, numbers),
+        "short": pattern_of(metadata.short_code),
+        "short_public": PUBLIC_CODES.get(region, ""),
+        "short_not_public": either(
+            [NOT_PUBLIC, ENQUIRIES.get(region), pattern_of(metadata.sms_services)]
+        ),
         "short_free": pattern_of(metadata.toll_free),
         "short_premium": pattern_of(metadata.premium_rate),
         "short_of_carriers": pattern_of(metadata.carrier_specific),

@@ -23,7 +23,7 @@ mod uri;
 
 pub use number::{Class, Format, Number};
 pub use plan::Plan;
-pub use region::emergency_numbers;
+pub use region::{emergency_numbers, further_emergency_numbers, national_emergency_number};
 pub use spelling::{NumberError, is_dash, trim};
 pub use uri::{at_host, with_number};
 

@@ -10,7 +10,7 @@ use crate::spelling::{is_country_code, trim};
 pub(crate) const PUBLIC_DIGITS_MIN: usize = 7;
 
 /// No emergency number and no helpline that could pass for a public number has more digits.
-const SHORT_CODE_DIGITS_MAX: usize = 6;
+pub(crate) const SHORT_CODE_DIGITS_MAX: usize = 6;
 
 /// A number with so many digits may be an international one that lacks its `+`. Local numbers and
 /// extensions are shorter.
@@ -110,8 +110,8 @@ impl Plan {
             return false;
         }
         let regions = Region::sharing_code_of(self.code());
-        regions.iter().flat_map(Region::emergency_numbers).any(|number| number == keys)
-            || self.is_current && self.region().is_some_and(|region| region.is_free(keys))
+        regions.iter().any(|region| region.is_emergency_number(keys))
+            || self.is_current && self.region().is_some_and(|region| region.is_public_service(keys))
     }
 
     /// Whether it is the plan of a country, and not the default.
@@ -120,7 +120,9 @@ impl Plan {
         self.length > 0
     }
 
-    pub(crate) fn code(&self) -> &str {
+    /// The digits of the country code; none without a country.
+    #[must_use]
+    pub fn code(&self) -> &str {
         str::from_utf8(&self.code[..self.length.into()]).expect("a country code is digits")
     }
 

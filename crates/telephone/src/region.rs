@@ -29,6 +29,18 @@ pub(crate) struct Region {
     pub(crate) leading: Pattern,
     /// The numbers, with spaces between them.
     emergency: &'static str,
+    /// The emergency numbers that libphonenumber lacks.
+    emergency_further: &'static str,
+    /// The one number for police, ambulance and fire, if that is known.
+    emergency_main: &'static str,
+    /// Those of 112 and 911 that the carriers of the region need not know.
+    emergency_aliases: &'static str,
+    /// All short codes.
+    short: Pattern,
+    /// The codes of public services that the other patterns lack or misjudge.
+    short_public: Pattern,
+    /// The codes of directory enquiries and of services for SMS.
+    short_not_public: Pattern,
     short_free: Pattern,
     pub(crate) short_premium: Pattern,
     /// The short codes that mean something else at each carrier.
@@ -65,6 +77,12 @@ impl Region {
             "carrier" => &mut self.carrier.0,
             "leading" => &mut self.leading.0,
             "emergency" => &mut self.emergency,
+            "emergency_further" => &mut self.emergency_further,
+            "emergency_main" => &mut self.emergency_main,
+            "emergency_aliases" => &mut self.emergency_aliases,
+            "short" => &mut self.short.0,
+            "short_public" => &mut self.short_public.0,
+            "short_not_public" => &mut self.short_not_public.0,
             "short_free" => &mut self.short_free.0,
             "short_premium" => &mut self.short_premium.0,
             "short_of_carriers" => &mut self.short_of_carriers.0,
@@ -105,6 +123,27 @@ impl Region {
         self.emergency.split_ascii_whitespace()
     }
 
+    fn further_emergency_numbers(&self) -> impl Iterator<Item = &'static str> + use<> {
+        self.emergency_further.split_ascii_whitespace()
+    }
+
+    pub(crate) fn is_emergency_number(&self, keys: &str) -> bool {
+        self.emergency_numbers().chain(self.further_emergency_numbers()).any(|it| it == keys)
+    }
+
+    /// Whether a short code leads to the same service at every carrier, at no premium rate.
+    pub(crate) fn is_public_service(&self, keys: &str) -> bool {
+        if !keys.bytes().all(|key| key.is_ascii_digit()) {
+            return false;
+        }
+        let has = |pattern: Pattern| pattern.has(keys, Length::Whole);
+        if self.is_emergency_number(keys) || self.is_free(keys) || has(self.short_public) {
+            return true;
+        }
+        let excluded = [self.short_premium, self.short_of_carriers, self.short_not_public];
+        has(self.short) && !excluded.into_iter().any(has) && !self.has(keys)
+    }
+
     /// Whether a short code is free at every carrier, and is no emergency number.
     pub(crate) fn is_free(&self, keys: &str) -> bool {
         self.short_free.has(keys, Length::Whole)
@@ -125,6 +164,22 @@ impl Region {
 /// The emergency numbers of a country like `GB`, or of the main country with a code like `+44`.
 pub fn emergency_numbers(country: &str) -> impl Iterator<Item = &'static str> + use<> {
     Region::place_of(country).into_iter().flat_map(|place| REGIONS[place].emergency_numbers())
+}
+
+/// The emergency numbers of a country beside its [`emergency_numbers`], such as Spain's 061. They
+/// are apart because valid offices have extensions with these numbers.
+pub fn further_emergency_numbers(country: &str) -> impl Iterator<Item = &'static str> + use<> {
+    let place = Region::place_of(country);
+    place.into_iter().flat_map(|place| REGIONS[place].further_emergency_numbers())
+}
+
+/// The number that a country's carriers know in place of a foreign emergency number, as 911 for
+/// 112 in the United States. `None` if the dialled number stays.
+#[must_use]
+pub fn national_emergency_number(country: &str, dialled: &str) -> Option<&'static str> {
+    let region = &REGIONS[Region::place_of(country)?];
+    let is_alias = region.emergency_aliases.split_ascii_whitespace().any(|it| it == dialled);
+    is_alias.then_some(region.emergency_main)
 }
 
 #[cfg(test)]

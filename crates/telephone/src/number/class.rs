@@ -2,7 +2,7 @@
 
 use super::Number;
 use crate::pattern::{Length, Pattern};
-use crate::plan::Scope;
+use crate::plan::{SHORT_CODE_DIGITS_MAX, Scope};
 use crate::region::{Region, WORLD};
 
 /// Carriers bill these regions of `+1` like the United States.
@@ -127,6 +127,14 @@ impl Number<'_> {
             Class::CarrierSelection => self.behind_carrier().is_some(),
             Class::Helpline => home.is_some_and(|it| it.is_free(&self.keys)),
         }
+    }
+
+    /// Whether it is the short code of a public service at home, such as Britain's 101. Premium
+    /// rates, directory enquiries and the codes of single carriers are none.
+    #[must_use]
+    pub fn is_public_service(&self) -> bool {
+        self.keys.len() <= SHORT_CODE_DIGITS_MAX
+            && self.plan.region().is_some_and(|home| home.is_public_service(&self.keys))
     }
 
     /// Whether a prefix that leaves `behind` keys of this number means its class, as `0900` and

@@ -97,7 +97,7 @@ fn a_country_is_found_by_its_name_or_its_code() {
 #[test]
 fn no_format_of_a_carrier_changes_an_emergency_number() {
     for region in Region::all() {
-        for keys in region.emergency_numbers() {
+        for keys in region.emergency_numbers().chain(region.further_emergency_numbers()) {
             let released = Plan::default().in_country(&format!("+{}", region.code)).unwrap();
             for number in [dial(region.name, keys), Number::dialled(keys, released).unwrap()] {
                 assert_eq!(FORMATS.map(|it| number.written(it)), [keys; 4], "{}", region.name);
@@ -128,5 +128,44 @@ fn a_released_plan_reads_as_it_did() {
         let plan = Plan::default().in_country(country).unwrap();
         assert_eq!(Number::dialled(keys, plan).unwrap().canonical(), released);
         assert_eq!(dial(country, keys).canonical(), current);
+    }
+}
+
+#[test]
+fn public_services_are_told_from_costly_short_codes() {
+    for (country, public, others) in [
+        ("GB", "101 105 111 116123", "100 118118 118500 61000 201"),
+        ("US", "211 311 511 711 811 988", "411 611 24280 2000 101"),
+        ("DE", "110 115 116117", "11833 11880 3311 100"),
+        ("ES", "010 016 024 060 061", "11822 11888"),
+        ("CH", "140 143 145 1414", "1818 200 10741"),
+        ("NL", "113 14020", "1888 1850"),
+        ("NO", "116117 120", "1881"),
+        ("DK", "114 1813", "118"),
+        ("AU", "106", "1223 12456"),
+    ] {
+        for keys in public.split(' ') {
+            let number = dial(country, keys);
+            assert!(number.is_public_service(), "{country} {keys}");
+            assert_eq!(FORMATS.map(|format| number.written(format)), [keys; 4], "{country}");
+        }
+        for keys in others.split(' ') {
+            assert!(!dial(country, keys).is_public_service(), "{country} {keys}");
+        }
+    }
+}
+
+#[test]
+fn only_a_foreign_emergency_number_is_translated() {
+    for (country, for_112, for_911) in [
+        ("US", Some("911"), None),
+        ("DE", None, Some("112")),
+        ("GB", None, Some("999")),
+        ("AU", Some("000"), Some("000")),
+        // Japan has no one number for all services.
+        ("JP", None, None),
+    ] {
+        assert_eq!(national_emergency_number(country, "112"), for_112, "{country}");
+        assert_eq!(national_emergency_number(country, "911"), for_911, "{country}");
     }
 }
