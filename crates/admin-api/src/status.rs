@@ -144,6 +144,8 @@ pub struct StatusReply {
     pub directory: Vec<DirectoryStatus>,
     /// A sentence for each extension that has an emergency number of the country; at most ten.
     pub emergency_numbers_taken: Vec<String>,
+    /// The locked users whose phones ring for the call-back of an emergency call; at most ten.
+    pub locked_users_called_back: Vec<String>,
     /// Whether the offices of this engine can make emergency calls.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub emergency_routes: Option<EmergencyRoutes>,
@@ -182,6 +184,8 @@ pub struct EmergencyRoutes {
     pub routed: u64,
     /// A sentence for each of the others; at most ten.
     pub missing: Vec<String>,
+    /// How many of the others are tenants or make other outside calls. They are named first.
+    pub lost: u64,
     /// One of those fails the drill.
     pub fails: bool,
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use interface::call_back::EmergencyCall;
 use sip_message::{Host, Uri};
 use telephone::{Number, Plan};
 
@@ -75,6 +76,8 @@ pub struct Config {
     /// The further emergency numbers that follow from the country. Nobody has chosen them, so they
     /// admit no stranger, and an extension that has one of them keeps it.
     pub emergency_of_country: Vec<String>,
+    /// The emergency calls whose call-back is awaited.
+    pub emergency_calls: Arc<[EmergencyCall]>,
     /// The places from which emergency calls are made.
     pub locations: Vec<Location>,
     /// How many calls an address may make that is no peer.
@@ -134,6 +137,7 @@ impl Default for Config {
             emergency_strangers_per_minute: 2,
             emergency_strangers_calls_max: 4,
             emergency_of_country: Vec::new(),
+            emergency_calls: Arc::default(),
             locations: Vec::new(),
             source_bounds: Bounds::default(),
             tenant: None,
@@ -194,7 +198,8 @@ impl Config {
     }
 
     /// The user whose address this would be.
-    pub(crate) fn name_of(&self, uri: &Uri) -> Option<Name> {
+    #[must_use]
+    pub fn name_of(&self, uri: &Uri) -> Option<Name> {
         Name::new(&uri.decoded_user()?, self.domain_of(uri)?)
     }
 

@@ -111,6 +111,17 @@ impl Dialled {
     }
 }
 
+/// Whether the lists bar the short code of a public service, by a prefix or by `!helpline`.
+pub(crate) fn bars_service(lists: [&[String]; 3], uri: &Uri, plan: Plan) -> bool {
+    // A context could make another number of the code.
+    if !matches!(Dialled::by(uri), Dialled::Number { context: None, .. }) {
+        return true;
+    }
+    let [inherited, home, dial] = lists;
+    matches!(entry::last_for(&lists, Class::Helpline), Some((_, true)))
+        || !allows(&[&["*".to_owned()], inherited, home, dial], uri, true, plan)
+}
+
 /// Whether the lists allow a URI. Prefixes count only if it `is_ours` to route.
 pub(crate) fn allows(lists: &[&[String]], uri: &Uri, is_ours: bool, plan: Plan) -> bool {
     let all = || lists.iter().copied().flatten();

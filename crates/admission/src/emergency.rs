@@ -4,8 +4,9 @@ use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use interface::identity::Identity;
+use interface::identity::{self, GROUP, Identity, QUEUE, TRANSFER};
 use sip_message::{HeaderName, Headers, Method, Request, Uri};
+use telephone::Number;
 use vocab::Instant;
 
 use crate::config::Config;
@@ -13,6 +14,7 @@ use crate::destination::Dialled;
 use crate::known::Known;
 use crate::location;
 use crate::nonce::REPEATS_FOR;
+use crate::peers::TrustedPeer;
 use crate::user::Name;
 use crate::verdict::{Arrived, Stop};
 
@@ -35,6 +37,9 @@ pub(crate) fn number<'a>(
     if service.eq_ignore_ascii_case(b"urn:service:sos") {
         return Ok(config.emergency.first());
     }
+    if request.uri.has_param(identity::VOICEMAIL) {
+        return Ok(None);
+    }
     let dialled = Dialled::by(&request.uri);
     let is_dialled = |number: &&String| Some(number.as_str()) == dialled.number();
     if let Some(listed) = config.emergency.iter().find(is_dialled) {
@@ -44,6 +49,66 @@ pub(crate) fn number<'a>(
         Some(number) if !is_extension(number, request, arrived, config, known)? => Ok(Some(number)),
         Some(_) | None => Ok(None),
     }
+}
+
+/// Decides whether a call that another call has dialled is an emergency call. One that only looks
+/// like it is barred, so that it stays in the office even if nobody there takes it.
+///
+/// # Errors
+/// When the request has to wait, until the directory says whether a user has its number.
+pub(crate) fn judge_hairpin(
+    request: &Request,
+    caller: &mut Identity,
+    arrived: &Arrived,
+    config: &Config,
+    known: &Known,
+) -> Result<(), Stop> {
+    caller.is_emergency = false;
+    let dialled = Dialled::by(&request.uri);
+    let named = config.emergency_numbers().find(|it| Some(it.as_str()) == dialled.number());
+    if let Some(named) = named {
+        let by = caller.dialled_by.as_deref().unwrap_or_default();
+        let is_plain = !request.uri.has_param(identity::KIND);
+        // A plain destination means whoever has that number, as it does in a menu or a forward.
+        let is_destination = by != TRANSFER && by.starts_with("rehome.");
+        if identity::names_inside(&request.uri)
+            || is_plain && rings_colleague(request, by)
+            || is_plain && is_destination && is_user(named, request, arrived, config, known)?
+        {
+            caller.is_barred = true;
+            return Ok(());
+        }
+    }
+    caller.is_emergency = number(request, arrived, config, known)?.is_some();
+    Ok(())
+}
+
+/// Whether the application `by` rings a member or an agent, or brings a failed transfer back.
+fn rings_colleague(request: &Request, by: &str) -> bool {
+    let has = |name: &[u8]| request.headers.contains(&HeaderName::parse(name));
+    match by {
+        GROUP | QUEUE => has(b"Reject-Contact"),
+        TRANSFER => !has(b"Referred-By"),
+        _ => false,
+    }
+}
+
+/// Whether a carrier calls a number that an emergency call has shown within the last hour.
+pub(crate) fn is_call_back(
+    request: &Request,
+    peer: Option<&TrustedPeer>,
+    arrived: &Arrived,
+    config: &Config,
+) -> bool {
+    if config.emergency_calls.is_empty() || request.method != Method::Invite {
+        return false;
+    }
+    if arrived.is_for_a_dialog || peer.is_none_or(|peer| peer.is_pbx || peer.is_for_phones) {
+        return false;
+    }
+    let called = config.caller_id_in(&request.uri);
+    let now_ms = arrived.wall_s * 1_000;
+    config.emergency_calls.iter().any(|call| call.is_called_back_at(&called, now_ms))
 }
 
 /// Whether the request means an application, a user, or somebody in a foreign domain by `number`.
@@ -65,6 +130,16 @@ fn is_extension(
     if is_of_phone && !config.is_ours(&request.uri) {
         return Ok(true);
     }
+    is_user(number, request, arrived, config, known)
+}
+
+fn is_user(
+    number: &str,
+    request: &Request,
+    arrived: &Arrived,
+    config: &Config,
+    known: &Known,
+) -> Result<bool, Stop> {
     let domain = domain(request, &Identity::default(), None, config);
     match domain.and_then(|domain| Name::new(number.as_bytes(), domain)) {
         Some(name) => known.is_user(arrived, &name),
@@ -145,6 +220,15 @@ pub(crate) fn locate(
 }
 
 impl Config {
+    /// The canonical number in a URI, or else its user, which may be the name of an account.
+    #[must_use]
+    pub fn caller_id_in(&self, uri: &Uri) -> String {
+        match Number::in_uri(uri, self.plan) {
+            Some(number) => number.canonical().into(),
+            None => String::from_utf8_lossy(&uri.decoded_user().unwrap_or_default()).into(),
+        }
+    }
+
     /// The number of the location that admission has asserted in a call to an emergency number.
     #[must_use]
     pub fn located_number(&self, request: &Request) -> Option<&String> {

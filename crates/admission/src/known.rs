@@ -182,6 +182,16 @@ impl Known {
         Ok(user.is_some())
     }
 
+    /// Whether the caller of an emergency call is locked. It waits as [`Self::is_user`] does.
+    pub(crate) fn is_locked(&self, arrived: &Arrived, name: &Name) -> Result<bool, Stop> {
+        let heard = self.users.get(self.key(name));
+        match heard {
+            // The stage forgets a user who gets locked, so an old answer will do.
+            Some((_, user)) => Ok(user.is_locked),
+            None => self.is_user(arrived, name).map(|_| false),
+        }
+    }
+
     pub(crate) fn note_phone(&mut self, name: &Name, at: SocketAddr, until: Instant) {
         let (key, at) = (self.key(name), SocketAddr::new(at.ip().to_canonical(), at.port()));
         let known = self.phones.take(key).filter(|phones| self.are_current(phones));

@@ -3,10 +3,12 @@
 
 use std::sync::Arc;
 
+use interface::identity::names_inside;
 use sip_message::{HeaderName, Headers, Method, Request, Uri};
 use telephone::Number;
 
 use crate::config::Config;
+use crate::destination::bars_service;
 use crate::known::Known;
 use crate::stats::Stats;
 use crate::user::{Name, User};
@@ -31,6 +33,27 @@ impl Owners<'_> {
             Some(Err(Stop::Refused(_))) | None => Ok(None),
             Some(found) => found,
         }
+    }
+
+    /// Whether a caller of `domain` with this `dial` reaches the short code of a public service by
+    /// a URI. No list has to allow that, but a bar or an extension with that number comes first.
+    pub(crate) fn is_open_service(
+        &self,
+        uri: &Uri,
+        domain: &str,
+        dial: &[String],
+    ) -> Result<bool, Stop> {
+        let config = self.config;
+        let Some(number) = Number::in_uri(uri, config.plan) else { return Ok(false) };
+        if !number.is_public_service() || !config.is_ours(uri) || names_inside(uri) {
+            return Ok(false);
+        }
+        let lists = [&config.inherited[..], &config.home_prefixes, dial];
+        if config.is_internal(number.keys()) || bars_service(lists, uri, config.plan) {
+            return Ok(false);
+        }
+        let domain = config.domain_of(uri).unwrap_or(domain);
+        Ok(self.of(number.keys(), domain)?.is_none())
     }
 
     /// The Request-URI that a user of `domain` means, if that is another one.

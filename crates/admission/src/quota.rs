@@ -117,6 +117,13 @@ pub(crate) fn add(admitted: &mut Admitted, request: &Request, arrived: &Arrived,
         quotas.push(Quota::new(LabelKind::Source, &source, config.source_bounds));
     }
     quotas.retain(|quota| quota.bounds != Bounds::default());
+    if identity.is_call_back {
+        // No bound refuses a call-back, but it still counts when other calls are judged.
+        for quota in quotas {
+            quota.bounds.calls_max = quota.bounds.calls_max.and(Some(u32::MAX));
+            quota.bounds.calls_per_minute = quota.bounds.calls_per_minute.and(Some(u32::MAX));
+        }
+    }
 }
 
 /// Whoever has one IPv6 address has its whole /64.

@@ -261,7 +261,7 @@ impl Admission {
         let mut admitted = if request.method == Method::Register && config.has_users() && !is_ims {
             self.register(request, arrived, stats)?
         } else if is_open {
-            peer.map(|peer| self.of_peer(request, peer)).unwrap_or_default()
+            self.of_peer(request, peer, emergency.is_some(), arrived)?
         } else if let Some(number) = emergency {
             self.in_emergency(number, request, arrived, stats)?
         } else {
@@ -272,6 +272,7 @@ impl Admission {
         identity.peer = peer.map(|peer| peer.name.clone());
         identity.source = Some(arrived.source.ip().to_canonical());
         identity.is_emergency = emergency.is_some();
+        identity.is_call_back = emergency::is_call_back(request, peer, arrived, &config);
         identity.is_barred &= !identity.is_emergency && !arrived.is_for_a_dialog;
         stats.emergencies += u64::from(identity.is_emergency);
         if let Some(number) = emergency.filter(|_| !is_open || !request.uri.is_sip())
@@ -426,7 +427,7 @@ impl Admission {
         let config = &*self.config;
         let identity = Identity::of(&request.headers).filter(|it| it.dialled_by.is_some());
         let mut identity = identity.ok_or_else(|| forbidden("Not From A Call"))?;
-        identity.is_emergency = emergency::number(request, arrived, config, &self.known)?.is_some();
+        emergency::judge_hairpin(request, &mut identity, arrived, config, &self.known)?;
         identity.is_barred &= !identity.is_emergency && !arrived.is_for_a_dialog;
         if identity.hops > HOPS_MAX && !identity.is_emergency {
             return Err(Refusal::new(StatusCode::LOOP_DETECTED, "Forwarding Loop").into());
@@ -456,11 +457,25 @@ impl Admission {
         Ok(Admitted { identity, ..admitted })
     }
 
-    fn of_peer(&self, request: &Request, peer: &TrustedPeer) -> Admitted {
-        let is_barred = !self.config.lets_peer_dial(peer, &request.uri);
+    fn of_peer(
+        &self,
+        request: &Request,
+        peer: Option<&TrustedPeer>,
+        is_emergency: bool,
+        arrived: &Arrived,
+    ) -> Result<Admitted, Stop> {
+        let Some(peer) = peer else { return Ok(Admitted::default()) };
+        let mut is_barred = !is_emergency && !self.config.lets_peer_dial(peer, &request.uri);
+        if is_barred
+            && peer.is_pbx
+            && let Some(domain) = self.config.domains.first()
+        {
+            let dial = peer.dial.as_deref().unwrap_or_default();
+            is_barred = !self.owners(arrived).is_open_service(&request.uri, domain, dial)?;
+        }
         let asserted = claims::asserted(&request.headers);
         let identity = Identity { asserted, is_barred, ..Identity::default() };
-        Admitted { identity, bounds: peer.bounds, ..Admitted::default() }
+        Ok(Admitted { identity, bounds: peer.bounds, ..Admitted::default() })
     }
 
     /// The user who has sent a request that is no emergency call.
@@ -577,7 +592,12 @@ impl Admission {
         let before = *stats;
         let (name, user) = self.prove(request, arrived, stats)?;
         let mut admitted = proven(&name, &user);
-        if !self.config.may_dial(&user.dial, target) {
+        let mut is_allowed = self.config.may_dial(&user.dial, target);
+        if !is_allowed {
+            let is_open = self.owners(arrived).is_open_service(target, &name.domain, &user.dial);
+            is_allowed = is_open.inspect_err(|_| *stats = before)?;
+        }
+        if !is_allowed {
             // The trunk may dial a short number of a REFER itself, so the bars hold for those, too.
             let may_be_short = request.method != Method::Refer
                 || allows(
@@ -665,8 +685,13 @@ impl Admission {
         let at_port = at_port.map(User::own_name);
         // A PBX may have any number in From.
         let pbx = at_port.clone().filter(|name| config.pbx_of(name).is_some());
+        let neighbours = self.known.domain_at(arrived.now, sender);
+        let is_in_office = self.known.has_phone_at(arrived.now, sender)
+            && neighbours.is_none_or(|its| config.domains.iter().any(|it| it == its));
+        // A locked user has no registration, and a phone in the office is not challenged.
         if let Some(name) = pbx.or(named.filter(|it| it.name != "anonymous")).or(at_port)
-            && self.known.nearness(arrived, &name, sender, true, stats)? != Nearness::Elsewhere
+            && (is_in_office && self.known.is_locked(arrived, &name)?
+                || self.known.nearness(arrived, &name, sender, true, stats)? != Nearness::Elsewhere)
         {
             by_address.identity.user = Some(name.uri().to_string());
             let number = self.known.last_heard_of(arrived, &name)?.and_then(|it| it.number.clone());
@@ -686,11 +711,7 @@ impl Admission {
         };
         if by_address.identity.user.is_some()
             || config.peers.at(arrived.source).is_some()
-            || self.known.has_phone_at(arrived.now, sender)
-                && self
-                    .known
-                    .domain_at(arrived.now, sender)
-                    .is_none_or(|its| config.domains.iter().any(|it| it == its))
+            || is_in_office
         {
             return Ok(by_address);
         }

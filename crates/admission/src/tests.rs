@@ -4,6 +4,7 @@ mod calling;
 mod ims;
 mod logging_in;
 mod numbers;
+mod short_codes;
 mod trunks;
 
 use std::net::SocketAddr;

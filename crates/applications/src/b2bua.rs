@@ -13,12 +13,12 @@ use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::sync::Arc;
 
-use interface::identity::{Identity, KIND};
+use interface::identity::{Identity, KIND, names_inside};
 use office::destination::Asked;
 use servlet::container::{ListedTrunk, TrunkChoice};
 use servlet::{Application, Cx, Decision, NextHop, OutboundLeg, Reply};
 use sip_message::{HeaderName, Host, Method, Request, StatusCode, Uri};
-use telephone::Plan;
+use telephone::{Number, Plan};
 
 pub use table::Table;
 pub use target::Domain;
@@ -53,6 +53,10 @@ pub struct Config {
     pub lists: BTreeMap<usize, TrunkList>,
     /// The emergency numbers, which a forward or a menu may have dialled for an ordinary caller.
     pub emergency_numbers: Vec<String>,
+    /// The national number that each foreign emergency number leaves as.
+    pub emergency_aliases: BTreeMap<String, String>,
+    /// The trunks for an emergency call that no route carries.
+    pub emergency_fallback: Vec<String>,
     /// Refuse what no route matches and no default covers.
     pub is_closed: bool,
     /// How numbers are dialled. With a country, they are passed on without separators.
@@ -113,6 +117,9 @@ impl B2bua {
 
     fn route(&self, cx: &mut Cx<'_>, request: &Request) -> Decision {
         let emergency = self.emergency_caller(request);
+        if emergency.is_some() && names_inside(&request.uri) {
+            return destination_is_gone();
+        }
         if !request.uri.has_param(KIND) {
             return self.by_table(cx, &request.uri, emergency.as_ref());
         }
@@ -132,9 +139,7 @@ impl B2bua {
         if emergency.as_ref().is_some_and(|caller| caller.is_emergency) {
             return self.by_table(cx, &uri, emergency.as_ref());
         }
-        let mut refusal = Reply::new(StatusCode::NOT_FOUND);
-        refusal.reason = Some("Destination Is Gone".into());
-        Decision::Respond(refusal)
+        destination_is_gone()
     }
 
     /// The caller, if this is an emergency call.
@@ -146,9 +151,44 @@ impl B2bua {
         is_emergency.then_some(caller)
     }
 
-    /// The default next hop counts as the route behind the last one.
-    fn place_of(&self, uri: &Uri) -> usize {
-        self.table.find(uri).unwrap_or(self.config.routes.len())
+    /// The place of the route for a URI. The default next hop counts as the route behind the last.
+    #[must_use]
+    pub fn place_of(&self, uri: &Uri) -> usize {
+        if self.config.routes.is_empty() {
+            return 0;
+        }
+        let of_national = self.translated(uri).and_then(|national| self.table.find(&national));
+        let place = of_national.or_else(|| self.table.find(uri));
+        place.or_else(|| self.place_of_service(uri)).unwrap_or(self.config.routes.len())
+    }
+
+    /// Without a default route, the short code of a public service takes the route of its country.
+    fn place_of_service(&self, uri: &Uri) -> Option<usize> {
+        let plan = self.config.plan;
+        if self.config.default_next_hop.is_some() {
+            return None;
+        }
+        let number = Number::in_uri(uri, plan).filter(Number::is_public_service)?;
+        // An emergency call tries all trunks of its office anyway.
+        if self.config.emergency_numbers.iter().any(|it| it == number.keys()) {
+            return None;
+        }
+        self.table.find_country()
+    }
+
+    /// The URI with the national emergency number in place of a foreign one, if it has one.
+    fn translated(&self, uri: &Uri) -> Option<Uri> {
+        if self.config.emergency_aliases.is_empty() {
+            return None;
+        }
+        let dialled = Number::in_uri(uri, self.config.plan)?;
+        telephone::with_number(uri, self.config.emergency_aliases.get(dialled.keys())?)
+    }
+
+    /// The routing table.
+    #[must_use]
+    pub fn config(&self) -> &Config {
+        &self.config
     }
 
     /// `emergency` is the caller, if this is an emergency call.
@@ -167,7 +207,8 @@ impl B2bua {
             *cx.trunks_mut() = Some(Box::new(choice));
         }
         let host = host.or_else(|| self.domain_at(next_hop.as_ref()?));
-        let leg = self.leg_to(uri, host.as_ref());
+        let national = emergency.and_then(|_| self.translated(uri));
+        let leg = self.leg_to(national.as_ref().unwrap_or(uri), host.as_ref());
         match next_hop {
             Some(next_hop) => Decision::BackToBack(leg.via(next_hop)),
             None if self.config.is_closed => Decision::Respond(Reply::new(StatusCode::NOT_FOUND)),
@@ -180,10 +221,14 @@ impl B2bua {
         let Some(caller) = emergency else { return self.config.choice(place, uri, trunks) };
         let mut choice =
             self.config.emergency_choice(place, |trunk| trunks.carries_emergency_calls(trunk));
+        let next_hop = self.config.next_hop_at(place).filter(|hop| !leads_nowhere(hop));
+        let leads_to_address = next_hop.is_some_and(|hop| self.domain_at(hop).is_none());
+        if choice.listed.is_empty() && choice.spare.is_empty() && !leads_to_address {
+            choice.spare.clone_from(&self.config.emergency_fallback);
+            choice.spare.retain(|trunk| trunks.carries_emergency_calls(trunk));
+        }
         // The trunk that the call came from would only send it here again.
         choice.spare.retain(|trunk| Some(trunk) != caller.peer.as_ref());
-        let next_hop = self.config.next_hop_at(place);
-        let leads_to_address = next_hop.is_some_and(|hop| self.domain_at(hop).is_none());
         if choice.listed.is_empty() && !choice.spare.is_empty() && !leads_to_address {
             choice.listed.push(ListedTrunk { name: choice.spare.remove(0), weight: None });
         }
@@ -251,6 +296,17 @@ impl Application for B2bua {
             | Method::Cancel => Decision::Respond(refusal(StatusCode::METHOD_NOT_ALLOWED, request)),
         }
     }
+}
+
+fn destination_is_gone() -> Decision {
+    let mut refusal = Reply::new(StatusCode::NOT_FOUND);
+    refusal.reason = Some("Destination Is Gone".into());
+    Decision::Respond(refusal)
+}
+
+/// Whether a next hop stands for a trunk that is gone. No DNS knows such a name (RFC 6761 §6.4).
+fn leads_nowhere(hop: &NextHop) -> bool {
+    matches!(hop, NextHop::Host { host: Host::Name(name), .. } if name.ends_with(b".invalid"))
 }
 
 fn next_hop_of(trunk: &str) -> NextHop {

@@ -87,7 +87,7 @@ struct Report {
 }
 
 impl Application for Groups {
-    const NAME: &'static str = "rehome.group";
+    const NAME: &'static str = interface::identity::GROUP;
     const PART: Part = Part::Destination;
     const SERVICES: &'static [&'static str] = &[CALLS];
     const EVENTS: &'static [EventKind] = &[

@@ -2,6 +2,7 @@
 //! and know nothing of transactions, records or sites.
 
 pub mod b2bua;
+pub mod call_back;
 pub mod conference;
 pub mod faulty;
 pub mod group;

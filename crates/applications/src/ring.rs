@@ -5,6 +5,7 @@
 //! Deliberately absent: keeping a message for later.
 
 mod address;
+mod dialler;
 mod emergency;
 mod forward;
 mod hunt;
@@ -18,6 +19,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use interface::call_back::EmergencyCall;
 use interface::host::Part;
 use interface::{
     Application, Begin, CALLER, Event, EventKind, Key, LegState, NEXT, REGISTRATIONS, Refused,
@@ -32,6 +34,7 @@ use crate::lamp::{Lamp, Shown};
 use crate::recording::Recordings;
 pub(crate) use address::is_voicemail;
 pub use address::{Address, VOICEMAIL};
+pub(crate) use dialler::DIALLER;
 pub use emergency::EmergencyNotice;
 pub(crate) use hunt::Miss;
 use hunt::{Entry, Hunt, Stop};
@@ -86,9 +89,9 @@ pub struct Ring {
     /// How the switches of the office stand.
     #[serde(skip)]
     pub switches: office::switch::Switches,
-    /// The office has switches or could dial one, so an emergency call suspends them.
+    /// The emergency calls that await their call-back.
     #[serde(skip)]
-    pub has_switches: bool,
+    pub emergency_calls: Arc<[EmergencyCall]>,
     /// Without it, users forward their calls anywhere.
     #[serde(skip)]
     pub may_dial: Option<MayDial>,
@@ -124,9 +127,6 @@ impl Application for Ring {
         {
             notice.tell(call, request);
         }
-        if request.emergency && self.has_switches {
-            switched::await_call_back(call, request);
-        }
         let called = self.called(request);
         let may_record_partner = request.replaces_at.is_some() && self.recordings.domain.is_some();
         let has_user = request.caller.proven || may_record_partner;
@@ -161,6 +161,9 @@ impl Application for Ring {
             let to = self.owner(&dialled);
             Stop { is_dialled: to.is_none(), to: to.unwrap_or(dialled.uri()), ..Stop::default() }
         }));
+        if hunt.is_for_user {
+            hunt.read_call_back(&request.uri);
+        }
         // The reply begins the hunt.
         match hunt.ahead.first().filter(|_| !asks_caller) {
             Some(first) => ask_user(call, "first", &first.to)?,
@@ -230,6 +233,9 @@ impl Turn<'_, '_> {
             }
             Event::Replied("user", reply) => self.on_user(entry(reply)),
             Event::Replied("redirect", reply) => self.follow_redirect(entry(reply)),
+            Event::Replied("phones", found) if self.hunt.is_call_back => {
+                self.on_phones_of_dialler(found.unwrap_or(&Value::Null))
+            }
             Event::Replied("phones", Ok(found)) => self.on_phones(found),
             // A registration that cannot be read now is not the same as none.
             Event::Replied("phones", Err(_)) => self.missed(Miss::Unreadable),
@@ -252,6 +258,9 @@ impl Turn<'_, '_> {
     /// `None`: the directory does not say. Whoever has a phone registered is a user all the same.
     fn on_user(&mut self, entry: Option<Entry>) -> Result<(), Refused> {
         self.wants_recording(entry.as_ref().is_some_and(|entry| entry.record))?;
+        if self.hunt.is_call_back {
+            return self.on_dialler(&entry.unwrap_or_default());
+        }
         if let Some((pbx, called)) = self.pbx_of_target() {
             return self.call_pbx(pbx, called);
         }

@@ -118,6 +118,7 @@ impl Media<'_> {
         let Ok(uri) = Uri::parse(dialled) else { return false };
         let Some(user) = uri.user() else { return false };
         rules.emergency_numbers().any(|number| *user == number.as_bytes())
+            && !interface::identity::names_inside(&uri)
     }
 
     fn call_id(&self) -> String {

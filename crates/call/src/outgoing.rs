@@ -6,13 +6,15 @@
 //!    then [`privacy`], which hides a caller;
 //! 4. what a trunk or the hairpin wants of it, and the mark for the STIR/SHAKEN signature;
 //! 5. [`spending`]: who pays for a leg that leaves the office, and is there room for it?
-//! 6. TLS for `sips`.
+//! 6. the report of an emergency call, for its [`call_back`];
+//! 7. TLS for `sips`.
 //!
 //! It is then printed for its transaction. Media and PRACK follow at the end of the step, because
 //! they may hold a message for later steps; the [`Negotiation`] goes along with it.
 
 pub(crate) mod address;
 mod attempt;
+mod call_back;
 mod caller_id;
 pub(crate) mod compose;
 pub(crate) mod fitting;
@@ -117,14 +119,9 @@ pub(crate) fn request(step: &mut Stepper<'_>, launch: &mut Launch) -> Staged {
         return Staged { withheld: Some(Withheld::ForService), ..Staged::default() };
     }
     let is_new = !is_in_dialog && step.call.crossing.leg(leg).is_some_and(|it| it.trunk.is_empty());
-    let login = trunk::prepare(
-        &mut step.call.crossing,
-        leg,
-        outgoing,
-        is_in_dialog,
-        step.aimed_at.as_ref(),
-        step.env.setting,
-    );
+    let crossing = &mut step.call.crossing;
+    let aimed_at = step.aimed_at.as_ref();
+    let login = trunk::prepare(crossing, leg, outgoing, is_in_dialog, aimed_at, step.env.setting);
     fitting::hide_refer(&step.call.crossing, leg, &mut outgoing.request.headers, step.env.setting);
     if let Some(leg) = step.call.crossing.leg_mut(leg) {
         fitting::edit_headers(leg, &mut outgoing.request.headers, step.env.setting);
@@ -147,6 +144,7 @@ pub(crate) fn request(step: &mut Stepper<'_>, launch: &mut Launch) -> Staged {
         if let Some(withheld) = spending.judge(leg, outgoing) {
             return Staged { withheld: Some(withheld), ..Staged::default() };
         }
+        call_back::report(step.call, leg, outgoing, &step.env, &mut step.effects);
     }
     let has_way = is_in_dialog || sips::secure(step.call, purpose, outgoing);
     let negotiation = negotiation_of_request(step, launch, chosen);

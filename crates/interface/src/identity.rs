@@ -7,7 +7,7 @@
 
 use std::net::IpAddr;
 
-use sip_message::{Bytes, HeaderName, Headers};
+use sip_message::{Bytes, HeaderName, Headers, Uri};
 
 /// The name of the header.
 pub static HEADER: HeaderName = HeaderName::Other(Bytes::from_static(b"Rehome-Identity"));
@@ -47,12 +47,26 @@ pub const TRANSFER: &str = "rehome.transfer";
 pub const MWI: &str = "rehome.mwi";
 /// The name of the built-in call queue.
 pub const QUEUE: &str = "rehome.queue";
+/// The name of the built-in ring group.
+pub const GROUP: &str = "rehome.group";
 /// The `via` by which a built-in application dials a destination of the office.
 pub const OFFICE: &str = "rehome.office";
 /// The URI parameter that names the kind of such a destination. Admission removes it from requests.
 pub const KIND: &str = "rehome-to";
 /// A value of [`KIND`] that begins so goes on with the name of the application that is meant.
 pub const APPLICATION: &str = "application:";
+/// A value of [`KIND`] that begins so goes on with the name of the trunk that is meant.
+pub const TRUNK: &str = "trunk:";
+/// The URI parameter that asks for the mailbox of a user.
+pub const VOICEMAIL: &str = "voicemail";
+
+/// Whether a URI names a user, a mailbox or anything else within the office. Its user part is then
+/// no telephone number, whatever it looks like.
+#[must_use]
+pub fn names_inside(uri: &Uri) -> bool {
+    let kind = uri.param(KIND).flatten();
+    uri.has_param(VOICEMAIL) || kind.is_some_and(|kind| !kind.starts_with(TRUNK.as_bytes()))
+}
 
 /// The text of one word in the value of the header.
 #[must_use]
@@ -128,6 +142,8 @@ pub struct Identity {
     pub is_proven: bool,
     /// It calls an emergency number.
     pub is_emergency: bool,
+    /// A carrier calls a number that an emergency call has shown within the last hour.
+    pub is_call_back: bool,
     /// Applications may take it, but the routes may not dial what it asks for.
     pub is_barred: bool,
     /// The callee is not to see its From (RFC 3323 §5.3).
@@ -171,6 +187,7 @@ impl Identity {
                 ("follows-withheld", _) => identity.follows_withheld = true,
                 ("proven", _) => identity.is_proven = true,
                 ("emergency", _) => identity.is_emergency = true,
+                ("call-back", _) => identity.is_call_back = true,
                 ("barred", _) => identity.is_barred = true,
                 ("entered", _) => identity.has_entered = true,
                 ("checked", _) => identity.is_checked = true,
@@ -203,6 +220,7 @@ impl Identity {
             ("follows-withheld", self.follows_withheld.then_some("")),
             ("proven", self.is_proven.then_some("")),
             ("emergency", self.is_emergency.then_some("")),
+            ("call-back", self.is_call_back.then_some("")),
             ("barred", self.is_barred.then_some("")),
             ("entered", self.has_entered.then_some("")),
             ("checked", self.is_checked.then_some("")),

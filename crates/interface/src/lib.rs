@@ -8,6 +8,8 @@
 
 mod application;
 mod call;
+#[doc(hidden)]
+pub mod call_back;
 mod event;
 pub mod host;
 pub mod identity;

@@ -421,18 +421,15 @@ pub fn protection(config: &Resolved) -> call::Protection {
 /// The built-in applications. Each has its place among them as its number in every record.
 fn applications(office: &Office<'_>) -> Vec<Arc<dyn Application>> {
     let registrar = office.file.registrar.as_ref();
-    let b2bua = routes_of(office);
     // Without routes, calls that no other application takes are refused.
     let has_others = registrar.is_some()
         || office.file.notifier.is_some()
         || !office.file.installed.0.is_empty();
     let has_others = has_others || office.file.peer.iter().any(|peer| peer.ims);
-    let closed = || applications::b2bua::Config { is_closed: true, ..Default::default() };
-    let Some(mut b2bua) = b2bua.or(has_others.then(closed)) else { return Vec::new() };
-    if let Some(rules) = crate::sections::admission::resolved(office) {
-        b2bua.emergency_numbers = rules.emergency_numbers().cloned().collect();
+    if office.b2bua.is_none() && !has_others {
+        return Vec::new();
     }
-    let routes = B2bua::new(b2bua).with_trunks(office.file.trunks.view(office));
+    let routes = B2bua::new(routes_of(office)).with_trunks(office.file.trunks.view(office));
     let mut all: Vec<Arc<dyn Application>> = vec![Arc::new(routes)];
     all.extend(registrar.map(|section| -> Arc<dyn Application> {
         let mut settings = section.resolved();
@@ -450,10 +447,19 @@ fn applications(office: &Office<'_>) -> Vec<Arc<dyn Application>> {
 }
 
 /// What the B2BUA is told of the routes of an office.
-pub(crate) fn routes_of(office: &Office<'_>) -> Option<applications::b2bua::Config> {
-    let section = office.b2bua.as_ref()?;
-    let lists = crate::sections::trunk_lists::resolved(office.file, section);
-    Some(applications::b2bua::Config { plan: office.plan, lists, ..b2bua_config(section) })
+pub(crate) fn routes_of(office: &Office<'_>) -> applications::b2bua::Config {
+    let mut routes = applications::b2bua::Config { is_closed: true, ..Default::default() };
+    if let Some(section) = &office.b2bua {
+        routes = b2bua_config(section);
+        routes.lists = crate::sections::trunk_lists::resolved(office.file, section);
+    }
+    routes.plan = office.plan;
+    if crate::sections::admission::is_configured(office.file) {
+        routes.emergency_numbers = office.emergency_numbers().all().cloned().collect();
+        routes.emergency_aliases = office.emergency_aliases();
+        routes.emergency_fallback = office.emergency_fallback();
+    }
+    routes
 }
 
 pub(crate) fn b2bua_config(b2bua: &crate::sections::b2bua::B2bua) -> applications::b2bua::Config {

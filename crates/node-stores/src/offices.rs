@@ -1,6 +1,7 @@
 //! The offices of a process, kept level with its directory (decision 58). Every method blocks.
 
 mod backup;
+mod call_back;
 mod coming;
 mod erasure;
 pub mod holdings;
@@ -253,10 +254,11 @@ impl office::Judge for Judge<'_> {
     fn check(&mut self, proposal: &Proposal) -> Result<(), Refusal> {
         let built = self.catalog.check(proposal, self.is_by_tenant)?;
         judging::check(self.catalog, proposal, &built)?;
+        let of_users = judging::emergency_warnings(self.catalog, proposal, &built);
         let is_edited = |it: &Mistake| proposal.steps.iter().any(|step| step.address == it.object);
         let all =
             built.into_values().flat_map(|office| [office.mistakes, office.warnings]).flatten();
-        self.warnings = all.filter(is_edited).collect();
+        self.warnings = all.filter(is_edited).chain(of_users).collect();
         Ok(())
     }
 }

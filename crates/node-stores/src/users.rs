@@ -13,6 +13,7 @@ mod aliases;
 mod assigned;
 mod by_domain;
 mod cache;
+mod call_back;
 mod change;
 mod database;
 pub(crate) mod edit;

@@ -48,6 +48,15 @@ export async function ask(path, method = "GET", body = undefined) {
   return response.status === 204 ? /** @type {T} */ (null) : response.json();
 }
 
+/**
+ * Makes a change whose answer has no body, and returns its warning if it has one.
+ * @type {(path: string, method: string, body: unknown) => Promise<string | null>}
+ */
+export async function write(path, method, body) {
+  const response = await send(path, method, body, WAIT_MS);
+  return response.headers.get("Rehome-Warning");
+}
+
 /** @param {string} path */
 export const fetchSound = async (path) =>
   (await send(path, "GET", undefined, SOUND_WAIT_MS)).blob();

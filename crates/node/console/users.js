@@ -3,7 +3,7 @@
 
 /** @import { Overview, Page, Phone, Settings, User, Users } from "./types.js" */
 /** @import { Source } from "./api.js" */
-import { absent, ask, askAll, isRefusal, may, primaries, processes } from "./api.js";
+import { absent, ask, askAll, isRefusal, may, primaries, processes, write } from "./api.js";
 import { confirm } from "./dialog.js";
 import {
   badge,
@@ -57,14 +57,15 @@ function randomPassword() {
   return bytes.map((byte) => "23456789abcdefghijkmnpqrstuvwxyz"[byte % 32]).join("");
 }
 
-/** @type {(overview: Overview, user: string, method: string, body?: object) => Promise<void>} */
+/** @type {(overview: Overview, user: string, method: string, body?: object) => Promise<string | null>} */
 async function change(overview, user, method, body) {
   const path = `/v1/users/${encodeURIComponent(user)}`;
   const { answers, errors } = await askAll(engines(overview), (it) =>
-    ask(it.prefix + path, method, body),
+    write(it.prefix + path, method, body),
   );
   const made = answers.map(({ source }) => `The change was made at ${source.address}.`);
   if (errors.length > 0) throw new Error([...errors, ...made].join("\n"));
+  return answers[0]?.answer ?? null;
 }
 
 /** @param {Overview} overview */
@@ -162,10 +163,9 @@ function edit(overview, user, done) {
     if (minutes.value || old?.outside_minutes_per_day !== undefined) {
       settings.outside_minutes_per_day = given(minutes);
     }
-    await change(overview, who, "PUT", { settings, password: password.value || null }).finally(
-      done,
-    );
-    return `${who} is saved.`;
+    const order = { settings, password: password.value || null };
+    const warning = await change(overview, who, "PUT", order).finally(done);
+    return warning ? `${who} is saved. ${warning}.` : `${who} is saved.`;
   });
 }
 

@@ -45,6 +45,7 @@ use crate::roles::balancer::runbook::Runbook;
 use crate::roles::balancer::site_client::Orders;
 use crate::roles::fitness::FitnessShell;
 use crate::roles::site::accounting::CdrFiles;
+use crate::roles::site::call_backs::CallBacks;
 use crate::roles::site::callbacks::Callbacks;
 use crate::roles::site::engine_runner::EngineCore;
 use crate::roles::site::responders::Responders;
@@ -462,6 +463,7 @@ async fn serve_site(config: Config, life: Life) -> Result<(), StartError> {
     if let Some(shell) = &mut shell {
         let services = admin::objects::services::Services::start(&config, &keeper, &sender);
         shell.responders.of_objects = Some(services);
+        shell.responders.call_backs = Some(CallBacks::new(&config, &keeper));
         if let Some(store) = &event_store {
             let mailer = node_services::mail::Mailer::start(&config, store);
             let mailer = mailer.map_err(io::Error::other);

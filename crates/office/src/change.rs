@@ -7,8 +7,8 @@ use serde_json::Value;
 
 use crate::history::{self, Author};
 use crate::{
-    Address, Cause, Claim, Claims, Fields, Kind, Ledger, Mistake, Object, Office, Refusal, erase,
-    succession, tombstones,
+    Address, Cause, Claim, Claims, Fields, Kind, Ledger, Mistake, Object, Office, Refusal,
+    call_back, erase, succession, tombstones,
 };
 
 /// Edits of one order.
@@ -81,6 +81,15 @@ impl Step {
     #[must_use]
     pub fn is_erasure(&self) -> bool {
         self.address.kind == Kind::Tenant && self.after.is_none()
+    }
+
+    /// Whether it begins or ends the hour of a [`call_back`].
+    fn turns_emergency_switch(&self) -> bool {
+        let was_on = self.before.as_ref().is_some_and(Object::is_on);
+        let is_on = self.after.as_ref().is_some_and(Object::is_on);
+        self.address.kind == Kind::Switch
+            && self.address.name == call_back::EMERGENCY
+            && was_on != is_on
     }
 
     /// The fields that it adds, changes or removes.
@@ -165,6 +174,9 @@ pub fn change<L: Ledger>(
             let version = history::write(ledger, author, &step.address, step.after.as_ref())?;
             if let Some(after) = &mut step.after {
                 after.version = version;
+            }
+            if step.turns_emergency_switch() {
+                call_back::forget(ledger, &step.address.tenant, author.at_ms, |_| true)?;
             }
         }
     }

@@ -7,19 +7,16 @@
 use std::collections::BTreeMap;
 
 use interface::identity::{APPLICATION, KIND};
+pub use interface::identity::{TRUNK, VOICEMAIL};
 use sip_message::Uri;
 use telephone::{Number, Plan};
 
 use crate::Kind;
 
-/// The URI parameter that asks for the mailbox of a user.
-pub const VOICEMAIL: &str = "voicemail";
 /// The remedy for a text that is no destination.
 pub const FORMS: &str = "write a user, a number, a `sip:` URI, \"voicemail:USER\", \
                          \"group:NAME\", \"menu:NAME\", \"schedule:NAME\", \"queue:NUMBER\", \
                          \"room:NUMBER\", \"application:NAME\" or \"trunk:NAME/NUMBER\"";
-/// How a destination begins that names a trunk.
-pub const TRUNK: &str = "trunk:";
 
 /// The kinds of a [`Destination::Object`].
 const KINDS: [Kind; 7] =

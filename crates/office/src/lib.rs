@@ -11,6 +11,7 @@
 //! Deliberately absent: the fields of each kind and what they mean. They are the keys of the
 //! configuration file, so the [`Judge`] checks an object with the code that checks a file.
 
+pub mod call_back;
 mod change;
 mod claims;
 pub mod destination;

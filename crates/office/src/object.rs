@@ -3,13 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use directory::Entry;
+use interface::call_back::EmergencyCall;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use siphasher::sip::SipHasher13;
 
 use crate::ledger::{OBJECT, USER, owner};
 use crate::life::{self, Life};
-use crate::{Address, Claim, Fields, Kind, Ledger};
+use crate::{Address, Claim, Fields, Kind, Ledger, call_back};
 
 /// An object as it is stored.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,6 +43,11 @@ impl Object {
         object.version = digest(entry, Some(kind.shown(&object.fields)));
         object.changed_ms = entry.time_ms;
         Some(object)
+    }
+
+    /// Whether it is a switch that is on.
+    pub(crate) fn is_on(&self) -> bool {
+        self.fields.get("on") == Some(&true.into())
     }
 
     pub(crate) fn value(&self, address: &Address) -> String {
@@ -98,6 +104,8 @@ pub struct Office {
     pub life: Life,
     /// The objects by kind and name.
     pub objects: BTreeMap<(Kind, String), Object>,
+    /// The emergency calls that await their call-back, of which the newest is the first.
+    pub emergency_calls: Vec<EmergencyCall>,
 }
 
 impl Office {
@@ -111,7 +119,11 @@ impl Office {
             Some(((kind, name.to_owned()), Object::of(kind, entry)?))
         };
         let objects = ledger.under(&prefix)?.iter().filter_map(named).collect();
-        Ok(Self { tenant: tenant.into(), life, objects })
+        let mut office = Self { tenant: tenant.into(), life, objects, ..Self::default() };
+        if office.get(Kind::Switch, call_back::EMERGENCY).is_some_and(Object::is_on) {
+            office.emergency_calls = call_back::read(ledger, tenant)?;
+        }
+        Ok(office)
     }
 
     /// Reads every office that has objects or has had an earlier life.

@@ -12,12 +12,9 @@ use std::sync::Arc;
 use serde_json::Value;
 use sip_message::Uri;
 
+pub use crate::call_back::EMERGENCY;
 use crate::{Kind, Object, Office};
 pub use wish::Wish;
-
-/// An emergency call turns this switch on. While it is on, no other switch keeps a call from a
-/// phone, so that the emergency service can call back.
-pub const EMERGENCY: &str = "emergency";
 
 /// A switch that each user has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,7 +68,7 @@ impl Position {
     pub fn of(object: &Object) -> Self {
         let fields = &object.fields;
         Self {
-            on: fields.get("on") == Some(&Value::Bool(true)),
+            on: object.is_on(),
             to: fields.get("to").and_then(Value::as_str).map(Into::into),
             until_ms: fields.get("until_ms").and_then(Value::as_u64),
             changed_ms: object.changed_ms,
@@ -117,19 +114,16 @@ impl Switches {
     #[must_use]
     pub fn is_available(&self, uri: &str, needs_login: bool) -> bool {
         let is_on = |feature| self.of_user(feature, uri).is_some();
-        let is_present = !needs_login || is_on(LOGIN) || self.awaits_call_back();
+        let is_present = !needs_login || is_on(LOGIN);
         is_present && !is_on(PAUSE) && !is_on(DND)
     }
 
     fn in_effect(&self, name: &str) -> Option<&Position> {
-        if self.awaits_call_back() {
+        // An emergency call must close no schedule.
+        if name == EMERGENCY {
             return None;
         }
         self.positions.get(name).filter(|position| position.on)
-    }
-
-    fn awaits_call_back(&self) -> bool {
-        self.positions.get(EMERGENCY).is_some_and(|position| position.on)
     }
 
     /// The name and the domain of the user whose switch this is.

@@ -181,7 +181,10 @@ fn with_password(mut report: Report, generated: Option<String>) -> Report {
     report
 }
 
-fn written(Written { user, source, was_public }: &Written, how: &str) -> Report {
+fn written(Written { user, source, was_public, warning }: &Written, how: &str) -> Report {
+    if let Some(warning) = warning {
+        eprintln!("warning: {warning}");
+    }
     if *was_public {
         eprintln!(
             "note: only its owner can read {source} now; if the server runs as another user, give \

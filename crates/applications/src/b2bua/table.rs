@@ -56,6 +56,14 @@ impl Table {
         })
     }
 
+    /// The place of the first route that takes all numbers of the own country.
+    pub(super) fn find_country(&self) -> Option<usize> {
+        let code = format!("+{}", self.plan.code());
+        let country = Number::prefix(&code, self.plan).ok()?;
+        let mut prefixes = self.conditions.iter().map(|(_, prefix)| prefix.as_ref());
+        prefixes.position(|prefix| prefix.is_some_and(|prefix| prefix.covers(&country)))
+    }
+
     fn prefixes(&self) -> impl Iterator<Item = &Number<'static>> {
         self.conditions.iter().filter_map(|(_, prefix)| prefix.as_ref())
     }

@@ -137,11 +137,7 @@ impl Caller {
     fn is_deserted(&self, all: &Queues) -> bool {
         let Some(queue) = self.queue(all) else { return true };
         let is_in = |agent: &String| all.switches.of_user(LOGIN, &self.uri(agent)).is_some();
-        // After an emergency call, agents are available for the call-back without a login.
-        queue.login
-            && queue.otherwise.is_some()
-            && !queue.agents.iter().any(is_in)
-            && self.available(all, queue).is_empty()
+        queue.login && queue.otherwise.is_some() && !queue.agents.iter().any(is_in)
     }
 
     fn available(&self, all: &Queues, queue: &Queue) -> Vec<String> {

@@ -47,7 +47,8 @@ impl Turn<'_, '_> {
     /// The present target does not take the call, which goes on to the next one.
     pub(super) fn missed(&mut self, miss: Miss) -> Result<(), Refused> {
         self.hunt.miss = self.hunt.miss.max(miss);
-        if self.hunt.is_message || !(self.hunt.next_stop() || self.go_to_last()) {
+        let has_one_target = self.hunt.is_message || self.hunt.is_call_back;
+        if has_one_target || !(self.hunt.next_stop() || self.go_to_last()) {
             return self.refuse(self.hunt.miss);
         }
         let to = &self.hunt.at.to;

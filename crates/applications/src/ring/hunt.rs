@@ -26,6 +26,7 @@ pub(super) struct Entry {
     pub(super) relay: Option<Relay>,
     pub(super) dial: Vec<String>,
     pub(super) record: bool,
+    pub(super) locked: bool,
 }
 
 /// The state of a call until it is answered.
@@ -41,6 +42,9 @@ pub struct Hunt {
     /// The caller, such as a queue, wants a person to answer (RFC 3841).
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) wants_person: bool,
+    /// The call is only for the phone with which its user has made an emergency call.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_call_back: bool,
     /// The caller is a phone that has logged in, and was not transferred.
     pub(super) is_from_user: bool,
     /// The caller's address and Contact, by [`mark`].

@@ -24,7 +24,7 @@ pub(super) fn leg(number: usize) -> String {
 
 /// A browser behind a proxy that ends TLS registers a `sips` Contact on a plain WebSocket. A call
 /// that has not asked for TLS reaches it by the `sip` form of that Contact (RFC 5630 §5.3).
-fn target_of(phone: &Value) -> Option<Target> {
+pub(super) fn target_of(phone: &Value) -> Option<Target> {
     let mut target = Target::deserialize(&phone["target"]).ok()?;
     if let Some(rest) = target.uri.strip_prefix("sips:").filter(|_| phone["transport"] == "ws") {
         target.uri = format!("sip:{rest}");
@@ -71,7 +71,7 @@ impl Turn<'_, '_> {
         if self.hunt.ringing == 0 { self.missed(Miss::Unreachable) } else { Ok(()) }
     }
 
-    fn ring_once(&mut self, mut phone: Target) -> Result<(), Refused> {
+    pub(super) fn ring_once(&mut self, mut phone: Target) -> Result<(), Refused> {
         let rung = &mut self.hunt.rung;
         let name = hash([&phone.uri, phone.via.as_deref().unwrap_or("")].concat().as_bytes());
         if rung.contains(&name) || rung.len() == CONTACTS_MAX {
@@ -127,7 +127,8 @@ impl Turn<'_, '_> {
         self.hunt.ringing = ringing;
         // A user's phone follows a redirect itself, within its own bounds. A trunk has none.
         let contact = self.call.redirection().filter(|_| !self.hunt.is_from_user);
-        if let Some((contact, user)) = contact.zip(Address::of(&self.hunt.at.to))
+        if !self.hunt.is_call_back
+            && let Some((contact, user)) = contact.zip(Address::of(&self.hunt.at.to))
             && let Some(target) = self.ring.redirected_to(&contact, &user)
         {
             self.hunt.redirect = Some(target);

@@ -17,7 +17,6 @@ impl Ring {
         let mut deployed = Deployed::of(self);
         deployed.services.extend(push);
         deployed.services.extend(told);
-        deployed.services.insert(interface::SWITCHES.into());
         deployed.events.extend(more.into_iter().flatten());
         deployed
     }

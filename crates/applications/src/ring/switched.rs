@@ -1,27 +1,10 @@
 //! What the switches of a user do to the calls for that user.
 
-use interface::{Request, SWITCHES, Waypoint, json};
-use office::switch::{DND, EMERGENCY, FORWARD, PAUSE, Personal, Wish};
+use interface::Waypoint;
+use office::switch::{DND, FORWARD, PAUSE, Personal};
 
 use super::hunt::{Entry, Miss, mark};
-use super::{Address, Call, Ring, Turn, is_voicemail};
-
-/// For so long after an emergency call, no switch keeps a call from a phone.
-const CALL_BACK_MS: u64 = 3_600_000;
-
-/// Nothing marks the call-back of an emergency service, and the number of a location may lead to
-/// anybody. So all switches of the office are suspended.
-pub(super) fn await_call_back(call: &mut Call, request: &Request) {
-    let wish = Wish {
-        tenant: request.tenant.clone(),
-        switch: EMERGENCY.into(),
-        on: Some(true),
-        until_ms: Some(crate::waiting::now_ms(call) + CALL_BACK_MS),
-        by: Some(format!("the emergency call {}", call.id())),
-        ..Wish::default()
-    };
-    let _logged_if_refused = call.tell("call-back", SWITCHES, json!(wish));
-}
+use super::{Address, Ring, Turn, is_voicemail};
 
 impl Ring {
     /// Whether the forward of a user with this `dial` reaches a URI, even if that is no user's.

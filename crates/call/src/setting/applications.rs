@@ -7,9 +7,9 @@
 use std::fmt::Display;
 
 use bytes::Bytes;
-use interface::EventKind;
 use interface::host::{Deployed, KeyHeader, Part, Runs};
 use interface::identity::Identity;
+use interface::{EventKind, call_back};
 use servlet::{Application, KeyView};
 use sip_message::{HeaderName, Headers, Method, Request, Uri};
 use vocab::CallKey;
@@ -173,6 +173,8 @@ impl Setting {
         let takers = self.takers(&request.method).filter(|deployed| deployed.wants(&request.uri));
         let names = takers.map(|deployed| &deployed.name);
         let passed = names.filter(|name| !(skips && skipped.contains(*name)));
+        let is_call_back = || Identity::of(&request.headers).is_some_and(|it| it.is_call_back);
+        let passed = passed.filter(|name| *name != call_back::NAME || is_call_back());
         passed.map(|name| name.clone().into()).collect()
     }
 

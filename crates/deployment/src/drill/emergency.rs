@@ -14,7 +14,7 @@ pub(super) fn check(home: &Home, layout: &Layout) -> Outcome<String> {
         // A site that does not answer fails its own check, and one of release 0.3 does not know.
         let status = home.get::<StatusReply>(process.admin, "/v1/status").ok();
         let Some(routes) = status.and_then(|status| status.emergency_routes) else { continue };
-        let EmergencyRoutes { offices, routed, missing, fails } = routes;
+        let EmergencyRoutes { offices, routed, missing, fails, .. } = routes;
         seen = format!("{routed} of {offices} offices have a route for each number");
         seen.extend(missing.iter().flat_map(|sentence| ["; ", sentence]));
         if fails {

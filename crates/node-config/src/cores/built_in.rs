@@ -1,9 +1,10 @@
 //! The built-in applications, which follow the operator's applications in the chain. Only the
-//! verification of callers comes first.
+//! verification of callers and the call-back of an emergency call come first.
 //!
 //! Their names begin with `rehome.`, a prefix that the operator's applications cannot use. So an
 //! operator's application named `ring` or `menu` does not collide with a built-in one.
 
+use applications::call_back::CallBack;
 use applications::conference::Conference;
 use applications::menu::recording::Recorder;
 use applications::mwi::Mwi;
@@ -78,6 +79,17 @@ fn idle(office: &Office<'_>) -> impl Iterator<Item = Deployed> {
     all.into_iter().flatten()
 }
 
+/// The call-back stands before all that could answer, but only during its hour.
+fn install_call_back(office: &Office<'_>, setting: &mut Setting) {
+    let emergency_calls = office.emergency_calls.clone();
+    let deployed = Deployed::of(CallBack { emergency_calls, plan: office.plan });
+    if office.emergency_calls.is_empty() {
+        setting.retired.push(deployed);
+    } else {
+        setting.chain.insert(0, deployed);
+    }
+}
+
 /// Adds them to the end of the chain, and the verification of callers to its beginning.
 pub(crate) fn install(office: &Office<'_>, verification: Option<Deployed>, setting: &mut Setting) {
     let built_in = chain(office);
@@ -89,6 +101,7 @@ pub(crate) fn install(office: &Office<'_>, verification: Option<Deployed>, setti
         let of_codes = [Deployed::of(Codes::default()), Deployed::of(Recorder::default())];
         let is_idle = |it: &Deployed| built_in.iter().all(|other| other.name != it.name);
         setting.retired.extend(of_codes.into_iter().filter(is_idle));
+        install_call_back(office, setting);
     }
     setting.chain.extend(built_in);
     setting.retired.extend(idle(office));

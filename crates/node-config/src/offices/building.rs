@@ -15,7 +15,7 @@ use crate::check::{Note, notes_of, split_host_port};
 use crate::sections::b2bua::{B2bua, Route};
 use crate::sections::next_hops::NextHop;
 use crate::sections::tenant::Tenant;
-use crate::sections::{admission, destinations, menu};
+use crate::sections::{destinations, menu};
 
 /// A route whose trunk is gone leads here, and no DNS knows that name (RFC 6761 §6.4). Its own
 /// name may be that of another tenant's trunk by now.
@@ -89,6 +89,7 @@ impl Catalog {
         let trunks = own.into_iter().chain(of_operator);
         office.stored_trunks = trunks.map(|trunks| trunks.usable.clone()).collect();
         office.life = stored.life;
+        office.emergency_calls = stored.emergency_calls.as_slice().into();
         office.switches = Switches::of(stored, office.domains.first().map_or("", String::as_str));
         office.is_full = self.is_full(&stored.tenant);
         let mut builder = Builder { stored, mistakes, warnings: Vec::new(), routes: Vec::new() };
@@ -309,11 +310,10 @@ impl Builder<'_> {
 
     /// Each number of an office has one owner, and none hides an emergency number.
     fn check_numbers(&mut self, office: &Office<'_>) {
-        let rules = admission::resolved(office).unwrap_or_default();
+        let emergency = office.emergency_numbers();
+        let reserved = emergency.listed.into_iter().chain(emergency.reserved);
         let mut owners: BTreeMap<String, String> = BTreeMap::new();
-        owners.extend(
-            rules.emergency_numbers().map(|it| (it.clone(), "the emergency service".into())),
-        );
+        owners.extend(reserved.map(|it| (it, "the emergency service".into())));
         owners
             .extend(office.file.voicemail.iter().map(|it| (it.number.clone(), "voicemail".into())));
         let mut all = destinations::extensions(office);

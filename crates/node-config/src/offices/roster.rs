@@ -1,11 +1,12 @@
 //! The tenants that are objects, for all parts of a process that only look one up.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use admin_api::EmergencyRoutes;
 use admission::Blocks;
+use interface::call_back::EmergencyCall;
 use office::Mistake;
 use office::life::Life;
 
@@ -32,6 +33,10 @@ struct Lists {
     routed: HashSet<String>,
     /// A missing route of each other office.
     unrouted: BTreeMap<String, Route>,
+    /// The tenants whose emergency calls depend on the shared trunks.
+    without_route: BTreeSet<String>,
+    /// The emergency calls of the offices that await a call-back.
+    emergency_calls: BTreeMap<String, Arc<[EmergencyCall]>>,
     refuses_tokens: bool,
     /// The offices that were put in force since [`Roster::take_duties`].
     duties: BTreeMap<String, Duties>,
@@ -88,6 +93,10 @@ impl Roster {
         let mut lists = self.lists();
         lists.routed.remove(tenant);
         lists.unrouted.remove(tenant);
+        lists.without_route.remove(tenant);
+        if routes.iter().any(|route| route.needs_fallback) {
+            lists.without_route.insert(tenant.into());
+        }
         let has_numbers = !routes.is_empty();
         if let Some(missing) = routes.into_iter().find(|route| route.via.is_empty()) {
             lists.unrouted.insert(tenant.into(), missing);
@@ -96,15 +105,33 @@ impl Roster {
         }
     }
 
+    pub(super) fn tenants_without_route(&self) -> BTreeSet<String> {
+        self.lists().without_route.clone()
+    }
+
+    pub(super) fn set_emergency_calls(&self, tenant: &str, calls: Arc<[EmergencyCall]>) {
+        if calls.is_empty() {
+            self.lists().emergency_calls.remove(tenant);
+        } else {
+            self.lists().emergency_calls.insert(tenant.into(), calls);
+        }
+    }
+
+    /// The emergency calls that await a call-back, office by office.
+    pub fn emergency_calls(&self) -> Vec<Arc<[EmergencyCall]>> {
+        self.lists().emergency_calls.values().cloned().collect()
+    }
+
     /// Counts the offices in force that reach the emergency service, and names `max` of the others.
     pub fn emergency_routes(&self, max: usize) -> EmergencyRoutes {
         let lists = self.lists();
-        let (failing, others): (Vec<_>, Vec<_>) = lists.unrouted.values().partition(|it| it.fails);
+        let (lost, others): (Vec<_>, Vec<_>) = lists.unrouted.values().partition(|it| it.is_lost);
         EmergencyRoutes {
             offices: (lists.routed.len() + lists.unrouted.len()) as u64,
             routed: lists.routed.len() as u64,
-            fails: !failing.is_empty(),
-            missing: failing.into_iter().chain(others).take(max).map(Route::sentence).collect(),
+            lost: lost.len() as u64,
+            fails: lost.iter().any(|route| route.fails_drill),
+            missing: lost.into_iter().chain(others).take(max).map(Route::sentence).collect(),
         }
     }
 

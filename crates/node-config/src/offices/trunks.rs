@@ -32,8 +32,13 @@ pub(super) struct Trunks {
 }
 
 /// All that the checks of an office read of a trunk that it names. Calls look up the rest.
-pub(super) fn outline(trunk: &Trunk) -> (Serves, bool) {
-    (trunk.serves(), trunk.is_international())
+pub(super) fn outline(trunk: &Trunk) -> (Serves, bool, bool) {
+    (trunk.serves(), trunk.is_international(), trunk.carries_emergency_calls())
+}
+
+/// All that a tenant without a route reads of a trunk; `None` if that trunk is of no use to it.
+fn as_fallback(trunk: &Trunk) -> Option<(&String, &Option<String>)> {
+    (trunk.shared && trunk.carries_emergency_calls()).then_some((&trunk.name, &trunk.number))
 }
 
 /// For each name that may be a trunk's, the offices whose objects have it.
@@ -76,6 +81,10 @@ impl Catalog {
             }
             self.outdated.trunks.insert(name.clone());
         }
+        let before = self.file.trunk.iter().filter_map(as_fallback);
+        if !before.eq(new.trunk.iter().filter_map(as_fallback)) {
+            self.outdated.offices.extend(self.file.roster.tenants_without_route());
+        }
         let own = self.trunks.get(OPERATOR).into_iter().flat_map(|trunks| trunks.usable.keys());
         self.outdated.trunks.extend(own.cloned());
     }
@@ -93,6 +102,9 @@ impl Catalog {
             }
             if before.map(|it| outline(it)) != after.map(|it| outline(it)) {
                 self.outdated.offices.extend(self.mentions.of(name).cloned());
+            }
+            if before.and_then(|it| as_fallback(it)) != after.and_then(|it| as_fallback(it)) {
+                self.outdated.offices.extend(self.file.roster.tenants_without_route());
             }
             self.outdated.trunks.insert(name.clone());
             if let Some(trunk) = after {

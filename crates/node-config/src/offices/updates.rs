@@ -127,6 +127,8 @@ impl Catalog {
         self.file.roster.set_mistakes(tenant, built.mistakes);
         let routes = built.office.as_ref().map(Office::emergency_routes);
         self.file.roster.set_emergency_routes(tenant, routes.unwrap_or_default());
+        let calls = built.office.as_ref().map(|office| office.emergency_calls.clone());
+        self.file.roster.set_emergency_calls(tenant, calls.unwrap_or_default());
         let duties = built.office.as_ref().map(crate::sections::switch::duties);
         self.file.roster.set_duties(tenant, duties.unwrap_or_default());
         built.office

@@ -174,7 +174,7 @@ impl Addresses {
 }
 
 /// Whether the file asks that senders are told apart.
-pub(super) fn is_configured(config: &Resolved) -> bool {
+pub(crate) fn is_configured(config: &Resolved) -> bool {
     let has_peers = !config.peer.is_empty() || !config.trunk.is_empty();
     config.users.is_some() || config.admission.is_some() || has_peers
 }
@@ -198,6 +198,7 @@ pub fn resolved(office: &Office<'_>) -> Option<admission::Config> {
     let of_listeners = config.listener.iter().filter_map(|it| it.host_and_port());
     let own_hosts =
         of_listeners.map(|(host, _)| host).chain(section.own_hosts.iter().map(String::as_str));
+    let emergency = office.emergency_numbers();
     Some(admission::Config {
         domains: if config.users.is_some() { office.domains.clone() } else { Vec::new() },
         edge: edge.map(|(host, _)| host.into()),
@@ -231,14 +232,9 @@ pub fn resolved(office: &Office<'_>) -> Option<admission::Config> {
             .map(|it| it.subscriptions_max)
             .filter(|max| *max > 0),
         internal: internal_numbers(office).map(|(_, number)| number.clone()).collect(),
-        emergency: office
-            .emergency
-            .clone()
-            .unwrap_or_else(|| admission::Config::default().emergency),
-        emergency_of_country: super::emergency::of_country(
-            office.country.as_ref(),
-            office.emergency.as_ref(),
-        ),
+        emergency: emergency.listed,
+        emergency_of_country: [emergency.reserved, emergency.further].concat(),
+        emergency_calls: office.emergency_calls.clone(),
         emergency_strangers_per_minute: emergency_strangers_per_minute(config),
         emergency_strangers_calls_max: section.emergency_strangers_calls_max,
         source_bounds: Bounds {

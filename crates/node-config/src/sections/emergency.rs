@@ -2,6 +2,7 @@
 //! that are in their way, and the applications that get such calls.
 
 pub mod location;
+pub mod names;
 pub mod routes;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -105,7 +106,7 @@ fn all_of_country(country: Option<&String>) -> impl Iterator<Item = String> {
 }
 
 /// The numbers that count beside 112 and 911, unless an office has its own list.
-pub(super) fn of_country(country: Option<&String>, listed: Option<&Vec<String>>) -> Vec<String> {
+fn of_country(country: Option<&String>, listed: Option<&Vec<String>>) -> Vec<String> {
     if listed.is_some() {
         return Vec::new();
     }
@@ -205,7 +206,9 @@ pub(crate) fn check(config: &Resolved, findings: &mut Findings<'_>) {
             findings.warning(&path, &format!("{what}: {REMEDY}"));
         }
     }
-    location::check(&config.office(), findings);
+    let office = config.office();
+    location::check(&office, findings);
+    names::warn(&office, findings);
     warn_of_omissions(config, listed(config), &["admission", "emergency"], findings);
     for (index, tenant) in config.tenant.iter().enumerate() {
         let own = tenant.emergency.as_ref();

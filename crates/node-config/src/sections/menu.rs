@@ -96,6 +96,13 @@ impl Section {
         }
     }
 
+    /// The [`Self::targets`], each behind the key that has it.
+    pub(super) fn targets_by_key(&self) -> impl Iterator<Item = (&'static str, &String)> {
+        let keys = self.keys.values().map(|target| ("keys", target));
+        let otherwise = self.otherwise.iter().map(|target| ("otherwise", target));
+        keys.chain(otherwise).chain(self.closed.iter().map(|target| ("closed", target)))
+    }
+
     /// Each text that says where a caller is sent.
     pub(super) fn targets(&mut self) -> impl Iterator<Item = &mut String> {
         self.keys.values_mut().chain(&mut self.otherwise).chain(&mut self.closed)

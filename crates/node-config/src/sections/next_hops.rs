@@ -160,6 +160,9 @@ pub(crate) fn check_routes(office: &Office<'_>, findings: &mut Findings<'_>) {
             && !office.file.peer.iter().any(|it| it.ims)
         {
             let what = match office.file.users {
+                Some(_) if !office.emergency_fallback().is_empty() => {
+                    "no [b2bua] section: only emergency calls get out, by the shared trunks"
+                }
                 Some(_) => "no [b2bua] section: calls to outside and emergency numbers are refused",
                 None => "no [b2bua] section: calls that begin are refused",
             };

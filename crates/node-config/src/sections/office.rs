@@ -9,6 +9,7 @@ use std::sync::Arc;
 use applications::conference::Room;
 use applications::menu::Menus;
 use applications::queue::Queue;
+use interface::call_back::EmergencyCall;
 use office::life::Life;
 use telephone::Plan;
 
@@ -53,6 +54,8 @@ pub struct Office<'a> {
     pub(crate) switch: Vec<super::switch::Section>,
     /// How its switches stand.
     pub switches: office::switch::Switches,
+    /// The emergency calls that await their call-back.
+    pub(crate) emergency_calls: Arc<[EmergencyCall]>,
     pub(crate) life: Life,
     /// The office has used up its share of the storage.
     pub(crate) is_full: bool,
@@ -81,6 +84,7 @@ impl Resolved {
             stored_trunks: Vec::new(),
             switch: Vec::new(),
             switches: office::switch::Switches::default(),
+            emergency_calls: Arc::default(),
             life: Life::default(),
             is_full: false,
         }
@@ -113,6 +117,7 @@ impl Resolved {
             stored_trunks: Vec::new(),
             switch: Vec::new(),
             switches: office::switch::Switches::default(),
+            emergency_calls: Arc::default(),
             life: Life::default(),
             is_full: false,
         }
@@ -158,6 +163,7 @@ impl Office<'_> {
         next_hops::check_routes(self, findings);
         ring::check(self, findings);
         super::emergency::location::check(self, findings);
+        super::emergency::names::warn(self, findings);
         super::switch::check(self, findings);
         tap::conferences(self, findings);
         call_queue::check(self, findings);

@@ -71,7 +71,7 @@ pub fn application(office: &Office<'_>) -> Option<ring::Ring> {
         resolver: super::destinations::resolver(office),
         push,
         switches: office.switches.clone(),
-        has_switches: !office.switch.is_empty() || !admission.codes.is_empty(),
+        emergency_calls: office.emergency_calls.clone(),
         emergency_notice: super::emergency::location::notice(office),
         has_voicemail: office.file.voicemail.is_some(),
         recordings: super::recording::of_office(office),

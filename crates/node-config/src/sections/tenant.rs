@@ -25,8 +25,8 @@ pub struct Tenant {
     pub numbers: Vec<String>,
     /// What a trunk shows for users without a number, unless a trunk of its own has a `number`.
     pub number: Option<String>,
-    /// New calls from and to the tenant get 403; only emergency calls pass. Calls in progress go
-    /// on, phones stay registered, and no data is removed.
+    /// New calls from and to the tenant get 403; only emergency calls and their call-backs pass.
+    /// Calls in progress go on, phones stay registered, and no data is removed.
     #[serde(default)]
     pub suspended: bool,
     /// Says how its users dial, and which emergency numbers they have. Another country than yours
@@ -65,8 +65,8 @@ pub struct Tenant {
     /// The places of its users, with the keys of `[[admission.location]]`.
     #[serde(default)]
     pub(super) location: Vec<super::emergency::location::Location>,
-    /// Its routes, with the keys of `[b2bua]`. Emergency calls take them too. Default: no call
-    /// leaves.
+    /// Its routes, with the keys of `[b2bua]`. Emergency calls take them too. Default: only
+    /// emergency calls leave, by the shared trunks.
     pub b2bua: Option<B2bua>,
     /// `ring_s`, `last` and `push`, as in `[ring]`. Default: their defaults, and your `push`.
     pub(super) ring: Option<Ring>,

@@ -2,16 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use applications::b2bua::{Table, TrunkList};
+use applications::b2bua::TrunkList;
 use serde::Deserialize;
 use servlet::container::ListedTrunk;
-use sip_message::Uri;
 
 use super::b2bua::B2bua;
 use super::next_hops::{HOPS_MAX, NextHop, WEIGHT_MAX, hops, is_hop};
-use super::trunk::{FORMAT_ABROAD, Trunk};
+use super::trunk::FORMAT_ABROAD;
 use crate::check::Findings;
-use crate::{Office, Resolved, cores};
+use crate::{Office, Resolved};
 
 /// Trunks with their shares of the calls.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
@@ -122,19 +121,6 @@ impl Resolved {
     /// Whether a route of the file has a choice of trunks.
     pub(crate) fn chooses_trunks(&self) -> bool {
         self.routing_tables().flat_map(choosing).next().is_some()
-    }
-}
-
-impl Office<'_> {
-    /// The trunks that an emergency call to this number tries, in their order. If its route leads
-    /// to an address, that is tried before them.
-    pub fn emergency_trunks(&self, number: &str, domain: &str) -> Vec<String> {
-        let Some(config) = cores::routes_of(self) else { return Vec::new() };
-        let table = Table::new(config.routes.iter().map(|route| route.when.clone()), self.plan);
-        let place = table.find(&Uri::sip(Some(number), domain, None));
-        let may_carry = |name: &str| self.trunk(name).is_some_and(Trunk::carries_emergency_calls);
-        let choice = config.emergency_choice(place.unwrap_or(config.routes.len()), may_carry);
-        choice.listed.into_iter().map(|trunk| trunk.name).chain(choice.spare).collect()
     }
 }
 

@@ -31,7 +31,7 @@ impl Store {
 impl Backup {
     /// The backup of these offices.
     pub fn of(offices: impl IntoIterator<Item = Office>) -> Self {
-        let saved = |Office { tenant, life, objects }| {
+        let saved = |Office { tenant, life, objects, .. }| {
             let objects = objects.into_iter().map(|((kind, name), object)| (kind, name, object));
             (tenant, Saved { life, objects: objects.collect() })
         };
@@ -55,6 +55,7 @@ impl Backup {
                 .cloned()
                 .map(|(kind, name, it)| ((kind, name), it))
                 .collect(),
+            ..Office::default()
         };
         self.0.iter().map(office).collect()
     }

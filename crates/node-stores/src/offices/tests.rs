@@ -1,5 +1,7 @@
 //! Changes of objects against real directories and the real checks.
 
+mod emergency;
+
 use node_base::clock::wall_time;
 use node_config::fixtures::node_text;
 use node_config::sections::users::domains::Domains;
@@ -234,7 +236,9 @@ fn an_engine_is_told_only_of_what_a_change_concerns() {
     moved["-/trunks/old"] = Value::Null;
     host.make(moved);
     let told = updates(&mut host);
-    assert_eq!((&told[0][..], &told[101..]), ("+new", &["-old".to_owned()][..]));
+    assert_eq!(told[0], "+new");
+    // The tenant of the file has no route, so its emergency calls depend on the shared trunks.
+    assert_eq!(told[101..], ["filed.test", "-old"]);
 }
 
 #[test]

@@ -31,6 +31,8 @@ pub struct Imported {
     pub without_password: usize,
     /// How many of the passwords are easy to guess.
     pub weak_passwords: usize,
+    /// A sentence for each new or changed user who is dialled by an emergency number.
+    pub emergency_names: Vec<String>,
     /// Each with its line.
     pub mistakes: Vec<(u64, String)>,
 }
@@ -79,6 +81,7 @@ impl Manager {
                     done.without_password += 1;
                 }
                 (if is_new { &mut done.added } else { &mut done.changed }).push(address.clone());
+                done.emergency_names.extend(self.emergency_names.warning(&address, &account));
                 changes.push(change);
                 users.push((address, account));
             }

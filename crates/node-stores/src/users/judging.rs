@@ -107,6 +107,31 @@ pub(crate) fn check(
     Ok(())
 }
 
+/// Tells of each user of a proposal who is dialled by an emergency number.
+pub(crate) fn emergency_warnings(
+    catalog: &Catalog,
+    proposal: &Proposal,
+    built: &BTreeMap<String, Built<'_>>,
+) -> Vec<Mistake> {
+    let mut warnings = Vec::new();
+    let mut of_domains = BTreeMap::new();
+    for Step { address, after, .. } in &proposal.steps {
+        let (Kind::User, Some(user)) = (address.kind, after) else { continue };
+        let numbers = of_domains.entry(&address.tenant).or_insert_with(|| {
+            match built.get(&address.tenant).and_then(|built| built.office.as_ref()) {
+                Some(office) => office.emergency_numbers(),
+                None => catalog.file().office().emergency_numbers(),
+            }
+        });
+        let listed = user.fields.get("numbers").and_then(Value::as_array).into_iter().flatten();
+        let aliases = listed.chain(user.fields.get("login")).filter_map(Value::as_str);
+        for extension in aliases.chain([address.name.as_str()]) {
+            warnings.extend(numbers.warning(extension).map(|it| Mistake::new(address, "", it, "")));
+        }
+    }
+    warnings
+}
+
 /// The users of one office, as they would be.
 struct Users<'a> {
     /// The office; `None` if it is erased.

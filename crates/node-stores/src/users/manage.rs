@@ -8,6 +8,7 @@ use std::slice::from_ref;
 use admission::Algorithm;
 use applications::ring::Address;
 use node_config::Config;
+use node_config::sections::emergency::names::NumbersByDomain;
 use node_config::sections::emergency::{self, CountryNumbers};
 use node_config::sections::ring::slips::Slips;
 use node_config::sections::users::Users;
@@ -34,6 +35,7 @@ pub struct Manager {
     section: Users,
     pub(super) domains: Domains,
     pub(super) emergency: CountryNumbers,
+    pub(super) emergency_names: NumbersByDomain,
     refuses_weak_passwords: bool,
     pub(super) database: Option<Database>,
     /// Who makes the changes, for the history of the directory.
@@ -63,6 +65,7 @@ pub enum Password {
 }
 
 /// A change that was made.
+#[derive(Default)]
 pub struct Written {
     /// `name@domain`.
     pub user: String,
@@ -70,6 +73,8 @@ pub struct Written {
     pub source: String,
     /// Everybody could read the file before, and now only its owner can.
     pub was_public: bool,
+    /// What the writer should know of the user.
+    pub warning: Option<String>,
 }
 
 /// A switch that sends all calls of a user elsewhere, as `*72` sets it.
@@ -211,7 +216,6 @@ impl Listing {
                 &user,
                 &account.forward,
                 &account.dial,
-                &account.numbers,
             );
             slips.into_iter().map(move |(_, what)| format!("{address}: {what}"))
         });
@@ -220,8 +224,12 @@ impl Listing {
         let users = self.users.iter().map(|(address, (account, _))| (address.as_str(), account));
         let shared = account::conflicts(users).into_iter().map(|(_, why)| why.what);
         let numbers = CountryNumbers::of(config);
+        let names = NumbersByDomain::of(config);
         let hidden = self.users.iter().filter_map(|(address, (account, _))| {
-            Some(format!("{}: {}", numbers.hidden_by_user(address, account)?, emergency::REMEDY))
+            match numbers.hidden_by_user(address, account) {
+                Some(what) => Some(format!("{what}: {}", emergency::REMEDY)),
+                None => names.warning(address, account),
+            }
         });
         let mut all = hidden
             .chain(of_hashes)
@@ -284,6 +292,7 @@ impl Manager {
             section: section.clone(),
             domains,
             emergency,
+            emergency_names: NumbersByDomain::of(config),
             refuses_weak_passwords: config.refuses_weak_passwords(),
             database,
             fixed,
@@ -445,7 +454,8 @@ impl Manager {
         if exists && change.fields.is_empty() {
             return Err("nothing would change: give an option such as --ask-password".into());
         }
-        let written = self.write(&change)?;
+        let mut written = self.write(&change)?;
+        written.warning = self.emergency_names.warning(&new.0, &new.1);
         self.tell_other_sites(&[change]).map(|()| written)
     }
 
@@ -563,7 +573,7 @@ impl Manager {
         {
             refuse_newer_keys(store, changes)?;
             replicated::change(store, changes, &self.by)?;
-            return Ok(Written { user, source: replicated::NAME.into(), was_public: false });
+            return Ok(Written { user, source: replicated::NAME.into(), ..Written::default() });
         }
         let mut before = Listing::default();
         if self.replicated.is_some() && changes.iter().any(|change| change.verb != Verb::Add) {
@@ -589,14 +599,14 @@ impl Manager {
     ) -> Result<Written, String> {
         if !are_inline && let Some(database) = &mut self.database {
             database.change(changes)?;
-            return Ok(Written { user, source: database.name.clone(), was_public: false });
+            return Ok(Written { user, source: database.name.clone(), ..Written::default() });
         }
         let file =
             if are_inline { self.section.files().next() } else { self.section.files().last() };
         let file =
             file.ok_or("this configuration is not changed from here: add `file` to [users]")?;
         let was_public = edit::change(&file, changes, &self.domains)?;
-        Ok(Written { user, source: file.path.display().to_string(), was_public })
+        Ok(Written { user, source: file.path.display().to_string(), was_public, warning: None })
     }
 }
 

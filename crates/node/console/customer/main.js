@@ -15,7 +15,7 @@ import { voicemail } from "./voicemail.js";
 /** Phones turn switches too, and the office opens and closes. */
 const EVERY_MS = 15_000;
 const CALL_BACK =
-  "Somebody here has made an emergency call. For an hour, your switches keep no caller out, so that the emergency service can call back.";
+  "Somebody here has made an emergency call. For an hour, calls to the number that it showed ring that phone first, so that the emergency service can call back.";
 const SUSPENDED = "Your provider has suspended this office. Only emergency calls can be made.";
 
 /**

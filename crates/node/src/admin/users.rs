@@ -276,9 +276,14 @@ async fn set(
             done => done,
         }
     });
-    let source = written.await?.source;
+    let written = written.await?;
+    let source = written.source;
     tracing::info!(source, by, "a user was added or changed through the admin API");
-    Ok(users.once_in_force().await)
+    let mut response = users.once_in_force().await;
+    if let Some(Ok(warning)) = written.warning.map(TryInto::try_into) {
+        response.headers_mut().insert("rehome-warning", warning);
+    }
+    Ok(response)
 }
 
 /// A user who is not there counts as removed: several engines may share one database.

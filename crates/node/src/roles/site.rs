@@ -6,6 +6,7 @@
 pub(crate) mod accounting;
 mod answers;
 mod backlog;
+pub(crate) mod call_backs;
 pub(crate) mod callbacks;
 mod census;
 mod coordination;
@@ -311,6 +312,9 @@ impl Site {
             give(&mut self.host, now, shell.responders.directory.revocations(now));
             if let Some(services) = &shell.responders.of_objects {
                 services.forget(shell.responders.directory.take_removed());
+            }
+            if let Some(call_backs) = &shell.responders.call_backs {
+                call_backs.end_revoked(&shell.responders.directory);
             }
         }
         self.advise_relays(now);

@@ -75,6 +75,9 @@ pub(crate) fn of_site(site: &Site, now: Instant) -> StatusReply {
         status.ports = shell.responders.services.status();
         status.ports.extend(shell.responders.mailer.as_ref().and_then(|it| it.status()));
         status.ports.extend(shell.responders.of_objects.as_ref().and_then(|it| it.status()));
+        if let Some(call_backs) = &shell.responders.call_backs {
+            call_backs.report(&shell.responders.directory, &mut status);
+        }
         shell.responders.services.diameter().for_each(|port| port.count(&mut status.counters));
         if let Some(media) = &shell.responders.media {
             media.report(&mut status);

@@ -40,8 +40,16 @@ pub(super) fn import(
     }
     let sheet = Sheet::read(&bytes).map_err(|why| format!("{name}: {why}"))?;
     let done = users.import(&sheet, config.plan, is_dry_run)?;
-    let Imported { added, changed, locked, unchanged, without_password, weak_passwords, mistakes } =
-        &done;
+    let Imported {
+        added,
+        changed,
+        locked,
+        unchanged,
+        without_password,
+        weak_passwords,
+        mistakes,
+        emergency_names,
+    } = &done;
     let mut lines = warnings(&sheet, file);
     lines
         .extend(mistakes.iter().take(SHOWN_MAX).map(|(line, why)| format!("{name}:{line}: {why}")));
@@ -61,6 +69,7 @@ pub(super) fn import(
         if *weak_passwords > 0 {
             lines.push(format!("warning: passwords that are easy to guess: {weak_passwords}"));
         }
+        lines.extend(emergency_names.iter().take(SHOWN_MAX).map(|it| format!("warning: {it}")));
         lines.extend(is_dry_run.then(|| "This was a dry run: nothing was changed.".into()));
     } else {
         lines.push(format!("mistakes: {}; nothing was changed", mistakes.len()));

@@ -2,13 +2,17 @@
 //!
 //! Deliberately absent: whether a trunk answers, which the drill asks the running sites.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use applications::b2bua::B2bua;
 use serde::Serialize;
 use sip_message::Uri;
 
-use crate::Office;
 use crate::offices::{Catalog, NOWHERE};
 use crate::sections::edition::Rule;
-use crate::sections::{admission, country};
+use crate::sections::trunk::Trunk;
+use crate::{Office, cores};
 
 /// What an operator can do about an emergency number without a route.
 pub(crate) const REMEDY: &str =
@@ -17,8 +21,11 @@ pub(crate) const REMEDY: &str =
 /// `rehome check` prints so many routes; with `--json` it has all.
 const LINES_MAX: usize = 20;
 
+/// A tenant without a route tries at most so many shared trunks.
+const FALLBACK_MAX: usize = 16;
+
 /// The way of some emergency numbers of one office.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Default, Serialize)]
 pub struct Route {
     /// The domain of the callers.
     pub domain: String,
@@ -30,6 +37,18 @@ pub struct Route {
     pub via: Vec<String>,
     /// Other calls leave the office but these do not, and the edition does not let that pass.
     pub fails: bool,
+    /// The national number that each foreign one leaves as.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub leave_as: BTreeMap<String, String>,
+    /// Nothing takes these calls, although their office is a customer's or makes other calls.
+    #[serde(skip)]
+    pub(crate) is_lost: bool,
+    /// They are lost, and the edition does not let the drill pass. The office stays valid.
+    #[serde(skip)]
+    pub(crate) fails_drill: bool,
+    /// The office is a tenant's and has no route for them, so they depend on the shared trunks.
+    #[serde(skip)]
+    pub(crate) needs_fallback: bool,
 }
 
 impl Route {
@@ -41,10 +60,13 @@ impl Route {
             text += &format!("first reach `{}`, and ", self.applications.join("`, `"));
         }
         if self.via.is_empty() {
-            format!("{text}have no route: {REMEDY}")
-        } else {
-            format!("{text}leave by {}", self.via.join(", then "))
+            return format!("{text}have no route: {REMEDY}");
         }
+        text += &format!("leave by {}", self.via.join(", then "));
+        for (dialled, national) in &self.leave_as {
+            text += &format!("; {dialled} is sent as {national}");
+        }
+        text
     }
 }
 
@@ -92,27 +114,41 @@ impl Office<'_> {
 
     /// The ways of the emergency calls of this office's users.
     pub(crate) fn emergency_routes(&self) -> Vec<Route> {
-        let Some(rules) = admission::resolved(self) else { return Vec::new() };
+        if self.file.users.is_none() {
+            return Vec::new();
+        }
         let skipped = super::skipped_applications(self.file);
         let takers = super::takers_of_calls(self.file)
             .filter(|it| it.kind.deployed().is_none() || !skipped.contains(&it.name));
         let applications: Vec<_> = takers.map(|entry| entry.name.clone()).collect();
-        let needs_route = self.has_way_out()
-            && applications.is_empty()
-            && self.file.follows(Rule::EmergencyNeedsRoute);
+        let needs_route = self.file.follows(Rule::EmergencyNeedsRoute);
+        let is_expected = applications.is_empty() && (self.has_way_out() || self.tenant.is_some());
+        let table = B2bua::new(cores::routes_of(self));
+        let numbers = self.emergency_numbers();
         let mut routes: Vec<Route> = Vec::new();
-        for domain in &rules.domains {
-            for number in rules.emergency_numbers() {
-                let via = self.emergency_hops(number, domain);
-                match routes.iter_mut().find(|it| it.domain == *domain && it.via == via) {
-                    Some(route) => route.numbers.push(number.clone()),
-                    None => routes.push(Route {
+        for domain in &self.domains {
+            for number in numbers.all() {
+                let via = self.emergency_hops(&table, number, domain);
+                let known = routes.iter().position(|it| it.domain == *domain && it.via == via);
+                let place = known.unwrap_or(routes.len());
+                if known.is_none() {
+                    routes.push(Route {
                         domain: domain.clone(),
-                        numbers: vec![number.clone()],
                         applications: applications.clone(),
-                        fails: needs_route && via.is_empty(),
+                        is_lost: is_expected && via.is_empty(),
                         via,
-                    }),
+                        ..Route::default()
+                    });
+                }
+                let route = &mut routes[place];
+                route.numbers.push(number.clone());
+                route.fails_drill |=
+                    needs_route && route.is_lost && !numbers.further.contains(number);
+                route.fails = route.fails_drill && self.has_way_out();
+                route.needs_fallback |=
+                    self.tenant.is_some() && self.own_hops(&table, number, domain).is_empty();
+                if let Some(national) = table.config().emergency_aliases.get(number) {
+                    route.leave_as.insert(number.clone(), national.clone());
                 }
             }
         }
@@ -120,12 +156,49 @@ impl Office<'_> {
     }
 
     /// What an emergency call of a user in this domain tries, in order.
-    pub(crate) fn emergency_hops(&self, number: &str, domain: &str) -> Vec<String> {
+    pub(crate) fn emergency_hops(&self, table: &B2bua, number: &str, domain: &str) -> Vec<String> {
+        let own = self.own_hops(table, number, domain);
+        if own.is_empty() { table.config().emergency_fallback.clone() } else { own }
+    }
+
+    /// The part of that which the office's routes name. An address comes before the trunks.
+    fn own_hops(&self, table: &B2bua, number: &str, domain: &str) -> Vec<String> {
         let Some(b2bua) = &self.b2bua else { return Vec::new() };
-        let place = country::table(self).find(&Uri::sip(Some(number), domain, None));
-        let hop = place.map(|place| &b2bua.routes[place].next_hop).or(b2bua.next_hop.as_ref());
-        let named = hop.iter().flat_map(|hop| hop.texts());
-        let addresses = named.filter(|name| *name != NOWHERE && self.trunk(name).is_none());
-        addresses.cloned().chain(self.emergency_trunks(number, domain)).collect()
+        let place = table.place_of(&Uri::sip(Some(number), domain, None));
+        let hop = b2bua.routes.get(place).map(|route| &route.next_hop).or(b2bua.next_hop.as_ref());
+        let mut hops = hop.map(|hop| hop.texts().to_vec()).unwrap_or_default();
+        hops.retain(|name| name != NOWHERE && self.trunk(name).is_none());
+        let may_carry = |name: &str| self.trunk(name).is_some_and(Trunk::carries_emergency_calls);
+        let choice = table.config().emergency_choice(place, may_carry);
+        hops.extend(choice.listed.into_iter().map(|trunk| trunk.name));
+        hops.extend(choice.spare);
+        hops
+    }
+
+    /// The shared trunks that take a tenant's emergency calls if its routes do not. The tenant has
+    /// to be in the operator's country and have a number there, or help would go to another place.
+    pub(crate) fn emergency_fallback(&self) -> Vec<String> {
+        let Some(tenant) = &self.tenant else { return Vec::new() };
+        if !self.plan.has_country() || self.plan.code() != self.file.plan.code() {
+            return Vec::new();
+        }
+        let country = format!("+{}", self.plan.code());
+        let shown = tenant.number.as_ref().map_or(&tenant.numbers[..], std::slice::from_ref);
+        if !shown.iter().any(|number| number.starts_with(&country)) {
+            return Vec::new();
+        }
+        let is_foreign = |number: &String| number.starts_with('+') && !number.starts_with(&country);
+        let stored = self.stored_trunks.iter().flat_map(|all| all.values()).map(Arc::as_ref);
+        let mut names = Vec::new();
+        for trunk in self.file.trunk.iter().chain(stored) {
+            if trunk.shared
+                && trunk.carries_emergency_calls()
+                && !trunk.number.as_ref().is_some_and(is_foreign)
+                && names.len() < FALLBACK_MAX
+            {
+                names.push(trunk.name.clone());
+            }
+        }
+        names
     }
 }

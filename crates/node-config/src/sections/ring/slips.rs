@@ -2,15 +2,16 @@
 
 use std::net::IpAddr;
 
+use applications::b2bua::B2bua;
 use applications::queue::Queue;
 use applications::ring::{Address, Ring, VOICEMAIL};
 use office::Kind;
 use office::destination::Destination;
 use telephone::Number;
 
-use crate::Office;
 use crate::check::Findings;
 use crate::sections::destinations;
+use crate::{Office, cores};
 
 /// How the passwords of the example files begin.
 const EXAMPLE_PASSWORD: &str = "change-me";
@@ -40,8 +41,9 @@ pub(super) fn warn(
     }
     if office.b2bua.is_some() {
         let has_servlet = office.file.installed.0.iter().any(|it| it.kind.deployed().is_none());
+        let routes = B2bua::new(cores::routes_of(office));
         let is_routed =
-            |number: &str| has_servlet || !office.emergency_hops(number, first).is_empty();
+            |number: &str| has_servlet || !office.emergency_hops(&routes, number, first).is_empty();
         for number in rules.emergency_numbers().filter(|number| !is_routed(number)) {
             let remedy = crate::sections::emergency::routes::REMEDY;
             let what = format!("no route takes the emergency number {number}: {remedy}");
@@ -64,7 +66,7 @@ pub(super) fn warn(
         {
             warn("password", "everybody knows the password of the example: choose another");
         }
-        for (key, what) in slips.of_user(address, &user.forward, &user.dial, &user.numbers) {
+        for (key, what) in slips.of_user(address, &user.forward, &user.dial) {
             warn(key, &what);
         }
     }
@@ -85,18 +87,10 @@ impl Slips<'_> {
         user: &Address,
         forward: &[String],
         dial: &[String],
-        numbers: &[String],
     ) -> Vec<(&'static str, String)> {
         let mut slips = Vec::new();
         if !self.ring.domains.contains(&user.domain) {
             return slips;
-        }
-        if self.rules.emergency.contains(&user.name) {
-            let what = "whoever dials this user makes an emergency call: choose another name";
-            slips.push(("name", what.into()));
-        }
-        for number in numbers.iter().filter(|number| self.rules.emergency.contains(number)) {
-            slips.push(("numbers", format!("{number} makes an emergency call: choose another")));
         }
         let wildcards =
             dial.iter().filter_map(|prefix| crate::sections::country::wildcard_warning(prefix));

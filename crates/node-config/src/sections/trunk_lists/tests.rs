@@ -38,8 +38,10 @@ fn an_emergency_call_has_the_trunks_of_its_route_and_then_those_of_the_others() 
     let routes = "emergency = false\n[b2bua]\nnext_hop = ['d', 'a']\nroutes = [
         { user_prefix = '112', next_hop = 'b' }, { domain = 'branch.test', next_hop = 'c' }]";
     let config = node_config(&(trunks() + routes));
-    assert_eq!(config.office().emergency_trunks("112", "d.test"), ["b", "a"]);
-    assert_eq!(config.office().emergency_trunks("911", "d.test"), ["a", "b"]);
+    let office = config.office();
+    let routes = applications::b2bua::B2bua::new(crate::cores::routes_of(&office));
+    assert_eq!(office.emergency_hops(&routes, "112", "d.test"), ["b", "a"]);
+    assert_eq!(office.emergency_hops(&routes, "911", "d.test"), ["a", "b"]);
     assert_eq!(cores::hops(&config).len(), 4, "a list of trunks is no group");
 }
 

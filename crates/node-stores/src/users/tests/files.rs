@@ -94,9 +94,9 @@ fn the_check_of_users_warns_of_what_fails_at_the_first_call_or_login() {
     let ann = format!("{{ name = 'ann', sha256 = '{}', forward = ['bob'] }}", "0".repeat(64));
     let all = warnings(&format!("{ann}, {{ name = '112' }}"));
     let wanted = [
+        "112@a.example: whoever dials 112 makes an emergency call",
         "users without a hash for MD5: 1, such as ann@a.example",
         "ring.numbers: `bbo` is no user",
-        "112@a.example: whoever dials this user makes an emergency call",
         "ann@a.example: no call is forwarded to `bob`",
     ];
     assert!(all.len() == 4 && all.iter().zip(wanted).all(|(a, b)| a.starts_with(b)), "{all:?}");

@@ -157,16 +157,34 @@ fn room_in_storage(found: &mut Found, status: &StatusReply) {
     }
 }
 
-fn carriers(found: &mut Found, status: &StatusReply) {
-    if !status.broken_objects.is_empty() {
-        let detail = format!("{}.", status.broken_objects.join(". "));
-        found.alarm(C::ObjectBroken, "has an object whose calls fail", detail);
-    }
+fn emergency_calls(found: &mut Found, status: &StatusReply) {
     if !status.emergency_numbers_taken.is_empty() {
         let taken = status.emergency_numbers_taken.join("; ");
         let detail = format!("{taken}: {}.", node_config::sections::emergency::REMEDY);
         found.alarm(C::EmergencyNumberTaken, "has an extension with an emergency number", detail);
     }
+    if let Some(routes) = status.emergency_routes.as_ref().filter(|routes| routes.lost > 0) {
+        let named = &routes.missing[..routes.missing.len().min(routes.lost as usize)];
+        let detail = format!("The {}.", named.join(". The "));
+        found.alarm(C::NoEmergencyRoute, "has an office that cannot make emergency calls", detail);
+    }
+    if !status.locked_users_called_back.is_empty() {
+        let detail = format!(
+            "After an emergency call of {}, calls to the number that it showed ring that phone \
+             first. If a thief has it, give the user a new password, or turn the office's switch \
+             `emergency` off.",
+            status.locked_users_called_back.join(", ")
+        );
+        found.alarm(C::LockedUserRings, "rings the phone of a locked user", detail);
+    }
+}
+
+fn carriers(found: &mut Found, status: &StatusReply) {
+    if !status.broken_objects.is_empty() {
+        let detail = format!("{}.", status.broken_objects.join(". "));
+        found.alarm(C::ObjectBroken, "has an object whose calls fail", detail);
+    }
+    emergency_calls(found, status);
     for trunk in status.trunks.iter().filter(|it| it.state == TrunkState::Unregistered) {
         let what = format!("is not registered at trunk {}", trunk.name);
         let why = trunk.why_unregistered();

@@ -9,6 +9,7 @@ use node_media::relays::{self, Media};
 use node_services::Connectors;
 use node_stores::users::Directory;
 
+use super::call_backs::CallBacks;
 use crate::admin::objects::services::Services;
 
 pub(crate) struct Responders {
@@ -17,6 +18,7 @@ pub(crate) struct Responders {
     pub(crate) services: Connectors,
     /// These start after the others, when the offices are kept.
     pub(crate) of_objects: Option<Arc<Services>>,
+    pub(crate) call_backs: Option<CallBacks>,
     pub(crate) mailer: Option<Arc<node_services::mail::Mailer>>,
     pub(super) reports: Reports,
 }
@@ -30,13 +32,19 @@ impl Responders {
             media,
             services,
             of_objects: None,
+            call_backs: None,
             mailer: None,
             reports: reports.clone(),
         })
     }
 
     /// Sends a question that the directory does not answer on its way. It never waits.
-    pub(super) fn ask(&self, question: Box<Question>) {
+    pub(super) fn ask(&mut self, question: Box<Question>) {
+        if let Some(call_backs) = &self.call_backs
+            && CallBacks::is_told(&question)
+        {
+            return call_backs.begin(&question, &mut self.directory);
+        }
         if let Some(services) = &self.of_objects
             && Services::is_asked(&question)
         {

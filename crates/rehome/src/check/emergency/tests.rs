@@ -1,14 +1,16 @@
 //! No generated office passes `rehome check` and loses a user's emergency call. There is one office
 //! for each region of the world, and its user dials each emergency number in virtual time.
 
+mod call_back;
 mod drawn;
+mod namesakes;
 mod stage;
 
 use node_config::sections::emergency::routes::{Route, Routes};
 use telephone::Plan;
 
 use drawn::{Drawn, LOCATED};
-use stage::Stage;
+use stage::{Rung, Stage};
 
 const DRAWS_MAX: u64 = 20;
 
@@ -17,11 +19,16 @@ fn regions() -> Vec<&'static str> {
     pairs.filter_map(|name| Plan::of(&name)?.country().filter(|it| *it == name)).collect()
 }
 
+fn emergency_numbers(country: &str) -> Vec<&'static str> {
+    let further = telephone::further_emergency_numbers(country);
+    telephone::emergency_numbers(country).chain(further).chain(["112", "911"]).collect()
+}
+
 /// Dials each number, and leaves the calls up, so that the later ones are beyond the bounds.
 fn dial_all(stage: &mut Stage, drawn: &Drawn, country: &str, routes: &[&Route]) {
     stage.dial("+4930123456");
     let mut calls = Vec::new();
-    for number in telephone::emergency_numbers(country).chain(["112", "911"]) {
+    for number in emergency_numbers(country) {
         let route = routes.iter().find(|it| it.numbers.iter().any(|it| it == number)).unwrap();
         let call = stage.dial(number);
         let context = format!("{number}: {call:?} {route:?}\n{drawn}");
@@ -31,7 +38,11 @@ fn dial_all(stage: &mut Stage, drawn: &Drawn, country: &str, routes: &[&Route]) 
             continue;
         };
         assert!(call.is_connected, "{context}");
-        assert_eq!(call.reached, Some((trunk.clone(), number.to_owned())), "{context}");
+        let national = telephone::national_emergency_number(country, number).unwrap_or(number);
+        assert_eq!(call.reached, Some((trunk.clone(), national.to_owned())), "{context}");
+        let mut answered = stage.rung();
+        answered.retain(|rung| !matches!(rung, Rung::Carrier { has_answered: false, .. }));
+        assert_eq!(answered.len(), 1, "{answered:?} for {context}");
         assert_eq!(call.has_met_application, !route.applications.is_empty(), "{context}");
         assert!(call.log.contains(&format!("calls sip:{number}@{}", drawn.domain)), "{context}");
         assert_eq!(call.notice.is_some(), drawn.notifies, "{context}");
@@ -51,7 +62,8 @@ fn dial_all(stage: &mut Stage, drawn: &Drawn, country: &str, routes: &[&Route]) 
 /// Draws offices until one passes the check, and dials there. Returns how many were refused.
 fn try_region(first_seed: u64, country: &str) -> u64 {
     for refused in 0..DRAWS_MAX {
-        let drawn = Drawn::new(first_seed + refused, country);
+        let mut drawn = Drawn::new(first_seed + refused, country);
+        namesakes::add(&mut drawn, first_seed, "112");
         let Some(catalog) = drawn.checked() else { continue };
         let routes = Routes::of(&catalog);
         if routes.fail() {
@@ -79,29 +91,4 @@ fn no_office_passes_the_check_and_loses_an_emergency_call() {
     }
     assert!(failed.is_empty(), "{failed:?}");
     assert!(refused > 20, "only {refused} offices had a fault for the check to find");
-}
-
-#[test]
-fn no_switch_stops_the_call_back() {
-    let rings = |drawn: &Drawn| Stage::new(&drawn.checked().unwrap(), drawn).is_called_back();
-    let mut saved = 0;
-    for seed in 0..60 {
-        let mut drawn = Drawn::new(seed, "DE");
-        drawn.registers = true;
-        let Some(catalog) = drawn.checked() else { continue };
-        let mut stage = Stage::new(&catalog, &drawn);
-        if !stage.dial("112").is_connected {
-            continue;
-        }
-        let wish = stage.wish.unwrap();
-        assert_eq!(wish.tenant.is_some(), catalog.has_tenant(drawn.domain), "{drawn}");
-        let rang_before = rings(&drawn);
-        drawn.switches.insert(wish.switch, serde_json::json!({ "on": wish.on }));
-        let rings_now = rings(&drawn);
-        let told = drawn.to_string();
-        drawn.switches.clear();
-        assert_eq!(rings_now, rings(&drawn), "{told}");
-        saved += u32::from(rings_now && !rang_before);
-    }
-    assert!(saved >= 5, "only {saved} offices had a switch in the way");
 }

@@ -54,7 +54,7 @@ impl Provider {
 }
 
 #[test]
-fn night_mode_follows_its_key_and_the_api_and_gives_way_to_a_call_back() {
+fn night_mode_follows_its_key_and_the_api_and_outlasts_an_emergency_call() {
     let mut all = with_codes("switches_night");
     let schedule = "put b.test/schedules/day number=600 open=user:101 closed=+4969123456 \
                     closed_by=night";
@@ -74,10 +74,9 @@ fn night_mode_follows_its_key_and_the_api_and_gives_way_to_a_call_back() {
     assert_has(&all.explain("112"), &["sent to sip:112@"]);
     all.dial_code(B101, "112");
     wait_until("the hour for a call-back", PATIENCE, || all.switch("emergency")["on"] == true);
-    assert_eq!(all.rung_for(B100, "600"), [B101]);
+    assert_eq!(all.rung_for(B100, "600"), [CarrierOfB]);
     all.make("patch b.test/switches/emergency until_ms:=1");
     wait_until("the end of that hour", PATIENCE, || all.switch("emergency")["on"] == false);
-    assert_eq!(all.rung_for(B100, "600"), [CarrierOfB]);
 
     all.objects("b", "patch b.test/switches/night on:=false").succeeded();
     all.await_light("terminated");

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use interface::call_back::EmergencyCall;
 use node_config::offices::Catalog;
 use node_config::secrets::Secret;
 use node_config::source::Source;
@@ -13,12 +14,14 @@ pub(super) const PASSWORD: &str = "correct-horse-battery-7";
 /// The number of the location at which the caller is.
 pub(super) const LOCATED: &str = "+49305550001";
 const OPERATOR: &str = "own.test";
-/// The emergency service calls this number back, which leads to the caller.
-pub(super) const CALL_BACK: &str = "+49305550077";
+/// The caller IDs that an emergency call can show, but for the user's own number.
+const SHOWN: [&str; 2] = [LOCATED, "+49305550000"];
+/// Night mode and a forward lead to this outside number.
+pub(super) const MOBILE: &str = "+491711234567";
 const TENANT: &str = "acme.test";
 
 /// A linear congruential generator, with the constants of Knuth's MMIX.
-struct Dice(u64);
+pub(super) struct Dice(pub(super) u64);
 
 impl Dice {
     fn below(&mut self, count: usize) -> usize {
@@ -27,11 +30,11 @@ impl Dice {
         (self.0 >> 33) as usize % count
     }
 
-    fn one_in(&mut self, count: usize) -> bool {
+    pub(super) fn one_in(&mut self, count: usize) -> bool {
         self.below(count) == 0
     }
 
-    fn pick<T: Clone>(&mut self, all: &[T]) -> T {
+    pub(super) fn pick<T: Clone>(&mut self, all: &[T]) -> T {
         all[self.below(all.len())].clone()
     }
 
@@ -46,11 +49,12 @@ impl Dice {
 }
 
 pub(super) struct Drawn {
-    file: Value,
+    pub(super) file: Value,
     /// The fields of the caller's tenant, if that is an object.
     object: Option<Value>,
-    /// The objects that lead from [`CALL_BACK`] to the caller.
-    way_back: Vec<(Kind, &'static str, Value)>,
+    pub(super) emergency_calls: Vec<EmergencyCall>,
+    /// The schedules, groups and other objects of the caller's office.
+    pub(super) objects: Vec<(Kind, &'static str, Value)>,
     /// The fields of the switches, by their names.
     pub(super) switches: BTreeMap<String, Value>,
     pub(super) domain: &'static str,
@@ -69,7 +73,8 @@ impl Drawn {
         let mut drawn = Self {
             file: file(dice, country, domain),
             object: None,
-            way_back: way_back(dice),
+            emergency_calls: Vec::new(),
+            objects: way_back(dice),
             switches: switches(dice),
             domain,
             first_answers: dice.pick(&[Some(200), None, None, Some(503), Some(403), Some(404)]),
@@ -97,7 +102,9 @@ impl Drawn {
         }
         own["numbers"] = json!(["+4930555"]);
         own["number"] = json!("+49305550000");
-        own["b2bua"] = routes(dice);
+        if country != "DE" || !dice.one_in(4) {
+            own["b2bua"] = routes(dice);
+        }
         dice.sprinkle(&mut own, &bounds());
         dice.sprinkle(&mut own, &json!({ "suspended": [true] }));
         if dice.one_in(2) {
@@ -124,6 +131,28 @@ impl Drawn {
 
     pub(super) fn is_locked(&self) -> bool {
         self.file["user"][0]["locked"] == true
+    }
+
+    /// Takes the lock, the bounds and the application away, behind which few calls get far.
+    pub(super) fn clear_the_way(&mut self) {
+        let clear = |fields: &mut Value| {
+            let bounds = bounds();
+            fields.as_object_mut().unwrap().retain(|key, _| {
+                bounds[key].is_null() && !["locked", "suspended", "application"].contains(&&**key)
+            });
+        };
+        for path in ["", "/user/0", "/tenant/0"] {
+            self.file.pointer_mut(path).into_iter().for_each(clear);
+        }
+        self.object.iter_mut().for_each(clear);
+    }
+
+    /// Whether the office may pay for no outside call at all.
+    pub(super) fn pays_nothing(&self) -> bool {
+        let tenant = self.object.as_ref().unwrap_or(&self.file["tenant"][0]);
+        tenant["suspended"] == true
+            || tenant["calls_max"] == 0
+            || tenant["outside_minutes_per_day"] == 0
     }
 
     /// Whether the caller or the tenant has a bound that ends calls in progress.
@@ -154,12 +183,14 @@ impl Drawn {
                 .insert((Kind::Tenant, String::new()), Object { fields, ..Object::default() });
         }
         let mut own = office::Office { tenant: office::OPERATOR.into(), ..Default::default() };
-        let objects = if self.domain == TENANT { &mut stored.objects } else { &mut own.objects };
+        let office = if self.domain == TENANT { &mut stored } else { &mut own };
+        office.emergency_calls.clone_from(&self.emergency_calls);
+        let objects = &mut office.objects;
         let mut add = |kind, name: &str, fields: &Value| {
             let fields = fields.as_object().unwrap().clone();
             objects.insert((kind, name.to_owned()), Object { fields, ..Object::default() });
         };
-        self.way_back.iter().for_each(|(kind, name, fields)| add(*kind, name, fields));
+        self.objects.iter().for_each(|(kind, name, fields)| add(*kind, name, fields));
         self.switches.iter().for_each(|(name, fields)| add(Kind::Switch, name, fields));
         let catalog = Catalog::new(&config, vec![stored, own]);
         let of_objects = catalog.built(TENANT).warnings.into_iter().map(|it| it.what);
@@ -175,7 +206,7 @@ impl fmt::Display for Drawn {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { file, object, first_answers, registers, is_anonymous, .. } = self;
         writeln!(f, "{file}\nobject: {}", json!(object))?;
-        writeln!(f, "{}\n{}", json!(self.way_back), json!(self.switches))?;
+        writeln!(f, "{}\n{}", json!(self.objects), json!(self.switches))?;
         write!(
             f,
             "first carrier: {first_answers:?}, registers: {registers}, anonymous: {is_anonymous}"
@@ -185,7 +216,7 @@ impl fmt::Display for Drawn {
 
 fn way_back(dice: &mut Dice) -> Vec<(Kind, &'static str, Value)> {
     let open = dice.pick(&["user:al", "group:all"]);
-    let schedule = json!({ "number": CALL_BACK, "open": open, "closed_by": "night" });
+    let schedule = json!({ "number": SHOWN, "open": open, "closed": MOBILE, "closed_by": "night" });
     vec![(Kind::Schedule, "back", schedule), (Kind::Group, "all", json!({ "members": ["al"] }))]
 }
 
@@ -196,7 +227,7 @@ fn switches(dice: &mut Dice) -> BTreeMap<String, Value> {
     for feature in office::switch::PERSONAL {
         let mut fields = json!({ "on": dice.one_in(3) });
         if *feature == office::switch::FORWARD {
-            fields["to"] = json!("+4930123456");
+            fields["to"] = json!(MOBILE);
         }
         all.insert(format!("{}.al", feature.word), fields);
     }

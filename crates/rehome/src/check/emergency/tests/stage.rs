@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use call::{NoticeKind, Whom};
 use engine::{Engine, Input, Output};
+use interface::call_back::{self, EmergencyCall};
 use joined_cores::Site;
 use node_config::cores;
 use node_config::offices::Catalog;
@@ -14,7 +15,7 @@ use serde_json::Value;
 use sip_message::{HeaderName, Limits, Message, Method, Request, Response, Uri, parse_datagram};
 use vocab::{EngineId, Instant};
 
-use super::drawn::{CALL_BACK, Drawn, PASSWORD};
+use super::drawn::{Drawn, PASSWORD};
 
 const ENGINE: EngineId = EngineId(1);
 const PHONE: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(198, 51, 100, 7)), 5060);
@@ -37,6 +38,15 @@ pub(super) struct Call {
     answer: Option<Bytes>,
 }
 
+/// Who has got an INVITE.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Rung {
+    /// The phone, which is always busy.
+    Phone,
+    /// A carrier, with the number that it was given.
+    Carrier { number: String, has_answered: bool },
+}
+
 pub(super) struct Stage<'a> {
     site: Site,
     directory: Directory,
@@ -44,9 +54,10 @@ pub(super) struct Stage<'a> {
     requests: u32,
     call: Call,
     ended: Vec<String>,
-    /// What the last call has told the service of the switches.
-    pub(super) wish: Option<office::switch::Wish>,
-    has_rung: bool,
+    /// What the last emergency call has reported for its call-back.
+    pub(super) reported: Option<EmergencyCall>,
+    /// Each new INVITE behind its Call-ID, since the last call began.
+    rung: Vec<(String, Rung)>,
 }
 
 fn text(bytes: &[u8]) -> String {
@@ -72,8 +83,8 @@ impl<'a> Stage<'a> {
             requests: 0,
             call: Call::default(),
             ended: Vec::new(),
-            wish: None,
-            has_rung: false,
+            reported: None,
+            rung: Vec::new(),
         };
         stage.run(Duration::from_secs(1));
         if drawn.registers {
@@ -84,21 +95,44 @@ impl<'a> Stage<'a> {
     }
 
     pub(super) fn dial(&mut self, number: &str) -> Call {
+        self.rung.clear();
         self.ask("INVITE", number)
     }
 
-    /// Whether the caller's phone rings when the emergency service calls back.
-    pub(super) fn is_called_back(&mut self) -> bool {
+    /// Who was rung for the last call, in order.
+    pub(super) fn rung(&self) -> Vec<Rung> {
+        self.rung.iter().map(|(_, rung)| rung.clone()).collect()
+    }
+
+    /// Lets a carrier call a number of the office, and returns who is rung.
+    pub(super) fn call_in(&mut self, number: &str) -> Vec<Rung> {
+        self.rung.clear();
+        self.requests += 1;
+        let id = format!("in-{}", self.requests);
+        self.call = Call { id: id.clone(), ..Call::default() };
         let carrier = SocketAddr::from(([127, 0, 8, 2], 5060));
-        let uri = format!("sip:{CALL_BACK}@127.0.0.1");
-        let request = format!(
-            "INVITE {uri} SIP/2.0\r\nVia: SIP/2.0/UDP {carrier};branch=z9hG4bKback\r\n\
-             From: <sip:+4930999999@far.test>;tag=1\r\nTo: <{uri}>\r\nCall-ID: back\r\n\
-             CSeq: 1 INVITE\r\nContact: <sip:{carrier}>\r\n\r\n"
-        );
-        self.deliver(carrier, request.into());
-        self.run(Duration::from_secs(1));
-        self.has_rung
+        let uri = format!("sip:{number}@127.0.0.1");
+        let compose = |method: &str, uri: &str, to: &str| {
+            format!(
+                "{method} {uri} SIP/2.0\r\n\
+                 Via: SIP/2.0/UDP {carrier};branch=z9hG4bK{method}{id}\r\n\
+                 From: <sip:+4930999999@far.test>;tag=1\r\nTo: {to}\r\nCall-ID: {id}\r\n\
+                 CSeq: 1 {method}\r\nContact: <sip:{carrier}>\r\n\r\n"
+            )
+        };
+        self.deliver(carrier, compose("INVITE", &uri, &format!("<{uri}>")).into());
+        let answer = self.run(PATIENCE);
+        self.call = Call::default();
+        // A queue answers first, and then rings its agents.
+        if let Some(Response { status, headers, .. }) = answer
+            && status.is_success()
+        {
+            let target = headers.parsed_contacts().unwrap()[0].uri.to_string();
+            let to = text(headers.get(&HeaderName::To).unwrap());
+            self.deliver(carrier, compose("ACK", &target, &to).into());
+            self.run(PATIENCE);
+        }
+        self.rung()
     }
 
     /// The Call-IDs of the calls that the engine has hung up, after more than a bound's minutes.
@@ -198,9 +232,10 @@ impl<'a> Stage<'a> {
                 self.site.to_engine(ENGINE, self.directory.reply(&question).unwrap());
             }
             Output::Ask(question) => match &question.whom {
-                Whom::Service { service, .. } if service == interface::SWITCHES => {
-                    self.wish = serde_json::from_slice(&question.body).ok();
+                Whom::Service { service, .. } if service == call_back::NAME => {
+                    self.reported = serde_json::from_slice(&question.body).ok();
                 }
+                Whom::Service { service, .. } if service != "desk" => {}
                 Whom::Service { .. } => {
                     self.call.notice = serde_json::from_slice(&question.body).ok()
                 }
@@ -219,11 +254,21 @@ impl<'a> Stage<'a> {
     /// Answers a request as the phone or the carrier at `here`.
     fn answer(&mut self, here: SocketAddr, request: &Request) {
         let is_first = here.ip() == FIRST;
-        self.has_rung |= here == PHONE && request.method == Method::Invite;
-        let Some(status) = (if is_first { self.drawn.first_answers } else { Some(200) }) else {
-            return;
-        };
+        let mut status = if is_first { self.drawn.first_answers } else { Some(200) };
         let headers = &request.headers;
+        if request.method == Method::Invite && headers.to_tag().unwrap().is_none() {
+            let number = user_of(&request.uri);
+            let mut rung = Rung::Carrier { number, has_answered: status == Some(200) };
+            if here == PHONE {
+                rung = Rung::Phone;
+                status = Some(486);
+            }
+            let entry = (text(headers.call_id().unwrap()), rung);
+            if !self.rung.contains(&entry) {
+                self.rung.push(entry);
+            }
+        }
+        let Some(status) = status else { return };
         match request.method {
             Method::Ack => return,
             Method::Bye => self.ended.push(text(headers.call_id().unwrap())),
