@@ -1,7 +1,7 @@
 //! Checks a change of objects against the users of all sources: those that it edits, and those that
 //! it would lock out, or leave with a forward to nothing.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use node_config::offices::{Built, Catalog, typed};
 use node_config::sections::destinations;
@@ -12,7 +12,7 @@ use node_config::sections::users::domains::Domains;
 use node_config::sections::users::password;
 use node_config::{Config, Office};
 use office::destination::{Destination, Resolver};
-use office::{Address, Cause, Fields, Kind, Mistake, OPERATOR, Proposal, Refusal, Step};
+use office::{Address, Cause, Fields, Kind, Mistake, OPERATOR, Object, Proposal, Refusal, Step};
 use serde_json::{Value, json};
 
 use super::{Manager, replicated, rows};
@@ -107,7 +107,7 @@ pub(crate) fn check(
     Ok(())
 }
 
-/// Tells of each user of a proposal who is dialled by an emergency number.
+/// Tells of each user of a proposal who has, loses or forwards to an emergency number.
 pub(crate) fn emergency_warnings(
     catalog: &Catalog,
     proposal: &Proposal,
@@ -115,21 +115,39 @@ pub(crate) fn emergency_warnings(
 ) -> Vec<Mistake> {
     let mut warnings = Vec::new();
     let mut of_domains = BTreeMap::new();
-    for Step { address, after, .. } in &proposal.steps {
-        let (Kind::User, Some(user)) = (address.kind, after) else { continue };
+    for Step { address, before, after } in &proposal.steps {
+        if address.kind != Kind::User {
+            continue;
+        }
         let numbers = of_domains.entry(&address.tenant).or_insert_with(|| {
             match built.get(&address.tenant).and_then(|built| built.office.as_ref()) {
                 Some(office) => office.emergency_numbers(),
                 None => catalog.file().office().emergency_numbers(),
             }
         });
-        let listed = user.fields.get("numbers").and_then(Value::as_array).into_iter().flatten();
-        let aliases = listed.chain(user.fields.get("login")).filter_map(Value::as_str);
-        for extension in aliases.chain([address.name.as_str()]) {
-            warnings.extend(numbers.warning(extension).map(|it| Mistake::new(address, "", it, "")));
+        let extensions = extensions_of(address, after.as_ref());
+        let mut told: Vec<_> = extensions.iter().filter_map(|it| numbers.warning(it)).collect();
+        for gone in extensions_of(address, before.as_ref()).difference(&extensions) {
+            told.extend(numbers.warning_of_removal(gone));
         }
+        for forward in after.iter().flat_map(|user| listed(user, "forward")) {
+            told.extend(numbers.warning_of_destination(forward));
+        }
+        warnings.extend(told.into_iter().map(|what| Mistake::new(address, "", what, "")));
     }
     warnings
+}
+
+/// All that a user is dialled by.
+fn extensions_of<'a>(address: &'a Address, user: Option<&'a Object>) -> BTreeSet<&'a str> {
+    let Some(user) = user else { return BTreeSet::new() };
+    let login = user.fields.get("login").and_then(Value::as_str);
+    listed(user, "numbers").chain(login).chain([address.name.as_str()]).collect()
+}
+
+fn listed<'a>(user: &'a Object, field: &str) -> impl Iterator<Item = &'a str> + use<'a> {
+    let list = user.fields.get(field).and_then(Value::as_array);
+    list.into_iter().flatten().filter_map(Value::as_str)
 }
 
 /// The users of one office, as they would be.

@@ -492,7 +492,8 @@ impl Manager {
 
     /// Removes a user, also from the file or table if the configuration had the same user.
     pub fn remove(&mut self, user: &str) -> Result<Written, String> {
-        let written = self.remove_here(user)?;
+        let mut written = self.remove_here(user)?;
+        written.warning = self.emergency_names.warning_of_removal(&written.user);
         self.tell_other_sites(&[self.change_of(Verb::Remove, user)]).map(|()| written)
     }
 

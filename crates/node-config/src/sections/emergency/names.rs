@@ -51,6 +51,24 @@ impl Numbers {
             format!("{number} reaches this extension, and not the emergency service: {REMEDY}")
         })
     }
+
+    /// What the writer of a destination has to know, if that is a plain emergency number.
+    pub fn warning_of_destination(&self, text: &str) -> Option<String> {
+        let number = self.all().find(|number| *number == text)?;
+        Some(format!(
+            "callers can be sent to the emergency service while no extension is {number}: for a \
+             colleague, write \"user:{number}\""
+        ))
+    }
+
+    /// What has to be known when an extension goes, if that is an emergency number.
+    pub fn warning_of_removal(&self, extension: &str) -> Option<String> {
+        let number = self.all().find(|number| *number == extension)?;
+        Some(format!(
+            "a menu, number or forward that leads to \"{number}\" now means the emergency service: \
+             change any that meant this user"
+        ))
+    }
 }
 
 impl Office<'_> {
@@ -117,13 +135,22 @@ impl NumbersByDomain {
         }
     }
 
-    /// What is to be told of the user `name@domain`, if that is dialled by an emergency number.
+    /// What is to be told of the user `name@domain`, if an extension or a forward of it is an
+    /// emergency number.
     pub fn warning(&self, address: &str, account: &Account) -> Option<String> {
         let (name, domain) = address.rsplit_once('@')?;
         let numbers = self.in_domain(domain);
         let mut aliases = account.numbers.iter().chain(&account.login);
-        let what = numbers.warning(name).or_else(|| aliases.find_map(|it| numbers.warning(it)))?;
+        let what = numbers.warning(name).or_else(|| aliases.find_map(|it| numbers.warning(it)));
+        let mut forwards = account.forward.iter();
+        let what = what.or_else(|| forwards.find_map(|it| numbers.warning_of_destination(it)))?;
         Some(format!("{address}: {what}"))
+    }
+
+    /// What is to be told when the user `name@domain` is removed.
+    pub fn warning_of_removal(&self, address: &str) -> Option<String> {
+        let (name, domain) = address.rsplit_once('@')?;
+        self.in_domain(domain).warning_of_removal(name)
     }
 }
 
@@ -179,6 +206,7 @@ fn warn_of_listed_users(office: &Office<'_>, findings: &mut Findings<'_>) {
         let mut warner = Warner { numbers: all.in_domain(&domain), findings };
         warner.of_extensions(&["user", &index, "name"], [&user.name]);
         warner.of_extensions(&["user", &index, "numbers"], &user.numbers);
+        warner.of_destinations(&["user", &index, "forward"], &user.forward);
     }
 }
 
@@ -214,11 +242,7 @@ impl Warner<'_, '_> {
 
     fn of_destinations<'t>(&mut self, path: &[&str], all: impl IntoIterator<Item = &'t String>) {
         for text in all {
-            if self.numbers.all().any(|number| number == text) {
-                let what = format!(
-                    "callers are sent to the emergency service, unless an extension has the \
-                     number {text}"
-                );
+            if let Some(what) = self.numbers.warning_of_destination(text) {
                 self.findings.warning(path, &what);
             }
         }
