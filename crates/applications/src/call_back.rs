@@ -10,7 +10,7 @@ use std::time::Duration;
 use interface::call_back::{self, EmergencyCall};
 use interface::host::Part;
 use interface::{
-    Application, Begin, CALLER, Event, EventKind, NoSettings, Refused, Request, Waypoint,
+    Application, Begin, CALLER, Event, EventKind, NoSettings, Refused, Reply, Request, Waypoint,
 };
 use office::Kind;
 use office::destination::Destination;
@@ -49,6 +49,10 @@ impl Application for CallBack {
     fn on_begin(&self, call: &mut Call, request: &Request) -> Result<Begin, Refused> {
         waiting::note(call, Waypoint::new("switch", EMERGENCY).outcome("on"));
         let diallers = self.diallers(&request.callee, waiting::now_ms(call));
+        if !diallers.is_empty() {
+            // The phone may be dead by now, and some carriers give a call up that does not ring.
+            call.answer(CALLER, Reply::new(180))?;
+        }
         for (place, uri) in diallers.iter().enumerate() {
             if team::ring(call, &format!("dialler-{place}"), crate::in_office(uri), RINGS_MAX)? {
                 *call.state() += 1;

@@ -28,8 +28,9 @@ pub struct EmergencyCall {
     pub shown: Vec<String>,
     /// The URI of the user who has dialled.
     pub user: Option<String>,
-    /// Whether the phone has given that user's password.
-    pub is_proven: bool,
+    /// The phone rings even without a registration, because it has given that user's password or
+    /// because a lock has kept it from registering.
+    pub needs_no_binding: bool,
     /// The fingerprint of the password that the user had then.
     pub password: Option<u32>,
     /// The way to the phone that needs no registration. Only an identified phone has one.

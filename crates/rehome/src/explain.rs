@@ -38,7 +38,8 @@ pub(crate) fn run(arguments: &Arguments, compiled: &Compiled) -> Result<(), Stri
     let config = config.with_generated_secret(node_config::secrets::Secret("01".repeat(32)));
     let number = Number::typed(&arguments.number, config.plan);
     let dialled = number.as_ref().map_or(&arguments.number[..], Number::keys);
-    let catalog = node_stores::offices::Offices::open(&config)?.catalog;
+    let mut catalog = node_stores::offices::Offices::open(&config)?.catalog;
+    dry_run::forget_phones(&mut catalog);
     let way = dry_run::play(&catalog, &arguments.from, dialled)?;
     let text = match arguments.json {
         true => serde_json::json!(way).to_string(),

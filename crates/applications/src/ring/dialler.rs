@@ -2,8 +2,6 @@
 //!
 //! Deliberately absent: switches, forwards and the mailbox, which the call meets afterwards.
 
-use std::net::SocketAddr;
-
 use interface::call_back::EmergencyCall;
 use interface::{Refused, Target, Value};
 use sip_message::Uri;
@@ -65,20 +63,24 @@ impl<'t> Turn<'t, '_> {
 /// The binding that has dialled, or else all bindings, since a phone may have got another address.
 /// A binding is better than the way of the call, because it outlives an edge and a connection.
 fn phones_of(made: &EmergencyCall, registered: &[Value]) -> Vec<Target> {
-    let source_of = |binding: &Value| binding["source"].as_str()?.parse::<SocketAddr>().ok();
-    let mut all: Vec<Target> = registered.iter().filter_map(target_of).collect();
-    let Some((phone, source)) = made.phone.as_ref().zip(made.source()) else { return all };
-    if let Some(binding) = registered.iter().find(|it| source_of(it) == Some(source)) {
-        return Vec::from_iter(target_of(binding));
-    }
-    let has_contact = |binding: &Target| mark(&binding.uri) == mark(&phone.uri);
-    if all.iter().any(has_contact) {
-        all.retain(has_contact);
-        return all;
+    let all = registered.iter().filter_map(target_of);
+    let Some((phone, source)) = made.phone.as_ref().zip(made.source()) else {
+        return all.collect();
+    };
+    let has_dialled = |binding: &&Value| {
+        binding["source"].as_str().is_some_and(|it| it.parse() == Ok(source))
+            || binding["target"]["uri"].as_str().is_some_and(|it| mark(it) == mark(&phone.uri))
+    };
+    if registered.iter().any(|binding| has_dialled(&binding)) {
+        // A phone that reconnects or restarts makes a new binding, and leaves its old one behind.
+        let is_newer = |binding: &Value| binding["since_ms"].as_u64() > Some(made.at_ms);
+        let meant = registered.iter().filter(|it| has_dialled(it) || is_newer(it));
+        return meant.filter_map(target_of).collect();
     }
     // Without a password, whoever shares a user's address could take the office's calls.
-    if made.is_proven {
-        all.insert(0, phone.clone());
-    }
-    all
+    let unregistered = made.needs_no_binding.then(|| phone.clone());
+    unregistered.into_iter().chain(all).collect()
 }
+
+#[cfg(test)]
+mod tests;

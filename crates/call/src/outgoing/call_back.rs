@@ -80,7 +80,7 @@ fn emergency_call(
         at_ms: env.setting.wall_ms(env.now),
         shown: caller_ids(&invite.request, rules),
         user: identity.user.clone(),
-        is_proven: identity.is_proven,
+        needs_no_binding: identity.is_proven,
         ..EmergencyCall::default()
     };
     let from = NameAddr::parse(&caller.remote).ok()?.uri;

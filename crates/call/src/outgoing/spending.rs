@@ -156,7 +156,29 @@ impl Spending<'_> {
         if rules.tenant_bounds.calls_max == Some(0) {
             return Err(Denial::Suspended);
         }
+        if !rules.emergency_calls.is_empty()
+            && let Some(exceeded) = self.exceeded(tenant, rules.tenant_bounds)
+        {
+            self.report(&describe(tenant), exceeded.key());
+            return Err(Denial::Calls(exceeded));
+        }
         self.add_payer(paid, tenant, rules.tenant_bounds, rules.tenant_minutes_per_day)
+    }
+
+    /// The bound on all calls of a tenant that call-backs have taken it beyond. They may ring
+    /// phones then, but must cost nothing.
+    fn exceeded(&self, tenant: &str, bounds: Bounds) -> Option<Reached> {
+        if bounds == Bounds::default() {
+            return None;
+        }
+        let beyond = Bounds {
+            calls_max: bounds.calls_max.map(|max| max.saturating_add(1)),
+            calls_per_minute: bounds.calls_per_minute.map(|max| max.saturating_add(1)),
+        };
+        // A call from the hairpin is counted in the record that has dialled it.
+        let callers = self.crossing.legs.iter().filter(|leg| leg.side == servlet::Side::Uas);
+        let own = callers.filter(|leg| !leg.is_hairpin()).count();
+        self.meter.reached(Label::new(LabelKind::Tenant, tenant), beyond, own)
     }
 
     fn report_bar(&mut self, name: &str) {

@@ -21,6 +21,7 @@ impl Directory {
             Found::User(address, account) => {
                 let (name, domain) = address.rsplit_once('@').unwrap_or_default();
                 call.user = Some(Address { name: name.into(), domain: domain.into() }.uri());
+                call.needs_no_binding |= account.locked;
                 call.password = revoked::hashes(&account).fingerprints(secret).next();
             }
             // Admission has known this user, although the source is away now.

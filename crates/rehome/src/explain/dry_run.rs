@@ -295,6 +295,17 @@ pub(super) fn play(catalog: &Catalog, from: &str, dialled: &str) -> Result<Way, 
     })
 }
 
+/// Takes the addresses of phones out of the emergency calls. A dry run has no phones, so that it
+/// shows where a call goes that none of them takes.
+pub(super) fn forget_phones(catalog: &mut Catalog) {
+    let awaiting = catalog.stored().values().filter(|office| !office.emergency_calls.is_empty());
+    let mut offices: Vec<_> = awaiting.cloned().collect();
+    for call in offices.iter_mut().flat_map(|office| &mut office.emergency_calls) {
+        call.phone = None;
+    }
+    catalog.take(offices);
+}
+
 impl Run {
     fn until_decided(&mut self) -> Option<End> {
         // Menus have opening hours.

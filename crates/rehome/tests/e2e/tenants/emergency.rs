@@ -2,8 +2,9 @@
 
 use admin_api::StatusReply;
 use serde_json::json;
+use sip_message::StatusCode;
 
-use super::provider::Party::{self, A100, A101, PbxOfA, Shared};
+use super::provider::Party::{self, A100, A101, CarrierOfA, PbxOfA, Shared};
 use super::provider::{PATIENCE, Provider};
 use crate::harness::program::assert_has;
 use crate::harness::wait_until;
@@ -76,4 +77,19 @@ fn a_pbx_reaches_public_services_and_is_called_back() {
     all.await_ringing("+4930111157", &[PbxOfA]);
     all.make("patch a.test/switches/emergency on:=false");
     all.await_ringing("+4930111157", &[]);
+}
+
+#[test]
+fn a_call_back_beyond_the_limit_of_its_tenant_rings_and_costs_nothing() {
+    let mut all = Provider::start("emergency_limit", true);
+    let main = "+493011110";
+    all.make("patch a.test calls_max:=1 --adopt");
+    all.make("patch a.test/switches/forward.101 on:=true to=+4969123456");
+    all.ask(A101, "INVITE sip:112@a.test", "");
+    all.await_ringing(main, &[A101, CarrierOfA]);
+
+    all.status = StatusCode::OK;
+    wait_until("a call", PATIENCE, || all.ask(A101, "INVITE sip:100@a.test", "") == 200);
+    all.status = StatusCode::BUSY_HERE;
+    all.await_ringing(main, &[A101]);
 }
