@@ -3,6 +3,7 @@
 
 use std::net::UdpSocket;
 use std::path::Path;
+use std::process::Command;
 use std::time::Duration;
 
 use node_config::source::applied::digest;
@@ -145,6 +146,8 @@ fn replace(world: &mut World<'_>, host: usize, program: &Path) {
 #[ignore = "needs the released programs: it builds them, unless REHOME_OLDER names one"]
 fn d42_d43_a_deployment_of_the_last_release_is_upgraded_under_calls_and_rolled_back() {
     let old = older::newest();
+    let version = Command::new(&old).arg("--version").output().expect("the release starts");
+    let lacks_objects = !version.stdout.starts_with(b"rehome 0.4");
     office::test("deployment_upgrade", |stage| {
         let mut world = World::new(stage, Recipe::MovingAddress);
         let new = world.hosts[0].program.clone();
@@ -170,7 +173,12 @@ fn d42_d43_a_deployment_of_the_last_release_is_upgraded_under_calls_and_rolled_b
         let object = "objects put acme.test/numbers/600 to=11";
         for host in [1, 0] {
             replace(&mut world, host, &new);
-            assert_has(&world.hosts[host].rehome(object).err, &["409", "upgrade"]);
+            let put = world.hosts[host].rehome(object);
+            if lacks_objects {
+                assert_has(&put.err, &["409", "upgrade"]);
+            } else {
+                put.succeeded();
+            }
             customer.round(&world, 1 - host);
         }
         replace(&mut world, 2, &new);
