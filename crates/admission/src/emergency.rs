@@ -84,6 +84,7 @@ pub(crate) fn judge_hairpin(
 }
 
 /// Whether the application `by` rings a member or an agent, or brings a failed transfer back.
+/// Groups and queues send `Reject-Contact` to members and agents, but not to their `otherwise`.
 fn rings_colleague(request: &Request, by: &str) -> bool {
     let has = |name: &[u8]| request.headers.contains(&HeaderName::parse(name));
     match by {

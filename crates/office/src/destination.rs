@@ -234,7 +234,7 @@ impl Index {
 
 /// Finds the objects of one office. Users change by themselves, and are looked up in the call.
 ///
-/// It has indexes, because the check of an office looks up each of its numbers and destinations.
+/// The resolver indexes names and numbers, because validating an office looks up every one of them.
 #[derive(Clone, Debug, Default)]
 pub struct Resolver {
     plan: Plan,
@@ -244,7 +244,7 @@ pub struct Resolver {
 }
 
 impl Resolver {
-    /// Of two extensions with one number, the first takes the call.
+    /// Indexes the extensions of an office. If two have the same number, the first takes its calls.
     #[must_use]
     pub fn new(plan: Plan, extensions: Vec<Extension>) -> Self {
         let mut by_name = Index::default();

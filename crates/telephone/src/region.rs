@@ -33,7 +33,8 @@ pub(crate) struct Region {
     emergency_further: &'static str,
     /// The one number for police, ambulance and fire, if that is known.
     emergency_main: &'static str,
-    /// Those of 112 and 911 that the carriers of the region need not know.
+    /// The foreign emergency numbers (112, 911) that are sent as `emergency_main`, because the
+    /// region's carriers may not route them.
     emergency_aliases: &'static str,
     /// All short codes.
     short: Pattern,

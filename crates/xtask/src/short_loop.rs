@@ -10,7 +10,8 @@ use clap::Args;
 
 use crate::run;
 
-/// With these, any selection of packages has the features of the whole workspace.
+/// The arguments that make cargo build each library with the features of the whole workspace, so
+/// that selecting another package rebuilds no library.
 const SAME_FEATURES: [&str; 4] = ["--package", "features", "--features", "features/all"];
 
 #[derive(Args)]

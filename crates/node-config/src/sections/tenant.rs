@@ -65,8 +65,8 @@ pub struct Tenant {
     /// The places of its users, with the keys of `[[admission.location]]`.
     #[serde(default)]
     pub(super) location: Vec<super::emergency::location::Location>,
-    /// Its routes, with the keys of `[b2bua]`. Emergency calls take them too. Default: only
-    /// emergency calls leave, by the shared trunks.
+    /// The tenant's routes, with the keys of `[b2bua]`. Emergency calls take them too. Default:
+    /// only emergency calls leave, by the shared trunks.
     pub b2bua: Option<B2bua>,
     /// `ring_s`, `last` and `push`, as in `[ring]`. Default: their defaults, and your `push`.
     pub(super) ring: Option<Ring>,

@@ -28,7 +28,9 @@ pub struct Numbers {
 impl Numbers {
     fn of(country: Option<&String>, listed: Option<&Vec<String>>) -> Self {
         let mut further = Vec::new();
-        if let (Some(country), None) = (country, listed) {
+        if listed.is_none()
+            && let Some(country) = country
+        {
             further.extend(telephone::further_emergency_numbers(country).map(String::from));
         }
         Self {
@@ -77,10 +79,13 @@ impl Office<'_> {
         Numbers::of(self.country.as_ref(), self.emergency.as_ref())
     }
 
-    /// The national number of each foreign one. An office's own list stays as it is written.
+    /// Maps foreign emergency numbers to the national one, unless the office lists its own numbers.
     pub(crate) fn emergency_aliases(&self) -> BTreeMap<String, String> {
         let mut aliases = BTreeMap::new();
-        let (Some(country), None) = (&self.country, &self.emergency) else { return aliases };
+        if self.emergency.is_some() {
+            return aliases;
+        }
+        let Some(country) = &self.country else { return aliases };
         for dialled in self.emergency_numbers().listed {
             if let Some(national) = telephone::national_emergency_number(country, &dialled) {
                 aliases.insert(dialled, national.into());
@@ -100,7 +105,8 @@ pub struct NumbersByDomain {
 }
 
 impl NumbersByDomain {
-    /// Those of a configuration, and of the tenants that are objects at the time of each question.
+    /// Reads the emergency numbers of a configuration. Tenants made by API are looked up at each
+    /// use, because they change while the process runs.
     pub fn of(config: &Resolved) -> Self {
         let mut all = Self {
             country: config.country.clone(),

@@ -43,7 +43,7 @@ pub struct Route {
     /// Nothing takes these calls, although their office is a customer's or makes other calls.
     #[serde(skip)]
     pub(crate) is_lost: bool,
-    /// They are lost, and the edition does not let the drill pass. The office stays valid.
+    /// The missing route fails the drill, as the edition demands. The office stays valid.
     #[serde(skip)]
     pub(crate) fails_drill: bool,
     /// The office is a tenant's and has no route for them, so they depend on the shared trunks.
@@ -161,7 +161,7 @@ impl Office<'_> {
         if own.is_empty() { table.config().emergency_fallback.clone() } else { own }
     }
 
-    /// The part of that which the office's routes name. An address comes before the trunks.
+    /// The next hops that the office's own routes give an emergency call: an address, then trunks.
     fn own_hops(&self, table: &B2bua, number: &str, domain: &str) -> Vec<String> {
         let Some(b2bua) = &self.b2bua else { return Vec::new() };
         let place = table.place_of(&Uri::sip(Some(number), domain, None));

@@ -1,6 +1,6 @@
 //! Stores the emergency calls that leave, and ends their hour at a new password (decision 73).
 //!
-//! These changes have places of their own, so that no flood of feature codes crowds them out.
+//! These writes have their own in-flight limit, so that no flood of feature codes crowds them out.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -50,7 +50,7 @@ impl CallBacks {
         }
     }
 
-    /// Whether a call itself reports, and none of its applications.
+    /// Whether a question reports an emergency call. Applications may not send such a report.
     pub(super) fn is_told(question: &Question) -> bool {
         matches!(&question.whom, Whom::Service { service, .. } if service == call_back::NAME)
             && question.application.is_empty()
