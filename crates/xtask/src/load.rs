@@ -27,7 +27,7 @@ use vocab::{CallKey, TokenSecret};
 use crate::tier::Client;
 use crate::tier::turns::{self, Took, Work};
 
-pub(crate) use originals::{ask, list, read, request};
+pub use originals::{ask, list, read, request};
 
 /// Time between two lines of progress.
 const TELL_EVERY: Duration = Duration::from_secs(2);
@@ -120,7 +120,7 @@ impl Options {
 }
 
 /// The secret of 64 hexadecimal digits.
-pub(crate) fn secret(text: &str) -> Option<TokenSecret> {
+pub fn secret(text: &str) -> Option<TokenSecret> {
     let (low, high) = text.split_at_checked(text.len() / 2)?;
     let mut bytes = [0; 32];
     bytes[..16].copy_from_slice(&CallKey::from_hex(low)?.0);
@@ -129,7 +129,7 @@ pub(crate) fn secret(text: &str) -> Option<TokenSecret> {
 }
 
 /// Clones on their way.
-pub(crate) struct Load {
+pub struct Load {
     secret: TokenSecret,
     name: String,
     originals: Vec<Record>,
@@ -145,19 +145,20 @@ pub(crate) struct Load {
 }
 
 /// What a load came to.
-pub(crate) struct Loaded {
+pub struct Loaded {
     clones: u64,
     there: u64,
     originals: usize,
     /// Of the sections of one record, on average.
-    pub(crate) record_bytes: u64,
-    pub(crate) took: Duration,
+    pub record_bytes: u64,
+    /// How long the load has taken.
+    pub took: Duration,
     first: CallKey,
 }
 
 impl Load {
     /// `clones` of `originals`, named `name`.
-    pub(crate) fn new(
+    pub fn new(
         secret: TokenSecret,
         name: &str,
         originals: Vec<Record>,
@@ -191,17 +192,17 @@ impl Load {
     }
 
     /// The key of a clone. Keys of real calls come from the same hash.
-    pub(crate) fn key(secret: &TokenSecret, name: &str, clone: u64) -> CallKey {
+    pub fn key(secret: &TokenSecret, name: &str, clone: u64) -> CallKey {
         secret.call_key(&[b"clone", name.as_bytes(), &clone.to_be_bytes()])
     }
 
     /// Which of `originals` a clone's key stands for.
-    pub(crate) fn original(key: CallKey, originals: usize) -> usize {
+    pub fn original(key: CallKey, originals: usize) -> usize {
         usize::from(key.0[15]) % originals.max(1)
     }
 
     /// Puts the clones, at most `depth` at a time.
-    pub(crate) fn run(&mut self, client: &mut Client, depth: usize) -> Result<Loaded, String> {
+    pub fn run(&mut self, client: &mut Client, depth: usize) -> Result<Loaded, String> {
         self.began_at = Instant::now();
         turns::run(client, depth, self)?;
         let bytes: usize = self.originals.iter().map(Record::body_bytes).sum();

@@ -4,7 +4,7 @@
 //! binutils, but no root. Deliberately absent: a source package, and signatures.
 
 mod notices;
-mod pgo;
+pub(crate) mod pgo;
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;

@@ -16,7 +16,7 @@ const OF_PACKAGE: [&str; 6] = [
 ];
 
 /// `cargo` as a shell would start it, so that both share what they have built.
-pub(crate) fn cargo_command() -> Command {
+pub fn cargo_command() -> Command {
     let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     for name in OF_PACKAGE {
         command.env_remove(name);
@@ -25,7 +25,7 @@ pub(crate) fn cargo_command() -> Command {
 }
 
 /// Runs `cargo` with `arguments` and then `more`.
-pub(crate) fn cargo(root: &Path, arguments: &[&str], more: &[String]) -> Result<(), String> {
+pub fn cargo(root: &Path, arguments: &[&str], more: &[String]) -> Result<(), String> {
     let mut command = cargo_command();
     command.args(arguments).args(more).current_dir(root);
     finish(command)
@@ -33,20 +33,20 @@ pub(crate) fn cargo(root: &Path, arguments: &[&str], more: &[String]) -> Result<
 
 /// The same in place of this process, so that a signal to this process reaches what cargo runs.
 /// Returns only the reason why cargo did not start.
-pub(crate) fn become_cargo(root: &Path, arguments: &[&str], more: &[String]) -> String {
+pub fn become_cargo(root: &Path, arguments: &[&str], more: &[String]) -> String {
     let error = cargo_command().args(arguments).args(more).current_dir(root).exec();
     format!("cargo did not start: {error}")
 }
 
 /// Runs a command to its end; a status other than 0 is an error that names the command.
-pub(crate) fn finish(mut command: Command) -> Result<(), String> {
+pub fn finish(mut command: Command) -> Result<(), String> {
     let shown = show(&command);
     let status = command.status().map_err(|error| format!("`{shown}` did not start: {error}"))?;
     if status.success() { Ok(()) } else { Err(format!("`{shown}` failed: {status}")) }
 }
 
 /// Runs a command to its end and returns what it printed.
-pub(crate) fn capture(mut command: Command) -> Result<String, String> {
+pub fn capture(mut command: Command) -> Result<String, String> {
     let shown = show(&command);
     let output = command.output().map_err(|error| format!("`{shown}` did not start: {error}"))?;
     if !output.status.success() {

@@ -51,7 +51,7 @@ pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
     }
     let selection = match test {
         Some(test) => vec!["--test", test, "--"],
-        None if folder == "xtask" => vec!["--bin", folder, "--"],
+        None if folder == "benches" => vec!["--bin", folder, "--"],
         None => vec!["--lib", "--"],
     };
     let mut command = cargo(root, "test", &package, &selection);
@@ -68,7 +68,7 @@ fn package_in(root: &Path, folder: &str) -> Result<String, String> {
         return Err(format!("there is no crate `{folder}`: name a folder of crates/, like `call`"));
     }
     Ok(match folder {
-        "rehome" | "xtask" => folder.into(),
+        "rehome" | "xtask" | "benches" => folder.into(),
         _ => format!("rehome-{folder}"),
     })
 }

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use nix::unistd::Uid;
 
-use crate::{bench, install, manual, run, sdk, tidy};
+use crate::{install, instructions, manual, run, sdk, tidy};
 
 mod author;
 mod background;
@@ -158,6 +158,12 @@ const STEPS: &[Step] = &[
         what: "unit, flow, corpus and model tests",
         from: Form::Quick,
         run: unit::step,
+    },
+    Step {
+        name: "benches",
+        what: "unit tests of the benches",
+        from: Form::Full,
+        run: |run| run::cargo(run.root, &["test", "--locked", "-p=benches", "--bin=benches"], &[]),
     },
     Step {
         name: "relays",
@@ -323,7 +329,7 @@ fn build(root: &Path, full: bool) -> Result<(), String> {
 }
 
 fn count(run: &Run) -> Result<(), String> {
-    if !bench::instructions::step(run.root)? {
+    if !instructions::step(run.root)? {
         run.leave_out("no figure for this compiler, and no commit to compare with", "count");
     }
     Ok(())

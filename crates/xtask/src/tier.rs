@@ -7,7 +7,7 @@
 //! another site is put off. Beside real engines it therefore makes some deadlines late.
 
 mod link;
-pub(crate) mod turns;
+pub mod turns;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -34,7 +34,7 @@ const REPEAT_AFTER: Duration = Duration::from_secs(1);
 const READ_BYTES: usize = 64 * 1024;
 
 /// A replica's answer.
-pub(crate) type Answer = (ReplicaId, Reply);
+pub type Answer = (ReplicaId, Reply);
 
 /// An address and the link to it, while it stands.
 struct Peer {
@@ -45,7 +45,7 @@ struct Peer {
 }
 
 /// The links to one site's state processes.
-pub(crate) struct Client {
+pub struct Client {
     secret: TokenSecret,
     hello: TierFrame,
     peers: BTreeMap<SocketAddr, Peer>,
@@ -60,7 +60,7 @@ pub(crate) struct Client {
 
 impl Client {
     /// A client that knows `addresses`; it dials with its first [`Self::poll`].
-    pub(crate) fn new(secret: TokenSecret, addresses: &[SocketAddr], name: &str) -> Self {
+    pub fn new(secret: TokenSecret, addresses: &[SocketAddr], name: &str) -> Self {
         // It gives batches back unread, and is not to change how they are written for engines.
         let (version, dictionary) = (PROTOCOL_VERSION, dictionary::NEWEST);
         let hello = TierFrame::Hello {
@@ -91,19 +91,19 @@ impl Client {
     }
 
     /// The view of the partition that keeps a call.
-    pub(crate) fn view(&self, key: CallKey) -> Option<&PartitionView> {
+    pub fn view(&self, key: CallKey) -> Option<&PartitionView> {
         let slot = key.slot();
         self.views.iter().find(|view| view.slots.contains(slot))
     }
 
     /// A number for a turn or a question.
-    pub(crate) fn number(&mut self) -> u64 {
+    pub fn number(&mut self) -> u64 {
         self.numbers += 1;
         self.numbers
     }
 
     /// Waits until `replicas` of every partition that owns slots are complete and linked.
-    pub(crate) fn wait_whole(&mut self, replicas: usize, patience: Duration) -> Result<(), String> {
+    pub fn wait_whole(&mut self, replicas: usize, patience: Duration) -> Result<(), String> {
         let deadline = Instant::now() + patience;
         while !self.is_whole(replicas) {
             if Instant::now() >= deadline {
@@ -125,7 +125,7 @@ impl Client {
     }
 
     /// What is known, for people.
-    pub(crate) fn story(&self) -> String {
+    pub fn story(&self) -> String {
         let peer = |(address, peer): (&SocketAddr, &Peer)| match &peer.link {
             Some(_) => format!("{address} is linked"),
             None => format!("{address}: {}", peer.problem),
@@ -139,7 +139,7 @@ impl Client {
     }
 
     /// Says a command to one replica; nothing while it cannot be reached.
-    pub(crate) fn command(&mut self, to: ReplicaId, partition: PartitionId, command: Command) {
+    pub fn command(&mut self, to: ReplicaId, partition: PartitionId, command: Command) {
         self.tell(to, &TierFrame::Command { partition, command, sent_us: 0 });
     }
 
@@ -152,11 +152,7 @@ impl Client {
 
     /// Sends what waits, waits for at most `patience`, and takes what came. `true` when a view is
     /// another, or a link: what waits for an answer may have to be said again.
-    pub(crate) fn poll(
-        &mut self,
-        patience: Duration,
-        heard: &mut Vec<Answer>,
-    ) -> Result<bool, String> {
+    pub fn poll(&mut self, patience: Duration, heard: &mut Vec<Answer>) -> Result<bool, String> {
         self.dial();
         self.ping();
         let (mut lost, mut ready) = (Vec::new(), Vec::new());
@@ -327,11 +323,7 @@ impl Client {
 
     /// Reads one record from its primary. It takes the call's lock and gives it back at once, so it
     /// waits for whoever has it.
-    pub(crate) fn get(
-        &mut self,
-        key: CallKey,
-        patience: Duration,
-    ) -> Result<Option<Record>, String> {
+    pub fn get(&mut self, key: CallKey, patience: Duration) -> Result<Option<Record>, String> {
         let (deadline, turn) = (Instant::now() + patience, self.number());
         let (mut asked_at, mut heard) = (None::<Instant>, Vec::new());
         loop {

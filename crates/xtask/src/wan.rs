@@ -38,7 +38,7 @@ use std::time::Duration;
 use clap::Args;
 use serde_json::{Value, json};
 
-pub(crate) use namespaces::find_ip;
+pub use namespaces::find_ip;
 
 use namespaces::Namespaces;
 use router::{Router, Signals};

@@ -20,7 +20,7 @@ pub(crate) const ORIGINALS_MAX: usize = 64;
 const ANSWER: Duration = Duration::from_secs(5);
 
 /// Keys of the active calls that the process at `admin` holds.
-pub(crate) fn list(admin: SocketAddr) -> Result<Vec<CallKey>, String> {
+pub fn list(admin: SocketAddr) -> Result<Vec<CallKey>, String> {
     let reply = ask(admin, &format!("/v1/calls?limit={ORIGINALS_MAX}"))?;
     let calls = reply["calls"].as_array().cloned().unwrap_or_default();
     let active = calls.iter().filter(|call| call["dormant"] == Value::Bool(false));
@@ -28,17 +28,12 @@ pub(crate) fn list(admin: SocketAddr) -> Result<Vec<CallKey>, String> {
 }
 
 /// What the process at `admin` answers to a `GET`.
-pub(crate) fn ask(admin: SocketAddr, path: &str) -> Result<Value, String> {
+pub fn ask(admin: SocketAddr, path: &str) -> Result<Value, String> {
     request(admin, "GET", path, "")
 }
 
 /// The same for any method, with a body of JSON.
-pub(crate) fn request(
-    admin: SocketAddr,
-    method: &str,
-    path: &str,
-    body: &str,
-) -> Result<Value, String> {
+pub fn request(admin: SocketAddr, method: &str, path: &str, body: &str) -> Result<Value, String> {
     let body = exchange(admin, method, path, body)
         .map_err(|error| format!("the admin API at {admin}: {error}"))?;
     serde_json::from_str(&body)
@@ -62,7 +57,7 @@ fn exchange(admin: SocketAddr, method: &str, path: &str, body: &str) -> std::io:
 }
 
 /// The records of `keys`, once all are steady.
-pub(crate) fn read(
+pub fn read(
     client: &mut Client,
     keys: &[CallKey],
     patience: Duration,

@@ -12,7 +12,7 @@ use crate::run;
 const WRAPPER: &str = "crates/xtask/src/package/rustc.sh";
 /// The loads are small, because the instrumented program is slow. Code that none of them runs is
 /// optimised for size.
-const TRAINING: &[&str] = &[
+pub const TRAINING: &[&str] = &[
     "call --only rehome --rate 100 --plateau 32 --seconds 4",
     "busy-hour --only rehome --part rest --phones 1000 --plateau 3 --seconds 23",
     "busy-hour --only rehome --part calls --rate 20 --plateau 32 --seconds 4",
@@ -111,16 +111,5 @@ mod tests {
         assert_eq!(llvm_major("release: 1.95.0\nLLVM version: 22.1.2\n"), Some(22));
         assert_eq!(llvm_major("Debian LLVM version 14.0.6\n"), Some(14));
         assert_eq!(llvm_major("Unknown command!"), None);
-    }
-
-    /// Only a release runs the training, which is too late to learn of a renamed option.
-    #[test]
-    fn the_benches_know_each_load_of_the_training() {
-        use clap::Parser as _;
-
-        for load in TRAINING {
-            let line = format!("bench {load} --rounds 1 --program rehome");
-            assert!(crate::bench::Cli::try_parse_from(line.split(' ')).is_ok(), "{line}");
-        }
     }
 }

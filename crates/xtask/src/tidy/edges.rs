@@ -283,6 +283,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     ("features", &["rehome", "test-support"]),
     // Its loads and benches speak to state processes as an engine does.
     ("xtask", &["vocab", "tier-protocol"]),
+    ("benches", &["vocab", "tier-protocol", "xtask"]),
 ];
 
 /// Crates without sockets, clocks, threads or randomness.

@@ -25,7 +25,7 @@ const PATIENCE: Duration = Duration::from_secs(30);
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 /// What is to be done with which calls.
-pub(crate) trait Work {
+pub trait Work {
     /// The next call; `None` when no more turns are to begin.
     fn next(&mut self) -> Option<CallKey>;
 
@@ -38,11 +38,11 @@ pub(crate) trait Work {
 
 /// How long the steps of a turn took, from the moment at which each was said.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Took {
+pub struct Took {
     /// Lock and get.
-    pub(crate) lock_get: Duration,
+    pub lock_get: Duration,
     /// The put, until everybody had it; `None` when nothing was put.
-    pub(crate) put: Option<Duration>,
+    pub put: Option<Duration>,
 }
 
 struct Turn {
@@ -56,7 +56,7 @@ struct Turn {
 }
 
 /// Takes turns, at most `depth` at a time, until the work has no more.
-pub(crate) fn run(client: &mut Client, depth: usize, work: &mut impl Work) -> Result<(), String> {
+pub fn run(client: &mut Client, depth: usize, work: &mut impl Work) -> Result<(), String> {
     let mut turns = Turns { client, open: BTreeMap::new(), over: 0 };
     let mut heard = Vec::new();
     let (mut over, mut moved_at, mut looked_at) = (0, Instant::now(), Instant::now());

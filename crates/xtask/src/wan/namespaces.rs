@@ -154,7 +154,7 @@ fn remove(ip: &Path, netns: &str) -> Result<(), String> {
 }
 
 /// The program `ip`, which is not on everybody's PATH.
-pub(crate) fn find_ip() -> Option<PathBuf> {
+pub fn find_ip() -> Option<PathBuf> {
     let path = std::env::var_os("PATH").unwrap_or_default();
     let folders = std::env::split_paths(&path).chain(["/usr/sbin".into(), "/sbin".into()]);
     folders.map(|folder| folder.join("ip")).find(|file| file.is_file())

@@ -10,8 +10,8 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use super::{at, write};
-use crate::bench::ports;
-use crate::bench::process::Server;
+use crate::ports;
+use crate::process::Server;
 
 const PATIENCE: Duration = Duration::from_secs(30);
 const OFFER: &str = "v=0\r\no=- 1 1 IN IP4 127.0.0.1\r\ns=-\r\nc=IN IP4 127.0.0.1\r\nt=0 0\r\n\
