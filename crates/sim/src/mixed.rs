@@ -131,20 +131,6 @@ pub fn run(
     if weather == Weather::Blackout {
         return blackout::run(seed, bug, shown);
     }
-    run_workloads(seed, weather, bug, shown, |cast| {
-        cast.setup.saves = true;
-        bills::cast(cast);
-    })
-}
-
-/// `finish` adds to the deployment and the workloads that the seed draws.
-fn run_workloads(
-    seed: u64,
-    weather: Weather,
-    bug: Option<Bug>,
-    shown: Option<Range<Duration>>,
-    finish: fn(&mut Cast<'_>),
-) -> Outcome {
     let (mut rng, layout, script) = draw(seed, weather);
     let mut draws = rng.fork();
     let mut cast = Cast::new(&mut draws, &layout, &script);
@@ -161,7 +147,8 @@ fn run_workloads(
     }
     // No draw decides this, so that a seed has the same faults with any number of engines.
     cast.setup.engines = if seed % 8 == 5 { 3 } else { 1 };
-    finish(&mut cast);
+    cast.setup.saves = true;
+    bills::cast(&mut cast);
     let Cast { setup, actors, .. } = cast;
     let net = net::Net::new(rng, layout, bug, shown);
     let mut outcome = world::Simulation::new(net, setup, actors, &script).run();

@@ -19,21 +19,31 @@ use super::talk::{Phase, Talk};
 use super::truth::PINGED_WITHIN;
 
 const SERVICE: &str = "books";
-const PREFIX: &str = "paid";
+/// What the numbers of charged calls begin with.
+pub(super) const PREFIX: &str = "paid";
 /// The application charges a unit after each such time.
 const UNIT: Duration = Duration::from_secs(13);
 /// A unit, or the end, is charged at most this late.
 const LATE_MAX: Duration = Duration::from_secs(25);
 
 pub(super) fn cast(cast: &mut Cast<'_>) {
-    cast.setup.chain.push(Deployed::of(Meter));
+    deploy(cast);
     for _ in 0..2 {
         cast.add(|cast, seat| {
             let mut talk = between_peers(cast, seat, PREFIX);
             talk.kind = "calls connected: through a charging application";
-            Charged { talk, books: BTreeMap::new(), due_at: None, is_settled: false }
+            charged(talk)
         });
     }
+}
+
+pub(super) fn deploy(cast: &mut Cast<'_>) {
+    cast.setup.chain.push(Deployed::of(Meter));
+}
+
+/// Joins a call to the service that keeps its books.
+pub(super) fn charged(talk: Talk) -> impl Actor {
+    Charged { talk, books: BTreeMap::new(), due_at: None, is_settled: false }
 }
 
 /// Reserves credit, charges each unit, and settles at the end.

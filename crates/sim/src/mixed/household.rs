@@ -38,6 +38,12 @@ pub(super) enum Step {
     Check,
     /// The previous step has had its time.
     Judge,
+    /// Registers the first contact for so many seconds; 0 removes it.
+    #[cfg(test)]
+    Register(u64),
+    /// Only lists the contacts.
+    #[cfg(test)]
+    List,
 }
 
 pub(super) struct Household {
@@ -200,6 +206,13 @@ impl Household {
                 return self.complain(stage, Rule::NotTold, "the box lacks the newest state");
             }
             Step::Judge | Step::Leave => return,
+            #[cfg(test)]
+            Step::Register(seconds) => {
+                self.registers = Some((0, seconds));
+                return self.register(stage.now, None);
+            }
+            #[cfg(test)]
+            Step::List => return self.register(stage.now, None),
         };
         let [registers, switches, sets] = chances.map(|it| self.rng.chance(it));
         let contact = (self.rng.below(CONTACTS), self.rng.pick(&[0, 0, 60, 3_600, 3_600]));

@@ -38,17 +38,21 @@ pub(super) fn cast(cast: &mut Cast<'_>) {
         cast.add(|cast, seat| {
             let mut talk = between_peers(cast, seat, PREFIX);
             talk.kind = "calls connected: through a relay";
-            talk.cover.needs_services = true;
-            let (seats, seen) = Default::default();
-            Relayed {
-                talk,
-                farm: farm.clone(),
-                seats,
-                seen,
-                mute_since: None,
-                look_at: Duration::ZERO,
-            }
+            relayed(talk, farm.clone())
         });
+    }
+}
+
+/// Makes the phones of a call complain when no relay of this farm carries their sound.
+pub(super) fn relayed(mut talk: Talk, farm: Rc<RefCell<Farm>>) -> impl Actor {
+    talk.cover.needs_services = true;
+    Relayed {
+        talk,
+        farm,
+        seats: [None, None],
+        seen: BTreeSet::new(),
+        mute_since: None,
+        look_at: Duration::ZERO,
     }
 }
 

@@ -37,6 +37,13 @@ pub(super) fn cast(cast: &mut Cast<'_>) {
     cast.add(Carrier::new);
 }
 
+/// Makes a carrier that has neither calls nor trouble, and only expects the trunk to register.
+#[cfg(test)]
+pub(super) fn registrar(cast: &mut Cast<'_>, seat: Seat, closing: Duration) -> Box<dyn Actor> {
+    let trouble = (Trouble::Silent, Range::default());
+    Box::new(Carrier { calls: Vec::new(), trouble, closing, ..Carrier::new(cast, seat) })
+}
+
 /// What the sites know of the account.
 #[derive(Debug)]
 pub(super) struct Account(pub(super) IpAddr);

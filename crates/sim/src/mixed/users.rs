@@ -34,6 +34,25 @@ pub(super) fn cast_late(cast: &mut Cast<'_>, at: Duration, kind: &'static str) {
     });
 }
 
+/// Makes users of the phones of a call. The called phones register at this time.
+#[cfg(test)]
+pub(super) fn registered(
+    cast: &mut Cast<'_>,
+    seat: Seat,
+    talk: Talk,
+    at: Duration,
+) -> Box<dyn Actor> {
+    for line in &talk.lines {
+        cast.setup.users.entry(line.agent.name.clone()).or_default();
+    }
+    let expires = Duration::from_secs(3_600);
+    let mut bindings = Vec::new();
+    for line in &talk.lines[1..] {
+        bindings.push(Binding::new(&line.agent.name, line.agent.local, seat, (at, expires)));
+    }
+    Box::new(Users { talk, bindings, heard_at: [None; 3], of_pbx: None })
+}
+
 /// One user calls another one.
 struct Users {
     talk: Talk,

@@ -37,6 +37,18 @@ pub(super) fn cast_at(cast: &mut Cast<'_>, puts: Vec<Duration>) {
     cast.add(|cast, seat| Watched { site: 0, ..Watched::new(cast, seat, OPENING, puts) });
 }
 
+/// Makes a box that subscribes at this time, and a program that PUTs as for [`cast_at`].
+#[cfg(test)]
+pub(super) fn watcher(
+    cast: &mut Cast<'_>,
+    seat: Seat,
+    at: Duration,
+    puts: Vec<Duration>,
+) -> Box<dyn Actor> {
+    deploy(cast);
+    Box::new(Watched { site: 0, ..Watched::new(cast, seat, at, puts) })
+}
+
 pub(super) fn deploy(cast: &mut Cast<'_>) {
     let (packages, domains) = (vec![UPDATE.to_owned()], vec![DOMAIN.to_owned()]);
     let notifier = Notifier { open: packages.clone(), packages, domains, ..Notifier::default() };
