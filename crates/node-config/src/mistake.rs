@@ -1,6 +1,7 @@
 //! How a mistake in the configuration is reported: where it is, what is wrong, and what to do.
 
 use std::fmt;
+use std::ops::Range;
 use std::sync::OnceLock;
 
 use toml::de::{DeTable, DeValue};
@@ -36,14 +37,24 @@ impl Mistake {
     /// A mistake of grammar or type, as the TOML reader found it.
     #[must_use]
     pub fn of_toml(file: &str, text: &str, error: &toml::de::Error) -> Self {
-        let span = error.span().filter(|span| text.is_char_boundary(span.start));
+        Self::at_span(file, text, error.message(), error.span())
+    }
+
+    /// The mistake that a message of TOML or serde means, at these bytes of a text.
+    pub(crate) fn at_span(
+        file: &str,
+        text: &str,
+        message: &str,
+        span: Option<Range<usize>>,
+    ) -> Self {
+        let span = span.filter(|span| text.is_char_boundary(span.start));
         let line = span.as_ref().map_or(0, |span| line_of_offset(text, span.start));
         let written = line.checked_sub(1).and_then(|index| text.lines().nth(index));
         if let Some((name, remedy)) = written.and_then(pasted_character) {
             let what = format!("this line has {name}");
             return Self { file: file.into(), line, what, remedy: remedy.into() };
         }
-        let mut what = error.message().trim().replace('\n', " ");
+        let mut what = message.trim().replace('\n', " ");
         let span = span.unwrap_or_default();
         let remedy = remedy_of(&what, key_before(&text[..span.start]));
         if what == "duplicate key"

@@ -5,11 +5,14 @@
 //! or value is put in. Otherwise a placeholder of the right type is put in, and no further mistakes
 //! are reported for that section.
 
+mod json;
+
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use serde_path_to_error::Segment;
 use toml::Spanned;
-use toml::de::{DeTable, DeValue, Deserializer};
+use toml::de::{DeTable, DeValue};
 
 use crate::file::File;
 use crate::mistake::{self, Mistake};
@@ -86,10 +89,10 @@ pub(super) fn read<'a>(
     let mut reader = Reader { file, text, top, mistakes, unsure, mended };
     for _ in 0..READINGS_MAX {
         let Some(table) = reader.top.get_ref().as_table() else { break };
-        let table = Spanned::new(reader.top.span(), table.clone());
         let is_sure = |section: &String| SELF_CONTAINED.contains(&section.as_str());
-        match typed(table.clone()) {
+        match typed(table) {
             Ok(config) if reader.unsure.iter().all(is_sure) => {
+                let table = Spanned::new(reader.top.span(), table.clone());
                 let Reader { mistakes, unsure, .. } = reader;
                 return Ok(Reading { config, table, mistakes, unsure });
             }
@@ -100,7 +103,7 @@ pub(super) fn read<'a>(
                     Segment::Seq { index } => Some(Step::Index(*index)),
                     Segment::Enum { .. } | Segment::Unknown => None,
                 });
-                let is_mended = reader.mend(path.collect(), error.inner()).is_some();
+                let is_mended = reader.mend(path.collect(), &error.inner().to_string()).is_some();
                 if !is_mended || reader.mistakes.len() >= MISTAKES_MAX {
                     break;
                 }
@@ -111,40 +114,49 @@ pub(super) fn read<'a>(
     Err(reader.mistakes)
 }
 
-/// The one place that reads a [`File`]. Each other kind of deserializer would make the compiler
-/// write the readers of all its sections once more.
-fn typed(table: Spanned<DeTable<'_>>) -> Result<File, serde_path_to_error::Error<toml::de::Error>> {
-    serde_path_to_error::deserialize(Deserializer::from(table))
+/// The one place that reads a [`File`]. It uses the deserializer of the objects, because each other
+/// kind would make the compiler write the readers of all sections again, and TOML's three times.
+fn typed(table: &DeTable<'_>) -> Result<File, serde_path_to_error::Error<serde_json::Error>> {
+    serde_path_to_error::deserialize(json::of_table(table))
 }
 
 impl Mistake {
     /// Like [`Self::of_toml`], and knows a line that would be right at the top of a configuration.
     #[must_use]
     pub fn of_configuration(file: &str, text: &str, error: &toml::de::Error) -> Self {
-        let mut mistake = Self::of_toml(file, text, error);
-        let line = text.lines().nth(mistake.line.saturating_sub(1)).unwrap_or_default();
-        let key = mistake.what.strip_prefix("unknown field `").and_then(|it| it.split('`').next());
+        Self::of_toml(file, text, error).with_hint_at_top(text)
+    }
+
+    fn with_hint_at_top(mut self, text: &str) -> Self {
+        let line = text.lines().nth(self.line.saturating_sub(1)).unwrap_or_default();
+        let key = self.what.strip_prefix("unknown field `").and_then(|it| it.split('`').next());
         // Missing keys are told last, so the line's own key and value have been accepted by then.
         if key.is_some_and(|key| line.trim_start().starts_with(key))
             && let Ok(alone) = DeTable::parse(line)
-            && typed(alone).is_err_and(|it| it.inner().message() == "missing field `site`")
+            && let Err(error) = typed(alone.get_ref())
+            && error.inner().to_string() == "missing field `site`"
         {
-            mistake.remedy = "move it above the first section".into();
+            self.remedy = "move it above the first section".into();
         }
-        mistake
+        self
     }
 }
 
 impl<'a> Reader<'a> {
     /// Notes a mistake, unless it comes of mending another one. `None` if it cannot be mended.
-    fn mend(&mut self, mut path: Vec<Step>, error: &toml::de::Error) -> Option<()> {
-        let message = error.message();
+    fn mend(&mut self, mut path: Vec<Step>, mut message: &str) -> Option<()> {
+        let span = self.span_of(&path);
+        if message.starts_with("invalid type")
+            && self.at(&path).is_some_and(|found| json::is_out_of_range(found.get_ref()))
+        {
+            message = "this number is out of range";
+        }
         let missing = message.strip_prefix("missing field `").and_then(|it| it.strip_suffix('`'));
         path.extend(missing.map(|key| Step::Key(key.into())));
         let is_ours = (0..=path.len()).any(|end| self.mended.contains_key(&path[..end]));
         // Only a text that is no variant makes serde list the variants, so the value becomes one.
         let text = self.text;
-        if message == "wanted string or table"
+        if message.ends_with("expected string or map")
             && !is_ours
             && let Some(found) = self.at(&path)
             && let Some(written) = text.get(found.span())
@@ -153,12 +165,13 @@ impl<'a> Reader<'a> {
             return Some(());
         }
         if !is_ours {
+            let mistake = Mistake::at_span(self.file, text, message, span);
             self.mistakes.push(match (missing, &path[..]) {
                 (Some(name), [_]) => {
                     let remedy = format!("add a section [{name}]");
-                    Mistake { remedy, ..Mistake::of_toml(self.file, self.text, error) }
+                    Mistake { remedy, ..mistake }
                 }
-                _ => Mistake::of_configuration(self.file, self.text, error),
+                _ => mistake.with_hint_at_top(text),
             });
         }
         if message.starts_with("unknown field") {
@@ -226,6 +239,11 @@ impl<'a> Reader<'a> {
         if let Some(Step::Key(section)) = path.first() {
             self.unsure.insert(section.clone());
         }
+    }
+
+    /// Where the text has the value at a path, or else the nearest one that holds it.
+    fn span_of(&mut self, path: &[Step]) -> Option<Range<usize>> {
+        (0..=path.len()).rev().find_map(|end| Some(self.at(&path[..end])?.span()))
     }
 
     fn at(&mut self, path: &[Step]) -> Option<&mut Spanned<DeValue<'a>>> {

@@ -146,7 +146,8 @@ impl Body {
     pub(crate) fn read<T: serde::de::DeserializeOwned>(&self) -> Result<T, Refusal> {
         let unreadable =
             |error: serde_json::Error| Refusal { status: 500, error: error.to_string() };
-        serde_json::from_str(&self.text).map_err(unreadable)
+        // Other answers are read from bytes, and `from_str` would compile each reader once more.
+        serde_json::from_slice(self.text.as_bytes()).map_err(unreadable)
     }
 
     pub(crate) fn metrics(

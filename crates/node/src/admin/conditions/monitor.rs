@@ -69,7 +69,7 @@ impl Monitor {
         if let Some(member) = config.member.as_ref().filter(|_| !config.role.is_of_site()) {
             let monitor = self.clone();
             followed::follow(member.home.join(CONDITIONS), move |text| {
-                let findings = serde_json::from_str(&text);
+                let findings = serde_json::from_slice(text.as_bytes());
                 monitor.seen().of_service = findings.unwrap_or_default();
             });
         }
@@ -78,7 +78,7 @@ impl Monitor {
             self.seen().disk = Some(DiskProbe::start(file, LOOK_EVERY));
             let monitor = self.clone();
             followed::follow(member.home.join(HOSTS), move |text| {
-                if let Ok(deployment) = serde_json::from_str(&text) {
+                if let Ok(deployment) = serde_json::from_slice(text.as_bytes()) {
                     monitor.seen().deployment = Some(deployment);
                 }
             });
