@@ -6,8 +6,9 @@ use std::process::{Command, Stdio};
 use super::process::PROGRAM;
 
 /// The commits that users may run, the oldest first.
-const RELEASED: [&str; 3] = ["29182a7", "93111ba", NEWEST];
-pub(crate) const NEWEST: &str = "90254af";
+const RELEASED: [&str; 4] = ["29182a7", "93111ba", RELEASE_0_3, RELEASE_0_4];
+pub(crate) const RELEASE_0_3: &str = "90254af";
+pub(crate) const RELEASE_0_4: &str = "7f95643";
 /// The variable that names the program of the first release.
 const OLDEST: &str = "REHOME_OLDEST";
 /// The variable that names the program of any release.
@@ -29,9 +30,9 @@ pub(crate) fn oldest() -> PathBuf {
     named(OLDEST).unwrap_or_else(|| build(RELEASED[0]))
 }
 
-/// The program of the last release.
-pub(crate) fn newest() -> PathBuf {
-    named(OLDER).unwrap_or_else(|| build(NEWEST))
+/// The program of this release, unless `REHOME_OLDER` names another one.
+pub(crate) fn program(commit: &str) -> PathBuf {
+    named(OLDER).unwrap_or_else(|| build(commit))
 }
 
 fn named(variable: &str) -> Option<PathBuf> {

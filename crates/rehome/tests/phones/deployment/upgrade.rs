@@ -145,7 +145,17 @@ fn replace(world: &mut World<'_>, host: usize, program: &Path) {
 #[test]
 #[ignore = "needs the released programs: it builds them, unless REHOME_OLDER names one"]
 fn d42_d43_a_deployment_of_the_last_release_is_upgraded_under_calls_and_rolled_back() {
-    let old = older::newest();
+    upgrade_and_roll_back(older::RELEASE_0_4);
+}
+
+#[test]
+#[ignore = "needs the released programs: it builds them, unless REHOME_OLDER names one"]
+fn d42_d43_a_deployment_of_release_0_3_is_upgraded_under_calls_and_rolled_back() {
+    upgrade_and_roll_back(older::RELEASE_0_3);
+}
+
+fn upgrade_and_roll_back(commit: &str) {
+    let old = older::program(commit);
     let version = Command::new(&old).arg("--version").output().expect("the release starts");
     let lacks_objects = !version.stdout.starts_with(b"rehome 0.4");
     office::test("deployment_upgrade", |stage| {
