@@ -207,6 +207,19 @@ impl Machine {
         self.run(&mut self.command(line))
     }
 
+    /// Runs a command as a page prints it, and returns all its output. A host without a booted
+    /// Debian has no shell of its own, so it takes only `sudo rehome`.
+    pub(super) fn enter(&self, command: &str) -> String {
+        if let Some(system) = &self.system {
+            return system.run(command);
+        }
+        let line = command.strip_prefix("sudo rehome ").expect("the command is one of Rehome");
+        let ran = self.rehome(&line.replace('\'', ""));
+        let printed = ran.printed();
+        ran.succeeded();
+        printed
+    }
+
     /// Drops what these matches of nftables say, on its way in and out; nothing else.
     pub(super) fn block(&self, matches: &[&str]) {
         let rules: String = matches.iter().map(|it| format!("{it} drop\n")).collect();

@@ -1,9 +1,10 @@
 //! Three rented machines without BGP. Each host in turn loses its power and stays off, while people
 //! hold, transfer, hang up, call and are called. Each loss prints a row of the manual's table.
 
-pub(super) mod bills;
+mod bills;
 pub(super) mod cloud;
 mod growth;
+pub(super) mod guide;
 mod keepalived;
 mod pair;
 mod upkeep;
@@ -27,7 +28,7 @@ const REACTS_WITHIN: Duration = Duration::from_secs(2);
 const TTL: Duration = Duration::from_secs(10);
 /// A bill begins with the callee's answer. That reaches the caller after the relay and the backup
 /// site have had it, and a dead one of those is waited for 1 s and 0.3 s.
-pub(super) const BILL_OFF_MAX: Duration = Duration::from_millis(1_500);
+const BILL_OFF_MAX: Duration = Duration::from_millis(1_500);
 
 const A: usize = 0;
 const B: usize = 1;

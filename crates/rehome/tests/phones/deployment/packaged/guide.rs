@@ -9,27 +9,22 @@ use serde_json::json;
 use super::RESTARTS;
 use crate::deployment::SOON;
 use crate::deployment::machine::Fault;
-use crate::deployment::rented::cloud::{self, Account, Cloud, Recipe};
-use crate::deployment::rented::{BILL_OFF_MAX, bills};
-use crate::ear::Ear;
+use crate::deployment::rented::cloud::{Cloud, Recipe};
+use crate::deployment::rented::guide::{
+    SOFTPHONE, connect, first_customer, follow, hang_up, last_words,
+};
 use crate::harness::process::PROGRAM;
 use crate::harness::program::assert_has;
 use crate::harness::stage::Stage;
 use crate::harness::system::System;
-use crate::harness::{let_pass, packages, page, try_wait_for, wait_until};
-use crate::network::{CARRIER, Line, TRUNK};
-use crate::office::{self, hear_each_other};
-use crate::phone::{Call, Event, Kind, Phone};
+use crate::harness::{let_pass, packages, page, wait_until};
+use crate::office;
 use crate::script::{Script, node, sdk};
 
 const README: &str = include_str!("../../../../../../README.md");
 const THREE_VMS: &str = include_str!("../../../../../../docs/guide/three-machines.md");
-const CUSTOMER: &str = include_str!("../../../../../../docs/guide/onboarding.md");
-const SOFTPHONE: Account = Account::Udp(Kind::Baresip);
 /// The page says to hang up so long after the loss.
 const HANG_UP_AFTER: Duration = Duration::from_secs(3);
-/// These commands only look, so a reader repeats them until they show what is due.
-const LOOKS: [&str; 3] = ["rehome watch", "rehome calls", "rehome legs"];
 
 fn rent(stage: &Stage) -> Cloud<'_> {
     packages::provide_new(stage);
@@ -45,55 +40,7 @@ fn system<'a>(cloud: &'a Cloud<'_>, name: &str) -> &'a System {
     host.system.as_ref().expect("it runs")
 }
 
-/// The last word of each line that begins so.
-fn last_words(printed: &str, start: &str) -> Vec<String> {
-    let lines = printed.lines().filter(|line| line.starts_with(start));
-    lines.filter_map(|line| line.rsplit(' ').next()).map(String::from).collect()
-}
-
-/// Runs the commands below a heading, each at its hosts, and returns all that they print.
-fn follow(cloud: &Cloud<'_>, text: &str, heading: &str) -> String {
-    let mut all = String::new();
-    for step in page::steps(text, heading) {
-        let (command, names) = step.command.split_once("# at ").expect("it names its hosts");
-        for name in names.split(" and ") {
-            let token = last_words(&all, &format!("  at {name}:")).concat();
-            let command = command.replace("TOKEN", &token);
-            let only_looks = LOOKS.iter().any(|look| command.contains(look));
-            let mut printed = String::new();
-            try_wait_for(3 * SOON, || {
-                printed = system(cloud, name).run(&command);
-                if only_looks && !step.shows(&printed) {
-                    let_pass(Duration::from_secs(1));
-                    return None;
-                }
-                Some(())
-            });
-            println!("{name}$ {command}\n{printed}");
-            step.assert_shows(&printed);
-            all += &printed;
-        }
-    }
-    all
-}
-
-fn connect(caller: &mut Phone, number: &str, callee: &mut Phone) -> [Call; 2] {
-    let dialled = caller.call(number).expect("it dials");
-    let taken = callee.new_call(Event::Incoming).expect("it rings");
-    callee.tell("answer", taken).expect("it answers");
-    caller.wait(Event::Talking, dialled).expect("it is connected");
-    hear_each_other(caller, callee).expect("the call has sound");
-    [dialled, taken]
-}
-
-fn hang_up(caller: &mut Phone, callee: &mut Phone, [dialled, taken]: [Call; 2]) {
-    hear_each_other(caller, callee).expect("the call still has sound");
-    caller.tell("hang up", dialled).expect("it hangs up");
-    callee.wait(Event::Ended, taken).expect("the other phone is told");
-}
-
-fn power_on(cloud: &mut Cloud<'_>) {
-    cloud.hosts[0].recover(Fault::Killed);
+fn wait_until_all_is_well(cloud: &Cloud<'_>) {
     wait_until("host a to rejoin", 4 * SOON, || {
         let_pass(Duration::from_secs(1));
         let seen = cloud.json(1, "watch --once");
@@ -126,62 +73,12 @@ fn three_vms(cloud: &mut Cloud<'_>) {
     take_picture(cloud);
     hang_up(&mut alice, &mut bob, call);
     follow(cloud, THREE_VMS, "8. Hang up");
-    power_on(cloud);
-    // The two phones stay registered meanwhile.
-    first_customer(cloud);
-}
-
-fn first_customer(cloud: &mut Cloud<'_>) {
-    let _spare = cloud::start_carrier(cloud.stage, "spare", TRUNK, cloud::EDGES);
-    let at_carrier = Ear::at(CARRIER.ip());
-    let at_spare = Ear::at(TRUNK.ip());
-    follow(cloud, CUSTOMER, "1. Add a second carrier");
-    let password = last_words(&follow(cloud, CUSTOMER, "2. Add the customer"), "password").concat();
-    let mut desk = cloud.log_in(SOFTPHONE, "11", "acme.example", &password);
-
-    let mut caller = cloud.outsider("+49405551235");
-    let call = connect(&mut caller, "+493055500", &mut desk);
-    hang_up(&mut caller, &mut desk, call);
-
-    let settings = json!({ "proxy": TRUNK });
-    let mut far =
-        office::phone(cloud.stage, (Kind::Baresip, "+49405551236", Line::Open), &settings);
-    far.shows(Event::Registered).expect("it logs in");
-    // The first carrier is silent for this call's INVITE, which is longer than an OPTIONS.
-    let invites = format!("ip daddr {} udp length > 700", CARRIER.ip());
-    cloud.hosts.iter().for_each(|host| host.block(&[&invites]));
-    let call = connect(&mut desk, "0405551236", &mut far);
-    hang_up(&mut desk, &mut far, call);
-    cloud.hosts.iter().for_each(|host| host.block(&[]));
+    cloud.hosts[0].recover(Fault::Killed);
+    wait_until_all_is_well(cloud);
     assert_has(&cloud.hosts[2].rehome("drill --move").succeeded(), &["has left the records"]);
-
-    let mut callee = cloud.outsider("+49405551234");
-    let call = connect(&mut desk, "0405551234", &mut callee);
-    cloud.hosts[0].suffer(Fault::Killed);
-    let_pass(HANG_UP_AFTER);
-    hang_up(&mut desk, &mut callee, call);
-    assert_eq!(cloud.hosts[1].rehome("legs --from 1h").status.code(), Some(3));
-    power_on(cloud);
-
-    let bill = follow(cloud, CUSTOMER, "3. Write the bill");
-    assert_billed(&bill, &caller.user, "carrier", &at_carrier);
-    assert_billed(&bill, &far.user, "spare", &at_spare);
-    assert_billed(&bill, &callee.user, "carrier", &at_carrier);
-}
-
-/// The bill has one answered leg with this number, as long as the carrier's packets say.
-fn assert_billed(bill: &str, number: &str, trunk: &str, carrier: &Ear) {
-    let rows: Vec<Vec<&str>> = bill.lines().map(|line| line.split(',').collect()).collect();
-    let head = rows.iter().find(|row| row[0] == "begun").expect("the columns are named");
-    let column = |name: &str| head.iter().position(|it| *it == name).expect("it is a column");
-    let is_billed = |row: &&Vec<&str>| row.contains(&number) && !row[column("answered")].is_empty();
-    let legs: Vec<_> = rows.iter().filter(is_billed).collect();
-    assert_eq!(legs.len(), 1, "{number} in\n{bill}");
-    assert_eq!(legs[0][column("trunk")], trunk);
-    let billed = Duration::from_millis(legs[0][column("duration_ms")].parse().expect("a number"));
-    let carried = bills::carried(carrier, number).expect("the carrier has seen the call");
-    println!("{number}: {billed:?} billed, {carried:?} carried");
-    assert!(billed.abs_diff(carried) <= BILL_OFF_MAX);
+    // The two phones stay registered meanwhile.
+    first_customer(cloud, 2);
+    wait_until_all_is_well(cloud);
 }
 
 #[test]

@@ -44,7 +44,7 @@ fn billed(cdr: &Value, since: SystemTime) -> Option<Duration> {
     at("ended_ms")?.duration_since(answered_at).ok()
 }
 
-pub(crate) fn carried(carrier: &Ear, number: &str) -> Option<Duration> {
+pub(super) fn carried(carrier: &Ear, number: &str) -> Option<Duration> {
     let first = |texts: &[&str]| carrier.timed_sip(texts).first().map(|(at, _)| *at);
     let answered_at = first(&["SIP/2.0 200", " INVITE\r\n", number])?;
     let ended_at = first(&["BYE sip:", number]).unwrap_or_else(SystemTime::now);

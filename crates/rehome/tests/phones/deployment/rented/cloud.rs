@@ -9,6 +9,7 @@ use rcgen::SanType;
 use serde_json::{Value, json};
 
 use super::keepalived::{self, Keepalived};
+use crate::deployment::SOON;
 use crate::deployment::machine::{Fault, Machine};
 use crate::deployment::mover::{Zone, allow, script};
 use crate::deployment::world::run_block;
@@ -275,8 +276,14 @@ impl<'a> Cloud<'a> {
 
     /// A phone in the carrier's network.
     pub(crate) fn outsider(&self, number: &str) -> Phone {
-        let settings = json!({ "proxy": CARRIER });
+        self.outsider_at(CARRIER, number)
+    }
+
+    /// A phone in the network of the carrier that has this address.
+    pub(super) fn outsider_at(&self, carrier: SocketAddr, number: &str) -> Phone {
+        let settings = json!({ "proxy": carrier });
         let mut phone = office::phone(self.stage, (Kind::Baresip, number, Line::Open), &settings);
+        phone.patience = SOON;
         phone.shows(Event::Registered).expect("it logs in");
         phone
     }
