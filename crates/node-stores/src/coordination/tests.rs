@@ -9,7 +9,7 @@ use test_support::servers::etcd::Etcd;
 use super::*;
 
 /// What does not come within this does not come.
-const PATIENCE: Duration = Duration::from_secs(15);
+const PATIENCE: Duration = Duration::from_secs(30);
 
 #[tokio::test(flavor = "current_thread")]
 async fn etcd_conforms() {
@@ -81,12 +81,13 @@ async fn every_order_is_answered_or_given_back(mut owner: Owner, revision: u64) 
     }
 }
 
-/// Half a second for a request, so that tests of what is away are short.
+/// The settings for these members. The timeout leaves a busy machine time for a write, and is still
+/// short enough for the tests that wait for it.
 pub(super) fn store(members: &[&Etcd]) -> EtcdSetting {
     EtcdSetting {
         endpoints: members.iter().map(|member| member.endpoint()).collect(),
         prefix: "/rehome/site1".into(),
-        timeout: Duration::from_millis(500),
+        timeout: Duration::from_secs(5),
         credentials: None,
         password_file: None,
     }

@@ -17,7 +17,7 @@ use test_support::scratch::Scratch;
 
 use super::*;
 use conformance::Ground;
-use desk::{SOON, timeout};
+use desk::{AWAITED_TIMEOUT, SOON, TIMEOUT};
 use server::PostgresServer;
 
 struct SqliteGround(Scratch);
@@ -37,7 +37,7 @@ impl SqliteGround {
 impl Ground for SqliteGround {
     fn settings(&self, site: u16) -> Settings {
         let place = Location::Sqlite(self.file(site));
-        Settings { site: SiteId(site), place, pool: 4, timeout: timeout() }
+        Settings { site: SiteId(site), place, pool: 4, timeout: TIMEOUT }
     }
 
     fn run(&self, site: u16, sql: &str) {
@@ -70,13 +70,13 @@ fn sqlite_waits_for_another_process_that_opens_a_new_file() {
         assert!(desk::Desk::try_open(&settings).is_err());
         assert!(began.elapsed() >= settings.timeout);
     });
-    desk::Desk::open(&settings);
+    desk::Desk::open(&ground.settings(1));
 }
 
 impl Ground for PostgresServer {
     fn settings(&self, site: u16) -> Settings {
         let place = Location::Postgres { url: Box::new(self.config()), password_file: None };
-        Settings { site: SiteId(site), place, pool: 4, timeout: timeout() }
+        Settings { site: SiteId(site), place, pool: 4, timeout: TIMEOUT }
     }
 
     fn run(&self, site: u16, sql: &str) {

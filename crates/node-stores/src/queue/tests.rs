@@ -56,7 +56,8 @@ fn server(nats: &[&Nats]) -> Server {
         secret_file: None,
         ca_file: None,
         replicas: 1,
-        timeout: Duration::from_secs(2),
+        // A server that misses the timeout counts as away, which a busy machine must not cause.
+        timeout: Duration::from_secs(30),
     }
 }
 

@@ -195,9 +195,7 @@ async fn a_user_is_authenticated_and_again_when_the_token_is_over() {
     let with = |credentials: Option<(&str, &str)>| {
         let credentials =
             credentials.map(|(user, password)| (user.into(), Secret(password.into())));
-        // A password takes etcd a while, on purpose, and longer on a busy machine.
-        let timeout = Duration::from_secs(2);
-        EtcdSetting { credentials, timeout, ..store(&[&etcd]) }
+        EtcdSetting { credentials, ..store(&[&etcd]) }
     };
     for wrong in [None, Some(("root", "wrong")), Some(("nobody", "pass"))] {
         let mut one = Owner::start(with(wrong));
@@ -220,7 +218,9 @@ async fn a_user_is_authenticated_and_again_when_the_token_is_over() {
 async fn a_cluster_of_three_goes_on_without_one() {
     let scratch = Scratch::new("cluster");
     let mut members = Etcd::cluster(scratch.path(), 3);
-    let all = store(&members.iter().collect::<Vec<_>>());
+    let mut all = store(&members.iter().collect::<Vec<_>>());
+    // This test waits for many timeouts, and repeats each write that a busy machine has failed.
+    all.timeout = Duration::from_secs(1);
     let mut one = Owner::start(all.clone());
     // The other begins at another member.
     let mut turned = all;

@@ -64,7 +64,7 @@ fn what_a_killed_server_acknowledged_is_there_when_it_is_back() {
 #[test]
 fn a_server_that_hangs_refuses_in_time() {
     let server = PostgresServer::start("database_hangs");
-    let mut desk = Desk::open(&settings(&server));
+    let mut desk = Desk::open(&Settings { timeout: AWAITED_TIMEOUT, ..settings(&server) });
     desk.store((0..50).map(|number| row(number, put(1))).collect());
     server.signal_all("-STOP");
     let since = std::time::Instant::now();
@@ -106,7 +106,7 @@ fn a_server_that_hangs_refuses_in_time() {
 #[test]
 fn a_store_that_was_given_up_does_not_come_after_the_removal() {
     let server = PostgresServer::start("database_late");
-    let mut desk = Desk::open(&settings(&server));
+    let mut desk = Desk::open(&Settings { timeout: AWAITED_TIMEOUT, ..settings(&server) });
     let old = server.sessions();
     assert_eq!(old.len(), 4);
     old.iter().for_each(|pid| server::send("-STOP", pid));

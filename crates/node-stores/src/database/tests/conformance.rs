@@ -202,10 +202,7 @@ fn views(ground: &dyn Ground, site: u16) {
 
 fn clears(ground: &dyn Ground, site: u16) {
     const ROWS: u64 = 12_000;
-    // On a slow machine, one statement for hundreds of runs of slots takes more than a second.
-    let mut settings = ground.settings(site);
-    settings.timeout *= 10;
-    let mut desk = Desk::open(&settings);
+    let mut desk = Desk::open(&ground.settings(site));
     let of = |number, view| Row { view: ViewNumber(view), ..row(number, put(1)) };
     desk.clear(SlotSet::ALL, VIEW);
     let view = |number: u64| if number.is_multiple_of(6) { 8 } else { 7 };
@@ -377,7 +374,7 @@ fn full(ground: &dyn Ground, site: u16) {
 }
 
 fn locked(ground: &dyn Ground, site: u16) {
-    let mut desk = Desk::open(&ground.settings(site));
+    let mut desk = Desk::open(&Settings { timeout: AWAITED_TIMEOUT, ..ground.settings(site) });
     desk.store(vec![row(1, put(1))]);
     ground.hold(site, "UPDATE record SET put_at = put_at", &mut || {
         desk.order(Command::Store { rows: vec![row(1, put(2))] });

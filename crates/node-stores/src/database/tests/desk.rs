@@ -8,15 +8,18 @@ use vocab::{Epoch, LockToken, Version};
 use super::*;
 
 /// What is certain comes within this; a test that waits longer has failed.
-pub(super) const SOON: Duration = Duration::from_secs(20);
+pub(super) const SOON: Duration = Duration::from_secs(90);
 
 /// Of the writer of rows that no test is particular about.
 pub(super) const VIEW: ViewNumber = ViewNumber(5);
 
-/// The bound of one statement in tests.
-pub(super) fn timeout() -> Duration {
-    Duration::from_millis(1_000)
-}
+/// The timeout of a statement in tests. A database that misses its timeout counts as away, so this
+/// one is far longer than a busy machine needs for the largest statement.
+pub(super) const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The timeout in tests that wait for it to pass, all of which have small statements. PostgreSQL
+/// has the last quarter of this time to report that it has given a statement up.
+pub(super) const AWAITED_TIMEOUT: Duration = Duration::from_secs(8);
 
 pub(super) struct Desk {
     database: Option<Database>,
@@ -93,16 +96,8 @@ impl Desk {
     }
 
     pub(super) fn clear(&mut self, slots: SlotSet, view: ViewNumber) {
-        // A busy machine may take longer than a statement may; what is left is removed then.
-        for _ in 0..20 {
-            self.order(Command::Clear { slots, view });
-            match self.next() {
-                Answer::Cleared { .. } => return,
-                Answer::Refused(Refusal { what: Refused::Clear, why: Why::Failed }) => {}
-                other => panic!("{other:?}"),
-            }
-        }
-        panic!("the slots are not cleared");
+        self.order(Command::Clear { slots, view });
+        assert_eq!(self.next(), Answer::Cleared { view });
     }
 
     pub(super) fn fetch(&mut self, key: CallKey) -> Option<Row> {

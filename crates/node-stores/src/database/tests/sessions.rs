@@ -19,7 +19,7 @@ fn what_others_do_to_a_server_harms_no_order() {
 
 fn a_row_that_is_written_while_slots_are_cleared_hides_no_other(server: &PostgresServer) {
     const ROWS: u64 = 3 * CLEAR_ROWS.cast_unsigned();
-    let mut desk = Desk::open(&Settings { timeout: desk::SOON, ..server.settings(1) });
+    let mut desk = Desk::open(&server.settings(1));
     desk.store((0..ROWS).map(|number| row(number, put(1))).collect());
     let waits = "SELECT count(*) FROM pg_stat_activity
                  WHERE application_name LIKE 'rehome site %' AND wait_event_type = 'Lock'";

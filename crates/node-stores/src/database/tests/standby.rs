@@ -38,7 +38,7 @@ fn a_standby_is_not_taken_for_the_database_until_it_is_promoted() {
     let mut url = standby.config();
     url.host("127.0.0.1").port(primary.port());
     let place = Location::Postgres { url: Box::new(url), password_file: None };
-    let settings = Settings { place, ..primary.settings(1) };
+    let settings = Settings { place, timeout: AWAITED_TIMEOUT, ..primary.settings(1) };
 
     let mut desk = Desk::open(&settings);
     desk.store((0..ROWS).map(|number| row(number, put(1))).collect());

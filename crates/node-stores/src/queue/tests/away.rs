@@ -34,9 +34,9 @@ pub(super) fn of(server: &Server) -> Settings {
     Settings { place: Location::Nats(Box::new(server.clone())), ..bounds(1) }
 }
 
-/// One whose silence is noticed soon.
+/// The settings of tests that may wait for the timeout, because their server hangs or dies.
 fn quick(nats: &Nats) -> Settings {
-    of(&Server { timeout: Duration::from_millis(1_500), ..server(&[nats]) })
+    of(&Server { timeout: Duration::from_secs(5), ..server(&[nats]) })
 }
 
 /// A killed server is reported twice: when its connection breaks, and when the next one is refused.
