@@ -1,4 +1,4 @@
-# At each tag like v0.2.0: runs the tests, builds the Debian package and the container image, and
+# At each tag like v0.2.0: runs all tests, builds the Debian package and the container image, and
 # publishes them with their checksums as a release. A tag like v0.2.0-rc1 gives a pre-release.
 #
 # The image is also pushed if the repository has the variable IMAGE_REGISTRY (a registry's host) and
@@ -15,6 +15,12 @@ permissions:
 jobs:
   test:
     uses: ./.github/workflows/test.yml
+
+  full:
+    uses: ./.github/workflows/full.yml
+
+  simulate:
+    uses: ./.github/workflows/simulate.yml
 
   package:
     runs-on: ubuntu-latest
@@ -37,7 +43,7 @@ jobs:
           if-no-files-found: error
 
   publish:
-    needs: [test, package]
+    needs: [test, full, simulate, package]
     runs-on: ubuntu-latest
     permissions:
       contents: write

@@ -1,11 +1,12 @@
 # Runs the simulator each night with seeds that no run has had. The log names the command that
-# replays each violation.
+# replays each violation. For a tag, release.yml calls this workflow.
 name: simulate
 
 on:
   schedule:
     - cron: "17 2 * * *"
   workflow_dispatch:
+  workflow_call:
 
 permissions:
   contents: read

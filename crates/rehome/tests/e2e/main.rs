@@ -57,7 +57,6 @@ mod shared_users;
 mod signals;
 mod site_file;
 mod site_health;
-mod site_killed;
 mod site_killed_ringing;
 mod site_links;
 mod slow_callback;

@@ -4,6 +4,8 @@ use super::{Form, lists};
 
 /// The variable that names the folder of the torture messages.
 pub(super) const CORPORA: &str = "REHOME_CORPORA";
+/// The variable that names a [`Shard`].
+pub(super) const SHARD: &str = "REHOME_SHARD";
 
 /// One test of a test program.
 pub(super) struct Case {
@@ -46,10 +48,37 @@ impl Case {
             return Some(("simulated here, and real with --full".into(), entry));
         }
         if let Some((entry, _)) = self.find(lists::LONG) {
-            return Some(("takes minutes, and runs with --full".into(), entry));
+            return Some(("another test stands in, and it runs with --full".into(), entry));
         }
         let (entry, what) = self.find(lists::NOT_QUICK).filter(|_| form == Form::Quick)?;
         Some((format!("needs {what}"), entry))
+    }
+}
+
+/// The part of the end-to-end tests that one of several machines runs.
+pub(super) struct Shard {
+    /// The number of this machine, from 1.
+    number: usize,
+    count: usize,
+}
+
+impl Shard {
+    /// Reads `REHOME_SHARD`. Without that variable, the shard has all tests.
+    pub(super) fn from_environment() -> Result<Self, String> {
+        let text = std::env::var(SHARD).unwrap_or_else(|_| "1/1".into());
+        Self::parse(&text).ok_or_else(|| format!("{SHARD} is `{text}`, and not a part like `2/6`"))
+    }
+
+    fn parse(text: &str) -> Option<Self> {
+        let (number, count) = text.split_once('/')?;
+        let number = number.parse().ok()?;
+        let count = count.parse().ok()?;
+        (1..=count).contains(&number).then_some(Self { number, count })
+    }
+
+    /// Deals the tests out in turn, because neighbours take similar times.
+    pub(super) fn select<T>(&self, all: Vec<T>) -> Vec<T> {
+        all.into_iter().skip(self.number - 1).step_by(self.count).collect()
     }
 }
 
@@ -57,9 +86,8 @@ impl Case {
 pub(super) fn mistakes(all: &[Case]) -> Vec<String> {
     let placed = lists::FIRST.iter().chain(lists::LATE).chain(lists::LAST).map(|(entry, _)| *entry);
     let others = [lists::SIMULATED, lists::LONG, lists::PREREQUISITES, lists::NOT_QUICK].concat();
-    let entries = placed
-        .chain(others.iter().map(|it| it.0))
-        .chain([lists::UNIT_FIRST, lists::OF_CORPORA].concat());
+    let entries =
+        placed.chain(others.iter().map(|it| it.0)).chain(lists::OF_CORPORA.iter().copied());
     let stale = entries.filter(|entry| !all.iter().any(|case| case.is(entry)));
     let mut mistakes: Vec<_> = stale.map(|entry| format!("`{entry}` names no test")).collect();
     for (moved, stays) in [lists::SIMULATED, lists::LONG].concat() {

@@ -12,14 +12,9 @@ pub(super) const PLACES_BY_CPU: usize = 3;
 pub(super) const FIRST: &[(&str, usize)] = &[
     // Two dozen phones.
     ("real_phones", 3),
-    ("wall_clocks::", 2),
-    ("state_tier::two_partitions", 2),
-    ("disaster::", 1),
-    ("sweep::", 1),
-    ("upgrade::", 2),
     ("state_tier::", 2),
+    ("upgrade::", 2),
     ("tier_network::", 2),
-    ("wan_sites::", 2),
     ("night::the_shipped", 1),
     // A browser.
     ("console::", 2),
@@ -32,11 +27,11 @@ pub(super) const FIRST: &[(&str, usize)] = &[
 /// End-to-end tests that a busy machine can fail, and their places. They begin after the others,
 /// with only the simulator beside them, at idle priority. This list counts before [`FIRST`].
 pub(super) const LATE: &[(&str, usize)] = &[
-    // Their links are so slow, or cut for so long, that little is left of the timeouts.
-    ("wan_sites::d27", 2),
-    ("tier_network::d14", 2),
-    // A dozen processes each. An engine that waits for a processor loses calls to the other site.
-    ("soak::d55", 3),
+    // The hosts have the shipped timers. The longest tests begin first.
+    (THE_PAGE, 2),
+    (THE_GUIDE, 2),
+    (UPKEEP, 2),
+    // These tests have a dozen processes, and an engine that waits for a processor loses calls.
     ("many_sites::", 3),
     ("wan_sites::d30", 3),
     // A backup site that waits 300 ms for a processor protects no call.
@@ -56,69 +51,123 @@ pub(super) const LAST: &[(&str, usize)] = &[
     ("relayed::", 8),
     // A browser and ten phones make sound in real time.
     ("connected::", 8),
-    // All its boxes must subscribe at site 1. On a busy machine, some end up at site 2.
-    ("boxes::", 8),
-    // It judges how fast calls are set up while very many others wake.
-    ("bulk_wake::d32", 5),
     // It judges what engines do within some milliseconds.
     ("order::requests", 8),
 ];
 
-/// End-to-end tests that only the full form runs, because the simulator plays their faults. The
-/// comment names the world, and its action or workload. The second name is a test of the same
-/// mechanism with real processes, which must stay in the short form.
+/// End-to-end tests that only the full form runs, because their faults are played in virtual time.
+/// The comment names the simulator's world and its action or workload, or the tests of a core. The
+/// second name is the nearest test that stays in the short form, with real processes if any has.
 pub(super) const SIMULATED: &[(&str, &str)] = &[
-    // `tier`: `Kill` of a replica, and `AtPut` of a follower.
-    ("state_tier::a_follower_is_killed", "state_tier::d10"),
+    // `tier`: `Kill` and `Start` of a replica, `KillPrimary`, and `AtPut`.
+    ("state_tier::a_follower_is_killed", "tier_turns::d01"),
+    ("state_tier::a_primary_is_killed", "tier_turns::d01"),
+    ("state_tier::d10", "tier_turns::d01"),
     // `tier`: `PausePrimary`, under the invariant `one_primary`.
     ("state_tier::a_primary_stands_still", "tier_network::d11"),
     // `tier`: `Kill` of an engine, and `AtPut::EngineBefore`, `EngineSends` and `EngineAfter`.
     ("state_tier::d02", "engine_killed::"),
+    ("tier_parts_lost::d07", "engine_killed::"),
+    // `tier`: `StoreAway`. The stand-ins have a real etcd, and no calls.
+    ("state_tier::an_etcd_that_is_away", "coordination::etcd::tests::a_restart_of_etcd"),
+    ("state_tier::one_of_three_etcd", "coordination::etcd::tests::a_cluster_of_three"),
     // `tier`: `Cut` and `draw_flapping`, under the invariant `views_are_rare`.
     ("tier_network::d12", "tier_network::d11"),
     ("tier_network::d13", "tier_network::d11"),
+    // `tier`: `Slow`, which is what lost packets come to on a TCP link.
+    ("tier_network::d14", "tier_turns::d04"),
     // `wide`: `KillSite`, under the invariant `crossed_survives`.
-    ("many_sites::many_site_killed$", "many_sites::gatekeepers_killed"),
+    ("many_sites::many_site_killed$", D30_OF_BOTH),
     ("wan_sites::d30_a_site_is_killed_over_the_wan$", D30_OF_BOTH),
     // The same, and `tier` for calls that have left memory.
     ("wan_sites::d30_a_site_is_killed_over_the_wan_with_the_copies", D30_OF_BOTH),
+    // `wide`: `KillPrimary` of a gatekeeper. The stand-in kills the receiving one.
+    ("many_sites::gatekeepers_killed", "site_health::a_dead_site_of_many"),
     // `wide`: `StartSite` and `Return`, under the invariant `one_active_home`.
-    ("many_sites::many_site_returns", "wan_sites::d36"),
-    ("wan_returns::d37", "wan_sites::d36"),
+    ("many_sites::many_site_returns", "steering::the_way_home"),
+    ("wan_sites::d36", "steering::the_way_home"),
+    ("wan_returns::d37", "steering::the_way_home"),
     // `wide`: `Evacuate`.
     ("many_sites::many_site_evacuated", "topologies::evacuated"),
+    // The scene `d27_sites_cut_apart_for_an_hour` drains what has gathered behind a cut.
+    ("wan_sites::d27", "site_health::a_cut_link"),
+    // The scene `d40_no_clock_is_shared` skews the clocks. No short test sets a real one.
+    ("wall_clocks::", "tests::spill::a_wall_clock_that_is_set_anew"),
+    // `LoseCopies`, and `tests::sweep` of `replica`. The stand-in sweeps sites that lack nothing.
+    ("sweep::", UPKEEP),
+    // `tests::ship` of `replica`. No short test has real processes with this setting.
+    ("many_sites::many_site_killed_whose_youngest", "tests::ship::"),
     // `mixed`: each kill of a site, since no operator gives an order there.
     ("site_health::a_dead_site_is_given_up", "site_health::a_dead_site_of_many"),
     // `mixed`: the kill after each message of a flow.
-    (
-        "acknowledged::no_call_is_lost_with_a_site_of_many",
-        "acknowledged::no_call_is_lost_with_a_site_of_one",
-    ),
+    ("acknowledged::no_call_is_lost_with_a_site_of_many", ACKNOWLEDGED),
+    // `mixed`: drawn faults without an operator. Only the soak looks for leaked files and memory.
+    ("soak::d55", ACKNOWLEDGED),
     // `mixed`: the workload `charging`, which finds the planted bug `never-rearms`.
-    ("disaster::silent_prepaid", "disaster::so_do_those"),
+    ("disaster::silent_prepaid", "disaster::diameter::"),
+    ("disaster::so_do_those", "disaster::diameter::"),
 ];
 
-/// End-to-end tests that only the full form runs, because they take minutes. The second name is as
-/// in [`SIMULATED`].
+/// End-to-end tests that only the full form runs, because they take long and vary what a test of
+/// the short form proves, which is the second name. The comment says what only the full form shows.
 pub(super) const LONG: &[(&str, &str)] = &[
-    ("deployment::moving_address_", "deployment::the_page"),
+    // These tests add other phones and recipes, the loss of each host, and limits for the times.
+    ("deployment::rented::baresip", THE_GUIDE),
+    ("deployment::rented::pjsip", THE_GUIDE),
+    ("deployment::rented::linphone", THE_GUIDE),
+    ("deployment::rented::proxied", THE_GUIDE),
+    ("deployment::rented::keys_at_once", THE_GUIDE),
+    ("deployment::rented::two_flows", "connected::edge_dies"),
+    ("deployment::rented::one_flow", "connected::edge_dies"),
+    ("deployment::rented::floating_", "deployment::mover::the_scripts"),
+    // These tests add hosts that are frozen or cut off, programs that hang, and options of BGP.
+    ("deployment::dns_", THE_GUIDE),
+    ("deployment::moving_address_", THE_PAGE),
+    ("deployment::soak::", THE_PAGE),
+    ("deployment::hangs::", "supervisor::tests::each_program_that_hangs"),
+    ("deployment::bgp::", THE_PAGE),
+    // These tests add drills that fail, and further kinds of addresses.
+    ("deployment::rented::upkeep::", THE_GUIDE),
+    ("deployment::upkeep::a_drill", THE_PAGE),
+    ("deployment::ipv6::hosts", "deployment::ipv6::the_check"),
+    // These tests add further hosts, new addresses, and files that are refused.
+    ("deployment::rented::growth::", "relayed::"),
+    ("deployment::replaced::a_host", UPKEEP),
+    ("deployment::upkeep::the_file_grows", UPKEEP),
+    ("deployment::upkeep::mistakes", UPKEEP),
+    // This test adds queues, parking and a PBX to a tenant's loss of its host.
+    ("deployment::customers::", THE_GUIDE),
+    // These tests change objects at several hosts at once, and behind a cut.
+    ("deployment::objects::", "tenants::objects::"),
+    // These tests add size or duration.
+    ("deployment::upkeep::a_change", THE_PAGE),
     ("voice::hearing::an_hour", "voice::hearing::each_party"),
     ("voice::patience::", "voice::hearing::each_party"),
-    ("deployment::objects::", "deployment::changes::"),
-    ("deployment::customers::", "deployment::the_page"),
-    ("deployment::hangs::", "deployment::the_page"),
-    ("deployment::ipv6::hosts", "deployment::ipv6::the_check"),
-    ("deployment::dns_", "deployment::the_page"),
-    ("deployment::bgp::", "deployment::the_page"),
-    ("deployment::rented::", "deployment::the_page"),
-    ("deployment::replaced::a_host", "deployment::upkeep::a_call"),
-    ("deployment::upkeep::a_drill", "deployment::the_page"),
-    ("deployment::upkeep::a_change", "deployment::the_page"),
-    ("deployment::soak::", "deployment::the_page"),
-    ("deployment::upkeep::mistakes", "deployment::upkeep::a_call"),
-    ("deployment::upkeep::the_file_grows", "deployment::upkeep::a_call"),
+    ("bulk_wake::d32", "steering::an_order_to_wake_all"),
+    // This test kills a site in the middle of an update.
+    ("boxes::", "resources::boxes_that_rest"),
+    // These tests have sites of many processes under load.
+    ("upgrade::a_rolling_restart", UPKEEP),
+    ("wan_early::", "site_killed_ringing::early_calls"),
+    // This test has SIPp in place of our own phones.
+    (
+        "site_killed_ringing::site_killed_while_sipp",
+        "site_killed_ringing::site_killed_while_ringing",
+    ),
+    // These tests add repeated kills, calls while NATS is away, and a full queue at NATS.
+    ("queue::queue_survives_kill9", "queue::d19"),
+    ("queue::d28", "queue::queue_on_a_server"),
+    ("queue::d29_a_full_queue_on_a_server", "queue::d29_a_full_queue_on_disk"),
 ];
 
+/// This test runs "Three VMs" behind NAT, with a tenant and two carriers, and loses a host.
+const THE_GUIDE: &str = "deployment::rented::guide::";
+/// This test runs hosts whose address moves by BGP, and loses each of the two sites.
+const THE_PAGE: &str = "deployment::the_page";
+/// This test restarts and replaces hosts during a call.
+const UPKEEP: &str = "deployment::upkeep::a_call";
+/// This test kills a site under load, and no operator gives an order.
+const ACKNOWLEDGED: &str = "acknowledged::no_call_is_lost_with_a_site_of_one";
 /// Some of its copies are in memory, and some in the database.
 const D30_OF_BOTH: &str = "wan_sites::d30_a_site_is_killed_over_the_wan_with_older";
 
@@ -139,9 +188,6 @@ pub(super) const PREREQUISITES: &[(&str, &str)] = &[
 /// hold. Only the full form insists on them.
 pub(super) const OF_CORPORA: &[&str] =
     &["sip-message-torture", "torture::", "transports::corpora::"];
-
-/// Unit tests that a busy machine can fail. They run before all others, with nothing beside them.
-pub(super) const UNIT_FIRST: &[&str] = &["database::"];
 
 /// Folders of crates whose tests compute for long and read no clock. They run beside the other
 /// unit tests, most of which wait.

@@ -13,6 +13,7 @@ use std::time::Instant;
 
 use nix::sched::{CloneFlags, unshare};
 
+use super::choice::{SHARD, Shard};
 use super::programs::Test;
 use super::times::{self, Took};
 use super::{Run, background, lists, panics};
@@ -130,6 +131,11 @@ impl Turns {
             }
         }
         jobs.sort_by_key(|job| job.turn);
+        let all = jobs.len();
+        let jobs = Shard::from_environment()?.select(jobs);
+        if jobs.len() < all {
+            run.leave_out("end-to-end tests of other shards", SHARD);
+        }
         Ok(jobs)
     }
 

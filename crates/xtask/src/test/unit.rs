@@ -24,20 +24,19 @@ pub(super) fn step(run: &Run) -> Result<(), String> {
     let tests = run.tests()?;
     let began = Instant::now();
     let is_shared = !run.is_full() && idle::is_free();
-    let [mut first, mut waiting, mut computing] = [(); 3].map(|()| Vec::new());
+    let mut waiting = Vec::new();
+    let mut computing = Vec::new();
     let mut all = Vec::new();
     for test in &tests {
         let cases = test.cases()?;
         let chosen = cases.iter().filter(|case| !test.is_end_to_end() && run.takes(case));
-        let (early, rest): (Vec<_>, Vec<_>) =
-            chosen.partition(|case| lists::UNIT_FIRST.iter().any(|entry| case.is(entry)));
-        first.extend(job(run, test, &early, "-first"));
+        let chosen: Vec<_> = chosen.collect();
         let computes = is_shared && lists::COMPUTING.contains(&test.package());
-        if computes { &mut computing } else { &mut waiting }.extend(job(run, test, &rest, ""));
+        if computes { &mut computing } else { &mut waiting }.extend(job(run, test, &chosen));
         all.extend(cases);
     }
     let (logs, limit) = (run.root.join("target/unit"), run.limit());
-    let mut ended = in_turn(first, &logs, limit)?;
+    let mut ended = Vec::new();
     let mut problems = choice::mistakes(&all);
     let documented = ["test", "--profile", PROFILE, "--quiet", "--workspace", "--doc", "--locked"];
     problems.extend(run::cargo(run.root, &documented, &[]).err());
@@ -71,14 +70,14 @@ fn failed_tests(log: &str) -> String {
 }
 
 /// `None` without cases, because a program that is given no names runs all its tests.
-fn job(run: &Run, test: &Test, cases: &[&Case], suffix: &str) -> Option<Job> {
+fn job(run: &Run, test: &Test, cases: &[&Case]) -> Option<Job> {
     let mut command = test.command();
     command.args(["--include-ignored", "--exact"]).args(cases.iter().map(|case| &case.name));
     command.env("REHOME_TEST_SIZE", run.size());
     if !run.is_full() {
         command.env("PROPTEST_RNG_SEED", PROPERTY_SEED);
     }
-    (!cases.is_empty()).then(|| (test.name() + suffix, command))
+    (!cases.is_empty()).then(|| (test.name(), command))
 }
 
 /// Runs the jobs one after the other. What each prints comes at its end, in one piece.
