@@ -103,7 +103,8 @@ pub(super) fn read<'a>(
                     Segment::Seq { index } => Some(Step::Index(*index)),
                     Segment::Enum { .. } | Segment::Unknown => None,
                 });
-                let is_mended = reader.mend(path.collect(), &error.inner().to_string()).is_some();
+                let is_mended =
+                    reader.mend(path.collect(), &json::in_words_of_toml(error.inner())).is_some();
                 if !is_mended || reader.mistakes.len() >= MISTAKES_MAX {
                     break;
                 }
@@ -144,24 +145,17 @@ impl Mistake {
 
 impl<'a> Reader<'a> {
     /// Notes a mistake, unless it comes of mending another one. `None` if it cannot be mended.
-    fn mend(&mut self, mut path: Vec<Step>, mut message: &str) -> Option<()> {
+    fn mend(&mut self, mut path: Vec<Step>, message: &str) -> Option<()> {
         let span = self.span_of(&path);
-        if message.starts_with("invalid type")
-            && self.at(&path).is_some_and(|found| json::is_out_of_range(found.get_ref()))
-        {
-            message = "this number is out of range";
-        }
         let missing = message.strip_prefix("missing field `").and_then(|it| it.strip_suffix('`'));
         path.extend(missing.map(|key| Step::Key(key.into())));
         let is_ours = (0..=path.len()).any(|end| self.mended.contains_key(&path[..end]));
-        // Only a text that is no variant makes serde list the variants, so the value becomes one.
         let text = self.text;
-        if message.ends_with("expected string or map")
-            && !is_ours
+        if !is_ours
             && let Some(found) = self.at(&path)
-            && let Some(written) = text.get(found.span())
+            && let Some(variant) = variant_in(found, text, message)
         {
-            *found.get_mut() = DeValue::String(written.into());
+            *found.get_mut() = variant;
             return Some(());
         }
         if !is_ours {
@@ -195,7 +189,9 @@ impl<'a> Reader<'a> {
         let DeValue::Table(table) = self.at(above)?.get_mut() else { return None };
         let span = table.get_key_value(name.as_str())?.0.span();
         let value = table.remove(name.as_str())?;
-        match meant.filter(|meant| !table.contains_key(*meant)) {
+        // A password must not become a `password_file`, because further mistakes would quote it.
+        let names_file = |key: &str| key.strip_suffix("_file") == Some(&name.to_lowercase());
+        match meant.filter(|meant| !table.contains_key(*meant) && !names_file(meant)) {
             Some(meant) => drop(table.insert(Spanned::new(span, meant.to_owned().into()), value)),
             // What it was meant to say is missing now.
             None => self.doubt(path),
@@ -255,6 +251,28 @@ impl<'a> Reader<'a> {
     }
 }
 
+/// Turns a value that an enum has refused into a text, because only a wrong text makes serde list
+/// the variants. TOML also allows `{ variant = {} }`.
+fn variant_in<'a>(
+    found: &Spanned<DeValue<'a>>,
+    text: &'a str,
+    message: &str,
+) -> Option<DeValue<'a>> {
+    if message.ends_with("expected unit") {
+        let (name, content) = found.get_ref().as_table()?.iter().next()?;
+        let is_empty = match content.get_ref() {
+            DeValue::Table(table) => table.is_empty(),
+            other => other.as_array()?.is_empty(),
+        };
+        return is_empty.then(|| DeValue::String(name.get_ref().clone()));
+    }
+    let is_date = found.get_ref().is_datetime() && message.starts_with("unknown variant");
+    if is_date || message.ends_with("expected string or map") {
+        return Some(DeValue::String(text.get(found.span())?.into()));
+    }
+    None
+}
+
 /// What was meant by the value `written`, which is refused with this message, where that is plain.
 fn meant<'a>(written: &'a str, message: &str) -> Option<DeValue<'a>> {
     if message.starts_with("unknown variant") {
@@ -262,4 +280,25 @@ fn meant<'a>(written: &'a str, message: &str) -> Option<DeValue<'a>> {
     }
     let unquoted = DeValue::parse(written.trim_matches(['"', '\''])).ok()?.into_inner();
     (unquoted.is_integer() || unquoted.is_bool()).then_some(unquoted)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn mistakes(role: &str) -> Vec<Mistake> {
+        let text = format!("role = {role}\nsite.id = 1");
+        read("f", &text, None).map_or_else(|mistakes| mistakes, |reading| reading.mistakes)
+    }
+
+    #[test]
+    fn an_enum_takes_each_form_of_toml_and_quotes_a_wrong_value() {
+        for role in ["'witness'", "{ witness = {} }", "{ witness = [] }"] {
+            assert!(mistakes(role).is_empty(), "{role}");
+        }
+        assert!(!mistakes("{ witness = { a = 1 } }").is_empty());
+        for role in ["7", "nan", "2027-03-26"] {
+            assert!(mistakes(role)[0].what.starts_with(&format!("unknown variant `{role}`")));
+        }
+    }
 }

@@ -7,8 +7,10 @@ use toml::de::{DeTable, DeValue};
 /// shows no digit of a secret that lacks its quotes.
 const OUT_OF_RANGE: f64 = f64::MAX;
 
-pub(super) fn is_out_of_range(value: &DeValue<'_>) -> bool {
-    (value.is_integer() || value.is_float()) && of_value(value) == OUT_OF_RANGE
+/// The message of an error, without the stand-in for a number.
+pub(super) fn in_words_of_toml(error: &serde_json::Error) -> String {
+    let stand_in = format!("floating point `{}`", Value::from(OUT_OF_RANGE));
+    error.to_string().replace(&stand_in, "a number out of range")
 }
 
 pub(super) fn of_table(table: &DeTable<'_>) -> Value {
@@ -51,9 +53,11 @@ mod tests {
     }
 
     #[test]
-    fn only_a_number_beyond_json_is_out_of_range() {
-        let is_out = |text| is_out_of_range(DeValue::parse(text).unwrap().get_ref());
-        assert!(["nan", "-inf", "18446744073709551616"].into_iter().all(is_out));
-        assert!(!is_out("18446744073709551615"));
+    fn a_number_beyond_json_is_refused_in_plain_words() {
+        for text in ["nan", "-inf", "18446744073709551616"] {
+            let json = of_value(DeValue::parse(text).unwrap().get_ref());
+            let message = in_words_of_toml(&serde_json::from_value::<u64>(json).unwrap_err());
+            assert_eq!(message, "invalid type: a number out of range, expected u64");
+        }
     }
 }

@@ -101,3 +101,13 @@ fn a_secret_without_quotes_is_not_repeated() {
         }
     }
 }
+
+#[test]
+fn a_password_in_the_place_of_its_file_is_not_repeated() {
+    for value in ["4711", "'4711'"] {
+        let trunk = format!("trunk = [{{ name = 'a', domain = 'a.test', password = {value} }}]");
+        let mistakes = format!("{:?}", parse("f", &node_text(&trunk), None).unwrap_err());
+        assert!(mistakes.contains("did you mean `password_file`"), "{mistakes}");
+        assert!(!mistakes.contains("4711"), "{mistakes}");
+    }
+}

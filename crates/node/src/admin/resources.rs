@@ -189,5 +189,6 @@ async fn access(owner: &Owner, name: &str, change: Option<Change>) -> Result<Tol
 }
 
 fn parsed<T: DeserializeOwned>(text: &str) -> Result<T, Refusal> {
-    serde_json::from_slice(text.as_bytes()).map_err(|why| Refusal { status: 500, error: why.to_string() })
+    serde_json::from_slice(text.as_bytes())
+        .map_err(|why| Refusal { status: 500, error: why.to_string() })
 }
