@@ -1,4 +1,4 @@
-# Runs the simulator each night with seeds that no run has had. The log names the command that
+# Runs the simulator each night: the hosts' lists, and new seeds. The log names the command that
 # replays each violation. For a tag, release.yml calls this workflow.
 name: simulate
 

@@ -2,6 +2,7 @@
 
 use std::num::NonZeroUsize;
 use std::ops::Range;
+use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -55,7 +56,7 @@ struct Cli {
     /// How many seeds to run. Default: 300, or 1 for a scenario of the world `hosts`.
     #[arg(long)]
     seeds: Option<u64>,
-    /// The first seed; without it, one that the clock gives.
+    /// The first seed; without it, one that the clock gives, or 0 for hosts with `--known`.
     #[arg(long)]
     from: Option<u64>,
     /// Runs one seed and prints what happened.
@@ -69,9 +70,8 @@ struct Cli {
     /// Plays a named scene with each seed; an unknown name lists them. `deliveries` is a million
     /// deliveries of batches, and `all` is all of them but those of the mixed world: `flapping`,
     /// `steady`, `blackout` and `every-message`. The world `hosts` has the lists `singles`,
-    /// `flaps`, `twins`, `reboots`, `stops`, `pairs`, `rented-singles`, `rented-pairs` and
-    /// `grown-singles`, and
-    /// names such as `plain/a.line.cut@0+40`.
+    /// `flaps`, `twins`, `reboots`, `stops`, `pairs`, `rented-singles`, `rented-pairs`,
+    /// `grown-singles`, `paths` and `known`, and names such as `plain/a.line.cut@0+40`.
     #[arg(long, value_name = "NAME")]
     scenario: Option<String>,
     /// In the mixed world: runs only the seeds whose deployment or story has these words. In
@@ -81,9 +81,14 @@ struct Cli {
     /// In the world `hosts`: runs only every Nth scenario.
     #[arg(long, value_name = "N", default_value = "1")]
     every: NonZeroUsize,
-    /// In the world `hosts`: the faults that this file lists are counted, and fail no search.
-    #[arg(long, value_name = "FILE", value_parser = known::KnownFaults::read)]
-    known: Option<known::KnownFaults>,
+    /// In the world `hosts`: each run that this file lists must have exactly its listed complaints.
+    #[arg(long, value_name = "FILE", required_if_eq("scenario", "known"))]
+    known: Option<PathBuf>,
+    /// Rewrites the file of `--known` to agree with the runs. New entries get this cause.
+    #[arg(long, value_name = "CAUSE", requires = "known")]
+    #[arg(conflicts_with_all = ["mutation", "replay"])]
+    #[arg(value_parser = known::read_cause)]
+    accept: Option<String>,
     /// Fails if more than N complaints of the mixed world, or calls of `hosts`, were excused.
     #[arg(long, value_name = "N")]
     excused_max: Option<u64>,

@@ -41,6 +41,8 @@ mod report;
 mod setup;
 mod sites;
 mod sound;
+#[cfg(test)]
+mod story;
 mod streams;
 mod switches;
 mod talk;

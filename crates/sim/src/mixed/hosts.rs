@@ -5,28 +5,33 @@
 //!
 //! | module | what it does |
 //! |---|---|
-//! | `plan` | expands the file |
+//! | `plan`, `office` | expand the file, and add a trunk and a tenant as objects |
 //! | `scenario`, `catalogue`, `damage` | name, list and hold the faults |
 //! | `world`, `net`, `links`, `flows`, `routers`, `stores` | are machines, networks and disks |
 //! | `services`, `edges`, `witness`, `tap`, `beacons`, `sites`, `relays` | drive the cores |
-//! | `calls`, `phones` | are the workload |
+//! | `workload`, `calls`, `detour`, `sound` | are the calls, and what their parties do and hear |
+//! | `parties`, `phones`, `carriers`, `street` | join those parties to the networks |
 //! | `books`, `feed` | are the carrier's books, and the biller who compares the feed with them |
 //! | `judge` | says which complaint no server could have avoided |
 //!
 //! Deliberately absent: encryption, RTP packets, voicemail, trunks that register, wrong clocks
-//! and changes of the file.
+//! and changes of the file or the objects.
 
 mod beacons;
 mod books;
 mod calls;
+mod carriers;
 mod catalogue;
 mod damage;
+mod detour;
 mod edges;
 mod feed;
 mod flows;
 mod judge;
 mod links;
 mod net;
+mod office;
+mod parties;
 mod phones;
 mod plan;
 mod planted;
@@ -36,10 +41,12 @@ mod routers;
 mod scenario;
 mod services;
 mod sites;
+mod sound;
 mod stores;
 mod street;
 mod tap;
 mod witness;
+mod workload;
 mod world;
 
 pub use catalogue::List;
@@ -62,16 +69,18 @@ pub fn run(
     bug: Option<Bug>,
     shown: Option<Range<Duration>>,
 ) -> Outcome {
-    // The name is mixed in, so that the scenarios of one list do not all have the same calls.
-    let mix = |seed: u64, byte: u8| Rng::new(seed).next() ^ u64::from(byte);
-    let rng = Rng::new(scenario.to_string().bytes().fold(seed, mix));
-    let net = net::Net::new(rng, scenario.shape.plan(), bug, shown);
-    let mut outcome = world::World::new(net, scenario).run();
+    let mut net = net::Net::new(rng_of(scenario, seed), scenario.shape.plan(), bug, shown);
+    let calls = workload::whole(&mut net.rng.fork(), scenario);
+    let mut outcome = world::World::new(net, scenario, calls).run();
     outcome.report.runs.insert(scenario.shape.name(), 1);
     outcome
 }
 
-#[cfg(test)]
-mod loss_tests;
+/// The name is mixed into the seed, so that the scenarios of one list have different calls.
+fn rng_of(scenario: &Scenario, seed: u64) -> Rng {
+    let mix = |seed: u64, byte: u8| Rng::new(seed).next() ^ u64::from(byte);
+    Rng::new(scenario.to_string().bytes().fold(seed, mix))
+}
+
 #[cfg(test)]
 mod tests;

@@ -94,6 +94,8 @@ pub(super) struct Line {
     pub(super) remote_sdp: Bytes,
     /// The status and the Contact with which it refuses each call.
     pub(super) refusal: Option<(StatusCode, String)>,
+    /// How long the phone waits after a 491.
+    pub(super) back_off: Duration,
     /// The dialog that a 180 to its INVITE has formed.
     pub(crate) early: Option<Dialog>,
     /// When the last request was sent that has had a provisional response.
@@ -126,6 +128,7 @@ impl Line {
             sdp: None,
             remote_sdp: Bytes::new(),
             refusal: None,
+            back_off: back_off_of(local.port()),
             early: None,
             proceeding: None,
             ringing: None,
@@ -218,6 +221,11 @@ impl Line {
         *answers_at = Some(now);
         self.wake(now);
         true
+    }
+
+    /// Makes the phone refuse each call from now on.
+    pub(super) fn refuse_with(&mut self, status: StatusCode) {
+        self.refusal = Some((status, format!("<sip:{}>", self.agent.local)));
     }
 
     /// Forgets a call that has ended.
@@ -332,9 +340,7 @@ impl Line {
         if matches!(code, 401 | 407) && pending.tries < TRIES_MAX {
             return self.send(now, Some(response));
         } else if must_wait {
-            // The two phones of a call have different ports, and so wait for different times.
-            let own = u64::from(self.agent.local.port() % 4);
-            pending.again_at = Some(now + Duration::from_millis(2_100 - 600 * own));
+            pending.again_at = Some(now + self.back_off);
             return;
         }
         self.news.push(News::Answered(pending.method.clone(), code, pending.since));
@@ -476,6 +482,11 @@ impl Line {
         }
         self.agent.respond(now, request, &response);
     }
+}
+
+/// The wait after a 491. Neighbouring numbers, such as the ports of a call, get different times.
+pub(super) fn back_off_of(number: u16) -> Duration {
+    Duration::from_millis(2_100 - 600 * u64::from(number % 4))
 }
 
 fn is_refresh(method: &Method) -> bool {

@@ -5,6 +5,7 @@
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use std::ops::Range;
 use std::rc::Rc;
 use std::time::Duration;
@@ -43,6 +44,20 @@ impl Death {
     }
 }
 
+/// One party of a session, as its last SDP has described it.
+#[derive(Debug, Default)]
+pub(super) struct Side {
+    /// Where the party's SIP comes from.
+    pub(super) from: Option<IpAddr>,
+    /// The seat that the SDP names, if the party is another session and no phone.
+    pub(super) next_seat: Option<String>,
+}
+
+/// The seat to which an SDP directs sound.
+pub(super) fn seat_in(sdp: &str) -> Option<String> {
+    sdp.lines().rev().find_map(|line| line.strip_prefix(SEAT)).map(str::to_owned)
+}
+
 /// The relays themselves, which sites and phones share.
 #[derive(Debug, Default)]
 pub(super) struct Farm {
@@ -54,6 +69,10 @@ pub(super) struct Farm {
     /// No phone sends RTP from this time on.
     pub(super) mute_from: Option<Duration>,
     pub(super) taps: Taps,
+    /// When the key was heard at each seat that has had one.
+    pub(super) keys: BTreeMap<String, Duration>,
+    /// The parties A and B of each seat.
+    pub(super) sides: BTreeMap<String, [Side; 2]>,
 }
 
 impl Farm {
@@ -70,7 +89,7 @@ impl Farm {
         past.filter(|it| it.is_timeout()).count()
     }
 
-    fn seat(&self, now: Duration, relay: usize, session: &str) -> String {
+    pub(super) fn seat(&self, now: Duration, relay: usize, session: &str) -> String {
         format!("{}/{}/{session}", SEATED[relay], self.life(now, relay))
     }
 
@@ -95,11 +114,27 @@ impl Farm {
         SEATED.iter().position(|name| seat.starts_with(name))
     }
 
+    fn note_sides(&mut self, seat: &str, order: &Order) {
+        let side = match &order.task {
+            Task::Offer { sdp, from, .. }
+            | Task::Answer { sdp, from }
+            | Task::Meet { sdp, from } => Side { from: *from, next_seat: seat_in(sdp) },
+            _ => return,
+        };
+        let sides = self.sides.entry(seat.into()).or_default();
+        let party = order.party as usize;
+        sides[party] = side;
+        if let Some((answer, _)) = &order.ends.answer {
+            sides[1 - party] = Side { from: order.ends.hearer, next_seat: seat_in(answer) };
+        }
+    }
+
     /// `None` if the relay lacks the session.
     pub(super) fn carry_out(&mut self, now: Duration, relay: usize, order: &Order) -> Option<Done> {
         let seat = self.seat(now, relay, &order.session);
         let tap = (relay, self.life(now, relay));
         let mut done = Done::default();
+        self.note_sides(&seat, order);
         match &order.task {
             // Like rtpengine, it makes a session of any offer.
             Task::Offer { sdp, .. } => {

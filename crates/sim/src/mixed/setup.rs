@@ -74,6 +74,8 @@ pub(super) struct Setup {
     pub(super) relay: Option<Relay>,
     /// Each user, with the targets of the calls that none of the user's phones takes.
     pub(super) users: BTreeMap<String, Vec<String>>,
+    /// The public number of each user who has one.
+    pub(super) numbers: BTreeMap<String, String>,
     pub(super) recordings: applications::recording::Recordings,
     /// The one prefix that users may dial outside, in place of all.
     pub(super) user_dial: Option<&'static str>,
@@ -266,8 +268,13 @@ impl Setup {
         }
     }
 
+    fn owner_of(&self, number: &str) -> Option<&String> {
+        self.numbers.iter().find(|(_, own)| *own == number).map(|(user, _)| user)
+    }
+
     /// What the directory says of somebody who logs in.
     pub(super) fn who_is(&self, Name { name, domain }: &Name) -> Option<Arc<User>> {
+        let name = self.owner_of(name).unwrap_or(name);
         let minutes = if self.is_tenant { None } else { self.minutes_per_day };
         self.users.contains_key(name).then(|| {
             Arc::new(User {
@@ -277,6 +284,8 @@ impl Setup {
                 bounds: self.user_bounds,
                 outside_minutes_per_day: minutes.or(Some(PLENTY)),
                 dial: vec![self.user_dial.unwrap_or("*").into()],
+                numbers: self.numbers.get(name).into_iter().cloned().collect(),
+                number: self.numbers.get(name).cloned(),
                 ..User::default()
             })
         })
@@ -286,12 +295,18 @@ impl Setup {
     pub(super) fn describe(&self, question: &Value) -> Value {
         let uri = question["user"].as_str().unwrap_or_default();
         let name = uri.strip_prefix("sip:").and_then(|rest| rest.split('@').next());
+        let owner = name.and_then(|number| self.owner_of(number));
+        let name = owner.map(String::as_str).or(name);
         let forward = name.and_then(|name| self.users.get(name));
-        json!({
+        let mut entry = json!({
             "known": forward.is_some(), "forward": forward.cloned().unwrap_or_default(),
             "ring": "all", "ring_s": null, "relay": null, "dial": ["*"],
             "record": name.is_some() && name == self.recorded_user.as_deref(),
-        })
+        });
+        if let Some(owner) = owner {
+            entry["owner"] = format!("sip:{owner}@{DOMAIN}").into();
+        }
+        entry
     }
 }
 

@@ -60,6 +60,11 @@ pub(super) struct Talk {
     pub(super) outlasts_complaints: bool,
     /// The callee may be hung up on and called anew, as long as the caller is connected in time.
     pub(super) may_ring_again: bool,
+    /// An application or a third phone answers the caller, and the set-up lasts until
+    /// [`Self::connect`].
+    pub(super) is_answered_on_the_way: bool,
+    /// Such a caller has hung up unconnected, which the application may not know yet.
+    has_waited_in_vain: bool,
     name: String,
     from: String,
     to: String,
@@ -109,6 +114,8 @@ impl Talk {
         Self {
             outlasts_complaints: false,
             may_ring_again: false,
+            is_answered_on_the_way: false,
+            has_waited_in_vain: false,
             cover: Cover::new(seat.side),
             phase: Phase::Planned,
             lines: lines.into(),
@@ -133,6 +140,21 @@ impl Talk {
     pub(super) fn move_to(&mut self, at: Duration) {
         (self.begins_at, self.ends_at) = (at, at + Duration::from_secs(15));
         self.holds.clear();
+    }
+
+    /// Ends the set-up, because caller and callee have each other.
+    pub(super) fn connect(&mut self, stage: &mut Stage<'_>) {
+        self.phase = Phase::Talking;
+        stage.report.count(self.kind);
+    }
+
+    /// Puts another phone in the place of the callee, during the set-up.
+    pub(super) fn exchange_callee(&mut self, other: &mut Line) {
+        std::mem::swap(&mut self.lines[1], other);
+        self.answered_at[1] = None;
+        if self.lines[1].state == State::Over {
+            self.lines[1].await_next_call();
+        }
     }
 
     pub(super) fn is_over(&self) -> bool {
@@ -165,6 +187,16 @@ impl Talk {
         match (self.phase, rule) {
             (Phase::Talking, Rule::UncausedBye) => self.phase = Phase::HangingUp(stage.now),
             (Phase::Talking, _) | (_, Rule::ConnectedTwice | Rule::OutOfOrder) => {}
+            (Phase::SetUp, _)
+                if self.is_answered_on_the_way && self.lines[0].state == State::Up =>
+            {
+                // A caller who has waited in vain hangs up, and still gets a bill.
+                self.has_waited_in_vain = true;
+                self.lines[1..].iter_mut().for_each(Line::end);
+                self.hangs_up = 0;
+                self.phase = Phase::HangingUp(stage.now);
+                self.lines[0].ask(stage.now, Method::Bye, Vec::new());
+            }
             _ => {
                 self.ask_for_bill(stage);
                 self.give_up();
@@ -181,8 +213,13 @@ impl Talk {
         let who = self.lines[phone].agent.name.clone();
         let is_ending = matches!(self.phase, Phase::HangingUp(_) | Phase::Ended);
         let (rule, what) = match news {
+            News::RangAgain if self.has_waited_in_vain => return,
             News::RangAgain => (Rule::ConnectedTwice, "rang a second time".into()),
+            News::Asked(Method::Bye) if phone > 1 && self.is_answered_on_the_way => return,
             News::Cancelled if phone > 1 => {
+                if self.may_ring_again && self.phase == Phase::SetUp {
+                    self.lines[phone].await_next_call();
+                }
                 return stage.report.count("forks and forwards cancelled");
             }
             News::Cancelled | News::Asked(Method::Bye)
@@ -230,11 +267,11 @@ impl Talk {
             stage.report.failovers.push(stage.now - killed_at);
         }
         match (self.phase, method) {
+            (Phase::SetUp, _) if self.is_answered_on_the_way => {}
             (Phase::SetUp, Method::Invite) if self.lines[1].state == State::Up => {
-                self.phase = Phase::Talking;
+                self.connect(stage);
                 self.answered_by_replaced =
                     stage.speaker.filter(|site| stage.truth.was_cut_off_lately(stage.now, *site));
-                stage.report.count(self.kind);
             }
             (Phase::SetUp, Method::Invite) => {
                 self.complain(stage, Rule::NoService, "it was answered, but not by the callee");
@@ -332,6 +369,7 @@ impl Talk {
         if let (Phase::HangingUp(since), [Some(heard), Some(given)]) =
             (self.phase, self.answered_at)
         {
+            let given = if self.is_answered_on_the_way { self.begins_at } else { given };
             stage.deeds.push(Deed::Billable(Billable {
                 call_id: self.lines[0].call_id(),
                 answered: given..=heard,

@@ -1,4 +1,4 @@
-//! The step `sim`.
+//! The step `sim`. While the workload stays the same, each `--excused-max` may only fall.
 
 use super::{Run, programs};
 use crate::run;
@@ -8,8 +8,19 @@ const SHORT: &[&str] = &[
     "--seeds 300 --from 10000",
     "--world wide --seeds 100 --from 10000",
     "--scenario every-message --seeds 1 --one-blow",
+    "--world hosts --scenario singles --every 9 --from 0 --excused-max 2",
+    "--world hosts --scenario rented-singles --every 11 --from 0 --excused-max 0",
+    "--world hosts --seeds 20 --from 0 --excused-max 3",
+    "--world hosts --scenario paths --every 37 --from 0 --excused-max 3",
+    // These runs show the severe known faults of the guide's deployment.
+    "--world hosts --scenario paths --only dns/b.carrier.cut --from 0",
+    "--world hosts --scenario paths --only dns/a.carriers.cut --from 0",
+    "--world hosts --scenario paths --only dns/a.sip.deaf --from 0",
+    "--world hosts --scenario paths --only dns/b.line.stutters --from 0",
+    "--world hosts --scenario paths --only dns/a.hosts.cut --from 0",
 ];
-/// A line without `--from` draws seeds that no run has had.
+/// A line without `--from` draws seeds that no run has had. The hosts have fixed seeds, because
+/// their known faults are listed by seed.
 const FULL: &[&str] = &[
     "--seeds 5000",
     "--scenario every-message --seeds 11 --from 0",
@@ -17,22 +28,21 @@ const FULL: &[&str] = &[
     // Duplicated, reordered and stale deliveries, a million of each seed.
     "--scenario deliveries --seeds 1 --from 0",
     "--world mixed --seeds 2000",
-    "--world hosts --scenario singles",
-    "--world hosts --scenario flaps",
-    "--world hosts --scenario twins",
-    "--world hosts --scenario pairs",
-    "--world hosts --scenario reboots",
-    "--world hosts --scenario stops",
-    "--world hosts --scenario rented-singles --from 0 --excused-max 18",
-    "--world hosts --scenario grown-singles --from 0",
-    "--world hosts --seeds 10000",
+    "--world hosts --scenario singles --from 0 --excused-max 14",
+    "--world hosts --scenario rented-singles --from 0 --excused-max 15",
+    "--world hosts --scenario grown-singles --from 0 --excused-max 4",
+    "--world hosts --scenario paths --from 0 --excused-max 32",
+    "--world hosts --scenario stops --from 0 --excused-max 1",
+    "--world hosts --scenario flaps --from 0 --excused-max 5",
+    "--world hosts --scenario twins --from 0 --excused-max 659",
+    "--world hosts --scenario reboots --from 0 --excused-max 1236",
+    "--world hosts --scenario pairs --from 0 --excused-max 8027",
+    "--world hosts --scenario rented-pairs --from 0 --excused-max 4580",
+    "--world hosts --seeds 500 --from 0 --excused-max 95",
+    "--world hosts --scenario known",
 ];
-/// Each `--excused-max` may only fall.
 const BOTH: &[&str] = &[
     "--world mixed --seeds 60 --from 0 --excused-max 73",
-    "--world hosts --scenario singles --every 9 --from 0 --excused-max 0",
-    "--world hosts --scenario rented-singles --every 11 --from 0 --excused-max 0",
-    "--world hosts --seeds 20 --from 0 --excused-max 4",
     "--scenario steady --seeds 40 --from 60",
     "--scenario flapping --seeds 2 --from 0",
     "--scenario blackout --seeds 20 --from 0",

@@ -1,4 +1,4 @@
-//! The carrier's own books of one call, and whether the feed agrees with them.
+//! The carriers' own books of one call, and whether the feed agrees with them.
 //!
 //! The books are made of the SIP that the carrier sends and gets. A duration has to agree within
 //! [`AGREES_WITHIN`]. Only the time that an answer or the first BYE was held up on its way between
@@ -10,7 +10,9 @@ use std::time::Duration;
 use admin_api::call_event::{Direction, TrunkLeg};
 use sip_message::{Bytes, Limits, Message, Method, parse_datagram};
 
-use super::calls::{has_method, user_of};
+use super::calls::has_method;
+use super::judge::misfit;
+use super::parties::{CARRIERS, user_of};
 use crate::mixed::Report;
 use crate::mixed::layout::DOMAIN;
 
@@ -39,8 +41,8 @@ struct Leg {
 
 #[derive(Debug, Default)]
 pub(super) struct Books {
-    /// The legs, by their Call-IDs.
-    legs: BTreeMap<String, Leg>,
+    /// The legs, by their carriers and Call-IDs.
+    legs: BTreeMap<(usize, String), Leg>,
     /// When the user's phone first answered, and when it first hung up.
     user_answered_at: Option<Duration>,
     user_ended_at: Option<Duration>,
@@ -62,33 +64,44 @@ impl Books {
         }
     }
 
-    /// Notes a message that the carrier sends (`In`) or gets (`Out`).
+    /// An application answers the call by itself, at this time or later.
+    pub(super) fn expect_answer(&mut self, from: Duration) {
+        self.user_answered_at = Some(from);
+    }
+
+    pub(super) fn count_legs(&self) -> usize {
+        self.legs.len()
+    }
+
+    /// Notes a message that a carrier sends (`In`) or gets (`Out`).
     pub(super) fn note(
         &mut self,
         now: Duration,
+        carrier: usize,
         direction: Direction,
         bytes: &Bytes,
     ) -> Option<()> {
         let message = parse_datagram(bytes, &Limits::default()).ok()?;
         let headers = message.headers();
         let call_id = String::from_utf8_lossy(headers.call_id().ok()?).into_owned();
+        let key = (carrier, call_id);
         let is_from_rehome = direction == Direction::Out;
         match (&message, headers.cseq().ok()?.method) {
             (Message::Request(invite), Method::Invite) if headers.to_tag().ok()?.is_none() => {
                 let own = if is_from_rehome { &invite.uri } else { &headers.parsed_from()?.uri };
                 let number = String::from_utf8_lossy(own.user()?).into_owned();
                 let leg = Leg { direction, number, begun_at: now, ..Leg::default() };
-                self.legs.entry(call_id).or_insert(leg);
+                self.legs.entry(key).or_insert(leg);
             }
             (Message::Response(response), Method::Invite) if response.status.is_success() => {
-                self.legs.get_mut(&call_id)?.answered_at.get_or_insert(now);
+                self.legs.get_mut(&key)?.answered_at.get_or_insert(now);
             }
             (Message::Request(_), Method::Ack) => {
-                let leg = self.legs.get_mut(&call_id).filter(|leg| leg.answered_at.is_some())?;
+                let leg = self.legs.get_mut(&key).filter(|leg| leg.answered_at.is_some())?;
                 leg.confirmed_at.get_or_insert(now);
             }
             (_, Method::Bye) => {
-                let leg = self.legs.get_mut(&call_id)?;
+                let leg = self.legs.get_mut(&key)?;
                 leg.ended_at.get_or_insert(now);
                 if is_from_rehome && !bytes.starts_with(b"SIP/2.0 100") {
                     leg.released_at.get_or_insert(now);
@@ -118,11 +131,13 @@ impl Books {
         report: &mut Report,
     ) -> Vec<Difference> {
         let mut differences = Vec::new();
-        for (call_id, leg) in &self.legs {
+        for ((carrier, call_id), leg) in &self.legs {
             report.count("trunk legs in the carrier's books");
-            let records: Vec<_> = feed.extract_if(.., |it| it.call_id == *call_id).collect();
+            let is_its =
+                |it: &mut TrunkLeg| it.call_id == *call_id && it.trunk == CARRIERS[*carrier];
+            let records: Vec<_> = feed.extract_if(.., is_its).collect();
             if let Some(wrong) = records.iter().find(|record| !leg.is_named_by(record, call)) {
-                let what = format!("the feed has {wrong:?} for {}", leg.number);
+                let what = format!("the feed names another party; {wrong:?} for {}", leg.number);
                 differences.push(Difference { what, since: None });
             } else if let Some(what) = self.wrong_duration(leg, &records, report) {
                 let since = if leg.lost_at.is_some() { None } else { Some(leg.begun_at) };
@@ -159,9 +174,7 @@ impl Books {
         {
             report.count("trunk legs that agree with the books within 2 s");
         }
-        let is_right = (least..=most).contains(&billed);
-        (!is_right)
-            .then(|| format!("its trunk leg has {billed:.1?}, not {least:.1?} to {most:.1?}"))
+        Some(format!("its trunk leg is {}", misfit(billed, least, most)?))
     }
 
     /// The shortest and the longest duration that agree with the books.
@@ -181,12 +194,9 @@ impl Books {
 impl Leg {
     fn is_named_by(&self, record: &TrunkLeg, call: usize) -> bool {
         let (number, payer) = match self.direction {
-            Direction::In => (&record.from, "operator".to_owned()),
+            Direction::In => (&record.from, DOMAIN.to_owned()),
             Direction::Out => (&record.to, format!("sip:{}@{DOMAIN}", user_of(call))),
         };
-        record.direction == self.direction
-            && record.trunk == "carrier"
-            && *number == self.number
-            && record.payer == payer
+        record.direction == self.direction && *number == self.number && record.payer == payer
     }
 }

@@ -1,21 +1,20 @@
-//! The workload: calls between a carrier and users, which stand through the faults, or ring, begin
-//! and end around them. Each is a [`Talk`] whose sound is listened to.
+//! One call between a carrier and a user of the tenant: a [`Talk`] and its users' registrations.
 
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use sip_message::Bytes;
+use sip_message::{Bytes, StatusCode};
 
-use super::net::Net;
-use super::plan::{
-    CALLS_MAX, Part, Shape, carrier_address, is_route_relayed, outside_number, user_address,
+use super::detour::{Application, COLLEAGUE, Detour};
+use super::parties::{
+    CARRIERS, carrier_address, colleague_of, is_route_relayed, number_of_user, outside_number,
+    user_address, user_of,
 };
-use super::scenario::Scenario;
+use super::plan::{OPERATOR_DOMAIN, Shape};
 use crate::mixed::actor::{Actor, Seat, Stage};
 use crate::mixed::faults::OPENING;
 use crate::mixed::layout::DOMAIN;
-use crate::mixed::line::{Line, Manner};
-use crate::mixed::relays::{Farm, SEAT};
+use crate::mixed::line::{Line, Manner, back_off_of};
 use crate::mixed::talk::{Course, Phase, Talk};
 use crate::mixed::users::Binding;
 use crate::rng::Rng;
@@ -24,154 +23,183 @@ use crate::rng::Rng;
 const REFRESH_EVERY: Duration = Duration::from_secs(20);
 /// A phone whose REGISTER has failed tries again after this time.
 const REGISTER_AGAIN_AFTER: Duration = Duration::from_secs(5);
-/// Calls ring, begin and end around so many beginnings and ends of faults.
-const MOMENTS_MAX: usize = 4;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Kind {
-    /// The carrier calls a user's phone on UDP.
+pub(super) enum Kind {
+    /// A carrier calls a user's phone on UDP.
     Inbound,
     /// The same on TCP, where the deployment has a listener.
     Connected,
-    /// A user logs in, and calls the carrier.
+    /// A carrier calls the number of an application, which leads to a user.
+    Through(Application),
+    /// A user logs in, and calls an outside number.
     Outbound,
+    /// The same, but the first carrier refuses the call.
+    BySpare,
+    /// A user dials 112.
+    Emergency,
 }
 
 pub(super) struct Call {
     pub(super) talk: Talk,
-    /// The registration of the user. A caller has one only where it needs a second flow.
-    binding: Option<Binding>,
+    kind: Kind,
+    pub(super) detour: Option<Detour>,
+    /// The registrations. An ordinary caller has one only where it needs a second flow.
+    bindings: Vec<Binding>,
+    /// The callee of an outbound call at the carrier that was not the last one to be tried.
+    at_other_carrier: Option<Line>,
     /// The address of the phone that uses TCP.
     pub(super) connected: Option<SocketAddr>,
-    is_relayed: bool,
-    /// Each phone's remote SDP when it was last read, and the seat at a relay that it names.
-    seats: [(Bytes, Option<String>); 2],
+    pub(super) is_relayed: bool,
 }
 
-pub(super) fn cast(rng: &mut Rng, scenario: &Scenario) -> Vec<Call> {
-    let ms = |rng: &mut Rng, low: u64, high: u64| rng.between_us(1_000 * low, 1_000 * high);
-    let mut moments: Vec<Duration> =
-        scenario.episodes.iter().flat_map(|it| [it.begins_at(), it.ends_at()]).collect();
-    moments.sort();
-    moments.dedup();
-    while moments.len() > MOMENTS_MAX {
-        moments.remove(rng.below(moments.len() as u64) as usize);
+impl Kind {
+    fn is_inbound(self) -> bool {
+        matches!(self, Self::Inbound | Self::Connected | Self::Through(_))
     }
-    // The longer wait sees the route go home.
-    let closing = scenario.mended_at() + Duration::from_secs(rng.pick(&[12, 12, 12, 45]));
-    let mut calls = Vec::new();
-    let mut add = |rng: &mut Rng, kind: Option<Kind>, begins_at, ends_at, holds: &[Duration]| {
-        let any = [Kind::Inbound, Kind::Connected, Kind::Outbound, Kind::Outbound];
-        let kind = kind.unwrap_or_else(|| rng.pick(&any));
-        let holds = holds.iter().map(|at| (*at, rng.below(2) as usize)).collect();
-        let course = Course { begins_at, ends_at, holds, hangs_up: rng.below(2) as usize };
-        calls.push(Call::new(rng, calls.len(), kind, scenario.shape, course));
-    };
-    let early = |rng: &mut Rng| OPENING + ms(rng, 1_000, 3_000);
-    // No request of its phones wakes or mends the first call.
-    let begins_at = early(rng);
-    add(rng, Some(Kind::Inbound), begins_at, closing, &[]);
-    for kind in [Kind::Outbound, Kind::Connected, Kind::Outbound] {
-        let mut holds: Vec<_> = moments.iter().map(|at| *at + ms(rng, 0, 5_000)).collect();
-        holds.push(closing - Duration::from_secs(2));
-        let begins_at = early(rng);
-        add(rng, Some(kind), begins_at, closing, &holds);
-    }
-    for moment in moments {
-        let rings_at = moment - ms(rng, 0, 1_000);
-        for begins_at in [rings_at, moment + ms(rng, 0, 2_500), moment + ms(rng, 3_000, 6_000)] {
-            let ends_at = closing.min(begins_at + ms(rng, 6_000, 20_000));
-            add(rng, None, begins_at, ends_at, &[]);
+
+    /// The line of the report that counts the connected calls of this kind.
+    pub(super) fn counter(self) -> &'static str {
+        match self {
+            Self::Inbound => "calls connected: from a carrier to a phone on UDP",
+            Self::Connected => "calls connected: from a carrier to a phone on TCP",
+            Self::Through(application) => application.counter(),
+            Self::Outbound => "calls connected: from a user to a carrier",
+            Self::BySpare => "calls connected: by the second carrier, after a refusal",
+            Self::Emergency => "calls connected: to the emergency service",
         }
-        let begins_at = early(rng);
-        let ends_at = moment - Duration::from_millis(100) + ms(rng, 0, 1_500);
-        add(rng, None, begins_at, ends_at, &[]);
     }
-    add(rng, None, closing - Duration::from_secs(4), closing, &[]);
-    assert!(calls.len() <= CALLS_MAX, "the file lacks routes");
-    calls
-}
 
-pub(super) fn user_of(call: usize) -> String {
-    format!("user{call}")
+    fn dialled(self, call: usize) -> String {
+        match self {
+            Self::Inbound | Self::Connected => number_of_user(call),
+            Self::Through(application) => application.number(),
+            Self::Outbound | Self::BySpare => outside_number(call),
+            Self::Emergency => "112".into(),
+        }
+    }
 }
 
 impl Call {
-    fn new(rng: &mut Rng, number: usize, kind: Kind, shape: Shape, course: Course) -> Self {
+    pub(super) fn new(
+        rng: &mut Rng,
+        number: usize,
+        mut kind: Kind,
+        shape: Shape,
+        course: Course,
+    ) -> Self {
+        if kind == Kind::Connected && !shape.has_listener() {
+            kind = Kind::Inbound;
+        }
         let seat = Seat { number, side: 0 };
-        let name = user_of(number);
-        let is_inbound = kind != Kind::Outbound;
-        let user_at = user_address(number, usize::from(is_inbound));
-        let carrier_at = carrier_address(number, usize::from(!is_inbound));
-        let mut user = Line::new(&name, user_at, Manner::draw(rng));
-        let carrier = Line::new(&format!("carrier{number}"), carrier_at, Manner::draw(rng));
-        let is_connected = kind == Kind::Connected && shape.has_listener();
-        if is_connected {
+        let user_at = user_address(number, usize::from(kind.is_inbound()));
+        let mut user = Line::new(&user_of(number), user_at, Manner::draw(rng));
+        if kind == Kind::Connected {
             user.agent.transport = "tcp";
         }
-        let binding = (is_inbound || shape == Shape::Dns).then(|| {
-            let is_brief = shape.has_listener() || shape == Shape::Dns;
-            let expires = if is_brief { 2 * REFRESH_EVERY } else { Duration::from_hours(1) };
-            let first_at = OPENING + rng.between_us(0, 500_000);
-            let mut binding = Binding::new(&name, user_at, seat, (first_at, expires));
-            binding.agent.transport = user.agent.transport;
-            binding
-        });
-        let user_uri = format!("sip:{name}@{DOMAIN}");
-        let outside = outside_number(number);
-        let mut talk = if is_inbound {
-            Talk::between(
-                [carrier, user],
-                seat,
-                format!("sip:{outside}@{carrier_at}"),
-                user_uri,
-                course,
-            )
+        let mut bindings = Vec::new();
+        if kind.is_inbound() || kind == Kind::Emergency || shape == Shape::Dns {
+            bindings.push(binding_of(&user, seat, shape, rng));
+        }
+        let dialled = kind.dialled(number);
+        let mut at_other_carrier = None;
+        let mut talk = if kind.is_inbound() {
+            let caller = line_at_carrier(rng, number, number % CARRIERS.len(), 0);
+            let from = format!("sip:{}@{}", outside_number(number), caller.agent.local);
+            let to = format!("sip:{dialled}@{OPERATOR_DOMAIN}");
+            Talk::between([caller, user], seat, from, to, course)
         } else {
-            Talk::between(
-                [user, carrier],
-                seat,
-                user_uri,
-                format!("sip:{outside}@{DOMAIN}"),
-                course,
-            )
+            let mut callee = line_at_carrier(rng, number, 0, 1);
+            if kind == Kind::BySpare {
+                callee.refuse_with(StatusCode::FORBIDDEN);
+            }
+            at_other_carrier = Some(line_at_carrier(rng, number, 1, 1));
+            let from = format!("sip:{}@{DOMAIN}", user.agent.name);
+            Talk::between([user, callee], seat, from, format!("sip:{dialled}@{DOMAIN}"), course)
         };
+        if matches!(kind, Kind::Through(application) if application.has_colleague()) {
+            let address = user_address(number, COLLEAGUE);
+            let colleague = Line::new(&colleague_of(number), address, Manner::draw(rng));
+            bindings.push(binding_of(&colleague, seat, shape, rng));
+            talk.lines.push(colleague);
+        }
         talk.outlasts_complaints = true;
         talk.may_ring_again = shape == Shape::Dns;
-        talk.kind = match kind {
-            Kind::Outbound => "calls connected: from a user to the carrier",
-            _ if is_connected => "calls connected: from the carrier to a phone on TCP",
-            _ => "calls connected: from the carrier to a phone on UDP",
-        };
+        talk.kind = kind.counter();
         Self {
             talk,
-            binding,
-            connected: is_connected.then_some(user_at),
-            is_relayed: is_inbound || is_route_relayed(number),
-            seats: Default::default(),
+            kind,
+            detour: None,
+            bindings,
+            at_other_carrier,
+            connected: (kind == Kind::Connected).then_some(user_at),
+            is_relayed: kind.is_inbound() || kind == Kind::Emergency || is_route_relayed(number),
         }
     }
 
-    pub(super) fn hear(&mut self, stage: &mut Stage<'_>, phone: usize, bytes: &Bytes) {
-        match &mut self.binding {
-            Some(binding) if has_method(bytes, "REGISTER") => binding.hear(stage, bytes),
-            _ => self.talk.hear(stage, phone, bytes),
+    /// The word that marks the complaints of a call which is not an ordinary one.
+    pub(super) fn label(&self) -> Option<&'static str> {
+        match self.kind {
+            Kind::Inbound | Kind::Outbound | Kind::BySpare => None,
+            Kind::Connected => Some("TCP"),
+            Kind::Emergency => Some("emergency"),
+            Kind::Through(Application::Queue) => Some("queue"),
+            Kind::Through(Application::Group) => Some("group"),
+            Kind::Through(Application::Menu) => Some("menu"),
+            Kind::Through(Application::Parking) => Some("parked"),
+        }
+    }
+
+    /// The name of the party at this address, for the trace.
+    pub(super) fn name_at(&self, address: SocketAddr) -> &str {
+        let mut lines = self.talk.lines.iter().chain(&self.at_other_carrier);
+        lines.find(|line| line.agent.local == address).map_or("nobody", |line| &line.agent.name)
+    }
+
+    /// A new INVITE has come to this carrier, whose callee the caller now waits for.
+    pub(super) fn turn_to(&mut self, carrier: SocketAddr) {
+        if let Some(other) = &mut self.at_other_carrier
+            && other.agent.local == carrier
+            && self.talk.phase == Phase::SetUp
+        {
+            self.talk.exchange_callee(other);
+        }
+    }
+
+    pub(super) fn hear(&mut self, stage: &mut Stage<'_>, at: SocketAddr, bytes: &Bytes) {
+        if has_method(bytes, "REGISTER") {
+            if let Some(binding) = self.bindings.iter_mut().find(|it| it.agent.local == at) {
+                binding.hear(stage, bytes);
+            }
+        } else if let Some(phone) = self.talk.lines.iter().position(|it| it.agent.local == at) {
+            self.talk.hear(stage, phone, bytes);
+        } else if let Some(other) = &mut self.at_other_carrier {
+            other.receive(stage.now, bytes);
         }
     }
 
     /// The phone on TCP has learnt that its connection is gone.
     pub(super) fn reconnect(&mut self, now: Duration) {
-        if let Some(binding) = &mut self.binding {
+        for binding in &mut self.bindings {
             binding.start_over(now);
         }
     }
 
     pub(super) fn act(&mut self, stage: &mut Stage<'_>) {
-        self.talk.act(stage);
-        if self.talk.is_over() {
-            self.binding = None;
+        if let Some(detour) = &mut self.detour {
+            detour.act(stage, &mut self.talk);
         }
-        if let Some(binding) = &mut self.binding {
+        self.talk.act(stage);
+        if let Some(other) = &mut self.at_other_carrier {
+            // Only the books judge an attempt that Rehome has given up.
+            other.wake(stage.now);
+            other.news.clear();
+            stage.send_all(&mut other.agent);
+        }
+        if self.talk.is_over() {
+            self.bindings.clear();
+        }
+        for binding in &mut self.bindings {
             binding.act(stage);
             if binding.has_failed {
                 binding.start_over(stage.now + REGISTER_AGAIN_AFTER);
@@ -180,7 +208,10 @@ impl Call {
     }
 
     pub(super) fn wake_at(&self) -> Option<Duration> {
-        self.binding.iter().filter_map(Binding::wake_at).chain(self.talk.wake_at()).min()
+        let of_bindings = self.bindings.iter().filter_map(Binding::wake_at).min();
+        let of_other = self.at_other_carrier.as_ref().and_then(Line::wake_at);
+        let of_detour = self.detour.as_ref().and_then(|detour| detour.ends_at);
+        [self.talk.wake_at(), of_bindings, of_other, of_detour].into_iter().flatten().min()
     }
 
     /// Since when a phone has waited for something. Nothing earlier excuses a failure.
@@ -190,41 +221,25 @@ impl Call {
             Phase::HangingUp(since) => since,
             _ => self.talk.begins_at,
         };
-        self.binding.iter().filter_map(Binding::asks_since).fold(of_call, Duration::min)
+        self.bindings.iter().filter_map(Binding::asks_since).fold(of_call, Duration::min)
     }
+}
 
-    /// Why the phones of a call that stands do not hear each other.
-    pub(super) fn silence(&mut self, net: &mut Net, farm: &Farm) -> Option<&'static str> {
-        if self.talk.phase != Phase::Talking || !self.is_relayed {
-            return None;
-        }
-        for ((sdp, seat), line) in self.seats.iter_mut().zip(&self.talk.lines) {
-            if *sdp != line.remote_sdp {
-                sdp.clone_from(&line.remote_sdp);
-                let text = String::from_utf8_lossy(sdp);
-                let named = text.lines().rev().find_map(|line| line.strip_prefix(SEAT));
-                if seat.is_some() && seat.as_deref() != named {
-                    net.report.count("phones moved to another session of a relay");
-                }
-                *seat = named.map(str::to_owned);
-            }
-        }
-        let [(_, Some(seat)), (_, Some(other))] = &self.seats else {
-            return Some("a phone behind NAT was given no relay");
-        };
-        let host = Farm::relay_of(seat).expect("each seat is at a relay");
-        if seat != other {
-            Some("its phones use different sessions")
-        } else if !farm.relays(net.now, seat) {
-            Some("its session is gone")
-        } else if !net.runs(Part::Relay.at(host)) {
-            Some("its relay stands still")
-        } else if !net.damage.is_open(Part::Line.at(host)) {
-            Some("its relay has no line")
-        } else {
-            None
-        }
-    }
+/// A carrier's end of a call. `phone` is its place among the lines of that call.
+fn line_at_carrier(rng: &mut Rng, call: usize, carrier: usize, phone: u16) -> Line {
+    let name = format!("{}{call}", CARRIERS[carrier]);
+    let mut line = Line::new(&name, carrier_address(carrier), Manner::draw(rng));
+    line.back_off = back_off_of(phone);
+    line
+}
+
+fn binding_of(line: &Line, seat: Seat, shape: Shape, rng: &mut Rng) -> Binding {
+    let is_brief = shape.has_listener() || shape == Shape::Dns;
+    let expires = if is_brief { 2 * REFRESH_EVERY } else { Duration::from_hours(1) };
+    let first_at = OPENING + rng.between_us(0, 500_000);
+    let mut binding = Binding::new(&line.agent.name, line.agent.local, seat, (first_at, expires));
+    binding.agent.transport = line.agent.transport;
+    binding
 }
 
 /// Whether the CSeq of a message names this method.

@@ -8,6 +8,8 @@ use crate::rng::Rng;
 
 /// A fault of this length ends just after a failover.
 const HICCUP: Duration = Duration::from_secs(2);
+/// A fault of this length outlasts a failover and the move of an address, but no transaction.
+const REROUTING: Duration = Duration::from_secs(6);
 /// The second fault of a pair follows the first after one of these times. They lie around the
 /// timers of pings, BFD, the failover, broken links and the return of calls.
 const OFFSETS_MS: [u64; 8] = [0, 300, 900, 1_400, 1_700, 3_200, 6_000, 10_000];
@@ -38,11 +40,13 @@ pub enum List {
     Stops,
     /// Each single fault, in the deployment with further relays.
     GrownSingles,
+    /// Each fault of one path, for 6 s and for long, with DNS, a floating address and BGP.
+    Paths,
 }
 
 impl List {
     /// Each list with its name on the command line.
-    pub const ALL: [(Self, &str); 9] = [
+    pub const ALL: [(Self, &str); 10] = [
         (Self::Singles, "singles"),
         (Self::Flaps, "flaps"),
         (Self::Twins, "twins"),
@@ -52,6 +56,7 @@ impl List {
         (Self::RentedPairs, "rented-pairs"),
         (Self::Stops, "stops"),
         (Self::GrownSingles, "grown-singles"),
+        (Self::Paths, "paths"),
     ];
 
     /// The scenarios. Each pair has another order or offset in each of 16 successive seeds.
@@ -61,6 +66,7 @@ impl List {
         let is_rented = matches!(self, Self::RentedSingles | Self::RentedPairs);
         let is_listed = |shape: &Shape| match self {
             Self::Stops => true,
+            Self::Paths => matches!(shape, Shape::Listener | Shape::Dns | Shape::Floating),
             Self::GrownSingles => *shape == Shape::Grown,
             _ => *shape != Shape::Grown && shape.has_bgp() != is_rented,
         };
@@ -73,6 +79,7 @@ impl List {
                 Self::Stops => {
                     Fault::stops(shape).into_iter().flat_map(alone).map(|it| vec![it]).collect()
                 }
+                Self::Paths => Fault::of_paths(shape).into_iter().flat_map(on_path).collect(),
                 Self::Flaps => faults.iter().flat_map(|fault| flapping(*fault)).collect(),
                 Self::Twins => twins(&faults),
                 Self::Pairs | Self::RentedPairs => pairs(&faults, seed),
@@ -88,6 +95,10 @@ fn alone(fault: Fault) -> [Episode; 2] {
     let is_crash = fault.harm == Harm::Dies && fault.unit.part.is_process();
     let brief = if is_crash || fault.harm == Harm::Stops { Duration::ZERO } else { HICCUP };
     [brief, LONG].map(|lasts| fault.during(Duration::ZERO, lasts))
+}
+
+fn on_path(fault: Fault) -> [Vec<Episode>; 2] {
+    [REROUTING, LONG].map(|lasts| vec![fault.during(Duration::ZERO, lasts)])
 }
 
 fn flapping(fault: Fault) -> [Vec<Episode>; 2] {

@@ -9,6 +9,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use super::net::{Event, Mail, Net, TO_PHONE};
+use super::parties::Far;
 use super::plan::{Part, Unit};
 use crate::mixed::net::Datagram;
 
@@ -48,7 +49,7 @@ impl Flows {
 
     /// An edge, or its kernel, closes the connection that comes from `source`.
     pub(super) fn close(&mut self, net: &mut Net, edge: Unit, source: SocketAddr) {
-        if net.damage.is_open(Part::Line.at(edge.host))
+        if net.damage.carries_tcp(Part::Line.at(edge.host), Far::Phones)
             && let Some((phone, flow)) = self.behind(source)
         {
             flow.reset(net, phone);
@@ -67,7 +68,7 @@ impl Flows {
         let works = net.runs(edge)
             && net.life(edge) == life
             && net.holder == Some(edge.host)
-            && net.damage.is_open(Part::Line.at(edge.host));
+            && net.damage.connects(Part::Line.at(edge.host), Far::Phones);
         (!works).then_some(edge.host)
     }
 
@@ -83,7 +84,7 @@ impl Flow {
         if let Some((edge, life)) = self.far
             && net.life(edge) == life
             && net.exists(edge)
-            && net.damage.is_open(Part::Line.at(edge.host))
+            && net.damage.carries_tcp(Part::Line.at(edge.host), Far::Phones)
         {
             for message in std::mem::take(&mut self.to_phone) {
                 let at = self.next_arrival(net, edge.host);
@@ -93,7 +94,7 @@ impl Flow {
             }
         }
         let Some(host) = net.holder else { return };
-        if !sends_packet || !net.damage.is_open(Part::Line.at(host)) {
+        if !sends_packet || !net.damage.carries_tcp(Part::Line.at(host), Far::Phones) {
             return;
         }
         let edge = Part::Edge.at(host);
@@ -116,7 +117,7 @@ impl Flow {
     }
 
     fn next_arrival(&mut self, net: &mut Net, host: usize) -> Duration {
-        let delay = TO_PHONE + net.repairs(Part::Line.at(host));
+        let delay = TO_PHONE + net.repairs(Part::Line.at(host), Far::Phones);
         self.arrives_at = self.arrives_at.max(net.now + delay);
         self.arrives_at
     }

@@ -4,7 +4,7 @@
 //! into no process. Under one fault, only [`Excuse::DeadConnection`] and [`Excuse::DeadAddress`]
 //! can hold.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use call::Cdr;
@@ -13,6 +13,7 @@ use vocab::Epoch;
 
 use super::damage::Damage;
 use super::net::Net;
+use super::parties::Far;
 use super::plan::{HOSTS, Part, Plan, Unit};
 use super::provider;
 use super::scenario::{Fault, Harm};
@@ -80,8 +81,8 @@ pub(super) struct Judge {
     /// When the sites last ceased to copy calls, and from when on they have to do so again.
     apart_since: Duration,
     copies_from: Duration,
-    /// Since when each edge has taken no SIP to any site.
-    deaf_since: [Option<Duration>; 2],
+    /// Since when the edge of a host has taken no SIP of a party to any site.
+    deaf_since: BTreeMap<(usize, Far), Duration>,
 }
 
 /// What the judge knows of one call.
@@ -128,15 +129,9 @@ impl Judge {
             return;
         }
         let recovered_at = *now + RECOVERS_WITHIN;
-        for (host, since) in self.deaf_since.iter_mut().enumerate() {
-            let reaches_site = damage.are_linked(0, 1) || can_serve(plan, damage, host);
-            let takes_sip = net.runs(Part::Edge.at(host))
-                && damage.is_open(Part::Line.at(host))
-                && reaches_site;
-            *since = if takes_sip { None } else { since.or(Some(*now)) };
-        }
+        self.survey_edges(net);
         for host in 0..plan.hosts.len() {
-            if !damage.are_sound(host, &Part::ALL) {
+            if damage.has_hit(host) {
                 self.troubled_until[host] = recovered_at;
             }
             if *now < self.troubled_until[host] && !net.exists(Part::Site.at(host)) {
@@ -157,6 +152,23 @@ impl Judge {
             let waits = !are_linked && *now < self.waits_until[site];
             if is_gone || waits || !can_serve(plan, damage, site) {
                 self.whole_from[site] = recovered_at;
+            }
+        }
+    }
+
+    fn survey_edges(&mut self, net: &Net) {
+        let Net { now, plan, damage, .. } = net;
+        for host in 0..2 {
+            let reaches_site = damage.are_linked(0, 1) || can_serve(plan, damage, host);
+            let takes_sip = net.runs(Part::Edge.at(host))
+                && damage.is_sound(Part::SipPort.at(host))
+                && reaches_site;
+            for party in Far::PARTIES {
+                if takes_sip && damage.connects(Part::Line.at(host), party) {
+                    self.deaf_since.remove(&(host, party));
+                } else {
+                    self.deaf_since.entry((host, party)).or_insert(*now);
+                }
             }
         }
     }
@@ -183,7 +195,8 @@ impl Judge {
         for (_, pressed) in &case.pressed {
             let grace =
                 if pressed.is_new_call { provider::TAKES + SILENCE_MAX } else { SILENCE_MAX };
-            if self.deaf_since[pressed.host].is_some_and(|since| pressed.first_at < since + grace) {
+            let deaf_since = self.deaf_since.get(&(pressed.host, pressed.by));
+            if deaf_since.is_some_and(|since| pressed.first_at < *since + grace) {
                 case.pressed_in_vain_at = case.pressed_in_vain_at.max(Some(pressed.first_at));
             }
         }
@@ -286,8 +299,14 @@ pub(super) fn wrong_bill(cdrs: &[(Cdr, Epoch)], call: &Billable) -> Option<Strin
     let billed = cdr.answered_at.map_or(Duration::ZERO, |at| cdr.ended_at.since(at));
     let least = call.ended.start().saturating_sub(*call.answered.end() + TOO_SHORT);
     let most = *call.ended.end() + TOO_LONG - *call.answered.start();
+    Some(format!("its bill is {} ({:?})", misfit(billed, least, most)?, cdr.why))
+}
+
+/// Says how a billed duration misses its bounds.
+pub(super) fn misfit(billed: Duration, least: Duration, most: Duration) -> Option<String> {
     if (least..=most).contains(&billed) {
         return None;
     }
-    Some(format!("its bill is {billed:.1?} ({:?}), not {least:.1?} to {most:.1?}", cdr.why))
+    let fault = if billed < least { "too short" } else { "too long" };
+    Some(format!("{fault}; {billed:.1?}, not {least:.1?} to {most:.1?}"))
 }

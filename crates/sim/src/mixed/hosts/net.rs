@@ -11,9 +11,10 @@ use std::time::Duration;
 use vocab::{Instant, SiteId};
 
 use super::Bug;
-use super::damage::Damage;
+use super::damage::{ALL_LOST, Damage, Direction};
 use super::links::Segment;
-use super::plan::{Part, Plan, Shape, Unit, phone_at};
+use super::parties::Far;
+use super::plan::{Part, Plan, Shape, Unit};
 use super::scenario::{Fault, Harm};
 use crate::mixed::Report;
 use crate::mixed::layout::EDGE;
@@ -115,7 +116,7 @@ impl Net {
             distance: rng.between_us(1_000, 20_000),
             rng,
             plan,
-            damage: Damage::none(),
+            damage: Damage::default(),
             bug,
             report: Report::default(),
             trace: Trace::new(shown.is_some()),
@@ -135,6 +136,7 @@ impl Net {
     pub(super) fn next(&mut self) -> Option<Event> {
         let (at, event) = self.timetable.next()?;
         self.now = at;
+        self.damage.set_time(at);
         Some(event)
     }
 
@@ -176,8 +178,8 @@ impl Net {
         if is_forged && self.plan.shape == Shape::Floating {
             return;
         }
-        if phone_at(to).is_some() {
-            if self.passes(Part::Line.at(from.host)) {
+        if let Some(party) = Far::party_at(to.ip()) {
+            if self.passes(Part::Line.at(from.host), party, Direction::Out) {
                 self.at(self.now + TO_PHONE, Event::AtPhone(datagram));
             }
             return;
@@ -188,8 +190,11 @@ impl Net {
             self.plan.way_to(to.ip())
         };
         let Some(way) = way else { return };
-        if way.host != from.host && !(self.passes(way.part.at(from.host)) && self.passes(way)) {
-            return;
+        if way.host != from.host {
+            let leaves = self.passes(way.part.at(from.host), Far::Host(way.host), Direction::Out);
+            if !leaves || !self.enters(way, Far::Host(from.host), to.port()) {
+                return;
+            }
         }
         let Some(&process) = self.ports.get(&(way.host, to.port())) else { return };
         let delay = self.delay(from.host, way.host);
@@ -200,17 +205,27 @@ impl Net {
         }
     }
 
-    /// Sends a datagram of a phone to the moving address, or to that of one edge.
-    pub(super) fn send_from_phone(&mut self, datagram: Datagram) {
+    /// Sends a datagram of a phone or a carrier to the moving address, or to that of one edge.
+    pub(super) fn send_from_party(&mut self, datagram: Datagram) {
         if let Some(host) = self.plan.way_to(datagram.to.ip()).map(|way| way.host).or(self.holder)
-            && self.passes(Part::Line.at(host))
+            && let Some(party) = Far::party_at(datagram.from.ip())
+            && self.enters(Part::Line.at(host), party, datagram.to.port())
         {
             self.give(TO_PHONE, Part::Edge.at(host), Mail::Datagram(datagram));
         }
     }
 
-    fn passes(&mut self, way: Unit) -> bool {
-        self.damage.is_open(way) && !self.rng.chance(self.damage.loss(way))
+    fn enters(&mut self, way: Unit, from: Far, port: u16) -> bool {
+        let is_closed = port == EDGE.port() && !self.damage.is_sound(Part::SipPort.at(way.host));
+        !is_closed && self.passes(way, from, Direction::In)
+    }
+
+    fn passes(&mut self, way: Unit, far: Far, direction: Direction) -> bool {
+        match self.damage.loss(way, far, direction) {
+            0 => true,
+            ALL_LOST => false,
+            loss => !self.rng.chance(loss),
+        }
     }
 
     pub(super) fn delay(&self, from: usize, to: usize) -> Duration {
@@ -222,13 +237,16 @@ impl Net {
         if from == to {
             return NEARBY;
         }
-        self.delay(from, to) + self.repairs(Part::Link.at(from)) + self.repairs(Part::Link.at(to))
+        self.delay(from, to)
+            + self.repairs(Part::Link.at(from), Far::Host(to))
+            + self.repairs(Part::Link.at(to), Far::Host(from))
     }
 
     /// The time that TCP spends on repeating one segment over a line or a link.
-    pub(super) fn repairs(&mut self, way: Unit) -> Duration {
+    pub(super) fn repairs(&mut self, way: Unit, far: Far) -> Duration {
         let mut time = Duration::ZERO;
-        while self.rng.chance(self.damage.loss(way)) {
+        let loss = self.damage.lasting_loss(way, far, Direction::Out);
+        while (1..ALL_LOST).contains(&loss) && self.rng.chance(loss) {
             time += RETRANSMIT_AFTER;
         }
         time

@@ -9,10 +9,13 @@ use vocab::Epoch;
 
 use super::books::{Books, Difference};
 use super::calls::{Call, has_method};
+use super::carriers::Carriers;
 use super::flows::Flows;
 use super::judge::{Case, Judge, SILENCE_MAX, wrong_bill};
 use super::net::{Event, Net};
-use super::plan::{Part, Shape, carrier_address, phone_at};
+use super::parties::{Far, call_of_user_at};
+use super::plan::{Part, Shape};
+use super::sound::Seats;
 use super::street::Street;
 use crate::mixed::actor::{Deed, Stage};
 use crate::mixed::bills::Billable;
@@ -39,12 +42,14 @@ struct Followed {
     glared_at: Option<Duration>,
     bill: Option<Billable>,
     books: Books,
+    seats: Seats,
 }
 
 pub(super) struct Phones {
     pub(super) judge: Judge,
     pub(super) flows: Flows,
     street: Street,
+    carriers: Carriers,
     calls: Vec<Followed>,
     /// Actors consult the judge of the mixed world. It hears of no fault, and its word is ignored.
     calm: Truth,
@@ -62,6 +67,13 @@ impl Followed {
             net.at(at, Event::WakeCall(number));
         }
         self.wake_at = wanted;
+    }
+
+    fn silence(&mut self, net: &mut Net, farm: &Farm) -> Option<&'static str> {
+        if !self.call.is_relayed {
+            return None;
+        }
+        self.seats.silence(net, farm, &self.call.talk)
     }
 
     fn note_glare(&mut self, now: Duration, message: &[u8]) {
@@ -82,11 +94,13 @@ impl Phones {
             glared_at: None,
             bill: None,
             books: Books::default(),
+            seats: Seats::default(),
         };
         let mut phones = Self {
             judge: Judge::default(),
             flows: Flows::default(),
             street: Street::default(),
+            carriers: Carriers::default(),
             calls: calls.into_iter().map(follow).collect(),
             calm: Truth::new(Layout::draw(&mut Rng::new(0))),
             violations: Vec::new(),
@@ -94,6 +108,10 @@ impl Phones {
         };
         for number in 0..phones.calls.len() {
             net.report.count("calls");
+            let Followed { call, books, .. } = &mut phones.calls[number];
+            if call.talk.is_answered_on_the_way {
+                books.expect_answer(call.talk.begins_at);
+            }
             phones.play(net, number, None, |_, _| ());
         }
         phones
@@ -104,20 +122,30 @@ impl Phones {
     }
 
     pub(super) fn hear(&mut self, net: &mut Net, datagram: Datagram) {
+        let found = call_of_user_at(datagram.to).or_else(|| self.carriers.receive(net, &datagram));
+        let Some(number) = found else { return };
+        let Some(it) = self.calls.get_mut(number) else {
+            let what = format!("a carrier got a wrong caller ID; {}", gist(&datagram.bytes));
+            return self.violations.push(Complaint { at: net.now, rule: Rule::NoService, what });
+        };
         let has_nats = net.plan.shape == Shape::Dns;
-        let admitted = if has_nats { self.street.let_in(net, datagram) } else { Some(datagram) };
+        let admitted =
+            if has_nats { self.street.let_in(net, number, datagram) } else { Some(datagram) };
         let Some(Datagram { to, bytes, speaker, .. }) = admitted else {
             return net.report.count("datagrams that a NAT dropped");
         };
-        let Some((number, phone)) = phone_at(to) else { return };
         let site = speaker.map_or(0, |site| site + 1);
-        net.note(format_args!("#{number}.{phone} < site {site}: {}", gist(&bytes)));
-        self.calls[number].note_glare(net.now, &bytes);
-        if to == carrier_address(number, phone) {
-            self.calls[number].books.note(net.now, Direction::Out, &bytes);
+        net.note(format_args!("#{number} {} < site {site}: {}", it.call.name_at(to), gist(&bytes)));
+        it.note_glare(net.now, &bytes);
+        if let Some(Far::Carrier(carrier)) = Far::party_at(to.ip()) {
+            let legs_before = it.books.count_legs();
+            it.books.note(net.now, carrier, Direction::Out, &bytes);
+            if it.books.count_legs() > legs_before {
+                it.call.turn_to(to);
+            }
         }
         // What a site says cannot excuse itself, so it is judged before it counts as a change.
-        self.play(net, number, speaker, |call, stage| call.hear(stage, phone, &bytes));
+        self.play(net, number, speaker, |call, stage| call.hear(stage, to, &bytes));
         if let Some(site) = speaker
             && !has_method(&bytes, "REGISTER")
             && !has_method(&bytes, "OPTIONS")
@@ -127,8 +155,8 @@ impl Phones {
     }
 
     pub(super) fn reset(&mut self, net: &mut Net, address: SocketAddr) {
-        let Some((number, phone)) = phone_at(address) else { return };
-        net.note(format_args!("#{number}.{phone} has lost its connection"));
+        let Some(number) = call_of_user_at(address) else { return };
+        net.note(format_args!("#{number} has lost its connection"));
         net.report.count("connections of phones that broke");
         self.play(net, number, None, |call, stage| call.reconnect(stage.now));
     }
@@ -150,6 +178,22 @@ impl Phones {
         }
     }
 
+    /// Takes the menu's key to its relay, once that key is due and the caller hears the prompt.
+    pub(super) fn press_keys(&mut self, net: &mut Net, farm: &mut Farm) {
+        for it in &mut self.calls {
+            let has_key = it.call.detour.as_ref().is_some_and(|detour| detour.has_key);
+            if has_key
+                && it.silence(net, farm).is_none()
+                && let Some(seat) = it.seats.of_caller()
+                && let Some(detour) = &mut it.call.detour
+            {
+                detour.has_key = false;
+                net.note(format_args!("the caller of the menu presses a key at {seat}"));
+                farm.keys.insert(seat.into(), net.now);
+            }
+        }
+    }
+
     pub(super) fn survey(&mut self, net: &mut Net, farm: &Farm) {
         let now = net.now;
         self.judge.survey(net);
@@ -159,14 +203,14 @@ impl Phones {
             let it = &mut self.calls[number];
             let dead_end = it.call.connected.and_then(|phone| self.flows.dead_end(net, phone));
             self.judge.follow(now, &mut it.case, dead_end);
-            let Some(why) = it.call.silence(net, farm) else {
+            let Some(why) = it.silence(net, farm) else {
                 it.silent_since = None;
                 continue;
             };
             let since = *it.silent_since.get_or_insert(now);
             if now > since.max(it.complained_at) + SILENCE_MAX {
                 it.complained_at = now;
-                let mut what = format!("call {number}: silent since {since:.1?}: {why}");
+                let mut what = format!("call {number}: {why}; silent since {since:.1?}");
                 let is_backing_off = it.glared_at.is_some_and(|at| now < at + BACK_OFF_MAX);
                 if is_backing_off && now < since + 3 * SILENCE_MAX {
                     what += ", after a 491";
@@ -193,7 +237,7 @@ impl Phones {
         }
         // An INVITE may be lost on its way to the carrier, but then nobody answers it.
         for leg in feed.iter().filter(|leg| leg.answered_ms.is_some()) {
-            self.violations.push(wrong_bill(format!("the carrier knows nothing of {leg:?}")));
+            self.violations.push(wrong_bill(format!("no carrier knows a billed leg; {leg:?}")));
         }
     }
 
@@ -211,7 +255,7 @@ impl Phones {
             }
             let Followed { call, case, .. } = &self.calls[number];
             if !call.talk.is_over() {
-                let what = format!("call {number}: it never ends, and is {:?}", call.talk.phase);
+                let what = format!("call {number}: it never ends; it is {:?}", call.talk.phase);
                 self.violations.push(Complaint { at: net.now, rule: Rule::NoService, what });
             }
             case.excuses.iter().for_each(|excuse| net.report.count(excuse.counter()));
@@ -247,32 +291,10 @@ impl Phones {
         for deed in deeds {
             match deed {
                 Deed::Send { from, to, bytes, is_stream } => {
-                    let phone = phone_at(from).map_or(0, |(_, phone)| phone);
-                    net.note(format_args!("#{number}.{phone} > {}", gist(&bytes)));
-                    it.note_glare(net.now, &bytes);
-                    if from == carrier_address(number, phone) {
-                        it.books.note(net.now, Direction::In, &bytes);
-                    } else {
-                        it.books.note_from_user(net.now, &bytes);
-                    }
-                    let mut datagram = Datagram { from, to, bytes, speaker: None };
-                    if net.plan.shape == Shape::Dns
-                        && let Some(pressed) = self.street.lead_out(net, &mut datagram)
-                    {
-                        it.case.pressed.push((net.now, pressed));
-                        self.judge.follow_requests(&mut it.case);
-                    }
-                    if self.street.has_just_moved(net.now, from) {
-                        it.call.talk.lines[phone].agent.restart_timers(net.now);
-                        it.plan_wake(net, number);
-                    }
-                    if is_stream {
-                        self.flows.write_to_edge(net, datagram);
-                    } else {
-                        net.send_from_phone(datagram);
-                    }
+                    self.send(net, number, Datagram { from, to, bytes, speaker: None }, is_stream);
                 }
                 Deed::Billable(bill) => {
+                    let it = &mut self.calls[number];
                     it.case.has_lost_its_bye = it.call.connected == Some(bill.hung_up_by)
                         && it.call.talk.phase == Phase::Broken;
                     it.bill = Some(bill);
@@ -285,6 +307,35 @@ impl Phones {
         }
     }
 
+    fn send(&mut self, net: &mut Net, number: usize, mut datagram: Datagram, is_stream: bool) {
+        let it = &mut self.calls[number];
+        let from = datagram.from;
+        let bytes = &datagram.bytes;
+        net.note(format_args!("#{number} {} > {}", it.call.name_at(from), gist(bytes)));
+        it.note_glare(net.now, bytes);
+        if let Some(Far::Carrier(carrier)) = Far::party_at(from.ip()) {
+            it.books.note(net.now, carrier, Direction::In, bytes);
+            self.carriers.note_call(it.call.talk.lines[0].call_id(), number);
+        } else {
+            it.books.note_from_user(net.now, bytes);
+        }
+        if net.plan.shape == Shape::Dns
+            && let Some(pressed) = self.street.lead_out(net, number, &mut datagram)
+        {
+            it.case.pressed.push((net.now, pressed));
+            self.judge.follow_requests(&mut it.case);
+        }
+        if self.street.has_just_moved(net.now, number, from) {
+            it.call.talk.lines[0].agent.restart_timers(net.now);
+            it.plan_wake(net, number);
+        }
+        if is_stream {
+            self.flows.write_to_edge(net, datagram);
+        } else {
+            net.send_from_party(datagram);
+        }
+    }
+
     fn complain(
         &mut self,
         net: &mut Net,
@@ -293,8 +344,8 @@ impl Phones {
         since: Duration,
     ) {
         let Followed { call, case, .. } = &mut self.calls[number];
-        if call.connected.is_some() {
-            complaint.what += " (TCP)";
+        if let Some(label) = call.label() {
+            complaint.what = format!("[{label}] {}", complaint.what);
         }
         let excuse = case.excuse(complaint.at, complaint.rule, since);
         net.note(format_args!("#{number} COMPLAINT {complaint}; excuse: {excuse:?}"));

@@ -1,15 +1,19 @@
 //! The simulated deployments: the file that an operator would write, and what it expands to.
 
+use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::LazyLock;
+use std::sync::{Mutex, OnceLock, PoisonError};
 
 use deployment::HostPreview;
 use node_config::Config;
+use node_config::offices::Catalog;
 
-use crate::mixed::layout::{DOMAIN, EDGE, phone_address};
+use super::office;
+use super::parties::{CARRIERS, carrier_address};
+use crate::mixed::layout::EDGE;
 
-/// The file has a route for so many calls.
-pub(super) const CALLS_MAX: usize = 32;
+/// The operator's domain has no users. All of them are the tenant's.
+pub(super) const OPERATOR_DOMAIN: &str = "example.net";
 /// The hosts in the order of the file. The first two have the edges of their sites.
 pub(super) const HOSTS: [&str; 5] = ["a", "b", "w", "c", "d"];
 
@@ -22,7 +26,8 @@ pub(super) enum Shape {
     Listener,
     /// Site 1 has the hosts a, c and d, each with etcd and NATS. There is a listener.
     Large,
-    /// Each edge has its own address, and `move` keeps the DNS. Users are behind NATs that filter.
+    /// The guide's three VMs: each edge has its own address, and `move` keeps the DNS. Users are
+    /// behind NATs that filter.
     Dns,
     /// `move` has a provider move the address, from which only its holder can send.
     Floating,
@@ -50,6 +55,16 @@ pub(super) enum Part {
     Bird,
     /// The tap of a host without an edge.
     Tap,
+    /// The paths to one other host, over both networks.
+    ToHost(usize),
+    /// The paths to all other hosts, whose loss is a partition.
+    ToHosts,
+    /// The path to one carrier.
+    ToCarrier(usize),
+    ToCarriers,
+    ToPhones,
+    /// UDP port 5060 of the public line.
+    SipPort,
 }
 
 /// One part of one host.
@@ -65,6 +80,8 @@ pub(super) struct Plan {
     pub(super) shape: Shape,
     pub(super) hosts: Vec<HostPreview>,
     pub(super) units: Vec<Unit>,
+    /// The offices of each process with an engine.
+    pub(super) catalogs: BTreeMap<Unit, Catalog>,
 }
 
 impl Shape {
@@ -91,31 +108,31 @@ impl Shape {
     }
 
     pub(super) fn plan(self) -> &'static Plan {
+        static PLANS: [OnceLock<Plan>; 6] = [const { OnceLock::new() }; 6];
         // An expansion changes the working directory, so no two may run at once.
-        static PLANS: LazyLock<[Plan; 6]> = LazyLock::new(|| Shape::ALL.map(Plan::expand));
-        &PLANS[self as usize]
+        static EXPANSION: Mutex<()> = Mutex::new(());
+        PLANS[self as usize].get_or_init(|| {
+            let _alone = EXPANSION.lock().unwrap_or_else(PoisonError::into_inner);
+            Plan::expand(self)
+        })
     }
 
     fn file(self) -> String {
+        let trunk = CARRIERS[0];
+        let carrier = carrier_address(0).ip();
         let mut text = format!(
-            "country = 'DE'\nregistrar.domains = ['{DOMAIN}']\nusers = {{}}\nring = {{}}\n\
-             media.relay = 'always'\naccounting.file = 'calls.jsonl'\n\
-             peer = [{{ name = 'carrier', address = ['198.18.0.0/24'] }}]\n"
+            "edition = 2027\ncountry = 'DE'\nregistrar.domains = ['{OPERATOR_DOMAIN}']\n\
+             users.home_prefixes = ['+49']\nb2bua.next_hop = '{trunk}'\n\
+             accounting.file = 'calls.jsonl'\n\
+             trunk = [{{ name = '{trunk}', domain = '{carrier}', format = '+e164', \
+             shared = true }}]\n"
         );
-        if !self.has_bgp() {
-            text += "edition = 2027\n";
+        if self != Self::Dns {
+            // The phones of these shapes have no NAT, which would ask for the relay.
+            text += "media.relay = 'always'\n";
         }
         if self.has_listener() {
             text += "listener = [{ transport = 'tcp', listen = '0.0.0.0:5060' }]\n";
-        }
-        for call in 0..CALLS_MAX {
-            let number = outside_number(call);
-            let hop = carrier_address(call, 1);
-            let relay = if is_route_relayed(call) { "always" } else { "never" };
-            text += &format!(
-                "[[b2bua.routes]]\nuser_prefix = '{number}'\nnext_hop = '{hop}'\n\
-                 relay = '{relay}'\n"
-            );
         }
         text += "[deployment]\n";
         if self != Self::Dns {
@@ -139,6 +156,7 @@ impl Shape {
 }
 
 impl Part {
+    /// The parts of the machine itself, without its paths.
     pub(super) const ALL: [Self; 12] = [
         Self::Host,
         Self::Line,
@@ -169,6 +187,12 @@ impl Part {
             Self::Relay => "relay",
             Self::Bird => "bird",
             Self::Tap => "tap",
+            Self::ToHost(host) => HOSTS[host],
+            Self::ToHosts => "hosts",
+            Self::ToCarrier(carrier) => CARRIERS[carrier],
+            Self::ToCarriers => "carriers",
+            Self::ToPhones => "phones",
+            Self::SipPort => "sip",
         }
     }
 
@@ -177,7 +201,8 @@ impl Part {
     }
 
     pub(super) fn is_process(self) -> bool {
-        !matches!(self, Self::Host | Self::Line | Self::Link | Self::Disk)
+        Self::ALL.contains(&self)
+            && !matches!(self, Self::Host | Self::Line | Self::Link | Self::Disk)
     }
 }
 
@@ -186,7 +211,8 @@ impl Unit {
     pub(super) const COUNT: usize = HOSTS.len() * Part::ALL.len();
 
     pub(super) fn index(self) -> usize {
-        self.host * Part::ALL.len() + self.part as usize
+        let place = Part::ALL.iter().position(|part| *part == self.part);
+        self.host * Part::ALL.len() + place.expect("a path has no process")
     }
 }
 
@@ -213,7 +239,15 @@ impl Plan {
             };
             units.extend(Part::ALL.into_iter().filter(has).map(|part| part.at(index)));
         }
-        Self { shape, hosts, units }
+        let mut catalogs = BTreeMap::new();
+        for unit in &units {
+            if let Some(config) = hosts[unit.host].configs.get(unit.part.name())
+                && config.role.has_engine()
+            {
+                catalogs.insert(*unit, office::catalog(config));
+            }
+        }
+        Self { shape, hosts, units, catalogs }
     }
 
     pub(super) fn config(&self, process: Unit) -> &Config {
@@ -255,27 +289,4 @@ impl Plan {
         };
         Part::ALL.into_iter().find(listens).map(|part| part.at(host))
     }
-}
-
-/// What a user dials to reach the carrier's end of a call.
-pub(super) fn outside_number(call: usize) -> String {
-    format!("+49301234{call:02}")
-}
-
-pub(super) fn is_route_relayed(call: usize) -> bool {
-    call % 4 != 3
-}
-
-pub(super) fn carrier_address(call: usize, phone: usize) -> SocketAddr {
-    phone_address(call, phone)
-}
-
-/// Users are outside the carrier's network, so they have to log in.
-pub(super) fn user_address(call: usize, phone: usize) -> SocketAddr {
-    phone_address(256 + call, phone)
-}
-
-/// The call and its phone that have this address.
-pub(super) fn phone_at(address: SocketAddr) -> Option<(usize, usize)> {
-    crate::mixed::layout::phone_at(address).map(|(actor, phone)| (actor % 256, phone))
 }

@@ -3,12 +3,15 @@
 
 use std::time::Duration;
 
-use call::media::order::{Done, Order, Reception};
+use call::media::order::{Done, Order, Reception, Task};
 use call::{Question, Replied};
 use host::Host;
 use host::relays::{self, Errand, Found, Outcome, Patience, Relays, Usage};
 
+use super::damage::{ALL_LOST, Direction};
+use super::detour::KEY;
 use super::net::Net;
+use super::parties::Far;
 use super::plan::{HOSTS, Part, Unit};
 use crate::mixed::relays::Farm;
 
@@ -180,7 +183,7 @@ impl Desk {
                 self.health.judge(now, &mut errand, Outcome::Full);
                 continue;
             }
-            let done = match self.health.patience(relay, &order.task) {
+            let mut done = match self.health.patience(relay, &order.task) {
                 Patience::WhileItLives if self.health.gives_up(now, relay, &order) => None,
                 _ if self.reaches(net, there) => {
                     takes += self.round_trip(net, there);
@@ -191,11 +194,18 @@ impl Desk {
                     return self.errands.push((question, order, errand));
                 }
             };
+            if let Some(done) = &mut done
+                && matches!(order.task, Task::Digits { .. })
+            {
+                let Some(cursor) = new_key(net, farm, there, &order) else {
+                    return self.errands.push((question, order, errand));
+                };
+                done.digits = KEY.into();
+                done.cursor = cursor;
+            }
             let outcome = if done.is_some() { Outcome::Done } else { Outcome::Gone };
             if !self.health.judge(now, &mut errand, outcome).goes_on {
-                let has_line = net.damage.is_open(Part::Line.at(there));
-                let received = if has_line { Reception::Heard } else { Reception::Nothing };
-                let reception = order.sound_check.is_some().then_some([received; 2]);
+                let reception = order.sound_check.map(|_| reception(net, farm, there, &order));
                 break done.map(|done| Done { relay: HOSTS[there].into(), reception, ..done });
             }
         };
@@ -213,4 +223,24 @@ impl Desk {
     fn tell(&self, net: &mut Net, after: Duration, input: engine::Input) {
         net.give_site(after, self.engine, host::Input::Engine(input));
     }
+}
+
+/// What a relay receives of the two parties of a session.
+fn reception(net: &Net, farm: &Farm, relay: usize, order: &Order) -> [Reception; 2] {
+    let Some(sides) = farm.sides.get(&farm.seat(net.now, relay, &order.session)) else {
+        return [Reception::Nothing; 2];
+    };
+    sides.each_ref().map(|side| {
+        let party = side.from.and_then(Far::party_at).unwrap_or(Far::Host(relay));
+        let loss = net.damage.lasting_loss(Part::Line.at(relay), party, Direction::In);
+        if loss == ALL_LOST { Reception::Nothing } else { Reception::Heard }
+    })
+}
+
+/// The cursor of the key that an order asks for, once the relay has heard one.
+fn new_key(net: &Net, farm: &Farm, relay: usize, order: &Order) -> Option<u64> {
+    let Task::Digits { after, .. } = order.task else { return None };
+    let heard_at = farm.keys.get(&farm.seat(net.now, relay, &order.session))?;
+    let cursor = heard_at.as_millis() as u64;
+    (cursor > after).then_some(cursor)
 }

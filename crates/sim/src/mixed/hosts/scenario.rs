@@ -7,6 +7,7 @@ use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
+use super::parties::CARRIERS;
 use super::plan::{Part, Shape, Unit};
 
 /// The times in a name count from here: the hosts have found each other, and calls stand.
@@ -23,8 +24,14 @@ pub(super) enum Harm {
     Dies,
     /// A host or a disk stands still. A process does so until it is replaced.
     Hangs,
-    /// No packet passes a line or a link. For a host, none passes either.
+    /// No packet passes a line, a link or a path. For a host, none passes any of them.
     Cut,
+    /// Only the packets towards the host are lost.
+    Deaf,
+    /// Only the packets from the host are lost.
+    Mute,
+    /// All packets are lost for 0.6 s of each second.
+    Stutters,
     /// The line fails behind the router, so the BGP session stands.
     Blackhole,
     /// A fifth of the packets is lost in each direction.
@@ -73,13 +80,14 @@ pub enum BadName {
 }
 
 impl Harm {
-    pub(super) const COUNT: usize = Self::Full as usize + 1;
-
     fn name(self) -> &'static str {
         match self {
             Self::Dies => "dies",
             Self::Hangs => "hangs",
             Self::Cut => "cut",
+            Self::Deaf => "deaf",
+            Self::Mute => "mute",
+            Self::Stutters => "stutters",
             Self::Blackhole => "blackhole",
             Self::Lossy => "lossy",
             Self::Stops => "stops",
@@ -89,7 +97,7 @@ impl Harm {
 }
 
 impl Fault {
-    /// Every fault that a deployment can have.
+    /// Every fault of a whole part of a host.
     pub(super) fn all(shape: Shape) -> Vec<Self> {
         let plan = shape.plan();
         let mut all = Vec::new();
@@ -105,6 +113,38 @@ impl Fault {
                 _ => &[Harm::Dies, Harm::Hangs],
             };
             all.extend(harms.iter().map(|&harm| Self { unit, harm }));
+        }
+        all
+    }
+
+    /// Every fault of one path, and the faults of lines and links that hit one direction or come in
+    /// bursts. The simulated etcd and NATS know no paths, so a large site has none of these.
+    pub(super) fn of_paths(shape: Shape) -> Vec<Self> {
+        const PARTIAL: [Harm; 3] = [Harm::Deaf, Harm::Mute, Harm::Stutters];
+        let mut all = Vec::new();
+        if shape == Shape::Large {
+            return all;
+        }
+        let hosts = &shape.plan().hosts;
+        for (host, preview) in hosts.iter().enumerate() {
+            let mut add = |part: Part, harms: &[Harm]| {
+                all.extend(harms.iter().map(|&harm| Self { unit: part.at(host), harm }));
+            };
+            add(Part::Line, &PARTIAL);
+            add(Part::Link, &PARTIAL);
+            let mut paths: Vec<Part> = (host + 1..hosts.len()).map(Part::ToHost).collect();
+            paths.push(Part::ToHosts);
+            if preview.has_relay {
+                paths.extend((0..CARRIERS.len()).map(Part::ToCarrier));
+                paths.extend([Part::ToCarriers, Part::ToPhones]);
+            }
+            for path in paths {
+                add(path, &[Harm::Cut, Harm::Lossy]);
+                add(path, &PARTIAL);
+            }
+            if preview.configs.contains_key(Part::Edge.name()) {
+                add(Part::SipPort, &[Harm::Deaf]);
+            }
         }
         all
     }
@@ -162,6 +202,7 @@ impl FromStr for Scenario {
         let shape = Shape::ALL.into_iter().find(|it| it.name() == shape).ok_or(BadName::Shape)?;
         let mut faults = Fault::all(shape);
         faults.extend(Fault::stops(shape));
+        faults.extend(Fault::of_paths(shape));
         let episodes = episodes.split_terminator(',').map(|text| Episode::parse(text, &faults));
         Ok(Self { shape, episodes: episodes.collect::<Result<_, _>>()? })
     }
@@ -187,7 +228,11 @@ impl fmt::Display for BadName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Shape => {
-                f.write_str("a scenario begins with plain/, listener/, large/, dns/ or floating/")
+                write!(
+                    f,
+                    "a scenario begins with one of {}/",
+                    Shape::ALL.map(Shape::name).join("/, ")
+                )
             }
             Self::Fault { word, known } => {
                 write!(f, "there is no fault `{word}`; there are {}", known.join(", "))

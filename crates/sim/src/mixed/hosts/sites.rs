@@ -5,9 +5,10 @@ use std::net::SocketAddr;
 
 use engine::Engine;
 use host::{Host, Input, Output, QueueOrder};
+use node_config::offices::Catalog;
 use node_config::{Config, cores};
 use sip_message::Bytes;
-use vocab::{EngineId, ReplicaId, SiteId, WallTime};
+use vocab::{EngineId, Instant, ReplicaId, SiteId, WallTime};
 
 use super::links::{Links, Segment};
 use super::net::{Activation, Mail, Net};
@@ -67,11 +68,14 @@ impl Sites {
             host::TierConfig { replica: cores::replica(config, start, among), gate }
         });
         let id = EngineId(unique_id(net, unit));
-        let engine = config.role.has_engine().then(|| engine_of(config, id, start));
+        let engine = net.plan.catalogs.get(&unit).map(|catalog| engine_of(catalog, id, start));
         let now = net.clock(unit);
         let mut host =
             Host::new(now, host::Config { site: cores::site(config), start, engine, tier });
         host.handle_input(now, Input::Engine(engine::Input::Clock(WallTime(net.wall_ms()))));
+        if config.role.has_engine() {
+            watch_trunks(&mut host, now, config);
+        }
         let address = config.sip.as_ref().and_then(|sip| sip.edge.as_ref()).map(|it| it.listen);
         if let Some(address) = address {
             net.bind(unit, address);
@@ -238,8 +242,20 @@ fn unique_id(net: &Net, unit: Unit) -> u64 {
     (net.now.as_millis() as u64 + 1) * 1_000 + unit.host as u64
 }
 
-fn engine_of(config: &Config, id: EngineId, start: u64) -> host::EngineConfig {
-    let view = cores::view(config, start);
-    let core = Engine::new(cores::engine(config, id, start, view, cores::StirShaken::default()));
-    cores::hosted_engine(config, id, core)
+fn engine_of(catalog: &Catalog, id: EngineId, start: u64) -> host::EngineConfig {
+    let core = Engine::new(catalog.engine(id, start, &cores::StirShaken::default()));
+    cores::hosted_engine(catalog.file(), id, core)
+}
+
+/// Tells a process that starts of the trunks, so that it pings their servers.
+fn watch_trunks(host: &mut Host, now: Instant, config: &Config) {
+    let mut changed = Vec::new();
+    let mut trunks = Vec::new();
+    for entry in config.trunks.entries() {
+        changed.push(entry.group.clone());
+        let trunk = host::Trunk::registering(entry.section.name.clone());
+        trunks.push(host::Trunk { registers: entry.section.register, ..trunk });
+    }
+    host.handle_input(now, Input::Engine(engine::Input::Groups { changed, gone: Vec::new() }));
+    host.handle_input(now, Input::Trunks(trunks));
 }

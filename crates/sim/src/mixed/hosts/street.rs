@@ -13,7 +13,7 @@ use sip_message::{Bytes, Limits, Message, Method, parse_datagram};
 
 use super::calls::has_method;
 use super::net::Net;
-use super::plan::{phone_at, user_address};
+use super::parties::{Far, call_of_user_at};
 use crate::mixed::net::Datagram;
 
 /// A NAT admits an edge for so long after the phone has sent something there.
@@ -41,19 +41,21 @@ struct Phone {
 #[derive(Clone, Copy)]
 pub(super) struct Pressed {
     pub(super) host: usize,
+    pub(super) by: Far,
     pub(super) is_new_call: bool,
     pub(super) first_at: Duration,
 }
 
+/// The phones by their calls and addresses, because a carrier has one address for all calls.
 #[derive(Default)]
-pub(super) struct Street(BTreeMap<SocketAddr, Phone>);
+pub(super) struct Street(BTreeMap<(usize, SocketAddr), Phone>);
 
 fn is_user(phone: SocketAddr) -> bool {
-    phone_at(phone).is_some_and(|(call, end)| user_address(call, end) == phone)
+    call_of_user_at(phone).is_some()
 }
 
 fn seen_by(host: usize, phone: SocketAddr) -> SocketAddr {
-    let is_symmetric = is_user(phone) && phone_at(phone).is_some_and(|(call, _)| call % 2 == 1);
+    let is_symmetric = call_of_user_at(phone).is_some_and(|call| call % 2 == 1);
     let step = if is_symmetric && host == 1 { OTHER_PORT } else { 0 };
     SocketAddr::new(phone.ip(), phone.port() + step)
 }
@@ -65,14 +67,19 @@ fn refreshes_target(message: &[u8]) -> bool {
 
 impl Street {
     /// Whether this carrier has turned to the next address at this moment.
-    pub(super) fn has_just_moved(&self, now: Duration, carrier: SocketAddr) -> bool {
-        self.0.get(&carrier).is_some_and(|phone| phone.moved_at == Some(now))
+    pub(super) fn has_just_moved(&self, now: Duration, call: usize, carrier: SocketAddr) -> bool {
+        self.0.get(&(call, carrier)).is_some_and(|phone| phone.moved_at == Some(now))
     }
 
     /// Gives a phone's datagram its edge, and the source that this edge sees.
-    pub(super) fn lead_out(&mut self, net: &Net, datagram: &mut Datagram) -> Option<Pressed> {
+    pub(super) fn lead_out(
+        &mut self,
+        net: &Net,
+        call: usize,
+        datagram: &mut Datagram,
+    ) -> Option<Pressed> {
         let own = datagram.from;
-        let phone = self.0.entry(own).or_default();
+        let phone = self.0.entry((call, own)).or_default();
         let mut pressed = None;
         let host = match parse_datagram(&datagram.bytes, &Limits::default()).ok()? {
             Message::Request(request) if request.method == Method::Register => net.holder?,
@@ -84,7 +91,8 @@ impl Street {
                 let first = (phone.target.unwrap_or(by_name), net.now);
                 let (host, since) = *phone.requests.entry(branch).or_insert(first);
                 if !is_of_carrier && request.method != Method::Ack {
-                    pressed = Some(Pressed { host, is_new_call, first_at: since });
+                    let by = Far::party_at(own.ip())?;
+                    pressed = Some(Pressed { host, by, is_new_call, first_at: since });
                 }
                 let has_given_up = phone.was_refused || since + NEXT_ADDRESS_AFTER <= net.now;
                 if is_of_carrier && has_given_up && request.method == Method::Invite {
@@ -116,11 +124,16 @@ impl Street {
     }
 
     /// Takes an edge's datagram to its phone. `None` if a NAT drops it.
-    pub(super) fn let_in(&mut self, net: &Net, mut datagram: Datagram) -> Option<Datagram> {
+    pub(super) fn let_in(
+        &mut self,
+        net: &Net,
+        call: usize,
+        mut datagram: Datagram,
+    ) -> Option<Datagram> {
         let host = net.plan.way_to(datagram.from.ip())?.host;
         let seen = datagram.to;
         datagram.to.set_port(5060 + (seen.port() - 5060) % OTHER_PORT);
-        let phone = self.0.entry(datagram.to).or_default();
+        let phone = self.0.entry((call, datagram.to)).or_default();
         let is_open = phone.sent_at[host].is_some_and(|at| net.now < at + OPEN_FOR);
         if is_user(datagram.to) && !(is_open && seen == seen_by(host, datagram.to)) {
             return None;

@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use supervision::{Answer, Program, Progress, TICK};
 
-use super::calls::{cast, user_of};
+use super::calls::Call;
 use super::edges::Edges;
 use super::net::{Event, Mail, Net, Process};
+use super::office;
 use super::phones::Phones;
 use super::plan::{Part, Unit};
 use super::provider::Provider;
@@ -19,7 +20,6 @@ use super::tap::Tap;
 use super::witness::Witness;
 use crate::mixed::Outcome;
 use crate::mixed::relays::Death;
-use crate::mixed::setup::Setup;
 
 /// The sockets of a hung process keep so many datagrams.
 const BUFFER: usize = 4_096;
@@ -46,22 +46,21 @@ pub(super) struct World {
 }
 
 impl World {
-    pub(super) fn new(mut net: Net, scenario: &Scenario) -> Self {
+    pub(super) fn new(mut net: Net, scenario: &Scenario, calls: Vec<Call>) -> Self {
         for episode in &scenario.episodes {
             net.at(episode.begins_at(), Event::Begin(episode.fault));
             net.at(episode.ends_at(), Event::End(episode.fault));
         }
         let phase = net.rng.between_us(0, 100_000);
         net.at(phase, Event::Tick);
-        let calls = cast(&mut net.rng.fork(), scenario);
-        let users = (0..calls.len()).map(|call| (user_of(call), Vec::new())).collect();
+        let directory = office::directory(calls.len());
         let hosts = 0..net.plan.hosts.len();
         Self {
             services: hosts
                 .map(|host| Service::new(host, net.rng.between_us(0, 300_000)))
                 .collect(),
             phones: Phones::new(&mut net, calls),
-            sites: Sites::new(net.rng.fork(), Setup { users, ..Setup::default() }),
+            sites: Sites::new(net.rng.fork(), directory),
             edges: Edges::default(),
             witness: None,
             taps: BTreeMap::new(),
@@ -114,6 +113,7 @@ impl World {
         } else {
             self.provider.tick(&mut self.net, &mut self.edges);
         }
+        self.phones.press_keys(&mut self.net, &mut self.sites.around.farm);
         self.sites.tick(&mut self.net);
         self.edges.tick(&mut self.net);
         for tap in self.taps.values_mut() {
@@ -176,7 +176,13 @@ impl World {
             Harm::Dies => self.kill(unit),
             Harm::Hangs => self.net.processes[unit.index()].is_hung = true,
             Harm::Stops => self.services[unit.host].stop(&self.net),
-            Harm::Cut | Harm::Blackhole | Harm::Lossy | Harm::Full => {}
+            Harm::Cut
+            | Harm::Deaf
+            | Harm::Mute
+            | Harm::Stutters
+            | Harm::Blackhole
+            | Harm::Lossy
+            | Harm::Full => {}
         }
         self.phones.judge.note_fault(&self.net, fault);
         self.phones.survey(&mut self.net, &self.sites.around.farm);
@@ -185,7 +191,7 @@ impl World {
     fn end(&mut self, fault: Fault) {
         self.net.note(format_args!("FAULT ends: {fault}"));
         self.net.damage.end(fault);
-        if !self.net.damage.has(fault.unit, Harm::Hangs) {
+        if fault.harm == Harm::Hangs && !self.net.damage.has(fault.unit, Harm::Hangs) {
             self.net.processes[fault.unit.index()].is_hung = false;
         }
         let resumed: Vec<_> =
