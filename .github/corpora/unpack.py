@@ -3,7 +3,8 @@
 Usage: unpack.py RFCS FOLDER
 
 RFCS is a folder with rfc4475.txt.gz and rfc5118.txt.gz below it, such as /usr/share/doc with
-Debian's doc-rfc-informational. The manifests beside this script give each message's checksum.
+Debian's doc-rfc-informational. The manifests beside this script give each message's checksum,
+and our reading of what the RFC expects of it (model-labelled).
 """
 
 import base64
@@ -18,23 +19,24 @@ import tarfile
 from pathlib import Path
 
 
-def archived_messages(rfc):
+def archived_messages(rfc: Path) -> list[bytes]:
     """Returns the files of the archive that an RFC prints in base64."""
     text = gzip.decompress(rfc.read_bytes()).decode()
     printed = text.split("-- BEGIN MESSAGE ARCHIVE --")[-1].split("-- END MESSAGE ARCHIVE --")[0]
     lines = re.findall(r"^ *(\S+) *$", printed, re.MULTILINE)
     with tarfile.open(fileobj=io.BytesIO(base64.b64decode("".join(lines)))) as archive:
-        return [archive.extractfile(member).read() for member in archive if member.isfile()]
+        files = [archive.extractfile(member) for member in archive]
+        return [file.read() for file in files if file is not None]
 
 
-def for_the_wire(message):
+def for_the_wire(message: bytes) -> bytes:
     """Gives a message CRLF and a right Content-Length, which the archive of RFC 5118 lacks."""
     head, _, body = message.replace(b"\n", b"\r\n").partition(b"\r\n\r\n")
     head = re.sub(rb"(Content-Length: *)\d+", rb"\g<1>%d" % len(body), head)
     return head.removesuffix(b"\r\n") + b"\r\n\r\n" + body
 
 
-def unpack(rfc, manifest, folder):
+def unpack(rfc: Path, manifest: Path, folder: Path) -> None:
     """Writes each message that the manifest lists, and fails if none has its checksum."""
     by_checksum = {}
     for message in archived_messages(rfc):
@@ -49,7 +51,7 @@ def unpack(rfc, manifest, folder):
     shutil.copy(manifest, folder / "manifest.csv")
 
 
-def main():
+def main() -> None:
     if len(sys.argv) != 3:
         sys.exit(__doc__)
     for manifest in Path(__file__).parent.glob("*.csv"):

@@ -19,7 +19,7 @@ jobs:
         # A unit test of xtask fails when a step or a shard is missing here.
         include:
           - steps: fmt tidy sdk deny pages manual count clippy doc author demo
-          - steps: unit
+          - steps: unit benches
           - steps: relays
           - { steps: e2e, shard: 1/6 }
           - { steps: e2e, shard: 2/6 }

@@ -91,7 +91,7 @@ enum What {
                   sudo -E cargo xtask bench crossing --json")]
     Crossing(crossing::Options),
     /// Trains the dictionary of batches from calls that SIPp sets up, under the next number.
-    #[command(hide = true, bin_name = "cargo xtask dictionary")]
+    #[command(hide = true, override_usage = "cargo xtask dictionary [OPTIONS]")]
     Dictionary(dictionary::Options),
     /// A search and a page of the feed with a million stored calls and with a tenth of them.
     #[command(after_help = "Examples:\n  cargo xtask bench feed --json\n  \

@@ -60,11 +60,11 @@ fn check_python(root: &Path, installed: &Path) -> Result<(), String> {
     };
     for ruff in [&["check"][..], &["format", "--check"]] {
         let mut command = Command::new(tools.join("bin/ruff"));
-        command.args(ruff).args([".", "../manual"]).current_dir(&sdk);
+        command.args(ruff).args([".", "../manual", "../.github/corpora"]).current_dir(&sdk);
         run::finish(command)?;
     }
-    let mypy =
-        "mypy --strict generate.py reference.py python/src python/examples python/tests ../manual";
+    let mypy = "mypy --strict generate.py reference.py python/src python/examples python/tests \
+                ../manual ../.github/corpora";
     run::finish(python(mypy, &tools))?;
     let mut pip = python("pip install --quiet --no-index --no-build-isolation ./python", &tools);
     pip.arg("--target").arg(installed).env("PIP_ROOT_USER_ACTION", "ignore");

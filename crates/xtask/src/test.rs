@@ -121,6 +121,12 @@ const STEPS: &[Step] = &[
         run: |run| sdk::check(run.root),
     },
     Step {
+        name: "manual",
+        what: "the manual as a site",
+        from: Form::Short,
+        run: |run| manual::build(run.root),
+    },
+    Step {
         name: "deny",
         what: "bans, licences, sources",
         from: Form::Full,
@@ -130,7 +136,7 @@ const STEPS: &[Step] = &[
         name: "build",
         what: "everything that the next steps run, once",
         from: Form::Quick,
-        run: |run| build(run.root, run.is_full()),
+        run: build,
     },
     Step {
         name: "pages",
@@ -140,12 +146,6 @@ const STEPS: &[Step] = &[
             run.tests()?;
             manual::check(run.root, programs::program(run.root, false, "rehome").get_program())
         },
-    },
-    Step {
-        name: "manual",
-        what: "the manual as a site",
-        from: Form::Short,
-        run: |run| manual::build(run.root),
     },
     Step {
         name: "count",
@@ -220,6 +220,12 @@ pub(crate) fn run(root: &Path, form: Form, only: Option<&str>) -> ExitCode {
     }
     let (background, tests, left_out) = Default::default();
     let run = Run { root, form, is_whole: only.is_none(), background, tests, left_out };
+    if run.is_whole && form == Form::Short {
+        // The build begins beside the first steps, which mostly wait for downloads. Its outcome is
+        // dropped, because the step `build` waits for cargo's lock and then builds what is left.
+        let root = root.to_owned();
+        std::thread::spawn(move || programs::build(&root));
+    }
     let mut outcomes = Vec::new();
     let mut problems = Vec::new();
     for step in STEPS.iter().filter(|step| only.is_none_or(|name| name == step.name)) {
@@ -319,13 +325,13 @@ fn doc(root: &Path) -> Result<(), String> {
 
 /// Builds everything that the next steps run: one build of one set of packages, so that nothing
 /// is built twice. The full form measures, and wants what is released beside it.
-fn build(root: &Path, full: bool) -> Result<(), String> {
-    programs::build(root)?;
-    if !full {
+fn build(run: &Run) -> Result<(), String> {
+    run.tests()?;
+    if !run.is_full() {
         return Ok(());
     }
     let programs = ["build", "--profile=dist", "--quiet", "--workspace", "--bins", "--locked"];
-    run::cargo(root, &programs, &["--examples".to_owned()])
+    run::cargo(run.root, &programs, &["--examples".to_owned()])
 }
 
 fn count(run: &Run) -> Result<(), String> {
