@@ -42,7 +42,7 @@ const FULL: &[&str] = &[
     "--world hosts --scenario known",
 ];
 const BOTH: &[&str] = &[
-    "--world mixed --seeds 60 --from 0 --excused-max 73",
+    "--world mixed --seeds 60 --from 0 --excused-max 72",
     "--scenario steady --seeds 40 --from 60",
     "--scenario flapping --seeds 2 --from 0",
     "--scenario blackout --seeds 20 --from 0",

@@ -34,7 +34,7 @@ pub(super) enum Kind {
     Through(Application),
     /// A user logs in, and calls an outside number.
     Outbound,
-    /// The same, but the first carrier refuses the call.
+    /// A user calls an outside number, and the first carrier refuses the call.
     BySpare,
     /// A user dials 112.
     Emergency,
