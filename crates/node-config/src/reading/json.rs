@@ -3,11 +3,11 @@
 use serde_json::{Map, Number, Value};
 use toml::de::{DeTable, DeValue};
 
-/// What stands for a number that JSON cannot hold. No key takes it, and unlike a rounded number it
-/// shows no digit of a secret that lacks its quotes.
+/// The placeholder for a number that JSON cannot hold. No key accepts a float, and unlike a rounded
+/// number the placeholder shows no digit of a secret that lacks its quotes.
 const OUT_OF_RANGE: f64 = f64::MAX;
 
-/// The message of an error, without the stand-in for a number.
+/// The message of an error, with words in place of [`OUT_OF_RANGE`], which the user never wrote.
 pub(super) fn in_words_of_toml(error: &serde_json::Error) -> String {
     let stand_in = format!("floating point `{}`", Value::from(OUT_OF_RANGE));
     error.to_string().replace(&stand_in, "a number out of range")

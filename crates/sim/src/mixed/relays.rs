@@ -44,7 +44,7 @@ impl Death {
     }
 }
 
-/// One party of a session, as its last SDP has described it.
+/// One of the two endpoints of a relay's media session, as the endpoint's last SDP describes it.
 #[derive(Debug, Default)]
 pub(super) struct Side {
     /// Where the party's SIP comes from.

@@ -89,7 +89,8 @@ impl<'a> Cast<'a> {
         }
     }
 
-    /// One emergency call rings when the fault begins, and one is dialled after the failover.
+    /// Adds two calls to 112: the first rings when the fault begins, and the second is dialled
+    /// after the failover.
     fn add_emergencies(&mut self, fault_at: Duration) {
         let lasts = Duration::from_secs(15);
         let rings_at = fault_at - self.ms(500, 1_500);
