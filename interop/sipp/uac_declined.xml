@@ -32,6 +32,7 @@ a=rtpmap:8 PCMA/8000
   </send>
 
   <recv response="100" optional="true"/>
+  <recv response="180" optional="true"/>
   <recv response="603"/>
 
   <send>

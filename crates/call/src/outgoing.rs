@@ -28,6 +28,7 @@ pub(crate) mod prack;
 mod privacy;
 mod requests;
 pub(crate) mod responses;
+mod ringback;
 mod route;
 pub(crate) mod route_service;
 pub(crate) mod sips;

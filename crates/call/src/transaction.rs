@@ -49,6 +49,8 @@ pub struct SipTimers {
     pub t4: Duration,
     /// An INVITE of ours that has no final answer after this long is cancelled.
     pub ring_max: Duration,
+    /// A caller who has heard nothing for this long gets a 180 from Rehome itself.
+    pub ringback_after: Option<Duration>,
 }
 
 impl Default for SipTimers {
@@ -58,6 +60,7 @@ impl Default for SipTimers {
             t2: Duration::from_secs(4),
             t4: Duration::from_secs(5),
             ring_max: Duration::from_secs(180),
+            ringback_after: Some(Duration::from_millis(1_900)),
         }
     }
 }

@@ -330,6 +330,10 @@ pub fn setting_of(office: &Office<'_>, stir: &StirShaken) -> Setting {
         t2: Duration::from_millis(timers.t2_ms),
         t4: Duration::from_millis(timers.t4_ms),
         ring_max: Duration::from_secs(timers.ring_max_s),
+        ringback_after: match timers.ringback_ms {
+            0 => None,
+            ms => Some(Duration::from_millis(ms.into())),
+        },
     };
     setting.limits.duration_max_s = crate::sections::spending::call_max_s(config);
     setting.session = SessionTimers {

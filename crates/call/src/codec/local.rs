@@ -92,7 +92,8 @@ message! {
         asked: u32 = 18,
         reliable: Option<ReliableSender> = 32,
         source: Option<std::net::SocketAddr> = 72 as Address,
-        newer: Bytes = 73 as Rest,
+        ringback_at: Option<Instant> = 73,
+        newer: Bytes = 74 as Rest,
     }
 }
 

@@ -247,7 +247,9 @@ fn golden_bytes_of_schema_1_are_read() {
         "answered" "ringing" "cancelled" "deferred" "busy" "unacknowledged" "paced" "early"
         "accounted" "referred"
     ];
-    for ((name, world), (golden, crossing, local)) in kept().into_iter().zip(golden) {
+    for ((name, mut world), (golden, crossing, local)) in kept().into_iter().zip(golden) {
+        // That release had no timer for ringback.
+        world.call.local.server_txs.iter_mut().for_each(|it| it.ringback_at = None);
         assert_eq!(name, golden);
         let (crossing, local) = (Bytes::from_static(crossing), Bytes::from_static(local));
         let (call, effects) = Call::decode(key(), 1, &crossing, &local, Duration::ZERO, world.now)

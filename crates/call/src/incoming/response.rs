@@ -206,6 +206,10 @@ impl Stepper<'_> {
                     // The caller did not ask for the interval that was refused.
                     answer = Answer::new(StatusCode::SERVER_INTERNAL_ERROR);
                 }
+                // Phones decline with these two. Other failures say nothing of their user.
+                if self.heard.is_some() && matches!(response.status.code(), 480 | 486) {
+                    self.call.local.stop_waiting_beside(callee, &self.call.crossing, &self.env);
+                }
                 self.on_failed(server_tx, callee, answer);
             }
         }

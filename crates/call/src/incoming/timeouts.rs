@@ -44,6 +44,7 @@ impl Stepper<'_> {
             .as_mut()
             .map(|waiting: &mut Unacknowledged| waiting.step(now, timers));
         let is_given_up = server_tx.deferred_until.is_some_and(|at| at <= now);
+        let needs_ringback = server_tx.take_due_ringback(now);
         let (leg, is_bye) = (server_tx.leg, server_tx.key().method == Method::Bye);
         self.effects.carry_out(&outcome);
         if let Some(repeated) = repeated {
@@ -63,6 +64,8 @@ impl Stepper<'_> {
             self.hang_up(id);
         } else if is_given_up {
             self.respond(id, Answer::new(StatusCode::REQUEST_TIMEOUT));
+        } else if needs_ringback {
+            self.respond(id, Answer::new(StatusCode::RINGING));
         }
     }
 

@@ -5,7 +5,7 @@ use sip_message::{HeaderName, Method, Request, Response, StatusCode};
 use vocab::Peer;
 
 use super::compose::STATELESS_TAG;
-use super::{fitting, prack, sips};
+use super::{fitting, prack, ringback, sips};
 use crate::io::input_output::Effect;
 use crate::message::answer::{Answer, complete, trimmed};
 use crate::message::destination::Destination;
@@ -120,6 +120,11 @@ impl Stepper<'_> {
         if is_initial && let Some(leg) = leg {
             self.call.crossing.note_response_to(leg, &response, self.env.now);
         }
+        if ringback::ends_silence(&response)
+            && let Some(server_tx) = self.call.local.server_tx_mut(id)
+        {
+            server_tx.ringback_at = None;
+        }
         if prack::take(self, id, request, &mut response).is_none() {
             self.respond_with(id, &response);
         }
@@ -233,6 +238,10 @@ fn begin_server_tx(
         reliable: ReliableSender::required_by(request, step.env.setting),
         is_deferred: false,
         deferred_until: None,
+        ringback_at: match dialog {
+            Some(_) => None,
+            None => ringback::deadline(request, source, &step.env),
+        },
         source: Some(source.addr)
             .filter(|it| step.env.setting.rules.is_some() && *it != replied.addr),
         newer: Bytes::new(),

@@ -75,6 +75,8 @@ pub(crate) fn begin(
     let served = step.call.local.server_tx_mut(server_tx)?;
     let stay = stay || must_stay([request, &copy], served.peer(), &targets);
     served.application = PROXY;
+    // §16.2: a proxy generates no provisional response but 100.
+    served.ringback_at = None;
     // The dialog is between the phones, so the caller has no leg with us.
     let leg = served.leg.take().and_then(|leg| step.call.crossing.leg(leg)).cloned();
     let route = leg.as_ref().filter(|_| stay).map(|leg| leg.id);

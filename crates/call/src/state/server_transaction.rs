@@ -40,6 +40,8 @@ pub(crate) struct ServerTransaction {
     pub(crate) is_deferred: bool,
     /// When a deferred INVITE is refused.
     pub(crate) deferred_until: Option<Instant>,
+    /// When a caller who has heard nothing gets a 180 from Rehome itself.
+    pub(crate) ringback_at: Option<Instant>,
     /// Where it came from, if its Via names another port and the policy stage has to know.
     pub(crate) source: Option<std::net::SocketAddr>,
     pub(crate) newer: Bytes,
@@ -113,7 +115,8 @@ impl ServerTransaction {
         };
         let repeats = self.unacknowledged.as_ref().and_then(Unacknowledged::next_deadline);
         let reliable = self.reliable.as_ref().and_then(ReliableSender::next_deadline);
-        machine.into_iter().chain(repeats).chain(reliable).chain(self.deferred_until).min()
+        let deadlines = [machine, repeats, reliable, self.deferred_until, self.ringback_at];
+        deadlines.into_iter().flatten().min()
     }
 }
 

@@ -179,7 +179,7 @@ fn an_application_may_answer_itself_or_later() {
     let mut invite = world.invite();
     invite.uri = "sip:later@example.com".parse().expect("a URI");
     assert_eq!(told(&world.request(invite)), "100/INVITE>alice");
-    assert_eq!(told(&world.after(secs(2))), "486/INVITE>alice");
+    assert_eq!(told(&world.after(secs(2))), "180/INVITE>alice 486/INVITE>alice");
 }
 
 #[test]

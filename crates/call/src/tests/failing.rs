@@ -47,7 +47,10 @@ fn a_silent_callee_times_out() {
     let mut world = World::new();
     let _ = world.calls();
     let sent = world.after(secs(31));
-    assert_eq!(told(&sent), "INVITE>bob INVITE>bob INVITE>bob INVITE>bob INVITE>bob");
+    assert_eq!(
+        told(&sent),
+        "INVITE>bob INVITE>bob 180/INVITE>alice INVITE>bob INVITE>bob INVITE>bob"
+    );
     assert_eq!(told(&world.after(secs(1))), "INVITE>bob 408/INVITE>alice");
     assert_eq!(world.ended(), "2:Failed(StatusCode(408)) 3:Failed(StatusCode(408))");
 }

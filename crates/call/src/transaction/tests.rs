@@ -25,6 +25,7 @@ const TIMERS: SipTimers = SipTimers {
     t2: Duration::from_secs(4),
     t4: Duration::from_secs(5),
     ring_max: Duration::from_secs(180),
+    ringback_after: Some(Duration::from_millis(1_900)),
 };
 const INVITE: &str = "INVITE sip:bob@192.0.2.2 SIP/2.0\r\n\
     Via: SIP/2.0/UDP 192.0.2.1;branch=z9hG4bKb1\r\n\

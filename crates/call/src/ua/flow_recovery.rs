@@ -32,7 +32,7 @@ use crate::state::local::Local;
 
 /// For how many T1 a request within a dialog waits. The rest of its 64 is left for the answer.
 const WAIT_WITHIN: u32 = 56;
-/// The same for a first request, whose caller hears nothing meanwhile.
+/// The same for a first request, whose caller is kept from the mailbox meanwhile.
 const WAIT_FIRST: u32 = 20;
 /// Connections that one request tries.
 const TRIES_MAX: usize = 16;
@@ -250,6 +250,31 @@ impl Local {
     ) {
         for client_tx in &mut self.client_txs {
             client_tx.follow_dialog(crossing, env, effects);
+        }
+    }
+
+    /// Ends the wait for a user's lost connections, because the phone of the leg `refusing` has
+    /// refused the call. Such connections are mostly browser tabs that were closed or reloaded.
+    pub(crate) fn stop_waiting_beside(
+        &mut self,
+        refusing: u16,
+        crossing: &Crossing,
+        env: &Env<'_>,
+    ) {
+        let Some(refusing) = crossing.leg(refusing) else { return };
+        for client_tx in &mut self.client_txs {
+            let Some(leg) = crossing.leg(client_tx.leg) else { continue };
+            if leg.is_opening_callee()
+                && leg.peer == refusing.peer
+                && leg.remote == refusing.remote
+                && is_lost(client_tx)
+                && !is_woken_by_push(&client_tx.request().bytes)
+                && let Some(recovery) = &mut client_tx.flow_recovery
+            {
+                // The request counts as having waited its time, which release 0.4 understands too.
+                recovery.sent_at = env.now - env.setting.timers.t1 * WAIT_FIRST;
+                recovery.due_at = Some(env.now);
+            }
         }
     }
 

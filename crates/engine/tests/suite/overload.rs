@@ -96,7 +96,9 @@ fn an_engine_never_refuses_the_repetition_of_what_another_one_took() {
     let mut world = world();
     let taken = new_invite("taken");
     assert_eq!(status(&mut world, &taken), 100);
-    for (wait, heard) in [(MAX, &[][..]), (MAX * 99 / 100, &["100"])] {
+    world.advance(Duration::from_secs(2));
+    assert_eq!(names(&world.take(ALICE)), ["180"]);
+    for (wait, heard) in [(MAX, &[][..]), (MAX * 99 / 100, &["180"])] {
         stand(&mut world, 2, wait);
         world.input(2, Input::Repeats);
         world.deliver(2, ALICE, taken.clone());

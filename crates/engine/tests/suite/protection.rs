@@ -96,13 +96,13 @@ fn an_unanswered_invite_is_sent_again_or_after_64_t1_cancelled() {
     backup.deliver(1, ALICE, new_invite("call"));
     assert_eq!(backup.take(BOB), home.take(BOB));
     backup.advance(Duration::from_secs(30));
-    assert!(names(&backup.take(ALICE)).iter().all(|it| it == "100"), "timer B began anew");
+    assert!(names(&backup.take(ALICE)).iter().all(|it| it.starts_with('1')), "timer B began anew");
 
     let mut backup = heir_of(&home, 33);
     backup.deliver(1, ALICE, new_invite("call"));
     backup.advance(Duration::from_millis(100));
     assert_eq!(names(&backup.take(BOB)), ["CANCEL"]);
-    assert_eq!(names(&backup.take(ALICE)), ["100", "408"]);
+    assert_eq!(names(&backup.take(ALICE)), ["100", "180", "408"]);
 }
 
 #[test]

@@ -15,6 +15,8 @@ pub struct Timers {
     pub t4_ms: u64,
     /// An INVITE without a final response is cancelled after this.
     pub ring_max_s: u64,
+    /// A caller who has heard nothing for so long gets a 180, unless the call is proxied; 0: never.
+    pub ringback_ms: u16,
     /// A call is ended so long after its answer; 0: never. Default: `14400` with `edition = 2027`
     /// and users, else `0`.
     pub call_max_s: Option<u32>,
@@ -22,7 +24,14 @@ pub struct Timers {
 
 impl Default for Timers {
     fn default() -> Self {
-        Self { t1_ms: 500, t2_ms: 4_000, t4_ms: 5_000, ring_max_s: 180, call_max_s: None }
+        Self {
+            t1_ms: 500,
+            t2_ms: 4_000,
+            t4_ms: 5_000,
+            ring_max_s: 180,
+            ringback_ms: 1_900,
+            call_max_s: None,
+        }
     }
 }
 

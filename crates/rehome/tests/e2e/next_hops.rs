@@ -107,6 +107,8 @@ fn start(stage: &Stage, listen: SocketAddr, next_hop: &str, more: &str) -> Node 
     let t1 = u64::try_from(T1.as_millis()).expect("T1 is short");
     let sip = config::sip(listen, &Intake::Listen(listen), nobody, t1);
     let sip = sip.replace(&format!("next_hop = \"{nobody}\""), &format!("next_hop = {next_hop}"));
+    // Only the 180 of a next hop shows how soon that was reached.
+    let sip = sip.replace("[timers]\n", "[timers]\nringback_ms = 0\n");
     let text = config::head("all", 1, Some(&data), admin) + &sip + more;
     Node::start(stage, "site", &text, admin).serving()
 }

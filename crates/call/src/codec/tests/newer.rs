@@ -27,7 +27,7 @@ struct Level {
 const DIALOG: Level = Level { name: "dialog", last: 74, inner: &[] };
 const LEG: Level = Level { name: "leg", last: 95, inner: &[(10, &DIALOG)] };
 const APPLICATION: Level = Level { name: "application", last: 6, inner: &[] };
-const SERVING: Level = Level { name: "serving", last: 72, inner: &[] };
+const SERVING: Level = Level { name: "serving", last: 73, inner: &[] };
 const ASKING: Level = Level { name: "asking", last: 74, inner: &[] };
 /// The transactions of a call that rings and crosses: its own level is written anew.
 const EARLY: Level = Level { name: "", last: 8, inner: &[(2, &SERVING), (3, &ASKING)] };

@@ -195,11 +195,11 @@ fn a_silent_carrier_is_abandoned_and_whatever_it_says_later_is_ended() {
 
 #[test]
 fn a_100_buys_time_and_ringing_ends_the_wait() {
-    for (status, next) in [(100, "b"), (180, "")] {
+    for (status, ringback, next) in [(100, "180/INVITE>alice", "b"), (180, "", "")] {
         let mut world = three();
         let invite = last(&world.dial_out());
         world.response(answer(&invite, status));
-        assert_eq!(told(&world.after(secs(15))), "");
+        assert_eq!(told(&world.after(secs(15))), ringback);
         let sent = world.after(secs(1));
         assert_eq!(tried(&sent), next);
         assert_eq!(told(&sent).contains("CANCEL"), status == 100);

@@ -70,7 +70,7 @@ fn a_phone_that_stays_away_or_returns_unencrypted_is_a_480() {
     office.send(&mut alice, &mut dialog, Invite);
     office.register(&mut plain, FIRST);
     office.after(9);
-    assert_eq!(office.heard(&second), "100");
+    assert_eq!(office.heard(&second), "100 180");
     office.after(3);
     assert!(office.heard(&second).starts_with("480"));
     office.after(15);
@@ -79,6 +79,25 @@ fn a_phone_that_stays_away_or_returns_unencrypted_is_a_480() {
     assert!(text(&office.response(&alice)).starts_with("SIP/2.0 480 Connection Is Gone"));
     assert!(office.world.notices.contains(&NoticeKind::FlowLost));
     assert_eq!(office.heard(&plain), "");
+}
+
+#[test]
+fn nobody_waits_for_a_closed_tab_once_the_living_one_has_refused() {
+    for (status, waits) in [(486, false), (500, true)] {
+        let mut office = Office::new();
+        let mut alice = Phone::on_udp("alice", ALICE);
+        let [mut closed, mut living] = [1, 2].map(|number| Phone::on("ann", Wss, number));
+        office.register(&mut closed, FIRST);
+        office.register(&mut living, OTHER_PHONE);
+        office.after(10);
+        office.closed.push(closed.peer);
+        office.dial(&mut alice, ANN);
+        let invite = requests(office.take(living.peer)).pop().unwrap();
+        let refusal = living.agent.answer(&invite, StatusCode::new(status).unwrap());
+        office.deliver(living.peer, refusal.print());
+        office.after(1);
+        assert_eq!(office.response(&alice).status.is_provisional(), waits, "{status}");
+    }
 }
 
 #[test]

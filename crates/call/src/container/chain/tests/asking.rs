@@ -72,7 +72,7 @@ fn without_its_server_a_call_goes_on_or_is_refused_in_time() {
     for (when_away, sent) in [(WhenAway::GoOn, "INVITE>bob"), (WhenAway::Refuse, "503>alice")] {
         let mut stage = Stage::called(&["a"]);
         stage.world.setting.chain[0].runs = Runs::Remote(Remote { when_away, ..Remote::default() });
-        assert_eq!((stage.after(1), stage.after(1)), (String::new(), sent.into()));
+        assert_eq!((stage.after(1), stage.after(1)), (String::new(), format!("180>alice {sent}")));
         assert_eq!(stage.notices(NoticeKind::Away).len(), 1);
         assert!(stage.world.call.crossing.chain.is_empty());
     }

@@ -25,6 +25,8 @@ fn chained() -> Stage {
     stage.tell("b", step["call"].as_str().expect("an id"), "1");
     // That release did not note which event a program waits for.
     stage.world.call.crossing.chain.members[1].waiting.iter_mut().for_each(|it| it.told = 0);
+    // Nor had it a timer for ringback.
+    stage.world.call.local.server_txs[0].ringback_at = None;
     stage
 }
 

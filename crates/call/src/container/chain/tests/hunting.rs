@@ -126,7 +126,7 @@ fn cancel_does_its_work_while_the_server_thinks_and_nobody_is_rung_for_it() {
 fn a_caller_that_is_held_and_forgotten_gets_408() {
     let mut stage = Stage::called(&["a"]);
     stage.hears("a", "begin", &[just("hold")]);
-    assert_eq!(stage.after(180), "408>alice");
+    assert_eq!(stage.after(180), "180>alice 408>alice");
 }
 
 #[test]

@@ -58,7 +58,7 @@ fn a_barred_caller_reaches_the_routes_only_with_a_callee_of_an_application() {
 fn an_emergency_call_is_neither_refused_nor_ended_for_a_server_that_is_away() {
     let mut stage = called_by("peer=trunk emergency");
     stage.hears("a", "begin", &[]);
-    assert_eq!(stage.after(2), "INVITE>bob");
+    assert_eq!(stage.after(2), "180>alice INVITE>bob");
     stage.responds("bob", Method::Invite, 200);
     stage.sends("alice", Method::Ack);
     assert_eq!(stage.after(120), "");

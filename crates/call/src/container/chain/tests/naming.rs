@@ -106,7 +106,7 @@ fn a_call_that_an_authors_servlet_refuses_is_written_down() {
     invite.uri = "sip:later@example.com".parse().expect("a URI");
     invite.headers.push(HeaderName::parse(b"Referred-By"), "<sip:carol@example.com>");
     stage.request("alice", &invite);
-    assert_eq!(stage.after(2), "486>alice");
+    assert_eq!(stage.after(2), "180>alice 486>alice");
     assert_eq!(stage.account(), "sip:alice@example.com sip:later@example.com  application:to-bob");
     assert_eq!(stage.accounts()[0].referred_by, "sip:carol@example.com");
 }

@@ -119,7 +119,7 @@ fn no_repetition_shows_the_description_of_a_phone() {
     stage.call();
     assert_eq!(stage.after(1), "", "the INVITE is due again, and still held");
     stage.relay("Offer A", &port(30_000));
-    assert_eq!(stage.after(1), "INVITE>bob");
+    assert_eq!(stage.after(1), "INVITE>bob 180>alice");
     assert!(stage.text("bob").contains("m=audio 30000"));
     stage.responds("bob", Method::Invite, 200);
     stage.relay("Answer B", &port(30_002));
