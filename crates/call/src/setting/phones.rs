@@ -9,6 +9,9 @@ pub struct PhoneSetting {
     pub has_path: bool,
     /// `None`: nothing is sent to phones between calls.
     pub keep_alive: Option<KeepAlive>,
+    /// UDP phones without a sign of a NAT are pinged too, but need not answer. A SIP ALG, STUN or
+    /// a firewall leaves no such sign.
+    pub suspects_nat: bool,
     /// Users' phones may get the two messages that bend RFC 3261 to outlive an edge: a probe whose
     /// answer goes to the other edge, and the ACK of a 2xx that nobody has seen.
     pub second_flow: bool,

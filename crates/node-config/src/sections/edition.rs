@@ -57,6 +57,8 @@ pub enum Rule {
     SecondFlow,
     /// A further host of a deployment runs a relay, if phones can reach it.
     FurtherHostsRelay,
+    /// A UDP phone is pinged even if it shows no sign of a NAT.
+    AllPhonesArePinged,
 }
 
 /// What a rule would change at one place of a file.
@@ -155,6 +157,11 @@ const RULES: &[Entry] = &[
         rule: Rule::FurtherHostsRelay,
         since: 2027,
         changes: super::media::changes_for_further_hosts,
+    },
+    Entry {
+        rule: Rule::AllPhonesArePinged,
+        since: 2027,
+        changes: super::registrar::changes_for_pings,
     },
 ];
 

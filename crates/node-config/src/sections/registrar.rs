@@ -58,9 +58,9 @@ pub struct Registrar {
     pub keep_alive: Option<Ping>,
     /// Time between two pings. 1 to 3600. Default: `20`.
     pub keep_alive_s: Option<u64>,
-    /// Phones that show no sign of a NAT are pinged, too.
-    #[serde(default)]
-    pub keep_alive_all: bool,
+    /// Phones that show no sign of a NAT are pinged, too. Default: with `edition = 2027` they are,
+    /// but need not answer.
+    pub keep_alive_all: Option<bool>,
     /// Where each edge of a deployment has its own address, Rehome opens a UDP phone's NAT for the
     /// other edge, and connects a phone that was picked up as its edge died. Both bend RFC 3261.
     /// Default: `true` with `edition = 2027`.
@@ -136,18 +136,36 @@ impl Registrar {
 
     /// What the engine is told.
     pub(crate) fn phones(&self, config: &Resolved) -> call::PhoneSetting {
-        let is_wanted = self.keep_alive_s.is_some() || self.keep_alive_all;
+        let is_for_all = self.keep_alive_all == Some(true);
+        let is_wanted = self.keep_alive_s.is_some() || is_for_all;
         let ping = self.keep_alive.unwrap_or(if is_wanted { Ping::Options } else { Ping::Never });
         let keep_alive = (ping != Ping::Never).then(|| call::KeepAlive {
             every: Duration::from_secs(self.keep_alive_s.unwrap_or(KEEP_ALIVE_S)),
             asks: ping == Ping::Options,
-            is_for_all: self.keep_alive_all,
+            is_for_all,
         });
         let second_flow = self.second_flow.unwrap_or(config.follows(Rule::SecondFlow));
         // A server that stands alone only appends a line for a refresh, and syncs nothing.
         let may_rest = !config.stands_alone();
-        call::PhoneSetting { has_path: self.resolved().has_path, keep_alive, second_flow, may_rest }
+        let suspects_nat =
+            self.keep_alive_all.is_none() && config.follows(Rule::AllPhonesArePinged);
+        call::PhoneSetting {
+            has_path: self.resolved().has_path,
+            keep_alive,
+            suspects_nat,
+            second_flow,
+            may_rest,
+        }
     }
+}
+
+pub(crate) fn changes_for_pings(config: &Resolved) -> Vec<Change> {
+    let Some(section) = &config.registrar else { return Vec::new() };
+    if section.keep_alive_all.is_some() || section.phones(config).keep_alive.is_none() {
+        return Vec::new();
+    }
+    let what = "UDP phones that show no sign of a NAT would be pinged too".into();
+    vec![Change { key: "registrar".into(), what }]
 }
 
 pub(crate) fn changes_for_second_flow(config: &Resolved) -> Vec<Change> {

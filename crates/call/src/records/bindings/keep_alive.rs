@@ -40,9 +40,18 @@ pub(super) fn of(kept: &Binding, setting: &Setting) -> Option<KeepAlive> {
         _ if flow::is_woken_by_push(&kept.phone.contact) => false,
         // Only a request shows that a connection is gone.
         Some(_) => pings.asks,
-        None => pings.is_for_all || kept.is_at_source || cannot_register(kept, setting),
+        None => setting.phones.suspects_nat || needs_pings(kept, *pings, setting),
     };
     setting.phones.keep_alive.filter(|pings| kept.phone.path.is_empty() && is_for_it(pings))
+}
+
+/// Whether a phone is pinged for a known reason. Any other one may be reachable although it ignores
+/// OPTIONS, and so never counts as silent.
+fn needs_pings(kept: &Binding, pings: KeepAlive, setting: &Setting) -> bool {
+    pings.is_for_all
+        || kept.connected.is_some()
+        || kept.is_at_source
+        || cannot_register(kept, setting)
 }
 
 /// The record has come to this site, and nobody knows when its phones were last pinged.
@@ -60,7 +69,8 @@ pub(crate) fn take_over(servlets: &mut [ApplicationState], env: &Env<'_>) {
             second.due_at = Some(first_at);
         }
         // A phone that is not asked here could never show that it is back.
-        kept.phone.is_silent &= pings.is_some_and(|pings| pings.asks);
+        kept.phone.is_silent &=
+            pings.is_some_and(|pings| pings.asks && needs_pings(kept, pings, env.setting));
     }
 }
 
@@ -116,12 +126,13 @@ pub(crate) fn fire(servlets: &mut [ApplicationState], env: &Env<'_>, effects: &m
             kept.ping_at = None;
             let (Some(pings), Some(source)) = (of(kept, setting), kept.peer()) else { continue };
             let request = pings.asks.then(|| options(kept, key, now, setting)).flatten();
-            kept.unanswered = if request.is_some() { kept.unanswered.saturating_add(1) } else { 0 };
+            let must_answer = request.is_some() && needs_pings(kept, pings, setting);
+            kept.unanswered = if must_answer { kept.unanswered.saturating_add(1) } else { 0 };
             if kept.unanswered > UNANSWERED_MAX && !kept.phone.is_silent {
                 kept.phone.is_silent = true;
                 fell_silent.push((state.index, kept.phone.contact.clone()));
             }
-            let is_awaited = request.is_some() && !kept.phone.is_silent;
+            let is_awaited = must_answer && !kept.phone.is_silent;
             let pause = if is_awaited { pings.every.min(AGAIN_AFTER) } else { pings.every };
             kept.ping_at = Some(now + pause);
             let to = Destination::Peer(source);

@@ -49,6 +49,23 @@ fn a_browser_is_rung_on_its_connection_until_pings_find_that_gone() {
 }
 
 #[test]
+fn a_phone_without_a_sign_of_nat_is_pinged_and_rings_although_it_never_answers() {
+    let pings = KeepAlive { every: Duration::from_secs(20), asks: true, is_for_all: false };
+    let mut setting = setting(SiteId(1), vec![b2bua(), registrar()]);
+    let domains = vec!["home.test".into()];
+    setting.chain.push(Deployed::of(Ring { domains, ring_s: 30, ..Ring::default() }));
+    setting.phones.keep_alive = Some(pings);
+    setting.phones.suspects_nat = true;
+    let world = World::of_setting(Limits::default(), setting);
+    let mut office = Office { world, closed: Vec::new() };
+    let mut ann = Phone::on_udp("ann", BOB);
+    office.register(&mut ann, "");
+    office.after(150);
+    assert_eq!(office.heard(&ann), ["OPTIONS"; 7].join(" "));
+    office.call(&mut Phone::on_udp("alice", ALICE), "sip:ann@home.test", &ann);
+}
+
+#[test]
 fn a_registration_stays_decoded_for_the_answer_to_its_ping() {
     let pings = KeepAlive { every: Duration::from_secs(20), asks: true, is_for_all: false };
     let mut setting = setting(SiteId(1), vec![b2bua(), registrar()]);

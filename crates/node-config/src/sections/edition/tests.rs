@@ -19,6 +19,7 @@ const EDITION: &str = "edition = 2027\n";
 const AS_BEFORE: &str = "application.own.takes_emergency_calls = true
 application.own.dial = ['*']
 timers.call_max_s = 0
+registrar.keep_alive_all = false
 admission.emergency_strangers_per_minute = 2
 ";
 
@@ -53,7 +54,7 @@ fn the_edition_changes_defaults_and_no_written_key() {
 
 #[test]
 fn check_lists_only_what_would_change_in_this_file() {
-    assert_eq!(changed_lines(OFFICE), [0, 7, 7, 0]);
+    assert_eq!(changed_lines(OFFICE), [0, 7, 7, 0, 4]);
     assert_eq!(changed_lines(&[&OFFICE.replace("100", "110"), AS_BEFORE].concat()), [5]);
     assert!(changed_lines(&[OFFICE, AS_BEFORE].concat()).is_empty());
     assert!(changed_lines(&[OFFICE, EDITION].concat()).is_empty());
