@@ -25,6 +25,7 @@ pub mod secrets;
 pub mod sections;
 pub mod site_file;
 pub mod source;
+mod time_zone;
 
 use std::cell::Cell;
 use std::net::{SocketAddr, ToSocketAddrs};

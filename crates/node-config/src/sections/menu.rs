@@ -1,6 +1,4 @@
 //! The `[[menu]]` sections: voice menus, with their keys and opening hours.
-//!
-//! Time zones are read from the system's database, once at the start.
 
 pub(crate) mod recorded;
 
@@ -60,7 +58,7 @@ pub struct Section {
     tries: Option<u32>,
     /// The target after the last try, and when no relay lives. Default: `hang_up`.
     otherwise: Option<String>,
-    /// A name from the system's `tzdata`, which is read at the start. `hours` and `holidays` need
+    /// A name like `Europe/Berlin`, whose rules are read at the start. `hours` and `holidays` need
     /// it.
     time_zone: Option<String>,
     /// Opening hours, each with days and one span, such as `"mon-wed,fri 09:00-17:00"`.
@@ -266,8 +264,8 @@ impl Reader<'_, '_> {
         let Section { time_zone, hours, holidays, .. } = self.section;
         let time_zone =
             time_zone.as_ref().or_else(|| self.office.tenant.as_ref()?.time_zone.as_ref());
-        let zone = time_zone.and_then(|name| TimeZone::get(name).ok());
-        let remedy = "write for example `time_zone = \"Europe/Berlin\"`, and install `tzdata`";
+        let zone = time_zone.and_then(|name| crate::time_zone::named(name));
+        let remedy = "write for example `time_zone = \"Europe/Berlin\"`";
         if let (Some(name), None) = (time_zone, &zone) {
             self.mistake(&["time_zone"], format!("the time zone `{name}` is unknown"), remedy);
         } else if zone.is_none() && (hours.is_some() || !holidays.is_empty()) {

@@ -91,9 +91,9 @@ impl Tenant {
             wrong("country", what, "give the tenant `home_prefixes` of its own");
         }
         if let Some(name) =
-            self.time_zone.as_ref().filter(|it| jiff::tz::TimeZone::get(it).is_err())
+            self.time_zone.as_ref().filter(|it| crate::time_zone::named(it).is_none())
         {
-            let remedy = "write it like \"Europe/Berlin\", and install `tzdata`";
+            let remedy = "write it like \"Europe/Berlin\"";
             wrong("time_zone", format!("the time zone `{name}` is unknown"), remedy);
         }
         let plan = self.plan(usual);
