@@ -37,9 +37,13 @@ type Call<'a> = interface::Call<'a, Visit>;
 pub struct Voicemail {
     /// What users dial to listen. Default: `"*97"`.
     pub number: String,
-    /// With this many messages a box is full; callers who are already speaking may finish. 1
-    /// to 100. Default: `50`.
+    /// With this many messages a box is full, unless they are mailed; callers who are already
+    /// speaking may finish. 1 to 100. Default: `50`.
     pub messages_max: usize,
+    /// A user with an `email` gets messages beyond `messages_max`. Such a user may never empty the
+    /// box, and nothing is deleted unasked.
+    #[serde(skip)]
+    pub has_room_for_mailed: bool,
     /// The life of the tenant whose boxes these are.
     #[serde(skip)]
     pub life: office::life::Life,
@@ -71,6 +75,7 @@ impl Default for Voicemail {
         Self {
             number: "*97".into(),
             messages_max: 50,
+            has_room_for_mailed: false,
             life: office::life::Life::default(),
             message_max_s: 120,
             message_min_ms: 1_000,
@@ -108,6 +113,9 @@ pub struct Visit {
     last_heard: Option<String>,
     /// The URI of the owner. An older release forgets it.
     mailbox: Option<String>,
+    /// The box takes messages beyond `messages_max`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_mailed: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -185,7 +193,8 @@ impl Application for Voicemail {
                 lamp::count(call);
             }
             Event::Replied("delete", _) => lamp::count(call),
-            Event::Replied(name, Ok(list)) if name != "user" => self.show(call, name, list),
+            Event::Replied("user" | "greeting", _) => {}
+            Event::Replied(name, Ok(list)) => self.show(call, name, list),
             _ => {}
         }
         match (call.state().stage, event) {
@@ -215,22 +224,42 @@ impl Voicemail {
         match (name, reply) {
             // A name that is no user's has no box, or strangers could make boxes without end.
             ("user", Some(user)) if user["known"] != true => call.answer(CALLER, Reply::new(404)),
-            ("user", Some(_)) => {
+            ("user", Some(user)) => {
+                call.state().is_mailed = self.has_room_for_mailed && user["has_email"] == true;
                 let list = json!({ "list": call.state().prefix });
                 call.ask("list", STORAGE, list, ASK_WITHIN)
             }
-            ("list", Some(list)) => {
-                let objects = list["objects"].as_array().into_iter().flatten();
-                let contents = Contents::of(objects.filter_map(|object| object["name"].as_str()));
-                match call.state().from {
-                    Some(_) => self.greet(call, &contents, list["more"] == true),
-                    None => self.open(call, contents),
-                }
-            }
+            ("list", Some(list)) => self.on_listed(call, list),
+            ("greeting", Some(list)) => self.welcome(call, contents_of(list).greeting),
             ("delete", Some(_)) => self.on_deleted(call),
             ("delete", None) => self.conclude(call, Sound::Failed),
             _ => call.answer(CALLER, Reply::new(480)),
         }
+    }
+
+    fn on_listed(&self, call: &mut Call, list: &Value) -> Result<(), Refused> {
+        let Contents { messages, greeting, leftovers } = contents_of(list);
+        let has_more = list["more"] == true;
+        let is_full = has_more || messages.len() >= self.messages_max;
+        if call.state().from.is_none() {
+            listening::open(call, messages, &leftovers)?;
+        } else if is_full && !call.state().is_mailed {
+            return self.turn_away(call);
+        }
+        if has_more {
+            let rest = json!({ "list": call.state().prefix, "after": mailbox::GREETING });
+            return call.ask("greeting", STORAGE, rest, ASK_WITHIN);
+        }
+        self.welcome(call, greeting)
+    }
+
+    /// Begins to speak to the caller or the owner, once the box has been read.
+    fn welcome(&self, call: &mut Call, greeting: Option<String>) -> Result<(), Refused> {
+        if call.state().from.is_some() {
+            return self.greet(call, greeting.as_deref());
+        }
+        call.state().greeting = greeting;
+        self.present(call)
     }
 
     fn name_of(&self, sound: Sound) -> String {
@@ -269,6 +298,11 @@ impl Visit {
     fn key(&self, name: &str) -> String {
         format!("{}{name}", self.prefix)
     }
+}
+
+fn contents_of(list: &Value) -> Contents {
+    let objects = list["objects"].as_array().into_iter().flatten();
+    Contents::of(objects.filter_map(|object| object["name"].as_str()))
 }
 
 fn play_stored(call: &mut Call, name: &str) -> Result<(), Refused> {

@@ -267,6 +267,7 @@ impl Directory {
             || self.section.home_prefixes.iter().any(|prefix| name.starts_with(prefix.as_str()));
         match self.find(&name, &domain) {
             Found::User(address, account) => {
+                let has_email = account.email.is_some();
                 let Account { forward, ring, ring_s, relay, dial, numbers, locked, record, .. } =
                     *account;
                 let mut entry = json!({
@@ -275,6 +276,9 @@ impl Directory {
                 });
                 if record {
                     entry["record"] = true.into();
+                }
+                if has_email {
+                    entry["has_email"] = true.into();
                 }
                 if locked {
                     entry["locked"] = true.into();

@@ -5,7 +5,7 @@ use std::time::Duration;
 use interface::privacy::Privacy;
 use interface::{CALLER, MessageLeft, Refused, Request, Waypoint};
 
-use super::mailbox::{self, Contents, Message};
+use super::mailbox::{self, Message};
 use super::{Call, Sound, Stage, Voicemail, play_stored};
 
 /// Between the greeting and the beep.
@@ -31,22 +31,23 @@ pub(super) fn note_message(call: &mut Call, key: &str, duration_ms: u64) -> Resu
     call.note_message(MessageLeft { mailbox, recording: key.into(), from, duration_ms })
 }
 
+fn waypoint_of(call: &mut Call) -> Waypoint {
+    Waypoint::new("mailbox", mailbox_of(call).trim_start_matches("sip:"))
+}
+
 impl Voicemail {
-    /// `has_more`: the box has more objects than fit into a list.
-    pub(super) fn greet(
-        &self,
-        call: &mut Call,
-        contents: &Contents,
-        has_more: bool,
-    ) -> Result<(), Refused> {
-        let waypoint = Waypoint::new("mailbox", mailbox_of(call).trim_start_matches("sip:"));
-        if has_more || contents.messages.len() >= self.messages_max {
-            call.note_route(waypoint.outcome("full"))?;
-            return self.conclude(call, Sound::Full);
-        }
+    /// Tells the caller that the box is full.
+    pub(super) fn turn_away(&self, call: &mut Call) -> Result<(), Refused> {
+        let waypoint = waypoint_of(call);
+        call.note_route(waypoint.outcome("full"))?;
+        self.conclude(call, Sound::Full)
+    }
+
+    pub(super) fn greet(&self, call: &mut Call, greeting: Option<&str>) -> Result<(), Refused> {
+        let waypoint = waypoint_of(call);
         call.note_route(waypoint)?;
         call.state().stage = Stage::Greeting;
-        match &contents.greeting {
+        match greeting {
             Some(own) => play_stored(call, own)?,
             None => self.play(call, Sound::Greeting)?,
         }

@@ -4,28 +4,31 @@ use std::time::Duration;
 
 use interface::{CALLER, Refused, STORAGE, json};
 
-use super::mailbox::{self, Contents};
+use super::mailbox::{self, Message};
 use super::{ASK_WITHIN, Call, MESSAGES_MAX, Sound, Stage, Voicemail, play_stored, tell};
 
 /// Leftovers that are deleted in one call.
 const LEFTOVERS_MAX: usize = 16;
 
-impl Voicemail {
-    pub(super) fn open(&self, call: &mut Call, contents: Contents) -> Result<(), Refused> {
-        let Contents { mut messages, greeting, leftovers } = contents;
-        messages.sort_by_key(|message| message.is_heard);
-        messages.truncate(MESSAGES_MAX);
-        let visit = call.state();
-        visit.new = messages.iter().filter(|message| !message.is_heard).count();
-        visit.ahead = messages.into_iter().map(|message| message.id).collect();
-        visit.greeting = greeting;
-        let keys: Vec<_> = leftovers.iter().take(LEFTOVERS_MAX).map(|it| visit.key(it)).collect();
-        if !keys.is_empty() {
-            tell(call, json!({ "delete": keys }))?;
-        }
-        self.present(call)
+/// Notes which messages the owner will hear, and clears the box of leftovers.
+pub(super) fn open(
+    call: &mut Call,
+    mut messages: Vec<Message>,
+    leftovers: &[String],
+) -> Result<(), Refused> {
+    messages.sort_by_key(|message| message.is_heard);
+    messages.truncate(MESSAGES_MAX);
+    let visit = call.state();
+    visit.new = messages.iter().filter(|message| !message.is_heard).count();
+    visit.ahead = messages.into_iter().map(|message| message.id).collect();
+    let keys: Vec<_> = leftovers.iter().take(LEFTOVERS_MAX).map(|it| visit.key(it)).collect();
+    if !keys.is_empty() {
+        tell(call, json!({ "delete": keys }))?;
     }
+    Ok(())
+}
 
+impl Voicemail {
     /// Plays the present message, or says that there is none.
     pub(super) fn present(&self, call: &mut Call) -> Result<(), Refused> {
         let visit = call.state();

@@ -20,7 +20,8 @@ const ID_BYTES_MAX: usize = 56;
 const PREFIX_BYTES_MAX: usize = 189;
 const SOUND: &str = ".wav";
 const MARK: &str = ".wav.heard";
-const GREETING: &str = "greeting-";
+/// What the names of greetings begin with. A list has them behind all messages.
+pub(super) const GREETING: &str = "greeting-";
 
 /// What the keys of a user's box begin with; `None` if the address is too long to have one.
 /// `life` is that of the user's tenant.

@@ -20,6 +20,7 @@ pub fn application(office: &Office<'_>) -> Option<Voicemail> {
         plan: office.plan,
         life: office.life,
         messages_max: if office.is_full { 0 } else { section.messages_max },
+        has_room_for_mailed: config.mail.is_some() && !office.is_full,
         ..section
     })
 }

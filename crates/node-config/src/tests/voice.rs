@@ -195,6 +195,30 @@ fn voicemail_opens_no_box_to_strangers_and_keeps_no_empty_message() {
 }
 
 #[test]
+fn a_full_box_takes_further_messages_only_if_they_are_mailed() {
+    let mail = "[mail]\nserver = 'smtp://127.0.0.1:25'\nfrom = 'box@d.test'";
+    let names = (0..50).map(|index| json!({ "name": format!("{index:013}-5f3a09c1-ann.wav") }));
+    let objects = Vec::from_iter(names);
+    for (section, has_email, has_more, expected) in [
+        ("", true, false, "word:en/full"),
+        (mail, false, false, "word:en/full"),
+        (mail, true, false, "word:en/greeting"),
+        (mail, true, true, "after:greeting-"),
+    ] {
+        let (config, _) = parse("office.toml", &office(section), None).unwrap();
+        let voicemail = crate::sections::voicemail::application(&config.office()).unwrap();
+        let mut call = Steps::of(voicemail, "2027-07-05T07:00:00Z");
+        call.begin("alice", |request| request.uri.push_str(";voicemail"), "rehome.users");
+        call.reply("user", &json!({ "known": true, "has_email": has_email }), "list:");
+        call.reply("list", &json!({ "objects": objects, "more": has_more }), expected);
+        if has_more {
+            let rest = json!({ "objects": [{ "name": "greeting-1.wav" }] });
+            call.reply("greeting", &rest, "stored:voicemail/alice@127.0.0.1/greeting-1.wav");
+        }
+    }
+}
+
+#[test]
 fn a_queue_asks_its_caller_to_hold_and_says_later_that_all_are_busy() {
     let text = office("[[call_queue]]\nnumber = '700'\nagents = ['bob']");
     let (config, _) = parse("office.toml", &text, None).unwrap();
