@@ -10,6 +10,7 @@
 mod courier;
 mod letter;
 mod outbox;
+mod session;
 mod smtp;
 
 use std::sync::{Arc, Mutex};

@@ -24,7 +24,8 @@ pub struct Mail {
     pub password_file: Option<PathBuf>,
     /// An `smtp://` server has to offer STARTTLS. Default: `true`, unless it is on loopback.
     starttls: Option<bool>,
-    /// A PEM file of authorities that count beside the system's.
+    /// A PEM file of authorities that count beside the system's, or the server's self-signed
+    /// certificate.
     pub ca_file: Option<PathBuf>,
 }
 

@@ -17,6 +17,9 @@ use crate::lock;
 /// The longest pause after a failure of the server, and after one of a single mail.
 const SERVER_PAUSE_MAX: Duration = Duration::from_secs(60);
 const MAIL_PAUSE_MAX: Duration = Duration::from_secs(3_600);
+/// The pause after a permanent refusal, unless the address changes. Such a mail is not dropped,
+/// because servers also answer so for a full inbox, or for a rule that their operator then mends.
+const REFUSED_PAUSE: Duration = Duration::from_hours(24);
 const SWEEP_EVERY: Duration = Duration::from_secs(6 * 3_600);
 /// A round tries so many mails. New ones then come before those that have failed.
 const ROUND_MAX: usize = 50;
@@ -50,6 +53,8 @@ struct Tries {
     count: u32,
     pause: Pause,
     refusal: Option<String>,
+    /// The address that the server has refused for good, and when it is offered again.
+    refused_address: Option<(String, Duration)>,
     /// The server has the mail, but its mark may not be stored yet.
     is_sent: bool,
 }
@@ -61,6 +66,8 @@ enum Outcome {
     /// The recording may be at a host that is away.
     NoSound,
     Refused(String),
+    /// The server was not asked, because it has refused this address for good.
+    StillRefused,
 }
 
 impl Courier {
@@ -144,7 +151,7 @@ impl Courier {
         if !tries.is_sent
             && let Some(letter) = mailer.outbox.letter(id).await?
         {
-            match deliver(mailer, mail, letter.clone()).await? {
+            match deliver(mailer, mail, letter.clone(), tries, now).await? {
                 Outcome::Sent => {
                     lock(&mailer.figures).sent += 1;
                     tries.is_sent = true;
@@ -155,6 +162,10 @@ impl Courier {
                 Outcome::Refused(why) => {
                     lock(&mailer.figures).refused += 1;
                     tries.refusal = Some(why);
+                    tries.pause.extend(now, MAIL_PAUSE_MAX);
+                    return Ok(());
+                }
+                Outcome::StillRefused => {
                     tries.pause.extend(now, MAIL_PAUSE_MAX);
                     return Ok(());
                 }
@@ -175,7 +186,13 @@ impl Courier {
     }
 }
 
-async fn deliver(mailer: &Mailer, mail: &Mail, letter: Letter) -> Result<Outcome, Failure> {
+async fn deliver(
+    mailer: &Mailer,
+    mail: &Mail,
+    letter: Letter,
+    tries: &mut Tries,
+    now: Duration,
+) -> Result<Outcome, Failure> {
     let Some((name, domain)) = letter.owner() else { return Ok(Outcome::Unwanted) };
     // The domain has passed to another customer since.
     if letter.left_ms < mailer.config.roster.life(&domain).since_ms {
@@ -183,6 +200,12 @@ async fn deliver(mailer: &Mailer, mail: &Mail, letter: Letter) -> Result<Outcome
     }
     let user = format!("{name}@{domain}");
     let Some(to) = email_of(mailer, user.clone()).await? else { return Ok(Outcome::Unwanted) };
+    if let Some((refused, until)) = &tries.refused_address
+        && *refused == to
+        && now < *until
+    {
+        return Ok(Outcome::StillRefused);
+    }
     let storage = &mailer.outbox.storage;
     let sound = match storage.get(&letter.message.recording).await {
         Ok(Some(sound)) => sound,
@@ -192,11 +215,18 @@ async fn deliver(mailer: &Mailer, mail: &Mail, letter: Letter) -> Result<Outcome
         Ok(None) | Err(Failure::Rejected(_)) => return Ok(Outcome::NoSound),
         Err(silence) => return Err(silence),
     };
-    match smtp::send(mail.clone(), move |mail| letter.compose(mail, &to, sound.into())).await {
-        Ok(_) => Ok(Outcome::Sent),
-        Err(MailError::Refused(why)) => Ok(Outcome::Refused(format!("the mail for {user}: {why}"))),
-        Err(MailError::Server(why)) => Err(Failure::Silent(why)),
-    }
+    let address = to.clone();
+    let sent = smtp::send(mail.clone(), move |mail| letter.compose(mail, &address, sound.into()));
+    let why = match sent.await {
+        Ok(_) => return Ok(Outcome::Sent),
+        Err(MailError::Server(why)) => return Err(Failure::Silent(why)),
+        Err(MailError::Deferred(why)) => why,
+        Err(MailError::Refused(why)) => {
+            tries.refused_address = Some((to, now + REFUSED_PAUSE));
+            why
+        }
+    };
+    Ok(Outcome::Refused(format!("the mail for {user}: {why}")))
 }
 
 async fn email_of(mailer: &Mailer, user: String) -> Result<Option<String>, Failure> {

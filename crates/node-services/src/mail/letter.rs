@@ -4,6 +4,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use admin_api::call_event::{CallEvent, Happened, MessageLeft};
 use lettre::Message;
+use lettre::address::{Address, AddressError};
 use lettre::message::header::{ContentType, HeaderName, HeaderValue};
 use lettre::message::{Attachment, Mailbox, MessageBuilder, MultiPart, SinglePart};
 use node_base::clock::wall_time;
@@ -81,11 +82,9 @@ pub(super) fn test(mail: &Mail, to: &str, now_ms: u64) -> Result<Message, MailEr
 }
 
 fn head(mail: &Mail, to: &str, id: &str, at_ms: u64) -> Result<MessageBuilder, MailError> {
-    let (name, address) = mail.sender();
-    let from = address.parse::<lettre::Address>();
-    let from = from.map_err(|error| MailError::Server(format!("`mail.from`: {error}")))?;
-    let to =
-        to.parse::<lettre::Address>().map_err(|error| MailError::Refused(error.to_string()))?;
+    let (name, _) = mail.sender();
+    let from = sender(mail)?;
+    let to = address(to).map_err(|error| MailError::Refused(error.to_string()))?;
     // RFC 3834 §5: no notice of absence answers such a mail.
     let automatic = HeaderName::new_from_ascii_str("Auto-Submitted");
     Ok(Message::builder()
@@ -94,4 +93,16 @@ fn head(mail: &Mail, to: &str, id: &str, at_ms: u64) -> Result<MessageBuilder, M
         .raw_header(HeaderValue::new(automatic, "auto-generated".into()))
         .from(Mailbox::new((!name.is_empty()).then(|| name.to_owned()), from))
         .to(Mailbox::new(None, to)))
+}
+
+pub(super) fn sender(mail: &Mail) -> Result<Address, MailError> {
+    let (_, from) = mail.sender();
+    address(from).map_err(|error| MailError::Server(format!("`mail.from`: {error}")))
+}
+
+/// An address with its domain in Punycode, which a server without SMTPUTF8 takes too (RFC 5890).
+fn address(text: &str) -> Result<Address, AddressError> {
+    let written: Address = text.parse()?;
+    let domain = idna::domain_to_ascii(written.domain()).or(Err(AddressError::InvalidDomain))?;
+    Address::new(written.user(), domain)
 }

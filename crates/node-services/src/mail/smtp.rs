@@ -1,46 +1,56 @@
 //! Hands one message to the operator's server (RFC 5321), on a thread that may block.
+//!
+//! A failure is judged by its stage and its class. Before `RCPT` the server knows nothing of the
+//! mail, so every mail would fail. From then on the reply's first digit says whether to try again
+//! (§4.2.1). Deliberately absent: OAuth, which is left to a relay.
 
 use std::fmt;
-use std::path::Path;
-use std::time::Duration;
 
-use lettre::transport::smtp;
-use lettre::transport::smtp::authentication::Credentials;
-use lettre::transport::smtp::client::{Certificate, Tls, TlsParameters};
-use lettre::transport::smtp::extension::ClientId;
-use lettre::{Message, SmtpTransport, Transport as _};
+use lettre::Message;
+use lettre::transport::smtp::client::SmtpConnection;
+use lettre::transport::smtp::extension::{Extension, MailBodyParameter, MailParameter};
+use lettre::transport::smtp::{self, commands};
 use node_clients::failure::shortened;
-use node_config::sections::mail::{Mail, Security, Server};
+use node_config::sections::mail::Mail;
 
-/// The server has so long for each of its answers.
-const ANSWER_WITHIN: Duration = Duration::from_secs(60);
-/// These replies are about the session or the login, whatever the mail (RFC 4954 §6).
-const OF_SESSION: [u16; 6] = [421, 454, 530, 534, 535, 538];
+use super::session;
+
+/// The reply of a server that shuts down, which may answer any command (§3.8).
+const CLOSING: u16 = 421;
+/// The reply of a server that wants a login, which may too (RFC 4954 §6).
+const LOGIN_NEEDED: u16 = 530;
 
 /// Why a mail was not sent.
 #[derive(Debug)]
 pub enum MailError {
     /// No other mail could be sent either.
     Server(String),
-    /// This mail was refused, and others may pass.
+    /// This mail was refused for now, as by greylisting, and others may pass.
+    Deferred(String),
+    /// This mail would be refused again, and others may pass.
     Refused(String),
 }
 
 impl fmt::Display for MailError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (Self::Server(why) | Self::Refused(why)) = self;
+        let (Self::Server(why) | Self::Deferred(why) | Self::Refused(why)) = self;
         f.write_str(why)
     }
 }
 
-impl From<smtp::Error> for MailError {
-    fn from(error: smtp::Error) -> Self {
+impl MailError {
+    /// A failure before the server has been told the recipient.
+    pub(super) fn of_session(error: smtp::Error) -> Self {
+        Self::Server(shortened(error.to_string().as_bytes()))
+    }
+
+    /// A failure of the recipient or the content.
+    fn of_mail(error: smtp::Error) -> Self {
         let why = shortened(error.to_string().as_bytes());
         match error.status().map(u16::from) {
-            Some(code) if !OF_SESSION.contains(&code) => Self::Refused(why),
-            // The library refuses an address beyond ASCII itself, if the server takes none.
-            None if error.is_client() && why.contains("SMTPUTF8") => Self::Refused(why),
-            Some(_) | None => Self::Server(why),
+            None | Some(CLOSING | LOGIN_NEEDED) => Self::Server(why),
+            Some(500..) => Self::Refused(why),
+            Some(_) => Self::Deferred(why),
         }
     }
 }
@@ -50,44 +60,44 @@ pub(super) async fn send(
     mail: Mail,
     compose: impl FnOnce(&Mail) -> Result<Message, MailError> + Send + 'static,
 ) -> Result<String, MailError> {
-    let sent = tokio::task::spawn_blocking(move || -> Result<String, MailError> {
-        let answer = transport(&mail)?.send(&compose(&mail)?)?;
-        let line = shortened(answer.first_line().unwrap_or_default().as_bytes());
-        Ok(format!("{} {line}", answer.code()))
+    let sent = tokio::task::spawn_blocking(move || {
+        let message = compose(&mail)?;
+        let mut connection = session::open(&mail)?;
+        let answer = transfer(&mut connection, &message);
+        connection.abort();
+        answer
     });
     sent.await.map_err(|error| MailError::Server(error.to_string()))?
 }
 
-fn transport(mail: &Mail) -> Result<SmtpTransport, MailError> {
-    let Server { host, port, security } = mail.server().expect("the configuration was checked");
-    let tls = match security {
-        Security::Plain => Tls::None,
-        Security::StartTls => Tls::Required(tls_parameters(mail, host)?),
-        Security::Tls => Tls::Wrapper(tls_parameters(mail, host)?),
-    };
-    let (_, sender) = mail.sender();
-    let domain = sender.rsplit('@').next().unwrap_or_default();
-    let mut builder = SmtpTransport::builder_dangerous(host)
-        .port(port)
-        .tls(tls)
-        .hello_name(ClientId::Domain(domain.into()))
-        .timeout(Some(ANSWER_WITHIN));
-    if let Some((user, file)) = mail.user.clone().zip(mail.password_file.as_ref()) {
-        let password = read(file)?.trim_end_matches(['\r', '\n']).to_owned();
-        builder = builder.credentials(Credentials::new(user, password));
+/// The library's own `send` does not tell which command has failed.
+fn transfer(connection: &mut SmtpConnection, message: &Message) -> Result<String, MailError> {
+    let envelope = message.envelope();
+    let content = message.formatted();
+    let mut parameters = Vec::new();
+    // All but the names in the addresses has been encoded as ASCII.
+    if !content.is_ascii() {
+        if !connection.server_info().supports_feature(Extension::SmtpUtfEight) {
+            let why = "an address has letters beyond ASCII, and the server lacks SMTPUTF8".into();
+            if envelope.from().is_some_and(|from| !from.user().is_ascii()) {
+                return Err(MailError::Server(why));
+            }
+            return Err(MailError::Refused(why));
+        }
+        parameters.push(MailParameter::SmtpUtfEight);
+        parameters.push(MailParameter::Body(MailBodyParameter::EightBitMime));
     }
-    Ok(builder.build())
-}
-
-fn tls_parameters(mail: &Mail, host: &str) -> Result<TlsParameters, MailError> {
-    let mut builder = TlsParameters::builder(host.into());
-    if let Some(file) = &mail.ca_file {
-        builder = builder.add_root_certificate(Certificate::from_pem(read(file)?.as_bytes())?);
+    let sender = commands::Mail::new(envelope.from().cloned(), parameters);
+    connection.command(sender).map_err(MailError::of_session)?;
+    for to in envelope.to() {
+        let recipient = commands::Rcpt::new(to.clone(), Vec::new());
+        connection.command(recipient).map_err(MailError::of_mail)?;
     }
-    Ok(builder.build()?)
-}
-
-fn read(file: &Path) -> Result<String, MailError> {
-    connector::text_file::read(file)
-        .map_err(|error| MailError::Server(format!("cannot read {}: {error}", file.display())))
+    let ready = connection.command(commands::Data).map_err(MailError::of_mail)?;
+    if !ready.has_code(354) {
+        return Err(MailError::Server(format!("it answers DATA with {}", ready.code())));
+    }
+    let answer = connection.message(&content).map_err(MailError::of_mail)?;
+    let line = shortened(answer.first_line().unwrap_or_default().as_bytes());
+    Ok(format!("{} {line}", answer.code()))
 }

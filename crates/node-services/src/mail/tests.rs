@@ -119,9 +119,13 @@ async fn a_bad_address_blocks_nobody_and_its_mail_follows_the_correction() {
         "{troubles:?}"
     );
     assert_eq!(hosts.mailers[0].status().unwrap().in_flight, 1);
+    for (hours, offers) in [(2, 1), (24, 1), (25, 2)] {
+        hosts.couriers[0].round(hours * HOUR).await;
+        assert_eq!(lock(&hosts.mailers[0].figures).refused, offers, "after {hours} hours");
+    }
 
     hosts.scratch.write("users.toml", USERS.replace("nobody", "bob"));
-    hosts.couriers[0].round(2 * HOUR).await;
+    hosts.couriers[0].round(26 * HOUR).await;
     assert_eq!(hosts.server.mails().len(), 2);
     assert_eq!(hosts.troubles(), [None, None]);
 }
@@ -192,5 +196,47 @@ async fn both_kinds_of_tls_need_a_known_authority_and_the_right_password() {
         }
         assert_eq!(send_test(mail, "ann@mail.test".into()).await.unwrap(), "250 OK");
         assert_eq!(server.mails().len(), 1);
+    }
+}
+
+#[tokio::test]
+async fn a_failure_is_judged_by_its_stage_and_its_class() {
+    let hosts = Hosts::start("mail_stages");
+    for (from, to, expected) in [
+        ("nobody@own.test", "ann@mail.test", "Err(Server("),
+        ("zoë@own.test", "ann@mail.test", "Err(Server("),
+        ("box@own.test", "nobody@mail.test", "Err(Refused("),
+        ("box@own.test", "zoë@mail.test", "Err(Refused("),
+        ("box@own.test", "later@mail.test", "Err(Deferred("),
+        ("Büro <box@büro.test>", "ann@müller.test", "Ok("),
+    ] {
+        let mut mail = hosts.mailers[0].section().unwrap();
+        mail.from = from.into();
+        let sent = format!("{:?}", send_test(mail, to.into()).await);
+        assert!(sent.starts_with(expected), "{from} to {to}: {sent}");
+    }
+    assert!(hosts.server.mails().concat().contains("To: ann@xn--mller-kva.test"));
+}
+
+#[tokio::test]
+async fn a_self_signed_server_is_trusted_only_by_its_very_certificate() {
+    let scratch = Scratch::new("mail_self_signed");
+    let [(own, key), (other, _)] = ["own", "other"].map(|name| {
+        let key = rcgen::KeyPair::generate().unwrap();
+        let mut fields = rcgen::CertificateParams::default();
+        fields.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
+        let certificate = scratch.write(name, fields.self_signed(&key).unwrap().pem());
+        (certificate, scratch.write(&format!("{name}.key"), key.serialize_pem()))
+    });
+    let server = Smtp::start_secure(scratch.path(), "smtp", &own, &key);
+    let password = scratch.write("password", "sesame");
+    for (ca_file, is_trusted) in [(other, false), (own, true)] {
+        let config = node_config(&format!(
+            "registrar.domains = ['d.test']\nstorage.folder = 'unused'\n{}starttls = true\n\
+             user = 'rehome'\npassword_file = {password:?}\nca_file = {ca_file:?}",
+            server.section(),
+        ));
+        let sent = send_test(config.mail.clone().unwrap(), "ann@mail.test".into()).await;
+        assert_eq!(sent.is_ok(), is_trusted, "{sent:?}");
     }
 }

@@ -1,4 +1,4 @@
-//! A mail server: Debian's aiosmtpd. It keeps each mail, and refuses the recipient `nobody`.
+//! A mail server: Debian's aiosmtpd. It keeps each mail, refuses `nobody`, and defers `later`.
 
 use std::net::{IpAddr, Ipv4Addr, TcpStream};
 use std::path::{Path, PathBuf};

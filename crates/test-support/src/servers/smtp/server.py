@@ -9,9 +9,17 @@ from aiosmtpd.smtp import SMTP, AuthResult
 
 
 class Handler(Mailbox):
+    async def handle_MAIL(self, server, session, envelope, address, options):
+        if address.startswith("nobody@"):
+            return "550 5.7.1 This account may not send"
+        envelope.mail_from = address
+        return "250 OK"
+
     async def handle_RCPT(self, server, session, envelope, address, options):
         if address.startswith("nobody@"):
             return "550 5.1.1 No such mailbox"
+        if address.startswith("later@"):
+            return "450 4.2.0 Greylisted"
         envelope.rcpt_tos.append(address)
         return "250 OK"
 
