@@ -1,5 +1,9 @@
 //! Reads sound files, makes them fit for a relay, and makes the file of a tone.
 
+mod compressed;
+mod decoded;
+mod mono;
+
 use std::f64::consts::TAU;
 use std::io::{Cursor, Read};
 use std::path::{Component, Path};
@@ -8,10 +12,14 @@ use std::sync::LazyLock;
 use bytes::Bytes;
 use hound::{SampleFormat, WavSpec, WavWriter};
 
+use mono::Mono;
+
 /// Bytes of one sound: 17 minutes of a recording.
 pub const BYTES_MAX: usize = 16 << 20;
-/// Samples of a decoded MP3: 18 minutes of one with 44.1 kHz.
-const SAMPLES_MAX: usize = 24_000_000;
+/// An uploaded WAV of up to this size is stored as it is.
+const KEPT_WAV_MAX: usize = 8 << 20;
+/// So is an MP3 that may fit a datagram, since a relay without HTTP could not play its samples.
+const KEPT_MP3_MAX: usize = 64 << 10;
 const TONE_MS_MAX: u32 = 60_000;
 /// Samples in a second of a tone.
 const RATE: u32 = 8_000;
@@ -22,7 +30,8 @@ const A_LAW: u16 = 6;
 const MU_LAW: u16 = 7;
 /// The encoding stands further on in the chunk `fmt `.
 const EXTENSIBLE: u16 = 0xfffe;
-const UNKNOWN: &str = "it is neither WAV nor MP3: save it as one of these";
+const UNKNOWN: &str = "it is no WAV, MP3 or M4A: save it as one of these";
+const DAMAGED: &str = "its WAV header is cut off or damaged";
 
 /// An application may have made `name` of what a caller sent. No link leads out of `folder`.
 pub fn file(folder: &Path, name: &Path) -> Result<Bytes, String> {
@@ -119,40 +128,65 @@ pub struct Playable {
     pub mp3: Option<Bytes>,
 }
 
-/// The relay would open all that FFmpeg knows, also a playlist that names other files.
-pub fn playable(file: Bytes) -> Result<Playable, String> {
-    match file[..] {
-        _ if file.len() > BYTES_MAX => Err(too_long()),
-        [b'R', b'I', b'F', b'F', _, _, _, _, b'W', b'A', b'V', b'E', ..] => {
-            let wav = fitted(&file).ok_or("its WAV header is cut off or damaged")??;
-            Ok(Playable { wav, mp3: None })
+enum Format {
+    Wav,
+    Mp3,
+    M4a,
+}
+
+impl Format {
+    fn of(file: &[u8]) -> Option<Self> {
+        match file {
+            [b'R', b'I', b'F', b'F', _, _, _, _, b'W', b'A', b'V', b'E', ..] => Some(Self::Wav),
+            [b'I', b'D', b'3', ..] | [0xff, 0xe0..=0xff, ..] => Some(Self::Mp3),
+            [_, _, _, _, b'f', b't', b'y', b'p', ..] => Some(Self::M4a),
+            _ => None,
         }
-        [b'I', b'D', b'3', ..] | [0xff, 0xe0..=0xff, ..] => {
-            Ok(Playable { wav: decoded(&file)?, mp3: Some(file) })
-        }
-        _ => Err(UNKNOWN.into()),
     }
 }
 
-/// An MP3 as WAV of one channel. rtpengine 12.5 plays no MP3, and 26 does not know its length.
-fn decoded(mp3: &[u8]) -> Result<Bytes, String> {
-    let mut reader = nanomp3::SliceReader::<i16>::new(mp3);
-    // AAC has the same tags and the same sync word.
-    let is_mono = matches!(reader.channels().ok_or(UNKNOWN)?, nanomp3::Channels::Mono);
-    // Half of a high rate still has all that a phone plays.
-    let step: u8 = if reader.sample_rate() >= 32_000 { 2 } else { 1 };
-    let (group, mut samples) = (if is_mono { step } else { 2 * step }, Vec::new());
-    let mean = |all: &[i16]| all.iter().map(|it| it / i16::from(group)).sum::<i16>();
-    while let Some(frame) = reader.read_frame().map_err(|why| format!("{why}: save it anew"))? {
-        samples.extend(frame.chunks_exact(group.into()).map(mean));
-        if samples.len() > SAMPLES_MAX {
-            return Err("this MP3 is too long: cut it to 16 minutes".into());
+/// The relay would open all that FFmpeg knows, also a playlist that names other files.
+pub fn playable(file: Bytes) -> Result<Playable, String> {
+    if file.len() > BYTES_MAX {
+        return Err(too_long());
+    }
+    Ok(match Format::of(&file).ok_or(UNKNOWN)? {
+        Format::Wav => Playable { wav: fitted(&file).ok_or(DAMAGED)??, mp3: None },
+        Format::Mp3 => Playable { wav: decoded::once(&file, compressed::mp3)?, mp3: Some(file) },
+        Format::M4a => Playable { wav: decoded::once(&file, compressed::m4a)?, mp3: None },
+    })
+}
+
+/// The file that is stored for an upload. Release 0.4 can play it, and a call has to decode it only
+/// if it is a very short or a very long MP3.
+pub fn for_storage(file: Bytes) -> Result<Bytes, String> {
+    let stored = match Format::of(&file).ok_or(UNKNOWN)? {
+        Format::Wav => {
+            let wav = fitted(&file).ok_or(DAMAGED)??;
+            if file.len() <= KEPT_WAV_MAX { file } else { in_mono(&wav)? }
         }
+        Format::Mp3 => {
+            let wav = compressed::mp3(&file)?;
+            if file.len() <= KEPT_MP3_MAX || wav.len() > BYTES_MAX { file } else { wav }
+        }
+        Format::M4a => compressed::m4a(&file)?,
+    };
+    if stored.len() > BYTES_MAX {
+        return Err("it is too long: cut it to five minutes, or save it as MP3 of 16 MiB".into());
     }
-    if samples.is_empty() {
-        return Err(UNKNOWN.into());
+    Ok(stored)
+}
+
+/// A fitted WAV file without what no phone plays. Samples of one byte are small as they are.
+fn in_mono(file: &Bytes) -> Result<Bytes, String> {
+    let Wav { channels, rate, width, data, .. } = Wav::read(file).ok_or(DAMAGED)?;
+    if width == 1 {
+        return Ok(file.clone());
     }
-    wav(1, reader.sample_rate() / u32::from(step), samples.into_iter())
+    let mut mono = Mono::new(channels.into(), rate);
+    let (pairs, _) = data.as_chunks();
+    mono.extend(pairs.iter().copied().map(i16::from_le_bytes))?;
+    mono.into_wav()
 }
 
 /// The samples of a WAV file, and their form.
@@ -259,3 +293,6 @@ fn wav(
     });
     written.map(|()| file.into_inner().into()).map_err(|error| error.to_string())
 }
+
+#[cfg(test)]
+mod tests;

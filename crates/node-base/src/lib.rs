@@ -1,5 +1,5 @@
 //! What all parts of a process take from the machine: clocks, files, the log, the secret of the
-//! sites, and the formats XML, WAV and MP3.
+//! sites, and the formats XML, WAV, MP3 and M4A.
 //!
 //! This crate knows neither the configuration nor any core.
 

@@ -58,8 +58,8 @@ export function edit(kind, prefix, old, done) {
   const title = old ? `Change ${old.path}` : `Add a ${singular(kind)}`;
   const path = () => old?.path ?? prefix + name.value.trim();
   if (kind.name === "prompts") {
-    const sound = h("input", { type: "file", required: true, accept: ".wav,.mp3" });
-    confirm(title, [naming, field("WAV or MP3", sound)], "Upload", async () => {
+    const sound = h("input", { type: "file", required: true, accept: ".wav,.mp3,.m4a" });
+    confirm(title, [naming, field("WAV, MP3 or M4A", sound)], "Upload", async () => {
       const changed = await ask(`${route(path())}/sound`, "PUT", sound.files?.[0]).finally(done);
       return outcome(`${path()} is saved.`, changed);
     });

@@ -90,7 +90,7 @@ pub enum ObjectsCommand {
         /// DOMAIN/prompts/NAME.
         #[arg(allow_hyphen_values = true, value_parser = no_option)]
         path: String,
-        /// WAV or MP3.
+        /// WAV, MP3 or M4A.
         file: PathBuf,
         #[command(flatten)]
         how: How,
@@ -306,7 +306,8 @@ impl How {
 
     fn send(&self, method: &str, route: &str, body: &[u8]) -> Result<String, ClientError> {
         let Self { dry_run, adopt, target } = self;
-        let client = writer(target)?;
+        // A sound takes long to send and to decode.
+        let client = writer(target)?.waiting(std::time::Duration::from_secs(120));
         let answer =
             client.bytes(method, &format!("{route}?dry_run={dry_run}&adopt={adopt}"), body)?;
         let changed = serde_json::from_slice(&answer)

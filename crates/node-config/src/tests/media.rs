@@ -74,7 +74,7 @@ fn check_warns_of_a_closed_mixer_and_refuses_a_sound_with_which_a_server_still_s
         format!("{:?}", found.unwrap().1)
     };
     let said = warnings();
-    assert!(said.contains("`memo.wav` cannot be played: it is neither WAV nor MP3"), "{said}");
+    assert!(said.contains("`memo.wav` cannot be played: it is no WAV, MP3 or M4A"), "{said}");
     assert!(said.contains("`absent.wav` cannot be played: put the file"), "{said}");
     assert!(!said.contains("good.wav") && !said.contains("mixer"), "{said}");
 

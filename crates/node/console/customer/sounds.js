@@ -44,7 +44,7 @@ export function listen(path, played) {
 }
 
 /**
- * Mobile phones record formats that the server does not read, so the browser makes a WAV of them.
+ * Browsers read more formats than the server, and more kinds of M4A, so they make a WAV of those.
  * @param {File} file
  */
 async function playable(file) {

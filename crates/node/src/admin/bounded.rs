@@ -28,8 +28,8 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, Sleep, sleep, timeout};
 
-use super::Refusal;
 use super::stream::AdminStream;
+use super::{Refusal, uploads};
 
 pub(super) static BOUNDS: Bounds = Bounds {
     connections_max: 128,
@@ -222,7 +222,8 @@ async fn converse(
     let service = service_fn(move |mut request: Request<Incoming>| {
         request.extensions_mut().insert(place.clone());
         request.extensions_mut().insert(source);
-        let answer = timeout(wait_max, router.call(request));
+        let within = if uploads::is_upload(&request) { uploads::ARRIVES_WITHIN } else { wait_max };
+        let answer = timeout(within, router.call(request));
         let late = || Refusal { status: 408, error: "the request took too long".into() };
         async move { answer.await.unwrap_or_else(|_| Ok(late().into_response())) }
     });

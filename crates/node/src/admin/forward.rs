@@ -21,7 +21,7 @@ use node_tls::own::{Io, connect_admin};
 use tokio::time::timeout;
 
 use super::remote::{self, Remote};
-use super::{Refusal, Tokens, tokens};
+use super::{Refusal, Tokens, tokens, uploads};
 
 const CONNECT_WITHIN: Duration = Duration::from_millis(1_500);
 const ANSWER_WITHIN: Duration = Duration::from_secs(7);
@@ -99,6 +99,7 @@ async fn pass(
     request: Request,
     next: Next,
 ) -> Result<Response, Refusal> {
+    let _place = uploads::admit(&request)?;
     let candidates = forwarder.candidates(request.method(), request.uri());
     if candidates.is_empty() {
         return Ok(next.run(request).await);
@@ -111,12 +112,19 @@ async fn pass(
             return Err(super::scope::refusal("is not passed on by this edge: ask an engine"));
         }
     }
+    let is_upload = uploads::is_upload(&request);
+    let answer_within = if is_upload { uploads::ANSWER_WITHIN } else { ANSWER_WITHIN };
     let (head, body) = request.into_parts();
-    let bytes_max = if is_unchecked { call::REPLY_BYTES_MAX } else { BODY_BYTES_MAX };
-    let body = axum::body::to_bytes(body, bytes_max).await.map_err(|error| Refusal {
-        status: if is_unchecked { 413 } else { 400 },
-        error: format!("the body cannot be read: {error}"),
-    })?;
+    let body = if is_upload {
+        let sound = axum::body::to_bytes(body, uploads::BYTES_MAX).await;
+        sound.map_err(|_| Refusal { status: 413, error: uploads::TOO_LARGE.into() })?
+    } else {
+        let bytes_max = if is_unchecked { call::REPLY_BYTES_MAX } else { BODY_BYTES_MAX };
+        axum::body::to_bytes(body, bytes_max).await.map_err(|error| Refusal {
+            status: if is_unchecked { 413 } else { 400 },
+            error: format!("the body cannot be read: {error}"),
+        })?
+    };
     let (mut refused, mut silent) = (None, Vec::new());
     // Another host may not know yet why this one refuses a change of objects.
     let is_final = ["/v1/tenants", "/v1/batch"].iter().any(|it| head.uri.path().starts_with(it));
@@ -126,7 +134,7 @@ async fn pass(
             continue;
         };
         let waits = head.uri.query().is_some_and(|it| it.starts_with("wait"));
-        let within = ANSWER_WITHIN + if waits { super::tell::WAIT_MAX } else { Duration::ZERO };
+        let within = answer_within + if waits { super::tell::WAIT_MAX } else { Duration::ZERO };
         match timeout(within, ask(stream, remote, &head, body.clone())).await {
             // In a site of several processes, another one may hold the call or keep the gate.
             Ok(Some(it))

@@ -71,7 +71,7 @@ where
         .route("/v1/tenants/{tenant}/{kind}/{name}", object)
         .route(
             "/v1/tenants/{tenant}/{kind}/{name}/sound",
-            sound.layer(DefaultBodyLimit::max(prompts::BYTES_MAX)),
+            sound.layer(DefaultBodyLimit::max(super::uploads::BYTES_MAX)),
         )
         .route("/v1/batch", post(changing::batch).layer(DefaultBodyLimit::max(BATCH_BYTES_MAX)));
     let has_other_hosts = config.member.is_some();

@@ -25,8 +25,10 @@ pub(super) fn of(root: &Path) -> Result<String, String> {
             continue;
         }
         let [name, version, licence] = ["name", "version", "license"].map(|it| text(&package[it]));
+        // MPL-2.0 §3.2 demands that a binary says where the source is.
+        let heading = format!("{name} {version} ({licence}) {}\n", text(&package["repository"]));
         for notice in notices(package)? {
-            by_text.entry(notice).or_default().insert(format!("{name} {version} ({licence})\n"));
+            by_text.entry(notice).or_default().insert(heading.clone());
         }
     }
     let mut all = String::from("The program `rehome` contains the following software of others.\n");

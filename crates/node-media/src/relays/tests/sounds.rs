@@ -100,7 +100,7 @@ async fn what_cannot_be_played_is_rejected_with_the_reason() {
         ("missing.wav", "cannot be read"),
         ("cut.wav", "header is cut off"),
         ("gsm.wav", "save it as 16-bit PCM"),
-        ("list.wav", "neither WAV nor MP3"),
+        ("list.wav", "no WAV, MP3 or M4A"),
         ("huge.wav", "more than 16 MiB"),
         ("tone:440", "write a tone like"),
         ("tone:440/60001", "write a tone like"),

@@ -13,15 +13,16 @@ use office::{Address, Kind};
 
 use super::changing::{How, conditional};
 use super::{Asked, Objects, Refused, address, with_etag, within_office};
-use crate::admin::Refusal;
 use crate::admin::scope::Scope;
+use crate::admin::{Refusal, uploads};
 use crate::offices::Keeper;
 
-/// Bytes of one sound.
-pub(super) const BYTES_MAX: usize = 8 << 20;
 /// Bytes and number of the sounds of one office, with those that were replaced within a day.
 const OFFICE_BYTES_MAX: u64 = 256 << 20;
 const OFFICE_SOUNDS_MAX: usize = 500;
+
+/// One upload is decoded at a time, so that uploads take at most one core from the calls.
+static DECODING: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
 
 impl Objects {
     fn prompt(&self, parts: &[String], scope: &Scope) -> Result<(Address, &Storage), Refusal> {
@@ -35,25 +36,35 @@ impl Objects {
 }
 
 /// Decodes the sound, which takes too long for the thread that carries SIP.
-fn examine(sound: Bytes) -> Result<Prompt, Refusal> {
+fn convert(given: Bytes) -> Result<(Prompt, Bytes), Refusal> {
+    let sound = node_base::audio_file::for_storage(given)
+        .map_err(|why| Refusal::bad(format!("it cannot be played: {why}")))?;
     let digest = ring::digest::digest(&ring::digest::SHA256, &sound);
     let sha256 = digest.as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
-    let bytes = sound.len() as u64;
-    node_base::audio_file::playable(sound)
-        .map_err(|why| Refusal::bad(format!("it cannot be played: {why}")))?;
-    Ok(Prompt { sha256, bytes })
+    Ok((Prompt { sha256, bytes: sound.len() as u64 }, sound))
 }
 
-/// The key and the fields for a sound, if it can be played and its office has room for it.
+/// A sound that is ready to be stored.
+pub(super) struct Placed {
+    pub(super) key: String,
+    pub(super) prompt: Prompt,
+    pub(super) sound: Bytes,
+}
+
+/// Prepares a sound, if it can be played and its office has room for it.
 pub(super) async fn place(
     keeper: &Keeper,
     storage: &Storage,
     address: Address,
-    sound: &Bytes,
-) -> Result<(String, Prompt), Refusal> {
-    let given = sound.clone();
-    let examined = tokio::task::spawn_blocking(|| examine(given)).await;
-    let prompt = examined.map_err(|error| Refusal { status: 500, error: error.to_string() })??;
+    given: Bytes,
+) -> Result<Placed, Refusal> {
+    let turn = DECODING.lock().await;
+    let converted = tokio::task::spawn_blocking(move || {
+        let _turn = turn;
+        convert(given)
+    });
+    let (prompt, sound) =
+        converted.await.map_err(|error| Refusal { status: 500, error: error.to_string() })??;
     let placed = keeper.with(move |offices| {
         let tenant = within_office(offices, address)?.tenant;
         if offices.catalog.is_full(&tenant) {
@@ -70,7 +81,7 @@ pub(super) async fn place(
                      room is free a day after their upload";
         return Err(Refusal { status: 507, error: error.into() });
     }
-    Ok((key, prompt))
+    Ok(Placed { key, prompt, sound })
 }
 
 pub(super) async fn upload(
@@ -84,11 +95,11 @@ pub(super) async fn upload(
     let Query(how) = how?;
     let sound = sound.map_err(|rejection| Refusal {
         status: rejection.status().as_u16(),
-        error: "the sound was cut off, or has more than 8 MiB: save it as MP3, or in mono".into(),
+        error: uploads::TOO_LARGE.into(),
     })?;
     let (address, storage) = objects.prompt(&parts, &scope)?;
     let path = address.to_string();
-    let (key, prompt) = place(&objects.keeper, storage, address, &sound).await?;
+    let Placed { key, prompt, sound } = place(&objects.keeper, storage, address, sound).await?;
     let fields = serde_json::json!(prompt).as_object().cloned();
     let edit = conditional(ObjectEdit { path, fields, ..ObjectEdit::default() }, &headers)?;
     // Nothing is stored for a change that would be refused.

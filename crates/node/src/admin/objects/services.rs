@@ -157,14 +157,11 @@ impl Services {
         let lacks = |what: &str| Failure::Rejected(format!("there is no {what}"));
         let storage = self.storage.as_ref().ok_or_else(|| lacks("[storage]"))?;
         let sound = storage.get(&recording).await?.ok_or_else(|| lacks("such recording"))?;
-        if sound.len() > super::prompts::BYTES_MAX {
-            return Err(Failure::Rejected("a prompt has at most 8 MiB".into()));
-        }
         let named =
             self.with(move |offices| offices.named(tenant.as_deref(), Kind::Prompt, &prompt));
         let address = named.await?;
-        let placed = super::prompts::place(&self.keeper, storage, address.clone(), &sound).await;
-        let (key, prompt) = placed.map_err(failure)?;
+        let placed = super::prompts::place(&self.keeper, storage, address.clone(), sound).await;
+        let super::prompts::Placed { key, prompt, sound } = placed.map_err(failure)?;
         storage.put(&key, sound).await?;
         let author = Author { by: by.unwrap_or(asker.by), at_ms: asker.at_ms };
         let changed = self.with(move |offices| {

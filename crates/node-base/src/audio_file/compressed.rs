@@ -1,0 +1,60 @@
+//! Decodes MP3 and M4A to WAV of one channel. rtpengine 12.5 plays no MP3, and 26 does not know its
+//! length. Deliberately absent: other codecs in M4A than AAC-LC, which is what phones record.
+
+use std::io::Cursor;
+
+use bytes::Bytes;
+use symphonia::core::codecs::audio::AudioDecoder as _;
+use symphonia::core::errors::Error;
+use symphonia::core::formats::{FormatReader as _, TrackType};
+use symphonia::core::io::MediaSourceStream;
+use symphonia::default::codecs::AacDecoder;
+use symphonia::default::formats::IsoMp4Reader;
+
+use super::UNKNOWN;
+use super::mono::Mono;
+
+const NO_AAC: &str = "this M4A has no usual AAC sound: save it as MP3 or WAV";
+
+pub(super) fn mp3(file: &Bytes) -> Result<Bytes, String> {
+    let mut reader = nanomp3::SliceReader::<i16>::new(file);
+    // Bare AAC has the same tags and the same sync word.
+    let channels = match reader.channels().ok_or(UNKNOWN)? {
+        nanomp3::Channels::Mono => 1,
+        nanomp3::Channels::Stereo => 2,
+    };
+    let mut mono = Mono::new(channels, reader.sample_rate());
+    while let Some(frame) = reader.read_frame().map_err(|why| format!("{why}: save it anew"))? {
+        mono.extend(frame.iter().copied())?;
+    }
+    mono.into_wav()
+}
+
+pub(super) fn m4a(file: &Bytes) -> Result<Bytes, String> {
+    let unread = |why: Error| format!("this M4A cannot be read ({why}): save it as MP3 or WAV");
+    let source = MediaSourceStream::new(Box::new(Cursor::new(file.clone())), Default::default());
+    let mut reader = IsoMp4Reader::try_new(source, Default::default()).map_err(unread)?;
+    let track = reader.default_track(TrackType::Audio).ok_or(NO_AAC)?;
+    let track_id = track.id;
+    let codec = track.codec_params.as_ref().and_then(|it| it.audio()).ok_or(NO_AAC)?;
+    let mut decoder = AacDecoder::try_new(codec, &Default::default()).or(Err(NO_AAC))?;
+    let form = decoder.last_decoded().spec().clone();
+    if !(7_350..=96_000).contains(&form.rate()) {
+        return Err(NO_AAC.into());
+    }
+    let mut mono = Mono::new(form.channels().count(), form.rate());
+    let mut frame: Vec<i16> = Vec::new();
+    let mut bytes_read = 0;
+    while let Some(packet) = reader.next_packet().map_err(unread)? {
+        // A damaged table could name the same bytes, or none, billions of times.
+        bytes_read += packet.data.len().max(1);
+        if bytes_read > file.len() {
+            return Err(NO_AAC.into());
+        }
+        if packet.track_id == track_id {
+            decoder.decode(&packet).map_err(unread)?.copy_to_vec_interleaved(&mut frame);
+            mono.extend(frame.iter().copied())?;
+        }
+    }
+    mono.into_wav()
+}
