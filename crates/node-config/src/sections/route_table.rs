@@ -1,5 +1,7 @@
 //! `[[route_table]]`: the trunks for each prefix, from a CSV file. It knows no prices.
 
+mod prefixes;
+
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::Read as _;
@@ -7,10 +9,10 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
 use applications::b2bua::PrefixTable;
-use connector::sheet::{self, AS_TEXT, SUM_ROWS, Sheet};
+use connector::sheet::{SUM_ROWS, Sheet};
 use serde::Deserialize;
 use servlet::container::ListedTrunk;
-use telephone::{Number, Plan};
+use telephone::Plan;
 
 use super::trunk_lists::{Flaw, flaw_of};
 use crate::Resolved;
@@ -21,13 +23,31 @@ use crate::source::applied::digest;
 const FILE_BYTES_MAX: u64 = 8 << 20;
 /// So many wrong rows are told.
 const FLAWS_MAX: usize = 10;
-/// The digits of the longest number (E.164).
-const DIGITS_MAX: usize = 15;
 const HEADER: &str = "prefix,trunks";
+/// What carriers call the column of prefixes, without underscores.
+const TITLES_IN_DECKS: [&str; 12] = [
+    "code",
+    "codes",
+    "destinationcode",
+    "destinationprefix",
+    "destinationprefixes",
+    "dialcode",
+    "dialcodes",
+    "dialingcode",
+    "diallingcode",
+    "dialprefix",
+    "prefix",
+    "prefixes",
+];
 
 /// The tables that are in use, by their digests. Each change of the configuration reads that
 /// several times, and should not parse the same rows again.
-static PARSED: Mutex<BTreeMap<String, Weak<PrefixTable>>> = Mutex::new(BTreeMap::new());
+static PARSED: Mutex<BTreeMap<String, Parsed>> = Mutex::new(BTreeMap::new());
+
+struct Parsed {
+    table: Weak<PrefixTable>,
+    warnings: Vec<String>,
+}
 
 /// `[[route_table]]`.
 #[derive(Clone, Debug, Deserialize)]
@@ -39,6 +59,8 @@ pub struct RouteTable {
     /// A CSV file of up to 8 MiB with the columns `prefix` and `trunks`, and rows such as
     /// `+49170,one two`. A prefix begins with its country code, and the longest one counts.
     pub prefixes_file: PathBuf,
+    /// The file is the rate deck of this trunk, and names no trunks itself.
+    trunk: Option<String>,
     /// What the file holds.
     #[serde(skip)]
     pub(crate) prefixes: Arc<PrefixTable>,
@@ -73,15 +95,26 @@ pub(crate) fn read(config: &mut Resolved, findings: &mut Findings<'_>) {
             let remedy = "add a line like `country = \"DE\"` at the top of the file";
             findings.mistake(&path("name"), what, remedy);
         }
-        for Flaw { what, remedy } in table.read_file(plan).err().unwrap_or_default() {
-            let what = format!("{}: {what}", table.prefixes_file.display());
-            findings.mistake(&path("prefixes_file"), what, remedy);
+        let outcome = table.read_file(plan);
+        let file = table.prefixes_file.display();
+        match outcome {
+            Ok(warnings) => {
+                for what in warnings {
+                    findings.warning(&path("prefixes_file"), &format!("{file}: {what}"));
+                }
+            }
+            Err(flaws) => {
+                for Flaw { what, remedy } in flaws {
+                    findings.mistake(&path("prefixes_file"), format!("{file}: {what}"), remedy);
+                }
+            }
         }
     }
 }
 
 impl RouteTable {
-    fn read_file(&mut self, plan: Plan) -> Result<(), Vec<Flaw>> {
+    /// Returns the warnings about its rows.
+    fn read_file(&mut self, plan: Plan) -> Result<Vec<String>, Vec<Flaw>> {
         let mut bytes = Vec::new();
         let file = File::open(&self.prefixes_file);
         if let Err(error) = file.and_then(|it| it.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes))
@@ -94,14 +127,22 @@ impl RouteTable {
             return Err(vec![Flaw { what: "it has more than 8 MiB".into(), remedy }]);
         }
         self.digest = digest(&String::from_utf8_lossy(&bytes));
+        if let Some(trunk) = &self.trunk {
+            self.digest = digest(&format!("{} {trunk}", self.digest));
+        }
         let mut parsed = PARSED.lock().unwrap_or_else(PoisonError::into_inner);
-        self.prefixes = match parsed.get(&self.digest).and_then(Weak::upgrade) {
-            Some(known) => known,
-            None => Arc::new(parse(&bytes, plan)?),
-        };
-        parsed.retain(|_, table| table.strong_count() > 0);
-        parsed.insert(self.digest.clone(), Arc::downgrade(&self.prefixes));
-        Ok(())
+        parsed.retain(|_, known| known.table.strong_count() > 0);
+        if let Some(known) = parsed.get(&self.digest)
+            && let Some(table) = known.table.upgrade()
+        {
+            self.prefixes = table;
+            return Ok(known.warnings.clone());
+        }
+        let Rows { table, warnings, .. } = parse(&bytes, self.trunk.as_deref(), plan)?;
+        self.prefixes = Arc::new(table);
+        let known = Parsed { table: Arc::downgrade(&self.prefixes), warnings: warnings.clone() };
+        parsed.insert(self.digest.clone(), known);
+        Ok(warnings)
     }
 }
 
@@ -114,20 +155,50 @@ fn key_of(title: &str) -> Option<&'static str> {
     }
 }
 
-fn parse(bytes: &[u8], plan: Plan) -> Result<PrefixTable, Vec<Flaw>> {
-    let remedy = "write the line `prefix,trunks`, and below it rows like `+49170,one two`";
-    let keys_of = |titles: &[String]| titles.iter().map(|title| key_of(title)).collect();
-    let sheet = Sheet::read(bytes, keys_of, &["trunks"], HEADER);
+/// The key of a column of a rate deck.
+fn key_in_deck(title: &str) -> Option<&'static str> {
+    match title.replace('_', "").as_str() {
+        "countrycode" => Some("country"),
+        title => TITLES_IN_DECKS.contains(&title).then_some("prefix"),
+    }
+}
+
+/// Reads a table, or with `trunk` a rate deck.
+fn parse(bytes: &[u8], trunk: Option<&str>, plan: Plan) -> Result<Rows, Vec<Flaw>> {
+    let remedy = match trunk {
+        Some(_) => "call the one column that has whole prefixes `prefix`",
+        None => {
+            "write the line `prefix,trunks`, and below it rows like `+49170,one two`; for a \
+                 carrier's rate deck, name its `trunk` in [[route_table]]"
+        }
+    };
+    let key = if trunk.is_some() { key_in_deck } else { key_of };
+    let keys_of = |titles: &[String]| titles.iter().map(|title| key(title)).collect();
+    let header = if trunk.is_some() { "prefix,rate" } else { HEADER };
+    let sheet = Sheet::read(bytes, keys_of, &["trunks"], header);
     let sheet = sheet.map_err(|what| vec![Flaw { what, remedy }])?;
     let unread = sheet.mistakes.into_iter();
     let mut flaws: Vec<_> = unread.map(|(line, what)| (line, Flaw { what, remedy })).collect();
-    let mut rows = Rows { plan, table: PrefixTable::default(), lists: BTreeMap::new() };
+    let mut rows =
+        Rows { plan, table: PrefixTable::default(), lists: BTreeMap::new(), warnings: Vec::new() };
     for (line, cells) in &sheet.rows {
         let text_of = |key| {
             let texts = cells.iter().filter(|(column, _)| *column == key);
             texts.map(|(_, text)| text.trim()).collect::<Vec<_>>().join(" ")
         };
-        if let Err(flaw) = rows.add(&text_of("prefix"), text_of("trunks")) {
+        let cell = text_of("prefix");
+        let trunks = text_of("trunks");
+        let country = text_of("country");
+        let is_remark = [&cell, &trunks, &country].iter().all(|text| text.trim().is_empty())
+            || cell.starts_with('#');
+        if is_remark || SUM_ROWS.iter().any(|word| cell.eq_ignore_ascii_case(word)) {
+            continue;
+        }
+        let added = match trunk {
+            Some(trunk) => rows.add_of_deck(&cell, &country, trunk),
+            None => rows.add_of_table(*line, &cell, trunks),
+        };
+        if let Err(flaw) = added {
             flaws.push((*line, flaw));
         }
     }
@@ -139,7 +210,7 @@ fn parse(bytes: &[u8], plan: Plan) -> Result<PrefixTable, Vec<Flaw>> {
     if rows.lists.is_empty() {
         return Err(vec![Flaw { what: "it has no rows".into(), remedy }]);
     }
-    Ok(rows.table)
+    Ok(rows)
 }
 
 /// The rows that have been read.
@@ -148,15 +219,30 @@ struct Rows {
     table: PrefixTable,
     /// Each list by its text, since thousands of prefixes share one.
     lists: BTreeMap<String, Arc<[ListedTrunk]>>,
+    warnings: Vec<String>,
 }
 
 impl Rows {
-    fn add(&mut self, prefix: &str, trunks: String) -> Result<(), Flaw> {
-        let is_remark = prefix.is_empty() && trunks.trim().is_empty() || prefix.starts_with('#');
-        if is_remark || SUM_ROWS.iter().any(|word| prefix.eq_ignore_ascii_case(word)) {
-            return Ok(());
+    fn add_of_deck(&mut self, cell: &str, country: &str, trunk: &str) -> Result<(), Flaw> {
+        for prefix in prefixes::read_several(cell, country, self.plan)? {
+            self.add(prefix, trunk.into())?;
         }
-        let prefix = read_prefix(prefix, self.plan)?;
+        Ok(())
+    }
+
+    fn add_of_table(&mut self, line: u64, cell: &str, trunks: String) -> Result<(), Flaw> {
+        let prefix = prefixes::read_one(cell, self.plan)?;
+        // Release 0.4 has taken such a cell, so it cannot be a mistake.
+        if prefixes::may_be_several(cell) && self.warnings.len() < FLAWS_MAX {
+            self.warnings.push(format!(
+                "line {line}: {cell:.40?} is read as the one prefix {prefix}: write it so, or \
+                 give each prefix a row"
+            ));
+        }
+        self.add(prefix, trunks)
+    }
+
+    fn add(&mut self, prefix: String, trunks: String) -> Result<(), Flaw> {
         let list = match self.lists.get(&trunks) {
             Some(known) => known.clone(),
             None => read_list(&trunks)?.into(),
@@ -168,24 +254,6 @@ impl Rows {
         }
         Ok(())
     }
-}
-
-/// Rate decks leave the `+` out, and spreadsheets drop it. They would drop the 0 of a national
-/// prefix too, which would then be that of another country: so none is taken.
-fn read_prefix(cell: &str, plan: Plan) -> Result<String, Flaw> {
-    let Ok(text) = sheet::unwrapped(cell) else {
-        return Err(Flaw { what: format!("{cell:?} has lost digits"), remedy: AS_TEXT });
-    };
-    let text = sheet::whole(text.trim_start_matches('\''));
-    let text = if sheet::is_grouped(text) { text.replace(',', "") } else { text.into() };
-    let number = Number::prefix(&text, plan);
-    let keys = number.as_ref().map(Number::keys).unwrap_or_default();
-    let digits = keys.strip_prefix('+').or(keys.strip_prefix("00")).unwrap_or(keys);
-    if !sheet::is_digits(digits) || digits.starts_with('0') || digits.len() > DIGITS_MAX {
-        let what = format!("{cell:.40?} is no prefix with a country code");
-        return Err(Flaw { what, remedy: "write one prefix in each row, like +49170 or 49170" });
-    }
-    Ok(format!("+{digits}"))
 }
 
 /// Reads `one two`, or `one:2 two:1`.

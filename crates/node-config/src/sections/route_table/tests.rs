@@ -9,7 +9,11 @@ use crate::fixtures::node_config;
 use crate::live::{self, values::Values};
 
 fn table(text: &str) -> Result<PrefixTable, String> {
-    parse(text.as_bytes(), Plan::default()).map_err(|flaws| flaws[0].what.clone())
+    Ok(rows(text, None)?.table)
+}
+
+fn rows(text: &str, trunk: Option<&str>) -> Result<Rows, String> {
+    parse(text.as_bytes(), trunk, Plan::default()).map_err(|flaws| flaws[0].what.clone())
 }
 
 fn first_for<'a>(table: &'a PrefixTable, number: &str) -> Option<&'a str> {
@@ -73,4 +77,26 @@ fn new_rows_under_the_same_name_are_a_change_without_a_restart() {
     assert!(matches!(&differences[..], [only] if !only.needs_restart));
     let merged = live::merged(&running, &new);
     assert_eq!(first_for(&merged.route_table[0].prefixes, "+4930"), Some("b"));
+}
+
+#[test]
+fn a_rate_deck_gives_all_its_prefixes_to_its_trunk() {
+    let plain = table("prefix,trunks\n1684,a\n49170,a\n49171,a\n").unwrap();
+    for deck in [
+        "Rates of May\nCode;Rate\n1-684;0,4\n49170;0,1\n49 171;0,1\n",
+        "Origination Prefixes,Destination Prefixes\n,1684\n33,\"49170, 49171\"\n,49170\n",
+        "Country Code,Dial Code\nAS,1684\n49,49170; 49171\n",
+    ] {
+        assert_eq!(rows(deck, Some("a")).unwrap().table, plain, "{deck}");
+    }
+}
+
+#[test]
+fn an_unclear_cell_is_a_mistake_in_a_deck_and_a_warning_in_a_table() {
+    for row in [";49 170-171", ";4930 49171", ";49170, 171", ";93,937", "49;170"] {
+        let what = rows(&format!("Country Code;Code\n{row}\n"), Some("a")).err().expect(row);
+        assert!(what.starts_with("line 2: ") && what.contains("several ways"), "{what}");
+    }
+    let warnings = rows("prefix,trunks\n+49 30,a\n49 170-171,a\n", None).unwrap().warnings;
+    assert!(matches!(&warnings[..], [only] if only.starts_with("line 3: ")), "{warnings:?}");
 }
