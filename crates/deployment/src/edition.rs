@@ -28,7 +28,9 @@ pub(crate) fn refuse_older_hosts(store: &Store, old: &[Installed], new: &[Instal
     if edition_of(old) >= Some(edition) {
         return Ok(());
     }
-    let older = older_hosts(store, new.iter().map(|it| it.host.name.as_str()), edition)?;
+    let older = older_hosts(store, new.iter().map(|it| it.host.name.as_str()), |state| {
+        state.newest_edition >= edition
+    })?;
     if older.is_empty() {
         return Ok(());
     }
@@ -43,13 +45,28 @@ pub(crate) fn refuse_older_hosts(store: &Store, old: &[Installed], new: &[Instal
 /// reaches neither the other hosts nor the far relay.
 pub(crate) fn refuse_newer_keys(store: &Store, old: &Proposal, new: &Proposal) -> Outcome {
     let [old, new] = [old, new].map(|it| toml::from_str(&it.settings.text).unwrap_or_default());
-    if newer_keys::first_in(&old).is_some() {
-        return Ok(());
+    if newer_keys::first_in(&old).is_none()
+        && let Some(key) = newer_keys::first_in(&new)
+    {
+        refuse_key(store, &new, &key, |state| state.newest_edition >= EDITION_AFTER_0_3)?;
     }
-    let Some(key) = newer_keys::first_in(&new) else { return Ok(()) };
-    let hosts = newer_keys::tables(&new, "deployment.hosts");
+    if newer_keys::first_after_0_4(&old).is_none()
+        && let Some(key) = newer_keys::first_after_0_4(&new)
+    {
+        refuse_key(store, &new, &key, |state| state.knows_keys_after_0_4)?;
+    }
+    Ok(())
+}
+
+fn refuse_key(
+    store: &Store,
+    file: &serde_json::Value,
+    key: &str,
+    knows: fn(&State) -> bool,
+) -> Outcome {
+    let hosts = newer_keys::tables(file, "deployment.hosts");
     let names = hosts.into_iter().filter_map(|host| host["name"].as_str());
-    let older = older_hosts(store, names, EDITION_AFTER_0_3)?;
+    let older = older_hosts(store, names, knows)?;
     if older.is_empty() {
         return Ok(());
     }
@@ -64,12 +81,12 @@ pub(crate) fn refuse_newer_keys(store: &Store, old: &Proposal, new: &Proposal) -
 fn older_hosts<'a>(
     store: &Store,
     names: impl Iterator<Item = &'a str>,
-    edition: u16,
+    is_new_enough: impl Fn(&State) -> bool,
 ) -> Outcome<Vec<&'a str>> {
     let mut older = Vec::new();
     for name in names {
         let state = State::get(store, name)?.unwrap_or_default();
-        if Member::get(store, name)?.is_some() && state.newest_edition < edition {
+        if Member::get(store, name)?.is_some() && !is_new_enough(&state) {
             older.push(name);
         }
     }
@@ -117,7 +134,10 @@ mod tests {
         State { newest_edition: NEWEST, ..State::default() }.put(&store, "new").unwrap();
         store.write(vec![("state/old".into(), Some(r#"{"runs":"1"}"#.into()))]).unwrap();
         let names = ["new", "old", "silent", "invited"].into_iter();
-        assert_eq!(older_hosts(&store, names, NEWEST).unwrap(), ["old", "silent"]);
+        assert_eq!(
+            older_hosts(&store, names, |state| state.newest_edition >= NEWEST).unwrap(),
+            ["old", "silent"]
+        );
     }
 
     #[test]
@@ -144,5 +164,11 @@ mod tests {
         }
         State { newest_edition: NEWEST, ..State::default() }.put(&store, "a").unwrap();
         refuse_newer_keys(&store, &old, &with_move).unwrap();
+
+        let newest = file("site.2.timers.ringback_ms = 0", "site = 1");
+        let refusal = refuse_newer_keys(&store, &with_move, &newest).unwrap_err();
+        assert!(refusal.contains("`timers.ringback_ms`: a\n"), "{refusal}");
+        State { knows_keys_after_0_4: true, ..State::default() }.put(&store, "a").unwrap();
+        refuse_newer_keys(&store, &with_move, &newest).unwrap();
     }
 }

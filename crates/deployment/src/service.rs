@@ -249,6 +249,7 @@ impl Service<'_> {
         state.problems = problems;
         state.crashes = supervisor.crashes();
         state.newest_edition = node_config::edition::NEWEST;
+        state.knows_keys_after_0_4 = true;
         state.reads_objects = true;
         state.put(store, &installed.host.name)?;
         rotation::advance(store, installed, &secret, &states)?;

@@ -1,4 +1,4 @@
-//! Finds what release 0.3 cannot read in the file of a deployment.
+//! Finds what the releases 0.3 and 0.4 cannot read in the file of a deployment.
 
 use serde_json::Value;
 
@@ -41,6 +41,9 @@ const ADDED: &[(&str, &str)] = &[
     ("application.*", "hosted"),
 ];
 
+/// The keys that release 0.4 does not know, each behind its table.
+const AFTER_0_4: &[(&str, &str)] = &[("route_table", "trunk"), ("timers", "ringback_ms")];
+
 const ROUTES: [&str; 4] = ["b2bua", "b2bua.routes", "tenant.b2bua", "tenant.b2bua.routes"];
 
 /// Names the first thing in a file that release 0.3 does not know.
@@ -55,6 +58,18 @@ pub(super) fn first_in(file: &Value) -> Option<String> {
     let mut parts = tables(file, "deployment.site.*");
     parts.push(file);
     parts.into_iter().find_map(|part| added_key(part).or_else(|| list_of_trunks(part, file)))
+}
+
+/// Names the first key in a file that release 0.4 does not know.
+pub(super) fn first_after_0_4(file: &Value) -> Option<String> {
+    for part in tables(file, "deployment.site.*").into_iter().chain([file]) {
+        for (path, key) in AFTER_0_4 {
+            if tables(part, path).iter().any(|table| !table[*key].is_null()) {
+                return Some(format!("`{path}.{key}`"));
+            }
+        }
+    }
+    None
 }
 
 fn added_key(part: &Value) -> Option<String> {
