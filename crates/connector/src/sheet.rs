@@ -82,7 +82,8 @@ fn plain(title: &str) -> String {
     title.trim().trim_matches('"').to_lowercase().replace([' ', '-'], "_")
 }
 
-fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, String> {
+/// The text of a file that a spreadsheet or an editor has saved.
+pub fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, String> {
     let guess: &Encoding = match bytes {
         [b'P', b'K', 3, 4, ..] | [0xd0, 0xcf, 0x11, ..] => {
             return Err("this is a workbook: save it as CSV".into());

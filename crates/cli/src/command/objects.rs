@@ -2,6 +2,7 @@
 
 mod export;
 mod fields;
+mod holidays;
 mod kinds;
 mod sheets;
 

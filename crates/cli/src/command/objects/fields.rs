@@ -4,7 +4,7 @@ use std::path::Path;
 
 use serde_json::{Map, Value};
 
-use super::kinds;
+use super::{holidays, kinds};
 use crate::client::ClientError;
 
 pub(super) fn read(schema: &Value, words: &[String]) -> Result<Map<String, Value>, ClientError> {
@@ -17,6 +17,8 @@ pub(super) fn read(schema: &Value, words: &[String]) -> Result<Map<String, Value
         let (path, text) = word.split_once('=').ok_or_else(unclear)?;
         let value = if path.ends_with(':') {
             text.parse().map_err(|_| unclear())?
+        } else if let Some(file) = word.strip_prefix("holidays=@") {
+            holidays_in(Path::new(file))?
         } else if let Some(file) = text.strip_prefix('@').map(Path::new) {
             let text =
                 connector::text_file::read(file).map_err(|error| super::about(file, &error))?;
@@ -28,6 +30,14 @@ pub(super) fn read(schema: &Value, words: &[String]) -> Result<Map<String, Value
         insert(&mut fields, path.trim_end_matches(':'), value).ok_or_else(unclear)?;
     }
     Ok(fields)
+}
+
+fn holidays_in(file: &Path) -> Result<Value, ClientError> {
+    let bytes = std::fs::read(file).map_err(|error| super::about(file, &error))?;
+    let text = connector::sheet::decode(&bytes).map_err(|why| super::about(file, &why))?;
+    let today = jiff::tz::TimeZone::UTC.to_datetime(jiff::Timestamp::now());
+    let days = holidays::read(&text, today.year()).map_err(|why| super::about(file, &why))?;
+    Ok(days.into_iter().collect())
 }
 
 /// Nobody sees a secret again, so a space that an editor has left must not become a part of it.
