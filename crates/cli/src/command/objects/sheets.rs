@@ -133,6 +133,10 @@ fn cell(field: &Value, written: &str) -> Result<Value, String> {
     let is_marked_as_text = text != written;
     let text = if is_marked_as_text { text } else { whole(text) };
     if !is_marked_as_text && field["type"] != "integer" {
+        let has_other_digits = text.chars().any(|it| it.is_numeric() && !it.is_ascii());
+        if has_other_digits && !text.contains(char::is_alphabetic) {
+            return Err(format!("{text:?} has digits that no phone dials: type it with 0 to 9"));
+        }
         if is_grouped(text) {
             return Err(format!(
                 "{text:?} may be one number or several: put a space after each comma"

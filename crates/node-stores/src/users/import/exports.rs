@@ -22,11 +22,13 @@ enum Meaning {
     Disabled,
     /// Yes or no: a setting that is not taken over, and whose loss must be known.
     Lost(&'static str),
+    /// What FreePBX is to do with the row: `add`, `edit` or `del`.
+    Action,
     /// The column is not read, although a key of a user has its title.
     Misleading,
 }
 
-use Meaning::{Dids, Disabled, Enabled, Key, KeyIfSet, Lost, Mailing, Misleading};
+use Meaning::{Action, Dids, Disabled, Enabled, Key, KeyIfSet, Lost, Mailing, Misleading};
 
 type Columns = &'static [(&'static str, Meaning)];
 
@@ -41,6 +43,11 @@ const FREEPBX: Columns = &[
     ("username", Misleading),
     ("dial", Misleading),
     ("recording", Misleading),
+    // The older module Bulk Extensions has these.
+    ("action", Action),
+    ("devinfo_secret", Key("password")),
+    ("grplist", Lost("Follow Me is not taken over: set `forward`")),
+    ("noanswer_dest", Lost("the forward is not taken over: set `forward`")),
 ];
 const THREE_CX: Columns = &[
     ("number", Key("name")),
@@ -66,7 +73,8 @@ pub(super) fn correct_keys(titles: &[String], keys: &mut [Option<&'static str>])
     let is_same = |title: &str, known: &str| title.replace('_', "") == known.replace('_', "");
     let has = |known: &str| titles.iter().any(|title| is_same(title, known));
     let has_name = keys.contains(&Some("name"));
-    let of_product = if has("extension") && has("secret") && (has("tech") || has("devicetype")) {
+    let is_bulk_handler = has("secret") && (has("tech") || has("devicetype"));
+    let of_product = if has("extension") && (is_bulk_handler || has("devinfo_secret")) {
         FREEPBX
     } else if !has_name && has("number") && (has("authpassword") || has("firstname")) {
         THREE_CX
@@ -113,6 +121,10 @@ pub(super) fn translate(cells: Vec<(&'static str, String)>) -> Result<Translated
                 return Err(about(format!("{cell:?} is a pattern: write the whole number")));
             }
             Some(Dids) => row.cells.push(("numbers", ungrouped(&cell).replace(':', "; "))),
+            Some(Action) if !["", "add", "edit"].contains(&cell.trim().to_lowercase().as_str()) => {
+                return Err(about("is neither `add` nor `edit`: delete the line".into()));
+            }
+            Some(Action) => {}
             Some(Mailing) => is_mailed = bare(&cell).map_err(about)? != "0",
             Some(Enabled) => is_off |= !is_yes(&cell).map_err(about)?,
             Some(Disabled) => is_off |= is_yes(&cell).map_err(about)?,

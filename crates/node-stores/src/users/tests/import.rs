@@ -87,6 +87,12 @@ fn the_exports_of_other_pbxs_keep_their_passwords() {
             "15",
         ),
         (
+            "action,extension,name,ringtimer,password,tech,devinfo_secret,email\n\
+             edit,201,Desk,0,,sip,sesame,desk@d.test\nadd,202,Lab,0,4711,sip,open,\n",
+            "email",
+            r#""desk@d.test""#,
+        ),
+        (
             "Number,FirstName,AuthID,AuthPassword,Disabled,DID\n\
              201,Desk,a1B2,sesame,0,+4930123456:4930123457\n202,Lab,c3D4,open,0,\n",
             "numbers",
@@ -133,4 +139,11 @@ fn an_export_loses_its_thousands_and_keeps_its_choice_of_mail() {
     let email = |name| office.manager().find(name).unwrap().unwrap()["email"].take();
     assert_eq!(email("8001"), "ann@example.com");
     assert!(email("8002").is_null());
+}
+
+#[test]
+fn a_row_that_freepbx_would_not_add_makes_no_user() {
+    let office = Office::new("import-actions", "users.file = 'FOLDER/users.toml'");
+    let done = import(&office, "action,extension,devinfo_secret\ndel,201,\nTotal,603,\n", false);
+    assert_eq!((done.added.len(), done.mistakes.len()), (0, 2));
 }

@@ -47,6 +47,7 @@ fn a_sheet_changes_only_the_fields_that_it_has_columns_for() {
 fn what_a_spreadsheet_has_spoilt_is_refused_with_its_line() {
     for (text, told) in [
         ("name\n4930123456", "line 2: `name` \"4930123456\" may have lost its +"),
+        ("name\n７００", "line 2: `name` \"７００\" has digits that no phone dials"),
         ("name,agents\na,4.93E+10", "line 2: `agents` has lost digits"),
         ("name;agents\na;101,102", "one number or several"),
         ("name,tries\na,1\nTotal,1", "line 3: \"Total\" looks like a row of sums"),
