@@ -1,5 +1,7 @@
 //! The files of an application's folder as one text, and back.
 
+mod dotenv;
+
 use std::collections::BTreeMap;
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
@@ -81,7 +83,8 @@ impl Bundle {
         }
         let mut content = fs::read(&real).about(&path)?;
         if path == ".env" {
-            content = variables(&content).about(&path)?.into_bytes();
+            let text = connector::text_file::text(&content).about(&path)?;
+            content = dotenv::for_systemd(&text).about(&path)?.into_bytes();
         }
         let base64 = BASE64_STANDARD.encode(content);
         let is_executable = found.permissions().mode() & 0o111 != 0;
@@ -130,16 +133,6 @@ impl Bundle {
              FOLDER -- python3 shop.py`"
             .into())
     }
-}
-
-/// systemd would pass over a line behind a byte order mark, or behind the `export` of a shell.
-fn variables(file: &[u8]) -> std::io::Result<String> {
-    let mut plain = String::new();
-    for line in connector::text_file::text(file)?.lines() {
-        plain += line.strip_prefix("export ").unwrap_or(line);
-        plain.push('\n');
-    }
-    Ok(plain)
 }
 
 fn interpreter_of(file: &str) -> Option<&'static str> {
