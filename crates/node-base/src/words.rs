@@ -198,9 +198,20 @@ impl Word {
         own.or_else(|| self.packaged(&self.language)).or_else(|| self.packaged(self.base()))
     }
 
+    /// The packaged recordings. In two languages the usual adjectives are plurals.
+    fn files(&self) -> &'static [&'static str] {
+        match (self.base(), self.entry.name) {
+            ("es", "new") => &["vm-message", "vm-INBOXs"],
+            ("es", "heard") => &["vm-message", "vm-Olds"],
+            ("ru", "new") => &["vm-newn", "vm-message"],
+            ("ru", "heard") => &["vm-oldn", "vm-message"],
+            _ => self.entry.files,
+        }
+    }
+
     fn packaged(&self, folder: &str) -> Option<Bytes> {
         let read = |name| std::fs::read(format!("{PACKAGED}/{folder}/{name}.wav")).ok();
-        audio_file::joined(&self.entry.files.iter().map(read).collect::<Option<Vec<_>>>()?)
+        audio_file::joined(&self.files().iter().map(read).collect::<Option<Vec<_>>>()?)
     }
 
     /// What a speech server is to say.

@@ -96,7 +96,12 @@ async fn stream(
     let mut follower = feed.follower(scope, query)?;
     let first = follower.next(Duration::ZERO).await?;
     let body = follower.stream(first, place).await;
-    let head = [(header::CONTENT_TYPE, "text/event-stream"), (header::CACHE_CONTROL, "no-store")];
+    let head = [
+        (header::CONTENT_TYPE, "text/event-stream"),
+        (header::CACHE_CONTROL, "no-store"),
+        // nginx would hold the events back until its buffer is full.
+        (header::HeaderName::from_static("x-accel-buffering"), "no"),
+    ];
     Ok((head, body).into_response())
 }
 

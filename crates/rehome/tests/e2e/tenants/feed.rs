@@ -43,7 +43,8 @@ impl Stream {
 fn a_stream_has_the_own_calls_and_goes_on_from_its_last_id() {
     let mut all = Provider::start("tenants_feed", true);
     let mut first = Stream::open(&all, "");
-    first.until("text/event-stream");
+    let (head, _) = first.until("text/event-stream");
+    assert!(head.contains("x-accel-buffering: no"), "{head}");
     assert_eq!(all.ask(B100, "INVITE tel:101", ""), 486);
     assert_eq!(all.ask(Shared, "INVITE tel:+493011111", "Privacy: id\r\n"), 486);
     let (text, cursor) = first.until("trunk_leg");

@@ -115,7 +115,7 @@ fn the_scripts_of_providers_hand_their_settings_and_the_result_on() {
             script(
                 stage,
                 &format!("tools/{tool}"),
-                "#!/bin/sh\necho $HCLOUD_TOKEN$AWS_REGION $*; exit 3",
+                "#!/bin/sh\necho $HCLOUD_TOKEN$AWS_DEFAULT_REGION $*; exit 3",
             );
             // With no other folder in the path, a real tool cannot be run by mistake.
             allow(stage, name, &format!("{settings} PATH={}", stage.path("tools").display()));
@@ -123,6 +123,7 @@ fn the_scripts_of_providers_hand_their_settings_and_the_result_on() {
                 ("REHOME_HOST", "b"),
                 ("REHOME_FLOATING", "10.2.0.100"),
                 ("AWS_REGION", ""),
+                ("AWS_DEFAULT_REGION", ""),
                 ("HCLOUD_TOKEN", ""),
             ];
             let ran = run(stage, name, &variables);
