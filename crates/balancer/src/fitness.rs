@@ -63,7 +63,7 @@ pub struct Config {
     /// The place of this host among the members.
     pub me: usize,
     /// Differs from one start to the next.
-    pub life: u64,
+    pub incarnation: u64,
     /// Signs the beacons.
     pub secret: TokenSecret,
     /// Both edges take SIP at one address, which moves between them.
@@ -194,7 +194,7 @@ impl Fitness {
     pub fn new(now: Instant, config: Config) -> Self {
         let own = Report {
             member: config.me as u64,
-            life: config.life,
+            incarnation: config.incarnation,
             number: 0,
             at: now,
             hearing: Vec::new(),
@@ -308,7 +308,7 @@ impl Fitness {
         };
         let relayed = self.others().filter_map(|member| self.heard(member)).filter(is_news);
         let beacon = Beacon {
-            stamp: Stamp { life: self.own.life, nanos: self.own.at.0 },
+            stamp: Stamp { incarnation: self.own.incarnation, nanos: self.own.at.0 },
             echo: self.neighbours[to].echo,
             report: self.own.clone(),
             relayed: relayed.cloned().collect(),
@@ -334,7 +334,7 @@ impl Fitness {
             return;
         };
         let is_fresh = beacon.echo.is_some_and(|echo| {
-            echo.life == self.own.life && now.since(Instant(echo.nanos)) < ECHO_WITHIN
+            echo.incarnation == self.own.incarnation && now.since(Instant(echo.nanos)) < ECHO_WITHIN
         });
         let Some(sender) = self.neighbour_mut(beacon.report.member) else { return };
         sender.note_stamp(beacon.stamp);
@@ -402,7 +402,7 @@ impl Fitness {
 }
 
 /// The edge that is not `edge`.
-fn rival_of(edge: usize) -> usize {
+fn peer_of(edge: usize) -> usize {
     usize::from(edge == 0)
 }
 

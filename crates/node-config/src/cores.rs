@@ -607,8 +607,8 @@ pub fn relays(config: &Config) -> Vec<host::relays::Relay> {
     known.collect()
 }
 
-/// The fitness core of an edge or a witness of a deployment. `life` differs at each start.
-pub fn fitness(config: &Config, life: u64) -> Option<balancer::fitness::Config> {
+/// The fitness core of an edge or a witness of a deployment. Each start is an `incarnation`.
+pub fn fitness(config: &Config, incarnation: u64) -> Option<balancer::fitness::Config> {
     let section = config.member.as_ref()?.fitness.as_ref()?;
     let member = |prober: &crate::sections::member::Prober| balancer::fitness::Member {
         name: prober.name.clone(),
@@ -625,7 +625,7 @@ pub fn fitness(config: &Config, life: u64) -> Option<balancer::fitness::Config> 
         members: section.probers.iter().map(member).collect(),
         further: section.further.iter().map(member).collect(),
         me: section.probers.iter().position(|prober| prober.name == section.host)?,
-        life,
+        incarnation,
         secret: secret(config),
         shares_address: section.shares_address,
         moves: config.member.as_ref()?.mover.is_some(),

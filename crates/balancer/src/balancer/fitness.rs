@@ -23,7 +23,7 @@ pub(super) struct Consulted {
     /// What the pings pass on to the sites.
     pub(super) advice: Advice,
     /// The other edge reaches a site that can serve.
-    rival_serves: bool,
+    peer_serves: bool,
     /// The other edge could also take this edge's address.
     pub(super) may_move: bool,
     /// The other edge is silent, and this one has an address of its own. When a cut ends, SIP can
@@ -56,14 +56,14 @@ impl Balancer {
         self.observe_traffic(now);
         fitness.tick(now, self.consulted.traffic.clone());
 
-        let rival = fitness.rival_traffic();
+        let peer = fitness.peer_traffic();
         self.consulted.own_ip = Some(fitness.config().own().public.ip());
-        self.consulted.rival_serves = rival.is_some_and(|rival| !rival.serving().is_empty());
-        self.consulted.may_move = self.consulted.rival_serves && fitness.config().shares_address;
-        self.consulted.may_lack_policy = rival.is_none() && !fitness.config().shares_address;
+        self.consulted.peer_serves = peer.is_some_and(|peer| !peer.serving().is_empty());
+        self.consulted.may_move = self.consulted.peer_serves && fitness.config().shares_address;
+        self.consulted.may_lack_policy = peer.is_none() && !fitness.config().shares_address;
         self.consulted.advice = self.with_planted(fitness.advice());
         self.judge(now, health::Input::ServedElsewhere(fitness.served_elsewhere()));
-        if let Some(policy) = rival.and_then(|rival| rival.policy.clone()) {
+        if let Some(policy) = peer.and_then(|peer| peer.policy.clone()) {
             self.handle_input(now, Input::Peer(policy));
         }
         if fitness.has_handed_over() {
@@ -102,7 +102,7 @@ impl Balancer {
 
     /// Whether the calls of an engine that cannot commit have anywhere else to go.
     pub(super) fn has_fitter_engine(&self, engine: SocketAddr) -> bool {
-        self.consulted.rival_serves
+        self.consulted.peer_serves
             || self.engines.another_commits(engine, self.config.health.auto_failover)
     }
 

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use wire::{choice, message};
 
 use super::line::State;
-use super::{EDGES, Fitness, rival_of};
+use super::{EDGES, Fitness, peer_of};
 
 message! {
     /// The advice about all hosts with an edge or a relay. It is empty outside a deployment.
@@ -118,7 +118,7 @@ impl Fitness {
     #[must_use]
     pub fn can_drain(&self) -> bool {
         let me = self.config.me;
-        self.relay_proof(rival_of(me)) == RelayProof::Carries && self.can_be_relieved(me)
+        self.relay_proof(peer_of(me)) == RelayProof::Carries && self.can_be_relieved(me)
     }
 
     fn advice_on(&self, edge: usize) -> Option<HostAdvice> {
@@ -136,7 +136,7 @@ impl Fitness {
     fn edge_use(&self, edge: usize) -> EdgeUse {
         match self.lines[edge].state {
             State::Down => EdgeUse::Nothing,
-            _ if self.holder() == Some(rival_of(edge)) => EdgeUse::Connections,
+            _ if self.holder() == Some(peer_of(edge)) => EdgeUse::Connections,
             State::Late | State::Lossy => EdgeUse::Flows,
             State::Unproven | State::Fit | State::Recovering { .. } => EdgeUse::All,
         }

@@ -58,13 +58,13 @@ message! {
 /// A moment on the sender's own clock, which only the sender can read.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Stamp {
-    pub(super) life: u64,
+    pub(super) incarnation: u64,
     pub(super) nanos: u64,
 }
 
 message! {
     impl struct Stamp {
-        life: u64 = 1,
+        incarnation: u64 = 1,
         nanos: u64 = 2,
     }
 }
@@ -74,8 +74,8 @@ message! {
 pub(super) struct Report {
     /// The author's place among the members.
     pub(super) member: u64,
-    pub(super) life: u64,
-    /// The count of reports in this life.
+    pub(super) incarnation: u64,
+    /// The count of reports in this incarnation.
     pub(super) number: u64,
     pub(super) at: Instant,
     /// How the beacons of each member arrive at the author.
@@ -88,7 +88,7 @@ pub(super) struct Report {
 message! {
     impl struct Report {
         member: u64 = 1,
-        life: u64 = 2,
+        incarnation: u64 = 2,
         number: u64 = 3,
         at: Instant = 4,
         hearing: Vec<Hearing> = 5,

@@ -15,7 +15,7 @@ use super::responder::{Echo, Probe};
 use super::table::{CUT_AFTER, grade_of};
 use super::{
     ECHO_WITHIN, EDGES, Fitness, Grade, Member, Output, Path, RelayAdvice, RelayChoice, RelayProof,
-    Row, SILENT_AFTER, rival_of,
+    Row, SILENT_AFTER, peer_of,
 };
 
 #[derive(Debug)]
@@ -143,7 +143,7 @@ impl Fitness {
             }
             host.judge(now, probers, self.config.probation);
             let Member { name, public, private, .. } = &host.member;
-            let stamp = Stamp { life: self.own.life, nanos: now.0 };
+            let stamp = Stamp { incarnation: self.own.incarnation, nanos: now.0 };
             let probe = Probe { to: name.clone(), stamp, number: self.own.number, has_relief };
             let bytes = probe.seal(now, &self.config.secret);
             for (path, to) in [(Path::Public, *public), (Path::Private, *private)] {
@@ -160,22 +160,24 @@ impl Fitness {
         };
         Probers {
             own_at: proven_at(me),
-            any_at: proven_at(rival_of(me)).min(self.further.told_at).max(proven_at(me)),
+            any_at: proven_at(peer_of(me)).min(self.further.told_at).max(proven_at(me)),
             is_clean: self.loss_percent(me, Path::Public).is_some_and(|it| it <= CLEAN_PERCENT),
         }
     }
 
     pub(super) fn take_echo(&mut self, now: Instant, path: Path, echo: &Echo) {
         let Probe { to, stamp, number, .. } = &echo.probe;
-        if stamp.life != self.own.life || now.since(Instant(stamp.nanos)) >= ECHO_WITHIN {
+        if stamp.incarnation != self.own.incarnation
+            || now.since(Instant(stamp.nanos)) >= ECHO_WITHIN
+        {
             return;
         }
         let Some(host) = self.further.all.iter_mut().find(|it| it.member.name == *to) else {
             return;
         };
         match path {
-            Path::Public => host.public.note(now, stamp.life, *number),
-            Path::Private => host.private.note(now, stamp.life, *number),
+            Path::Public => host.public.note(now, stamp.incarnation, *number),
+            Path::Private => host.private.note(now, stamp.incarnation, *number),
         };
         if host.echo.as_ref().is_none_or(|known| known.probe.number < *number) {
             host.echo = Some(echo.clone());

@@ -11,7 +11,7 @@ use vocab::SiteId;
 
 use super::beacon::{Report, Traffic};
 use super::line::{LATE_AFTER, State};
-use super::{EDGES, Fitness, Path, SILENT_AFTER, lags, rival_of};
+use super::{EDGES, Fitness, Path, SILENT_AFTER, lags, peer_of};
 
 /// An edge that no engine has served for so long yields even to one that it does not hear.
 const NO_ENGINE_FOR: Duration = Duration::from_secs(2);
@@ -63,7 +63,7 @@ impl Fitness {
         // An edge that is not heard may be fitter. Of two that miss all engines, as in an overload,
         // the one that has the address keeps it.
         let may_be_worse =
-            !self.is_within(engine_at, NO_ENGINE_FOR) && self.rival_traffic().is_none();
+            !self.is_within(engine_at, NO_ENGINE_FOR) && self.peer_traffic().is_none();
         if engine_at.is_none() {
             Announce::Nothing
         } else if self.own.parts.leads && !may_be_worse {
@@ -76,20 +76,20 @@ impl Fitness {
     /// Why this edge yields, if it hears a strictly fitter one.
     #[must_use]
     pub fn yields(&self) -> Option<Shortfall> {
-        let rival = rival_of(self.config.me);
-        self.heard(rival)?;
-        self.shortfall(self.config.me).filter(|own| Some(*own) > self.shortfall(rival))
+        let peer = peer_of(self.config.me);
+        self.heard(peer)?;
+        self.shortfall(self.config.me).filter(|own| Some(*own) > self.shortfall(peer))
     }
 
     pub(super) fn shortfall(&self, edge: usize) -> Option<Shortfall> {
         let report = self.heard(edge)?;
         let line = self.lines.get(edge)?.state;
-        let rival_served_at = self.heard(rival_of(edge)).and_then(|it| it.traffic.served_at);
+        let peer_served_at = self.heard(peer_of(edge)).and_then(|it| it.traffic.served_at);
         let served_at =
             report.traffic.served_at.map(|at| at.max(self.apart_at).max(self.unserved_at));
         if line == State::Down {
             Some(Shortfall::NoLine)
-        } else if lags(served_at, rival_served_at.min(Some(report.at)), LATE_AFTER) {
+        } else if lags(served_at, peer_served_at.min(Some(report.at)), LATE_AFTER) {
             Some(Shortfall::NoSite)
         } else if report.parts.bgp == Some(false) {
             Some(Shortfall::NoBgp)
@@ -107,10 +107,10 @@ impl Fitness {
     /// Whether the other edge reaches the sites that `edge` serves. Otherwise a move would give
     /// those sites up with their uncopied calls, which is worse than choppy sound.
     pub(super) fn can_be_relieved(&self, edge: usize) -> bool {
-        let Some((own, rival)) = self.heard(edge).zip(self.heard(rival_of(edge))) else {
+        let Some((own, peer)) = self.heard(edge).zip(self.heard(peer_of(edge))) else {
             return false;
         };
-        own.traffic.serving().iter().all(|site| rival.traffic.reached.contains(site))
+        own.traffic.serving().iter().all(|site| peer.traffic.reached.contains(site))
     }
 
     pub(super) fn judge_lead(&mut self) {
@@ -121,10 +121,10 @@ impl Fitness {
             self.unserved_at = self.own.at;
         }
         self.judge_sip();
-        self.own.parts.leads = match self.heard(rival_of(me)) {
-            Some(rival) => self.leads_beside(rival),
+        self.own.parts.leads = match self.heard(peer_of(me)) {
+            Some(peer) => self.leads_beside(peer),
             None if self.is_within(Some(self.awake_at), SILENT_AFTER) => led,
-            None => self.has_outlived_rival(),
+            None => self.has_outlived_peer(),
         };
         let is_cut_off = self.others().all(|other| self.heard(other).is_none());
         let has_failed = self.yields().is_some() || is_cut_off && !self.own.parts.leads;
@@ -153,7 +153,7 @@ impl Fitness {
             self.expects_sip_since = now;
         }
         let own_at = self.own.traffic.sip_at;
-        let anywhere_at = own_at.max(self.rival_traffic().and_then(|rival| rival.sip_at));
+        let anywhere_at = own_at.max(self.peer_traffic().and_then(|peer| peer.sip_at));
         let is_silent = !self.is_within(anywhere_at.max(Some(self.expects_sip_since)), NO_SIP_FOR);
         if is_silent && anywhere_at > self.missed_sip_at {
             self.missed_sip_at = Some(now);
@@ -163,10 +163,10 @@ impl Fitness {
     }
 
     /// Both edges come to opposite results from the same two reports.
-    fn leads_beside(&self, rival: &Report) -> bool {
+    fn leads_beside(&self, peer: &Report) -> bool {
         let me = self.config.me;
         let is_first = me == EDGES[0];
-        match self.shortfall(me).cmp(&self.shortfall(rival_of(me))) {
+        match self.shortfall(me).cmp(&self.shortfall(peer_of(me))) {
             Ordering::Less => true,
             Ordering::Greater => false,
             // A provider takes seconds for each move, so a floating address stays where it is.
@@ -177,7 +177,7 @@ impl Fitness {
                 holder == me
             }
             Ordering::Equal if self.is_way_back_free() => is_first,
-            Ordering::Equal if self.own.parts.leads != rival.parts.leads => self.own.parts.leads,
+            Ordering::Equal if self.own.parts.leads != peer.parts.leads => self.own.parts.leads,
             Ordering::Equal => self.holder().map_or(is_first, |holder| holder == me),
         }
     }
@@ -192,9 +192,9 @@ impl Fitness {
 
     /// Whether anybody has reached this edge since the other one fell silent. Otherwise this edge
     /// may be the one that is cut off, or may have started without its link.
-    pub(super) fn has_outlived_rival(&self) -> bool {
+    pub(super) fn has_outlived_peer(&self) -> bool {
         let me = self.config.me;
-        let silent_since = self.report(rival_of(me)).map(|report| report.at);
+        let silent_since = self.report(peer_of(me)).map(|report| report.at);
         let beacon_at = self.proof_by_beacon(me);
         lags(silent_since, beacon_at.max(self.own.traffic.sip_at), SILENT_AFTER / 2)
     }
@@ -206,9 +206,9 @@ impl Fitness {
         }
         let me = self.config.me;
         let own_at = self.own.traffic.sip_at;
-        match self.heard(rival_of(me)).map(|rival| rival.traffic.sip_at) {
-            Some(rival_at) if lags(rival_at, own_at, LATE_AFTER) => Some(me),
-            Some(rival_at) if lags(own_at, rival_at, LATE_AFTER) => Some(rival_of(me)),
+        match self.heard(peer_of(me)).map(|peer| peer.traffic.sip_at) {
+            Some(peer_at) if lags(peer_at, own_at, LATE_AFTER) => Some(me),
+            Some(peer_at) if lags(own_at, peer_at, LATE_AFTER) => Some(peer_of(me)),
             None if self.is_within(Some(self.awake_at), SILENT_AFTER) => None,
             None if self.is_within(own_at, HOLDS_FOR) => Some(me),
             Some(_) | None => None,
@@ -219,27 +219,27 @@ impl Fitness {
     pub(crate) fn has_handed_over(&self) -> bool {
         !self.own.parts.leads
             && (!self.own.parts.is_steady || self.yields().is_some())
-            && self.holder() == Some(rival_of(self.config.me))
+            && self.holder() == Some(peer_of(self.config.me))
     }
 
     /// Whether this host has more likely lost all its paths than the other edge's host its life.
     pub(super) fn seems_cut_off(&self) -> bool {
-        let Some(rival) = self.report(rival_of(self.config.me)) else { return false };
-        if self.others().any(|other| self.heard(other).is_some()) || self.has_outlived_rival() {
+        let Some(peer) = self.report(peer_of(self.config.me)) else { return false };
+        if self.others().any(|other| self.heard(other).is_some()) || self.has_outlived_peer() {
             return false;
         }
         let witness_at = self.witnesses().filter_map(|it| self.report(it)).map(|it| it.at).max();
-        let has_lost_all_at_once = !lags(witness_at, Some(rival.at), SILENT_AFTER);
+        let has_lost_all_at_once = !lags(witness_at, Some(peer.at), SILENT_AFTER);
         match self.own.parts.bgp {
             Some(false) => true,
-            Some(true) => has_lost_all_at_once && self.is_within(Some(rival.at), BGP_FAILS_WITHIN),
+            Some(true) => has_lost_all_at_once && self.is_within(Some(peer.at), BGP_FAILS_WITHIN),
             None => has_lost_all_at_once,
         }
     }
 
     /// What the balancer of the other edge observes, unless that edge is silent.
-    pub(crate) fn rival_traffic(&self) -> Option<&Traffic> {
-        self.heard(rival_of(self.config.me)).map(|report| &report.traffic)
+    pub(crate) fn peer_traffic(&self) -> Option<&Traffic> {
+        self.heard(peer_of(self.config.me)).map(|report| &report.traffic)
     }
 
     /// The sites that phones may be using through the other edge; `None` if nobody can tell. This
@@ -248,24 +248,24 @@ impl Fitness {
         let me = self.config.me;
         // A holder without a site is about to yield, and must not undo the other edge's takeover.
         let is_outdone = self.own.traffic.reached.is_empty()
-            && self.rival_traffic().is_some_and(|rival| !rival.serving().is_empty());
+            && self.peer_traffic().is_some_and(|peer| !peer.serving().is_empty());
         let is_fittest = self.yields().is_none() && !is_outdone;
         // The address cannot go to a fitter edge whose host has no BGP session.
-        let keeps_address = is_fittest || self.shortfall(rival_of(me)) == Some(Shortfall::NoBgp);
+        let keeps_address = is_fittest || self.shortfall(peer_of(me)) == Some(Shortfall::NoBgp);
         if self.holder() == Some(me) && keeps_address {
             return Some(Vec::new());
         }
         if self.is_last_with_own_address() {
             return Some(Vec::new());
         }
-        let rival = self.report(rival_of(me))?;
+        let peer = self.report(peer_of(me))?;
         // An edge that has just been cut off still has a witness's report from before the cut.
         let may_be_misled = !self.config.shares_address
-            && !self.has_outlived_rival()
-            && self.is_within(Some(rival.at), REPORT_VALID_FOR);
+            && !self.has_outlived_peer()
+            && self.is_within(Some(peer.at), REPORT_VALID_FOR);
         if may_be_misled {
-            return Some(rival.traffic.serving());
+            return Some(peer.traffic.serving());
         }
-        self.rival_traffic().map(Traffic::serving)
+        self.peer_traffic().map(Traffic::serving)
     }
 }

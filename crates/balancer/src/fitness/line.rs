@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use vocab::Instant;
 
-use super::{EDGES, Fitness, Path, SILENT_AFTER, lags, rival_of};
+use super::{EDGES, Fitness, Path, SILENT_AFTER, lags, peer_of};
 
 /// New calls avoid a line that lags by so much.
 pub(super) const LATE_AFTER: Duration = Duration::from_millis(600);
@@ -54,13 +54,13 @@ impl Fitness {
         if self.awake_at == self.own.at || !EDGES.into_iter().all(is_heard) {
             self.apart_at = self.own.at;
         }
-        let arrivals = EDGES.map(|edge| self.arrival(edge, rival_of(edge), Path::Public));
+        let arrivals = EDGES.map(|edge| self.arrival(edge, peer_of(edge), Path::Public));
         if !arrivals.into_iter().any(|at| self.is_within(at, LATE_AFTER)) {
             self.parted_at = self.own.at;
         }
         // A line that failed before this process started must not pass for one that never worked.
-        let rival = self.report(rival_of(self.config.me));
-        if rival.is_some_and(|report| report.parts.knows_lines) {
+        let peer = self.report(peer_of(self.config.me));
+        if peer.is_some_and(|report| report.parts.knows_lines) {
             for line in &mut self.lines {
                 line.proven_at.get_or_insert(self.started_at - DOWN_AFTER);
             }
@@ -85,15 +85,15 @@ impl Fitness {
         let lag = self.lag(edge);
         let is_proven = lag < LATE_AFTER && self.is_within(proven_at, LATE_AFTER);
         let loss = self.loss_percent(edge, Path::Public);
-        let is_rival_clean =
-            self.loss_percent(rival_of(edge), Path::Public).is_some_and(|it| it <= CLEAN_PERCENT);
+        let is_peer_clean =
+            self.loss_percent(peer_of(edge), Path::Public).is_some_and(|it| it <= CLEAN_PERCENT);
         match state {
             _ if lag >= DOWN_AFTER || self.has_lost_router(edge) => State::Down,
             State::Down if is_proven => State::Recovering { since: now },
             State::Down if proven_at.is_none() => State::Unproven,
             State::Down => State::Down,
-            _ if is_rival_clean && loss >= Some(LOSSY_PERCENT) => State::Lossy,
-            State::Lossy if is_rival_clean && loss > Some(CLEAN_PERCENT) => State::Lossy,
+            _ if is_peer_clean && loss >= Some(LOSSY_PERCENT) => State::Lossy,
+            State::Lossy if is_peer_clean && loss > Some(CLEAN_PERCENT) => State::Lossy,
             State::Lossy => State::Recovering { since: now },
             State::Recovering { since } if now.since(since) < self.config.probation => state,
             State::Unproven if proven_at.is_none() => State::Unproven,
@@ -127,7 +127,7 @@ impl Fitness {
             let exchanges = EDGES.map(|edge| self.exchange(edge, witness, Path::Public));
             exchanges.into_iter().any(|at| self.is_within(at, SILENT_AFTER))
         });
-        if has_witness || self.exchange(edge, rival_of(edge), Path::Public).is_none() {
+        if has_witness || self.exchange(edge, peer_of(edge), Path::Public).is_none() {
             return by_beacon;
         }
         // Two edges alone cannot tell whose line has parted them, but phones that answer one can.
@@ -135,22 +135,22 @@ impl Fitness {
     }
 
     fn lag(&self, edge: usize) -> Duration {
-        let rival = rival_of(edge);
+        let peer = peer_of(edge);
         let Some(report) = self.report(edge) else { return Duration::ZERO };
         // A process that stands still proves nothing, so only the time until its report counts.
         let behind = |own: Option<Instant>, theirs: Option<Instant>| match own.zip(theirs) {
             Some((own, theirs)) => theirs.min(report.at).since(own.max(self.apart_at)),
             None => Duration::ZERO,
         };
-        let rival_proven_at = self.lines[rival].proven_at;
-        let in_both_ways = behind(self.lines[edge].proven_at, rival_proven_at);
+        let peer_proven_at = self.lines[peer].proven_at;
+        let in_both_ways = behind(self.lines[edge].proven_at, peer_proven_at);
         // Beacons to a witness without a public address take the link. So only the other edge can
         // tell that a line still receives but sends no more.
-        let rival_sent_at = self.arrival(rival, edge, Path::Public).min(rival_proven_at);
-        let sent_at = self.arrival(edge, rival, Path::Public).map(|at| at.max(self.parted_at));
-        let in_sending = behind(sent_at, rival_sent_at);
+        let peer_sent_at = self.arrival(peer, edge, Path::Public).min(peer_proven_at);
+        let sent_at = self.arrival(edge, peer, Path::Public).map(|at| at.max(self.parted_at));
+        let in_sending = behind(sent_at, peer_sent_at);
         // When a fault of both lines ends, the second one gets its time to follow the first.
-        in_both_ways.max(in_sending).min(report.at.since(self.lines[rival].proven_again_at))
+        in_both_ways.max(in_sending).min(report.at.since(self.lines[peer].proven_again_at))
     }
 
     /// Whether only this edge has lost its BGP session, and nothing shows that its line works.
@@ -158,7 +158,7 @@ impl Fitness {
         let bgp = |edge| self.heard(edge).and_then(|report| report.parts.bgp);
         let proven_at = self.lines[edge].proven_at.max(Some(self.apart_at));
         bgp(edge) == Some(false)
-            && bgp(rival_of(edge)) == Some(true)
+            && bgp(peer_of(edge)) == Some(true)
             && !self.is_within(proven_at, DOWN_AFTER)
     }
 

@@ -12,7 +12,7 @@ use vocab::Instant;
 use wire::message;
 
 use super::line::{DOWN_AFTER, LATE_AFTER, State};
-use super::{EDGES, Fitness, Path, SILENT_AFTER, lags, rival_of};
+use super::{EDGES, Fitness, Path, SILENT_AFTER, lags, peer_of};
 
 /// An edge counts as gone after this silence, and a vote for its claim lapses.
 const GONE_AFTER: Duration = Duration::from_millis(1_500);
@@ -117,7 +117,7 @@ impl Fitness {
         let since = self.mover.reached_alone_since.unwrap_or(now);
         self.mover.reached_alone_since = self.is_reached_alone().then_some(since);
         let since = self.mover.outvotes_since.unwrap_or(now);
-        self.mover.outvotes_since = self.outvotes_rival().then_some(since);
+        self.mover.outvotes_since = self.outvotes_peer().then_some(since);
         let wish = if self.config.moves && EDGES.contains(&self.config.me) {
             self.review_wish()
         } else {
@@ -193,29 +193,29 @@ impl Fitness {
         if !self.is_fit(me) || self.is_within(self.own.traffic.sip_at, HOLDS_FOR) {
             return None;
         }
-        let sip_at = self.rival_traffic().and_then(|it| it.sip_at).max(self.own.traffic.sip_at);
+        let sip_at = self.peer_traffic().and_then(|it| it.sip_at).max(self.own.traffic.sip_at);
         let is_nowhere = self.witnesses().any(|witness| self.heard(witness).is_some())
             && !self.is_within(sip_at.max(Some(self.apart_at)), NOWHERE_AFTER)
             && (self.mover.tries > 0 || !self.is_move_under_way());
-        let has_rival_failed = !self.is_fit(rival_of(me)) || self.is_holder_unreached();
-        (has_rival_failed || is_nowhere && self.own.parts.leads).then(|| vec![me])
+        let has_peer_failed = !self.is_fit(peer_of(me)) || self.is_holder_unreached();
+        (has_peer_failed || is_nowhere && self.own.parts.leads).then(|| vec![me])
     }
 
     /// Whether the other edge has the address and passes for fit, although neither beacons nor SIP
     /// pass its line any more. Without a witness, the provider decides whose line has failed: only
     /// a host with a line can ask it. Any SIP ends the suspicion, so the address never goes back.
     fn is_holder_unreached(&self) -> bool {
-        let rival = rival_of(self.config.me);
-        let beacon_at = self.proof_by_beacon(rival);
-        let sip_at = self.rival_traffic().and_then(|it| it.sip_at);
-        let parted_at = self.exchange(self.config.me, rival, Path::Public);
+        let peer = peer_of(self.config.me);
+        let beacon_at = self.proof_by_beacon(peer);
+        let sip_at = self.peer_traffic().and_then(|it| it.sip_at);
+        let parted_at = self.exchange(self.config.me, peer, Path::Public);
         // The silence of a holder without UDP peers says nothing, and its connections may work.
-        let response_at = self.rival_traffic().and_then(|it| it.response_at);
+        let response_at = self.peer_traffic().and_then(|it| it.response_at);
         let has_peers_to_ask = !lags(response_at, beacon_at, ANSWERS_FOR);
         // A witness that has lost both edges just as they parted points to a fault of both lines.
         let is_blind =
             |it| self.is_gone(it) || lags(self.proof_by_beacon(it), parted_at, SILENT_AFTER);
-        self.is_rival_fit_holder()
+        self.is_peer_fit_holder()
             && has_peers_to_ask
             && parted_at.is_some()
             && self.witnesses().all(is_blind)
@@ -224,13 +224,13 @@ impl Fitness {
     }
 
     fn is_holder_cleared(&self) -> bool {
-        let proven_at = self.lines[rival_of(self.config.me)].proven_at;
-        self.is_rival_fit_holder() && self.is_within(proven_at, LATE_AFTER)
+        let proven_at = self.lines[peer_of(self.config.me)].proven_at;
+        self.is_peer_fit_holder() && self.is_within(proven_at, LATE_AFTER)
     }
 
-    fn is_rival_fit_holder(&self) -> bool {
-        let rival = rival_of(self.config.me);
-        self.holder() == Some(rival) && self.is_fit(rival)
+    fn is_peer_fit_holder(&self) -> bool {
+        let peer = peer_of(self.config.me);
+        self.holder() == Some(peer) && self.is_fit(peer)
     }
 
     /// The first fit edge keeps the records. An edge that has left them returns after probation.
@@ -245,12 +245,11 @@ impl Fitness {
             fit.retain(is_trusted);
         }
         // A run that has not ended says nothing yet of the records.
-        let is_rival_at_it =
-            self.heard(rival_of(self.config.me)).is_some_and(|it| it.stance.claims)
-                && !self.own.stance.claims;
+        let is_peer_at_it = self.heard(peer_of(self.config.me)).is_some_and(|it| it.stance.claims)
+            && !self.own.stance.claims;
         let is_settled = self.own.at.since(self.awake_at) >= GONE_AFTER;
         (is_settled
-            && !is_rival_at_it
+            && !is_peer_at_it
             && fit.first() == Some(&self.config.me)
             && bits(&fit) != published)
             .then_some(fit)
@@ -258,10 +257,10 @@ impl Fitness {
 
     /// Whether an edge is there, and no other one is fitter.
     fn is_fit(&self, edge: usize) -> bool {
-        let rival = rival_of(edge);
-        match (self.heard(edge), self.heard(rival)) {
+        let peer = peer_of(edge);
+        match (self.heard(edge), self.heard(peer)) {
             (None, _) => !self.is_gone(edge),
-            (Some(_), Some(_)) => self.shortfall(edge) <= self.shortfall(rival),
+            (Some(_), Some(_)) => self.shortfall(edge) <= self.shortfall(peer),
             (Some(own), None) => !own.traffic.reached.is_empty(),
         }
     }
@@ -298,15 +297,15 @@ impl Fitness {
         }
         // No SIP reaches an edge without the address, but one that is cut off reaches no provider
         // either. Only the edge that had the older SIP asks, so nobody takes the address back.
-        let rival_sip_at = self.report(rival_of(self.config.me)).and_then(|it| it.traffic.sip_at);
-        self.is_alone() && self.has_lost_others_in_turn() && rival_sip_at > self.own.traffic.sip_at
+        let peer_sip_at = self.report(peer_of(self.config.me)).and_then(|it| it.traffic.sip_at);
+        self.is_alone() && self.has_lost_others_in_turn() && peer_sip_at > self.own.traffic.sip_at
     }
 
     /// Whether this edge has most likely outlived the other one, beside the witness or after it.
     /// It then gives the other site up, as the holder of a moving address would.
     pub(super) fn is_last_with_own_address(&self) -> bool {
         // When a cut ends, the witness may be heard before the other edge.
-        let is_witnessed = self.has_outlived_rival()
+        let is_witnessed = self.has_outlived_peer()
             && self.mover.outvotes_since.is_some_and(|at| self.own.at.since(at) >= SILENT_AFTER);
         let is_left_alone = self.has_line_of_its_own() && self.has_lost_others_in_turn();
         !self.config.shares_address && (is_witnessed || is_left_alone || self.has_only_line())
@@ -316,20 +315,20 @@ impl Fitness {
     /// An edge that is gone may have its line back, and may have taken over.
     fn has_only_line(&self) -> bool {
         let own = self.lines[self.config.me];
-        let rival = rival_of(self.config.me);
-        let Some(report) = self.report(rival) else { return false };
+        let peer = peer_of(self.config.me);
+        let Some(report) = self.report(peer) else { return false };
         own.state == State::Fit
             && self.is_within(own.proven_at, LATE_AFTER)
-            && self.lines[rival].state == State::Down
+            && self.lines[peer].state == State::Down
             && self.is_within(Some(report.at), GONE_AFTER)
             && lags(report.traffic.sip_at, Some(report.at), DOWN_AFTER)
     }
 
     /// Witnesses pass on each report that they hear, so they miss a silent edge too. Their beacons
     /// need only one path, while their probes and reports need both.
-    fn outvotes_rival(&self) -> bool {
-        let rival = rival_of(self.config.me);
-        let has_fallen_silent = self.report(rival).is_some() && self.heard(rival).is_none();
+    fn outvotes_peer(&self) -> bool {
+        let peer = peer_of(self.config.me);
+        let has_fallen_silent = self.report(peer).is_some() && self.heard(peer).is_none();
         let in_touch = 1 + self.witnesses().filter(|it| self.heard(*it).is_some()).count();
         has_fallen_silent && 2 * in_touch > self.config.members.len()
     }

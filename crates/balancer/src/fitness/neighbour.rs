@@ -25,7 +25,7 @@ pub(super) struct Neighbour {
 #[derive(Debug, Default)]
 pub(super) struct Arrivals {
     at: Option<Instant>,
-    life: u64,
+    incarnation: u64,
     number: u64,
     /// A bit for each of the last beacons, the newest lowest. It is set for one that is missing.
     lost: u128,
@@ -44,7 +44,10 @@ impl Neighbour {
     }
 
     pub(super) fn note_stamp(&mut self, stamp: Stamp) {
-        if self.echo.is_none_or(|echo| echo.life != stamp.life || echo.nanos < stamp.nanos) {
+        if self
+            .echo
+            .is_none_or(|echo| echo.incarnation != stamp.incarnation || echo.nanos < stamp.nanos)
+        {
             self.echo = Some(stamp);
         }
     }
@@ -58,8 +61,8 @@ impl Neighbour {
         report: Report,
     ) {
         let is_new = match path {
-            Path::Public => self.public.note(now, report.life, report.number),
-            Path::Private => self.private.note(now, report.life, report.number),
+            Path::Public => self.public.note(now, report.incarnation, report.number),
+            Path::Private => self.private.note(now, report.incarnation, report.number),
         };
         if is_new && path == Path::Public && self.is_witness {
             self.public_address = from;
@@ -67,10 +70,10 @@ impl Neighbour {
         self.note_report(report);
     }
 
-    /// Keeps the newer report. Lives have no order, because a clock may have been set back.
+    /// Keeps the newer report. Incarnations have no order, as a clock may have been set back.
     pub(super) fn note_report(&mut self, report: Report) {
         let is_newer = match &self.report {
-            Some(known) if known.life == report.life => known.number < report.number,
+            Some(known) if known.incarnation == report.incarnation => known.number < report.number,
             Some(known) => known.at < report.at,
             None => true,
         };
@@ -86,8 +89,8 @@ impl Neighbour {
 
 impl Arrivals {
     /// Returns whether the beacon is newer than all before it.
-    pub(super) fn note(&mut self, now: Instant, life: u64, number: u64) -> bool {
-        if self.at.is_some() && self.life == life {
+    pub(super) fn note(&mut self, now: Instant, incarnation: u64, number: u64) -> bool {
+        if self.at.is_some() && self.incarnation == incarnation {
             let Some(missing) = number.checked_sub(self.number + 1) else { return false };
             if missing <= BURST_MAX {
                 self.lost = (self.lost << missing) | ((1 << missing) - 1);
@@ -95,7 +98,7 @@ impl Arrivals {
             self.lost <<= 1;
         }
         self.at = Some(now);
-        self.life = life;
+        self.incarnation = incarnation;
         self.number = number;
         true
     }

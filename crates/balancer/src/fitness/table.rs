@@ -5,7 +5,7 @@ use std::time::Duration;
 use vocab::SiteId;
 
 use super::line::State;
-use super::{EDGES, Fitness, Path, rival_of};
+use super::{EDGES, Fitness, Path, peer_of};
 
 /// A path without an exchange for so long is shown as cut.
 pub(super) const CUT_AFTER: Duration = Duration::from_millis(1_500);
@@ -86,9 +86,9 @@ impl Fitness {
             return if grade == Grade::Suspect { Grade::Fit } else { grade };
         };
         // Without a third host, two edges that are parted may not know whose line has failed.
-        let rival = rival_of(member);
-        let is_tied = self.heard(rival).is_some()
-            && self.lines[rival].state != State::Down
+        let peer = peer_of(member);
+        let is_tied = self.heard(peer).is_some()
+            && self.lines[peer].state != State::Down
             && !self.is_within(line.proven_at, CUT_AFTER);
         match line.state {
             _ if self.heard(member).is_none() => Grade::Unknown,

@@ -26,7 +26,7 @@ struct Hosts {
     further: Option<Responder>,
 }
 
-fn config(me: usize, life: u64) -> Config {
+fn config(me: usize, incarnation: u64) -> Config {
     let member = |(name, site, octet): (&str, u16, u8)| Member {
         name: name.into(),
         site: SiteId(site),
@@ -38,7 +38,7 @@ fn config(me: usize, life: u64) -> Config {
         members: [("a", 1, 1), ("b", 2, 2), ("w", 0, 3)].map(member).into(),
         further: Vec::new(),
         me,
-        life,
+        incarnation,
         secret: TokenSecret::new([7; 32]),
         shares_address: true,
         moves: false,
@@ -149,11 +149,11 @@ fn new_calls_leave_a_line_on_suspicion_and_running_ones_on_proof() {
         for at in EDGES {
             assert_eq!(hosts.advice(at, lost).edge_use, EdgeUse::Nothing);
             assert_eq!(hosts.relays(at)[lost], RelayProof::Fails);
-            assert_eq!(hosts.relays(at)[rival_of(lost)], RelayProof::Carries);
+            assert_eq!(hosts.relays(at)[peer_of(lost)], RelayProof::Carries);
         }
         assert_eq!(hosts.cores[lost].yields(), Some(Shortfall::NoLine));
         assert_eq!(hosts.announced()[lost], Announce::Last);
-        assert_eq!(hosts.announced()[rival_of(lost)], Announce::Usual);
+        assert_eq!(hosts.announced()[peer_of(lost)], Announce::Usual);
     }
 }
 
