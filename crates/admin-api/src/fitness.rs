@@ -14,8 +14,10 @@ pub struct HostFitness {
     pub heard: bool,
     /// SIP for the moving address arrives at this host.
     pub holds_address: bool,
-    /// No SIP arrived when this host last claimed the moving address.
+    /// Beacons pass the host's line, but the SIP of its phones or of the moving address does not.
     pub misses_sip: bool,
+    /// The addresses of the trunks that answer only the other host.
+    pub cut_trunks: Vec<String>,
     /// The public line.
     pub line: Grade,
     /// The private link.

@@ -16,7 +16,6 @@
 
 mod connections;
 mod fitness;
-mod line_check;
 mod observers;
 mod overload;
 mod regions;
@@ -75,8 +74,6 @@ pub struct Config {
     pub edge: edge::Config,
     /// What its datagrams name, if not the address that all balancers have in common.
     pub own_name: Option<edge::OwnName>,
-    /// That common address, for the requests that a balancer writes itself.
-    pub common_name: Option<edge::OwnName>,
     /// A request whose Call-ID begins with `rehome-drill-SITE-` goes to that site, even a standby.
     pub aims_drills: bool,
 }
@@ -101,7 +98,6 @@ impl Config {
             health: health::Config::default(),
             edge: edge::Config::default(),
             own_name: None,
-            common_name: None,
             aims_drills: false,
         }
     }
@@ -479,8 +475,8 @@ impl Balancer {
         }
         let scan = Scan::of(&bytes);
         let token = scan.token(&self.config.secret);
-        self.consulted.note_sip(now, source, token.is_some() && scan.kind == Kind::Response);
-        if token.as_ref().is_some_and(line_check::is_its) {
+        self.consulted.note_sip(now, source, &bytes, &scan, token);
+        if token.as_ref().is_some_and(crate::fitness::is_of_edge) {
             return self.repeat_no_more(now, source, &bytes);
         }
         let probed = token.and_then(|token| probe::aim(&scan, &token, &self.config.secret));
@@ -716,7 +712,10 @@ impl Balancer {
                     self.config.own_name.as_ref().map(|it| it.apply(&bytes)).unwrap_or(bytes);
                 match self.edge.wants(&bytes) {
                     true => self.send_by_edge(now, to.into(), bytes),
-                    false => self.send_outside(to, bytes),
+                    false => {
+                        self.consulted.note_sent(now, to, &bytes);
+                        self.send_outside(to, bytes);
+                    }
                 }
             }
             EdgeFrame::Stream(frame) => {

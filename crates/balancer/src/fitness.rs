@@ -2,12 +2,12 @@
 //!
 //! Both edges and the witnesses run this core. Ten times a second each sends the others a *beacon*
 //! with what it observes, over its public *line* and over the private *link*. So all derive the
-//! same table while any path joins them, also one through a third host.
+//! same table while any path joins them, also one through a third host or through a phone.
 //!
 //! ```text
-//! beacons ─► neighbour ─► line ─► lead ─► BGP, `/v1/ready`
-//! relay, tap, BGP, balancer ─┴──► advice ─► pings ─► the sites' choice of edge and relay
-//!                            └──► table ─► status, alarms
+//! beacons ─► neighbour ─► line ──┐    ┌► lead, mover ─► BGP, `/v1/ready`, the `move` program
+//! SIP ─► probing ─► parties ─────┼────┼► advice ─► pings ─► a site's edge, relay and doubt
+//! reflection ─► verdict ─────────┘    └► table ─► status, alarms
 //! ```
 //! Fitness is a preference. A part yields only to a strictly fitter one, so a fault that hits both
 //! hosts, a silent prober and a probe that never worked change nothing.
@@ -19,8 +19,15 @@ mod lead;
 mod line;
 mod mover;
 mod neighbour;
+mod options;
+mod parties;
+mod party_path;
+mod probing;
+mod reflection;
 mod responder;
 mod table;
+mod times;
+mod verdict;
 
 use std::collections::VecDeque;
 use std::net::SocketAddr;
@@ -37,17 +44,15 @@ use line::Line;
 pub use mover::Move;
 use mover::{Mover, Stance};
 use neighbour::Neighbour;
+pub(crate) use options::{is_of_edge, is_refusal};
+pub(crate) use parties::Seen;
 pub use responder::Responder;
 pub use table::{Grade, Row};
+pub use times::Times;
+pub use verdict::Verdict;
 
-/// Time between two beacons on one path.
-const TICK: Duration = Duration::from_millis(100);
-/// A host whose newest report is this old is silent. Its relay is vouched for no more by the time
-/// that an engine's own probes miss it.
-const SILENT_AFTER: Duration = Duration::from_millis(700);
-/// A beacon counts only if it echoes one of ours that is younger than this. So neither a replay nor
-/// what waited in a socket during a pause passes for a sign of life.
-const ECHO_WITHIN: Duration = Duration::from_millis(1_500);
+/// What is known of a party, or of a closed SIP port, is forgotten after this time.
+const REMEMBERED_FOR: Duration = Duration::from_mins(10);
 /// A request to drain holds for so long, which covers the stop of the relay that follows it.
 const DRAINS_FOR: Duration = Duration::from_secs(3);
 /// The two edges are the first of [`Config::members`].
@@ -76,6 +81,10 @@ pub struct Config {
     pub has_listeners: bool,
     /// A line that has failed gets no new calls until it has worked for so long.
     pub probation: Duration,
+    /// The time from which all [`Times`] derive.
+    pub failover_after: Duration,
+    /// Where phones and carriers see this edge's SIP come from.
+    pub sip: SocketAddr,
 }
 
 impl Config {
@@ -158,6 +167,7 @@ pub enum Output {
 #[derive(Debug)]
 pub struct Fitness {
     config: Config,
+    times: Times,
     /// What this host said in its last beacons. Its time is that of all judgements.
     own: Report,
     /// One entry for each member. That of this host stays empty.
@@ -165,6 +175,11 @@ pub struct Fitness {
     /// The public line of each edge.
     lines: [Line; 2],
     further: further::Hosts,
+    parties: parties::Parties,
+    probing: probing::Probing,
+    reflection: reflection::Reflection,
+    verdict: Verdict,
+    verdict_since: Instant,
     started_at: Instant,
     /// When this process started or last went on after a pause.
     awake_at: Instant,
@@ -184,6 +199,7 @@ pub struct Fitness {
     drains_until: Instant,
     mover: Mover,
     tick_at: Instant,
+    /// The datagrams that were no beacons of this deployment.
     refused: u64,
     outputs: VecDeque<Output>,
 }
@@ -207,6 +223,12 @@ impl Fitness {
             neighbours: config.members.iter().map(Neighbour::new).collect(),
             lines: Default::default(),
             further: further::Hosts::new(now, &config.further),
+            times: Times::of(config.failover_after),
+            parties: Default::default(),
+            probing: Default::default(),
+            reflection: Default::default(),
+            verdict: Verdict::Together,
+            verdict_since: now,
             started_at: now,
             awake_at: now,
             apart_at: now,
@@ -261,10 +283,15 @@ impl Fitness {
         }
     }
 
-    /// Datagrams that were no beacons of this deployment.
+    /// The counters of the status.
     #[must_use]
-    pub fn refused(&self) -> u64 {
-        self.refused
+    pub fn counters(&self) -> [(&'static str, u64); 4] {
+        [
+            ("beacons_refused", self.refused),
+            ("beacons_reflected", self.reflection.received),
+            ("parties_probed", self.probing.sent),
+            ("trunks_not_compared", self.parties.untracked),
+        ]
     }
 
     pub(crate) fn config(&self) -> &Config {
@@ -277,10 +304,10 @@ impl Fitness {
 
     /// Judges all anew, and sends the beacons. `traffic` is what this host's balancer observes.
     pub(crate) fn tick(&mut self, now: Instant, traffic: Traffic) {
-        if now.since(self.tick_at) >= 3 * TICK {
+        if now.since(self.tick_at) >= self.times.hiccup {
             self.awake_at = now;
         }
-        self.tick_at = now + TICK;
+        self.tick_at = now + self.times.tick;
         self.own.at = now;
         self.own.number += 1;
         self.own.traffic = traffic;
@@ -288,7 +315,9 @@ impl Fitness {
         self.own.parts.drains = now < self.drains_until && self.can_drain();
         self.own.hearing = self.neighbours.iter().map(Neighbour::hearing).collect();
         if EDGES.contains(&self.config.me) {
+            self.judge_parties();
             self.judge_lines();
+            self.judge_peer();
             self.judge_lead();
             self.probe_further();
         }
@@ -298,22 +327,38 @@ impl Fitness {
                 self.send_beacon(to);
             }
         }
+        if EDGES.contains(&self.config.me) {
+            self.reflect();
+        }
+    }
+
+    /// A beacon with nothing but this host's report, which names no party and no other host.
+    fn bare_beacon(&self, to: usize) -> Beacon {
+        Beacon {
+            stamp: Stamp { incarnation: self.own.incarnation, nanos: self.own.at.0 },
+            echo: self.neighbours[to].echo,
+            report: self.own.clone(),
+            relayed: Vec::new(),
+            sightings: Vec::new(),
+            paths: Vec::new(),
+        }
     }
 
     fn send_beacon(&mut self, to: usize) {
         let is_news = |report: &&Report| {
             let member = report.member as usize;
             let arrivals = [Path::Public, Path::Private].map(|path| self.arrival(member, to, path));
-            member != to && !arrivals.into_iter().any(|at| self.is_within(at, 3 * TICK))
+            member != to && !arrivals.into_iter().any(|at| self.is_within(at, self.times.hiccup))
         };
         let relayed = self.others().filter_map(|member| self.heard(member)).filter(is_news);
-        let beacon = Beacon {
-            stamp: Stamp { incarnation: self.own.incarnation, nanos: self.own.at.0 },
-            echo: self.neighbours[to].echo,
-            report: self.own.clone(),
-            relayed: relayed.cloned().collect(),
-            sightings: if EDGES.contains(&to) { self.further.sightings() } else { Vec::new() },
-        };
+        let mut beacon = Beacon { relayed: relayed.cloned().collect(), ..self.bare_beacon(to) };
+        if EDGES.contains(&to) {
+            let is_standby = self.config.shares_address && !self.parties.is_standby;
+            let probation = self.config.probation;
+            beacon.sightings = self.further.sightings();
+            beacon.paths =
+                self.parties.take_reports(self.own.at, &self.times, probation, is_standby);
+        }
         let bytes = beacon.seal(self.own.at, &self.config.secret);
         let public = self.neighbours[to].public_address;
         self.outputs.push_back(Output::Send {
@@ -329,28 +374,40 @@ impl Fitness {
         let Some(beacon) = Beacon::open(now, bytes, &self.config.secret) else {
             match responder::Echo::open(now, bytes, &self.config.secret) {
                 Some(echo) => self.take_echo(now, path, &echo),
-                None => self.refused += 1,
+                None => self.refused += u64::from(!self.take_response(now, from, bytes)),
             }
             return;
         };
-        let is_fresh = beacon.echo.is_some_and(|echo| {
-            echo.incarnation == self.own.incarnation && now.since(Instant(echo.nanos)) < ECHO_WITHIN
-        });
+        let is_fresh = self.is_echoed(now, &beacon);
         let Some(sender) = self.neighbour_mut(beacon.report.member) else { return };
         sender.note_stamp(beacon.stamp);
         if !is_fresh {
             return;
         }
         let is_of_edge = EDGES.contains(&(beacon.report.member as usize));
+        sender.note_clock(now, beacon.stamp);
         sender.note_beacon(now, path, from, beacon.report);
         if is_of_edge {
             self.further.note_sightings(now, &beacon.sightings);
+        }
+        for report in beacon.paths {
+            self.parties.note_peer(now, report);
         }
         for report in beacon.relayed {
             if let Some(author) = self.neighbour_mut(report.member) {
                 author.note_report(report);
             }
         }
+    }
+
+    /// Whether a beacon echoes a recent one of ours. So neither a replay nor what waited in a
+    /// socket during a pause passes for a sign of life.
+    fn is_echoed(&self, now: Instant, beacon: &Beacon) -> bool {
+        beacon.echo.is_some_and(|echo| self.is_recent(now, echo))
+    }
+
+    fn is_recent(&self, now: Instant, own: Stamp) -> bool {
+        own.incarnation == self.own.incarnation && now.since(Instant(own.nanos)) < self.times.gone
     }
 
     /// `None` for this host, and for a witness that only the sender's newer file has.
@@ -383,7 +440,7 @@ impl Fitness {
 
     /// The report of a member that is not silent.
     fn heard(&self, member: usize) -> Option<&Report> {
-        self.report(member).filter(|report| self.is_within(Some(report.at), SILENT_AFTER))
+        self.report(member).filter(|report| self.is_within(Some(report.at), self.times.silent))
     }
 
     /// When a beacon of `from` last reached `to` on a path.

@@ -77,7 +77,7 @@ pub use records::resource::check_part;
 pub use records::resource::resource_key;
 pub use records::{registrations, trunk};
 pub use servlet::EndReason;
-pub use setting::edges::{Edges, FixedEdge};
+pub use setting::edges::{CutPath, Edges, FixedEdge};
 pub use setting::meter::{DirectoryAway, Meter};
 pub use setting::phones::{KeepAlive, Nat, PhoneSetting};
 pub use setting::reach::Reach;

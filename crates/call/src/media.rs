@@ -6,7 +6,8 @@
 //! for, and `source` says which of them a phone hears. `hold` and `early_media` add verbs of the
 //! call's own. `codecs` and `dtmf` fit two parties to each other. `sound_check` follows each move,
 //! `held_behind_nat` finds a phone that it does not hear, and `missing_rtp` watches from then on.
-//! `metering` and `quality` tell how good the sound was.
+//! `unreached` leaves a relay that a party cannot reach. `metering` and `quality` tell how good
+//! the sound was.
 
 pub(crate) mod codecs;
 pub(crate) mod dtmf;
@@ -26,6 +27,7 @@ mod sessions;
 mod sound_check;
 mod source;
 mod tapped;
+mod unreached;
 mod verbs;
 
 use std::collections::VecDeque;

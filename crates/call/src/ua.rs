@@ -14,6 +14,7 @@ pub(crate) mod next_trunk;
 pub(crate) mod prack;
 pub(crate) mod rebinding;
 pub(crate) mod refresh;
+mod refresh_recovery;
 pub(crate) mod retry;
 pub(crate) mod ring_recovery;
 pub(crate) mod trunk_login;

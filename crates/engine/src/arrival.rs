@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use call::{Destination, Peer, Replied, Told};
 use interface::identity::Identity;
-use sip_message::{Message, Method, Request};
+use sip_message::{Message, Method, Request, StatusCode};
 use vocab::{CallKey, Instant, Mark, SiteId, TokenSecret};
 
 /// The way a message took to this engine.
@@ -147,6 +147,12 @@ impl Arrival {
             Message::Request(request) => Some(request),
             Message::Response(_) => None,
         }
+    }
+
+    /// Whether it is the 487 that a CANCEL causes.
+    pub(crate) fn is_terminated(&self) -> bool {
+        let Some((Message::Response(response), _)) = self.sip() else { return false };
+        response.status == StatusCode::REQUEST_TERMINATED
     }
 
     pub(crate) fn told(&self) -> Option<&Told> {

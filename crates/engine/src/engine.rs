@@ -204,6 +204,9 @@ impl Engine {
                 self.sites.note_doubt(now, may);
             }
             Input::EdgesLost(lost) => self.lose_edges(now, &lost),
+            Input::PathsCut(cuts) => {
+                self.config.setting.update(|it| it.edges.cuts.clone_from(&cuts))
+            }
             Input::RelaysLost(lost) => self.lose_relays(now, &lost),
             Input::StoodStill => self.tellers.outdate(),
             Input::Clock(wall) => self.config.setting.note_clock(now, wall),

@@ -118,6 +118,8 @@ pub enum Input {
     MayBeReplaced(bool),
     /// These edges are given up, and no others: see [`call::Edges::lost`].
     EdgesLost(Vec<SocketAddr>),
+    /// The trunks that one host does not reach now; see [`call::Edges::cuts`].
+    PathsCut(Vec<call::CutPath>),
     /// The names of all relays that are given up now.
     RelaysLost(Vec<String>),
     /// The process stood still for so long that the senders of waiting events may have gone on at

@@ -97,7 +97,7 @@ impl<'a> Outset<'a> {
         if !is_acknowledged {
             let is_whole = self.is_answering_early && call.phase() == call::Phase::Talking;
             let has_ack = || effects.clone().any(is_ack);
-            let waits = is_whole && has_ack() && !call.is_emergency();
+            let waits = is_whole && has_ack();
             return Plan { is_whole, is_news: is_whole, waits, defers_trying: false };
         }
         let is_repeated = |effect: &Effect| {
@@ -114,14 +114,11 @@ impl<'a> Outset<'a> {
             && promises.all(is_trying)
             && self.arrivals.iter().all(|it| it.mark.is_none());
         let is_whole = is_promised || call.needs_transactions();
-        let is_emergency =
-            || call.is_emergency() || self.arrivals.iter().any(Arrival::is_emergency);
-        let is_protected = is_promised && !is_emergency();
         Plan {
             is_whole,
             is_news: is_whole && changed != Changed::Nothing && !only_repeats,
-            waits: is_protected && !defers_trying,
-            defers_trying: is_protected && defers_trying,
+            waits: is_promised && !defers_trying,
+            defers_trying,
         }
     }
 

@@ -701,6 +701,15 @@ fn flags_of(form: &Form, turn: &Turn, secret: &TokenSecret) -> PutFlags {
 fn leave_to_home(engine: &mut Engine, turn: &mut Turn, home: SiteId, homing: Homing) {
     let replies = turn.arrivals.extract_if(.., |arrival| arrival.is_reply());
     engine.stats.dropped_replies += replies.count() as u64;
+    // A home that has lost this site's edge cancels its callees there, to ring them anew. So a 487
+    // is a sign that the call goes on at its home.
+    if homing == Homing::Wake
+        && home != engine.config.here
+        && engine.config.setting.edges.are_fixed()
+    {
+        let terminated = turn.arrivals.extract_if(.., |arrival| arrival.is_terminated());
+        engine.stats.dropped_homeless += terminated.count() as u64;
+    }
     let is_silent = !matches!(homing, Homing::Away(_));
     for arrival in turn.arrivals.extract_if(.., |it| is_silent && it.bounces_to() == Some(home)) {
         engine.bounce(arrival, home);

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use balancer::fitness::{Advice, EdgeUse, HostAdvice};
+use balancer::fitness::{Advice, EdgeUse, HostAdvice, RelayProof, Times};
 use balancer::{EdgeFrame, SitesSeen, StreamFrame, Verdict};
 use bytes::Bytes;
 use edge::Outgoing;
@@ -17,21 +17,19 @@ use vocab::{Instant, Mark, Peer, SiteId, TokenSecret};
 use crate::config::EdgeConfig;
 use crate::lost_edges::LostEdges;
 
-/// A balancer that pinged within this time is used before others.
-const HEARD_WITHIN: Duration = Duration::from_secs(1);
-/// The advice of the near edge counts unless that of another one is so much newer.
-const NEAR_ADVICE_FOR: Duration = Duration::from_millis(300);
-
 /// What an engine knows of its balancers.
 pub struct Balancers {
     pub(crate) secret: TokenSecret,
     all: Vec<BalancerSeen>,
     near: Option<SocketAddr>,
     ours: Bytes,
+    /// An edge and its advice count for so long after its last ping.
+    timeout: Duration,
     /// The advice that the relays have been told.
     told: Advice,
-    /// `None` where peers cannot tell the edges apart.
-    lost: Option<LostEdges>,
+    /// Peers can tell the edges apart.
+    have_own_addresses: bool,
+    lost: LostEdges,
     pub(crate) bad_frames: u64,
     /// When this process started or last went on after a pause. It could hear nobody before.
     pub(crate) awake_at: Instant,
@@ -59,6 +57,18 @@ fn runs_on(host: &HostAdvice, peer: Peer) -> bool {
     [host.public.ip(), host.edge.ip()].contains(&peer.addr.ip())
 }
 
+fn cuts_in(hosts: &[HostAdvice]) -> Vec<call::CutPath> {
+    let mut cuts = Vec::new();
+    for host in hosts {
+        // All calls leave a relay that fails, and an earlier nudge would make them ignore that one.
+        let relay = if host.relay_proof == RelayProof::Fails { None } else { host.relay.clone() };
+        for &trunk in &host.cut_trunks {
+            cuts.push(call::CutPath { trunk, edge: host.edge, relay: relay.clone() });
+        }
+    }
+    cuts
+}
+
 impl BalancerSeen {
     fn new(address: SocketAddr) -> Self {
         Self {
@@ -82,14 +92,15 @@ impl Balancers {
         EdgeConfig { secret, balancers, near, have_own_addresses, ours }: EdgeConfig,
     ) -> Self {
         let all = balancers.into_iter().map(BalancerSeen::new).collect();
-        let lost = have_own_addresses.then(LostEdges::default);
         Self {
             secret,
             all,
             near,
             ours,
+            timeout: Times::default().down,
             told: Advice::default(),
-            lost,
+            have_own_addresses,
+            lost: LostEdges::default(),
             bad_frames: 0,
             awake_at: now,
         }
@@ -109,21 +120,34 @@ impl Balancers {
     /// What the engine is to hear of lost edges after a ping. An edge is lost while its messages
     /// leave through another one, so never all of them are.
     pub(crate) fn review_edges(&mut self, now: Instant) -> Vec<engine::Input> {
-        if self.lost.is_none() || now.since(self.awake_at) <= HEARD_WITHIN {
+        if now.since(self.awake_at) <= self.timeout {
             return Vec::new();
         }
         let advice = self.advice(now);
         let is_useless = |seen: &&BalancerSeen| {
-            !is_within(seen.in_touch_at, HEARD_WITHIN, now)
-                || advice
-                    .iter()
-                    .any(|it| it.edge == seen.address && it.edge_use == EdgeUse::Nothing)
+            !is_within(seen.in_touch_at, self.timeout, now)
+                || advice.iter().any(|it| {
+                    it.edge == seen.address && (it.is_left || it.edge_use == EdgeUse::Nothing)
+                })
         };
         let useless: Vec<_> = self.all.iter().filter(is_useless).map(|it| it.address).collect();
-        match &mut self.lost {
-            Some(lost) if useless.len() < self.all.len() => lost.review(now, useless),
-            Some(_) | None => Vec::new(),
+        if useless.len() == self.all.len() {
+            return Vec::new();
         }
+        // A trunk has no other edge to go to while one is useless.
+        let cuts = if useless.is_empty() { cuts_in(advice) } else { Vec::new() };
+        let lost = if self.have_own_addresses { useless } else { Vec::new() };
+        self.lost.review(now, lost, cuts)
+    }
+
+    /// Whether the edges confirm that the host of the other site is gone.
+    pub(crate) fn is_survivor(&self, now: Instant) -> bool {
+        self.believed(now).is_some_and(|advice| advice.is_survivor)
+    }
+
+    /// Whether the only edge that this site hears is heard by nobody else.
+    pub(crate) fn is_isolated(&self, now: Instant) -> bool {
+        self.believed(now).is_some_and(|advice| advice.is_isolated)
     }
 
     /// Returns whether the ping came from a balancer of the configuration.
@@ -143,6 +167,9 @@ impl Balancers {
         }
         if let Some(sites) = verdict.and_then(|verdict| verdict.sites.clone()) {
             seen.sites_heard_at.extend(sites.heard.iter().map(|site| (*site, now)));
+            if !sites.advice.valid_for.is_zero() {
+                self.timeout = sites.advice.valid_for;
+            }
             seen.verdict = Some((sites, now));
         }
         true
@@ -156,7 +183,7 @@ impl Balancers {
 
     /// Whether a balancer has just said that it hears a site which was silent here.
     pub(crate) fn vouch_for(&self, now: Instant, site: SiteId) -> bool {
-        let mut fresh = self.all.iter().filter(|it| is_within(it.heard_at, HEARD_WITHIN, now));
+        let mut fresh = self.all.iter().filter(|it| is_within(it.heard_at, self.timeout, now));
         fresh.any(|seen| seen.vouched.contains(&site))
     }
 
@@ -166,13 +193,13 @@ impl Balancers {
     }
 
     pub(crate) fn is_fenced(&self, now: Instant, site: SiteId) -> bool {
-        let fresh = self.all.iter().filter_map(|seen| seen.said_within(HEARD_WITHIN, now));
+        let fresh = self.all.iter().filter_map(|seen| seen.said_within(self.timeout, now));
         fresh.flat_map(|seen| &seen.fences).any(|(fenced, _)| *fenced == site)
     }
 
     /// How many balancers hear this engine, and how many there are.
     pub(crate) fn in_touch(&self, now: Instant) -> (usize, usize) {
-        let all = self.all.iter().filter(|it| is_within(it.in_touch_at, HEARD_WITHIN, now));
+        let all = self.all.iter().filter(|it| is_within(it.in_touch_at, self.timeout, now));
         (all.count(), self.all.len())
     }
 
@@ -181,12 +208,12 @@ impl Balancers {
         let connected_at = peer.flow.filter(|flow| flow.connection.is_some()).map(|flow| flow.edge);
         let Some(edge) = connected_at.or_else(|| self.holder_for(now, peer)) else { return false };
         let its = self.all.iter().find(|seen| seen.address == edge);
-        its.is_some_and(|seen| !is_within(seen.in_touch_at, HEARD_WITHIN, now))
+        its.is_some_and(|seen| !is_within(seen.in_touch_at, self.timeout, now))
     }
 
     /// Whether a balancer has just said that it hears `site`.
     pub(crate) fn hears(&self, now: Instant, site: SiteId) -> bool {
-        let mut fresh = self.all.iter().filter_map(|seen| seen.said_within(HEARD_WITHIN, now));
+        let mut fresh = self.all.iter().filter_map(|seen| seen.said_within(self.timeout, now));
         fresh.any(|seen| seen.heard.contains(&site))
     }
 
@@ -200,13 +227,13 @@ impl Balancers {
 
     /// Whether the balancers have just said that phones may hear `site`.
     pub(crate) fn lets_speak(&self, now: Instant, site: SiteId) -> bool {
-        self.all.iter().any(|seen| seen.said_within(HEARD_WITHIN, now).is_some())
+        self.all.iter().any(|seen| seen.said_within(self.timeout, now).is_some())
             && !self.is_fenced(now, site)
     }
 
     /// Whether no balancer has been in touch for as long as one waits before it takes a detour.
     pub(crate) fn is_cut_off(&self, now: Instant) -> bool {
-        let span = self.dead_after().unwrap_or(HEARD_WITHIN);
+        let span = self.dead_after().unwrap_or(self.timeout);
         now.since(self.awake_at) > span
             && !self.all.iter().any(|seen| is_within(seen.in_touch_at, span, now))
     }
@@ -218,7 +245,7 @@ impl Balancers {
     /// counts as heard for most of that time, because the asker may have missed it for long and
     /// would otherwise give it up during a brief pause.
     pub(crate) fn others(&self, now: Instant, asker: SocketAddr) -> (bool, Vec<SiteId>) {
-        let span = self.dead_after().unwrap_or(HEARD_WITHIN);
+        let span = self.dead_after().unwrap_or(self.timeout);
         let (mut is_any_silent, mut heard) = (false, Vec::new());
         for seen in self.all.iter().filter(|seen| seen.address != asker) {
             is_any_silent |= !is_within(seen.in_touch_at, span / 2, now);
@@ -240,11 +267,11 @@ impl Balancers {
     fn believed(&self, now: Instant) -> Option<&Advice> {
         let advising = self.all.iter().filter_map(|seen| {
             let (said, at) = seen.verdict.as_ref()?;
-            if said.advice.hosts.is_empty() || now.since(*at) > HEARD_WITHIN {
+            if said.advice.hosts.is_empty() || now.since(*at) > self.timeout {
                 return None;
             }
             let is_near = Some(seen.address) == self.near;
-            let rank = if is_near { *at + NEAR_ADVICE_FOR } else { *at };
+            let rank = if is_near { *at + self.timeout / 3 } else { *at };
             Some((rank, &said.advice))
         });
         advising.max_by_key(|(rank, _)| *rank).map(|(_, advice)| advice)
@@ -278,6 +305,12 @@ impl Balancers {
         let hosts = self.advice(now);
         let usual = peer.flow.map(|flow| flow.edge).or(self.near)?;
         let usual = hosts.iter().find(|host| host.edge == usual)?;
+        if self.have_own_addresses
+            && !peer.transport.is_stream()
+            && usual.cut_trunks.iter().any(|trunk| trunk.ip() == peer.addr.ip())
+        {
+            return hosts.iter().map(|host| host.edge).find(|edge| *edge != usual.edge);
+        }
         let stays = match usual.edge_use {
             EdgeUse::All | EdgeUse::Connections => true,
             EdgeUse::Flows => peer.flow.is_some(),
@@ -345,12 +378,12 @@ impl Balancers {
         fitter: Option<SocketAddr>,
         frame: &EdgeFrame,
     ) -> Option<(SocketAddr, Bytes)> {
-        let is_in_touch = |seen: &BalancerSeen| is_within(seen.in_touch_at, HEARD_WITHIN, now);
+        let is_in_touch = |seen: &BalancerSeen| is_within(seen.in_touch_at, self.timeout, now);
         // A balancer that pings and gets no pong may get no SIP either.
         let has_choice = self.all.iter().any(is_in_touch);
         let heard = |seen: &&BalancerSeen| match has_choice {
             true => is_in_touch(seen),
-            false => is_within(seen.heard_at, HEARD_WITHIN, now),
+            false => is_within(seen.heard_at, self.timeout, now),
         };
         let wanted = fitter.or(peer.flow.map(|flow| flow.edge)).or(self.near);
         let its = self.all.iter().filter(heard).find(|seen| Some(seen.address) == wanted);

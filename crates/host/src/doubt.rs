@@ -1,8 +1,9 @@
 //! Decides whether this site may have been replaced. The engine then ends no call for a timeout.
 //!
 //! That is so while it is fenced or out of date after a pause, and while another site is silent and
-//! nobody vouches for this one. Balancers of ours vouch if all of them hear it. Without balancers
-//! only an operator's order to wake that site's calls says as much.
+//! nobody vouches for this one. Balancers of ours vouch if all of them hear it, and the edge of a
+//! deployment also by its verdict that the other host is gone. Without balancers only an
+//! operator's order to wake that site's calls says as much.
 //!
 //! ```text
 //!   Sure ── a cause ──► Doubting ── no cause ──► Lingering ── `LINGERS_FOR` ──► Sure
@@ -98,6 +99,10 @@ impl<E> EngineSide<E> {
         let (in_touch, all) = balancers.in_touch(now);
         doubt.has_no_balancer = in_touch == 0;
         doubt.was_parted |= in_touch < all && all > 1;
-        in_touch < all || doubt.was_parted && !silent.all(|site| balancers.is_fenced(now, *site))
+        let are_fenced = silent.all(|site| balancers.is_fenced(now, *site));
+        if are_fenced && balancers.is_survivor(now) {
+            return false;
+        }
+        in_touch < all || doubt.was_parted && !are_fenced
     }
 }

@@ -226,10 +226,11 @@ impl<E> EngineSide<E> {
         let is_fenced = self.balancers.as_ref().is_some_and(|it| it.is_fenced(now, self.here));
         let is_fenced = is_fenced && self.planted != Some(Planted::NoAskAfterPause);
         let is_linking = self.hold.state.is_rejoining() && self.is_linking(now);
+        let is_isolated = self.balancers.as_ref().is_some_and(|it| it.is_isolated(now));
         let hold = &mut self.hold;
         let was_held = hold.reasons.holds_site();
         let is_in_grace = hold.resumed_at.is_some_and(|at| now < at + GRACE);
-        hold.reasons = Reasons { is_in_grace, is_merging, is_fenced, is_linking };
+        hold.reasons = Reasons { is_in_grace, is_merging, is_fenced, is_linking, is_isolated };
         hold.state = hold.state.after(Event::Reviewed(hold.reasons));
         if hold.refuses_events() {
             hold.deferred.retain(|input| {

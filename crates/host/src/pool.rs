@@ -155,6 +155,7 @@ impl<E: EngineCore> EngineCore for Pool<E> {
             | Input::Registered { .. }
             | Input::MayBeReplaced(_)
             | Input::EdgesLost(_)
+            | Input::PathsCut(_)
             | Input::RelaysLost(_)
             | Input::StoodStill
             | Input::Clock(_)

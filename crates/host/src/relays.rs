@@ -41,11 +41,6 @@ const CHECK_EVERY: Duration = Duration::from_secs(15);
 /// A relay that has failed at a session which another one took is asked last for this long.
 const SHUN_FOR: Duration = Duration::from_secs(30);
 
-/// Prompts, keys and recordings wait so long for the link to a relay that still carries sound.
-const HICCUP_MAX: Duration = Duration::from_secs(5);
-/// Keys and recordings wait so long for a tap, which is enough for a restart of its process.
-const TAP_AWAY_MAX: Duration = Duration::from_secs(2);
-
 /// A relay as it is configured.
 #[derive(Clone, Debug)]
 pub struct Relay {
@@ -166,8 +161,8 @@ struct Watched {
     /// The edges have said at some time that it carries sound.
     was_proven: bool,
     usage: Option<Usage>,
-    /// Since when the edge of its host has been silent, in whose process the tap runs.
-    tap_away_since: Option<Instant>,
+    /// When its tap counts as lost, while the edge is silent in whose process the tap runs.
+    tap_lost_at: Option<Instant>,
     /// Its calls have been nudged to leave it.
     is_left: bool,
     /// The engine was last told that it is given up.
@@ -239,7 +234,7 @@ impl Relays {
             proof: RelayProof::None,
             was_proven: false,
             usage: None,
-            tap_away_since: None,
+            tap_lost_at: None,
             is_left: false,
             is_told_lost: false,
             nudged_at: now,
@@ -298,9 +293,10 @@ impl Relays {
             watched.proof = said.map_or(RelayProof::None, |(_, proof)| proof);
             watched.was_proven |= watched.proof == RelayProof::Carries;
             if watched.choice == RelayChoice::Last && watched.proof == RelayProof::None {
-                watched.tap_away_since.get_or_insert(now);
+                // This is enough for a restart of the edge, during which phones lack connections.
+                watched.tap_lost_at.get_or_insert(now + 2 * advice.timeout());
             } else {
-                watched.tap_away_since = None;
+                watched.tap_lost_at = None;
             }
         }
         let mut labels = Vec::new();
@@ -333,13 +329,14 @@ impl Relays {
         self.all[relay].proof == RelayProof::Fails && self.has_usable()
     }
 
-    /// Whether the tap of a relay stays away, while a new session would go to a relay with one.
-    fn has_lost_tap(&self, now: Instant, relay: usize) -> bool {
-        let is_better = |other: &Watched| {
-            other.choice < RelayChoice::Last && other.is_usable() && other.shunned_until.is_none()
-        };
-        self.all[relay].tap_away_since.is_some_and(|since| now.since(since) >= TAP_AWAY_MAX)
-            && self.all.iter().any(is_better)
+    /// Whether a new session for the parties of an order would find a relay without any fault.
+    fn has_better(&self, order: &Order) -> bool {
+        self.all.iter().any(|other| {
+            other.choice < RelayChoice::Last
+                && other.is_usable()
+                && other.shunned_until.is_none()
+                && !order.avoids.contains(&other.relay.name)
+        })
     }
 
     fn has_usable(&self) -> bool {
@@ -374,20 +371,16 @@ impl Relays {
             return true;
         }
         let needs_tap = matches!(order.task, Task::Digits { .. } | Task::Record { .. });
-        if needs_tap && self.has_lost_tap(now, relay) {
+        let has_lost_tap = watched.tap_lost_at.is_some_and(|at| at <= now);
+        let is_avoided = order.task == Task::Check && order.avoids.contains(&watched.relay.name);
+        if (is_avoided || needs_tap && has_lost_tap) && self.has_better(order) {
             return true;
         }
         if watched.proof != RelayProof::Carries || order.relay.is_empty() {
             return self.is_given_up(now, relay);
         }
         // The sound goes on, so the call moves only for what a caller would wait for in vain.
-        let must_move = match order.task {
-            Task::Check | Task::Count => false,
-            Task::Offer { .. } | Task::Answer { .. } | Task::Meet { .. } | Task::Greet { .. } => {
-                true
-            }
-            _ => now.since(watched.since) >= HICCUP_MAX,
-        };
+        let must_move = !matches!(order.task, Task::Check | Task::Count);
         must_move && watched.is_dead() && self.has_usable()
     }
 
@@ -432,6 +425,7 @@ impl Relays {
             return Errand { left: named.into_iter().collect(), begins: false, failed: Vec::new() };
         }
         let mut left = self.ranked_for(order.call());
+        left.sort_by_key(|relay| order.avoids.contains(&self.all[*relay].relay.name));
         left.reverse();
         Errand { left, begins: true, failed: Vec::new() }
     }

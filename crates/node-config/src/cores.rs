@@ -621,10 +621,14 @@ pub fn fitness(config: &Config, incarnation: u64) -> Option<balancer::fitness::C
         return None;
     }
     let probation_ms = config.balancer.as_ref().map_or(0, |balancer| balancer.healthy_after_ms);
+    let me = section.probers.iter().position(|prober| prober.name == section.host)?;
+    let failover_after = config.site.failover_after_ms.map(Duration::from_millis);
     Some(balancer::fitness::Config {
+        failover_after: failover_after.unwrap_or(balancer::FAILOVER_AFTER),
+        sip: sip_source(config, me, section.probers[me].public),
         members: section.probers.iter().map(member).collect(),
         further: section.further.iter().map(member).collect(),
-        me: section.probers.iter().position(|prober| prober.name == section.host)?,
+        me,
         incarnation,
         secret: secret(config),
         shares_address: section.shares_address,
@@ -633,6 +637,15 @@ pub fn fitness(config: &Config, incarnation: u64) -> Option<balancer::fitness::C
         has_listeners: !config.listener.is_empty(),
         probation: Duration::from_millis(probation_ms),
     })
+}
+
+/// Where peers see the SIP of an edge come from. Behind NAT, no socket has that address.
+fn sip_source(config: &Config, edge: usize, beacons: SocketAddr) -> SocketAddr {
+    let fixed = fixed_edges(config).into_iter().nth(edge);
+    let mut own = fixed.into_iter().flat_map(|edge| edge.public);
+    let Edge { host, port } = own_edge(config);
+    let shared = SocketAddr::new(host.ip().unwrap_or(beacons.ip()), port);
+    own.find(|address| address.is_ipv4() == beacons.is_ipv4()).unwrap_or(shared)
 }
 
 /// The IP versions that SIP of this process can be sent by.
@@ -672,8 +685,6 @@ pub fn balancer(config: &Config, balancer: &Balancer) -> balancer::Config {
         let (host, port) = crate::sections::listeners::host_and_port(text)?;
         Some(edge::OwnName::new(ours(config), crate::sections::listeners::in_uri(host), port))
     });
-    let Edge { host, port } = own_edge(config);
-    core.common_name = Some(edge::OwnName::new(ours(config), host.to_string(), port));
     core.aims_drills = config.member.is_some();
     core.ping_every = Duration::from_millis(balancer.ping_ms);
     core.down_after = Duration::from_millis(balancer.down_after_ms);

@@ -2,12 +2,15 @@
 
 use std::net::{IpAddr, SocketAddr};
 
+use bytes::Bytes;
 use edge::Remote;
-use vocab::Instant;
+use edge::scan::{Kind, Scan, lines_called, parameter};
+use vocab::{Instant, Token, TokenKind};
 
-use super::line_check::LineCheck;
 use super::{Balancer, Input};
-use crate::fitness::{Advice, EdgeUse, Fitness, RelayChoice, RelayProof, Traffic};
+use crate::fitness::{
+    Advice, EdgeUse, Fitness, RelayChoice, RelayProof, Seen, Traffic, is_of_edge, is_refusal,
+};
 use crate::{Planted, health};
 
 /// Connections that one consultation closes, so that the handshakes at the other edge are spread.
@@ -17,7 +20,10 @@ const SENT_AWAY_AT_ONCE: usize = 500;
 #[derive(Debug, Default)]
 pub(super) struct Consulted {
     traffic: Traffic,
-    line_check: LineCheck,
+    /// What the datagrams since the last consultation have shown of their parties.
+    seen: Vec<(Instant, SocketAddr, Seen)>,
+    /// The responses to requests of either edge since then.
+    responses: Vec<(Instant, SocketAddr, Bytes)>,
     /// The public address of this host. SIP from there, as of a drill, has passed no router.
     own_ip: Option<IpAddr>,
     /// What the pings pass on to the sites.
@@ -33,15 +39,52 @@ pub(super) struct Consulted {
 
 impl Consulted {
     /// Notes a message from outside. A connection says nothing of where the address is now.
-    pub(super) fn note_sip(&mut self, now: Instant, source: Remote, is_response: bool) {
-        if source.transport.is_stream() || self.own_ip == Some(source.addr.ip()) {
+    pub(super) fn note_sip(
+        &mut self,
+        now: Instant,
+        source: Remote,
+        bytes: &Bytes,
+        scan: &Scan<'_>,
+        token: Option<Token>,
+    ) {
+        if source.transport.is_stream() || !self.is_party(source.addr) {
             return;
         }
         self.traffic.sip_at = Some(now);
-        if is_response {
-            self.traffic.response_at = Some(now);
-            self.line_check.note_response(source.addr);
+        let (Kind::Response, Some(token)) = (scan.kind, token) else { return };
+        self.traffic.response_at = Some(now);
+        if is_of_edge(&token) {
+            return self.responses.push((now, source.addr, bytes.clone()));
         }
+        let seen = if token.kind == TokenKind::Probe {
+            Seen::TrunkPong
+        } else if is_refusal(bytes) {
+            Seen::Refusal
+        } else if scan.cseq.is_some_and(|cseq| cseq == b"1 OPTIONS") {
+            Seen::PhonePong
+        } else {
+            Seen::Response
+        };
+        self.seen.push((now, source.addr, seen));
+    }
+
+    /// Notes a datagram of a site, if its receiver has to answer at once (RFC 3261 §17.2.1).
+    pub(super) fn note_sent(&mut self, now: Instant, to: SocketAddr, bytes: &[u8]) {
+        if !self.is_party(to) {
+            return;
+        }
+        if bytes.starts_with(b"INVITE ") {
+            self.seen.push((now, to, Seen::Invite));
+        } else if bytes.starts_with(b"OPTIONS ") {
+            let via = lines_called(bytes, b"via", b"v").next().unwrap_or_default();
+            let leads_away = parameter(via, b"maddr").is_some();
+            self.seen.push((now, to, if leads_away { Seen::SecondFlowProbe } else { Seen::Ping }));
+        }
+    }
+
+    /// Nothing is noted outside a deployment, where no consultation would take it.
+    fn is_party(&self, address: SocketAddr) -> bool {
+        self.own_ip.is_some_and(|own| own != address.ip())
     }
 }
 
@@ -54,6 +97,12 @@ impl Balancer {
         // The balancer must notice its own pause before it reports which engines answer.
         self.handle_input(now, Input::Wake);
         self.observe_traffic(now);
+        for (at, party, seen) in self.consulted.seen.drain(..) {
+            fitness.note_party(at, party, seen);
+        }
+        for (at, party, bytes) in self.consulted.responses.drain(..) {
+            fitness.take_response(at, party, &bytes);
+        }
         fitness.tick(now, self.consulted.traffic.clone());
 
         let peer = fitness.peer_traffic();
@@ -62,6 +111,7 @@ impl Balancer {
         self.consulted.may_move = self.consulted.peer_serves && fitness.config().shares_address;
         self.consulted.may_lack_policy = peer.is_none() && !fitness.config().shares_address;
         self.consulted.advice = self.with_planted(fitness.advice());
+        self.consulted.advice.is_isolated = fitness.is_isolated(self.outside_at);
         self.judge(now, health::Input::ServedElsewhere(fitness.served_elsewhere()));
         if let Some(policy) = peer.and_then(|peer| peer.policy.clone()) {
             self.handle_input(now, Input::Peer(policy));
@@ -69,20 +119,10 @@ impl Balancer {
         if fitness.has_handed_over() {
             self.edge.send_away(now, SENT_AWAY_AT_ONCE);
         }
-        self.check_line(now, fitness);
-        self.drain_edge(now);
-    }
-
-    fn check_line(&mut self, now: Instant, fitness: &Fitness) {
-        let Some(unproven_for) = fitness.own_address_unproven_for() else { return };
-        let name = self.config.own_name.as_ref().or(self.config.common_name.as_ref());
-        let Some(own_name) = name.cloned() else { return };
-        let site = fitness.config().own().site;
-        for peer in self.consulted.line_check.take_due(now, unproven_for) {
-            let request =
-                self.consulted.line_check.request(peer, site, &own_name, &self.config.secret);
-            self.send_outside(peer, request);
+        for (party, request) in fitness.take_requests() {
+            self.send_outside(party, request);
         }
+        self.drain_edge(now);
     }
 
     fn observe_traffic(&mut self, now: Instant) {

@@ -1,11 +1,15 @@
 //! What an edge tells the sites in its pings: which edge to send through, and which relay to use.
 
 use std::net::SocketAddr;
+use std::time::Duration;
 
 use wire::{choice, message};
 
-use super::line::State;
-use super::{EDGES, Fitness, peer_of};
+use super::line::{LOSSY_PERCENT, State};
+use super::{EDGES, Fitness, Times, peer_of};
+
+/// The advice names so many trunks that a host is cut from, so that a ping fits one packet.
+const CUT_TRUNKS_MAX: usize = 32;
 
 message! {
     /// The advice about all hosts with an edge or a relay. It is empty outside a deployment.
@@ -15,6 +19,12 @@ message! {
         pub hosts: Vec<HostAdvice> = 1,
         /// One entry for each further host with a relay.
         pub further: Vec<RelayAdvice> = 2,
+        /// The other host is confirmed to be gone, so the sites need not doubt.
+        pub is_survivor: bool = 3,
+        /// Nobody hears this host, so its site is to begin nothing by itself.
+        pub is_isolated: bool = 4,
+        /// A site that has had no ping for so long gives the edge up. An older edge leaves it zero.
+        pub valid_for: Duration = 5,
     }
 }
 
@@ -47,6 +57,10 @@ message! {
         pub relay_choice: RelayChoice = 5,
         /// Whether running calls stay at the relay.
         pub relay_proof: RelayProof = 6,
+        /// The trunks whose calls are to use the other host's edge and relay.
+        pub cut_trunks: Vec<SocketAddr> = 7,
+        /// Whoever has a way through the other edge is to take it, while the rest stay at this one.
+        pub is_left: bool = 8,
     }
 }
 
@@ -95,6 +109,12 @@ choice! {
 }
 
 impl Advice {
+    /// For how long the edge and this advice count without a further ping.
+    #[must_use]
+    pub fn timeout(&self) -> Duration {
+        if self.valid_for.is_zero() { Times::default().down } else { self.valid_for }
+    }
+
     /// What is said of the relay that has this name.
     #[must_use]
     pub fn on_relay(&self, name: &str) -> Option<(RelayChoice, RelayProof)> {
@@ -111,6 +131,9 @@ impl Fitness {
         Advice {
             hosts: EDGES.into_iter().filter_map(|edge| self.advice_on(edge)).collect(),
             further: self.further_advice(),
+            is_survivor: self.is_confirmed_survivor(),
+            is_isolated: false,
+            valid_for: self.times.down,
         }
     }
 
@@ -130,13 +153,35 @@ impl Fitness {
             edge_use: self.edge_use(edge),
             relay_choice: self.relay_choice(edge),
             relay_proof: self.relay_proof(edge),
+            cut_trunks: self.cut_trunks(edge),
+            is_left: !self.config.shares_address
+                && (self.has_lost_parties(edge) || self.is_relieved_of_loss(edge)),
         })
+    }
+
+    pub(super) fn cut_trunks(&self, member: usize) -> Vec<SocketAddr> {
+        if !EDGES.contains(&member) || !self.can_take_parties(peer_of(member)) {
+            return Vec::new();
+        }
+        self.parties.cut_trunks(member == self.config.me).take(CUT_TRUNKS_MAX).collect()
+    }
+
+    fn can_take_parties(&self, edge: usize) -> bool {
+        self.heard(edge).is_some_and(|report| !report.parts.is_cut_from_parties)
+            && self.lines[edge].state != State::Down
+    }
+
+    /// Whether the parties that an edge misses answer its peer.
+    fn has_lost_parties(&self, edge: usize) -> bool {
+        self.heard(edge).is_some_and(|report| report.parts.is_cut_from_parties)
+            && self.can_take_parties(peer_of(edge))
     }
 
     fn edge_use(&self, edge: usize) -> EdgeUse {
         match self.lines[edge].state {
             State::Down => EdgeUse::Nothing,
             _ if self.holder() == Some(peer_of(edge)) => EdgeUse::Connections,
+            _ if self.has_lost_parties(edge) => EdgeUse::Flows,
             State::Late | State::Lossy => EdgeUse::Flows,
             State::Unproven | State::Fit | State::Recovering { .. } => EdgeUse::All,
         }
@@ -148,6 +193,9 @@ impl Fitness {
         // The tap runs in the edge's process, and falls silent with it.
         let is_suspect = self.heard(edge).is_none()
             || report.parts.drains
+ || self.has_lost_parties(edge)
+ // Each order to the far relay would wait for TCP.
+ || edge != self.config.me && self.link_loss_percent() >= LOSSY_PERCENT
             || report.parts.tap == Some(false)
             || report.parts.relay == Some(false)
             || !matches!(self.lines[edge].state, State::Unproven | State::Fit);
@@ -166,15 +214,13 @@ impl Fitness {
     }
 
     pub(super) fn relay_proof(&self, edge: usize) -> RelayProof {
-        // A host that is cut off must not move calls to itself: its re-INVITEs would wait in the
-        // buffers of connections, and reach the phones when the other site has taken over.
-        let report = if self.seems_cut_off() { self.report(edge) } else { self.heard(edge) };
-        if report.is_some_and(|report| report.parts.drains) {
+        let report = if self.keeps_silent_relays() { self.report(edge) } else { self.heard(edge) };
+        if report.is_some_and(|report| report.parts.drains) || self.has_lost_parties(edge) {
             return RelayProof::Fails;
         }
         let answers = report.and_then(|report| report.parts.relay);
         match (self.lines[edge].state, answers) {
-            (State::Lossy, Some(true)) if !self.can_be_relieved(edge) => RelayProof::Carries,
+            (State::Lossy, Some(true)) if !self.is_relieved_of_loss(edge) => RelayProof::Carries,
             (State::Down | State::Lossy, _) | (_, Some(false)) => RelayProof::Fails,
             (State::Unproven, _) | (_, None) => RelayProof::None,
             (State::Fit | State::Late | State::Recovering { .. }, Some(true)) => {

@@ -16,6 +16,7 @@ use wire::{Clock, Frame, List, Message, Reader, Writer, message};
 
 use super::Path;
 use super::mover::Stance;
+use super::party_path::PathReport;
 use crate::policy::{Failover, Fence, Policy, Routes};
 
 /// One datagram from a member to another.
@@ -29,6 +30,8 @@ pub(super) struct Beacon {
     pub(super) relayed: Vec<Report>,
     /// What one edge tells the other of the further hosts.
     pub(super) sightings: Vec<Sighting>,
+    /// What one edge tells the other of its paths to trunks and phones.
+    pub(super) paths: Vec<PathReport>,
 }
 
 message! {
@@ -38,6 +41,7 @@ message! {
         report: Report = 3,
         relayed: Vec<Report> = 4,
         sightings: Vec<Sighting> = 9,
+        paths: Vec<PathReport> = 10,
     }
 }
 
@@ -139,12 +143,19 @@ pub(super) struct Parts {
     pub(super) leads: bool,
     /// The edge has had no reason to yield for the time of probation.
     pub(super) is_steady: bool,
-    /// No SIP has arrived since the edge last claimed the address in vain.
+    /// No SIP has arrived since the edge last claimed the address in vain, or it is cut from its
+    /// parties.
     pub(super) misses_sip: bool,
     /// A drill has asked the edge to yield.
     pub(super) stands_back: bool,
     /// The relay is about to stop, and the other one can take its calls.
     pub(super) drains: bool,
+    /// When a phone or a carrier last answered this host.
+    pub(super) answered_at: Option<Instant>,
+    /// No request to a party since that answer is overdue.
+    pub(super) is_answered: bool,
+    /// The phones, or all carriers of a moving address, answer only the peer edge.
+    pub(super) is_cut_from_parties: bool,
 }
 
 message! {
@@ -156,6 +167,9 @@ message! {
         is_steady: bool = 5,
         misses_sip: bool = 6,
         stands_back: bool = 7,
+        answered_at: Option<Instant> = 8,
+        is_answered: bool = 9,
+        is_cut_from_parties: bool = 10,
         drains: bool = 14,
         knows_lines: bool = 15,
     }

@@ -9,13 +9,13 @@ use std::time::Duration;
 use vocab::Instant;
 
 use super::beacon::{Sighting, Signed as _, Stamp};
-use super::line::{CLEAN_PERCENT, DOWN_AFTER, LATE_AFTER, LOSSY_PERCENT, State};
+use super::line::{CLEAN_PERCENT, LOSSY_PERCENT, State};
 use super::neighbour::Arrivals;
 use super::responder::{Echo, Probe};
-use super::table::{CUT_AFTER, grade_of};
+use super::table::grade_of;
 use super::{
-    ECHO_WITHIN, EDGES, Fitness, Grade, Member, Output, Path, RelayAdvice, RelayChoice, RelayProof,
-    Row, SILENT_AFTER, peer_of,
+    EDGES, Fitness, Grade, Member, Output, Path, RelayAdvice, RelayChoice, RelayProof, Row, Times,
+    peer_of,
 };
 
 #[derive(Debug)]
@@ -88,8 +88,8 @@ impl Host {
         self.public.reception().at.max(self.private.reception().at)
     }
 
-    fn judge(&mut self, now: Instant, probers: Probers, probation: Duration) {
-        let is_fresh = |at: Option<Instant>| at.is_some_and(|at| now.since(at) < LATE_AFTER);
+    fn judge(&mut self, now: Instant, probers: Probers, times: &Times, probation: Duration) {
+        let is_fresh = |at: Option<Instant>| at.is_some_and(|at| now.since(at) < times.late);
         let echoed_at = self.public.reception().at;
         self.sighted_at = self.sighted_at.max(echoed_at.min(probers.own_at));
         self.proven_at = self.proven_at.max(self.sighted_at);
@@ -102,13 +102,13 @@ impl Host {
         let is_measured = probers.is_clean && is_fresh(echoed_at);
         let loss = if is_measured { loss_each_way(&self.public) } else { 0 };
         self.line = match self.line {
-            _ if lag >= DOWN_AFTER => State::Down,
+            _ if lag >= times.down => State::Down,
             State::Unproven | State::Down if !is_fresh(self.proven_at) => self.line,
             _ if loss >= LOSSY_PERCENT => State::Lossy,
             State::Lossy if loss > CLEAN_PERCENT => State::Lossy,
             State::Down | State::Lossy => State::Recovering { since: now },
             State::Recovering { since } if now.since(since) < probation => self.line,
-            _ if lag >= LATE_AFTER => State::Late,
+            _ if lag >= times.late => State::Late,
             State::Unproven | State::Fit | State::Late | State::Recovering { .. } => State::Fit,
         };
     }
@@ -141,7 +141,7 @@ impl Fitness {
             if self.awake_at == now {
                 host.provable_since = now;
             }
-            host.judge(now, probers, self.config.probation);
+            host.judge(now, probers, &self.times, self.config.probation);
             let Member { name, public, private, .. } = &host.member;
             let stamp = Stamp { incarnation: self.own.incarnation, nanos: now.0 };
             let probe = Probe { to: name.clone(), stamp, number: self.own.number, has_relief };
@@ -167,9 +167,7 @@ impl Fitness {
 
     pub(super) fn take_echo(&mut self, now: Instant, path: Path, echo: &Echo) {
         let Probe { to, stamp, number, .. } = &echo.probe;
-        if stamp.incarnation != self.own.incarnation
-            || now.since(Instant(stamp.nanos)) >= ECHO_WITHIN
-        {
+        if !self.is_recent(now, *stamp) {
             return;
         }
         let Some(host) = self.further.all.iter_mut().find(|it| it.member.name == *to) else {
@@ -186,7 +184,7 @@ impl Fitness {
 
     /// The echo of a host that is not silent.
     fn echo_of<'a>(&self, host: &'a Host) -> Option<&'a Echo> {
-        if self.is_within(host.heard_at(), SILENT_AFTER) { host.echo.as_ref() } else { None }
+        if self.is_within(host.heard_at(), self.times.silent) { host.echo.as_ref() } else { None }
     }
 
     pub(super) fn further_advice(&self) -> Vec<RelayAdvice> {
@@ -195,7 +193,7 @@ impl Fitness {
 
     fn advice_on_further(&self, host: &Host) -> RelayAdvice {
         // An edge that is cut off must not move calls to itself.
-        let echo = if self.seems_cut_off() { host.echo.as_ref() } else { self.echo_of(host) };
+        let echo = if self.keeps_silent_relays() { host.echo.as_ref() } else { self.echo_of(host) };
         let serves = echo.and_then(|echo| Some(echo.relay? && !echo.drains));
         let proof = match (host.line, serves) {
             (State::Down | State::Lossy, _) | (_, Some(false)) => RelayProof::Fails,
@@ -225,7 +223,7 @@ impl Fitness {
         };
         // One edge cannot tell which end of a link has failed.
         let link = match host.private.reception().at {
-            at if self.is_within(at, CUT_AFTER) => Grade::Fit,
+            at if self.is_within(at, self.times.gone) => Grade::Fit,
             Some(_) if echo.is_some() => Grade::Suspect,
             Some(_) | None => Grade::Unknown,
         };
@@ -239,6 +237,7 @@ impl Fitness {
             is_heard: echo.is_some(),
             holds_address: false,
             misses_sip: false,
+            cut_trunks: Vec::new(),
             line,
             link,
             calls: Grade::Unknown,

@@ -5,27 +5,10 @@
 //! the address, whoever claims it.
 
 use std::cmp::Ordering;
-use std::time::Duration;
-
-use vocab::SiteId;
 
 use super::beacon::{Report, Traffic};
-use super::line::{LATE_AFTER, State};
-use super::{EDGES, Fitness, Path, SILENT_AFTER, lags, peer_of};
-
-/// An edge that no engine has served for so long yields even to one that it does not hear.
-const NO_ENGINE_FOR: Duration = Duration::from_secs(2);
-/// While the other edge is silent, SIP of this age shows that the address is here. An edge that is
-/// cut off has no such SIP by the time that it finds the other site dead.
-const HOLDS_FOR: Duration = Duration::from_millis(500);
-/// BFD and the host's service report a cut line within this time.
-const BGP_FAILS_WITHIN: Duration = Duration::from_secs(2);
-/// A witness's report about the sites counts for so long with the slowest default timers.
-const REPORT_VALID_FOR: Duration = Duration::from_secs(5);
-/// A witness probes the moving address each second at least, so this silence is a fault.
-const NO_SIP_FOR: Duration = Duration::from_millis(2_500);
-/// Only the address itself can show that SIP arrives again, and each try may cost such a silence.
-const NO_SIP_REMEMBERED_FOR: Duration = Duration::from_secs(600);
+use super::line::{CLEAN_PERCENT, State};
+use super::{EDGES, Fitness, Path, lags, peer_of};
 
 /// What an edge's host is to tell its router.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,7 +28,7 @@ pub enum Shortfall {
     Drill,
     /// Its public line loses packets.
     Loss,
-    /// No SIP arrived while it had the address, although beacons did.
+    /// Beacons pass its line, but the SIP of its phones or of the moving address does not.
     NoSip,
     /// Its host has no BGP session.
     NoBgp,
@@ -63,7 +46,7 @@ impl Fitness {
         // An edge that is not heard may be fitter. Of two that miss all engines, as in an overload,
         // the one that has the address keeps it.
         let may_be_worse =
-            !self.is_within(engine_at, NO_ENGINE_FOR) && self.peer_traffic().is_none();
+            !self.is_within(engine_at, self.times.gone) && self.peer_traffic().is_none();
         if engine_at.is_none() {
             Announce::Nothing
         } else if self.own.parts.leads && !may_be_worse {
@@ -89,13 +72,13 @@ impl Fitness {
             report.traffic.served_at.map(|at| at.max(self.apart_at).max(self.unserved_at));
         if line == State::Down {
             Some(Shortfall::NoLine)
-        } else if lags(served_at, peer_served_at.min(Some(report.at)), LATE_AFTER) {
+        } else if lags(served_at, peer_served_at.min(Some(report.at)), self.times.late) {
             Some(Shortfall::NoSite)
         } else if report.parts.bgp == Some(false) {
             Some(Shortfall::NoBgp)
         } else if report.parts.misses_sip {
             Some(Shortfall::NoSip)
-        } else if line == State::Lossy && self.can_be_relieved(edge) {
+        } else if self.is_relieved_of_loss(edge) {
             Some(Shortfall::Loss)
         } else if report.parts.stands_back {
             Some(Shortfall::Drill)
@@ -113,6 +96,14 @@ impl Fitness {
         own.traffic.serving().iter().all(|site| peer.traffic.reached.contains(site))
     }
 
+    /// Whether the calls of an edge with a lossy line fare better through the other edge. They
+    /// do not if the link between the two loses packets as well.
+    pub(super) fn is_relieved_of_loss(&self, edge: usize) -> bool {
+        self.lines[edge].state == State::Lossy
+            && self.can_be_relieved(edge)
+            && self.link_loss_percent() <= CLEAN_PERCENT
+    }
+
     pub(super) fn judge_lead(&mut self) {
         let me = self.config.me;
         let led = self.own.parts.leads;
@@ -123,7 +114,7 @@ impl Fitness {
         self.judge_sip();
         self.own.parts.leads = match self.heard(peer_of(me)) {
             Some(peer) => self.leads_beside(peer),
-            None if self.is_within(Some(self.awake_at), SILENT_AFTER) => led,
+            None if self.is_within(Some(self.awake_at), self.times.silent) => led,
             None => self.has_outlived_peer(),
         };
         let is_cut_off = self.others().all(|other| self.heard(other).is_none());
@@ -141,7 +132,7 @@ impl Fitness {
         let now = self.own.at;
         let me = self.config.me;
         let is_well = |edge| self.heard(edge).is_some() && self.shortfall(edge).is_none();
-        let is_probing = |it| self.is_within(self.exchange(me, it, Path::Public), LATE_AFTER);
+        let is_probing = |it| self.is_within(self.exchange(me, it, Path::Public), self.times.late);
         // Beside SIP from phones alone, a silence would mean nothing.
         let expects_sip = self.config.shares_address
             && self.own.traffic.was_probed
@@ -154,12 +145,14 @@ impl Fitness {
         }
         let own_at = self.own.traffic.sip_at;
         let anywhere_at = own_at.max(self.peer_traffic().and_then(|peer| peer.sip_at));
-        let is_silent = !self.is_within(anywhere_at.max(Some(self.expects_sip_since)), NO_SIP_FOR);
+        let is_silent =
+            !self.is_within(anywhere_at.max(Some(self.expects_sip_since)), self.times.settled);
         if is_silent && anywhere_at > self.missed_sip_at {
             self.missed_sip_at = Some(now);
         }
         self.own.parts.misses_sip = self.missed_sip_at > own_at
-            && self.is_within(self.missed_sip_at, NO_SIP_REMEMBERED_FOR);
+            && self.is_within(self.missed_sip_at, super::REMEMBERED_FOR)
+            || self.own.parts.is_cut_from_parties;
     }
 
     /// Both edges come to opposite results from the same two reports.
@@ -190,15 +183,6 @@ impl Fitness {
             && second.traffic.reached.iter().all(|site| first.traffic.reached.contains(site))
     }
 
-    /// Whether anybody has reached this edge since the other one fell silent. Otherwise this edge
-    /// may be the one that is cut off, or may have started without its link.
-    pub(super) fn has_outlived_peer(&self) -> bool {
-        let me = self.config.me;
-        let silent_since = self.report(peer_of(me)).map(|report| report.at);
-        let beacon_at = self.proof_by_beacon(me);
-        lags(silent_since, beacon_at.max(self.own.traffic.sip_at), SILENT_AFTER / 2)
-    }
-
     /// The edge at which the SIP for the moving address arrives; `None` if that is not clear.
     pub(super) fn holder(&self) -> Option<usize> {
         if !self.config.shares_address {
@@ -207,10 +191,12 @@ impl Fitness {
         let me = self.config.me;
         let own_at = self.own.traffic.sip_at;
         match self.heard(peer_of(me)).map(|peer| peer.traffic.sip_at) {
-            Some(peer_at) if lags(peer_at, own_at, LATE_AFTER) => Some(me),
-            Some(peer_at) if lags(own_at, peer_at, LATE_AFTER) => Some(peer_of(me)),
-            None if self.is_within(Some(self.awake_at), SILENT_AFTER) => None,
-            None if self.is_within(own_at, HOLDS_FOR) => Some(me),
+            Some(peer_at) if lags(peer_at, own_at, self.times.late) => Some(me),
+            Some(peer_at) if lags(own_at, peer_at, self.times.late) => Some(peer_of(me)),
+            None if self.is_within(Some(self.awake_at), self.times.silent) => None,
+            // An edge that is cut off has no such SIP by the time that it finds the other site
+            // dead.
+            None if self.is_within(own_at, self.times.late) => Some(me),
             Some(_) | None => None,
         }
     }
@@ -222,50 +208,8 @@ impl Fitness {
             && self.holder() == Some(peer_of(self.config.me))
     }
 
-    /// Whether this host has more likely lost all its paths than the other edge's host its life.
-    pub(super) fn seems_cut_off(&self) -> bool {
-        let Some(peer) = self.report(peer_of(self.config.me)) else { return false };
-        if self.others().any(|other| self.heard(other).is_some()) || self.has_outlived_peer() {
-            return false;
-        }
-        let witness_at = self.witnesses().filter_map(|it| self.report(it)).map(|it| it.at).max();
-        let has_lost_all_at_once = !lags(witness_at, Some(peer.at), SILENT_AFTER);
-        match self.own.parts.bgp {
-            Some(false) => true,
-            Some(true) => has_lost_all_at_once && self.is_within(Some(peer.at), BGP_FAILS_WITHIN),
-            None => has_lost_all_at_once,
-        }
-    }
-
     /// What the balancer of the other edge observes, unless that edge is silent.
     pub(crate) fn peer_traffic(&self) -> Option<&Traffic> {
         self.heard(peer_of(self.config.me)).map(|report| &report.traffic)
-    }
-
-    /// The sites that phones may be using through the other edge; `None` if nobody can tell. This
-    /// edge must not give such a site up.
-    pub(crate) fn served_elsewhere(&self) -> Option<Vec<SiteId>> {
-        let me = self.config.me;
-        // A holder without a site is about to yield, and must not undo the other edge's takeover.
-        let is_outdone = self.own.traffic.reached.is_empty()
-            && self.peer_traffic().is_some_and(|peer| !peer.serving().is_empty());
-        let is_fittest = self.yields().is_none() && !is_outdone;
-        // The address cannot go to a fitter edge whose host has no BGP session.
-        let keeps_address = is_fittest || self.shortfall(peer_of(me)) == Some(Shortfall::NoBgp);
-        if self.holder() == Some(me) && keeps_address {
-            return Some(Vec::new());
-        }
-        if self.is_last_with_own_address() {
-            return Some(Vec::new());
-        }
-        let peer = self.report(peer_of(me))?;
-        // An edge that has just been cut off still has a witness's report from before the cut.
-        let may_be_misled = !self.config.shares_address
-            && !self.has_outlived_peer()
-            && self.is_within(Some(peer.at), REPORT_VALID_FOR);
-        if may_be_misled {
-            return Some(peer.traffic.serving());
-        }
-        self.peer_traffic().map(Traffic::serving)
     }
 }

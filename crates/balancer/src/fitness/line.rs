@@ -4,7 +4,7 @@
 //!   Unproven ── a proof ──► Fit ◄──── for `probation` ──── Recovering
 //!                           │ ▲                              ▲     ▲
 //!                      lags ▼ │ a proof              a proof │     │ the loss ends
-//!                           Late ── lags for `DOWN_AFTER` ─► Down  Lossy ◄── loses packets
+//!                           Late ── lags for `down` ───────► Down  Lossy ◄── loses packets
 //! ```
 //! A *proof* is an exchange of beacons with another host. A line *lags* by the time from its last
 //! proof to the last proof of the other edge. So no line lags when the probers fall silent, or when
@@ -14,12 +14,8 @@ use std::time::Duration;
 
 use vocab::Instant;
 
-use super::{EDGES, Fitness, Path, SILENT_AFTER, lags, peer_of};
+use super::{EDGES, Fitness, Path, lags, peer_of};
 
-/// New calls avoid a line that lags by so much.
-pub(super) const LATE_AFTER: Duration = Duration::from_millis(600);
-/// Running calls leave a line that lags by so much.
-pub(super) const DOWN_AFTER: Duration = Duration::from_secs(1);
 /// Speech is choppy from this loss on.
 pub(super) const LOSSY_PERCENT: u8 = 8;
 /// A line with at most this loss is worth a move from a lossy one.
@@ -50,25 +46,25 @@ pub(super) struct Line {
 
 impl Fitness {
     pub(super) fn judge_lines(&mut self) {
-        let is_heard = |edge| self.is_within(self.report(edge).map(|it| it.at), LATE_AFTER);
+        let is_heard = |edge| self.is_within(self.report(edge).map(|it| it.at), self.times.late);
         if self.awake_at == self.own.at || !EDGES.into_iter().all(is_heard) {
             self.apart_at = self.own.at;
         }
         let arrivals = EDGES.map(|edge| self.arrival(edge, peer_of(edge), Path::Public));
-        if !arrivals.into_iter().any(|at| self.is_within(at, LATE_AFTER)) {
+        if !arrivals.into_iter().any(|at| self.is_within(at, self.times.late)) {
             self.parted_at = self.own.at;
         }
         // A line that failed before this process started must not pass for one that never worked.
         let peer = self.report(peer_of(self.config.me));
         if peer.is_some_and(|report| report.parts.knows_lines) {
             for line in &mut self.lines {
-                line.proven_at.get_or_insert(self.started_at - DOWN_AFTER);
+                line.proven_at.get_or_insert(self.started_at - self.times.down);
             }
         }
         for edge in EDGES {
             let proof = self.proof(edge);
             let line = &mut self.lines[edge];
-            if lags(line.proven_at, proof, DOWN_AFTER) {
+            if lags(line.proven_at, proof, self.times.down) {
                 line.proven_again_at = self.own.at;
             }
             line.proven_at = line.proven_at.max(proof);
@@ -83,12 +79,12 @@ impl Fitness {
         let now = self.own.at;
         let Line { state, proven_at, .. } = self.lines[edge];
         let lag = self.lag(edge);
-        let is_proven = lag < LATE_AFTER && self.is_within(proven_at, LATE_AFTER);
+        let is_proven = lag < self.times.late && self.is_within(proven_at, self.times.late);
         let loss = self.loss_percent(edge, Path::Public);
         let is_peer_clean =
             self.loss_percent(peer_of(edge), Path::Public).is_some_and(|it| it <= CLEAN_PERCENT);
         match state {
-            _ if lag >= DOWN_AFTER || self.has_lost_router(edge) => State::Down,
+            _ if lag >= self.times.down || self.has_lost_router(edge) => State::Down,
             State::Down if is_proven => State::Recovering { since: now },
             State::Down if proven_at.is_none() => State::Unproven,
             State::Down => State::Down,
@@ -98,22 +94,9 @@ impl Fitness {
             State::Recovering { since } if now.since(since) < self.config.probation => state,
             State::Unproven if proven_at.is_none() => State::Unproven,
             State::Unproven | State::Late if proven_at < Some(self.started_at) => State::Late,
-            _ if lag >= LATE_AFTER => State::Late,
+            _ if lag >= self.times.late => State::Late,
             State::Unproven | State::Fit | State::Late | State::Recovering { .. } => State::Fit,
         }
-    }
-
-    /// For how long no beacon has passed the line of this edge, once that is suspicious. `None`
-    /// also for a moving address, unless both edges agree that its responses would arrive here.
-    pub(crate) fn own_address_unproven_for(&self) -> Option<Duration> {
-        let me = self.config.me;
-        let lasted = self.own.at.since(self.proof_by_beacon(me)?);
-        let is_holder =
-            self.holder() == Some(me) && !self.is_within(Some(self.apart_at), LATE_AFTER);
-        if self.config.shares_address && !is_holder || lasted < LATE_AFTER {
-            return None;
-        }
-        Some(lasted)
     }
 
     pub(super) fn proof_by_beacon(&self, edge: usize) -> Option<Instant> {
@@ -122,16 +105,30 @@ impl Fitness {
 
     /// When the line of an edge last carried packets in both directions.
     fn proof(&self, edge: usize) -> Option<Instant> {
-        let by_beacon = self.proof_by_beacon(edge);
+        self.proof_by_beacon(edge).max(self.proof_by_parties(edge))
+    }
+
+    /// When parties last proved a line on which the beacons between the edges have ceased.
+    ///
+    /// Beacons take the ports of RTP, so their loss alone is reason enough to leave a line. But
+    /// without a witness nobody knows whose line that is, and without the link a move costs calls.
+    fn proof_by_parties(&self, edge: usize) -> Option<Instant> {
+        let peer = peer_of(edge);
+        let parted_at = self.exchange(edge, peer, Path::Public)?;
         let has_witness = self.witnesses().any(|witness| {
             let exchanges = EDGES.map(|edge| self.exchange(edge, witness, Path::Public));
-            exchanges.into_iter().any(|at| self.is_within(at, SILENT_AFTER))
+            exchanges.into_iter().any(|at| self.is_within(at, self.times.silent))
         });
-        if has_witness || self.exchange(edge, peer_of(edge), Path::Public).is_none() {
-            return by_beacon;
+        let has_link = self.is_within(self.exchange(edge, peer, Path::Private), self.times.late);
+        if has_witness && has_link {
+            return None;
         }
-        // Two edges alone cannot tell whose line has parted them, but phones that answer one can.
-        by_beacon.max(self.report(edge)?.traffic.response_at)
+        let report = self.report(edge)?;
+        let answered_at = report.parts.answered_at.max(report.traffic.response_at);
+        let ceased_at =
+            self.proof_by_beacon(edge).filter(|at| report.at.since(*at) >= self.times.late);
+        let is_newer = lags(ceased_at.max(Some(parted_at)), answered_at, self.times.retry);
+        if report.parts.is_answered && is_newer { Some(report.at) } else { answered_at }
     }
 
     fn lag(&self, edge: usize) -> Duration {
@@ -148,7 +145,7 @@ impl Fitness {
         // tell that a line still receives but sends no more.
         let peer_sent_at = self.arrival(peer, edge, Path::Public).min(peer_proven_at);
         let sent_at = self.arrival(edge, peer, Path::Public).map(|at| at.max(self.parted_at));
-        let in_sending = behind(sent_at, peer_sent_at);
+        let in_sending = behind(sent_at.max(self.proof_by_parties(edge)), peer_sent_at);
         // When a fault of both lines ends, the second one gets its time to follow the first.
         in_both_ways.max(in_sending).min(report.at.since(self.lines[peer].proven_again_at))
     }
@@ -159,16 +156,26 @@ impl Fitness {
         let proven_at = self.lines[edge].proven_at.max(Some(self.apart_at));
         bgp(edge) == Some(false)
             && bgp(peer_of(edge)) == Some(true)
-            && !self.is_within(proven_at, DOWN_AFTER)
+            && !self.is_within(proven_at, self.times.down)
     }
 
     /// The loss between a member and the one that it reaches best, in the worse direction. `None`
     /// if it reaches nobody on that path.
     pub(super) fn loss_percent(&self, member: usize, path: Path) -> Option<u8> {
+        let is_reached =
+            |it: &usize| self.is_within(self.exchange(member, *it, path), self.times.down);
+        let reached = self.others_than(member).filter(is_reached);
+        reached.filter_map(|other| self.loss_between(member, other, path)).min()
+    }
+
+    /// The loss on the link between the two edges.
+    pub(super) fn link_loss_percent(&self) -> u8 {
+        self.loss_between(EDGES[0], EDGES[1], Path::Private).unwrap_or(0)
+    }
+
+    fn loss_between(&self, one: usize, other: usize, path: Path) -> Option<u8> {
         let loss =
             |from: usize, to| Some(self.report(to)?.hearing.get(from)?.on(path).loss_percent);
-        let is_reached = |it: &usize| self.is_within(self.exchange(member, *it, path), DOWN_AFTER);
-        let reached = self.others_than(member).filter(is_reached);
-        reached.filter_map(|other| loss(member, other).max(loss(other, member))).min()
+        loss(one, other).max(loss(other, one))
     }
 }

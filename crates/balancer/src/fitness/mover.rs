@@ -3,27 +3,20 @@
 //!
 //! An edge *claims* a run in its beacons. Each member *agrees* to one claim at a time, and a run
 //! needs a majority of the members from its beginning to its end. So two hosts never run at once
-//! while either hears anybody. An edge that hears nobody changes the DNS only if SIP still reaches
-//! it, and takes a floating address only if it has lost the others one after the other.
+//! while either hears anybody. An edge that hears nobody follows its [`Verdict`].
 
 use std::time::Duration;
 
 use vocab::Instant;
 use wire::message;
 
-use super::line::{DOWN_AFTER, LATE_AFTER, State};
-use super::{EDGES, Fitness, Path, SILENT_AFTER, lags, peer_of};
+use super::{EDGES, Fitness, Path, Verdict, lags, peer_of};
 
-/// An edge counts as gone after this silence, and a vote for its claim lapses.
-const GONE_AFTER: Duration = Duration::from_millis(1_500);
-/// A witness probes the floating address each second, so its holder has newer SIP than this.
-const HOLDS_FOR: Duration = Duration::from_millis(2_500);
-/// An address at which no SIP has arrived for so long is taken to be assigned to nobody.
-const NOWHERE_AFTER: Duration = Duration::from_secs(10);
-/// A peer that has answered within this time is expected to answer a check of the line too.
-const ANSWERS_FOR: Duration = Duration::from_mins(1);
 /// A run is ended after this time, and a provider gets as long again to carry it out.
 const MOVES_WITHIN: Duration = Duration::from_mins(1);
+/// The first run for a change of the DNS is ended after this time, because calls fail meanwhile. A
+/// program that is merely slow has the whole minute in its next run.
+const FIRST_UPDATE_WITHIN: Duration = Duration::from_secs(12);
 /// The pause after a failed run begins so, and doubles up to `DOUBLINGS_MAX` times.
 const PAUSE: Duration = Duration::from_secs(2);
 const DOUBLINGS_MAX: u32 = 5;
@@ -68,10 +61,6 @@ pub(super) struct Mover {
     /// Since when each edge has been fit without a break.
     fit_since: [Option<Instant>; 2],
     reviewed_at: Instant,
-    /// Since when SIP has been reaching this edge although all other members are gone.
-    reached_alone_since: Option<Instant>,
-    /// Since when a majority of the members has been in touch without the other edge.
-    outvotes_since: Option<Instant>,
     /// When the last run ended, if it failed.
     failed_at: Option<Instant>,
     /// The newest `ran_at` of either edge with its `published`, which outlast the other's restart.
@@ -114,10 +103,6 @@ impl Fitness {
 
     pub(super) fn judge_move(&mut self) {
         let now = self.own.at;
-        let since = self.mover.reached_alone_since.unwrap_or(now);
-        self.mover.reached_alone_since = self.is_reached_alone().then_some(since);
-        let since = self.mover.outvotes_since.unwrap_or(now);
-        self.mover.outvotes_since = self.outvotes_peer().then_some(since);
         let wish = if self.config.moves && EDGES.contains(&self.config.me) {
             self.review_wish()
         } else {
@@ -131,7 +116,7 @@ impl Fitness {
             (Some(_), _) if self.mover.is_on_suspicion && self.is_holder_cleared() => {
                 self.end_move(false)
             }
-            (Some(run), _) if !may_run || now.since(run.began_at) >= MOVES_WITHIN => {
+            (Some(run), _) if !may_run || now.since(run.began_at) >= self.time_for_run() => {
                 self.end_move(false)
             }
             (None, Some(run)) if may_run => {
@@ -144,12 +129,17 @@ impl Fitness {
         }
     }
 
+    fn time_for_run(&self) -> Duration {
+        let is_first_update = !self.config.shares_address && self.mover.tries == 0;
+        if is_first_update { FIRST_UPDATE_WITHIN } else { MOVES_WITHIN }
+    }
+
     /// The run that this edge would begin now.
     fn review_wish(&mut self) -> Option<Move> {
         let now = self.own.at;
         // An edge that has stood still or heard nobody was gone for the others, so its probation
         // begins anew.
-        if now.since(self.mover.reviewed_at) >= GONE_AFTER || self.is_alone() {
+        if now.since(self.mover.reviewed_at) >= self.times.gone || self.is_alone() {
             self.mover.fit_since[self.config.me] = None;
         }
         self.mover.reviewed_at = now;
@@ -160,7 +150,7 @@ impl Fitness {
         let stances = EDGES.into_iter().filter_map(|edge| Some(self.report(edge)?.stance));
         let newest = stances.filter_map(|it| Some((it.ran_at?, it.published))).max();
         // A moment that has travelled as an age differs a little from one beacon to the next.
-        if !lags(newest.map(|it| it.0), self.mover.last_run.map(|it| it.0), GONE_AFTER) {
+        if !lags(newest.map(|it| it.0), self.mover.last_run.map(|it| it.0), self.times.gone) {
             self.mover.last_run = newest;
         }
         let fit = if self.config.shares_address {
@@ -170,8 +160,9 @@ impl Fitness {
         };
         let fit = fit.unwrap_or_default();
         let has_started_alone = self.others().all(|other| self.report(other).is_none());
+        let removes = !has_started_alone && self.verdict != Verdict::Second;
         let unfit: Vec<_> =
-            EDGES.into_iter().filter(|edge| !fit.contains(edge) && !has_started_alone).collect();
+            EDGES.into_iter().filter(|edge| !fit.contains(edge) && removes).collect();
         let wish = [bits(&fit), bits(&unfit)];
         if wish != self.mover.wish && self.mover.running.is_none() {
             self.mover.wish = wish;
@@ -190,12 +181,12 @@ impl Fitness {
     /// A floating address goes to a fitter edge, and stays there.
     fn wish_for_address(&self) -> Option<Vec<usize>> {
         let me = self.config.me;
-        if !self.is_fit(me) || self.is_within(self.own.traffic.sip_at, HOLDS_FOR) {
+        if !self.is_fit(me) || self.is_within(self.own.traffic.sip_at, self.times.settled) {
             return None;
         }
         let sip_at = self.peer_traffic().and_then(|it| it.sip_at).max(self.own.traffic.sip_at);
         let is_nowhere = self.witnesses().any(|witness| self.heard(witness).is_some())
-            && !self.is_within(sip_at.max(Some(self.apart_at)), NOWHERE_AFTER)
+            && !self.is_within(sip_at.max(Some(self.apart_at)), self.times.lasting)
             && (self.mover.tries > 0 || !self.is_move_under_way());
         let has_peer_failed = !self.is_fit(peer_of(me)) || self.is_holder_unreached();
         (has_peer_failed || is_nowhere && self.own.parts.leads).then(|| vec![me])
@@ -211,21 +202,21 @@ impl Fitness {
         let parted_at = self.exchange(self.config.me, peer, Path::Public);
         // The silence of a holder without UDP peers says nothing, and its connections may work.
         let response_at = self.peer_traffic().and_then(|it| it.response_at);
-        let has_peers_to_ask = !lags(response_at, beacon_at, ANSWERS_FOR);
+        let has_peers_to_ask = !lags(response_at, beacon_at, 6 * self.times.lasting);
         // A witness that has lost both edges just as they parted points to a fault of both lines.
         let is_blind =
-            |it| self.is_gone(it) || lags(self.proof_by_beacon(it), parted_at, SILENT_AFTER);
+            |it| self.is_gone(it) || lags(self.proof_by_beacon(it), parted_at, self.times.silent);
         self.is_peer_fit_holder()
             && has_peers_to_ask
             && parted_at.is_some()
             && self.witnesses().all(is_blind)
-            && !self.is_within(beacon_at.max(Some(self.apart_at)), GONE_AFTER)
-            && !lags(beacon_at, sip_at, LATE_AFTER)
+            && !self.is_within(beacon_at.max(Some(self.apart_at)), self.times.gone)
+            && !lags(beacon_at, sip_at, self.times.late)
     }
 
     fn is_holder_cleared(&self) -> bool {
         let proven_at = self.lines[peer_of(self.config.me)].proven_at;
-        self.is_peer_fit_holder() && self.is_within(proven_at, LATE_AFTER)
+        self.is_peer_fit_holder() && self.is_within(proven_at, self.times.late)
     }
 
     fn is_peer_fit_holder(&self) -> bool {
@@ -247,7 +238,7 @@ impl Fitness {
         // A run that has not ended says nothing yet of the records.
         let is_peer_at_it = self.heard(peer_of(self.config.me)).is_some_and(|it| it.stance.claims)
             && !self.own.stance.claims;
-        let is_settled = self.own.at.since(self.awake_at) >= GONE_AFTER;
+        let is_settled = self.own.at.since(self.awake_at) >= self.times.gone;
         (is_settled
             && !is_peer_at_it
             && fit.first() == Some(&self.config.me)
@@ -267,7 +258,7 @@ impl Fitness {
 
     fn is_gone(&self, member: usize) -> bool {
         let heard_at = self.report(member).map(|report| report.at);
-        !self.is_within(heard_at.max(Some(self.awake_at)), GONE_AFTER)
+        !self.is_within(heard_at.max(Some(self.awake_at)), self.times.gone)
     }
 
     /// A vote stays with its edge for as long as that one claims.
@@ -293,70 +284,17 @@ impl Fitness {
 
     fn may_act_alone(&self) -> bool {
         if !self.config.shares_address {
-            return self.has_line_of_its_own();
+            return self.is_alone()
+                && (self.is_firmly(Verdict::Survivor) || self.is_firmly(Verdict::Second));
         }
         // No SIP reaches an edge without the address, but one that is cut off reaches no provider
         // either. Only the edge that had the older SIP asks, so nobody takes the address back.
         let peer_sip_at = self.report(peer_of(self.config.me)).and_then(|it| it.traffic.sip_at);
-        self.is_alone() && self.has_lost_others_in_turn() && peer_sip_at > self.own.traffic.sip_at
-    }
-
-    /// Whether this edge has most likely outlived the other one, beside the witness or after it.
-    /// It then gives the other site up, as the holder of a moving address would.
-    pub(super) fn is_last_with_own_address(&self) -> bool {
-        // When a cut ends, the witness may be heard before the other edge.
-        let is_witnessed = self.has_outlived_peer()
-            && self.mover.outvotes_since.is_some_and(|at| self.own.at.since(at) >= SILENT_AFTER);
-        let is_left_alone = self.has_line_of_its_own() && self.has_lost_others_in_turn();
-        !self.config.shares_address && (is_witnessed || is_left_alone || self.has_only_line())
-    }
-
-    /// Whether the other edge's own reports show that no phone reaches it, while this line works.
-    /// An edge that is gone may have its line back, and may have taken over.
-    fn has_only_line(&self) -> bool {
-        let own = self.lines[self.config.me];
-        let peer = peer_of(self.config.me);
-        let Some(report) = self.report(peer) else { return false };
-        own.state == State::Fit
-            && self.is_within(own.proven_at, LATE_AFTER)
-            && self.lines[peer].state == State::Down
-            && self.is_within(Some(report.at), GONE_AFTER)
-            && lags(report.traffic.sip_at, Some(report.at), DOWN_AFTER)
-    }
-
-    /// Witnesses pass on each report that they hear, so they miss a silent edge too. Their beacons
-    /// need only one path, while their probes and reports need both.
-    fn outvotes_peer(&self) -> bool {
-        let peer = peer_of(self.config.me);
-        let has_fallen_silent = self.report(peer).is_some() && self.heard(peer).is_none();
-        let in_touch = 1 + self.witnesses().filter(|it| self.heard(*it).is_some()).count();
-        has_fallen_silent && 2 * in_touch > self.config.members.len()
+        let has_outlived = self.is_firmly(Verdict::Survivor) || self.has_lost_others_in_turn();
+        self.is_alone() && has_outlived && peer_sip_at > self.own.traffic.sip_at
     }
 
     fn is_alone(&self) -> bool {
         self.others().all(|other| self.is_gone(other))
-    }
-
-    /// SIP that has come since all others fell silent shows that this host is not the one cut off.
-    fn is_reached_alone(&self) -> bool {
-        let heard_at = self.others().filter_map(|other| Some(self.report(other)?.at)).max();
-        let sip_at = self.own.traffic.sip_at;
-        self.is_alone()
-            && lags(heard_at, sip_at, GONE_AFTER)
-            && self.is_within(sip_at, MOVES_WITHIN)
-    }
-
-    /// When a cut ends, SIP may arrive before the first beacon, so the beacons get their time.
-    fn has_line_of_its_own(&self) -> bool {
-        self.mover.reached_alone_since.is_some_and(|at| self.own.at.since(at) >= SILENT_AFTER)
-    }
-
-    /// Whether the paths to the others fell silent at different times. One cut between this host
-    /// and the rest would have ended them all at once.
-    fn has_lost_others_in_turn(&self) -> bool {
-        let me = self.config.me;
-        let paths = |other| [Path::Public, Path::Private].map(|path| self.arrival(other, me, path));
-        let arrivals = || self.others().flat_map(paths).flatten();
-        lags(arrivals().min(), arrivals().max(), SILENT_AFTER)
     }
 }

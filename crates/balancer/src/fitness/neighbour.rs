@@ -1,14 +1,19 @@
 //! What has arrived from one other member: its newest report, and the loss on each path.
 
 use std::net::SocketAddr;
+use std::time::Duration;
 
 use vocab::Instant;
 
 use super::beacon::{Hearing, Reception, Report, Stamp};
 use super::{Member, Path};
 
-/// More beacons missing in a row are an outage, and do not count as packet loss.
-const BURST_MAX: u64 = 4;
+/// A gap on a path that was clean is an outage, and counts as no more than so many lost beacons.
+const FIRST_GAP_MAX: u64 = 5;
+/// A gap that follows other losses within this many beacons counts for up to half as many.
+const RELAPSE_WITHIN: u32 = 20;
+/// The clocks of two hosts drift apart by less than this share of the time.
+const DRIFT_DIVISOR: u32 = 1_000;
 
 #[derive(Debug)]
 pub(super) struct Neighbour {
@@ -16,6 +21,8 @@ pub(super) struct Neighbour {
     pub(super) echo: Option<Stamp>,
     /// Where public beacons go. A witness may be behind NAT, and is answered where it sends from.
     pub(super) public_address: SocketAddr,
+    /// The newest stamp that is proven to be fresh, and when it came.
+    clock: Option<(Stamp, Instant)>,
     is_witness: bool,
     public: Arrivals,
     private: Arrivals,
@@ -36,6 +43,7 @@ impl Neighbour {
         Self {
             report: None,
             echo: None,
+            clock: None,
             public_address: member.public,
             is_witness: member.edge.is_none(),
             public: Arrivals::default(),
@@ -50,6 +58,19 @@ impl Neighbour {
         {
             self.echo = Some(stamp);
         }
+    }
+
+    pub(super) fn note_clock(&mut self, now: Instant, fresh: Stamp) {
+        self.clock = Some((fresh, now));
+    }
+
+    /// Whether a stamp keeps pace with the member's clock. A member that hears nobody has nothing
+    /// to echo, so this is the only proof that its beacon is no replay.
+    pub(super) fn is_recent(&self, now: Instant, stamp: Stamp, delay_max: Duration) -> bool {
+        let Some((known, at)) = self.clock else { return false };
+        let passed = Instant(stamp.nanos).since(Instant(known.nanos));
+        known.incarnation == stamp.incarnation
+            && now.since(at) < passed + passed / DRIFT_DIVISOR + delay_max
     }
 
     /// Takes a report that came from its author.
@@ -92,9 +113,10 @@ impl Arrivals {
     pub(super) fn note(&mut self, now: Instant, incarnation: u64, number: u64) -> bool {
         if self.at.is_some() && self.incarnation == incarnation {
             let Some(missing) = number.checked_sub(self.number + 1) else { return false };
-            if missing <= BURST_MAX {
-                self.lost = (self.lost << missing) | ((1 << missing) - 1);
-            }
+            let is_relapse = self.lost.trailing_zeros() < RELAPSE_WITHIN;
+            let most = if is_relapse { u64::from(RELAPSE_WITHIN / 2) } else { FIRST_GAP_MAX };
+            let counted = missing.min(most);
+            self.lost = (self.lost << counted) | ((1 << counted) - 1);
             self.lost <<= 1;
         }
         self.at = Some(now);

@@ -8,7 +8,7 @@ use vocab::{Instant, TokenSecret};
 use wire::message;
 
 use super::beacon::{Signed, Stamp};
-use super::{DRAINS_FOR, SILENT_AFTER};
+use super::{DRAINS_FOR, Times};
 
 /// What an edge sends to a further host on both paths.
 #[derive(Clone, Debug)]
@@ -80,7 +80,7 @@ impl Responder {
     pub fn answer(&mut self, now: Instant, bytes: &Bytes, secret: &TokenSecret) -> Option<Bytes> {
         let probe = Probe::open(now, bytes, secret).filter(|probe| probe.to == self.name)?;
         if probe.has_relief {
-            self.has_relief_until = now + SILENT_AFTER;
+            self.has_relief_until = now + Times::default().silent;
         }
         let drains = now < self.drains_until;
         Some(Echo { probe, relay: self.relay, tap: self.tap, drains }.seal(now, secret))

@@ -1,14 +1,11 @@
 //! The fitness of all members as operators and alarms read it.
 
-use std::time::Duration;
+use std::net::SocketAddr;
 
 use vocab::SiteId;
 
 use super::line::State;
 use super::{EDGES, Fitness, Path, peer_of};
-
-/// A path without an exchange for so long is shown as cut.
-pub(super) const CUT_AFTER: Duration = Duration::from_millis(1_500);
 
 /// How well a part does its job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,8 +31,10 @@ pub struct Row {
     pub is_heard: bool,
     /// SIP for the moving address arrives at this host.
     pub holds_address: bool,
-    /// No SIP arrived when this host last claimed the moving address.
+    /// Beacons pass the host's line, but the SIP of its phones or of the moving address does not.
     pub misses_sip: bool,
+    /// The trunks that answer only the other edge.
+    pub cut_trunks: Vec<SocketAddr>,
     /// The public line.
     pub line: Grade,
     /// The private link.
@@ -69,6 +68,7 @@ impl Fitness {
             is_heard: report.is_some(),
             holds_address: self.holder() == Some(member),
             misses_sip: report.is_some_and(|report| report.parts.misses_sip),
+            cut_trunks: self.cut_trunks(member),
             line: self.line_grade(member),
             link: self.path_grade(member, Path::Private),
             calls: self.site_grade(member, site),
@@ -89,7 +89,7 @@ impl Fitness {
         let peer = peer_of(member);
         let is_tied = self.heard(peer).is_some()
             && self.lines[peer].state != State::Down
-            && !self.is_within(line.proven_at, CUT_AFTER);
+            && !self.is_within(line.proven_at, self.times.gone);
         match line.state {
             _ if self.heard(member).is_none() => Grade::Unknown,
             State::Fit if self.report(member).is_some_and(|it| it.parts.misses_sip) => {
@@ -104,7 +104,7 @@ impl Fitness {
 
     /// A member that reaches nobody is to blame for a cut. Two that miss only each other share it.
     fn path_grade(&self, member: usize, path: Path) -> Grade {
-        let reaches = |one, other| self.is_within(self.exchange(one, other, path), CUT_AFTER);
+        let reaches = |one, other| self.is_within(self.exchange(one, other, path), self.times.gone);
         let is_isolated = |one| !self.others_than(one).any(|other| reaches(one, other));
         let has_worked = |other: &usize| {
             self.arrival(member, *other, path).or(self.arrival(*other, member, path)).is_some()

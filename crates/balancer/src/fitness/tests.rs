@@ -2,9 +2,11 @@
 
 mod further;
 mod moves;
+mod parties;
 
 use super::*;
 
+const TICK: Duration = Duration::from_millis(100);
 const A: usize = 0;
 const B: usize = 1;
 const W: usize = 2;
@@ -24,6 +26,7 @@ struct Hosts {
     /// All that host a has received.
     recorded: Vec<Input>,
     further: Option<Responder>,
+    parties: Vec<parties::Party>,
 }
 
 fn config(me: usize, incarnation: u64) -> Config {
@@ -45,6 +48,8 @@ fn config(me: usize, incarnation: u64) -> Config {
         runs_relays: true,
         has_listeners: false,
         probation: Duration::from_secs(30),
+        failover_after: crate::FAILOVER_AFTER,
+        sip: ([192, 0, 2, 1 + me as u8], 5060).into(),
     }
 }
 
@@ -61,6 +66,7 @@ impl Hosts {
             lossy: Vec::new(),
             recorded: Vec::new(),
             further: None,
+            parties: Vec::new(),
         }
     }
 
@@ -97,6 +103,7 @@ impl Hosts {
         }
         self.cores[member].handle_input(now, Input::Relay(true));
         self.cores[member].tick(now, self.traffic[member].clone());
+        self.serve_parties(member);
         while let Output::Send { path, to, bytes } = self.cores[member].poll_output() {
             let members = &self.cores[member].config.members;
             let Some(to) = members.iter().position(|it| it.public == to || it.private == to) else {
@@ -319,7 +326,7 @@ fn neither_a_replay_nor_a_forgery_revives_a_host() {
     }
     hosts.pass(100);
     assert!(hosts.cores[A].table()[B..].iter().all(|row| !row.is_heard));
-    assert_eq!(hosts.cores[A].refused(), bytes.len() as u64);
+    assert_eq!(hosts.cores[A].refused, bytes.len() as u64);
 }
 
 #[test]

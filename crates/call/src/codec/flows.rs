@@ -47,6 +47,7 @@ message! {
         due_at: Option<Instant> = 5,
         awaited: Option<u16> = 6,
         misses: u8 = 7,
+        accepts_pings: bool = 8,
     }
 }
 
@@ -67,7 +68,12 @@ message! {
 }
 
 message! {
-    impl struct LostRing { stage: RingStage = 1, until: Option<Instant> = 2, edge: SocketAddr = 3 }
+    impl struct LostRing {
+        stage: RingStage = 1,
+        until: Option<Instant> = 2,
+        edge: SocketAddr = 3,
+        first_invite: bytes::Bytes = 4,
+    }
 }
 
 choice! {

@@ -32,7 +32,8 @@ message! {
         watch: Option<Watch> = 10,
         meters: Vec<Meter> = 11,
         plain_names: u32 = 12,
-        newer: Bytes = 13 as Rest,
+        silent_relay: String = 13,
+        newer: Bytes = 14 as Rest,
     }
 }
 

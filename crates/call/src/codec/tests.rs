@@ -248,7 +248,7 @@ fn golden_bytes_of_schema_1_are_read() {
         "accounted" "referred"
     ];
     for ((name, mut world), (golden, crossing, local)) in kept().into_iter().zip(golden) {
-        // That release had no timer for ringback.
+        // The recorded release had no timer for ringback.
         world.call.local.server_txs.iter_mut().for_each(|it| it.ringback_at = None);
         assert_eq!(name, golden);
         let (crossing, local) = (Bytes::from_static(crossing), Bytes::from_static(local));

@@ -73,6 +73,7 @@ impl Stepper<'_> {
             }
             return;
         };
+        self.call.learn_tag_of_lost_ring(index, response);
         if !self.call.local.client_txs[index].absorbs_flow_failure(
             response,
             source,

@@ -40,6 +40,10 @@ pub struct Order {
     /// A [`Task::Check`] also asks for [`Done::reception`]. An older engine ignores it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sound_check: Option<SoundCheck>,
+    /// The relays that do not reach a party of the call. A new session asks them last, and a
+    /// [`Task::Check`] gives them up if there is a better one. An older engine ignores the list.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub avoids: Vec<String>,
     /// What is known of the phones, for a task with SDP or an end. An older engine ignores it.
     #[serde(flatten)]
     pub ends: Ends,

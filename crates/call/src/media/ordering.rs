@@ -126,6 +126,11 @@ impl Media<'_> {
         Order {
             relay: session.relay.clone(),
             session: self.name_of(session.id),
+            avoids: if aim == Aim::Check || session.relay.is_empty() {
+                self.avoided_relays(session)
+            } else {
+                Vec::new()
+            },
             party: session.party(leg),
             task,
             renews_dtls: aim == Aim::Held && self.renews_dtls(session, leg),
@@ -188,7 +193,7 @@ impl Media<'_> {
         for session in self.sound.sessions.clone() {
             self.sound.orders.retain(|it| (it.aim, it.session) != (Aim::Check, session.id));
             if self.env.setting.lost_relays.contains(&session.relay) {
-                self.end_session(session.id);
+                self.lose_session(session.id);
             } else if !session.relay.is_empty() {
                 self.order(Aim::Check, 0, (&session, session.a), Task::Check);
             }
@@ -265,7 +270,7 @@ impl Media<'_> {
                 self.on_verb_done(order, Err("the relay died with the recording".into()));
             }
             (_, Ok(done)) if done.is_gone => {
-                if self.end_session(order.session).is_some_and(|it| it.relay.is_empty()) {
+                if self.lose_session(order.session).is_some_and(|it| it.relay.is_empty()) {
                     self.go_without("no relay lives");
                 }
             }

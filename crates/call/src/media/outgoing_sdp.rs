@@ -325,6 +325,9 @@ impl Media<'_> {
         session.is_answered |= is_answer;
         session.answer = if has_come { described.clone() } else { Bytes::new() };
         self.begin_sound_check(id);
+        if is_answer {
+            self.leave_if_avoided(id);
+        }
         self.release(id, Some(described));
         Some(())
     }

@@ -8,6 +8,7 @@
 use std::time::Duration;
 
 use interface::Relay;
+use servlet::Side;
 use sip_message::{Method, StatusCode};
 
 use super::Media;
@@ -24,6 +25,8 @@ const TRIES_MAX: u8 = 5;
 /// A move that got 491 is repeated after this time for each try so far. RFC 3261 §14.1 recommends
 /// up to 4 s, but the call may be silent meanwhile.
 const AFTER_GLARE: Duration = Duration::from_millis(200);
+/// A record that another one has called leaves the first move to that one for so long.
+const BEHIND_HAIRPIN: Duration = Duration::from_millis(300);
 /// The other tries keep their long pauses, for a phone that stays busy.
 const HURRIED_TRIES: std::ops::RangeInclusive<u8> = 1..=3;
 /// In place of the session that a phone has agreed to: it has refused what the relay has heard,
@@ -167,6 +170,25 @@ impl Media<'_> {
         self.end_session_for(Aim::Delete, id)
     }
 
+    /// Forgets a session whose relay is gone.
+    ///
+    /// The records of a parked or group call lose their sessions together. One re-INVITE from the
+    /// first of them passes all and renews each session, whereas several would collide.
+    pub(super) fn lose_session(&mut self, id: u32) -> Option<Session> {
+        let session = self.end_session(id)?;
+        let is_called = session.legs().any(|leg| self.is_hairpin_caller(leg));
+        if is_called && !session.relay.is_empty() {
+            for leg in session.legs() {
+                self.sound.phone(leg).again_at.get_or_insert(self.env.now + BEHIND_HAIRPIN);
+            }
+        }
+        Some(session)
+    }
+
+    fn is_hairpin_caller(&self, leg: u16) -> bool {
+        self.crossing.leg(leg).is_some_and(|leg| leg.is_hairpin() && leg.side == Side::Uas)
+    }
+
     /// Ends the session that a phone has alone, if that may be sending to it; says whether it did.
     ///
     /// It comes before the offer of another address to the phone. PJSIP sends to where the first
@@ -205,6 +227,9 @@ impl Media<'_> {
     /// after a challenge or a 491, the session as it was is offered: at once if the sound may be
     /// broken until then, and otherwise after a pause that leaves room for a phone's own re-INVITE.
     pub(super) fn on_refusal(&mut self, leg: u16, status: StatusCode) {
+        // Two records that wait equally long would collide again (RFC 3261 §14.1).
+        let after_glare =
+            if self.is_hairpin_caller(leg) { AFTER_GLARE + BEHIND_HAIRPIN } else { AFTER_GLARE };
         let phone = self.sound.phone(leg);
         if phone.sent.is_empty() {
             // It is called again in another profile, which gets a session of its own.
@@ -222,7 +247,7 @@ impl Media<'_> {
             let phone = self.sound.phone(leg);
             (phone.agreed, phone.again_at) = (DISAGREED, Some(self.env.now + wait));
         } else if status == StatusCode::REQUEST_PENDING && HURRIED_TRIES.contains(&phone.tries) {
-            phone.again_at = Some(self.env.now + AFTER_GLARE * u32::from(phone.tries));
+            phone.again_at = Some(self.env.now + after_glare * u32::from(phone.tries));
         }
     }
 

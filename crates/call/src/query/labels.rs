@@ -35,7 +35,10 @@ impl Call {
             return Vec::new();
         }
         let legs = &self.crossing.legs;
-        let flows = legs.iter().filter_map(|leg| self.flow_of(leg)).chain(self.flow_of_trunk());
+        let flows = legs
+            .iter()
+            .filter_map(|leg| self.flow_of(leg))
+            .chain(self.way_to_trunk().and_then(|way| way.flow));
         let stale = legs.iter().flat_map(|leg| &leg.dialogs[0].stale_target).map(|it| it.edge);
         let mut used: BTreeSet<_> = flows.map(|flow| flow.edge).chain(stale).collect();
         if self.local.client_txs.iter().any(|it| it.has_unknown_edge()) {
@@ -60,10 +63,10 @@ impl Call {
         invite.and_then(|it| it.next_hop()?.flow).or(leg.dialogs[0].flow)
     }
 
-    /// The edge whose address a carrier has in its binding of our trunk.
-    pub(crate) fn flow_of_trunk(&self) -> Option<Flow> {
+    /// The way whose edge a carrier has in its binding of our trunk.
+    pub(crate) fn way_to_trunk(&self) -> Option<vocab::Peer> {
         match self.crossing.registration.as_ref()?.way.as_ref()? {
-            Destination::Peer(way) => way.flow,
+            Destination::Peer(way) => Some(*way),
             Destination::Host { .. } => None,
         }
     }

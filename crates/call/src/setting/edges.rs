@@ -2,9 +2,9 @@
 //!
 //! The list is empty where edges share an address, because no peer can tell those apart.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 
-use vocab::{Flow, Label, LabelKind};
+use vocab::{Flow, Label, LabelKind, Peer};
 
 /// An edge that peers know by its own address.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,6 +17,17 @@ pub struct FixedEdge {
     pub public: Vec<SocketAddr>,
 }
 
+/// A trunk that one host does not reach, while the other host does.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CutPath {
+    /// The address of the trunk.
+    pub trunk: SocketAddr,
+    /// The [`FixedEdge::inner`] of the host's edge.
+    pub edge: SocketAddr,
+    /// The name of the host's relay.
+    pub relay: Option<String>,
+}
+
 /// All such edges, and those that this engine cannot use now.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Edges {
@@ -24,6 +35,8 @@ pub struct Edges {
     pub all: Vec<FixedEdge>,
     /// The [`FixedEdge::inner`] of each edge that is given up.
     pub lost: Vec<SocketAddr>,
+    /// The paths that are given up. Where the edges share an address, they concern only relays.
+    pub cuts: Vec<CutPath>,
 }
 
 impl Edges {
@@ -33,7 +46,9 @@ impl Edges {
         Label::new(LabelKind::Edge, &edge.to_string())
     }
 
-    pub(crate) fn are_fixed(&self) -> bool {
+    /// Whether each edge has an address of its own, so that a leg must be moved when one is lost.
+    #[must_use]
+    pub fn are_fixed(&self) -> bool {
         !self.all.is_empty()
     }
 
@@ -51,6 +66,18 @@ impl Edges {
         flow.map(|flow| flow.edge).filter(|edge| self.is_lost(*edge))
     }
 
+    /// Whether an edge is lost to all peers, or to the one at this address.
+    pub(crate) fn is_lost_to(&self, edge: SocketAddr, peer: Option<IpAddr>) -> bool {
+        let is_cut = |cut: &CutPath| cut.edge == edge && Some(cut.trunk.ip()) == peer;
+        self.is_lost(edge) || self.are_fixed() && self.cuts.iter().any(is_cut)
+    }
+
+    /// Whether a message to this peer leaves through another edge than that of its flow.
+    pub(crate) fn has_lost(&self, peer: Peer) -> bool {
+        let by_udp = (!peer.transport.is_stream()).then_some(peer.addr.ip());
+        peer.flow.is_some_and(|flow| self.is_lost_to(flow.edge, by_udp))
+    }
+
     /// An edge other than this one that is not lost.
     pub(crate) fn other_than(&self, edge: SocketAddr) -> Option<&FixedEdge> {
         self.all.iter().find(|it| it.inner != edge && !self.is_lost(it.inner))
@@ -66,5 +93,19 @@ impl FixedEdge {
     /// The address to which a peer can send.
     pub(crate) fn public_for(&self, peer: SocketAddr) -> Option<SocketAddr> {
         self.public.iter().copied().find(|it| it.is_ipv4() == peer.is_ipv4())
+    }
+}
+
+impl super::Setting {
+    /// Gives a datagram for a trunk or a trusted peer the other edge, if its own is lost. Such an
+    /// edge may still pass some SIP, and a phone's NAT would admit no other one.
+    pub fn leave_lost_edge(&self, to: &mut Peer) {
+        let Some(lost) = self.edges.lost_of(to.flow) else { return };
+        if !to.transport.is_stream()
+            && (self.is_trusted(to.addr) || self.trunks.at(to.addr).is_some())
+            && let Some(other) = self.edges.other_than(lost)
+        {
+            to.flow = Some(other.flow());
+        }
     }
 }

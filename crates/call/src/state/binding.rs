@@ -85,6 +85,8 @@ pub(crate) struct SecondFlow {
     pub(crate) peer: Option<Peer>,
     /// The phone has registered on this way, or has answered a ping on it.
     pub(crate) is_proven: bool,
+    /// The phone has accepted the probe of its first edge, so a refusal is meant for the other.
+    pub(crate) accepts_pings: bool,
     /// The edge of the last REGISTER, where the phone will send the next one, too.
     pub(crate) registered_through: SocketAddr,
     /// While that edge is lost, answers to pings prolong the binding until this wall time.

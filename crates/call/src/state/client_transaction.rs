@@ -232,7 +232,7 @@ impl ClientTransaction {
         let fallback = self.fallback.as_ref().map(|fallback| fallback.at);
         let flow_recovery =
             self.flow_recovery.as_ref().and_then(|way| way.due_at).or(self.withheld_at);
-        let lost_ring = self.lost_ring.and_then(|it| it.until);
+        let lost_ring = self.lost_ring.as_ref().and_then(|it| it.until);
         machine
             .into_iter()
             .chain(self.give_up_at)

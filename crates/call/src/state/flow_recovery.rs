@@ -51,13 +51,15 @@ impl FlowRecovery {
     }
 }
 
-/// What a first INVITE keeps whose final response would go to a lost edge.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// What a first INVITE or a refresh keeps whose final response would go to a lost edge.
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct LostRing {
     pub(crate) edge: SocketAddr,
     pub(crate) stage: RingStage,
     /// When the next stage begins. An unanswered CANCEL has no end, since the edge may return.
     pub(crate) until: Option<Instant>,
+    /// The INVITE that rings the callee again, once a re-INVITE has taken its place.
+    pub(crate) first_invite: bytes::Bytes,
 }
 
 /// The stages of `ua::ring_recovery`, in their order.

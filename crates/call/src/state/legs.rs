@@ -69,7 +69,7 @@ impl Crossing {
     ) {
         if let Some(heard) = heard.filter(|_| refreshes_target(method)) {
             self.hear(leg, fork, heard, Some(headers), env.setting);
-            if env.setting.edges.lost_of(heard.flow).is_none()
+            if !env.setting.edges.has_lost(heard)
                 && let Some(dialog) = self.dialog_mut(leg, fork)
             {
                 dialog.stale_target = None;

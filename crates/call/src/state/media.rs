@@ -36,6 +36,8 @@ pub(crate) struct MediaState {
     /// `None` while no phone is watched.
     pub(crate) watch: Option<Watch>,
     pub(crate) meters: Vec<Meter>,
+    /// The relay at which the RTP of a party never arrived; empty if there was none.
+    pub(crate) silent_relay: String,
     pub(crate) newer: Bytes,
 }
 

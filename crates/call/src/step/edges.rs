@@ -21,7 +21,7 @@ pub(super) fn follow(step: &mut Stepper<'_>, input: Input<'_>) {
         step.call.seek_other_edge(&step.env, &mut step.effects);
         let trunk = step.call.crossing.registration.as_ref();
         let is_idle = trunk.is_some_and(|it| it.attempt.is_none() && it.failures == 0);
-        if is_idle && edges.lost_of(step.call.flow_of_trunk()).is_some() {
+        if is_idle && step.call.way_to_trunk().is_some_and(|way| edges.has_lost(way)) {
             registration::drive(step, |it| it.refresh());
         }
     }

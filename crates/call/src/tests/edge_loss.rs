@@ -1,4 +1,4 @@
-//! Alice's edge is lost just after her call was answered, and no ACK comes.
+//! An edge is lost while a response or an ACK is on its way there.
 
 use super::*;
 use crate::{FixedEdge, Flow};
@@ -12,11 +12,21 @@ fn alice_at(edge: u8) -> Peer {
     Peer { flow, ..ALICE.parse::<SocketAddr>().unwrap().into() }
 }
 
+fn bob_at(edge: u8) -> Peer {
+    Peer { addr: BOB.parse().unwrap(), ..alice_at(edge) }
+}
+
+fn with_two_edges() -> World {
+    let mut world = World::new();
+    let fixed = |edge| FixedEdge { inner: inner(edge), sent_by: "edge".into(), public: Vec::new() };
+    world.setting.edges.all = vec![fixed(1), fixed(2)];
+    world.setting.phones.second_flow = true;
+    world
+}
+
 /// Returns the call, its 200, and the re-INVITE that names the other edge.
 fn with_presumed_ack() -> (World, Response, Request) {
-    let mut world = World::new();
-    let fixed = |edge| FixedEdge { inner: inner(edge), sent_by: String::new(), public: Vec::new() };
-    world.setting.edges.all = vec![fixed(1), fixed(2)];
+    let mut world = with_two_edges();
     let request = &world.invite();
     let at_bob = requests(&world.input(Input::Request { request, source: alice_at(1) })).remove(0);
     let at_alice = responses(&world.response(ok(&at_bob))).remove(0);
@@ -81,4 +91,72 @@ fn the_repetitions_do_not_keep_the_call_from_crossing() {
     alice_responds(&mut world, &reinvite, StatusCode::NOT_ACCEPTABLE_HERE);
     assert_eq!(responses(&world.after(secs(2))), [at_alice]);
     assert!(world.call.at_boundary());
+}
+
+fn bob_responds(world: &mut World, edge: u8, response: &Response) -> Vec<Sent> {
+    world.input(Input::Response { response, source: bob_at(edge) })
+}
+
+/// Returns the call, the first INVITE, and the re-INVITE that asks Bob's proxy whether he talks.
+fn with_lost_ring() -> (World, Request, Request) {
+    let mut world = with_two_edges();
+    let invite = world.calls();
+    let mut ringing = answer(&invite, 180);
+    ringing.headers.push(HeaderName::RecordRoute, format!("<sip:{BOB};lr>"));
+    bob_responds(&mut world, 1, &ringing);
+    world.setting.edges.lost = vec![inner(1)];
+    let cancel = requests(&world.input(Input::Nudged)).remove(0);
+    let reinvite = requests(&bob_responds(&mut world, 2, &answer(&cancel, 200))).pop().unwrap();
+    assert_eq!(reinvite.method, Method::Invite);
+    assert!(reinvite.headers.get(&HeaderName::Route).is_some());
+    (world, invite, reinvite)
+}
+
+#[test]
+fn a_carrier_that_has_answered_through_the_lost_edge_is_not_hung_up_on() {
+    let (mut world, _, reinvite) = with_lost_ring();
+    let sent = bob_responds(&mut world, 2, &ok(&reinvite));
+    assert_eq!(responses(&sent)[0].status, StatusCode::OK);
+    assert!(!has_bye(&world.after(secs(5))));
+}
+
+#[test]
+fn a_carrier_that_was_still_ringing_is_called_again_at_the_number() {
+    let (mut world, invite, reinvite) = with_lost_ring();
+    bob_responds(&mut world, 2, &answer(&reinvite, 481));
+    let sent = requests(&world.after(secs(1)));
+    let again = sent.iter().rfind(|request| request.method == Method::Invite).unwrap();
+    assert_eq!(again.uri, invite.uri);
+    assert_eq!(again.headers.get(&HeaderName::Route), None);
+}
+
+#[test]
+fn a_hold_whose_answer_went_to_the_lost_edge_is_acknowledged_and_offered_anew() {
+    let mut world = with_two_edges();
+    let invite = world.calls();
+    let at_alice = responses(&bob_responds(&mut world, 1, &ok(&invite))).remove(0);
+    world.sends(Method::Ack, &at_alice);
+    let mut hold = world.within(Method::Invite, &at_alice);
+    hold.headers.set(HeaderName::ContentType, "application/sdp");
+    hold.body = invite.body;
+    let first = requests(&world.request(hold)).remove(0);
+    world.setting.edges.lost = vec![inner(1)];
+    world.input(Input::Nudged);
+    let sent = requests(&world.after(Duration::from_millis(500)));
+    let [.., ack, second] = &sent[..] else { panic!("{sent:?}") };
+    let [old, acked, new] = [&first, ack, second].map(|it| it.headers.cseq().unwrap().number);
+    assert_eq!((&ack.method, acked, new), (&Method::Ack, old, old + 1));
+    assert_eq!(responses(&bob_responds(&mut world, 2, &ok(second)))[0].status, StatusCode::OK);
+}
+
+#[test]
+fn a_callee_whose_180_was_lost_is_known_by_its_answer_to_the_cancel() {
+    let mut world = with_two_edges();
+    let invite = world.calls();
+    bob_responds(&mut world, 1, &Response::to_request(&invite, StatusCode::TRYING));
+    world.setting.edges.lost = vec![inner(1)];
+    let cancel = requests(&world.input(Input::Nudged)).remove(0);
+    let reinvite = requests(&bob_responds(&mut world, 2, &answer(&cancel, 200))).pop().unwrap();
+    assert_eq!(reinvite.headers.call_id(), invite.headers.call_id());
+    assert_eq!(responses(&bob_responds(&mut world, 2, &ok(&reinvite)))[0].status, StatusCode::OK);
 }

@@ -37,7 +37,7 @@ impl Call {
     pub(crate) fn seek_other_edge(&mut self, env: &Env<'_>, effects: &mut Outbox) {
         for index in 0..self.crossing.legs.len() {
             let leg = &self.crossing.legs[index];
-            let Some(lost) = env.setting.edges.lost_of(self.flow_of(leg)) else { continue };
+            let Some(lost) = self.lost_edge_of(leg, env) else { continue };
             match phone_of(leg, env.setting) {
                 Some(phone) => {
                     let question = phone.question(
@@ -50,6 +50,29 @@ impl Call {
                 None => self.note_way(index, lost, env, effects),
             }
         }
+    }
+
+    fn lost_edge_of(&self, leg: &Leg, env: &Env<'_>) -> Option<SocketAddr> {
+        let edge = self.flow_of(leg)?.edge;
+        self.is_lost_to(leg, edge, env).then_some(edge)
+    }
+
+    fn is_lost_to(&self, leg: &Leg, edge: SocketAddr, env: &Env<'_>) -> bool {
+        let edges = &env.setting.edges;
+        if edges.cuts.is_empty() || leg.dialogs[0].peer_flow.is_some() {
+            return edges.is_lost(edge);
+        }
+        let invite = self.local.first_invite_to(leg.id).map(|at| &self.local.client_txs[at]);
+        let invited = invite.and_then(|it| Some(it.sent_to()?.addr));
+        let address = invited.or(leg.dialogs[0].at).or_else(|| leg.dialogs[0].next_address());
+        // A Contact may name a host, whereas the source of the peer's SDP is an address.
+        let described_from = || self.crossing.sound.as_ref()?.known(leg.id)?.from.parse().ok();
+        edges.is_lost_to(edge, address.map(|it| it.ip()).or_else(described_from))
+    }
+
+    /// Whether the peer of a leg still sends to an edge that it has been asked to leave.
+    fn has_stale_target(&self, leg: &Leg, env: &Env<'_>) -> bool {
+        leg.dialogs[0].stale_target.as_ref().is_some_and(|it| self.is_lost_to(leg, it.edge, env))
     }
 
     /// Takes the reply of the registrar, if this is one that such a leg waits for.
@@ -66,10 +89,10 @@ impl Call {
         let index =
             self.crossing.legs.iter().position(|leg| question_id(leg.id, env) == replied.id)?;
         let leg = &self.crossing.legs[index];
-        let Some(lost) = edges.lost_of(self.flow_of(leg)) else { return Some(()) };
+        let Some(lost) = self.lost_edge_of(leg, env) else { return Some(()) };
         let old = phone_of(leg, env.setting)?.peer_flow.peer;
         let leads_there = |new: Peer| {
-            edges.lost_of(new.flow).is_none()
+            !edges.has_lost(new)
                 && new.transport == old.transport
                 && (new.transport.is_stream() || new.addr.ip() == old.addr.ip())
         };
@@ -120,8 +143,7 @@ impl Call {
             for acked in &mut client_tx.acks {
                 acked.packet.to = new.clone();
             }
-            if client_tx.next_hop().is_none_or(|hop| env.setting.edges.lost_of(hop.flow).is_none())
-            {
+            if client_tx.next_hop().is_none_or(|hop| !env.setting.edges.has_lost(hop)) {
                 continue;
             }
             if let Some(recovery) = &mut client_tx.flow_recovery {
@@ -158,6 +180,8 @@ impl Call {
         for acked in last_acked.into_iter().flat_map(|it| &it.acks) {
             effects.send(acked.packet.clone());
         }
+        let id = leg.id;
+        self.suspect_lost_refreshes(id, lost, env);
         let text = format!("a leg leaves the lost edge {lost}");
         effects.push(Notice::effect("", env.key, NoticeKind::FlowMoved, text));
     }
@@ -167,9 +191,9 @@ impl Call {
     pub(crate) fn answer_with_lost_ack(&self, id: u16, env: &Env<'_>) -> Option<Unacknowledged> {
         let server_tx = self.local.server_tx(id)?;
         let answer = server_tx.unacknowledged.as_ref()?;
-        let stale = self.crossing.leg(server_tx.leg?)?.dialogs[0].stale_target.as_ref()?;
+        let leg = self.crossing.leg(server_tx.leg?)?;
         let is_overdue = answer.repeat.interval >= env.setting.timers.t1 * OVERDUE_T1;
-        (is_overdue && env.setting.edges.is_lost(stale.edge)).then(|| answer.clone())
+        (is_overdue && self.has_stale_target(leg, env)).then(|| answer.clone())
     }
 
     /// Goes on repeating a 2xx whose ACK is only presumed, because the peer may lack it after all.
@@ -202,8 +226,9 @@ impl Call {
         if status != StatusCode::CALL_DOES_NOT_EXIST {
             return None;
         }
-        let stale = self.crossing.leg(id)?.dialogs[0].stale_target.as_ref()?;
-        if stale.tries >= TRIES_MAX || !env.setting.edges.is_lost(stale.edge) {
+        let leg = self.crossing.leg(id)?;
+        let stale = leg.dialogs[0].stale_target.as_ref()?;
+        if stale.tries >= TRIES_MAX || !self.has_stale_target(leg, env) {
             return None;
         }
         let invite = self.local.server_txs.iter().find(|it| {
@@ -221,12 +246,14 @@ impl Call {
             .iter()
             .any(|leg| leg.state == LegState::Confirmed && self.negotiates(leg.id, env));
         // The callee is first, as in a move to another relay.
-        for leg in self.crossing.legs.iter_mut().rev() {
+        for index in (0..self.crossing.legs.len()).rev() {
+            let is_stale = self.has_stale_target(&self.crossing.legs[index], env);
+            let leg = &mut self.crossing.legs[index];
             let Some(stale) = &mut leg.dialogs[0].stale_target else { continue };
             if leg.state != LegState::Confirmed || self.local.open_invite_to(leg.id).is_some() {
                 continue;
             }
-            if !env.setting.edges.is_lost(stale.edge) {
+            if !is_stale {
                 stale.tries = 0;
             } else if !is_busy && (stale.tries == 0 || is_nudged && stale.tries < TRIES_MAX) {
                 stale.tries += 1;

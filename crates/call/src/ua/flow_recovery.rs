@@ -25,14 +25,18 @@ use crate::message::fields::{CONNECTION_GONE, is_flow_gone, is_unreached, kept_r
 use crate::message::flow::{PeerFlow, connected, edge_of, is_woken_by_push, number};
 use crate::message::routing::destination;
 use crate::setting::{Env, Setting};
-use crate::state::client_transaction::{Cancel, ClientTransaction};
+use crate::state::client_transaction::{Cancel, ClientMachine, ClientTransaction};
 use crate::state::crossing::{Crossing, dialogs_of_leg};
 use crate::state::flow_recovery::{FlowRecovery, PAUSE_MAX};
 use crate::state::local::Local;
+use crate::transaction::client::State;
 
 /// For how many T1 a request within a dialog waits. The rest of its 64 is left for the answer.
 const WAIT_WITHIN: u32 = 56;
-/// The same for a first request, whose caller is kept from the mailbox meanwhile.
+/// For how many T1 a BYE to a user's phone waits, which would otherwise show a call that is long
+/// over. A phone with one flow notices a dead edge only by its next keep-alive (RFC 5626 §4.4.1).
+const WAIT_BYE: u32 = 360;
+/// For how many T1 a first request waits, whose caller is kept from the mailbox meanwhile.
 const WAIT_FIRST: u32 = 20;
 /// Connections that one request tries.
 const TRIES_MAX: usize = 16;
@@ -178,8 +182,25 @@ impl ClientTransaction {
         let recovery =
             self.flow_recovery.as_ref().filter(|it| it.due_at.is_some_and(|at| at <= env.now))?;
         let is_patient = self.is_in_dialog || is_woken_by_push(&self.request().bytes);
-        let wait = env.setting.timers.t1 * if is_patient { WAIT_WITHIN } else { WAIT_FIRST };
-        if !is_lost(self) || env.now < recovery.sent_at + wait && self.cancel == Cancel::No {
+        let is_owed_bye = *self.method() == Method::Bye
+            && env.setting.edges.are_fixed()
+            && !recovery.peer_flow.user.is_empty();
+        let wait = if is_owed_bye {
+            WAIT_BYE
+        } else if is_patient {
+            WAIT_WITHIN
+        } else {
+            WAIT_FIRST
+        };
+        let waits_until = recovery.sent_at + env.setting.timers.t1 * wait;
+        if !is_lost(self) || env.now < waits_until && self.cancel == Cancel::No {
+            if is_owed_bye
+                && is_lost(self)
+                && let ClientMachine::Other(machine) = &mut self.machine
+                && let State::Trying { give_up_at, .. } = &mut machine.state
+            {
+                *give_up_at = env.now + env.setting.timers.patience();
+            }
             self.look_for_flow(env, effects);
             return None;
         }

@@ -1,24 +1,25 @@
 //! Saves a call whose callee rings through a lost edge, where its final response will go, too.
 //!
 //! ```text
-//! CANCEL ─► a user's phone? ─yes─► ACK, re-INVITE ─2xx─► it had been picked up, and talks
-//!                 │no                   │else
-//!                 └────────► BYE ◄──────┘ ─► a new INVITE: it rings again
+//! CANCEL ─► ACK, re-INVITE ─2xx─► it had been picked up, and talks
+//!                 │else
+//!                BYE ─► a new INVITE: it rings again
 //! ```
 //! One INVITE is pending for the leg all the time, so callers and applications notice nothing.
 //!
-//! **Deviation** from RFC 3261 §13.2.2.4 and §17.1.1.3: a user's phone gets the ACKs of responses
+//! **Deviation** from RFC 3261 §13.2.2.4 and §17.1.1.3: the callee gets the ACKs of responses
 //! that nobody has seen. Neither the answer to the CANCEL nor RTP shows whether it was picked up.
 
 use std::net::SocketAddr;
 
+use bytes::Bytes;
 use sip_message::{CSeq, HeaderName, Method, Request, Response, StatusCode, Uri};
 use vocab::{Flow, Peer, TokenKind};
 
 use super::edge_loss::phone_of;
 use crate::io::outbox::Outbox;
 use crate::message::destination::Destination;
-use crate::message::fields::{CSEQ_MAX, is_unreached, kept_request, tagged};
+use crate::message::fields::{CSEQ_MAX, is_unreached, kept_request, tagged, to_tag};
 use crate::message::routing::Outgoing;
 use crate::outgoing::Launch;
 use crate::query::Known;
@@ -77,7 +78,8 @@ impl Local {
             let of_leg = self.client_txs.iter_mut().filter(|it| is_answered && it.leg == leg);
             for ring in of_leg.filter_map(|it| it.lost_ring.as_mut()) {
                 if ring.stage == RingStage::Cancelling && method == Method::Cancel {
-                    *ring = LostRing { stage: RingStage::Cancelled, until: now, ..*ring };
+                    ring.stage = RingStage::Cancelled;
+                    ring.until = now;
                 } else if ring.stage == RingStage::Clearing && method == Method::Bye {
                     ring.until = now;
                 }
@@ -110,7 +112,8 @@ impl Local {
             RingStage::Clearing => {}
             _ if response.status != StatusCode::REQUEST_TERMINATED => return false,
             RingStage::Cancelling | RingStage::Cancelled => {
-                *ring = LostRing { stage: RingStage::Clearing, until: now, ..*ring }
+                ring.stage = RingStage::Clearing;
+                ring.until = now;
             }
         }
         let Packet { to, bytes } = client_tx.request();
@@ -132,6 +135,26 @@ impl Call {
                 self.local.client_txs[index].note_lost_ring(lost, env);
             }
         }
+    }
+
+    /// Takes the tag of a callee whose 180 was lost from the 200 to its CANCEL, which should have
+    /// the same one (§9.2). Without it, a callee that has answered could get neither ACK nor BYE.
+    pub(crate) fn learn_tag_of_lost_ring(
+        &mut self,
+        index: usize,
+        response: &Response,
+    ) -> Option<()> {
+        let cancel = &self.local.client_txs[index];
+        if *cancel.method() != Method::Cancel || !response.status.is_success() {
+            return None;
+        }
+        let invite = &self.local.client_txs[self.local.first_invite_to(cancel.leg)?];
+        let dialog = &mut self.crossing.leg_mut(cancel.leg)?.dialogs[0];
+        if invite.lost_ring.as_ref()?.stage == RingStage::Cancelling && dialog.remote_tag.is_none()
+        {
+            dialog.remote_tag = to_tag(&response.headers);
+        }
+        Some(())
     }
 
     /// Whether the branch of a request names this site.
@@ -158,6 +181,10 @@ impl Call {
         {
             return None;
         }
+        if invite.is_in_dialog {
+            self.refresh_anew(index, env, effects);
+            return None;
+        }
         let leg = self.crossing.leg(invite.leg)?;
         if stage == RingStage::Repeating {
             return self.cancel_lost_ring(index, edge, env);
@@ -167,12 +194,15 @@ impl Call {
         }
         // The ACK of an INVITE without an offer would have to answer an offer that nobody has seen.
         let has_offer = !kept_request(&invite.request().bytes)?.body.is_empty();
-        let may_ask = env.setting.phones.second_flow && phone_of(leg, env.setting).is_some();
-        if stage == RingStage::Cancelled && has_offer && may_ask {
+        if stage == RingStage::Cancelled && has_offer && env.setting.phones.second_flow {
+            let first_invite = invite.request().bytes.clone();
+            let ring = LostRing { first_invite, ..waiting(edge, RingStage::Asking, env) };
             let launch = self.ask_whether_picked_up(index, env, effects)?;
-            return Some(Next::Launch(launch, Some(waiting(edge, RingStage::Asking, env))));
+            return Some(Next::Launch(launch, Some(ring)));
         }
-        invite.lost_ring = Some(waiting(edge, RingStage::Clearing, env));
+        let first_invite = invite.lost_ring.take()?.first_invite;
+        invite.lost_ring =
+            Some(LostRing { first_invite, ..waiting(edge, RingStage::Clearing, env) });
         Some(Next::Bye { leg: leg.id, fork: leg.dialogs[0].fork })
     }
 
@@ -193,7 +223,8 @@ impl Call {
         let via = format!("SIP/2.0/UDP {};branch={branch}{}", lost.sent_by, Flow::VIA_AS_WRITTEN);
         request.headers.set(HeaderName::Via, via);
         *invite.request_mut() = Packet { to: Destination::Peer(to), bytes: request.print() };
-        invite.lost_ring = Some(LostRing { edge, stage: RingStage::Cancelling, until: None });
+        invite.lost_ring =
+            Some(LostRing { until: None, ..waiting(edge, RingStage::Cancelling, env) });
         let request = kept_request(&cancel_of(&invite.request().bytes)?)?;
         let launch = Launch {
             outgoing: Outgoing { request, to: Destination::Peer(to) },
@@ -222,6 +253,14 @@ impl Call {
         let unseen = Response::to_request(&request, StatusCode::REQUEST_TERMINATED);
         let of_failure = ack_of_failure(&invite.request().bytes, &unseen)?;
         let of_answer = self.known(env).ack_within(leg.id, dialog.fork, invite.cseq, branch)?;
+        // A carrier's proxy passes a request within a dialog on only by its route set (§12.2.1.1).
+        if phone_of(leg, env.setting).is_none() {
+            request.uri = of_answer.request.uri.clone();
+            request.headers.remove(&HeaderName::Route);
+            for route in of_answer.request.headers.values(&HeaderName::Route) {
+                request.headers.push(HeaderName::Route, route);
+            }
+        }
         for bytes in [of_failure, of_answer.request.print()] {
             effects.send(Packet { to: invite.request().to.clone(), bytes });
         }
@@ -233,7 +272,8 @@ impl Call {
         let ordinal = self.crossing.fresh_ordinal();
         let call_id = self.mint(TokenKind::CallId, env.setting.here, ordinal, &env.setting.secret);
         let invite = &self.local.client_txs[index];
-        let mut request = kept_request(&invite.request().bytes)?;
+        let first = invite.lost_ring.as_ref().and_then(|ring| kept_request(&ring.first_invite));
+        let mut request = first.or_else(|| kept_request(&invite.request().bytes))?;
         self.crossing.note_redial(invite, ordinal, &call_id, env.now);
         let leg = self.crossing.leg_mut(invite.leg)?;
         request.headers.set(HeaderName::CallId, call_id.clone());
@@ -279,11 +319,12 @@ impl Call {
         }))
     }
 
-    fn known<'a>(&'a self, env: &Env<'a>) -> Known<'a> {
+    pub(super) fn known<'a>(&'a self, env: &Env<'a>) -> Known<'a> {
         Known { call: self, setting: env.setting, is_aimed: false, heard: &None }
     }
 }
 
 fn waiting(edge: SocketAddr, stage: RingStage, env: &Env<'_>) -> LostRing {
-    LostRing { edge, stage, until: Some(env.now + env.setting.timers.t1 * WAIT_T1) }
+    let until = Some(env.now + env.setting.timers.t1 * WAIT_T1);
+    LostRing { edge, stage, until, first_invite: Bytes::new() }
 }

@@ -99,6 +99,20 @@ fn a_queue_that_does_not_drain_keeps_nobody_for_ever() {
 }
 
 #[test]
+fn with_two_addresses_a_487_leaves_the_call_to_the_home_that_has_cancelled() {
+    for (status, is_relayed) in [(487, false), (486, true)] {
+        let Ringing { mut backup, bob, invite, .. } = ringing("rung-anew");
+        let edge = call::FixedEdge { inner: BOB, sent_by: "edge.test".into(), public: Vec::new() };
+        backup.config.setting.edges.all.push(edge);
+        backup.add_engine(3);
+        backup.gate(3, sites(SiteState::Serving, &[], &[1], 0));
+        backup.deliver(3, BOB, bob.answer(&invite, status));
+        assert_eq!(!backup.take(ALICE).is_empty(), is_relayed, "{status}");
+        assert_eq!(backup.count(|stats| stats.activated), u64::from(is_relayed));
+    }
+}
+
+#[test]
 fn the_callees_answer_reaches_the_caller_and_the_ack_the_callee() {
     let Ringing { mut backup, mut alice, mut bob, invite, key, .. } = ringing("answered");
     backup.deliver(1, BOB, bob.answer(&invite, 200));

@@ -74,10 +74,14 @@ impl Office {
     }
 
     fn with(site: u16, keep_alive: Option<KeepAlive>) -> Self {
+        Self::changed(site, |setting| setting.phones.keep_alive = keep_alive)
+    }
+
+    fn changed(site: u16, change: impl FnOnce(&mut call::Setting)) -> Self {
         let domains = vec!["home.test".to_owned()];
         let mut setting = setting(SiteId(site), vec![b2bua(), registrar()]);
         setting.chain.push(Deployed::of(Ring { domains, ring_s: 30, ..Ring::default() }));
-        setting.phones.keep_alive = keep_alive;
+        change(&mut setting);
         let limits = Limits { cache_calls_max: 0, ..Limits::default() };
         Self { world: World::of_setting(limits, setting), closed: Vec::new() }
     }

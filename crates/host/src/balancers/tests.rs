@@ -23,10 +23,12 @@ fn chosen(use_of_near_edge: EdgeUse, peer: SocketAddr) -> SocketAddr {
         edge_use,
         relay_choice: Default::default(),
         relay_proof: Default::default(),
+        cut_trunks: Vec::new(),
+        is_left: false,
     };
     let advice = Advice {
-        further: Vec::new(),
         hosts: vec![advice_on(1, use_of_near_edge), advice_on(2, EdgeUse::All)],
+        ..Advice::default()
     };
     let sites = SitesSeen { advice, ..SitesSeen::default() };
     let mut balancers = Balancers::new(now, config);

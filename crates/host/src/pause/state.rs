@@ -52,6 +52,8 @@ pub(super) struct Reasons {
     pub(super) is_fenced: bool,
     /// The backup site lives, and its link may be about to come back.
     pub(super) is_linking: bool,
+    /// Nobody hears this host. What it began now would reach the phones after a takeover.
+    pub(super) is_isolated: bool,
 }
 
 impl State {
@@ -85,6 +87,6 @@ impl State {
 impl Reasons {
     /// Whether the whole site holds its deadlines back, and not only this engine.
     pub(super) fn holds_site(self) -> bool {
-        self.is_merging || self.is_fenced
+        self.is_merging || self.is_fenced || self.is_isolated
     }
 }

@@ -23,6 +23,7 @@ fn order(relay: &str) -> Order {
         task: Task::Check,
         verb: None,
         renews_dtls: false,
+        avoids: Vec::new(),
         sound_check: None,
         ends: Default::default(),
     }
@@ -121,8 +122,10 @@ fn advice(proofs: &[RelayProof]) -> Advice {
         edge_use: Default::default(),
         relay_choice: RelayChoice::Usual,
         relay_proof: *proof,
+        cut_trunks: Vec::new(),
+        is_left: false,
     };
-    Advice { further: Vec::new(), hosts: proofs.iter().zip(1..).map(host).collect() }
+    Advice { hosts: proofs.iter().zip(1..).map(host).collect(), ..Advice::default() }
 }
 
 #[test]
@@ -142,13 +145,13 @@ fn calls_leave_a_relay_without_sound_only_for_a_better_one() {
 fn a_silent_link_moves_only_the_calls_that_need_their_relay_to_act() {
     let mut relays = relays(&[1, 2]);
     relays.advise(NOW, &advice(&[RelayProof::Carries; 2]));
-    let later = NOW + 2 * HICCUP_MAX;
+    let later = NOW + 2 * NUDGE_EVERY;
     for now in [NOW, later] {
         assert_eq!(relays.note(now, 1, Found::Silent), None);
         assert!(!relays.gives_up(now, 1, &order("r2")));
         assert!(relays.gives_up(now, 1, &order("")));
         let hush = Order { task: Task::Hush, ..order("r2") };
-        assert_eq!(relays.gives_up(now, 1, &hush), now == later);
+        assert!(relays.gives_up(now, 1, &hush));
     }
     assert_eq!(relays.advise(later, &Advice::default()), [Label::new(LabelKind::Relay, "r2")]);
     assert!(relays.gives_up(later, 1, &order("r2")));
@@ -161,7 +164,7 @@ fn an_engine_that_alone_misses_the_relays_takes_no_call_off_them() {
     assert!(!relays.is_stranded());
     relays.advise(NOW, &advice(&[RelayProof::Carries]));
     assert!(relays.is_stranded());
-    assert!(!relays.gives_up(NOW + HICCUP_MAX, 0, &Order { task: Task::Hush, ..order("r1") }));
+    assert!(!relays.gives_up(NOW + NUDGE_EVERY, 0, &Order { task: Task::Hush, ..order("r1") }));
 }
 
 #[test]
@@ -172,10 +175,21 @@ fn only_calls_that_need_the_tap_leave_a_relay_whose_edge_stays_silent() {
     relays.advise(NOW, &advice);
     let digits = Order { task: Task::Digits { after: 0, back_ms: 0 }, ..order("r1") };
     assert!(!relays.gives_up(NOW, 0, &digits));
-    assert!(relays.gives_up(NOW + TAP_AWAY_MAX, 0, &digits));
-    assert!(!relays.gives_up(NOW + TAP_AWAY_MAX, 0, &order("r1")));
+    assert!(relays.gives_up(NOW + Duration::from_secs(2), 0, &digits));
+    assert!(!relays.gives_up(NOW + Duration::from_secs(2), 0, &order("r1")));
     relays.note(NOW, 1, Found::Silent);
-    assert!(!relays.gives_up(NOW + TAP_AWAY_MAX, 0, &digits));
+    assert!(!relays.gives_up(NOW + Duration::from_secs(2), 0, &digits));
+}
+
+#[test]
+fn an_avoided_relay_is_asked_last_and_left_only_for_a_better_one() {
+    let mut relays = relays(&[1, 2]);
+    let avoiding = |relay| Order { avoids: vec!["r1".into()], ..order(relay) };
+    assert_eq!(relays.errand(&order("")).relay(), Some(0));
+    assert_eq!(relays.errand(&avoiding("")).relay(), Some(1));
+    assert!(relays.gives_up(NOW, 0, &avoiding("r1")));
+    relays.note(NOW, 1, Found::Silent);
+    assert!(!relays.gives_up(NOW, 0, &avoiding("r1")));
 }
 
 fn usage(calls: u64, cores: u64) -> Usage {

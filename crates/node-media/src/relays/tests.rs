@@ -54,6 +54,7 @@ impl Desk {
             task,
             verb: None,
             renews_dtls: false,
+            avoids: Vec::new(),
             sound_check: self.sound_check,
             ends: self.ends.clone(),
         };

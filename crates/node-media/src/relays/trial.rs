@@ -26,6 +26,7 @@ pub async fn session(config: &media::Relay) -> Result<&'static str, String> {
         task: Task::Check,
         verb: None,
         renews_dtls: false,
+        avoids: Vec::new(),
         sound_check: None,
         ends: Ends::default(),
     };

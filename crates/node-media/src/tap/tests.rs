@@ -89,6 +89,7 @@ impl Tapped {
             task,
             verb: None,
             renews_dtls: false,
+            avoids: Vec::new(),
             sound_check: None,
             ends: Default::default(),
         };

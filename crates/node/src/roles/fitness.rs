@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use admin_api::{BgpOrder, BgpReply, BgpSession, HostFitness, StatusReply};
 use balancer::Balancer;
-use balancer::fitness::{Announce, Fitness, Grade, Input, Output, Path, Row, Shortfall};
+use balancer::fitness::{Announce, Fitness, Grade, Input, Output, Path, Row, Shortfall, Verdict};
 use bytes::Bytes;
 use node_config::Config;
 use node_media::relays::beside::{self, Beside};
@@ -34,6 +34,7 @@ pub(crate) struct FitnessShell {
     wake_at: Instant,
     /// What the log has last said of this edge.
     told: Option<Shortfall>,
+    told_verdict: Verdict,
 }
 
 /// A socket for beacons. A process serves without it, and binds it as soon as it can.
@@ -56,6 +57,7 @@ impl FitnessShell {
             mover: config.member.as_ref()?.mover.clone().map(mover::Mover::new),
             wake_at: now,
             told: None,
+            told_verdict: Verdict::Together,
         })
     }
 
@@ -126,6 +128,16 @@ impl FitnessShell {
     }
 
     fn log(&mut self) {
+        let verdict = self.core.verdict();
+        if std::mem::replace(&mut self.told_verdict, verdict) != verdict {
+            let words = match verdict {
+                Verdict::Together => "the other edge is heard",
+                Verdict::CutOff => "the other edge is silent, and this host may be cut off",
+                Verdict::Second => "the other edge is silent, and may be taking over",
+                Verdict::Survivor => "the other edge is silent, and this host serves alone",
+            };
+            tracing::info!("{words}");
+        }
         let shortfall = self.core.yields();
         if std::mem::replace(&mut self.told, shortfall) == shortfall {
             return;
@@ -141,7 +153,9 @@ impl FitnessShell {
         let why = match self.core.yields()? {
             Shortfall::Drill => "stands back for a drill",
             Shortfall::Loss => "loses packets on its public line",
-            Shortfall::NoSip => "got no SIP at the moving address: check its firewall and route",
+            Shortfall::NoSip => {
+                "gets no SIP from its phones or carriers: check its firewall and route"
+            }
             Shortfall::NoBgp => "has no BGP session",
             Shortfall::NoSite => "reaches no site that can serve",
             Shortfall::NoLine => "has lost its public line",
@@ -170,7 +184,9 @@ impl FitnessShell {
     }
 
     pub(crate) fn report(&self, status: &mut StatusReply) {
-        status.counters.insert("beacons_refused".into(), self.core.refused());
+        for (name, count) in self.core.counters() {
+            status.counters.insert(name.into(), count);
+        }
         if let Some(balancer) = &mut status.balancer {
             balancer.fitness = self.core.table().into_iter().map(host_fitness).collect();
             balancer.move_failure = self.mover.as_ref().and_then(mover::Mover::failure);
@@ -209,6 +225,7 @@ fn host_fitness(row: Row) -> HostFitness {
         heard: row.is_heard,
         holds_address: row.holds_address,
         misses_sip: row.misses_sip,
+        cut_trunks: row.cut_trunks.iter().map(ToString::to_string).collect(),
         line: grade(row.line),
         link: grade(row.link),
         calls: grade(row.calls),

@@ -315,6 +315,7 @@ pub(crate) const CORES: &[&str] = &[
 
 /// Third-party crates that a core may name.
 const CORES_MAY_NAME: &[&str] = &[
+    "base64",
     "bytes",
     "derive_more",
     "hashbrown",

@@ -76,12 +76,14 @@ fn a_run_ends_when_its_host_loses_the_majority_before_the_other_begins() {
 
 #[test]
 fn without_a_witness_a_host_needs_fresh_sip_and_one_that_started_alone_only_adds() {
-    for (together_s, unfit) in [(5, vec![A]), (0, vec![])] {
+    let adds = (B, vec![B], vec![]);
+    let removes = (B, vec![B], vec![A]);
+    for (together_s, expected) in [(5, vec![adds.clone(), removes]), (0, vec![adds])] {
         let mut hosts = moving(false);
         runs(&mut hosts, together_s, &EDGES, true);
         hosts.stopped = vec![A, W];
         assert_eq!(runs(&mut hosts, 20, &[], true), []);
-        assert_eq!(runs(&mut hosts, 20, &[B], true), [(B, vec![B], unfit)]);
+        assert_eq!(runs(&mut hosts, 20, &[B], true), expected);
         hosts.stopped.clear();
         assert_eq!(runs(&mut hosts, 35, &EDGES, true).last(), Some(&(A, vec![A, B], vec![])));
     }
@@ -121,14 +123,15 @@ fn two_hosts_that_are_parted_without_a_witness_move_the_address_once() {
 
 #[test]
 fn the_last_host_gives_the_other_site_up_unless_it_has_lost_everybody_at_once() {
-    for (apart_s, served_elsewhere) in [(5, Some(vec![])), (0, None)] {
+    let both = Some(vec![SiteId(1), SiteId(2)]);
+    for (apart_s, served_elsewhere) in [(5, Some(vec![])), (0, both.clone())] {
         let mut hosts = moving(false);
         runs(&mut hosts, 5, &EDGES, true);
         hosts.stopped = vec![W];
         runs(&mut hosts, apart_s, &EDGES, true);
         hosts.stopped = vec![A, W];
         runs(&mut hosts, 5, &[], true);
-        assert_eq!(hosts.cores[B].served_elsewhere(), None, "b may be cut off itself");
+        assert_eq!(hosts.cores[B].served_elsewhere(), both, "b may be cut off itself");
         runs(&mut hosts, 1, &[B], true);
         assert_eq!(hosts.cores[B].served_elsewhere(), served_elsewhere);
     }
@@ -204,8 +207,6 @@ fn without_a_witness_the_address_leaves_a_holder_that_nothing_reaches_and_does_n
 fn a_holder_that_no_beacon_reaches_asks_its_phones_and_keeps_the_address_if_they_answer() {
     let mut hosts = parted_after(|it| it.stopped.push(W), B);
     hosts.pass(800);
-    let asks = EDGES.map(|edge| hosts.cores[edge].own_address_unproven_for().is_some());
-    assert_eq!(asks, [true, false]);
     hosts.traffic[A].sip_at = Some(hosts.now);
     assert_eq!(runs(&mut hosts, 60, &[], true), []);
 }

@@ -25,6 +25,9 @@ use crate::state::servlet::ApplicationState;
 const KEPT_FOR: Duration = Duration::from_hours(24);
 /// The first probe lets the answer to the REGISTER go ahead.
 const FIRST_AFTER: Duration = Duration::from_millis(200);
+/// A PBX that refuses the other edge is asked again after this time. It may ban a sender that it
+/// has to refuse every few minutes.
+const AFTER_REFUSAL: Duration = Duration::from_hours(1);
 /// A flow is forgotten after this many pings in a row without an answer.
 const MISSES_MAX: u8 = 4;
 /// The pause after a miss begins at a second, and doubles so often.
@@ -40,6 +43,7 @@ pub(super) fn after_register(
     let mut second = SecondFlow {
         peer: None,
         is_proven: false,
+        accepts_pings: false,
         registered_through: sender.flow?.edge,
         kept_until_ms: env.setting.wall_ms(expires_at + KEPT_FOR),
         due_at: Some(env.now + FIRST_AFTER),
@@ -159,8 +163,15 @@ pub(crate) fn hear(
         return None;
     }
     let second = kept.second.as_mut()?;
+    let is_refusal = matches!(response.status.code(), 401 | 403 | 407);
     match second.peer {
         Some(peer) if peer.flow != source.flow => return None,
+        Some(_) if is_refusal && second.accepts_pings => {
+            second.peer = None;
+            second.is_proven = false;
+            second.misses = 0;
+            second.due_at = Some(env.now + AFTER_REFUSAL);
+        }
         Some(_) => {
             let slot = keep_alive::next_slot(setting.phones.keep_alive?, env);
             // The first flow joins at once. Later, the pings of a whole site would move together.
@@ -175,6 +186,7 @@ pub(crate) fn hear(
         None => {
             let other = setting.edges.other_than(first.flow?.edge)?;
             second.peer = Some(Peer { flow: Some(other.flow()), ..source });
+            second.accepts_pings = !is_refusal;
             second.due_at = Some(env.now);
         }
     }

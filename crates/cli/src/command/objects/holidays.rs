@@ -32,7 +32,7 @@ pub(super) fn read(text: &str, this_year: i16) -> Result<BTreeSet<String>, Uncle
     Ok(days.into_iter().collect())
 }
 
-/// One day, or several in a row.
+/// A holiday of one day, or of several in a row.
 fn span(first: impl fmt::Display, last: impl fmt::Display) -> String {
     let first = first.to_string();
     if first == last.to_string() { first } else { format!("{first}..{last}") }

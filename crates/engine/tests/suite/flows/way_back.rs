@@ -59,6 +59,24 @@ fn a_bye_waits_for_the_phone_that_has_called_and_goes_to_no_other() {
 }
 
 #[test]
+fn with_two_addresses_a_bye_waits_until_the_next_keep_alive_of_its_phone() {
+    let [mut old, mut new] = [1, 2].map(|number| Phone::on("ann", Tls, number));
+    let inner = old.peer.flow.unwrap().edge;
+    let edge = call::FixedEdge { inner, sent_by: String::new(), public: Vec::new() };
+    let mut office = Office::changed(1, |setting| setting.edges.all = vec![edge]);
+    let mut bob = Phone::on_udp("bob", BOB);
+    office.register(&mut old, FIRST);
+    let [_, mut dialog] = office.call(&mut old, OUTSIDE, &bob);
+    office.closed.push(old.peer);
+    office.send(&mut bob, &mut dialog, Bye);
+    office.after(130);
+    assert_eq!(office.world.accounts.len(), 1, "the bill does not wait");
+    office.register(&mut new, FIRST);
+    office.after(2);
+    office.accept(&new, Bye);
+}
+
+#[test]
 fn a_phone_that_stays_away_or_returns_unencrypted_is_a_480() {
     let (mut office, mut alice) = (Office::new(), Phone::on_udp("alice", ALICE));
     let (mut ann, mut plain) = (Phone::on("ann", Tls, 1), Phone::on("ann", Tcp, 2));

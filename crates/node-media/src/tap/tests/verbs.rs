@@ -221,6 +221,7 @@ async fn refusals(tap: &Tapped, untrusted: &CertificateFiles) {
         task: Task::Delete,
         verb: None,
         renews_dtls: false,
+        avoids: Vec::new(),
         sound_check: None,
         ends: Default::default(),
     };

@@ -210,15 +210,30 @@ impl Trends {
         }
     }
 
-    /// Finds the lines that got no SIP, or have been in doubt for longer than a probation takes.
+    /// Finds the lines that miss a trunk or all SIP, or are in doubt for longer than a probation.
     pub(super) fn look_at_lines(&self, found: &mut Found, status: &StatusReply) {
+        for host in status.balancer.iter().flat_map(|balancer| &balancer.fitness) {
+            if !host.cut_trunks.is_empty() {
+                found.add(Finding {
+                    condition: C::LineInDoubt.name().into(),
+                    level: Level::Warning,
+                    site: 0,
+                    title: format!("Host {} does not reach a trunk", host.name),
+                    detail: format!(
+                        "Only the other host gets answers from {}.",
+                        host.cut_trunks.join(", ")
+                    ),
+                    host: Some(host.name.clone()),
+                });
+            }
+        }
         for name in doubted(status) {
             let since = self.0.iter().rev().take_while(|it| it.doubted.contains(&name)).last();
             let mut hosts = status.balancer.iter().flat_map(|balancer| &balancer.fitness);
             let misses_sip = hosts.any(|host| host.name == name && host.misses_sip);
             let detail = if misses_sip {
-                "No SIP arrived while it had the moving address. It is tried again ten minutes \
-                 after that, or when its service is restarted."
+                "No SIP arrives there: check its firewall and routes. It is used again when its \
+                 phones have answered for 30 s; a moving address is tried after ten minutes."
             } else {
                 "The edges miss each other at their public addresses."
             };

@@ -21,7 +21,7 @@ use crate::offices::Keeper;
 const OFFICE_BYTES_MAX: u64 = 256 << 20;
 const OFFICE_SOUNDS_MAX: usize = 500;
 
-/// One upload is decoded at a time, so that uploads take at most one core from the calls.
+/// Uploads are decoded one at a time, so that they take at most one core from the calls.
 static DECODING: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
 
 impl Objects {

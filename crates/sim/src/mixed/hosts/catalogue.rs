@@ -42,11 +42,13 @@ pub enum List {
     GrownSingles,
     /// Each fault of one path, for 6 s and for long, with DNS, a floating address and BGP.
     Paths,
+    /// Each lasting fault of a part or a path of those deployments, while the witness is away.
+    NoWitness,
 }
 
 impl List {
     /// Each list with its name on the command line.
-    pub const ALL: [(Self, &str); 10] = [
+    pub const ALL: [(Self, &str); 11] = [
         (Self::Singles, "singles"),
         (Self::Flaps, "flaps"),
         (Self::Twins, "twins"),
@@ -57,6 +59,7 @@ impl List {
         (Self::Stops, "stops"),
         (Self::GrownSingles, "grown-singles"),
         (Self::Paths, "paths"),
+        (Self::NoWitness, "no-witness"),
     ];
 
     /// The scenarios. Each pair has another order or offset in each of 16 successive seeds.
@@ -66,7 +69,9 @@ impl List {
         let is_rented = matches!(self, Self::RentedSingles | Self::RentedPairs);
         let is_listed = |shape: &Shape| match self {
             Self::Stops => true,
-            Self::Paths => matches!(shape, Shape::Listener | Shape::Dns | Shape::Floating),
+            Self::Paths | Self::NoWitness => {
+                matches!(shape, Shape::Listener | Shape::Dns | Shape::Floating)
+            }
             Self::GrownSingles => *shape == Shape::Grown,
             _ => *shape != Shape::Grown && shape.has_bgp() != is_rented,
         };
@@ -80,6 +85,7 @@ impl List {
                     Fault::stops(shape).into_iter().flat_map(alone).map(|it| vec![it]).collect()
                 }
                 Self::Paths => Fault::of_paths(shape).into_iter().flat_map(on_path).collect(),
+                Self::NoWitness => without_witness(&[faults, Fault::of_paths(shape)].concat()),
                 Self::Flaps => faults.iter().flat_map(|fault| flapping(*fault)).collect(),
                 Self::Twins => twins(&faults),
                 Self::Pairs | Self::RentedPairs => pairs(&faults, seed),
@@ -99,6 +105,21 @@ fn alone(fault: Fault) -> [Episode; 2] {
 
 fn on_path(fault: Fault) -> [Vec<Episode>; 2] {
     [REROUTING, LONG].map(|lasts| vec![fault.during(Duration::ZERO, lasts)])
+}
+
+fn without_witness(faults: &[Fault]) -> Vec<Vec<Episode>> {
+    let witness = Fault::WITNESS_AWAY.unit.host;
+    let mut all = Vec::new();
+    for fault in faults {
+        // The paths to all hosts are now those between the two edges.
+        let part = fault.unit.part;
+        if fault.unit.host != witness && part != Part::ToHost(witness) && part != Part::ToHosts {
+            all.push(
+                [Fault::WITNESS_AWAY, *fault].map(|it| it.during(Duration::ZERO, LONG)).into(),
+            );
+        }
+    }
+    all
 }
 
 fn flapping(fault: Fault) -> [Vec<Episode>; 2] {

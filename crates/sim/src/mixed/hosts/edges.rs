@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use balancer::fitness::{self, Announce, Shortfall};
+use balancer::fitness::{self, Announce, Shortfall, Verdict};
 use balancer::{Balancer, Input, Output, Policy};
 use edge::{SocketEvent, SocketOrder};
 use node_config::cores;
@@ -45,7 +45,7 @@ struct Edge {
     beacons: Beacons,
     relay_heard_at: Duration,
     /// What the trace has last said of the edge.
-    told: (Announce, Option<Shortfall>),
+    told: (Announce, Option<Shortfall>, Verdict),
 }
 
 impl Edges {
@@ -75,7 +75,7 @@ impl Edges {
             ask_peer_at: net.now,
             beacons: Beacons::start(net, unit),
             relay_heard_at: net.now,
-            told: (Announce::Nothing, None),
+            told: (Announce::Nothing, None, Verdict::Together),
         });
     }
 
@@ -219,10 +219,15 @@ impl Edge {
     }
 
     fn note_stance(&mut self, net: &mut Net) {
-        let stance = (self.beacons.core.announcement(), self.beacons.core.yields());
+        let core = &self.beacons.core;
+        let stance = (core.announcement(), core.yields(), core.verdict());
         if stance != self.told {
             self.told = stance;
-            net.note(format_args!("{} announces {:?}, yields {:?}", self.unit, stance.0, stance.1));
+            let unit = self.unit;
+            let (announce, yields, verdict) = stance;
+            net.note(format_args!(
+                "{unit} announces {announce:?}, yields {yields:?}, is {verdict:?}"
+            ));
         }
     }
 

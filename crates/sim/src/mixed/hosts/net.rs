@@ -70,6 +70,8 @@ pub(super) enum Event {
     Start(Unit),
     Begin(Fault),
     End(Fault),
+    /// The witness dies for good.
+    LoseWitness,
     /// Services, routers, stores and the judge look around.
     Tick,
 }
@@ -89,6 +91,8 @@ pub(super) struct Net {
     pub(super) rng: Rng,
     pub(super) plan: &'static Plan,
     pub(super) damage: Damage,
+    /// The hosts that starve stand still at this moment.
+    pub(super) is_in_stall: bool,
     pub(super) bug: Option<Bug>,
     pub(super) report: Report,
     pub(super) trace: Trace,
@@ -117,6 +121,7 @@ impl Net {
             rng,
             plan,
             damage: Damage::default(),
+            is_in_stall: false,
             bug,
             report: Report::default(),
             trace: Trace::new(shown.is_some()),
@@ -152,6 +157,7 @@ impl Net {
         self.exists(process)
             && !self.processes[process.index()].is_hung
             && !self.damage.has(Part::Host.at(process.host), Harm::Hangs)
+            && !(self.is_in_stall && self.damage.has(Part::Cpu.at(process.host), Harm::Starves))
     }
 
     /// Gives something to the present life of a process, after a time.

@@ -68,7 +68,9 @@ pub(super) fn directory(calls: usize) -> Setup {
 fn edits() -> Vec<Edit> {
     let user = |application: Application| format!("user:{}", user_of(application.call()));
     let colleague = |application: Application| format!("user:{}", colleague_of(application.call()));
-    let spare = json!({ "domain": carrier_address(1).ip(), "format": "+e164", "shared": true });
+    let spare = json!({
+        "domain": carrier_address(1).ip(), "format": "+e164", "shared": true, "watch_s": 1,
+    });
     let direct = json!({ "user_prefix": DIRECT_PREFIX, "next_hop": CARRIERS, "relay": "never" });
     let tenant = json!({
         "numbers": [TENANT_PREFIX],

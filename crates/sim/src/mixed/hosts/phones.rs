@@ -83,6 +83,20 @@ impl Followed {
     }
 }
 
+/// Makes a phone send a beacon back to where it came from, as both carriers do.
+fn answer_at_source(datagram: &mut Datagram) {
+    if !datagram.bytes.starts_with(b"OPTIONS ") || datagram.speaker.is_some() {
+        return;
+    }
+    let text = String::from_utf8_lossy(&datagram.bytes);
+    if let Some((before, _)) = text.split_once("SIP/2.0/UDP ")
+        && let Some((_, rest)) = text.split_once(";branch=")
+    {
+        let rest = rest.replacen(";received=", ";unheeded=", 1);
+        datagram.bytes = format!("{before}SIP/2.0/UDP {};branch={rest}", datagram.from).into();
+    }
+}
+
 impl Phones {
     pub(super) fn new(net: &mut Net, calls: Vec<Call>) -> Self {
         let follow = |call| Followed {
@@ -121,7 +135,7 @@ impl Phones {
         self.calls.iter().all(|it| it.call.talk.is_over())
     }
 
-    pub(super) fn hear(&mut self, net: &mut Net, datagram: Datagram) {
+    pub(super) fn hear(&mut self, net: &mut Net, mut datagram: Datagram) {
         let found = call_of_user_at(datagram.to).or_else(|| self.carriers.receive(net, &datagram));
         let Some(number) = found else { return };
         let Some(it) = self.calls.get_mut(number) else {
@@ -129,6 +143,9 @@ impl Phones {
             return self.violations.push(Complaint { at: net.now, rule: Rule::NoService, what });
         };
         let has_nats = net.plan.shape == Shape::Dns;
+        if number.is_multiple_of(3) {
+            answer_at_source(&mut datagram);
+        }
         let admitted =
             if has_nats { self.street.let_in(net, number, datagram) } else { Some(datagram) };
         let Some(Datagram { to, bytes, speaker, .. }) = admitted else {

@@ -65,6 +65,8 @@ pub(super) enum Part {
     ToPhones,
     /// UDP port 5060 of the public line.
     SipPort,
+    /// The CPU time of the machine.
+    Cpu,
 }
 
 /// One part of one host.
@@ -125,7 +127,7 @@ impl Shape {
              users.home_prefixes = ['+49']\nb2bua.next_hop = '{trunk}'\n\
              accounting.file = 'calls.jsonl'\n\
              trunk = [{{ name = '{trunk}', domain = '{carrier}', format = '+e164', \
-             shared = true }}]\n"
+             shared = true, watch_s = 1 }}]\n"
         );
         if self != Self::Dns {
             // The phones of these shapes have no NAT, which would ask for the relay.
@@ -193,6 +195,7 @@ impl Part {
             Self::ToCarriers => "carriers",
             Self::ToPhones => "phones",
             Self::SipPort => "sip",
+            Self::Cpu => "cpu",
         }
     }
 

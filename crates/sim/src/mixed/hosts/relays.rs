@@ -84,8 +84,10 @@ impl Desk {
         host.note_relays(self.health.is_stranded());
         let mut nudged = Vec::new();
         if let Some(advice) = host.relay_advice(now) {
-            let stances =
-                advice.hosts.iter().map(|it| (it.edge_use, it.relay_choice, it.relay_proof));
+            let stances = advice
+                .hosts
+                .iter()
+                .map(|it| (it.edge_use, it.relay_choice, it.relay_proof, &it.cut_trunks));
             net.note(format_args!("{} is advised {:?}", self.engine, stances.collect::<Vec<_>>()));
             for relay in &advice.further {
                 net.note(format_args!("{} is advised {relay:?}", self.engine));

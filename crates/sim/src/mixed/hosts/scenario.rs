@@ -40,6 +40,10 @@ pub(super) enum Harm {
     Stops,
     /// The disk refuses to write.
     Full,
+    /// All processes of a host stand still for 1.2 s, and then run for 0.8 s.
+    Starves,
+    /// The witness has died before the calls began, which the judge does not count as a fault.
+    Away,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -92,11 +96,16 @@ impl Harm {
             Self::Lossy => "lossy",
             Self::Stops => "stops",
             Self::Full => "full",
+            Self::Starves => "starves",
+            Self::Away => "away",
         }
     }
 }
 
 impl Fault {
+    pub(super) const WITNESS_AWAY: Self =
+        Self { unit: Unit { host: 2, part: Part::Host }, harm: Harm::Away };
+
     /// Every fault of a whole part of a host.
     pub(super) fn all(shape: Shape) -> Vec<Self> {
         let plan = shape.plan();
@@ -144,6 +153,7 @@ impl Fault {
             }
             if preview.configs.contains_key(Part::Edge.name()) {
                 add(Part::SipPort, &[Harm::Deaf]);
+                add(Part::Cpu, &[Harm::Starves]);
             }
         }
         all
@@ -203,6 +213,7 @@ impl FromStr for Scenario {
         let mut faults = Fault::all(shape);
         faults.extend(Fault::stops(shape));
         faults.extend(Fault::of_paths(shape));
+        faults.push(Fault::WITNESS_AWAY);
         let episodes = episodes.split_terminator(',').map(|text| Episode::parse(text, &faults));
         Ok(Self { shape, episodes: episodes.collect::<Result<_, _>>()? })
     }

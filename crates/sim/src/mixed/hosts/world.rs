@@ -19,10 +19,14 @@ use super::sites::Sites;
 use super::tap::Tap;
 use super::witness::Witness;
 use crate::mixed::Outcome;
+use crate::mixed::faults::OPENING;
 use crate::mixed::relays::Death;
 
 /// The sockets of a hung process keep so many datagrams.
 const BUFFER: usize = 4_096;
+/// A host that starves stands still so often, and for so long.
+const STALL_EVERY_MS: u128 = 2_000;
+const STALL_MS: u128 = 1_200;
 /// The run goes on for so long after its last call, so that the bills are written.
 const BILLED_WITHIN: Duration = Duration::from_secs(1);
 
@@ -48,6 +52,10 @@ pub(super) struct World {
 impl World {
     pub(super) fn new(mut net: Net, scenario: &Scenario, calls: Vec<Call>) -> Self {
         for episode in &scenario.episodes {
+            if episode.fault == Fault::WITNESS_AWAY {
+                net.at(OPENING, Event::LoseWitness);
+                continue;
+            }
             net.at(episode.begins_at(), Event::Begin(episode.fault));
             net.at(episode.ends_at(), Event::End(episode.fault));
         }
@@ -85,6 +93,7 @@ impl World {
                 Event::Start(process) => self.start(process),
                 Event::Begin(fault) => self.begin(fault),
                 Event::End(fault) => self.end(fault),
+                Event::LoseWitness => self.lose_witness(),
                 Event::Tick => {
                     self.tick();
                     if !self.phones.are_done() {
@@ -105,6 +114,8 @@ impl World {
 
     fn tick(&mut self) {
         self.net.at(self.net.now + TICK, Event::Tick);
+        self.net.is_in_stall = self.net.now.as_millis() % STALL_EVERY_MS < STALL_MS;
+        self.resume();
         for host in 0..self.services.len() {
             self.supervise(host);
         }
@@ -166,6 +177,12 @@ impl World {
         self.services[host].note_drain(net, progress);
     }
 
+    fn lose_witness(&mut self) {
+        let unit = Fault::WITNESS_AWAY.unit;
+        self.net.damage.begin(Fault { unit, harm: Harm::Dies });
+        self.kill(Part::Service.at(unit.host));
+    }
+
     fn begin(&mut self, fault: Fault) {
         let Fault { unit, harm } = fault;
         self.net.note(format_args!("FAULT begins: {fault}"));
@@ -182,6 +199,8 @@ impl World {
             | Harm::Stutters
             | Harm::Blackhole
             | Harm::Lossy
+            | Harm::Starves
+            | Harm::Away
             | Harm::Full => {}
         }
         self.phones.judge.note_fault(&self.net, fault);
@@ -194,6 +213,11 @@ impl World {
         if fault.harm == Harm::Hangs && !self.net.damage.has(fault.unit, Harm::Hangs) {
             self.net.processes[fault.unit.index()].is_hung = false;
         }
+        self.resume();
+    }
+
+    /// Gives the processes that run again what has waited for them.
+    fn resume(&mut self) {
         let resumed: Vec<_> =
             self.waiting.extract_if(.., |process, _| self.net.runs(*process)).collect();
         for (process, waiting) in resumed {

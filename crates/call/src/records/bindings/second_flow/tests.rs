@@ -111,10 +111,14 @@ impl User {
     }
 
     fn answer(&mut self, request: &Request, from: Peer) {
+        self.respond(request, from, StatusCode::OK);
+    }
+
+    fn respond(&mut self, request: &Request, from: Peer, status: StatusCode) {
         let env = Env { key: key(), now: self.now, setting: &self.setting };
         let branch = request.headers.top_branch().unwrap().unwrap();
         let token = self.setting.secret.read(&branch[MAGIC.len()..]).unwrap();
-        let response = Response::to_request(request, StatusCode::OK);
+        let response = Response::to_request(request, status);
         keep_alive::hear(&mut self.states, token.salt, &response, &env);
         hear(&mut self.states, (token.ordinal, token.salt), &response, from, &env);
     }
@@ -217,5 +221,18 @@ fn a_first_flow_that_falls_silent_is_replaced_as_soon_as_the_second_has_answered
         }
         assert!(!user.phone().phone.is_silent);
         assert_eq!(user.phone().peer(), Some(phone_at(2)));
+    }
+}
+
+#[test]
+fn a_flow_does_not_count_if_only_its_edge_is_refused() {
+    for (at_first_edge, counts) in [(StatusCode::OK, false), (StatusCode::UNAUTHORIZED, true)] {
+        let mut user = User::registered();
+        let (_, probe) = user.after(1).unwrap();
+        user.respond(&probe, phone_at(2), at_first_edge);
+        let (to, ping) = user.after(0).unwrap();
+        user.respond(&ping, to, StatusCode::UNAUTHORIZED);
+        assert_eq!(user.phone().second_peer().is_some(), counts);
+        assert_eq!(user.after(1_800).is_some(), counts, "a PBX bans an edge that keeps asking");
     }
 }

@@ -162,3 +162,14 @@ fn a_probe_does_not_put_off_the_refreshes_that_a_partner_with_a_password_needs()
     scene.run(40);
     assert_eq!([Method::Update, Method::Options].map(|it| scene.count("desk", it)), [0, 1]);
 }
+
+#[test]
+fn a_call_asks_for_another_relay_once_if_a_party_is_never_heard() {
+    for (rate, expected) in [(NOTHING, 1), (Packets { reports: 1, ..NOTHING }, 0), (SPEECH, 0)] {
+        let mut scene = Scene::talking(Relay::Always);
+        scene.relay.rates = [SPEECH, rate];
+        scene.run(120);
+        let checks = scene.relay.orders.iter().filter(|order| order.task == Task::Check);
+        assert_eq!(checks.filter(|order| order.avoids.contains(&order.relay)).count(), expected);
+    }
+}

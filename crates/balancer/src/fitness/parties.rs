@@ -1,0 +1,433 @@
+//! The table of the trunks and phones that answer this edge over UDP.
+//!
+//! The pings and INVITEs of the sites are the evidence. The edge adds probes of its own while an
+//! answer is missing at either edge. Each trunk has a path. The phones share one, for which a
+//! sample of them stands, because a single phone may be switched off at any time.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use vocab::Instant;
+
+use super::party_path::{PartyPath, PathReport, PathState};
+use super::{REMEMBERED_FOR, Times};
+
+/// So many addresses of trunks are compared. The calls of any further one stay with their host.
+const TRUNKS_MAX: usize = 4_096;
+/// The sample has so many phones.
+const PHONES_MAX: usize = 8;
+/// Phones at so many IP addresses do not fall silent together by chance.
+const PLACES_MIN: usize = 3;
+/// Each beacon tells of so many trunks, and the others take their turns.
+const REPORTS_MAX: usize = 8;
+/// A party is left alone after so many probes in a row without an answer, if others do answer.
+const MISSES_MAX: u8 = 3;
+
+/// What an edge has seen of one datagram.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Seen {
+    /// A site has sent an OPTIONS.
+    Ping,
+    /// A site has asked a new phone to answer at the peer edge, which opens its second flow.
+    SecondFlowProbe,
+    /// A site has sent an INVITE.
+    Invite,
+    /// A trunk has answered the ping of a site.
+    TrunkPong,
+    /// A phone has answered the ping of a site.
+    PhonePong,
+    /// A party has answered a probe of this edge.
+    ProbeAnswer,
+    /// A party has refused a request as coming from a stranger.
+    Refusal,
+    /// A party has sent a beacon back that it should have passed on.
+    OwnBeacon,
+    /// A party has answered any other request.
+    Response,
+}
+
+/// A phone or trunk that this edge can probe.
+#[derive(Debug)]
+pub(super) struct Party {
+    pub(super) address: SocketAddr,
+    /// When a site last had to do with the party.
+    pinged_at: Instant,
+    /// The sites ping the party, so the operator does not mind OPTIONS to it.
+    is_pinged: bool,
+    /// When the last OPTIONS left for the party.
+    asked_at: Instant,
+    /// When a phone last had its turn for a probe.
+    turn_at: Instant,
+    /// When the first OPTIONS since the party's last answer left.
+    missed_since: Instant,
+    pub(super) answered_at: Option<Instant>,
+    /// The OPTIONS since the party's last answer.
+    misses: u8,
+    /// The party would ban an address that it does not know for further probes.
+    has_refused: bool,
+    /// When the party was first given a beacon to pass on.
+    pub(super) reflects_since: Option<Instant>,
+    pub(super) returns_beacons: bool,
+}
+
+#[derive(Debug)]
+struct Trunk {
+    party: Party,
+    path: PartyPath,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Parties {
+    trunks: BTreeMap<SocketAddr, Trunk>,
+    phones: Vec<Party>,
+    pub(super) to_phones: PartyPath,
+    /// When any party has last answered.
+    pub(super) answered_at: Option<Instant>,
+    /// When the first request since that answer left.
+    pub(super) unanswered_since: Option<Instant>,
+    /// The moving address is elsewhere, so probes leave from the public socket for beacons.
+    pub(super) is_standby: bool,
+    /// The pings of trunks for which the table had no room.
+    pub(super) untracked: u64,
+}
+
+impl Party {
+    fn new(address: SocketAddr, at: Instant, is_pinged: bool) -> Self {
+        Self {
+            address,
+            pinged_at: at,
+            is_pinged,
+            asked_at: Instant(0),
+            turn_at: Instant(0),
+            missed_since: at,
+            answered_at: None,
+            misses: 0,
+            has_refused: false,
+            reflects_since: None,
+            returns_beacons: false,
+        }
+    }
+
+    /// A party that has never answered may drop or count what comes from this address.
+    fn may_be_probed(&self) -> bool {
+        !self.has_refused && (self.answered_at.is_some() || self.misses < MISSES_MAX)
+    }
+
+    pub(super) fn may_reflect(&self) -> bool {
+        self.may_be_probed() && !self.returns_beacons && self.misses < MISSES_MAX
+    }
+
+    /// Both edges keep the phones that come first in this order, so that their samples overlap.
+    fn rank(&self, others: &[Party]) -> (bool, bool, SocketAddr) {
+        let is_before =
+            |it: &Party| it.address.ip() == self.address.ip() && it.address < self.address;
+        (!self.is_pinged, others.iter().any(is_before), self.address)
+    }
+}
+
+impl Parties {
+    pub(super) fn note(&mut self, at: Instant, address: SocketAddr, seen: Seen) {
+        match seen {
+            Seen::Ping => return self.note_ping(at, address),
+            Seen::SecondFlowProbe => return self.learn_phone(Party::new(address, at, true)),
+            Seen::Invite => {
+                if let Some(trunk) = self.trunks.get_mut(&address) {
+                    trunk.path.note_request(at);
+                }
+                return;
+            }
+            Seen::TrunkPong => self.learn_trunk(address, at),
+            Seen::PhonePong => self.learn_phone(Party::new(address, at, true)),
+            Seen::Response => self.learn_phone(Party::new(address, at, false)),
+            Seen::ProbeAnswer | Seen::Refusal | Seen::OwnBeacon => {}
+        }
+        self.note_answer(at, address, seen);
+    }
+
+    fn note_ping(&mut self, at: Instant, address: SocketAddr) {
+        let Some((party, path)) = self.find(address) else { return };
+        party.asked_at = at;
+        if party.misses == 0 {
+            party.missed_since = at;
+        }
+        party.misses = party.misses.saturating_add(1);
+        if party.is_pinged {
+            path.probed_at = at;
+            path.note_request(at);
+        }
+        if party.answered_at.is_some() {
+            self.unanswered_since.get_or_insert(at);
+        }
+    }
+
+    fn note_answer(&mut self, at: Instant, address: SocketAddr, seen: Seen) {
+        self.answered_at = Some(at);
+        self.unanswered_since = None;
+        // A trunk may challenge each OPTIONS, and gets those of the sites in any case.
+        let may_ban = self.is_standby || !self.trunks.contains_key(&address);
+        let Some((party, path)) = self.find(address) else {
+            if seen == Seen::PhonePong {
+                self.to_phones.note_answer(at);
+            }
+            return;
+        };
+        party.answered_at = Some(at);
+        party.has_refused |= seen == Seen::Refusal && may_ban;
+        party.returns_beacons |= seen == Seen::OwnBeacon;
+        let misses = std::mem::take(&mut party.misses);
+        if !party.is_pinged {
+            return;
+        }
+        path.note_answer(at);
+        match misses {
+            0 if seen == Seen::ProbeAnswer => path.take_back_loss(),
+            0 | 1 => {}
+            _ => path.note_gap(party.missed_since..at, misses - 1),
+        }
+    }
+
+    fn find(&mut self, address: SocketAddr) -> Option<(&mut Party, &mut PartyPath)> {
+        if let Some(trunk) = self.trunks.get_mut(&address) {
+            return Some((&mut trunk.party, &mut trunk.path));
+        }
+        let phone = self.phones.iter_mut().find(|phone| phone.address == address)?;
+        Some((phone, &mut self.to_phones))
+    }
+
+    fn learn_trunk(&mut self, address: SocketAddr, pinged_at: Instant) {
+        if let Some(trunk) = self.trunks.get_mut(&address) {
+            trunk.party.pinged_at = trunk.party.pinged_at.max(pinged_at);
+        } else if self.trunks.len() < TRUNKS_MAX {
+            let party = Party::new(address, pinged_at, true);
+            self.phones.retain(|phone| phone.address != address);
+            self.trunks.insert(address, Trunk { party, path: PartyPath::default() });
+        } else {
+            self.untracked += 1;
+        }
+    }
+
+    fn learn_phone(&mut self, new: Party) {
+        if let Some((known, _)) = self.find(new.address) {
+            if new.is_pinged || !known.is_pinged {
+                known.pinged_at = known.pinged_at.max(new.pinged_at);
+            }
+            known.is_pinged |= new.is_pinged;
+            return;
+        }
+        self.phones.push(new);
+        if self.phones.len() > PHONES_MAX {
+            let places = 0..self.phones.len();
+            let last = places.max_by_key(|at| self.phones[*at].rank(&self.phones));
+            self.phones.remove(last.expect("the sample is full"));
+        }
+    }
+
+    /// Takes what the peer edge says of a path. An edge without the moving address sees no pings,
+    /// and learns its parties only in this way.
+    pub(super) fn note_peer(&mut self, now: Instant, mut report: PathReport) {
+        if !report.is_phone {
+            self.learn_trunk(report.address, report.pinged_at);
+            if let Some(trunk) = self.trunks.get_mut(&report.address) {
+                trunk.path.note_peer(now, report);
+            }
+            return;
+        }
+        if self.is_standby {
+            self.learn_phone(Party::new(report.address, report.pinged_at, true));
+        }
+        // The few phones of this edge may all be off, while another one answers the peer.
+        let pinged = self.phones.iter().filter(|phone| phone.is_pinged);
+        let places: BTreeSet<_> = pinged.map(|phone| phone.address.ip()).collect();
+        if places.len() < PLACES_MIN && !places.contains(&report.address.ip()) {
+            report.answered_at = None;
+        }
+        // An edge that has restarted knows no phone to which it could prove itself.
+        report.relieves = false;
+        self.to_phones.note_peer(now, report);
+    }
+
+    /// The moving address has come or gone. What was measured from the other socket is void.
+    pub(super) fn set_standby(&mut self, now: Instant, is_standby: bool) {
+        if std::mem::replace(&mut self.is_standby, is_standby) == is_standby {
+            return;
+        }
+        self.forget_misses(now);
+        for party in self.all_mut() {
+            *party = Party::new(party.address, party.pinged_at, party.is_pinged);
+        }
+        for path in self.paths_mut() {
+            path.answered_at = None;
+        }
+    }
+
+    pub(super) fn forget_misses(&mut self, now: Instant) {
+        self.unanswered_since = None;
+        for path in self.paths_mut() {
+            path.forget_misses(now);
+        }
+    }
+
+    /// The peer edge is silent, so the gaps of this time cannot be compared with anything.
+    pub(super) fn forget_loss(&mut self, now: Instant) {
+        for path in self.paths_mut() {
+            path.forget_loss(now);
+        }
+    }
+
+    /// The whole line is down, which has its own verdict and its own probation.
+    pub(super) fn blame_line(&mut self, now: Instant) {
+        for path in self.paths_mut() {
+            path.forget_misses(now);
+            if path.state != PathState::Works {
+                path.enter(now, PathState::Works);
+            }
+        }
+    }
+
+    /// Judges each path anew, and returns the parties that are to be probed for it.
+    pub(super) fn judge(
+        &mut self,
+        now: Instant,
+        times: &Times,
+        probation: Duration,
+    ) -> Vec<SocketAddr> {
+        self.forget_old(now);
+        for path in self.paths_mut() {
+            path.judge(now, times, probation);
+        }
+        let mut probed = self.phones_to_probe(now, times);
+        for Trunk { party, path } in self.trunks.values_mut() {
+            let follows_ping = self.is_standby && party.pinged_at > party.asked_at;
+            let may_be_probed = party.may_be_probed() || path.state == PathState::Cut;
+            if may_be_probed && (follows_ping || path.take_probe(now, times)) {
+                probed.push(party.address);
+            }
+        }
+        probed
+    }
+
+    fn forget_old(&mut self, now: Instant) {
+        let is_current = |party: &Party| now.since(party.pinged_at) < REMEMBERED_FOR;
+        self.trunks.retain(|_, trunk| is_current(&trunk.party));
+        let answered_at = self.to_phones.answered_at;
+        let state = self.to_phones.state;
+        self.phones.retain(|phone| {
+            let is_off = phone.misses >= MISSES_MAX
+                && answered_at > Some(phone.asked_at)
+                && state != PathState::Suspect;
+            // No site pings through an edge that is cut, which needs its sample to recover.
+            !is_off && (is_current(phone) || state == PathState::Cut)
+        });
+        if self.is_standby {
+            for path in self.paths_mut() {
+                path.end_unprovable_cut(now);
+            }
+        }
+    }
+
+    /// A party has brought a beacon, and has thereby opened its NAT for this edge.
+    pub(super) fn note_reflector(&mut self, now: Instant, address: SocketAddr) {
+        if self.to_phones.state == PathState::Cut && !self.trunks.contains_key(&address) {
+            self.phones.retain(|phone| phone.misses < MISSES_MAX);
+            self.learn_phone(Party::new(address, now, true));
+        }
+    }
+
+    /// The phone whose turn it is, and one that has just missed a probe.
+    fn phones_to_probe(&mut self, now: Instant, times: &Times) -> Vec<SocketAddr> {
+        let may_be_probed = |phone: &Party| phone.is_pinged && phone.may_be_probed();
+        let sample = self.phones.iter_mut().filter(|phone| may_be_probed(phone));
+        let Some(next) = sample.min_by_key(|phone| phone.turn_at) else { return Vec::new() };
+        let path = &mut self.to_phones;
+        let is_needed = path.take_probe(now, times);
+        // The pings of a few hundred phones leave no such gap.
+        let newest = path.answered_at.map_or(path.probed_at, |at| at.max(path.probed_at));
+        let is_quiet = now.since(newest) >= times.late;
+        let has_rested = now.since(next.turn_at) >= 2 * times.settled;
+        if !(is_needed || is_quiet && has_rested) {
+            return Vec::new();
+        }
+        next.turn_at = now;
+        let mut probed = vec![next.address];
+        let others = self.phones.iter().filter(|it| may_be_probed(it) && it.address != probed[0]);
+        let missed = others.filter(|it| (1..=MISSES_MAX).contains(&it.misses));
+        if let Some(phone) = missed.min_by_key(|it| it.missed_since) {
+            probed.push(phone.address);
+        }
+        probed
+    }
+
+    /// A few parties that are likely to answer, for a proof of the whole line.
+    pub(super) fn likeliest(&self) -> Vec<SocketAddr> {
+        let two_of = |mut parties: Vec<&Party>| {
+            parties.retain(|party| party.may_be_probed());
+            parties.sort_by_key(|party| (party.misses, std::cmp::Reverse(party.answered_at)));
+            parties.iter().take(2).map(|party| party.address).collect::<Vec<_>>()
+        };
+        [two_of(self.phones.iter().collect()), two_of(self.trunks().collect())].concat()
+    }
+
+    /// What the next beacon tells the peer edge. A standby also needs to hear of each ping.
+    pub(super) fn take_reports(
+        &mut self,
+        now: Instant,
+        times: &Times,
+        probation: Duration,
+        is_peer_standby: bool,
+    ) -> Vec<PathReport> {
+        let is_news = |party: &Party, path: &PartyPath| {
+            path.is_news(now, times) || is_peer_standby && party.answered_at > Some(path.told_at)
+        };
+        let mut reports = Vec::new();
+        let pinged = self.phones.iter().filter(|phone| phone.is_pinged);
+        if let Some(phone) = pinged.max_by_key(|phone| phone.answered_at)
+            && is_news(phone, &self.to_phones)
+        {
+            let report = self.to_phones.report(now, phone.address, phone.pinged_at, probation);
+            reports.push(PathReport { is_phone: true, answered_at: phone.answered_at, ..report });
+            self.to_phones.told_at = now;
+        }
+        let mut trunks: Vec<_> =
+            self.trunks.values_mut().filter(|it| is_news(&it.party, &it.path)).collect();
+        trunks.sort_by_key(|it| (!it.path.is_urgent(now, times), it.path.told_at));
+        for Trunk { party, path } in trunks.into_iter().take(REPORTS_MAX) {
+            reports.push(path.report(now, party.address, party.pinged_at, probation));
+            path.told_at = now;
+        }
+        reports
+    }
+
+    /// The trunks that only the peer edge reaches, or else those that only this edge reaches.
+    pub(super) fn cut_trunks(&self, at_this_edge: bool) -> impl Iterator<Item = SocketAddr> {
+        let is_cut = move |trunk: &&Trunk| {
+            let is_cut_here = trunk.path.state == PathState::Cut;
+            is_cut_here == at_this_edge && trunk.path.is_cut_at_peer() != at_this_edge
+        };
+        self.trunks.values().filter(is_cut).map(|trunk| trunk.party.address)
+    }
+
+    /// Whether this edge is cut from several carriers, and reaches none.
+    pub(super) fn is_cut_from_all_trunks(&self) -> bool {
+        let mut cut = self.cut_trunks(true);
+        let Some(first) = cut.next() else { return false };
+        cut.any(|other| other.ip() != first.ip())
+            && self.trunks.values().all(|trunk| trunk.path.state != PathState::Works)
+    }
+
+    pub(super) fn phones(&self) -> impl Iterator<Item = &Party> {
+        self.phones.iter()
+    }
+
+    pub(super) fn trunks(&self) -> impl Iterator<Item = &Party> {
+        self.trunks.values().map(|trunk| &trunk.party)
+    }
+
+    pub(super) fn all_mut(&mut self) -> impl Iterator<Item = &mut Party> {
+        self.phones.iter_mut().chain(self.trunks.values_mut().map(|trunk| &mut trunk.party))
+    }
+
+    fn paths_mut(&mut self) -> impl Iterator<Item = &mut PartyPath> {
+        self.trunks.values_mut().map(|trunk| &mut trunk.path).chain([&mut self.to_phones])
+    }
+}

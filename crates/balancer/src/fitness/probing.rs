@@ -1,0 +1,148 @@
+//! How an edge gathers evidence from its phones and carriers: it takes what their SIP shows, and
+//! sends probes where that is not enough.
+
+use std::net::SocketAddr;
+
+use bytes::Bytes;
+use edge::scan::{Kind, Scan};
+use vocab::Instant;
+
+use super::line::State;
+use super::options::{self, Sender};
+use super::parties::Seen;
+use super::party_path::PathState;
+use super::{Fitness, Output, Path, peer_of};
+
+/// The requests of an edge.
+#[derive(Debug, Default)]
+pub(super) struct Probing {
+    pub(super) sent: u64,
+    /// The requests that are to leave from the SIP socket.
+    outbox: Vec<(SocketAddr, Bytes)>,
+    /// When parties were last asked for a proof of the whole line.
+    checked_at: Instant,
+}
+
+impl Fitness {
+    /// Takes what the edge has seen at its SIP socket.
+    pub(crate) fn note_party(&mut self, at: Instant, party: SocketAddr, seen: Seen) {
+        // A standby gets no response to what it sends from the moving address.
+        if !self.parties.is_standby && party.is_ipv4() == self.config.sip.is_ipv4() {
+            self.parties.note(at, party, seen);
+        }
+    }
+
+    /// Takes a datagram that may answer a request of either edge. Returns whether it does.
+    pub(crate) fn take_response(&mut self, at: Instant, from: SocketAddr, bytes: &[u8]) -> bool {
+        let scan = Scan::of(bytes);
+        let Some(token) = scan.token(&self.config.secret) else { return false };
+        if scan.kind != Kind::Response || !options::is_of_edge(&token) {
+            return false;
+        }
+        match options::beacon_in(bytes) {
+            Some(beacon) if token.site != self.config.own().site => {
+                self.take_reflection(at, from, &beacon)
+            }
+            Some(_) => self.parties.note(at, from, Seen::OwnBeacon),
+            None if options::is_refusal(bytes) => self.parties.note(at, from, Seen::Refusal),
+            None => self.parties.note(at, from, Seen::ProbeAnswer),
+        }
+        true
+    }
+
+    /// The requests that are to leave from the SIP socket now.
+    pub(crate) fn take_requests(&mut self) -> Vec<(SocketAddr, Bytes)> {
+        std::mem::take(&mut self.probing.outbox)
+    }
+
+    /// Judges the paths to the parties, and sends the probes that are due.
+    pub(super) fn judge_parties(&mut self) {
+        let now = self.own.at;
+        let me = self.config.me;
+        if let Some(holder) = self.holder() {
+            self.parties.set_standby(now, holder != me);
+        }
+        if self.awake_at == now {
+            self.parties.forget_misses(now);
+        }
+        if self.heard(peer_of(me)).is_none() {
+            self.parties.forget_loss(now);
+        }
+        if self.lines[me].state == State::Down {
+            self.parties.blame_line(now);
+        }
+        let mut probed = self.parties.judge(now, &self.times, self.config.probation);
+        if self.is_line_check_due() {
+            self.probing.checked_at = now;
+            probed.extend(self.parties.likeliest());
+            probed.sort_unstable();
+            probed.dedup();
+        }
+        for party in probed {
+            self.parties.note(now, party, Seen::Ping);
+            self.send_request(party, |sender| sender.probe(party));
+        }
+        let waits_since = self.parties.unanswered_since;
+        let parts = &mut self.own.parts;
+        parts.answered_at = self.parties.answered_at;
+        parts.is_answered = waits_since.is_none_or(|since| now.since(since) < self.times.late);
+        self.own.parts.is_cut_from_parties = self.is_cut_from_parties();
+    }
+
+    /// Whether this host is to serve nobody. One trunk never decides that: a tenant may own it.
+    fn is_cut_from_parties(&self) -> bool {
+        if self.parties.to_phones.state == PathState::Cut {
+            return true;
+        }
+        if self.config.shares_address {
+            return self.parties.is_cut_from_all_trunks();
+        }
+        // An edge that starts behind a closed SIP port knows no phone, and misses the witness too.
+        let sip_at = self.own.traffic.sip_at.max(Some(self.awake_at));
+        self.parties.cut_trunks(true).next().is_some()
+            && self.witnesses().any(|witness| self.heard(witness).is_some())
+            && !self.is_within(sip_at, self.times.lasting)
+    }
+
+    /// While no beacon passes between the edges' lines, only parties can tell whose has failed.
+    fn is_line_check_due(&self) -> bool {
+        let me = self.config.me;
+        let parted_at = self.exchange(me, peer_of(me), Path::Public).unwrap_or(self.started_at);
+        if self.is_within(Some(parted_at), self.times.hiccup) {
+            return false;
+        }
+        // Each path that falls silent calls for a new proof.
+        let beacons = self.others().filter_map(|other| Some(self.report(other)?.at));
+        let ceased = beacons.chain(self.proof_by_beacon(me)).map(|at| at + self.times.hiccup);
+        let lost_at = ceased.filter(|at| *at <= self.own.at).max();
+        let needed_from = lost_at.max(Some(parted_at + self.times.hiccup));
+        let open_since = if self.parties.answered_at < needed_from {
+            needed_from
+        } else {
+            self.parties.unanswered_since.map(|since| since + self.times.hiccup)
+        };
+        if open_since.is_none_or(|since| since > self.own.at) {
+            return false;
+        }
+        let is_urgent = self.is_within(open_since, self.times.settled);
+        let pause = if is_urgent { self.times.retry } else { self.times.lasting };
+        !self.is_within(Some(self.probing.checked_at), pause)
+    }
+
+    pub(super) fn send_request(&mut self, to: SocketAddr, write: impl Fn(&Sender<'_>) -> Bytes) {
+        let own = self.config.own();
+        let is_standby = self.parties.is_standby;
+        self.probing.sent += 1;
+        let bytes = write(&Sender {
+            address: if is_standby { own.public } else { self.config.sip },
+            site: own.site,
+            number: self.own.incarnation.wrapping_add(self.probing.sent),
+            secret: &self.config.secret,
+        });
+        if is_standby {
+            self.outputs.push_back(Output::Send { path: Path::Public, to, bytes });
+        } else {
+            self.probing.outbox.push((to, bytes));
+        }
+    }
+}

@@ -1,0 +1,268 @@
+//! Trunks and phones as witnesses of two edges with addresses of their own.
+
+use sip_message::{Limits, Message, Response, StatusCode, parse_datagram};
+
+use super::*;
+
+const TRUNK: usize = 0;
+const PHONE: usize = 1;
+
+/// A trunk or a phone, which the sites ping every 2 s.
+pub(super) struct Party {
+    address: SocketAddr,
+    pong: Seen,
+    reaches: [bool; 2],
+    /// The party sends a response to the `maddr` of its Via.
+    follows_via: bool,
+    status: StatusCode,
+    /// The requests that the edges have written to the party.
+    requests: usize,
+    /// The last response that it has taken to the other edge.
+    passed_on: Option<Bytes>,
+}
+
+impl Hosts {
+    fn with_parties(change: impl Fn(&mut Config)) -> Self {
+        let mut hosts = Self::starting();
+        for me in [A, B, W] {
+            let mut config = Config { shares_address: false, moves: true, ..config(me, 100) };
+            change(&mut config);
+            hosts.cores[me] = Fitness::new(hosts.now, config);
+            hosts.traffic[me].reached = vec![SiteId(1), SiteId(2)];
+        }
+        for (octet, pong) in [(1, Seen::TrunkPong), (2, Seen::PhonePong)] {
+            hosts.parties.push(Party {
+                address: ([198, 18, 0, octet], 5060).into(),
+                pong,
+                reaches: [true; 2],
+                follows_via: pong == Seen::PhonePong,
+                status: StatusCode::OK,
+                requests: 0,
+                passed_on: None,
+            });
+        }
+        hosts.pass(5_000);
+        let now = hosts.now;
+        hosts.cores[A].handle_input(now, Input::Moved(true));
+        hosts.pass(3_000);
+        hosts
+    }
+
+    pub(super) fn serve_parties(&mut self, edge: usize) {
+        let now = self.now;
+        let requests = self.cores[edge].take_requests();
+        for party in self.parties.iter_mut().filter(|_| edge != W) {
+            let core = &mut self.cores[edge];
+            if core.own.number.is_multiple_of(20) {
+                core.note_party(now, party.address, Seen::Ping);
+                if party.reaches[edge] {
+                    core.note_party(now, party.address, party.pong);
+                    self.traffic[edge].sip_at = Some(now);
+                }
+            }
+            for (_, bytes) in requests.iter().filter(|(to, _)| *to == party.address) {
+                party.requests += 1;
+                let Ok(Message::Request(request)) = parse_datagram(bytes, &Limits::default())
+                else {
+                    panic!("an edge has written {bytes:?}");
+                };
+                let response = Response::to_request(&request, party.status).print();
+                let mut to = edge;
+                if party.follows_via && options::beacon_in(&response).is_some() {
+                    to = peer_of(edge);
+                    party.passed_on = Some(response.clone());
+                }
+                if party.reaches[edge] && party.reaches[to] && !self.stopped.contains(&to) {
+                    assert!(self.cores[to].take_response(now, party.address, &response));
+                }
+            }
+        }
+    }
+
+    fn partition(&mut self, host: usize) {
+        self.cut(host, Path::Public);
+        self.cut(host, Path::Private);
+    }
+
+    fn verdicts(&self) -> [Verdict; 2] {
+        EDGES.map(|edge| self.cores[edge].verdict())
+    }
+
+    /// Which edges are cut from the trunk, on which both have to agree.
+    fn cut_from_trunk(&self) -> [bool; 2] {
+        let [at_a, at_b] =
+            EDGES.map(|at| EDGES.map(|about| !self.advice(at, about).cut_trunks.is_empty()));
+        assert_eq!(at_a, at_b);
+        at_a
+    }
+}
+
+#[test]
+fn one_trunk_leaves_a_host_until_its_probation_is_over_and_moves_nothing_else() {
+    for lost in EDGES {
+        let mut hosts = Hosts::with_parties(|_| ());
+        hosts.parties[TRUNK].reaches[lost] = false;
+        hosts.pass_calmly(3_500);
+        assert_eq!(hosts.cut_from_trunk(), EDGES.map(|edge| edge == lost));
+        assert_eq!(hosts.cores[lost].yields(), None);
+        hosts.parties[TRUNK].reaches[lost] = true;
+        hosts.pass(25_000);
+        assert!(hosts.cut_from_trunk()[lost]);
+        hosts.pass(10_000);
+        assert_eq!(hosts.cut_from_trunk(), [false; 2]);
+    }
+}
+
+#[test]
+fn a_probation_ends_when_the_other_host_loses_the_trunk() {
+    let mut hosts = Hosts::with_parties(|_| ());
+    hosts.parties[TRUNK].reaches = [false, true];
+    hosts.pass(4_000);
+    hosts.parties[TRUNK].reaches = [true, false];
+    hosts.pass(4_000);
+    assert_eq!(hosts.cut_from_trunk(), [false, true]);
+}
+
+#[test]
+fn a_cut_trunk_is_remembered_when_its_host_restarts() {
+    let mut hosts = Hosts::with_parties(|_| ());
+    hosts.parties[TRUNK].reaches[B] = false;
+    hosts.pass(4_000);
+    let config = Config { incarnation: 101, ..hosts.cores[B].config.clone() };
+    hosts.cores[B] = Fitness::new(hosts.now, config);
+    hosts.pass(40_000);
+    assert_eq!(hosts.cut_from_trunk(), [false, true]);
+    assert!(!hosts.advice(A, B).is_left);
+}
+
+#[test]
+fn a_host_that_restarts_behind_a_closed_sip_port_is_left_again() {
+    let mut hosts = Hosts::with_parties(|_| ());
+    hosts.parties.iter_mut().for_each(|party| party.reaches[A] = false);
+    hosts.pass(4_000);
+    let config = Config { incarnation: 101, ..hosts.cores[A].config.clone() };
+    hosts.cores[A] = Fitness::new(hosts.now, config);
+    hosts.pass(11_000);
+    assert!(hosts.advice(B, A).is_left);
+}
+
+#[test]
+fn a_party_that_is_off_is_no_hosts_fault_and_gets_few_probes() {
+    let mut hosts = Hosts::with_parties(|_| ());
+    assert_eq!(hosts.parties[TRUNK].requests, 0, "a trunk that answers is not probed");
+    for reaches in [false, true] {
+        hosts.parties.iter_mut().for_each(|party| party.reaches = [reaches; 2]);
+        for _ in 0..600 {
+            hosts.pass_calmly(100);
+            assert_eq!(hosts.cut_from_trunk(), [false; 2]);
+        }
+    }
+    assert!(hosts.parties[TRUNK].requests < 40, "{}", hosts.parties[TRUNK].requests);
+}
+
+#[test]
+fn an_edge_that_its_phones_do_not_reach_leaves_the_dns_for_as_long_as_that_lasts() {
+    let mut hosts = Hosts::with_parties(|_| ());
+    hosts.parties[PHONE].reaches[A] = false;
+    hosts.pass(4_000);
+    assert_eq!(hosts.cores[B].wanted_move().unwrap().unfit, [A]);
+    hosts.pass(700_000);
+    assert!(hosts.advice(B, A).is_left);
+    assert_eq!(hosts.advice(B, A).edge_use, EdgeUse::Flows, "its connections may work");
+    hosts.parties[PHONE].reaches[A] = true;
+    hosts.pass(45_000);
+    assert!(!hosts.advice(B, A).is_left);
+}
+
+#[test]
+fn a_pbx_that_refuses_a_probe_gets_no_other() {
+    let mut hosts = Hosts::with_parties(|_| ());
+    hosts.parties[PHONE].status = StatusCode::UNAUTHORIZED;
+    hosts.parties[PHONE].requests = 0;
+    hosts.pass(60_000);
+    assert_eq!(hosts.parties[PHONE].requests, EDGES.len());
+}
+
+#[test]
+fn one_phone_joins_the_hosts_of_a_partition_until_one_of_them_dies() {
+    for lone in EDGES {
+        let mut hosts = Hosts::with_parties(|_| ());
+        hosts.partition(lone);
+        for _ in 0..200 {
+            hosts.pass_calmly(100);
+            assert_eq!(hosts.verdicts(), [Verdict::Together; 2]);
+            assert!(hosts.cores.iter().all(|core| core.wanted_move().is_none()));
+        }
+        hosts.stopped = vec![peer_of(lone)];
+        hosts.pass(2_000);
+        assert_eq!(hosts.cores[lone].served_elsewhere(), Some(Vec::new()));
+        assert!(hosts.cores[lone].advice().is_survivor);
+    }
+}
+
+#[test]
+fn a_phone_cannot_keep_a_dead_host_alive_with_a_beacon_that_it_has_held_back() {
+    let mut hosts = Hosts::with_parties(|_| ());
+    hosts.partition(A);
+    hosts.pass(1_000);
+    hosts.stopped = vec![B];
+    hosts.pass(400);
+    let held = hosts.parties[PHONE].passed_on.clone().unwrap();
+    hosts.stopped = vec![A];
+    hosts.pass(3_000);
+    let from = hosts.parties[PHONE].address;
+    hosts.cores[B].take_response(hosts.now, from, &held);
+    hosts.pass(100);
+    assert_eq!(hosts.cores[B].verdict(), Verdict::Survivor);
+}
+
+#[test]
+fn without_such_a_phone_the_lone_host_goes_second() {
+    let mut hosts = Hosts::with_parties(|_| ());
+    hosts.parties[PHONE].follows_via = false;
+    hosts.partition(A);
+    hosts.pass(6_000);
+    assert_eq!(hosts.verdicts(), [Verdict::Second, Verdict::Survivor]);
+    assert_eq!(hosts.relays(A), [RelayProof::Carries; 2]);
+    let run = hosts.cores[A].wanted_move().unwrap();
+    assert_eq!((&run.fit[..], &run.unfit[..]), (&[A][..], &[][..]));
+    hosts.pass(6_000);
+    assert_eq!(hosts.verdicts(), [Verdict::Survivor; 2]);
+    assert!(!hosts.cores[A].advice().is_survivor, "its site stays in doubt");
+}
+
+#[test]
+fn a_host_that_nobody_reaches_is_isolated_until_any_message_comes() {
+    let mut hosts = Hosts::with_parties(|_| ());
+    let cut_at = hosts.now;
+    hosts.partition(A);
+    hosts.parties.iter_mut().for_each(|party| party.reaches[A] = false);
+    hosts.pass(2_000);
+    assert_eq!(hosts.verdicts(), [Verdict::CutOff, Verdict::Survivor]);
+    assert!(hosts.cores[A].is_isolated(cut_at));
+    assert!(!hosts.cores[A].is_isolated(hosts.now));
+}
+
+#[test]
+fn a_longer_failover_time_lengthens_every_judgement() {
+    let mut hosts = Hosts::with_parties(|config| config.failover_after = Duration::from_secs(6));
+    hosts.stopped = vec![B];
+    hosts.pass(2_500);
+    assert_eq!(hosts.relays(A), [RelayProof::Carries; 2]);
+    assert_eq!(hosts.cores[A].advice().valid_for, Duration::from_secs(4));
+    hosts.pass(500);
+    assert_eq!(hosts.cores[A].verdict(), Verdict::Survivor);
+}
+
+#[test]
+fn an_update_of_the_dns_that_hangs_is_tried_again_within_seconds() {
+    let mut hosts = Hosts::with_parties(|_| ());
+    hosts.stopped = vec![A];
+    hosts.pass(2_000);
+    let first = hosts.cores[B].wanted_move().unwrap().clone();
+    hosts.pass(15_000);
+    let second = hosts.cores[B].wanted_move().unwrap().clone();
+    assert_ne!(first, second);
+    hosts.pass(50_000);
+    assert_eq!(hosts.cores[B].wanted_move(), Some(&second), "a slow program gets its minute");
+}
