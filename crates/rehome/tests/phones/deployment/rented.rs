@@ -7,6 +7,7 @@ mod growth;
 pub(super) mod guide;
 mod keepalived;
 mod pair;
+mod partition;
 mod upkeep;
 
 use std::thread;
@@ -42,6 +43,8 @@ struct Plan {
     keys_after: Duration,
     /// The hosts that are lost, one after the other. With `None` all live, and b has the address.
     losses: &'static [Option<usize>],
+    /// Each of those hosts is only cut off from the others, while phones and carrier reach it.
+    is_partition: bool,
     /// The acts that must work in time. The others are only measured.
     promised: &'static [Act],
 }
@@ -51,8 +54,10 @@ const TWO_ADDRESSES: Plan = Plan {
     account: Account::Udp(Kind::Baresip),
     keys_after: BACK_WITHIN,
     losses: &[Some(A), Some(B), Some(WITNESS)],
+    is_partition: false,
     promised: &ACTS,
 };
+const PARTITION: Plan = Plan { losses: &[Some(A), Some(B)], is_partition: true, ..TWO_ADDRESSES };
 const FLOATING: Plan = Plan { losses: &[Some(A), None, Some(B), Some(WITNESS)], ..TWO_ADDRESSES };
 /// The loss of a comes last, because it leaves calls behind that nobody can end.
 const BEYOND_THE_PROMISE: Plan =
@@ -108,6 +113,7 @@ impl Plan {
         let since = SystemTime::now();
         pairs.iter_mut().try_for_each(Pair::prepare).expect("calls work before the loss");
         match lost {
+            Some(host) if self.is_partition => partition::begin(host),
             Some(host) => cloud.power_off(host),
             None => {
                 assert_eq!(cloud.json(B, "status")["balancer"]["fitness"][B]["holds_address"], true)
@@ -129,7 +135,10 @@ impl Plan {
         let [talking, .., colleague] = pairs;
         let transferred = talking.transfer_to(&mut colleague.user).map(|()| lost_at.elapsed());
         row.add("Transfer", transferred, is_all_promised.then_some(Duration::MAX));
-        let living = if lost == Some(A) { B } else { A };
+        if self.is_partition {
+            partition::end(cloud);
+        }
+        let living = if lost == Some(A) && !self.is_partition { B } else { A };
         let compare = || bills::worst_error(cloud, living, pairs, since);
         let error = try_wait_for(RINGS_WITHIN, || compare().ok()).map_or_else(compare, Ok);
         row.add("Bill", error, is_all_promised.then_some(BILL_OFF_MAX));
@@ -151,7 +160,11 @@ impl Plan {
                     self.is_ready(&cloud)
                 });
                 broken.extend(self.lose(&mut cloud, lost, &mut pairs));
-                lost.into_iter().for_each(|host| cloud.power_on(host));
+                if let Some(host) = lost
+                    && !self.is_partition
+                {
+                    cloud.power_on(host);
+                }
             }
             assert!(broken.is_empty(), "too late or lost: {broken:?}");
         });
@@ -193,6 +206,9 @@ outages! {
     baresip: TWO_ADDRESSES;
     pjsip: Plan { account: Account::Udp(Kind::Pjsip), ..TWO_ADDRESSES };
     linphone: Plan { account: Account::Udp(Kind::Linphone), ..TWO_ADDRESSES };
+    baresip_in_a_partition: PARTITION;
+    pjsip_in_a_partition: Plan { account: Account::Udp(Kind::Pjsip), ..PARTITION };
+    linphone_in_a_partition: Plan { account: Account::Udp(Kind::Linphone), ..PARTITION };
     two_flows_over_tls: Plan { account: Account::TlsAtBothEdges, ..TWO_ADDRESSES };
     floating_in_3_s: Plan { recipe: Recipe::Floating(3), ..FLOATING };
     floating_in_20_s: Plan { recipe: Recipe::Floating(20), ..FLOATING };
