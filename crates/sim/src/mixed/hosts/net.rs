@@ -154,10 +154,12 @@ impl Net {
     }
 
     pub(super) fn runs(&self, process: Unit) -> bool {
+        let is_starved =
+            self.is_in_stall && self.damage.has(Part::Cpu.at(process.host), Harm::Starves);
         self.exists(process)
             && !self.processes[process.index()].is_hung
             && !self.damage.has(Part::Host.at(process.host), Harm::Hangs)
-            && !(self.is_in_stall && self.damage.has(Part::Cpu.at(process.host), Harm::Starves))
+            && !is_starved
     }
 
     /// Gives something to the present life of a process, after a time.
