@@ -191,7 +191,7 @@ impl Session<'_> {
             Some(sender) => self.guard.vetted(said.sdp, sender).map_err(Error::bad_sdp)?.into(),
             None => said.sdp.into(),
         };
-        command["replace"] = json!(replacements(said.sdp));
+        command["replace"] = json!(replacements(command["sdp"].as_str().unwrap_or_default()));
         // Once the relay has learned where a phone is, nobody else can speak or press keys for it.
         // Of a far side it learns nothing, or whoever sent a packet there would hear the phone.
         let source = if said.phone.is_some() { "strict-source" } else { "asymmetric" };
@@ -328,11 +328,10 @@ pub(super) fn other(party: Party) -> Party {
 fn replacements(sdp: &str) -> Vec<&'static str> {
     // No phone is told the address 0.0.0.0, which it would take for a hold.
     let mut all = vec!["origin", "zero-address"];
-    // rtpengine 10.5 would leave the session's address if each stream has its own. Version 26 no
-    // longer knows the flag, and warns of it.
-    let has_address = |part: Sdp<'_>| part.lines().any(|line| line.is(b'c'));
-    let sdp = Sdp::of(sdp);
-    if has_address(sdp.with_streams(0)) && sdp.streams().all(has_address) {
+    // rtpengine 10.5 may leave the session's address if that is zero, or not the only one. Version
+    // 26 no longer knows the flag, and warns of it.
+    let addresses = Sdp::of(sdp).lines().filter(|line| line.is(b'c')).count();
+    if addresses > 1 || sdp.lines().any(|line| matches!(line, "c=IN IP4 0.0.0.0" | "c=IN IP6 ::")) {
         all.push("session-connection");
     }
     all
@@ -341,11 +340,14 @@ fn replacements(sdp: &str) -> Vec<&'static str> {
 #[cfg(test)]
 mod tests {
     #[test]
-    fn the_address_of_a_session_needs_a_flag_only_if_no_stream_uses_it() {
+    fn the_address_of_a_session_needs_a_flag_only_if_it_is_zero_or_one_of_several() {
         let address = "c=IN IP4 10.0.0.1\r\n";
-        for (session, stream, is_needed) in
-            [(address, "", false), ("", address, false), (address, address, true)]
-        {
+        for (session, stream, is_needed) in [
+            (address, "", false),
+            ("", address, false),
+            (address, address, true),
+            ("c=IN IP4 0.0.0.0\r\n", "", true),
+        ] {
             let sdp = format!("v=0\r\n{session}m=audio 4000 RTP/AVP 0\r\n{stream}");
             assert_eq!(super::replacements(&sdp).contains(&"session-connection"), is_needed);
         }
