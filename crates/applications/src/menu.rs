@@ -28,6 +28,9 @@ const OUTSIDE: &str = "outside";
 const OUTSIDE_RINGS: Duration = Duration::from_secs(60);
 /// The leg to an application.
 const INSIDE: &str = "inside";
+/// The timer after which an answered caller hears ringing, although its target is still silent.
+const RINGBACK: &str = "ringback";
+const RINGBACK_AFTER: Duration = Duration::from_millis(1_500);
 
 type Call<'a> = interface::Call<'a, Walk>;
 
@@ -121,6 +124,7 @@ impl Application for Menus {
         EventKind::Ringing,
         EventKind::Answered,
         EventKind::Failed,
+        EventKind::Timer,
     ];
     type Settings = NoSettings;
     type State = Walk;
@@ -147,6 +151,9 @@ impl Application for Menus {
         if call.leg(CALLER) != Some(LegState::Answered) {
             return Ok(());
         }
+        if matches!(event, Event::Ringing(_) | Event::Answered(_) | Event::Failed(..)) {
+            call.cancel_timer(RINGBACK)?;
+        }
         let is_ringing = call.state().is_ringing;
         if is_ringing && matches!(event, Event::Answered(_) | Event::Failed(..)) {
             call.state().is_ringing = false;
@@ -162,7 +169,9 @@ impl Application for Menus {
                 let goal = call.state().then.take();
                 self.go(call, goal.as_ref().unwrap_or(&menu.otherwise))?
             }
-            (Some(menu), Event::Ringing(_)) if !is_ringing => ring(call, menu)?,
+            (Some(menu), Event::Ringing(_) | Event::Timer(RINGBACK)) if !is_ringing => {
+                ring(call, menu)?
+            }
             (Some(menu), Event::Played(_)) if is_ringing => ring(call, menu)?,
             (Some(menu), Event::Failed(..)) => self.announce(call, &menu.busy, &Goal::HangUp)?,
             // The menu has been taken out of the configuration.
@@ -256,6 +265,10 @@ impl Menus {
     }
 
     fn go(&self, call: &mut Call, goal: &Goal) -> Result<Begin, Refused> {
+        let is_answered = call.leg(CALLER) == Some(LegState::Answered);
+        if is_answered && matches!(goal, Goal::Onward(_) | Goal::Outside(_)) {
+            call.timer(RINGBACK, RINGBACK_AFTER)?;
+        }
         match goal {
             Goal::HangUp => Ok(Begin::Answer(Reply::new(480))),
             Goal::Menu(name) => self.enter(call, name),

@@ -1,6 +1,6 @@
 //! Callers find their way through the built-in menus, and through the one in Python of the guide.
 
-use std::net::SocketAddr;
+use std::net::{SocketAddr, UdpSocket};
 
 use super::{PACKETS, SOON, dial, hang_up, hears, listener, press};
 use crate::harness::process::Node;
@@ -23,7 +23,7 @@ prompt = "tone:800/20000"
 invalid = "tone:300/20000"
 ringing = "tone:400/500"
 busy = "tone:200/2000"
-keys = { 1 = "alice", 2 = "bob", 3 = "carol", 41 = "menu:closed", 5 = "nobody" }
+keys = { 1 = "alice", 2 = "bob", 3 = "carol", 41 = "menu:closed", 5 = "nobody", 6 = "SILENT" }
 wait_s = 120
 
 [[menu]]
@@ -55,7 +55,10 @@ fn play(stage: &Stage) -> Outcome {
     let server = stage.address();
     let mut python = serve(stage, server);
     let (mut listener, listens_at) = listener::serve(stage);
-    let mut more = format!("{SECTIONS}[applications]\norder = ['menu', 'listener']\n");
+    let silent_at = stage.address();
+    let _silent = UdpSocket::bind(silent_at).expect("the port is free");
+    let sections = SECTIONS.replace("SILENT", &format!("sip:silent@{silent_at}"));
+    let mut more = format!("{sections}[applications]\norder = ['menu', 'listener']\n");
     for (name, at) in [("menu", server), ("listener", listens_at)] {
         more += &format!("[application.{name}]\nurl = 'http://{at}/'\nwithin_ms = 15000\n");
     }
@@ -84,7 +87,12 @@ fn play(stage: &Stage) -> Outcome {
     hears(alice, INVALID)?;
     press(alice, call, "41")?;
     hears(alice, CLOSED)?;
-    hears(alice, GREETING)?;
+    // A target that has answered is not drowned by the menu's own ringback.
+    alice.ear.wait(GREETING, 120)?;
+    hang_up(alice, call)?;
+
+    let call = choose(alice, "6")?;
+    hears(alice, RINGING)?;
     hang_up(alice, call)?;
 
     let call = choose(alice, "2")?;
