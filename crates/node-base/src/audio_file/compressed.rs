@@ -15,17 +15,31 @@ use super::UNKNOWN;
 use super::mono::Mono;
 
 const NO_AAC: &str = "this M4A has no usual AAC sound: save it as MP3 or WAV";
+const MIXED: &str = "this MP3 changes its format midway: save it anew";
 
 pub(super) fn mp3(file: &Bytes) -> Result<Bytes, String> {
-    let mut reader = nanomp3::SliceReader::<i16>::new(file);
+    let first = nanomp3::SliceReader::<i16>::new(file);
     // Bare AAC has the same tags and the same sync word.
-    let channels = match reader.channels().ok_or(UNKNOWN)? {
-        nanomp3::Channels::Mono => 1,
-        nanomp3::Channels::Stereo => 2,
-    };
-    let mut mono = Mono::new(channels, reader.sample_rate());
-    while let Some(frame) = reader.read_frame().map_err(|why| format!("{why}: save it anew"))? {
-        mono.extend(frame.iter().copied())?;
+    let channels = first.channels().ok_or(UNKNOWN)?;
+    let rate = first.sample_rate();
+    let mut mono = Mono::new(if channels == nanomp3::Channels::Mono { 1 } else { 2 }, rate);
+    // Each part of a joined file begins with a tag, after whose length a reader stops.
+    let mut bounds = vec![0];
+    for frame in nanomp3::frames(file).skip(1) {
+        if frame.channels != channels || frame.sample_rate != rate {
+            return Err(MIXED.into());
+        }
+        if nanomp3::VbrTag::parse(frame.data).is_some() {
+            bounds.push(frame.offset);
+        }
+    }
+    bounds.push(file.len());
+    for part in bounds.windows(2) {
+        let mut reader = nanomp3::SliceReader::<i16>::new(&file[part[0]..part[1]]);
+        // All frames have one format, so an error is padding or half a frame at the end.
+        while let Ok(Some(frame)) = reader.read_frame() {
+            mono.extend(frame.iter().copied())?;
+        }
     }
     mono.into_wav()
 }

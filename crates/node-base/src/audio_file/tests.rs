@@ -41,6 +41,18 @@ fn an_mp3_is_stored_decoded_unless_it_fits_a_datagram() {
 }
 
 #[test]
+fn an_mp3_may_be_padded_or_joined_but_keeps_its_format() {
+    let ms = |file: Vec<u8>| for_storage(file.into()).map(|wav| as_voc(&wav).unwrap().1);
+    let padded = ms([&mp3(70)[..], &[0; 500]].concat()).unwrap();
+    assert!(padded >= 69 * 24, "{padded} ms");
+    let mut tagged = mp3(71).to_vec();
+    tagged[21..33].copy_from_slice(b"Xing\0\0\0\x01\0\0\0\x46");
+    assert_eq!(ms(tagged.repeat(2)), Ok(140 * 24));
+    let stereo = [&b"\xff\xfb\xe4\x04"[..], &[0; 956]].concat().repeat(20);
+    assert!(ms([&mp3(70)[..], &stereo].concat()).unwrap_err().contains("changes its format"));
+}
+
+#[test]
 fn a_large_stereo_wav_shrinks_to_a_quarter_and_a_small_one_stays() {
     let small = wav(2, 48_000, [100, 300].into_iter().cycle().take(8)).unwrap();
     assert_eq!(for_storage(small.clone()).as_ref(), Ok(&small));
