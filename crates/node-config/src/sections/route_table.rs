@@ -159,7 +159,8 @@ fn key_of(title: &str) -> Option<&'static str> {
 fn key_in_deck(title: &str) -> Option<&'static str> {
     match title.replace('_', "").as_str() {
         "countrycode" => Some("country"),
-        title => TITLES_IN_DECKS.contains(&title).then_some("prefix"),
+        title if TITLES_IN_DECKS.contains(&title) => Some("prefix"),
+        _ => Some("other"),
     }
 }
 
@@ -175,12 +176,16 @@ fn parse(bytes: &[u8], trunk: Option<&str>, plan: Plan) -> Result<Rows, Vec<Flaw
     let key = if trunk.is_some() { key_in_deck } else { key_of };
     let keys_of = |titles: &[String]| titles.iter().map(|title| key(title)).collect();
     let header = if trunk.is_some() { "prefix,rate" } else { HEADER };
-    let sheet = Sheet::read(bytes, keys_of, &["trunks"], header);
+    let sheet = Sheet::read(bytes, keys_of, &["trunks", "other"], header);
     let sheet = sheet.map_err(|what| vec![Flaw { what, remedy }])?;
     let unread = sheet.mistakes.into_iter();
     let mut flaws: Vec<_> = unread.map(|(line, what)| (line, Flaw { what, remedy })).collect();
     let mut rows =
         Rows { plan, table: PrefixTable::default(), lists: BTreeMap::new(), warnings: Vec::new() };
+    let cut_line = match &sheet.rows[..] {
+        [.., (_, before), (line, last)] if last.len() < before.len() => Some(*line),
+        _ => None,
+    };
     for (line, cells) in &sheet.rows {
         let text_of = |key| {
             let texts = cells.iter().filter(|(column, _)| *column == key);
@@ -195,6 +200,10 @@ fn parse(bytes: &[u8], trunk: Option<&str>, plan: Plan) -> Result<Rows, Vec<Flaw
             continue;
         }
         let added = match trunk {
+            Some(_) if cut_line == Some(*line) => Err(Flaw {
+                what: "the last row lacks cells, so its prefix may be cut off".into(),
+                remedy: "fetch the whole file, or complete the row",
+            }),
             Some(trunk) => rows.add_of_deck(&cell, &country, trunk),
             None => rows.add_of_table(*line, &cell, trunks),
         };

@@ -27,7 +27,12 @@ pub(super) fn read(text: &str, this_year: i16) -> Result<BTreeSet<String>, Uncle
     let is_calendar = text.lines().any(|line| line.trim().eq_ignore_ascii_case("BEGIN:VCALENDAR"));
     let days = if is_calendar { calendar::read(&text, this_year)? } else { list::read(&text)? };
     if days.is_empty() {
-        return Err(Unclear { line: 1, why: "the file has no date: write one in each line" });
+        let why = if is_calendar {
+            "the calendar has no event, or only past and cancelled ones"
+        } else {
+            "the file has no date: write one in each line"
+        };
+        return Err(Unclear { line: 1, why });
     }
     Ok(days.into_iter().collect())
 }

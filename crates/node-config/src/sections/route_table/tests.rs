@@ -100,3 +100,9 @@ fn an_unclear_cell_is_a_mistake_in_a_deck_and_a_warning_in_a_table() {
     let warnings = rows("prefix,trunks\n+49 30,a\n49 170-171,a\n", None).unwrap().warnings;
     assert!(matches!(&warnings[..], [only] if only.starts_with("line 3: ")), "{warnings:?}");
 }
+
+#[test]
+fn a_deck_that_is_cut_off_does_not_take_a_whole_zone() {
+    let what = rows("Name,Code,Rate\nUK,4420,1\nUK mobile,4", Some("a")).err().unwrap();
+    assert!(what.starts_with("line 3: the last row lacks cells"), "{what}");
+}

@@ -7,6 +7,8 @@ use super::{Unclear, span};
 
 const NO_DATE: &str = "write one date in each line, like 2027-03-26, 12-25 or 12-24..01-01";
 const NO_ORDER: &str = "it is not clear whether day or month comes first: write it like 2027-03-26";
+/// The words between the two ends of a range.
+const UNTIL: [&str; 4] = ["-", "–", "to", "bis"];
 
 /// How a date is read that ends with its year.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -60,8 +62,10 @@ fn only_date<'a>(words: &[&'a str]) -> Option<&'a str> {
     let at = words.iter().position(|word| is_like_date(word))?;
     let has_second = words[at + 1..].iter().any(|word| is_like_date(word));
     let ends_range =
-        matches!(words[..at], [.., day, "-" | "–" | "to" | "bis"] if may_name_day(day));
-    (!has_second && !ends_range).then_some(words[at].trim_end_matches(':'))
+        matches!(words[..at], [.., day, to] if UNTIL.contains(&to) && may_name_day(day));
+    let begins_range =
+        matches!(words[at..], [_, to, day, ..] if UNTIL.contains(&to) && is_digits(day));
+    (!has_second && !ends_range && !begins_range).then_some(words[at].trim_end_matches(':'))
 }
 
 fn holiday(text: &str, order: Order) -> Option<String> {
@@ -80,6 +84,10 @@ fn date(text: &str, order: Order) -> Option<Date> {
     let parts: Vec<&str> = text.split(['-', '.', '/']).collect();
     let [year, month, day] = match parts[..] {
         [compact] => return compact.parse().ok(),
+        // A line like `2027-12-2` may have been cut off.
+        [year, month, day] if year.len() == 4 && day.len() < month.len() && text.contains('-') => {
+            return None;
+        }
         [year, month, day] if year.len() == 4 => [year, month, day],
         [day, month, year] if order == Order::DayFirst || text.contains('.') => [year, month, day],
         [month, day, year] => [year, month, day],

@@ -55,10 +55,12 @@ fn what_is_unclear_is_refused_with_its_line() {
         ("24. - 26.12.2027", "line 1: write one date"),
         ("May 1, 2027\n2027-12-25", "line 1: write one date"),
         ("2027-12-25\nEaster", "line 2: write one date"),
+        ("2027-12-24 to 31", "line 1: write one date"),
+        ("2027-12-2", "line 1: write one date"),
         ("2027-02-30", "line 1: write one date"),
         (&calendar("DTSTART:20270326T090000Z"), "line 3: this event is not of whole days"),
         (&calendar("DTSTART:20270326\nRRULE:FREQ=WEEKLY"), "line 4: only a plain yearly"),
-        (&calendar("DTSTART:20270326\nSTATUS:CANCELLED"), "line 1: the file has no date"),
+        (&calendar("DTSTART:20270326\nSTATUS:CANCELLED"), "line 1: the calendar has no event"),
         (&calendar("DTSTART:20270326")[..45], "line 3: the calendar is cut off"),
     ] {
         assert!(told(text).starts_with(expected), "{text}: {}", told(text));
