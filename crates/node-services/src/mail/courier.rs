@@ -161,6 +161,9 @@ impl Courier {
                 }
                 Outcome::Refused(why) => {
                     lock(&mailer.figures).refused += 1;
+                    if tries.refusal.is_none() {
+                        tracing::warn!(why = redaction::text(&why), "a mail is refused, and kept");
+                    }
                     tries.refusal = Some(why);
                     tries.pause.extend(now, MAIL_PAUSE_MAX);
                     return Ok(());
