@@ -71,7 +71,8 @@ struct Cli {
     /// deliveries of batches, and `all` is all of them but those of the mixed world: `flapping`,
     /// `steady`, `blackout` and `every-message`. The world `hosts` has the lists `singles`,
     /// `flaps`, `twins`, `reboots`, `stops`, `pairs`, `rented-singles`, `rented-pairs`,
-    /// `grown-singles`, `paths` and `known`, and names such as `plain/a.line.cut@0+40`.
+    /// `grown-singles`, `paths`, `no-witness` and `known`, and names such as
+    /// `plain/a.line.cut@0+40`.
     #[arg(long, value_name = "NAME")]
     scenario: Option<String>,
     /// In the mixed world: runs only the seeds whose deployment or story has these words. In
