@@ -12,12 +12,13 @@ const SHORT: &[&str] = &[
     "--world hosts --scenario rented-singles --every 11 --from 0 --excused-max 0",
     "--world hosts --seeds 20 --from 0 --excused-max 3",
     "--world hosts --scenario paths --every 37 --from 0 --excused-max 3",
-    // These runs show the severe known faults of the guide's deployment.
+    // These faults of the guide's deployment pass the beacons, or part the hosts.
     "--world hosts --scenario paths --only dns/b.carrier.cut --from 0",
     "--world hosts --scenario paths --only dns/a.carriers.cut --from 0",
     "--world hosts --scenario paths --only dns/a.sip.deaf --from 0",
     "--world hosts --scenario paths --only dns/b.line.stutters --from 0",
     "--world hosts --scenario paths --only dns/a.hosts.cut --from 0",
+    "--world hosts --scenario no-witness --only a.b.cut --from 0",
 ];
 /// A line without `--from` draws seeds that no run has had. The hosts have fixed seeds, because
 /// their known faults are listed by seed.
@@ -31,7 +32,8 @@ const FULL: &[&str] = &[
     "--world hosts --scenario singles --from 0 --excused-max 14",
     "--world hosts --scenario rented-singles --from 0 --excused-max 15",
     "--world hosts --scenario grown-singles --from 0 --excused-max 4",
-    "--world hosts --scenario paths --from 0 --excused-max 32",
+    "--world hosts --scenario paths --from 0 --excused-max 24",
+    "--world hosts --scenario no-witness --from 0 --excused-max 40",
     "--world hosts --scenario stops --from 0 --excused-max 1",
     "--world hosts --scenario flaps --from 0 --excused-max 5",
     "--world hosts --scenario twins --from 0 --excused-max 659",
