@@ -91,10 +91,6 @@ fn play(stage: &Stage) -> Outcome {
     alice.ear.wait(GREETING, 120)?;
     hang_up(alice, call)?;
 
-    let call = choose(alice, "6")?;
-    hears(alice, RINGING)?;
-    hang_up(alice, call)?;
-
     let call = choose(alice, "2")?;
     let refused = bob.new_call(Incoming)?;
     hears(alice, RINGING)?;
@@ -118,7 +114,11 @@ fn play(stage: &Stage) -> Outcome {
     press(bob, call, "3")?;
     takes(carol, (bob, call))?;
     relays[1].wait_sessions(0);
-    Ok(())
+
+    // The silent target comes last, because its transaction keeps a record for 32 s.
+    let call = choose(alice, "6")?;
+    hears(alice, RINGING)?;
+    hang_up(alice, call)
 }
 
 fn serve(stage: &Stage, at: SocketAddr) -> Script {
