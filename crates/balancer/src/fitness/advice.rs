@@ -6,7 +6,7 @@ use std::time::Duration;
 use wire::{choice, message};
 
 use super::line::{LOSSY_PERCENT, State};
-use super::{EDGES, Fitness, Times, peer_of};
+use super::{EDGES, Fitness, Path, Times, peer_of};
 
 /// The advice names so many trunks that a host is cut from, so that a ping fits one packet.
 const CUT_TRUNKS_MAX: usize = 32;
@@ -163,7 +163,13 @@ impl Fitness {
         if !EDGES.contains(&member) || !self.can_take_parties(peer_of(member)) {
             return Vec::new();
         }
-        self.parties.cut_trunks(member == self.config.me).take(CUT_TRUNKS_MAX).collect()
+        // Without the link, this host's calls reach neither the edge nor the relay of the peer.
+        let me = self.config.me;
+        let linked_at = self.arrival(peer_of(me), me, Path::Private);
+        if member == me && linked_at.is_some() && !self.is_within(linked_at, self.times.hiccup) {
+            return Vec::new();
+        }
+        self.parties.cut_trunks(member == me).take(CUT_TRUNKS_MAX).collect()
     }
 
     fn can_take_parties(&self, edge: usize) -> bool {
@@ -190,12 +196,13 @@ impl Fitness {
     fn relay_choice(&self, edge: usize) -> RelayChoice {
         // A host that has never sent a beacon may run an older release.
         let Some(report) = self.report(edge) else { return RelayChoice::Usual };
+        // Each order to the far relay would wait for TCP.
+        let is_behind_loss = edge != self.config.me && self.link_loss_percent() >= LOSSY_PERCENT;
         // The tap runs in the edge's process, and falls silent with it.
         let is_suspect = self.heard(edge).is_none()
             || report.parts.drains
- || self.has_lost_parties(edge)
- // Each order to the far relay would wait for TCP.
- || edge != self.config.me && self.link_loss_percent() >= LOSSY_PERCENT
+            || self.has_lost_parties(edge)
+            || is_behind_loss
             || report.parts.tap == Some(false)
             || report.parts.relay == Some(false)
             || !matches!(self.lines[edge].state, State::Unproven | State::Fit);

@@ -275,7 +275,7 @@ impl Parties {
         }
     }
 
-    /// The whole line is down, which has its own verdict and its own probation.
+    /// The whole line is faulty, which has its own verdict and its own probation.
     pub(super) fn blame_line(&mut self, now: Instant) {
         for path in self.paths_mut() {
             path.forget_misses(now);

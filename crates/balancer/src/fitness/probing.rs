@@ -68,7 +68,9 @@ impl Fitness {
         if self.heard(peer_of(me)).is_none() {
             self.parties.forget_loss(now);
         }
-        if self.lines[me].state == State::Down {
+        // Lost probes must not drive calls from a lossy line that is better than its alternative.
+        let bears_loss = self.lines[me].state == State::Lossy && !self.is_relieved_of_loss(me);
+        if self.lines[me].state == State::Down || bears_loss {
             self.parties.blame_line(now);
         }
         let mut probed = self.parties.judge(now, &self.times, self.config.probation);
@@ -91,6 +93,12 @@ impl Fitness {
 
     /// Whether this host is to serve nobody. One trunk never decides that: a tenant may own it.
     fn is_cut_from_parties(&self) -> bool {
+        // Across a cut link, a move would lose the uncopied calls of parties that still answer.
+        let is_answered = self.is_within(self.parties.answered_at, self.times.settled);
+        let holds_address = self.holder() == Some(self.config.me);
+        if holds_address && is_answered && !self.can_be_relieved(self.config.me) {
+            return false;
+        }
         if self.parties.to_phones.state == PathState::Cut {
             return true;
         }
