@@ -33,7 +33,18 @@ pub(crate) struct Agent {
     pub(crate) contradicted: Option<(Instant, String)>,
     /// Whether its user gave up before an answer came.
     pub(crate) gave_up: bool,
+    ringback: Ringback,
     phone: Phone,
+}
+
+/// Whether a caller may get two different 180s: the site's own, and later that of the callee.
+#[derive(Debug)]
+enum Ringback {
+    /// The agent is a callee, or its first 180 came before the site's own was due.
+    Impossible,
+    PossibleFrom(Instant),
+    /// The second 180, whose repetitions must not differ either.
+    Followed(Bytes),
 }
 
 impl Agent {
@@ -44,7 +55,15 @@ impl Agent {
         if !manner.allows_update {
             phone.agent.allow = "INVITE, ACK, CANCEL, BYE";
         }
-        Self { name, addr, facts: Vec::new(), contradicted: None, gave_up: false, phone }
+        Self {
+            name,
+            addr,
+            facts: Vec::new(),
+            contradicted: None,
+            gave_up: false,
+            ringback: Ringback::Impossible,
+            phone,
+        }
     }
 
     pub(crate) fn standing(&self) -> Standing {
@@ -80,6 +99,9 @@ impl Agent {
     pub(crate) fn invite(&mut self, now: Instant, call: usize) {
         let from = format!("sip:alice{call}@{}", self.addr);
         let to = format!("sip:c{call}@{}", self.phone.agent.edges[0]);
+        if let Some(after) = call::SipTimers::default().ringback_after {
+            self.ringback = Ringback::PossibleFrom(now + after);
+        }
         self.act(now, |phone, now| phone.call(now, &from, &to));
     }
 
@@ -96,6 +118,17 @@ impl Agent {
 
     pub(crate) fn receive(&mut self, now: Instant, bytes: &Bytes) {
         let changed = self.act(now, |phone, now| phone.receive(now, bytes));
+        if bytes.starts_with(b"SIP/2.0 180 ") {
+            match &self.ringback {
+                Ringback::PossibleFrom(due) if now < *due => self.ringback = Ringback::Impossible,
+                Ringback::PossibleFrom(_) if changed.is_some() => {
+                    self.ringback = Ringback::Followed(bytes.clone());
+                    return;
+                }
+                Ringback::Followed(second) if second == bytes => return,
+                _ => {}
+            }
+        }
         if let (Some(Message::Response(response)), None) = (changed, &self.contradicted)
             && let Ok(cseq) = response.headers.cseq()
             && let code = response.status.code()
