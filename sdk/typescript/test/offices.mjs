@@ -51,7 +51,7 @@ await page.getByRole("link", { name: "form.test" }).click();
 
 await press(page, "Add a prompt");
 await dialog.getByLabel("Name", { exact: true }).fill("hello");
-await dialog.getByLabel("WAV or MP3").setInputFiles(sound);
+await dialog.getByLabel("WAV, MP3 or M4A").setInputFiles(sound);
 await confirm("Upload");
 
 await press(page, "Add a menu");
