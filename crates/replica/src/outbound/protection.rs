@@ -50,6 +50,12 @@ pub(super) struct Waits {
     unprotected: Option<(Instant, Unprotected)>,
     /// Time before this does not count, because this process stood still.
     awake_at: Instant,
+    /// A batch or a put has been waiting for too long.
+    is_overdue: bool,
+    /// When that last ended.
+    caught_up_at: Option<Instant>,
+    /// Until when the link counts as slow, because it has fallen behind twice in a row.
+    distrusted_until: Instant,
     wake_at: Option<Instant>,
     stats: ProtectionStats,
 }
@@ -75,6 +81,17 @@ impl Waits {
         self.unprotected.is_none_or(|(_, why)| why == Unprotected::Refill)
     }
 
+    /// A link that fails in bursts catches up between them, and would delay each step of each call.
+    fn note_overdue(&mut self, now: Instant, is_overdue: bool) {
+        if self.is_overdue && !is_overdue {
+            let before = self.caught_up_at.replace(now);
+            if before.is_some_and(|at| (WAIT_MAX..3 * SLOW_FOR).contains(&now.since(at))) {
+                self.distrusted_until = now + SLOW_FOR;
+            }
+        }
+        self.is_overdue = is_overdue;
+    }
+
     /// Judges the link, and notes when time alone can change the verdict.
     fn judge(&mut self, cx: &Context, to: &ToSite) {
         let now = cx.now;
@@ -86,13 +103,15 @@ impl Waits {
             self.awake_at = now;
         }
         let overdue_at = oldest.map(|since| since.max(self.awake_at) + WAIT_MAX);
+        self.note_overdue(now, overdue_at.is_some_and(|at| at <= now));
         let slow = to.round_trip.filter(|(_, took)| *took >= WAIT_MAX && !self.is_waited_for());
-        let slow_until = slow.map(|(at, _)| at + SLOW_FOR).max(Some(to.not_before));
+        let not_before = to.not_before.max(self.distrusted_until);
+        let slow_until = slow.map(|(at, _)| at + SLOW_FOR).max(Some(not_before));
         let why = if to.is_stopped {
             Some(Unprotected::Stopped)
         } else if !to.is_alive {
             Some(Unprotected::Away)
-        } else if overdue_at.is_some_and(|at| at <= now) || slow_until > Some(now) {
+        } else if self.is_overdue || slow_until > Some(now) {
             Some(Unprotected::Slow)
         } else {
             // A backup site that is still fetching its keyset could not take over yet.
