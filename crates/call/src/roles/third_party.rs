@@ -35,6 +35,8 @@ use crate::ua::invite::{acknowledge_offer, describe};
 
 /// The pause after a 491, within the range of RFC 3261 §14.1.
 const AFTER_GLARE: Duration = Duration::from_millis(2_600);
+/// Another record of ours has sent its 491 because it moves to another relay, which is soon done.
+const AFTER_OWN_GLARE: Duration = Duration::from_millis(600);
 
 /// Calls a phone for nobody who waits. `called` is the URI of the To header, and `partner` the leg
 /// that it is going to talk with.
@@ -135,6 +137,11 @@ pub(crate) fn connect(step: &mut Stepper<'_>, wanted: &[(u16, Option<u16>)]) {
 }
 
 impl Leg {
+    fn note_glare(&mut self, now: Instant) {
+        let pause = if self.is_hairpin() { AFTER_OWN_GLARE } else { AFTER_GLARE };
+        self.glare_until = Some(now + pause);
+    }
+
     /// Takes a phone away from one that it is not to talk with any more.
     ///
     /// Returns whether the leg was put on hold, and so needs a re-INVITE.
@@ -298,7 +305,7 @@ pub(crate) fn on_status(step: &mut Stepper<'_>, index: usize, status: StatusCode
     } else if status != StatusCode::REQUEST_PENDING {
         step.end_leg(leg, EndReason::Lost, None);
     } else if let Some(leg) = step.call.crossing.leg_mut(leg) {
-        leg.glare_until = Some(step.env.now + AFTER_GLARE);
+        leg.note_glare(step.env.now);
     }
 }
 
@@ -320,7 +327,8 @@ impl Call {
         let client_tx = &mut self.local.client_txs[index];
         client_tx.purpose = Purpose::Own;
         let leg = self.crossing.leg_mut(client_tx.leg)?;
-        (leg.peer, leg.glare_until) = (None, Some(now + AFTER_GLARE));
+        leg.peer = None;
+        leg.note_glare(now);
         Some(())
     }
 }
