@@ -45,7 +45,7 @@ pub use mover::Move;
 use mover::{Mover, Stance};
 use neighbour::Neighbour;
 pub(crate) use options::{is_of_edge, is_refusal};
-pub(crate) use parties::Seen;
+pub(crate) use parties::{Owner, Seen};
 pub use responder::Responder;
 pub use table::{Grade, Row};
 pub use times::Times;
@@ -79,6 +79,8 @@ pub struct Config {
     pub runs_relays: bool,
     /// Phones can connect by TCP, TLS or WebSocket.
     pub has_listeners: bool,
+    /// The operator does not mind OPTIONS to registered phones.
+    pub pings_phones: bool,
     /// A line that has failed gets no new calls until it has worked for so long.
     pub probation: Duration,
     /// The time from which all [`Times`] derive.
@@ -183,6 +185,8 @@ pub struct Fitness {
     started_at: Instant,
     /// When this process started or last went on after a pause.
     awake_at: Instant,
+    /// When its last three long pauses ended, the oldest first.
+    stalls: [Option<Instant>; 3],
     /// When either edge was last silent. No line could be proven against the other before.
     apart_at: Instant,
     /// When the public path between the edges was last silent in both directions.
@@ -231,6 +235,7 @@ impl Fitness {
             verdict_since: now,
             started_at: now,
             awake_at: now,
+            stalls: [None; 3],
             apart_at: now,
             parted_at: now,
             unserved_at: now,
@@ -304,11 +309,9 @@ impl Fitness {
 
     /// Judges all anew, and sends the beacons. `traffic` is what this host's balancer observes.
     pub(crate) fn tick(&mut self, now: Instant, traffic: Traffic) {
-        if now.since(self.tick_at) >= self.times.hiccup {
-            self.awake_at = now;
-        }
-        self.tick_at = now + self.times.tick;
         self.own.at = now;
+        self.note_pause(now.since(self.tick_at));
+        self.tick_at = now + self.times.tick;
         self.own.number += 1;
         self.own.traffic = traffic;
         self.own.parts.stands_back = now < self.stands_back_until;
@@ -330,6 +333,19 @@ impl Fitness {
         if EDGES.contains(&self.config.me) {
             self.reflect();
         }
+    }
+
+    fn note_pause(&mut self, pause: Duration) {
+        if pause >= self.times.hiccup {
+            self.awake_at = self.own.at;
+        }
+        if pause >= self.times.late {
+            let [_, second, third] = self.stalls;
+            self.stalls = [second, third, Some(self.own.at)];
+        }
+        let [oldest, _, newest] = self.stalls;
+        let decisive = if self.own.parts.starves { newest } else { oldest };
+        self.own.parts.starves = self.is_within(decisive, self.times.lasting);
     }
 
     /// A beacon with nothing but this host's report, which names no party and no other host.

@@ -67,6 +67,8 @@ pub struct Group {
     pub hops: Vec<Hop>,
     /// Pause between two OPTIONS to each of them; they are not watched when absent.
     pub watch_every: Option<Duration>,
+    /// The hops are a tenant's trunk, so their silence must move nobody else's calls.
+    pub is_of_tenant: bool,
 }
 
 /// One next hop of a group.

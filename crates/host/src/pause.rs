@@ -9,6 +9,7 @@ mod state;
 use std::time::Duration;
 
 use call::Heard;
+use edge::scan::{Scan, parameter};
 use tier_protocol::GateMessage;
 use tier_protocol::frame::TierFrame;
 use vocab::Instant;
@@ -32,6 +33,8 @@ const RENEWALS_MAX: u8 = 3;
 const HOLD_EVERY: Duration = Duration::from_millis(100);
 /// A 2xx of this age is still being retransmitted, so it is no staler than its next copy.
 const ANSWERS_KEPT_FOR: Duration = Duration::from_secs(16);
+/// Pauses that follow each other within T2 can swallow every retransmission of a request.
+const RELAPSE_WITHIN: Duration = Duration::from_secs(4);
 /// Replies of services and events that wait. A question whose reply is dropped is asked again.
 const DEFERRED_MAX: usize = 4_096;
 
@@ -43,6 +46,8 @@ pub(crate) struct Hold {
     /// Stale 2xx responses wait for the merge, since the ring time may end before the phone's next
     /// retransmission. They are dropped if the hold lasts beyond this time, as a fence may.
     keeps_answers_until: Option<Instant>,
+    /// The process starves, so all messages within dialogs wait as those responses do.
+    is_relapse: bool,
     state: State,
     /// The brief pauses since the last long one.
     renewals: u8,
@@ -52,6 +57,10 @@ pub(crate) struct Hold {
     deferred: Vec<engine::Input>,
     pub(crate) pauses: u64,
     pub(crate) dropped: u64,
+}
+
+fn is_in_dialog(message: &[u8]) -> bool {
+    Scan::of(message).to.is_some_and(|to| parameter(to, b"tag").is_some())
 }
 
 impl Hold {
@@ -85,6 +94,9 @@ impl Hold {
     fn resume(&mut self, now: Instant, event: Event, pause: Duration) {
         self.state = self.state.after(event);
         self.keeps_answers_until.get_or_insert(now + ANSWERS_KEPT_FOR.saturating_sub(pause));
+        if matches!(event, Event::LongPause) {
+            self.is_relapse = self.resumed_at.is_some_and(|at| now.since(at) <= RELAPSE_WITHIN);
+        }
         self.resumed_at = Some(now);
         self.tell_at = now;
     }
@@ -109,12 +121,18 @@ impl Hold {
         }
     }
 
+    /// Whether a stale message waits for the merge. A new call may have begun at the other site.
+    fn keeps(&self, message: &[u8]) -> bool {
+        message.starts_with(b"SIP/2.0 2")
+            || self.is_relapse && !self.reasons.is_fenced && is_in_dialog(message)
+    }
+
     /// Returns the input if the engine may have it now.
     pub(crate) fn admit(&mut self, input: engine::Input) -> Option<engine::Input> {
         use engine::Input::{Datagram, Nudge, Repeats, Replied, Told};
         let keeps_answers = !self.state.takes_sip() && self.deferred.len() < DEFERRED_MAX;
         match input {
-            Datagram { ref bytes, .. } if keeps_answers && bytes.starts_with(b"SIP/2.0 2") => {
+            Datagram { ref bytes, .. } if keeps_answers && self.keeps(bytes) => {
                 self.deferred.push(input);
             }
             Datagram { bytes, .. } if !self.state.takes_sip() => {
@@ -247,6 +265,7 @@ impl<E> EngineSide<E> {
         }
         if !hold.is_active() {
             hold.keeps_answers_until = None;
+            hold.is_relapse = false;
             hold.deferred.drain(..).for_each(|input| pending.for_engine(input));
             return false;
         }

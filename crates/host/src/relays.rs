@@ -161,6 +161,8 @@ struct Watched {
     /// The edges have said at some time that it carries sound.
     was_proven: bool,
     usage: Option<Usage>,
+    /// The relay stands at the other site, and the link to that loses packets.
+    is_behind_loss: bool,
     /// When its tap counts as lost, while the edge is silent in whose process the tap runs.
     tap_lost_at: Option<Instant>,
     /// Its calls have been nudged to leave it.
@@ -234,6 +236,7 @@ impl Relays {
             proof: RelayProof::None,
             was_proven: false,
             usage: None,
+            is_behind_loss: false,
             tap_lost_at: None,
             is_left: false,
             is_told_lost: false,
@@ -297,6 +300,11 @@ impl Relays {
                 watched.tap_lost_at.get_or_insert(now + 2 * advice.timeout());
             } else {
                 watched.tap_lost_at = None;
+            }
+            let is_far = watched.relay.host.is_some_and(|host| host.site != self.here);
+            watched.is_behind_loss = is_far && advice.is_link_lossy;
+            if watched.is_behind_loss {
+                watched.choice = RelayChoice::Last;
             }
         }
         let mut labels = Vec::new();
@@ -381,7 +389,10 @@ impl Relays {
         }
         // The sound goes on, so the call moves only for what a caller would wait for in vain.
         let must_move = !matches!(order.task, Task::Check | Task::Count);
-        must_move && watched.is_dead() && self.has_usable()
+        // An answer can go only to the relay that has heard its offer.
+        let is_bound = matches!(order.task, Task::Delete | Task::Answer { .. });
+        let is_slow = watched.is_behind_loss && !is_bound;
+        must_move && (watched.is_dead() && self.has_usable() || is_slow && self.has_better(order))
     }
 
     /// Takes a relay's count of the sessions that it has ended by itself. It does not say which
@@ -410,8 +421,10 @@ impl Relays {
     #[must_use]
     pub fn is_given_up(&self, now: Instant, relay: usize) -> bool {
         let watched = &self.all[relay];
+        // In a deployment, a closed port may be that of a tunnel which this host has lost.
+        let is_trusted = watched.relay.host.is_none() || watched.proof == RelayProof::Fails;
         watched.is_dead()
-            && (watched.found == Found::Closed
+            && (watched.found == Found::Closed && is_trusted
                 || now.since(watched.since) >= NUDGE_EVERY
                 || self.all.iter().any(|other| other.takes_calls() && !other.is_dead()))
     }

@@ -549,6 +549,7 @@ impl crate::sections::next_hops::Group {
             name: self.name.clone().into(),
             hops: self.to.iter().filter_map(|hop| to_hop(hop.at(), hop.weight())).collect(),
             watch_every: (self.watch_s > 0).then(|| Duration::from_secs(self.watch_s)),
+            is_of_tenant: false,
         }
     }
 }
@@ -557,7 +558,7 @@ impl crate::sections::next_hops::Group {
 pub(crate) fn hops(config: &Resolved) -> Vec<Group> {
     let named = config.next_hops.iter().map(crate::sections::next_hops::Group::resolved);
     let trunks = config.trunk.iter().filter(|trunk| trunk.registers_as.is_none());
-    let named = named.chain(trunks.map(|trunk| trunk.group().resolved()));
+    let named = named.chain(trunks.map(|trunk| trunk.servers()));
     let routes =
         config.routing_tables().flat_map(|b2bua| &b2bua.routes).map(|route| &route.next_hop);
     let default = config.routing_tables().filter_map(|b2bua| b2bua.next_hop.as_ref());
@@ -573,6 +574,7 @@ pub(crate) fn hops(config: &Resolved) -> Vec<Group> {
         name: texts.join(",").into(),
         hops: texts.iter().filter_map(|text| to_hop(text, None)).collect(),
         watch_every: Some(Duration::from_secs(crate::sections::next_hops::watch_s())),
+        is_of_tenant: false,
     });
     named.chain(lists).collect()
 }
@@ -623,6 +625,7 @@ pub fn fitness(config: &Config, incarnation: u64) -> Option<balancer::fitness::C
     let probation_ms = config.balancer.as_ref().map_or(0, |balancer| balancer.healthy_after_ms);
     let me = section.probers.iter().position(|prober| prober.name == section.host)?;
     let failover_after = config.site.failover_after_ms.map(Duration::from_millis);
+    let pings = config.registrar.as_ref().and_then(|section| section.phones(config).keep_alive);
     Some(balancer::fitness::Config {
         failover_after: failover_after.unwrap_or(balancer::FAILOVER_AFTER),
         sip: sip_source(config, me, section.probers[me].public),
@@ -635,6 +638,7 @@ pub fn fitness(config: &Config, incarnation: u64) -> Option<balancer::fitness::C
         moves: config.member.as_ref()?.mover.is_some(),
         runs_relays: section.runs_relays,
         has_listeners: !config.listener.is_empty(),
+        pings_phones: pings.is_some_and(|pings| pings.asks),
         probation: Duration::from_millis(probation_ms),
     })
 }

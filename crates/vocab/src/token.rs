@@ -63,6 +63,11 @@ pub struct Token {
     pub ordinal: u16,
 }
 
+impl Token {
+    /// The ordinal of an engine's OPTIONS to a next hop that belongs to the operator.
+    pub const OPERATORS_HOP: u16 = 1;
+}
+
 /// The secret that all sites of one deployment share.
 ///
 /// It has two jobs. The *naming key* makes the keys of records and other identifiers; it never

@@ -9,7 +9,7 @@ use vocab::{Instant, Token, TokenKind};
 
 use super::{Balancer, Input};
 use crate::fitness::{
-    Advice, EdgeUse, Fitness, RelayChoice, RelayProof, Seen, Traffic, is_of_edge, is_refusal,
+    Advice, EdgeUse, Fitness, Owner, RelayChoice, RelayProof, Seen, Traffic, is_of_edge, is_refusal,
 };
 use crate::{Planted, health};
 
@@ -37,6 +37,13 @@ pub(super) struct Consulted {
     pub(super) may_lack_policy: bool,
 }
 
+/// Whether a message accepts a REGISTER, and leaves its user with a binding.
+fn is_registration(bytes: &[u8]) -> bool {
+    bytes.starts_with(b"SIP/2.0 200 ")
+        && lines_called(bytes, b"cseq", b"cseq").next().is_some_and(|it| it.ends_with(b"REGISTER"))
+        && lines_called(bytes, b"contact", b"m").next().is_some()
+}
+
 impl Consulted {
     /// Notes a message from outside. A connection says nothing of where the address is now.
     pub(super) fn note_sip(
@@ -57,7 +64,8 @@ impl Consulted {
             return self.responses.push((now, source.addr, bytes.clone()));
         }
         let seen = if token.kind == TokenKind::Probe {
-            Seen::TrunkPong
+            let is_of_operator = token.ordinal == Token::OPERATORS_HOP;
+            Seen::TrunkPong(if is_of_operator { Owner::Operator } else { Owner::Tenant })
         } else if is_refusal(bytes) {
             Seen::Refusal
         } else if scan.cseq.is_some_and(|cseq| cseq == b"1 OPTIONS") {
@@ -68,7 +76,8 @@ impl Consulted {
         self.seen.push((now, source.addr, seen));
     }
 
-    /// Notes a datagram of a site, if its receiver has to answer at once (RFC 3261 §17.2.1).
+    /// Notes a datagram of a site, if its receiver is a phone or has to answer at once (RFC 3261
+    /// §17.2.1).
     pub(super) fn note_sent(&mut self, now: Instant, to: SocketAddr, bytes: &[u8]) {
         if !self.is_party(to) {
             return;
@@ -77,8 +86,12 @@ impl Consulted {
             self.seen.push((now, to, Seen::Invite));
         } else if bytes.starts_with(b"OPTIONS ") {
             let via = lines_called(bytes, b"via", b"v").next().unwrap_or_default();
-            let leads_away = parameter(via, b"maddr").is_some();
-            self.seen.push((now, to, if leads_away { Seen::SecondFlowProbe } else { Seen::Ping }));
+            // The answer to the probe for a second flow goes to the peer edge.
+            if parameter(via, b"maddr").is_none() {
+                self.seen.push((now, to, Seen::Ping));
+            }
+        } else if is_registration(bytes) {
+            self.seen.push((now, to, Seen::Registration));
         }
     }
 

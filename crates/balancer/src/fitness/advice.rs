@@ -25,6 +25,8 @@ message! {
         pub is_isolated: bool = 4,
         /// A site that has had no ping for so long gives the edge up. An older edge leaves it zero.
         pub valid_for: Duration = 5,
+        /// The link loses packets, so each order to a relay of the other site would wait for TCP.
+        pub is_link_lossy: bool = 6,
     }
 }
 
@@ -134,6 +136,7 @@ impl Fitness {
             is_survivor: self.is_confirmed_survivor(),
             is_isolated: false,
             valid_for: self.times.down,
+            is_link_lossy: self.link_loss_percent() >= LOSSY_PERCENT,
         }
     }
 
@@ -179,14 +182,14 @@ impl Fitness {
 
     /// Whether the parties that an edge misses answer its peer.
     fn has_lost_parties(&self, edge: usize) -> bool {
-        self.heard(edge).is_some_and(|report| report.parts.is_cut_from_parties)
+        self.report(edge).is_some_and(|report| report.parts.is_cut_from_parties)
             && self.can_take_parties(peer_of(edge))
     }
 
     fn edge_use(&self, edge: usize) -> EdgeUse {
         match self.lines[edge].state {
             State::Down => EdgeUse::Nothing,
-            _ if self.holder() == Some(peer_of(edge)) => EdgeUse::Connections,
+            _ if self.has_lost_address(edge) => EdgeUse::Connections,
             _ if self.has_lost_parties(edge) => EdgeUse::Flows,
             State::Late | State::Lossy => EdgeUse::Flows,
             State::Unproven | State::Fit | State::Recovering { .. } => EdgeUse::All,
@@ -196,13 +199,11 @@ impl Fitness {
     fn relay_choice(&self, edge: usize) -> RelayChoice {
         // A host that has never sent a beacon may run an older release.
         let Some(report) = self.report(edge) else { return RelayChoice::Usual };
-        // Each order to the far relay would wait for TCP.
-        let is_behind_loss = edge != self.config.me && self.link_loss_percent() >= LOSSY_PERCENT;
         // The tap runs in the edge's process, and falls silent with it.
         let is_suspect = self.heard(edge).is_none()
             || report.parts.drains
             || self.has_lost_parties(edge)
-            || is_behind_loss
+            || self.starves_alone(edge)
             || report.parts.tap == Some(false)
             || report.parts.relay == Some(false)
             || !matches!(self.lines[edge].state, State::Unproven | State::Fit);
@@ -222,7 +223,8 @@ impl Fitness {
 
     pub(super) fn relay_proof(&self, edge: usize) -> RelayProof {
         let report = if self.keeps_silent_relays() { self.report(edge) } else { self.heard(edge) };
-        if report.is_some_and(|report| report.parts.drains) || self.has_lost_parties(edge) {
+        let drains = report.is_some_and(|report| report.parts.drains);
+        if drains || self.has_lost_parties(edge) || self.starves_alone(edge) {
             return RelayProof::Fails;
         }
         let answers = report.and_then(|report| report.parts.relay);

@@ -154,8 +154,12 @@ pub(super) struct Parts {
     pub(super) answered_at: Option<Instant>,
     /// No request to a party since that answer is overdue.
     pub(super) is_answered: bool,
-    /// The phones, or all carriers of a moving address, answer only the peer edge.
+    /// The phones answer only the peer edge.
     pub(super) is_cut_from_parties: bool,
+    /// A carrier of the operator answers only the peer edge, and knows only the moving address.
+    pub(super) misses_carrier: bool,
+    /// The process has stood still several times within a few seconds.
+    pub(super) starves: bool,
 }
 
 message! {
@@ -170,6 +174,8 @@ message! {
         answered_at: Option<Instant> = 8,
         is_answered: bool = 9,
         is_cut_from_parties: bool = 10,
+        misses_carrier: bool = 11,
+        starves: bool = 12,
         drains: bool = 14,
         knows_lines: bool = 15,
     }

@@ -28,6 +28,10 @@ pub enum Shortfall {
     Drill,
     /// Its public line loses packets.
     Loss,
+    /// Its host stands still again and again.
+    NoCpu,
+    /// A carrier of the operator answers only the peer edge.
+    NoCarrier,
     /// Beacons pass its line, but the SIP of its phones or of the moving address does not.
     NoSip,
     /// Its host has no BGP session.
@@ -78,6 +82,10 @@ impl Fitness {
             Some(Shortfall::NoBgp)
         } else if report.parts.misses_sip {
             Some(Shortfall::NoSip)
+        } else if report.parts.misses_carrier {
+            Some(Shortfall::NoCarrier)
+        } else if self.starves_alone(edge) {
+            Some(Shortfall::NoCpu)
         } else if self.is_relieved_of_loss(edge) {
             Some(Shortfall::Loss)
         } else if report.parts.stands_back {
@@ -102,6 +110,15 @@ impl Fitness {
         self.lines[edge].state == State::Lossy
             && self.can_be_relieved(edge)
             && self.link_loss_percent() <= CLEAN_PERCENT
+    }
+
+    /// Whether the host of an edge lacks CPU time, while the other one is well. The last report
+    /// counts, because such a host is silent for most of the time.
+    pub(super) fn starves_alone(&self, edge: usize) -> bool {
+        let peer = peer_of(edge);
+        self.report(edge).is_some_and(|report| report.parts.starves)
+            && self.heard(peer).is_some_and(|report| !report.parts.starves)
+            && self.lines[peer].state != State::Down
     }
 
     pub(super) fn judge_lead(&mut self) {
@@ -199,6 +216,17 @@ impl Fitness {
             None if self.is_within(own_at, self.times.late) => Some(me),
             Some(_) | None => None,
         }
+    }
+
+    /// Whether the moving address is with the peer of an edge. An edge that has yielded needs no
+    /// silence to prove that, once SIP arrives at its peer.
+    pub(super) fn has_lost_address(&self, edge: usize) -> bool {
+        let peer = peer_of(edge);
+        let sip_at = |edge| self.heard(edge).and_then(|report| report.traffic.sip_at);
+        let has_yielded = self.config.shares_address
+            && self.shortfall(edge) > self.shortfall(peer)
+            && sip_at(peer) > sip_at(edge);
+        has_yielded || self.holder() == Some(peer)
     }
 
     /// Whether this edge has given the address up, and SIP arrives at the other one.

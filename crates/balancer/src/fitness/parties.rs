@@ -24,17 +24,24 @@ const REPORTS_MAX: usize = 8;
 /// A party is left alone after so many probes in a row without an answer, if others do answer.
 const MISSES_MAX: u8 = 3;
 
+/// Who has made a trunk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Owner {
+    Operator,
+    Tenant,
+}
+
 /// What an edge has seen of one datagram.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Seen {
     /// A site has sent an OPTIONS.
     Ping,
-    /// A site has asked a new phone to answer at the peer edge, which opens its second flow.
-    SecondFlowProbe,
+    /// A site has accepted a REGISTER. A phone that registers often may never need a ping.
+    Registration,
     /// A site has sent an INVITE.
     Invite,
     /// A trunk has answered the ping of a site.
-    TrunkPong,
+    TrunkPong(Owner),
     /// A phone has answered the ping of a site.
     PhonePong,
     /// A party has answered a probe of this edge.
@@ -69,12 +76,15 @@ pub(super) struct Party {
     /// When the party was first given a beacon to pass on.
     pub(super) reflects_since: Option<Instant>,
     pub(super) returns_beacons: bool,
+    /// When a phone was last asked to show itself to the peer edge.
+    introduced_at: Option<Instant>,
 }
 
 #[derive(Debug)]
 struct Trunk {
     party: Party,
     path: PartyPath,
+    owner: Owner,
 }
 
 #[derive(Debug, Default)]
@@ -106,6 +116,7 @@ impl Party {
             has_refused: false,
             reflects_since: None,
             returns_beacons: false,
+            introduced_at: None,
         }
     }
 
@@ -130,14 +141,14 @@ impl Parties {
     pub(super) fn note(&mut self, at: Instant, address: SocketAddr, seen: Seen) {
         match seen {
             Seen::Ping => return self.note_ping(at, address),
-            Seen::SecondFlowProbe => return self.learn_phone(Party::new(address, at, true)),
+            Seen::Registration => return self.learn_phone(Party::new(address, at, true)),
             Seen::Invite => {
                 if let Some(trunk) = self.trunks.get_mut(&address) {
                     trunk.path.note_request(at);
                 }
                 return;
             }
-            Seen::TrunkPong => self.learn_trunk(address, at),
+            Seen::TrunkPong(owner) => self.learn_trunk(address, at, owner),
             Seen::PhonePong => self.learn_phone(Party::new(address, at, true)),
             Seen::Response => self.learn_phone(Party::new(address, at, false)),
             Seen::ProbeAnswer | Seen::Refusal | Seen::OwnBeacon => {}
@@ -154,11 +165,15 @@ impl Parties {
         party.misses = party.misses.saturating_add(1);
         if party.is_pinged {
             path.probed_at = at;
+        }
+        // A party that has never answered may sit behind a NAT that is closed to this edge.
+        if party.answered_at.is_none() {
+            return;
+        }
+        if party.is_pinged {
             path.note_request(at);
         }
-        if party.answered_at.is_some() {
-            self.unanswered_since.get_or_insert(at);
-        }
+        self.unanswered_since.get_or_insert(at);
     }
 
     fn note_answer(&mut self, at: Instant, address: SocketAddr, seen: Seen) {
@@ -172,7 +187,7 @@ impl Parties {
             }
             return;
         };
-        party.answered_at = Some(at);
+        let is_first = party.answered_at.replace(at).is_none();
         party.has_refused |= seen == Seen::Refusal && may_ban;
         party.returns_beacons |= seen == Seen::OwnBeacon;
         let misses = std::mem::take(&mut party.misses);
@@ -181,6 +196,7 @@ impl Parties {
         }
         path.note_answer(at);
         match misses {
+            _ if is_first => {}
             0 if seen == Seen::ProbeAnswer => path.take_back_loss(),
             0 | 1 => {}
             _ => path.note_gap(party.missed_since..at, misses - 1),
@@ -195,13 +211,16 @@ impl Parties {
         Some((phone, &mut self.to_phones))
     }
 
-    fn learn_trunk(&mut self, address: SocketAddr, pinged_at: Instant) {
+    fn learn_trunk(&mut self, address: SocketAddr, pinged_at: Instant, owner: Owner) {
         if let Some(trunk) = self.trunks.get_mut(&address) {
-            trunk.party.pinged_at = trunk.party.pinged_at.max(pinged_at);
+            if pinged_at > trunk.party.pinged_at {
+                trunk.party.pinged_at = pinged_at;
+                trunk.owner = owner;
+            }
         } else if self.trunks.len() < TRUNKS_MAX {
             let party = Party::new(address, pinged_at, true);
             self.phones.retain(|phone| phone.address != address);
-            self.trunks.insert(address, Trunk { party, path: PartyPath::default() });
+            self.trunks.insert(address, Trunk { party, path: PartyPath::default(), owner });
         } else {
             self.untracked += 1;
         }
@@ -224,27 +243,41 @@ impl Parties {
     }
 
     /// Takes what the peer edge says of a path. An edge without the moving address sees no pings,
-    /// and learns its parties only in this way.
+    /// and learns its trunks only in this way.
     pub(super) fn note_peer(&mut self, now: Instant, mut report: PathReport) {
         if !report.is_phone {
-            self.learn_trunk(report.address, report.pinged_at);
+            let owner = if report.is_of_operator { Owner::Operator } else { Owner::Tenant };
+            self.learn_trunk(report.address, report.pinged_at, owner);
             if let Some(trunk) = self.trunks.get_mut(&report.address) {
                 trunk.path.note_peer(now, report);
             }
             return;
         }
-        if self.is_standby {
-            self.learn_phone(Party::new(report.address, report.pinged_at, true));
-        }
-        // The few phones of this edge may all be off, while another one answers the peer.
-        let pinged = self.phones.iter().filter(|phone| phone.is_pinged);
-        let places: BTreeSet<_> = pinged.map(|phone| phone.address.ip()).collect();
-        if places.len() < PLACES_MIN && !places.contains(&report.address.ip()) {
+        if !self.is_comparable(&report) {
             report.answered_at = None;
         }
         // An edge that has restarted knows no phone to which it could prove itself.
         report.relieves = false;
         self.to_phones.note_peer(now, report);
+    }
+
+    /// Whether the answer of a phone to the peer edge tells against this edge. The few phones of
+    /// this edge may all be off, so with those it takes a phone that has tried to reach it.
+    fn is_comparable(&self, report: &PathReport) -> bool {
+        let mut places = BTreeSet::new();
+        for phone in self.phones.iter().filter(|phone| phone.is_pinged) {
+            if report.is_introduced && phone.address.ip() == report.address.ip() {
+                return true;
+            }
+            if phone.answered_at.is_none() {
+                continue;
+            }
+            if phone.address == report.address {
+                return true;
+            }
+            places.insert(phone.address.ip());
+        }
+        places.len() >= PLACES_MIN
     }
 
     /// The moving address has come or gone. What was measured from the other socket is void.
@@ -297,7 +330,7 @@ impl Parties {
             path.judge(now, times, probation);
         }
         let mut probed = self.phones_to_probe(now, times);
-        for Trunk { party, path } in self.trunks.values_mut() {
+        for Trunk { party, path, .. } in self.trunks.values_mut() {
             let follows_ping = self.is_standby && party.pinged_at > party.asked_at;
             let may_be_probed = party.may_be_probed() || path.state == PathState::Cut;
             if may_be_probed && (follows_ping || path.take_probe(now, times)) {
@@ -327,11 +360,34 @@ impl Parties {
     }
 
     /// A party has brought a beacon, and has thereby opened its NAT for this edge.
-    pub(super) fn note_reflector(&mut self, now: Instant, address: SocketAddr) {
-        if self.to_phones.state == PathState::Cut && !self.trunks.contains_key(&address) {
-            self.phones.retain(|phone| phone.misses < MISSES_MAX);
-            self.learn_phone(Party::new(address, now, true));
+    /// Returns whether it is a phone that has yet to answer this edge.
+    pub(super) fn note_reflector(&mut self, now: Instant, address: SocketAddr) -> bool {
+        let needs_phones = self.is_standby || self.to_phones.state != PathState::Works;
+        if !needs_phones || self.trunks.contains_key(&address) {
+            return false;
         }
+        self.phones.retain(|phone| phone.misses < MISSES_MAX || phone.has_refused);
+        let is_new = self.find(address).is_none();
+        if is_new
+            && self.phones.len() == PHONES_MAX
+            && let Some(missed) = self.phones.iter().position(|phone| phone.misses > 0)
+        {
+            self.phones.remove(missed);
+        }
+        self.learn_phone(Party::new(address, now, true));
+        self.find(address).is_some_and(|(phone, _)| phone.answered_at.is_none())
+    }
+
+    /// The phones that are to show themselves to the peer edge now, each once within `pause`.
+    pub(super) fn take_introductions(&mut self, now: Instant, pause: Duration) -> Vec<SocketAddr> {
+        let mut due = Vec::new();
+        for phone in self.phones.iter_mut().filter(|it| it.is_pinged && it.may_reflect()) {
+            if phone.introduced_at.is_none_or(|at| now.since(at) >= pause) {
+                phone.introduced_at = Some(now);
+                due.push(phone.address);
+            }
+        }
+        due
     }
 
     /// The phone whose turn it is, and one that has just missed a probe.
@@ -385,14 +441,20 @@ impl Parties {
             && is_news(phone, &self.to_phones)
         {
             let report = self.to_phones.report(now, phone.address, phone.pinged_at, probation);
-            reports.push(PathReport { is_phone: true, answered_at: phone.answered_at, ..report });
+            let is_introduced = phone.may_reflect()
+                && phone.introduced_at.is_some_and(|at| {
+                    Some(at) <= phone.answered_at && now.since(at) <= times.settled
+                });
+            let answered_at = phone.answered_at;
+            reports.push(PathReport { is_phone: true, is_introduced, answered_at, ..report });
             self.to_phones.told_at = now;
         }
         let mut trunks: Vec<_> =
             self.trunks.values_mut().filter(|it| is_news(&it.party, &it.path)).collect();
         trunks.sort_by_key(|it| (!it.path.is_urgent(now, times), it.path.told_at));
-        for Trunk { party, path } in trunks.into_iter().take(REPORTS_MAX) {
-            reports.push(path.report(now, party.address, party.pinged_at, probation));
+        for Trunk { party, path, owner } in trunks.into_iter().take(REPORTS_MAX) {
+            let report = path.report(now, party.address, party.pinged_at, probation);
+            reports.push(PathReport { is_of_operator: *owner == Owner::Operator, ..report });
             path.told_at = now;
         }
         reports
@@ -407,12 +469,9 @@ impl Parties {
         self.trunks.values().filter(is_cut).map(|trunk| trunk.party.address)
     }
 
-    /// Whether this edge is cut from several carriers, and reaches none.
-    pub(super) fn is_cut_from_all_trunks(&self) -> bool {
-        let mut cut = self.cut_trunks(true);
-        let Some(first) = cut.next() else { return false };
-        cut.any(|other| other.ip() != first.ip())
-            && self.trunks.values().all(|trunk| trunk.path.state != PathState::Works)
+    /// Whether a carrier of the operator answers only the peer edge.
+    pub(super) fn misses_carrier(&self) -> bool {
+        self.cut_trunks(true).any(|address| self.trunks[&address].owner == Owner::Operator)
     }
 
     pub(super) fn phones(&self) -> impl Iterator<Item = &Party> {

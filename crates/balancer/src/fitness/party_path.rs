@@ -55,6 +55,10 @@ pub(super) struct PathReport {
     pub(super) relieves: bool,
     /// When a site last pinged that address.
     pub(super) pinged_at: Instant,
+    /// The trunk belongs to no tenant.
+    pub(super) is_of_operator: bool,
+    /// The phone has just taken a beacon for the receiver, and has not sent it back.
+    pub(super) is_introduced: bool,
 }
 
 message! {
@@ -66,6 +70,8 @@ message! {
         is_clean: bool = 5,
         relieves: bool = 6,
         pinged_at: Instant = 7,
+        is_of_operator: bool = 8,
+        is_introduced: bool = 9,
     }
 }
 
@@ -150,6 +156,12 @@ impl PartyPath {
         self.of_peer.is_some_and(|(report, _)| report.state == PathState::Cut)
     }
 
+    /// Whether the peer edge lacks answers, and has not yet found out why.
+    pub(super) fn is_in_doubt_at_peer(&self, now: Instant, times: &Times) -> bool {
+        let peer = self.fresh_of_peer(now, times.late);
+        peer.is_some_and(|it| matches!(it.state, PathState::Suspect | PathState::Silent))
+    }
+
     fn fresh_of_peer(&self, now: Instant, span: Duration) -> Option<PathReport> {
         let (report, at) = self.of_peer?;
         (now.since(at) < span).then_some(report)
@@ -174,7 +186,9 @@ impl PartyPath {
         let fails = self.outdone_since.is_some_and(|since| {
             now.since(since) >= 2 * times.retry && peer_answered_at > Some(since)
         });
-        let is_lossy = self.loss >= LOSS_MAX
+        // An answer that is overdue stands for two lost probes, which only its gap's end would count.
+        let pending = if is_overdue { 2 * LOSS_PER_PROBE } else { 0 };
+        let is_lossy = self.loss + pending >= LOSS_MAX
             && peer.is_some_and(|it| it.is_clean)
             && peer_answered_at > Some(self.changed_at);
         let is_over = now.since(self.changed_at) >= times.settled;
@@ -258,6 +272,8 @@ impl PartyPath {
             is_clean: self.is_clean(now, probation),
             relieves: self.is_cut_at_peer(),
             pinged_at,
+            is_of_operator: false,
+            is_introduced: false,
         }
     }
 }

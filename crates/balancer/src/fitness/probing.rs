@@ -27,9 +27,24 @@ impl Fitness {
     /// Takes what the edge has seen at its SIP socket.
     pub(crate) fn note_party(&mut self, at: Instant, party: SocketAddr, seen: Seen) {
         // A standby gets no response to what it sends from the moving address.
-        if !self.parties.is_standby && party.is_ipv4() == self.config.sip.is_ipv4() {
+        if self.parties.is_standby || party.is_ipv4() != self.config.sip.is_ipv4() {
+            return;
+        }
+        let is_ignored = match seen {
+            Seen::Registration => !self.config.pings_phones || self.is_of_member(party),
+            Seen::PhonePong => self.is_of_member(party),
+            _ => false,
+        };
+        if !is_ignored {
             self.parties.note(at, party, seen);
         }
+    }
+
+    /// Whether a party runs on one of the hosts, as the phones of a drill do for a few seconds.
+    fn is_of_member(&self, party: SocketAddr) -> bool {
+        let private = self.config.members.iter().map(|member| member.private);
+        let public = self.neighbours.iter().map(|neighbour| neighbour.public_address);
+        private.chain(public).any(|address| address.ip() == party.ip())
     }
 
     /// Takes a datagram that may answer a request of either edge. Returns whether it does.
@@ -81,33 +96,46 @@ impl Fitness {
             probed.dedup();
         }
         for party in probed {
-            self.parties.note(now, party, Seen::Ping);
-            self.send_request(party, |sender| sender.probe(party));
+            self.probe(now, party);
         }
         let waits_since = self.parties.unanswered_since;
         let parts = &mut self.own.parts;
         parts.answered_at = self.parties.answered_at;
         parts.is_answered = waits_since.is_none_or(|since| now.since(since) < self.times.late);
         self.own.parts.is_cut_from_parties = self.is_cut_from_parties();
+        self.own.parts.misses_carrier = self.misses_carrier();
+    }
+
+    pub(super) fn probe(&mut self, now: Instant, party: SocketAddr) {
+        self.parties.note(now, party, Seen::Ping);
+        self.send_request(party, |sender| sender.probe(party));
+    }
+
+    /// Whether the moving address is to follow a carrier, which knows no other one. A tenant's
+    /// trunk never decides that.
+    fn misses_carrier(&self) -> bool {
+        self.config.shares_address && self.parties.misses_carrier() && !self.must_keep_address()
+    }
+
+    /// Whether a move would lose the uncopied calls of parties that still answer, across a cut link.
+    fn must_keep_address(&self) -> bool {
+        self.holder() == Some(self.config.me)
+            && self.is_within(self.parties.answered_at, self.times.settled)
+            && !self.can_be_relieved(self.config.me)
     }
 
     /// Whether this host is to serve nobody. One trunk never decides that: a tenant may own it.
     fn is_cut_from_parties(&self) -> bool {
-        // Across a cut link, a move would lose the uncopied calls of parties that still answer.
-        let is_answered = self.is_within(self.parties.answered_at, self.times.settled);
-        let holds_address = self.holder() == Some(self.config.me);
-        if holds_address && is_answered && !self.can_be_relieved(self.config.me) {
+        if self.must_keep_address() {
             return false;
         }
         if self.parties.to_phones.state == PathState::Cut {
             return true;
         }
-        if self.config.shares_address {
-            return self.parties.is_cut_from_all_trunks();
-        }
         // An edge that starts behind a closed SIP port knows no phone, and misses the witness too.
         let sip_at = self.own.traffic.sip_at.max(Some(self.awake_at));
-        self.parties.cut_trunks(true).next().is_some()
+        !self.config.shares_address
+            && self.parties.cut_trunks(true).next().is_some()
             && self.witnesses().any(|witness| self.heard(witness).is_some())
             && !self.is_within(sip_at, self.times.lasting)
     }

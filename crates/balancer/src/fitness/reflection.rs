@@ -12,6 +12,7 @@ use vocab::Instant;
 
 use super::beacon::{Beacon, Signed as _};
 use super::parties::Party;
+use super::party_path::PathState;
 use super::{Fitness, Path, peer_of};
 
 /// So many parties get each beacon while the peer is heard, in case one of them is switched off.
@@ -42,7 +43,7 @@ impl Fitness {
             if self.heard(peer).is_some_and(|report| report.parts.is_cut_from_parties) {
                 self.send_reflections(self.times.lasting, COPIES);
             }
-            return;
+            return self.introduce_phones();
         }
         let since = *self.reflection.needed_since.get_or_insert(now);
         let is_new = self.is_within(Some(since), self.times.gone);
@@ -55,19 +56,43 @@ impl Fitness {
         self.send_reflections(pause, if is_new { FIRST_COPIES } else { COPIES });
     }
 
-    fn send_reflections(&mut self, pause: Duration, copies: usize) {
+    /// Has phones open their NATs for a peer edge that lacks phones to prove its path with: its own
+    /// may be switched off, and none sends to the standby of a moving address.
+    fn introduce_phones(&mut self) {
         let now = self.own.at;
-        let peer = peer_of(self.config.me);
+        let path = &self.parties.to_phones;
+        let pause = if path.state == PathState::Works && path.is_in_doubt_at_peer(now, &self.times)
+        {
+            self.times.settled
+        } else if self.holder() == Some(self.config.me) {
+            6 * self.times.lasting
+        } else {
+            return;
+        };
+        let phones = self.parties.take_introductions(now, pause);
+        self.send_beacon_through(phones);
+    }
+
+    fn send_reflections(&mut self, pause: Duration, copies: usize) {
         if self.is_within(Some(self.reflection.sent_at), pause) {
             return;
         }
-        self.reflection.sent_at = now;
-        let beacon = self.bare_beacon(peer).seal(now, &self.config.secret);
+        self.reflection.sent_at = self.own.at;
+        let parties = self.take_reflectors(copies);
+        self.send_beacon_through(parties);
+    }
+
+    fn send_beacon_through(&mut self, parties: Vec<SocketAddr>) {
+        if parties.is_empty() {
+            return;
+        }
+        let peer = peer_of(self.config.me);
+        let beacon = self.bare_beacon(peer).seal(self.own.at, &self.config.secret);
         let mut target = self.config.members[peer].public;
         if !self.config.shares_address {
             target.set_port(self.config.sip.port());
         }
-        for party in self.take_reflectors(copies) {
+        for party in parties {
             self.send_request(party, |sender| sender.reflection(party, target, &beacon));
         }
     }
@@ -136,7 +161,9 @@ impl Fitness {
         }
         if sender.is_recent(now, beacon.stamp, delay_max) {
             sender.note_report(beacon.report);
-            self.parties.note_reflector(now, from);
+            if self.parties.note_reflector(now, from) {
+                self.probe(now, from);
+            }
         }
     }
 }

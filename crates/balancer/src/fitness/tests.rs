@@ -47,6 +47,7 @@ fn config(me: usize, incarnation: u64) -> Config {
         moves: false,
         runs_relays: true,
         has_listeners: false,
+        pings_phones: true,
         probation: Duration::from_secs(30),
         failover_after: crate::FAILOVER_AFTER,
         sip: ([192, 0, 2, 1 + me as u8], 5060).into(),

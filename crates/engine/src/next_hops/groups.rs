@@ -10,7 +10,7 @@ use vocab::{Instant, Transport};
 
 use super::names::Names;
 use super::registrar::Registrar;
-use super::watches::{Pace, UNWATCHED, Watches};
+use super::watches::{UNWATCHED, Watches, Wish};
 use super::{Group, Hops, Query, RENEWALS_MAX, RETIRED_FOR, Seen, Server};
 
 /// A group whose name has no fresh answer asks for it again after this.
@@ -27,7 +27,7 @@ pub(super) struct Known {
     /// gives others. The next REGISTER goes to those.
     pub(super) withdrawn: Option<TransportAddress>,
     /// What [`Watches`] knows of the group.
-    watched: BTreeSet<(TransportAddress, Pace)>,
+    watched: BTreeSet<(TransportAddress, Wish)>,
     /// The group's place in [`Hops::due`].
     pub(super) due_at: Instant,
     /// When a group that is no longer configured is forgotten.
@@ -213,16 +213,17 @@ impl Known {
 
     fn tell_watches(&mut self, now: Instant, watches: &mut Watches) {
         let pace = self.group.watch_every.unwrap_or(UNWATCHED);
+        let wish = Wish { pace, is_of_tenant: self.group.is_of_tenant };
         let before = std::mem::take(&mut self.watched);
         for (hop, servers) in self.group.hops.iter().zip(&self.addresses) {
             for place in servers.iter().map(|server| server.place) {
-                if self.watched.insert((place, pace)) && !before.contains(&(place, pace)) {
-                    watches.add(now, place, (pace, self.group.name.clone()), hop);
+                if self.watched.insert((place, wish)) && !before.contains(&(place, wish)) {
+                    watches.add(now, place, (wish, self.group.name.clone()), hop);
                 }
             }
         }
-        for (place, pace) in before.difference(&self.watched) {
-            watches.remove(now, *place, &(*pace, self.group.name.clone()));
+        for (place, wish) in before.difference(&self.watched) {
+            watches.remove(now, *place, &(*wish, self.group.name.clone()));
         }
     }
 

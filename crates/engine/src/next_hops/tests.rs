@@ -36,7 +36,7 @@ fn group(weights: &[Option<u32>], watch_s: u64) -> Group {
         .zip(1..)
         .map(|(weight, last)| Hop { at: query(&at(last).addr.ip().to_string()), weight: *weight });
     let watch_every = (watch_s > 0).then(|| Duration::from_secs(watch_s));
-    Group { name: GROUP.into(), hops: hops.collect(), watch_every }
+    Group { name: GROUP.into(), hops: hops.collect(), watch_every, is_of_tenant: false }
 }
 
 fn message(method: &str, call: u32, more: &str) -> Bytes {
@@ -277,7 +277,8 @@ fn weights_deal_the_calls_out_and_those_of_the_dead_among_the_living() {
 fn hosts_of_a_group_are_looked_up_and_every_address_is_one_more_to_try() {
     let hop = |name: &'static str| Hop { at: query(name), weight: None };
     let hops = vec![hop("a.example"), hop("b.example")];
-    let group = Group { name: GROUP.into(), hops, watch_every: Some(SECOND * 2) };
+    let group =
+        Group { name: GROUP.into(), hops, watch_every: Some(SECOND * 2), is_of_tenant: false };
     let mut world = World::new(vec![group]);
     assert_eq!(world.hops.wake(world.now), []);
     assert_eq!(world.choose(1, 0), Chosen::Later);
@@ -337,7 +338,12 @@ fn over(transport: Transport, last: u8) -> TransportAddress {
 
 fn of(texts: [&str; 2]) -> World {
     let hops = texts.map(|text| Hop { at: Query::read(text).unwrap(), weight: None }).to_vec();
-    let mut world = World::new(vec![Group { name: GROUP.into(), hops, watch_every: None }]);
+    let mut world = World::new(vec![Group {
+        name: GROUP.into(),
+        hops,
+        watch_every: None,
+        is_of_tenant: false,
+    }]);
     world.pass(SECOND);
     world
 }
@@ -424,6 +430,7 @@ fn thousands_of_groups_are_served_a_few_at_a_time_and_change_one_by_one() {
         name: format!("t{id}").into(),
         hops: vec![Hop { at: query(&format!("pbx{id}.example")), weight: None }],
         watch_every: Some(SECOND * 30),
+        is_of_tenant: false,
     };
     let mut world = World::new(Vec::new());
     let hops = &mut world.hops;

@@ -45,6 +45,8 @@ pub enum Standing {
 pub(super) struct Watch {
     label: String,
     every: Duration,
+    /// A group of the operator has the address, which each OPTIONS tells the edge.
+    pub(super) is_of_operator: bool,
     standing: Standing,
     since: Instant,
     /// The last OPTIONS.
@@ -69,6 +71,7 @@ impl Watch {
         Self {
             label,
             every,
+            is_of_operator: false,
             standing: Standing::Unknown,
             since: now,
             asked: None,
@@ -117,7 +120,8 @@ impl Watch {
             }
         }
         *number += 1;
-        let asked = options(asker, *number, &self.label);
+        let ordinal = if self.is_of_operator { Token::OPERATORS_HOP } else { 0 };
+        let asked = options(asker, *number, &self.label, ordinal);
         let bytes = asked.bytes.clone();
         (self.asked, self.is_answered) = (Some(asked), false);
         self.next_at = now + self.every;
@@ -164,13 +168,12 @@ impl Watch {
 }
 
 /// The `number`th OPTIONS of this engine, to `label`.
-fn options(asker: &Asker, number: u64, label: &str) -> Asked {
+fn options(asker: &Asker, number: u64, label: &str, ordinal: u16) -> Asked {
     let Asker { secret, site, engine, edge } = asker;
     let mut key = [0; 16];
     key[..8].copy_from_slice(&engine.0.to_be_bytes());
     key[8..].copy_from_slice(&number.to_be_bytes());
-    let token =
-        Token { key: CallKey(key), site: *site, kind: TokenKind::Probe, salt: 0, ordinal: 0 };
+    let token = Token { key: CallKey(key), site: *site, kind: TokenKind::Probe, salt: 0, ordinal };
     let branch = format!("{COOKIE}{}", secret.mint(&token));
     let derived = |what: &[u8]| format!("{:016x}", secret.authenticate(&[b"watch", what, &key]));
     let (tag, call_id) = (derived(b"tag"), derived(b"call"));

@@ -15,10 +15,17 @@ use super::{Asker, Hop, News};
 pub(super) type Pace = Duration;
 pub(super) const UNWATCHED: Pace = Duration::MAX;
 
+/// What a group wants of one of its addresses. The most eager wish comes first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Wish {
+    pub(super) pace: Pace,
+    pub(super) is_of_tenant: bool,
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Watches {
     /// The names of the groups that have each address, the most eager one first.
-    groups: BTreeMap<TransportAddress, BTreeSet<(Pace, Bytes)>>,
+    groups: BTreeMap<TransportAddress, BTreeSet<(Wish, Bytes)>>,
     pub(super) all: BTreeMap<TransportAddress, Watch>,
     due: BTreeSet<(Instant, TransportAddress)>,
     /// An answer may come from another address than was asked, so its branch finds the watch.
@@ -48,11 +55,11 @@ impl Watches {
         &mut self,
         now: Instant,
         address: TransportAddress,
-        group: (Pace, Bytes),
+        group: (Wish, Bytes),
         hop: &Hop,
     ) {
-        if group.0 != UNWATCHED && !self.all.contains_key(&address) {
-            self.put(address, Watch::new(now, hop.label(), group.0));
+        if group.0.pace != UNWATCHED && !self.all.contains_key(&address) {
+            self.put(address, Watch::new(now, hop.label(), group.0.pace));
             self.changed.push(address);
         }
         self.groups.entry(address).or_default().insert(group);
@@ -64,7 +71,7 @@ impl Watches {
         &mut self,
         now: Instant,
         address: TransportAddress,
-        group: &(Pace, Bytes),
+        group: &(Wish, Bytes),
     ) {
         let Some(groups) = self.groups.get_mut(&address) else { return };
         groups.remove(group);
@@ -75,10 +82,14 @@ impl Watches {
     }
 
     fn follow_groups(&mut self, now: Instant, address: TransportAddress) {
-        let first = self.groups.get(&address).and_then(BTreeSet::first);
-        let pace = first.map_or(UNWATCHED, |(pace, _)| *pace);
+        let mut wishes = self.groups.get(&address).into_iter().flatten().map(|(wish, _)| wish);
+        let pace = wishes.clone().next().map_or(UNWATCHED, |wish| wish.pace);
+        let is_of_operator = wishes.any(|wish| !wish.is_of_tenant);
         if pace != UNWATCHED {
-            self.change(address, |watch, _| watch.set_every(now, pace));
+            self.change(address, |watch, _| {
+                watch.set_every(now, pace);
+                watch.is_of_operator = is_of_operator;
+            });
         } else if self.take(address).is_some() {
             self.changed.push(address);
         }

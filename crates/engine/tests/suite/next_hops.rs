@@ -34,8 +34,12 @@ pub(crate) fn world(name: &str, members: &[&str], change: impl FnOnce(&mut World
         vec![Arc::new(B2bua::new(b2bua::Config { default_next_hop, ..b2bua::Config::default() }))];
     let hops =
         members.iter().map(|it| Hop { at: Query::read(it).expect("a next hop"), weight: None });
-    world.config.next_hops =
-        vec![Group { name: "carrier".into(), hops: hops.collect(), watch_every: None }];
+    world.config.next_hops = vec![Group {
+        name: "carrier".into(),
+        hops: hops.collect(),
+        watch_every: None,
+        is_of_tenant: false,
+    }];
     change(&mut world);
     for engine in [1, 2] {
         world.input(engine, Input::Changed(Box::new(world.config.clone())));

@@ -225,6 +225,11 @@ impl Trunk {
         self.password_file.is_some() || self.password.is_some()
     }
 
+    /// What an engine is told of the trunk's servers.
+    pub(crate) fn servers(&self) -> engine::next_hops::Group {
+        engine::next_hops::Group { is_of_tenant: self.tenant.is_some(), ..self.group().resolved() }
+    }
+
     pub(crate) fn group(&self) -> Group {
         let transport = match self.transport {
             None => "",

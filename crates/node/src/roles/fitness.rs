@@ -153,6 +153,8 @@ impl FitnessShell {
         let why = match self.core.yields()? {
             Shortfall::Drill => "stands back for a drill",
             Shortfall::Loss => "loses packets on its public line",
+            Shortfall::NoCpu => "stands still again and again: its host lacks CPU time",
+            Shortfall::NoCarrier => "does not reach a carrier: `rehome watch` names it",
             Shortfall::NoSip => {
                 "gets no SIP from its phones or carriers: check its firewall and route"
             }

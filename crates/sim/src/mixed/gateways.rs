@@ -68,7 +68,7 @@ impl Gateways {
 pub(super) fn group(name: &str, members: &[impl ToString], watch_every: Option<Duration>) -> Group {
     let at = members.iter().filter_map(|member| Query::read(&member.to_string()));
     let hops = at.map(|at| Hop { at, weight: None }).collect();
-    Group { name: name.to_owned().into(), hops, watch_every }
+    Group { name: name.to_owned().into(), hops, watch_every, is_of_tenant: false }
 }
 
 pub(super) fn request_in(bytes: &Bytes) -> Option<Request> {

@@ -30,7 +30,7 @@ impl Hosts {
             hosts.cores[me] = Fitness::new(hosts.now, config);
             hosts.traffic[me].reached = vec![SiteId(1), SiteId(2)];
         }
-        for (octet, pong) in [(1, Seen::TrunkPong), (2, Seen::PhonePong)] {
+        for (octet, pong) in [(1, Seen::TrunkPong(Owner::Operator)), (2, Seen::PhonePong)] {
             hosts.parties.push(Party {
                 address: ([198, 18, 0, octet], 5060).into(),
                 pong,

@@ -49,7 +49,7 @@ impl Entry {
         }
         let of_object = if section.tenant.is_some() { RANK_OF_TENANTS } else { RANK_OF_OPERATOR };
         Some(Arc::new(Self {
-            group: section.group().resolved(),
+            group: section.servers(),
             of_calls: Arc::new(section.resolved(file)?),
             peer: Arc::new(section.peer()),
             domain: Domain::read(&section.domain)?,

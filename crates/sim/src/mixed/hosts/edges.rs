@@ -16,6 +16,7 @@ use super::beacons::Beacons;
 use super::flows::Flows;
 use super::net::{Activation, Mail, Net, TO_PHONE};
 use super::plan::{Part, Unit};
+use super::scenario::FAULTS_FROM;
 use crate::mixed::fronts::ORDER_WITHIN;
 use crate::mixed::net::Datagram;
 
@@ -225,6 +226,8 @@ impl Edge {
             self.told = stance;
             let unit = self.unit;
             let (announce, yields, verdict) = stance;
+            let misses_parties = matches!(yields, Some(Shortfall::NoSip | Shortfall::NoCarrier));
+            assert!(!misses_parties || net.now >= FAULTS_FROM, "{unit} yields without a fault");
             net.note(format_args!(
                 "{unit} announces {announce:?}, yields {yields:?}, is {verdict:?}"
             ));

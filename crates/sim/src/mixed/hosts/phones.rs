@@ -16,7 +16,7 @@ use super::net::{Event, Net};
 use super::parties::{Far, call_of_user_at};
 use super::plan::{Part, Shape};
 use super::sound::Seats;
-use super::street::Street;
+use super::street::{Filters, Street};
 use crate::mixed::actor::{Deed, Stage};
 use crate::mixed::bills::Billable;
 use crate::mixed::layout::Layout;
@@ -49,6 +49,7 @@ pub(super) struct Phones {
     pub(super) judge: Judge,
     pub(super) flows: Flows,
     street: Street,
+    filters: Filters,
     carriers: Carriers,
     calls: Vec<Followed>,
     /// Actors consult the judge of the mixed world. It hears of no fault, and its word is ignored.
@@ -114,6 +115,7 @@ impl Phones {
             judge: Judge::default(),
             flows: Flows::default(),
             street: Street::default(),
+            filters: Filters::default(),
             carriers: Carriers::default(),
             calls: calls.into_iter().map(follow).collect(),
             calm: Truth::new(Layout::draw(&mut Rng::new(0))),
@@ -142,12 +144,14 @@ impl Phones {
             let what = format!("a carrier got a wrong caller ID; {}", gist(&datagram.bytes));
             return self.violations.push(Complaint { at: net.now, rule: Rule::NoService, what });
         };
-        let has_nats = net.plan.shape == Shape::Dns;
         if number.is_multiple_of(3) {
             answer_at_source(&mut datagram);
         }
-        let admitted =
-            if has_nats { self.street.let_in(net, number, datagram) } else { Some(datagram) };
+        let admitted = if net.plan.shape == Shape::Dns {
+            self.street.let_in(net, number, datagram)
+        } else {
+            self.filters.let_in(net, datagram)
+        };
         let Some(Datagram { to, bytes, speaker, .. }) = admitted else {
             return net.report.count("datagrams that a NAT dropped");
         };
@@ -349,6 +353,7 @@ impl Phones {
         if is_stream {
             self.flows.write_to_edge(net, datagram);
         } else {
+            self.filters.note_sent(net.now, &datagram);
             net.send_from_party(datagram);
         }
     }

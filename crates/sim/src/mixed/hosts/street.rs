@@ -65,6 +65,24 @@ fn refreshes_target(message: &[u8]) -> bool {
         && (has_method(message, "INVITE") || has_method(message, "UPDATE"))
 }
 
+/// The filters of the users' NATs, where the edges share an address. A host's own address passes
+/// only after the phone has sent something there.
+#[derive(Default)]
+pub(super) struct Filters(BTreeMap<(SocketAddr, SocketAddr), Duration>);
+
+impl Filters {
+    pub(super) fn note_sent(&mut self, now: Duration, datagram: &Datagram) {
+        self.0.insert((datagram.from, datagram.to), now);
+    }
+
+    pub(super) fn let_in(&self, net: &Net, datagram: Datagram) -> Option<Datagram> {
+        let is_of_host = net.plan.hosts.iter().any(|host| host.public == datagram.from.ip());
+        let sent_at = self.0.get(&(datagram.to, datagram.from));
+        let is_open = sent_at.is_some_and(|at| net.now < *at + OPEN_FOR);
+        (is_open || !is_of_host || !is_user(datagram.to)).then_some(datagram)
+    }
+}
+
 impl Street {
     /// Whether this carrier has turned to the next address at this moment.
     pub(super) fn has_just_moved(&self, now: Duration, call: usize, carrier: SocketAddr) -> bool {
