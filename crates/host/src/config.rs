@@ -58,7 +58,7 @@ pub struct EdgeConfig {
     /// Authenticates the frames.
     pub secret: TokenSecret,
     /// Their inner addresses. Pings from elsewhere are not answered.
-    pub balancers: Vec<SocketAddr>,
+    pub edges: Vec<SocketAddr>,
     /// The one in this data centre, through which a peer without a flow is reached.
     pub near: Option<SocketAddr>,
     /// Each of them has a public address of its own, so peers have to be told when it is lost.

@@ -24,13 +24,13 @@ impl<E> EngineSide<E> {
         (to, name, bytes): (Peer, &Option<Bytes>, &Bytes),
         pending: &mut Pending,
     ) -> bool {
-        let Some(balancers) = &self.balancers else { return false };
-        let is_cut_off = balancers.is_cut_off(now);
-        if !is_cut_off && !balancers.misses_edge_of(now, to) {
+        let Some(edges) = &self.edges else { return false };
+        let is_cut_off = edges.is_cut_off(now);
+        if !is_cut_off && !edges.misses_edge_of(now, to) {
             return false;
         }
         let serves = |site: &SiteId| {
-            balancers.hears(now, *site)
+            edges.hears(now, *site)
                 && self.condition.as_ref().is_some_and(|it| it.detours.contains(site))
         };
         let heard = self.peers.iter().filter(|(_, is_heard)| *is_heard).map(|(site, _)| *site);
@@ -77,7 +77,7 @@ impl<E> EngineSide<E> {
         pending: &mut Pending,
     ) -> bool {
         let Some(Telling::Send { name, bytes }) = message.telling.as_deref() else { return false };
-        let may_send = self.balancers.as_ref().is_some_and(|it| it.lets_speak(now, from));
+        let may_send = self.edges.as_ref().is_some_and(|it| it.lets_speak(now, from));
         if may_send && !self.hold.is_stale() {
             let connection = message.connected.and_then(|it| Connection::new(it.connection));
             let to = Peer {

@@ -93,14 +93,14 @@ impl<E> EngineSide<E> {
         if doubt.silent_since.is_none_or(|since| now.since(since) >= DOUBTED_FOR) {
             return false;
         }
-        let Some(balancers) = &self.balancers else {
+        let Some(edges) = &self.edges else {
             return !silent.all(|site| condition.activated.contains(site));
         };
-        let (in_touch, all) = balancers.in_touch(now);
+        let (in_touch, all) = edges.in_touch(now);
         doubt.has_no_balancer = in_touch == 0;
         doubt.was_parted |= in_touch < all && all > 1;
-        let are_fenced = silent.all(|site| balancers.is_fenced(now, *site));
-        if are_fenced && balancers.is_survivor(now) {
+        let are_fenced = silent.all(|site| edges.is_fenced(now, *site));
+        if are_fenced && edges.is_survivor(now) {
             return false;
         }
         in_touch < all || doubt.was_parted && !are_fenced

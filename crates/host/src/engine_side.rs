@@ -13,9 +13,9 @@ use tier_protocol::{Condition, Doubt, Fenced, GateMessage, Reply, SiteState};
 use vocab::{EngineId, Instant, SiteId};
 
 use crate::LOG;
-use crate::balancers::Balancers;
 use crate::config::{EngineConfig, SiteConfig};
 use crate::doubt::HomeDoubt;
+use crate::edges::Edges;
 use crate::input_output::{LinkEvent, Output};
 use crate::pause::Hold;
 use crate::pending::Pending;
@@ -68,7 +68,7 @@ pub(crate) struct EngineSide<E> {
     pub(crate) id: EngineId,
     /// The links to the state tier, where that is other processes.
     pub(crate) uplinks: Option<Uplinks>,
-    pub(crate) balancers: Option<Balancers>,
+    pub(crate) edges: Option<Edges>,
     /// The gate said that this site serves, and the tier can be reached.
     pub(crate) is_serving: bool,
     pub(crate) is_draining: bool,
@@ -117,7 +117,7 @@ impl<E: EngineCore> EngineSide<E> {
             core,
             id,
             uplinks: (!has_tier).then(|| Uplinks::new(now, id, name, &connect, pending)),
-            balancers: edge.map(|edge| Balancers::new(now, edge)),
+            edges: edge.map(|edge| Edges::new(now, edge)),
             is_serving: false,
             is_draining: false,
             lacks_relay: false,
@@ -154,8 +154,8 @@ impl<E: EngineCore> EngineSide<E> {
                 pending.say(Output::Engine(heard));
             }
             engine::Input::Changed(config) => {
-                if let Some(balancers) = &mut self.balancers {
-                    balancers.secret.clone_from(&config.setting.secret);
+                if let Some(edges) = &mut self.edges {
+                    edges.secret.clone_from(&config.setting.secret);
                 }
                 pending.for_engine(engine::Input::Changed(config));
             }
@@ -165,7 +165,7 @@ impl<E: EngineCore> EngineSide<E> {
 
     pub(crate) fn drain(&mut self, pending: &mut Pending) {
         self.is_draining = true;
-        if self.balancers.is_none() {
+        if self.edges.is_none() {
             pending.for_engine(engine::Input::Drain(true));
         }
     }
@@ -208,7 +208,7 @@ impl<E: EngineCore> EngineSide<E> {
         // program posts here must wake its call, as a SIP message does.
         if let engine::Input::Reply { reply: Reply::Granted { doubt: Some(doubt), .. }, .. } =
             &mut input
-            && self.balancers.is_none()
+            && self.edges.is_none()
         {
             *doubt = Doubt::SeemsDead;
         }
@@ -293,14 +293,14 @@ impl<E: EngineCore> EngineSide<E> {
                 Some(up) => return up.to(up.gatekeeper()?, TierFrame::Engine(message)),
                 None => pending.for_gate(GateInput::FromEngine { engine, message }),
             },
-            engine::Output::Taken { source, mark } if self.balancers.is_some() => {
-                return self.balancers.as_ref()?.taken(now, source, mark).map(edge);
+            engine::Output::Taken { source, mark } if self.edges.is_some() => {
+                return self.edges.as_ref()?.taken(now, source, mark).map(edge);
             }
             // Nothing is offered to an engine without balancers.
             engine::Output::Bounce { source, bytes, to, is_of_dialog } => {
-                let balancers = self.balancers.as_ref()?;
-                if !is_of_dialog || balancers.vouch_for(now, to) {
-                    return balancers.bounce(now, source, to, bytes).map(edge);
+                let edges = self.edges.as_ref()?;
+                if !is_of_dialog || edges.vouch_for(now, to) {
+                    return edges.bounce(now, source, to, bytes).map(edge);
                 }
                 let offered_by = Some(self.here);
                 pending.for_engine(engine::Input::Datagram { source, bytes, offered_by });

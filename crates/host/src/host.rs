@@ -11,8 +11,8 @@ use tier_protocol::{Record, dictionary};
 use vocab::{CallKey, Instant, SiteId};
 
 use crate::LOG;
-use crate::balancers::Balancers;
 use crate::config::{Config, EdgeConfig, SiteConfig};
+use crate::edges::Edges;
 use crate::engine_side::{EngineCore, EngineSide};
 use crate::expiry::without_expired;
 use crate::input_output::{Input, LinkEvent, LinkId, Output};
@@ -317,22 +317,22 @@ impl<E: EngineCore> Host<E> {
         if let Some(tier) = &mut self.tier {
             tier.sites.readdress(site, &mut self.pending);
         }
-        let balancers = self.engine.as_mut().and_then(|side| side.balancers.as_mut());
-        if let Some((balancers, edge)) = balancers.zip(edge) {
-            balancers.readdress(edge);
+        let edges = self.engine.as_mut().and_then(|side| side.edges.as_mut());
+        if let Some((edges, edge)) = edges.zip(edge) {
+            edges.readdress(edge);
         }
     }
 
     /// The balancers in front of the engine.
     #[must_use]
-    pub fn balancers(&self) -> Option<&Balancers> {
-        self.engine.as_ref()?.balancers.as_ref()
+    pub fn edges(&self) -> Option<&Edges> {
+        self.engine.as_ref()?.edges.as_ref()
     }
 
     /// What the edges advise, if that has changed. The driver asks in each turn, and passes it on
     /// to [`Relays::advise`](crate::relays::Relays::advise).
     pub fn relay_advice(&mut self, now: Instant) -> Option<balancer::fitness::Advice> {
-        self.engine.as_mut()?.balancers.as_mut()?.changed_advice(now)
+        self.engine.as_mut()?.edges.as_mut()?.changed_advice(now)
     }
 
     /// Takes [`Relays::is_stranded`](crate::relays::Relays::is_stranded), which the pongs pass on.

@@ -92,7 +92,7 @@ pub enum Input {
 #[derive(Clone, Debug)]
 pub enum Output {
     /// What the engine wants of the world outside: never `Command`, `Gate` or `WakeAt`, and behind
-    /// balancers neither `Taken` nor `Bounce`. There, [`Balancers::frame`](crate::Balancers::frame)
+    /// balancers neither `Taken` nor `Bounce`. There, [`Edges::frame`](crate::Edges::frame)
     /// wraps the SIP of a `Transmit`, when the driver has signed and recorded it.
     Engine(engine::Output),
     /// Send this datagram from the engine's socket for balancers.

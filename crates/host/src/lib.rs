@@ -13,17 +13,17 @@
 //!   let wake_at = loop {
 //!       match host.poll_output() {
 //!           Output::WakeAt(at) => break at,
-//!           Output::Engine(engine::Output::Transmit { .. }) => /* `Balancers::frame` */,
+//!           Output::Engine(engine::Output::Transmit { .. }) => /* `Edges::frame` */,
 //!           output => /* carry it out */,
 //!       }
 //!   };
 //! ```
 
-mod balancers;
 mod commit;
 mod config;
 mod detour;
 mod doubt;
+mod edges;
 mod engine_side;
 pub mod events;
 mod expiry;
@@ -48,8 +48,8 @@ mod transit;
 mod trunks;
 mod uplinks;
 
-pub use balancers::Balancers;
 pub use config::{Config, EdgeConfig, EngineConfig, PARTITION, SiteConfig, TierConfig};
+pub use edges::Edges;
 pub use engine_side::EngineCore;
 pub use host::Host;
 pub use input_output::{Input, LinkEvent, LinkId, Output, QueueNews, QueueOrder};

@@ -87,7 +87,7 @@ impl Hold {
 
     /// Holds back as after a pause, because a balancer is in reach again.
     pub(crate) fn come_back(&mut self, now: Instant) {
-        self.resume(now, Event::BalancerBack, Duration::ZERO);
+        self.resume(now, Event::EdgeBack, Duration::ZERO);
     }
 
     /// Begins the grace. The time for 2xx responses is not renewed while older ones may wait.
@@ -203,14 +203,14 @@ impl<E: EngineCore> Host<E> {
 
 impl<E> EngineSide<E> {
     fn note_pause(&mut self, now: Instant, pause: Duration, pending: &mut Pending) {
-        self.balancers.iter_mut().for_each(|balancers| balancers.awake_at = now);
+        self.edges.iter_mut().for_each(|edges| edges.awake_at = now);
         let Some(condition) = self.condition.as_ref().filter(|_| !self.peers.is_empty()) else {
             return;
         };
         let silent_after = Duration::from_millis(condition.silent_after_ms);
         // A load balancer of another make does not say how long it waits for a silent site.
-        let stale_after = match &self.balancers {
-            Some(balancers) => balancers.dead_after(),
+        let stale_after = match &self.edges {
+            Some(edges) => edges.dead_after(),
             None => Some(silent_after),
         };
         let is_stale = stale_after.is_some_and(|after| pause >= after);
@@ -230,21 +230,21 @@ impl<E> EngineSide<E> {
 
     /// Whether the backup site lives, and its link may be about to come back too.
     fn is_linking(&self, now: Instant) -> bool {
-        let (Some(backup), Some(balancers)) = (self.backup_to, &self.balancers) else {
+        let (Some(backup), Some(edges)) = (self.backup_to, &self.edges) else {
             return false;
         };
         self.doubt.is_alone()
-            && balancers.hears(now, backup)
+            && edges.hears(now, backup)
             && self.hold.resumed_at.is_some_and(|at| now < at + GREETED_WITHIN)
     }
 
     /// Returns whether the replicas are to be told now that they must hold their deadlines back.
     fn renew_hold(&mut self, now: Instant, pending: &mut Pending) -> bool {
         let is_merging = self.condition.as_ref().is_some_and(|it| it.is_merging);
-        let is_fenced = self.balancers.as_ref().is_some_and(|it| it.is_fenced(now, self.here));
+        let is_fenced = self.edges.as_ref().is_some_and(|it| it.is_fenced(now, self.here));
         let is_fenced = is_fenced && self.planted != Some(Planted::NoAskAfterPause);
         let is_linking = self.hold.state.is_rejoining() && self.is_linking(now);
-        let is_isolated = self.balancers.as_ref().is_some_and(|it| it.is_isolated(now));
+        let is_isolated = self.edges.as_ref().is_some_and(|it| it.is_isolated(now));
         let hold = &mut self.hold;
         let was_held = hold.reasons.holds_site();
         let is_in_grace = hold.resumed_at.is_some_and(|at| now < at + GRACE);

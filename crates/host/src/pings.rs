@@ -24,7 +24,7 @@ impl<E> EngineSide<E> {
         mut take: impl FnMut(engine::Input),
         pending: &mut Pending,
     ) {
-        let Some(balancers) = &mut self.balancers else { return };
+        let Some(edges) = &mut self.edges else { return };
         let mut inbound = |source, offered_by, bytes: Bytes| {
             if EdgeFrame::is_repeated(frame) {
                 if let Some(by) = EdgeFrame::delay(frame) {
@@ -34,7 +34,7 @@ impl<E> EngineSide<E> {
             }
             take(engine::Input::Datagram { source, bytes, offered_by });
         };
-        match EdgeFrame::decode(frame, &balancers.secret) {
+        match EdgeFrame::decode(frame, &edges.secret) {
             Ok(EdgeFrame::Inbound { source, offered_by, bytes }) => {
                 inbound(Remote::from(source).by(from), offered_by, bytes);
             }
@@ -42,17 +42,17 @@ impl<E> EngineSide<E> {
                 inbound(source.by(from), offered_by, bytes);
             }
             Ok(EdgeFrame::Ping { nonce, routed, verdict }) => {
-                let is_return = |verdict| balancers.is_return(now, from, verdict);
+                let is_return = |verdict| edges.is_return(now, from, verdict);
                 if verdict.as_ref().is_some_and(is_return) {
                     if self.doubt.is_alone() {
                         self.hold.come_back(now);
                     }
                     self.doubt.note_missed(pending);
                 }
-                if !balancers.note_ping(now, from, verdict.as_ref()) {
+                if !edges.note_ping(now, from, verdict.as_ref()) {
                     return;
                 }
-                for input in balancers.review_edges(now) {
+                for input in edges.review_edges(now) {
                     if let Some(input) = self.hold.admit(input) {
                         pending.for_engine(input);
                     }
@@ -72,7 +72,7 @@ impl<E> EngineSide<E> {
                 | EdgeFrame::Stream(_)
                 | EdgeFrame::Report(_),
             )
-            | Err(_) => balancers.bad_frames += 1,
+            | Err(_) => edges.bad_frames += 1,
         }
     }
 
@@ -87,7 +87,7 @@ impl<E> EngineSide<E> {
         mut routed: Vec<SiteId>,
         seen: Option<&SitesSeen>,
     ) {
-        let Some(balancers) = &mut self.balancers else { return };
+        let Some(edges) = &mut self.edges else { return };
         let (heard, fences) = &mut self.verdicts;
         let is_news = |site: &SiteId| {
             self.peers.contains(&(*site, false)) && self.planted != Some(Planted::HeardHomeIgnored)
@@ -96,8 +96,8 @@ impl<E> EngineSide<E> {
             seen.iter().flat_map(|it| &it.heard).copied().filter(is_news).collect();
         heard.retain(|site| !vouched.contains(site));
         heard.extend(&vouched);
-        balancers.note_vouched(from, vouched);
-        routed.retain(|home| !balancers.vouch_for(now, *home));
+        edges.note_vouched(from, vouched);
+        routed.retain(|home| !edges.vouch_for(now, *home));
         heard.retain(|site| !routed.contains(site));
         self.routed.extend(routed);
         for (site, Fence { by, id }) in seen.iter().flat_map(|it| &it.fences).copied() {
@@ -114,10 +114,10 @@ impl<E> EngineSide<E> {
         (nonce, reads_reports): (u64, bool),
         pending: &mut Pending,
     ) {
-        let Some(balancers) = &self.balancers else { return };
+        let Some(edges) = &self.edges else { return };
         let lacks_replicas = self.uplinks.as_mut().is_some_and(|uplinks| uplinks.is_stuck(now));
         let report = self.condition.as_ref().filter(|_| reads_reports).map(|condition| {
-            let (misses_balancer, heard_by_others) = balancers.others(now, to);
+            let (misses_balancer, heard_by_others) = edges.others(now, to);
             SiteReport {
                 is_whole: !self.is_refilling && !condition.evacuates,
                 is_return_paused: condition.is_return_paused,
@@ -144,6 +144,6 @@ impl<E> EngineSide<E> {
                 .collect(),
             report,
         };
-        pending.say(Output::Edge { to, bytes: pong.encode(&balancers.secret) });
+        pending.say(Output::Edge { to, bytes: pong.encode(&edges.secret) });
     }
 }

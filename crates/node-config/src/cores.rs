@@ -268,7 +268,7 @@ pub fn edges_of_engine(config: &Config) -> Option<host::EdgeConfig> {
     let edge = config.sip.as_ref()?.edge.as_ref()?;
     Some(host::EdgeConfig {
         secret: secret(config),
-        balancers: edge.balancers.to_vec(),
+        edges: edge.balancers.to_vec(),
         near: config.member.as_ref().and_then(|member| member.edge),
         have_own_addresses: !fixed_edges(config).is_empty(),
         ours: ours(config),

@@ -92,8 +92,7 @@ impl World {
             Output::Engine(engine::Output::Transmit { to, name, bytes }) => {
                 self.watch.transmitted(self.now, process.id(), &bytes);
                 let now = process.clock.shows(self.now);
-                let frame =
-                    process.host.balancers().and_then(|all| all.frame(now, to, name, bytes));
+                let frame = process.host.edges().and_then(|all| all.frame(now, to, name, bytes));
                 if let Some((to, frame)) = frame {
                     self.outside.send(self.now, &mut self.agenda, (here, to), &frame);
                 }

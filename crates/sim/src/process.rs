@@ -220,7 +220,7 @@ impl World {
         let ours = EDGE.to_string().into();
         let edge = Some(EdgeConfig {
             secret: secret(),
-            balancers: vec![EDGE_INNER],
+            edges: vec![EDGE_INNER],
             near: None,
             have_own_addresses: false,
             ours,

@@ -49,10 +49,10 @@ fn host(has_tier: bool) -> Host<Played> {
 fn host_with(has_tier: bool, ports: &[u16], peers: &[u16]) -> Host<Played> {
     let peers: BTreeMap<_, _> = peers.iter().map(|site| (SiteId(*site), Vec::new())).collect();
     let site = SiteConfig { here: SiteId(1), peers, backup_to: None };
-    let balancers = ports.iter().copied().map(at).collect();
+    let edges = ports.iter().copied().map(at).collect();
     let edge = EdgeConfig {
         secret: secret(),
-        balancers,
+        edges,
         near: None,
         have_own_addresses: false,
         ours: Bytes::new(),

@@ -36,7 +36,7 @@ pub(super) enum Event {
     /// The process stood still for so long that a balancer may have given the site up.
     LongPause,
     /// A balancer is in reach again.
-    BalancerBack,
+    EdgeBack,
     /// The host has looked at the reasons to go on holding back.
     Reviewed(Reasons),
 }
@@ -58,14 +58,14 @@ pub(super) struct Reasons {
 
 impl State {
     pub(super) fn after(self, event: Event) -> Self {
-        use Event::{BalancerBack, LongPause, MergeBegan, Reviewed, ShortPause};
+        use Event::{EdgeBack, LongPause, MergeBegan, Reviewed, ShortPause};
         use State::{Free, Held, Rejoining, Stale};
         match (self, event) {
             (Free, MergeBegan | ShortPause) => Held,
             (Held | Rejoining | Stale { .. }, MergeBegan | ShortPause) => self,
             (_, LongPause) => Stale { is_rejoining: self.is_rejoining() },
-            (Stale { .. }, BalancerBack) => Stale { is_rejoining: true },
-            (Free | Held | Rejoining, BalancerBack) => Rejoining,
+            (Stale { .. }, EdgeBack) => Stale { is_rejoining: true },
+            (Free | Held | Rejoining, EdgeBack) => Rejoining,
             (Rejoining | Stale { .. }, Reviewed(why)) if why.is_in_grace || why.is_merging => self,
             (Rejoining | Stale { is_rejoining: true }, Reviewed(why)) if why.is_linking => {
                 Rejoining

@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use balancer::Shedding;
 use bytes::Bytes;
 use call::Peer;
-use host::{Balancers, EngineCore, Host};
+use host::{Edges, EngineCore, Host};
 use vocab::{Instant, Mark};
 
 use crate::net::flood_filter::FloodFilter;
@@ -134,15 +134,14 @@ impl SipTransport {
     pub(crate) fn transmit(
         &mut self,
         now: Instant,
-        balancers: Option<&Balancers>,
+        edges: Option<&Edges>,
         to: Peer,
         name: Option<Bytes>,
         bytes: Bytes,
     ) {
         if let Some(edge) = &mut self.edge {
             edge.transmit(now, &mut self.udp, to, name, bytes);
-        } else if let Some((to, frame)) = balancers.and_then(|all| all.frame(now, to, name, bytes))
-        {
+        } else if let Some((to, frame)) = edges.and_then(|all| all.frame(now, to, name, bytes)) {
             self.send_frame(now, to, frame);
         }
     }
@@ -155,16 +154,10 @@ impl SipTransport {
     }
 
     /// Tells the edge of a connection that a message need not be repeated.
-    pub(crate) fn taken(
-        &mut self,
-        now: Instant,
-        balancers: Option<&Balancers>,
-        source: Peer,
-        mark: Mark,
-    ) {
+    pub(crate) fn taken(&mut self, now: Instant, edges: Option<&Edges>, source: Peer, mark: Mark) {
         if let (Some(edge), Some(id)) = (&mut self.edge, source.connection()) {
             edge.hear(now, &mut self.udp, edge::Input::Taken(id, mark));
-        } else if let Some((to, frame)) = balancers.and_then(|all| all.taken(now, source, mark)) {
+        } else if let Some((to, frame)) = edges.and_then(|all| all.taken(now, source, mark)) {
             self.send_frame(now, to, frame);
         }
     }

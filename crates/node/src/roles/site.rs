@@ -419,7 +419,7 @@ impl Site {
             engine::Output::LookUp { query, had_srv } => shell.names.look_up(query, had_srv),
             engine::Output::NextHops(picture) => shell.note_hops(now, *picture),
             engine::Output::Transmit { to, name, bytes } => {
-                shell.transmit(now, host.balancers(), to, name, bytes);
+                shell.transmit(now, host.edges(), to, name, bytes);
             }
             engine::Output::Cdr { account, epoch } => {
                 if let Some(cdrs) = &shell.cdrs {

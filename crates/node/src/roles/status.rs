@@ -21,7 +21,7 @@ use admin_api::{
     DatabaseStatus, EdgeEngine, EngineStatus, HintLine, LagRange, Peer, QueueStatus, StatusReply,
 };
 use call::Call;
-use host::{Balancers, Tier};
+use host::{Edges, Tier};
 use node_config::Config;
 use replica::lag::{LAG_BOUNDS_MS, Lags};
 use tier_protocol::{Hint, Record, SiteState};
@@ -57,7 +57,7 @@ pub(crate) fn of_site(site: &Site, now: Instant) -> StatusReply {
     if let Some((shell, core)) = site.engine.as_ref().zip(site.core()) {
         status.state = state_word(site.host.is_serving());
         status.engine = Some(engine(shell, core, site.host.is_tier_up()));
-        let bad_frames = site.host.balancers().map_or(0, Balancers::bad_frames);
+        let bad_frames = site.host.edges().map_or(0, Edges::bad_frames);
         status.counters.insert("edge_bad_frames".into(), bad_frames);
         let counters = site.host.pause_counters().into_iter().chain(site.host.detour_counters());
         status.counters.extend(counters.map(|(name, count)| (name.into(), count)));

@@ -349,7 +349,7 @@ fn site_config(layout: &Layout, site: usize) -> host::SiteConfig {
 fn edge(layout: &Layout, secret: &TokenSecret) -> Option<host::EdgeConfig> {
     (layout.front != Front::Foreign).then(|| host::EdgeConfig {
         secret: secret.clone(),
-        balancers: (0..layout.balancers()).map(inner_address).collect(),
+        edges: (0..layout.balancers()).map(inner_address).collect(),
         near: None,
         have_own_addresses: false,
         ours: EDGE.to_string().into(),

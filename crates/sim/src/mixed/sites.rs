@@ -296,12 +296,12 @@ fn transmit(net: &mut Net, (site, author): (usize, usize), host: &Host, to: Peer
     if net.bug.is_some_and(|bug| bug.swallows(site, to, &bytes)) {
         return;
     }
-    let Some(balancers) = host.balancers() else {
+    let Some(edges) = host.edges() else {
         let datagram =
             Datagram { from: engine_address(site), to: to.addr, bytes, speaker: Some(site) };
         return net.carry(here, Place::Balancer(0), Mail::Datagram(datagram));
     };
-    if let Some((balancer, frame)) = balancers.frame(net.clock(here), to, None, bytes) {
+    if let Some((balancer, frame)) = edges.frame(net.clock(here), to, None, bytes) {
         to_balancer(net, (site, author), balancer, frame);
     }
 }

@@ -78,7 +78,7 @@ impl Site {
             }
             if let Some((tunnels, edges)) = shell.transport.tunnels.as_mut().zip(edges) {
                 tunnels.set_secret(edges.secret);
-                tunnels.set_peers(&edges.balancers);
+                tunnels.set_peers(&edges.edges);
             }
             config.trunks.set_peers(&config);
         }

@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use call::Peer;
 use engine::next_hops::{Picture, Standing};
-use host::Balancers;
+use host::Edges;
 use vocab::Instant;
 
 use super::EngineShell;
@@ -13,7 +13,7 @@ impl EngineShell {
     pub(super) fn transmit(
         &mut self,
         now: Instant,
-        balancers: Option<&Balancers>,
+        edges: Option<&Edges>,
         to: Peer,
         name: Option<Bytes>,
         bytes: Bytes,
@@ -26,7 +26,7 @@ impl EngineShell {
         self.capture.iter().for_each(|capture| capture.leaves(to, &bytes));
         self.history.note(crate::admin::history::now_us(), to.addr, false, &bytes);
         self.transmitted += 1;
-        self.transport.transmit(now, balancers, to, name, bytes);
+        self.transport.transmit(now, edges, to, name, bytes);
     }
 
     /// Keeps how the next hops stand, and says in the log which are judged anew.

@@ -191,7 +191,7 @@ impl Process {
         }
         match output {
             engine::Output::Transmit { to, name, bytes } => {
-                let framed = self.host.balancers().and_then(|all| all.frame(now, to, name, bytes));
+                let framed = self.host.edges().and_then(|all| all.frame(now, to, name, bytes));
                 if let Some((edge, frame)) = framed {
                     self.send_frame(net, author, edge, frame);
                 }

@@ -179,7 +179,7 @@ impl World {
         loop {
             match host.poll_output() {
                 Output::Engine(engine::Output::Transmit { to, name, bytes }) => {
-                    let (_, frame) = host.balancers().unwrap().frame(now, to, name, bytes).unwrap();
+                    let (_, frame) = host.edges().unwrap().frame(now, to, name, bytes).unwrap();
                     self.leaving.push(frame);
                 }
                 Output::Edge { bytes, .. } => self.leaving.push(bytes),

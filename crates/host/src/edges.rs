@@ -1,7 +1,7 @@
-//! The balancers in front of an engine, and the choice among them.
+//! The edges in front of an engine, and the choice among them.
 //!
-//! A datagram leaves through the balancer that its peer speaks with, because a NAT lets no other
-//! one in. If that balancer is silent or not known, another one that was heard recently is used.
+//! A datagram leaves through the edge that its peer speaks with, because a NAT lets no other
+//! one in. If that edge is silent or not known, another one that was heard recently is used.
 //! So it is when the edges of a deployment advise against that one, as after the loss of its line.
 
 use std::collections::BTreeMap;
@@ -17,10 +17,10 @@ use vocab::{Instant, Mark, Peer, SiteId, TokenSecret};
 use crate::config::EdgeConfig;
 use crate::lost_edges::LostEdges;
 
-/// What an engine knows of its balancers.
-pub struct Balancers {
+/// What an engine knows of its edges.
+pub struct Edges {
     pub(crate) secret: TokenSecret,
-    all: Vec<BalancerSeen>,
+    all: Vec<EdgeSeen>,
     near: Option<SocketAddr>,
     ours: Bytes,
     /// An edge and its advice count for so long after its last ping.
@@ -35,14 +35,14 @@ pub struct Balancers {
     pub(crate) awake_at: Instant,
 }
 
-struct BalancerSeen {
+struct EdgeSeen {
     address: SocketAddr,
     heard_at: Option<Instant>,
     /// When it last pinged without saying that it misses this engine.
     in_touch_at: Option<Instant>,
     /// Its last verdict about the sites, and when that came.
     verdict: Option<(SitesSeen, Instant)>,
-    /// For each site, when a ping of this balancer last named it as heard.
+    /// For each site, when a ping of this edge last named it as heard.
     sites_heard_at: BTreeMap<SiteId, Instant>,
     /// The sites that it heard by its last ping, while this one did not.
     vouched: Vec<SiteId>,
@@ -69,7 +69,7 @@ fn cuts_in(hosts: &[HostAdvice]) -> Vec<call::CutPath> {
     cuts
 }
 
-impl BalancerSeen {
+impl EdgeSeen {
     fn new(address: SocketAddr) -> Self {
         Self {
             address,
@@ -86,12 +86,12 @@ impl BalancerSeen {
     }
 }
 
-impl Balancers {
+impl Edges {
     pub(crate) fn new(
         now: Instant,
-        EdgeConfig { secret, balancers, near, have_own_addresses, ours }: EdgeConfig,
+        EdgeConfig { secret, edges, near, have_own_addresses, ours }: EdgeConfig,
     ) -> Self {
-        let all = balancers.into_iter().map(BalancerSeen::new).collect();
+        let all = edges.into_iter().map(EdgeSeen::new).collect();
         Self {
             secret,
             all,
@@ -106,11 +106,11 @@ impl Balancers {
         }
     }
 
-    /// Takes the addresses of the same balancers after a host has been replaced.
+    /// Takes the addresses of the same edges after a host has been replaced.
     pub(crate) fn readdress(&mut self, config: EdgeConfig) {
-        for (seen, address) in self.all.iter_mut().zip(config.balancers) {
+        for (seen, address) in self.all.iter_mut().zip(config.edges) {
             if seen.address != address {
-                *seen = BalancerSeen::new(address);
+                *seen = EdgeSeen::new(address);
             }
         }
         self.near = config.near;
@@ -124,7 +124,7 @@ impl Balancers {
             return Vec::new();
         }
         let advice = self.advice(now);
-        let is_useless = |seen: &&BalancerSeen| {
+        let is_useless = |seen: &&EdgeSeen| {
             !is_within(seen.in_touch_at, self.timeout, now)
                 || advice.iter().any(|it| {
                     it.edge == seen.address && (it.is_left || it.edge_use == EdgeUse::Nothing)
@@ -150,7 +150,7 @@ impl Balancers {
         self.believed(now).is_some_and(|advice| advice.is_isolated)
     }
 
-    /// Returns whether the ping came from a balancer of the configuration.
+    /// Returns whether the ping came from an edge of the configuration.
     pub(crate) fn note_ping(
         &mut self,
         now: Instant,
@@ -181,13 +181,13 @@ impl Balancers {
         }
     }
 
-    /// Whether a balancer has just said that it hears a site which was silent here.
+    /// Whether an edge has just said that it hears a site which was silent here.
     pub(crate) fn vouch_for(&self, now: Instant, site: SiteId) -> bool {
         let mut fresh = self.all.iter().filter(|it| is_within(it.heard_at, self.timeout, now));
         fresh.any(|seen| seen.vouched.contains(&site))
     }
 
-    /// How long the least patient balancer waits for a silent site; `None` until one has said so.
+    /// How long the least patient edge waits for a silent site; `None` until one has said so.
     pub(crate) fn dead_after(&self) -> Option<Duration> {
         self.all.iter().filter_map(|seen| Some(seen.verdict.as_ref()?.0.dead_after)).min()
     }
@@ -197,13 +197,13 @@ impl Balancers {
         fresh.flat_map(|seen| &seen.fences).any(|(fenced, _)| *fenced == site)
     }
 
-    /// How many balancers hear this engine, and how many there are.
+    /// How many edges hear this engine, and how many there are.
     pub(crate) fn in_touch(&self, now: Instant) -> (usize, usize) {
         let all = self.all.iter().filter(|it| is_within(it.in_touch_at, self.timeout, now));
         (all.count(), self.all.len())
     }
 
-    /// Whether only one balancer may send to `peer`, and that one does not hear this engine.
+    /// Whether only one edge may send to `peer`, and that one does not hear this engine.
     pub(crate) fn misses_edge_of(&self, now: Instant, peer: Peer) -> bool {
         let connected_at = peer.flow.filter(|flow| flow.connection.is_some()).map(|flow| flow.edge);
         let Some(edge) = connected_at.or_else(|| self.holder_for(now, peer)) else { return false };
@@ -211,13 +211,13 @@ impl Balancers {
         its.is_some_and(|seen| !is_within(seen.in_touch_at, self.timeout, now))
     }
 
-    /// Whether a balancer has just said that it hears `site`.
+    /// Whether an edge has just said that it hears `site`.
     pub(crate) fn hears(&self, now: Instant, site: SiteId) -> bool {
         let mut fresh = self.all.iter().filter_map(|seen| seen.said_within(self.timeout, now));
         fresh.any(|seen| seen.heard.contains(&site))
     }
 
-    /// Whether a ping with this verdict ends a silence of its balancer, or the balancer's of this
+    /// Whether a ping with this verdict ends a silence of its edge, or the edge's of this
     /// engine, that was long enough for a takeover.
     pub(crate) fn is_return(&self, now: Instant, from: SocketAddr, verdict: &Verdict) -> bool {
         let Some(seen) = self.all.iter().find(|seen| seen.address == from) else { return false };
@@ -225,22 +225,22 @@ impl Balancers {
         self.dead_after().zip(last).is_some_and(|(span, at)| now.since(at) > span)
     }
 
-    /// Whether the balancers have just said that phones may hear `site`.
+    /// Whether the edges have just said that phones may hear `site`.
     pub(crate) fn lets_speak(&self, now: Instant, site: SiteId) -> bool {
         self.all.iter().any(|seen| seen.said_within(self.timeout, now).is_some())
             && !self.is_fenced(now, site)
     }
 
-    /// Whether no balancer has been in touch for as long as one waits before it takes a detour.
+    /// Whether no edge has been in touch for as long as one waits before it takes a detour.
     pub(crate) fn is_cut_off(&self, now: Instant) -> bool {
         let span = self.dead_after().unwrap_or(self.timeout);
         now.since(self.awake_at) > span
             && !self.all.iter().any(|seen| is_within(seen.in_touch_at, span, now))
     }
 
-    /// Whether a balancer other than `asker` is silent, and which sites the others hear.
+    /// Whether an edge other than `asker` is silent, and which sites the others hear.
     ///
-    /// Both answers keep the asker from a takeover, so both err towards doubt. A balancer counts as
+    /// Both answers keep the asker from a takeover, so both err towards doubt. An edge counts as
     /// silent after half of `dead_after`, because the asker may be the one that is cut off. A site
     /// counts as heard for most of that time, because the asker may have missed it for long and
     /// would otherwise give it up during a brief pause.
@@ -322,13 +322,13 @@ impl Balancers {
         hosts.iter().find(|host| host.edge_use < usual.edge_use).map(|host| host.edge)
     }
 
-    /// Datagrams that were not a balancer's frames.
+    /// Datagrams that were not an edge's frames.
     #[must_use]
     pub fn bad_frames(&self) -> u64 {
         self.bad_frames
     }
 
-    /// The balancer through which a SIP message leaves, and the datagram for it. `name` is the host
+    /// The edge through which a SIP message leaves, and the datagram for it. `name` is the host
     /// name that the address of `to` was found by.
     #[must_use]
     pub fn frame(
@@ -378,17 +378,17 @@ impl Balancers {
         fitter: Option<SocketAddr>,
         frame: &EdgeFrame,
     ) -> Option<(SocketAddr, Bytes)> {
-        let is_in_touch = |seen: &BalancerSeen| is_within(seen.in_touch_at, self.timeout, now);
-        // A balancer that pings and gets no pong may get no SIP either.
+        let is_in_touch = |seen: &EdgeSeen| is_within(seen.in_touch_at, self.timeout, now);
+        // An edge that pings and gets no pong may get no SIP either.
         let has_choice = self.all.iter().any(is_in_touch);
-        let heard = |seen: &&BalancerSeen| match has_choice {
+        let heard = |seen: &&EdgeSeen| match has_choice {
             true => is_in_touch(seen),
             false => is_within(seen.heard_at, self.timeout, now),
         };
         let wanted = fitter.or(peer.flow.map(|flow| flow.edge)).or(self.near);
         let its = self.all.iter().filter(heard).find(|seen| Some(seen.address) == wanted);
         let alive = self.all.iter().filter(heard).count();
-        // One peer keeps one balancer while the set stays the same.
+        // One peer keeps one edge while the set stays the same.
         let spread = usize::from(peer.addr.port());
         let chosen = its.or_else(|| match alive {
             0 => self.all.get(spread % self.all.len().max(1)),

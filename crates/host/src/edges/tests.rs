@@ -11,7 +11,7 @@ fn chosen(use_of_near_edge: EdgeUse, peer: SocketAddr) -> SocketAddr {
     let now = Instant(1 << 40);
     let config = EdgeConfig {
         secret: TokenSecret::new([7; 32]),
-        balancers: vec![edge(1), edge(2)],
+        edges: vec![edge(1), edge(2)],
         near: Some(edge(1)),
         have_own_addresses: false,
         ours: Bytes::new(),
@@ -31,9 +31,9 @@ fn chosen(use_of_near_edge: EdgeUse, peer: SocketAddr) -> SocketAddr {
         ..Advice::default()
     };
     let sites = SitesSeen { advice, ..SitesSeen::default() };
-    let mut balancers = Balancers::new(now, config);
-    balancers.note_ping(now, edge(1), Some(&Verdict { is_missed: false, sites: Some(sites) }));
-    let (edge, _frame) = balancers.frame(now, peer.into(), None, Bytes::new()).unwrap();
+    let mut edges = Edges::new(now, config);
+    edges.note_ping(now, edge(1), Some(&Verdict { is_missed: false, sites: Some(sites) }));
+    let (edge, _frame) = edges.frame(now, peer.into(), None, Bytes::new()).unwrap();
     edge
 }
 
