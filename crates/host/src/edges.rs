@@ -145,9 +145,15 @@ impl Edges {
         self.believed(now).is_some_and(|advice| advice.is_survivor)
     }
 
-    /// Whether the only edge that this site hears is heard by nobody else.
-    pub(crate) fn is_isolated(&self, now: Instant) -> bool {
-        self.believed(now).is_some_and(|advice| advice.is_isolated)
+    /// Whether nobody hears this site of a deployment. `is_alone` says that the other site is
+    /// silent, and `was_isolated` is the last result.
+    pub(crate) fn is_isolated(&self, now: Instant, is_alone: bool, was_isolated: bool) -> bool {
+        let Some(advice) = self.believed(now) else {
+            let mut verdicts = self.all.iter().filter_map(|seen| seen.verdict.as_ref());
+            let is_deployed = verdicts.any(|(said, _)| !said.advice.hosts.is_empty());
+            return is_alone && (was_isolated || is_deployed && self.is_cut_off(now));
+        };
+        advice.is_isolated || was_isolated && advice.hears_nobody
     }
 
     /// Returns whether the ping came from an edge of the configuration.

@@ -244,7 +244,9 @@ impl<E> EngineSide<E> {
         let is_fenced = self.edges.as_ref().is_some_and(|it| it.is_fenced(now, self.here));
         let is_fenced = is_fenced && self.planted != Some(Planted::NoAskAfterPause);
         let is_linking = self.hold.state.is_rejoining() && self.is_linking(now);
-        let is_isolated = self.edges.as_ref().is_some_and(|it| it.is_isolated(now));
+        let is_isolated = self.edges.as_ref().is_some_and(|edges| {
+            edges.is_isolated(now, self.doubt.is_alone(), self.hold.reasons.is_isolated)
+        });
         let hold = &mut self.hold;
         let was_held = hold.reasons.holds_site();
         let is_in_grace = hold.resumed_at.is_some_and(|at| now < at + GRACE);

@@ -125,6 +125,7 @@ impl Balancer {
         self.consulted.may_lack_policy = peer.is_none() && !fitness.config().shares_address;
         self.consulted.advice = self.with_planted(fitness.advice());
         self.consulted.advice.is_isolated = fitness.is_isolated(self.outside_at);
+        self.consulted.advice.hears_nobody = fitness.hears_nobody(self.outside_at);
         self.judge(now, health::Input::ServedElsewhere(fitness.served_elsewhere()));
         if let Some(policy) = peer.and_then(|peer| peer.policy.clone()) {
             self.handle_input(now, Input::Peer(policy));

@@ -27,6 +27,9 @@ message! {
         pub valid_for: Duration = 5,
         /// The link loses packets, so each order to a relay of the other site would wait for TCP.
         pub is_link_lossy: bool = 6,
+        /// No party is heard either. An edge that has restarted knows none to ask, so this is all
+        /// that it can say of an isolation.
+        pub hears_nobody: bool = 7,
     }
 }
 
@@ -135,6 +138,7 @@ impl Fitness {
             further: self.further_advice(),
             is_survivor: self.is_confirmed_survivor(),
             is_isolated: false,
+            hears_nobody: false,
             valid_for: self.times.down,
             is_link_lossy: self.link_loss_percent() >= LOSSY_PERCENT,
         }
@@ -207,11 +211,9 @@ impl Fitness {
             || report.parts.tap == Some(false)
             || report.parts.relay == Some(false)
             || !matches!(self.lines[edge].state, State::Unproven | State::Fit);
-        // The configuration expects the connections at the first edge.
         // A provider that moves the address cuts phones off for a while, as a lost connection does.
-        let has_connections = (self.config.has_listeners || self.config.moves)
-            && edge != EDGES[0]
-            && self.holder() == Some(edge);
+        let has_connections =
+            (self.config.has_listeners || self.config.moves) && self.holder() == Some(edge);
         if is_suspect {
             RelayChoice::Last
         } else if has_connections {

@@ -4,7 +4,9 @@
 //! answer is missing at either edge. Each trunk has a path. The phones share one, for which a
 //! sample of them stands, because a single phone may be switched off at any time.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod sample;
+
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -15,10 +17,6 @@ use super::{REMEMBERED_FOR, Times};
 
 /// So many addresses of trunks are compared. The calls of any further one stay with their host.
 const TRUNKS_MAX: usize = 4_096;
-/// The sample has so many phones.
-const PHONES_MAX: usize = 8;
-/// Phones at so many IP addresses do not fall silent together by chance.
-const PLACES_MIN: usize = 3;
 /// Each beacon tells of so many trunks, and the others take their turns.
 const REPORTS_MAX: usize = 8;
 /// A party is left alone after so many probes in a row without an answer, if others do answer.
@@ -128,13 +126,6 @@ impl Party {
     pub(super) fn may_reflect(&self) -> bool {
         self.may_be_probed() && !self.returns_beacons && self.misses < MISSES_MAX
     }
-
-    /// Both edges keep the phones that come first in this order, so that their samples overlap.
-    fn rank(&self, others: &[Party]) -> (bool, bool, SocketAddr) {
-        let is_before =
-            |it: &Party| it.address.ip() == self.address.ip() && it.address < self.address;
-        (!self.is_pinged, others.iter().any(is_before), self.address)
-    }
 }
 
 impl Parties {
@@ -226,22 +217,6 @@ impl Parties {
         }
     }
 
-    fn learn_phone(&mut self, new: Party) {
-        if let Some((known, _)) = self.find(new.address) {
-            if new.is_pinged || !known.is_pinged {
-                known.pinged_at = known.pinged_at.max(new.pinged_at);
-            }
-            known.is_pinged |= new.is_pinged;
-            return;
-        }
-        self.phones.push(new);
-        if self.phones.len() > PHONES_MAX {
-            let places = 0..self.phones.len();
-            let last = places.max_by_key(|at| self.phones[*at].rank(&self.phones));
-            self.phones.remove(last.expect("the sample is full"));
-        }
-    }
-
     /// Takes what the peer edge says of a path. An edge without the moving address sees no pings,
     /// and learns its trunks only in this way.
     pub(super) fn note_peer(&mut self, now: Instant, mut report: PathReport) {
@@ -259,25 +234,6 @@ impl Parties {
         // An edge that has restarted knows no phone to which it could prove itself.
         report.relieves = false;
         self.to_phones.note_peer(now, report);
-    }
-
-    /// Whether the answer of a phone to the peer edge tells against this edge. The few phones of
-    /// this edge may all be off, so with those it takes a phone that has tried to reach it.
-    fn is_comparable(&self, report: &PathReport) -> bool {
-        let mut places = BTreeSet::new();
-        for phone in self.phones.iter().filter(|phone| phone.is_pinged) {
-            if report.is_introduced && phone.address.ip() == report.address.ip() {
-                return true;
-            }
-            if phone.answered_at.is_none() {
-                continue;
-            }
-            if phone.address == report.address {
-                return true;
-            }
-            places.insert(phone.address.ip());
-        }
-        places.len() >= PLACES_MIN
     }
 
     /// The moving address has come or gone. What was measured from the other socket is void.
@@ -357,61 +313,6 @@ impl Parties {
                 path.end_unprovable_cut(now);
             }
         }
-    }
-
-    /// A party has brought a beacon, and has thereby opened its NAT for this edge.
-    /// Returns whether it is a phone that has yet to answer this edge.
-    pub(super) fn note_reflector(&mut self, now: Instant, address: SocketAddr) -> bool {
-        let needs_phones = self.is_standby || self.to_phones.state != PathState::Works;
-        if !needs_phones || self.trunks.contains_key(&address) {
-            return false;
-        }
-        self.phones.retain(|phone| phone.misses < MISSES_MAX || phone.has_refused);
-        let is_new = self.find(address).is_none();
-        if is_new
-            && self.phones.len() == PHONES_MAX
-            && let Some(missed) = self.phones.iter().position(|phone| phone.misses > 0)
-        {
-            self.phones.remove(missed);
-        }
-        self.learn_phone(Party::new(address, now, true));
-        self.find(address).is_some_and(|(phone, _)| phone.answered_at.is_none())
-    }
-
-    /// The phones that are to show themselves to the peer edge now, each once within `pause`.
-    pub(super) fn take_introductions(&mut self, now: Instant, pause: Duration) -> Vec<SocketAddr> {
-        let mut due = Vec::new();
-        for phone in self.phones.iter_mut().filter(|it| it.is_pinged && it.may_reflect()) {
-            if phone.introduced_at.is_none_or(|at| now.since(at) >= pause) {
-                phone.introduced_at = Some(now);
-                due.push(phone.address);
-            }
-        }
-        due
-    }
-
-    /// The phone whose turn it is, and one that has just missed a probe.
-    fn phones_to_probe(&mut self, now: Instant, times: &Times) -> Vec<SocketAddr> {
-        let may_be_probed = |phone: &Party| phone.is_pinged && phone.may_be_probed();
-        let sample = self.phones.iter_mut().filter(|phone| may_be_probed(phone));
-        let Some(next) = sample.min_by_key(|phone| phone.turn_at) else { return Vec::new() };
-        let path = &mut self.to_phones;
-        let is_needed = path.take_probe(now, times);
-        // The pings of a few hundred phones leave no such gap.
-        let newest = path.answered_at.map_or(path.probed_at, |at| at.max(path.probed_at));
-        let is_quiet = now.since(newest) >= times.late;
-        let has_rested = now.since(next.turn_at) >= 2 * times.settled;
-        if !(is_needed || is_quiet && has_rested) {
-            return Vec::new();
-        }
-        next.turn_at = now;
-        let mut probed = vec![next.address];
-        let others = self.phones.iter().filter(|it| may_be_probed(it) && it.address != probed[0]);
-        let missed = others.filter(|it| (1..=MISSES_MAX).contains(&it.misses));
-        if let Some(phone) = missed.min_by_key(|it| it.missed_since) {
-            probed.push(phone.address);
-        }
-        probed
     }
 
     /// A few parties that are likely to answer, for a proof of the whole line.

@@ -177,6 +177,24 @@ fn a_line_that_fails_in_one_direction_is_told_from_the_other_edges() {
 }
 
 #[test]
+fn a_host_that_stands_still_again_and_again_is_left_unless_both_do() {
+    for (starved, expected) in [(vec![A], Some(Shortfall::NoCpu)), (vec![A, B], None)] {
+        let mut hosts = Hosts::well();
+        for _ in 0..3 {
+            assert_eq!(hosts.cores[A].yields(), None);
+            hosts.stopped.clone_from(&starved);
+            hosts.pass(1_200);
+            hosts.stopped.clear();
+            hosts.pass(800);
+        }
+        assert_eq!(hosts.cores[A].yields(), expected);
+        assert_eq!(hosts.relays(B)[A] == RelayProof::Fails, expected.is_some());
+        hosts.pass(10_000);
+        assert_eq!(hosts.relays(B), [RelayProof::Carries; 2]);
+    }
+}
+
+#[test]
 fn a_tie_a_silent_prober_and_a_pause_move_no_call() {
     let faults: [fn(&mut Hosts); 6] = [
         |hosts| EDGES.into_iter().for_each(|edge| hosts.cut(edge, Path::Public)),

@@ -136,13 +136,16 @@ impl Fitness {
             && (self.has_majority_without_peer() || self.has_reflector())
     }
 
-    /// Whether this host has asked its parties in vain, and hears nobody on any transport either.
-    /// `outside_at` is when the last message came.
+    /// Whether no message has come on any transport since the peer fell silent. `outside_at` is
+    /// when the last one came.
+    pub(crate) fn hears_nobody(&self, outside_at: Instant) -> bool {
+        self.verdict == Verdict::CutOff && outside_at <= self.verdict_since
+    }
+
+    /// Whether this host hears nobody, although it has asked its parties.
     pub(crate) fn is_isolated(&self, outside_at: Instant) -> bool {
-        self.verdict == Verdict::CutOff
-            && self.others().all(|other| self.heard(other).is_none())
+        self.hears_nobody(outside_at)
             && !self.own.parts.is_answered
-            && outside_at < self.verdict_since
             && !self.parties.likeliest().is_empty()
     }
 

@@ -84,6 +84,23 @@ fn a_slow_link_costs_one_wait_and_protects_again_when_its_backlog_has_crossed() 
 }
 
 #[test]
+fn a_link_that_falls_behind_twice_in_a_row_is_not_waited_for_between_its_gaps() {
+    let mut bench = Bench::linked();
+    for (number, is_distrusted) in [(1, false), (3, true)] {
+        let slow = promise(&mut bench, number);
+        bench.pass(ms(200));
+        let prompt = promise(&mut bench, number + 1);
+        bench.pass(ms(150));
+        bench.acknowledge(&slow);
+        bench.acknowledge(&prompt);
+        bench.pass(ms(400));
+        assert_eq!(link(&bench).is_some(), is_distrusted, "put {number}");
+    }
+    bench.pass(ms(600));
+    assert_eq!(link(&bench), None);
+}
+
+#[test]
 fn a_broken_link_ends_the_wait_at_once() {
     let mut bench = Bench::linked();
     promise(&mut bench, 1);

@@ -19,6 +19,14 @@ const SHORT: &[&str] = &[
     "--world hosts --scenario paths --only dns/b.line.stutters --from 0",
     "--world hosts --scenario paths --only dns/a.hosts.cut --from 0",
     "--world hosts --scenario no-witness --only a.b.cut --from 0",
+    "--world hosts --scenario paths --only dns/a.link.stutters@0+40 --from 0",
+    // A moving address follows the parties, and leaves a host that starves.
+    "--world hosts --scenario paths --only floating/a.carrier.cut@0+40 --from 0",
+    "--world hosts --scenario paths --only listener/b.phones.cut@0+6 --from 0",
+    "--world hosts --scenario paths --only listener/a.cpu.starves@0+40 --from 0",
+    // A site or an engine that was cut off begins and ends no call by what it has missed.
+    "--world hosts --scenario floating/a.edge.hangs@0+40,a.host.cut@0+35 --from 0",
+    "--world hosts --scenario large/d.link.cut@0+2 --from 0",
 ];
 /// A line without `--from` draws seeds that no run has had. The hosts have fixed seeds, because
 /// their known faults are listed by seed.

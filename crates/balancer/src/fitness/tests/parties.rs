@@ -11,6 +11,8 @@ const PHONE: usize = 1;
 pub(super) struct Party {
     address: SocketAddr,
     pong: Seen,
+    /// Which edges the sites ping the party through.
+    is_pinged: [bool; 2],
     reaches: [bool; 2],
     /// The party sends a response to the `maddr` of its Via.
     follows_via: bool,
@@ -19,6 +21,21 @@ pub(super) struct Party {
     requests: usize,
     /// The last response that it has taken to the other edge.
     passed_on: Option<Bytes>,
+}
+
+impl Party {
+    fn new(octet: u8, port: u16, pong: Seen) -> Self {
+        Self {
+            address: ([198, 18, 0, octet], port).into(),
+            pong,
+            is_pinged: [true; 2],
+            reaches: [true; 2],
+            follows_via: pong == Seen::PhonePong,
+            status: StatusCode::OK,
+            requests: 0,
+            passed_on: None,
+        }
+    }
 }
 
 impl Hosts {
@@ -30,17 +47,8 @@ impl Hosts {
             hosts.cores[me] = Fitness::new(hosts.now, config);
             hosts.traffic[me].reached = vec![SiteId(1), SiteId(2)];
         }
-        for (octet, pong) in [(1, Seen::TrunkPong(Owner::Operator)), (2, Seen::PhonePong)] {
-            hosts.parties.push(Party {
-                address: ([198, 18, 0, octet], 5060).into(),
-                pong,
-                reaches: [true; 2],
-                follows_via: pong == Seen::PhonePong,
-                status: StatusCode::OK,
-                requests: 0,
-                passed_on: None,
-            });
-        }
+        hosts.parties.push(Party::new(1, 5060, Seen::TrunkPong(Owner::Operator)));
+        hosts.parties.push(Party::new(2, 5060, Seen::PhonePong));
         hosts.pass(5_000);
         let now = hosts.now;
         hosts.cores[A].handle_input(now, Input::Moved(true));
@@ -53,7 +61,7 @@ impl Hosts {
         let requests = self.cores[edge].take_requests();
         for party in self.parties.iter_mut().filter(|_| edge != W) {
             let core = &mut self.cores[edge];
-            if core.own.number.is_multiple_of(20) {
+            if party.is_pinged[edge] && core.own.number.is_multiple_of(20) {
                 core.note_party(now, party.address, Seen::Ping);
                 if party.reaches[edge] {
                     core.note_party(now, party.address, party.pong);
@@ -172,6 +180,43 @@ fn an_edge_that_its_phones_do_not_reach_leaves_the_dns_for_as_long_as_that_lasts
     hosts.parties[PHONE].reaches[A] = true;
     hosts.pass(45_000);
     assert!(!hosts.advice(B, A).is_left);
+}
+
+#[test]
+fn an_edge_whose_phones_are_off_stays_while_another_phone_answers_its_peer() {
+    for follows_via in [true, false] {
+        let mut hosts = Hosts::with_parties(|_| ());
+        let colleague = Party::new(2, 5062, Seen::PhonePong);
+        hosts.parties.push(Party { is_pinged: [false, true], follows_via, ..colleague });
+        hosts.parties[PHONE].reaches = [false; 2];
+        hosts.pass_calmly(30_000);
+        assert_eq!(hosts.cores[A].yields(), None);
+    }
+}
+
+#[test]
+fn the_phone_of_a_drill_is_no_evidence() {
+    let mut hosts = Hosts::with_parties(|_| ());
+    hosts.parties[PHONE].reaches = [false; 2];
+    let address = SocketAddr::new(hosts.cores[W].config.sip.ip(), 40_000);
+    hosts.parties.push(Party { address, ..Party::new(0, 0, Seen::PhonePong) });
+    hosts.pass_calmly(5_000);
+    hosts.parties[PHONE + 1].reaches[A] = false;
+    hosts.pass_calmly(10_000);
+    assert_eq!(hosts.parties[PHONE + 1].requests, 0);
+}
+
+#[test]
+fn only_a_trunk_of_the_operator_is_a_reason_to_move_an_address() {
+    for owner in [Owner::Operator, Owner::Tenant] {
+        let mut hosts = Hosts::with_parties(|_| ());
+        hosts.parties[TRUNK].pong = Seen::TrunkPong(owner);
+        hosts.pass(4_000);
+        hosts.parties[TRUNK].reaches[A] = false;
+        hosts.pass(4_000);
+        assert_eq!(hosts.cut_from_trunk(), [true, false]);
+        assert_eq!(hosts.cores[A].parties.misses_carrier(), owner == Owner::Operator);
+    }
 }
 
 #[test]
