@@ -19,6 +19,8 @@ use super::{REMEMBERED_FOR, Times};
 const TRUNKS_MAX: usize = 4_096;
 /// Each beacon tells of so many trunks, and the others take their turns.
 const REPORTS_MAX: usize = 8;
+/// The probes of a standby follow the pings with so many different delays.
+const DELAY_STEPS: u32 = 4;
 /// A party is left alone after so many probes in a row without an answer, if others do answer.
 const MISSES_MAX: u8 = 3;
 
@@ -83,6 +85,9 @@ struct Trunk {
     party: Party,
     path: PartyPath,
     owner: Owner,
+    /// A standby follows the next ping after so many `retry` times. At a fixed pace, it could miss
+    /// each gap of a path that fails in bursts.
+    delay_steps: u32,
 }
 
 #[derive(Debug, Default)]
@@ -211,7 +216,10 @@ impl Parties {
         } else if self.trunks.len() < TRUNKS_MAX {
             let party = Party::new(address, pinged_at, true);
             self.phones.retain(|phone| phone.address != address);
-            self.trunks.insert(address, Trunk { party, path: PartyPath::default(), owner });
+            self.trunks.insert(
+                address,
+                Trunk { party, path: PartyPath::default(), owner, delay_steps: 0 },
+            );
         } else {
             self.untracked += 1;
         }
@@ -286,8 +294,13 @@ impl Parties {
             path.judge(now, times, probation);
         }
         let mut probed = self.phones_to_probe(now, times);
-        for Trunk { party, path, .. } in self.trunks.values_mut() {
-            let follows_ping = self.is_standby && party.pinged_at > party.asked_at;
+        for Trunk { party, path, delay_steps, .. } in self.trunks.values_mut() {
+            let follows_ping = self.is_standby
+                && party.pinged_at > party.asked_at
+                && now.since(party.pinged_at) >= times.retry * *delay_steps;
+            if follows_ping {
+                *delay_steps = (*delay_steps + 1) % DELAY_STEPS;
+            }
             let may_be_probed = party.may_be_probed() || path.state == PathState::Cut;
             if may_be_probed && (follows_ping || path.take_probe(now, times)) {
                 probed.push(party.address);
@@ -353,7 +366,7 @@ impl Parties {
         let mut trunks: Vec<_> =
             self.trunks.values_mut().filter(|it| is_news(&it.party, &it.path)).collect();
         trunks.sort_by_key(|it| (!it.path.is_urgent(now, times), it.path.told_at));
-        for Trunk { party, path, owner } in trunks.into_iter().take(REPORTS_MAX) {
+        for Trunk { party, path, owner, .. } in trunks.into_iter().take(REPORTS_MAX) {
             let report = path.report(now, party.address, party.pinged_at, probation);
             reports.push(PathReport { is_of_operator: *owner == Owner::Operator, ..report });
             path.told_at = now;
