@@ -81,8 +81,7 @@ impl Fitness {
         let lag = self.lag(edge);
         let is_proven = lag < self.times.late && self.is_within(proven_at, self.times.late);
         let loss = self.loss_percent(edge, Path::Public);
-        let is_peer_clean =
-            self.loss_percent(peer_of(edge), Path::Public).is_some_and(|it| it <= CLEAN_PERCENT);
+        let is_peer_clean = self.is_clean(peer_of(edge));
         match state {
             _ if lag >= self.times.down || self.has_lost_router(edge) => State::Down,
             State::Down if is_proven => State::Recovering { since: now },
@@ -97,6 +96,14 @@ impl Fitness {
             _ if lag >= self.times.late => State::Late,
             State::Unproven | State::Fit | State::Late | State::Recovering { .. } => State::Fit,
         }
+    }
+
+    /// Whether a line is free of loss. Without a witness, both edges lose the same beacons, and
+    /// only trunks can tell whose line that is.
+    fn is_clean(&self, edge: usize) -> bool {
+        let misses_trunk = |edge| self.parties.cut_trunks(edge == self.config.me).next().is_some();
+        self.loss_percent(edge, Path::Public).is_some_and(|it| it <= CLEAN_PERCENT)
+            || misses_trunk(peer_of(edge)) && !misses_trunk(edge)
     }
 
     pub(super) fn proof_by_beacon(&self, edge: usize) -> Option<Instant> {

@@ -288,10 +288,11 @@ impl Parties {
         now: Instant,
         times: &Times,
         probation: Duration,
+        has_line: bool,
     ) -> Vec<SocketAddr> {
         self.forget_old(now);
         for path in self.paths_mut() {
-            path.judge(now, times, probation);
+            path.judge(now, times, probation, has_line);
         }
         let mut probed = self.phones_to_probe(now, times);
         for Trunk { party, path, delay_steps, .. } in self.trunks.values_mut() {

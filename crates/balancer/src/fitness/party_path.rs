@@ -167,7 +167,14 @@ impl PartyPath {
         (now.since(at) < span).then_some(report)
     }
 
-    pub(super) fn judge(&mut self, now: Instant, times: &Times, probation: Duration) {
+    /// `has_line` says that the whole line has had no gap just now, which would be judged first.
+    pub(super) fn judge(
+        &mut self,
+        now: Instant,
+        times: &Times,
+        probation: Duration,
+        has_line: bool,
+    ) {
         let is_overdue = self.answered_at.is_some()
             && self.unanswered_since.is_some_and(|since| now.since(since) >= times.hiccup);
         if is_overdue || self.state == PathState::Cut && self.answered_at.is_none() {
@@ -186,9 +193,10 @@ impl PartyPath {
         let fails = self.outdone_since.is_some_and(|since| {
             now.since(since) >= 2 * times.retry && peer_answered_at > Some(since)
         });
-        // An answer that is overdue stands for two lost probes, which only its gap's end would count.
+        // An overdue answer stands for two lost probes, which count for good when the gap ends.
         let pending = if is_overdue { 2 * LOSS_PER_PROBE } else { 0 };
-        let is_lossy = self.loss + pending >= LOSS_MAX
+        let is_lossy = has_line
+            && self.loss + pending >= LOSS_MAX
             && peer.is_some_and(|it| it.is_clean)
             && peer_answered_at > Some(self.changed_at);
         let is_over = now.since(self.changed_at) >= times.settled;

@@ -21,6 +21,8 @@ pub(super) struct Probing {
     outbox: Vec<(SocketAddr, Bytes)>,
     /// When parties were last asked for a proof of the whole line.
     checked_at: Instant,
+    /// When the peer's public beacons were last missing for a moment.
+    line_gap_at: Option<Instant>,
 }
 
 impl Fitness {
@@ -88,7 +90,14 @@ impl Fitness {
         if self.lines[me].state == State::Down || bears_loss {
             self.parties.blame_line(now);
         }
-        let mut probed = self.parties.judge(now, &self.times, self.config.probation);
+        let beacon_at = self.arrival(peer_of(me), me, Path::Public);
+        if self.is_within(beacon_at, self.times.down)
+            && !self.is_within(beacon_at, self.times.hiccup)
+        {
+            self.probing.line_gap_at = Some(now);
+        }
+        let has_line = !self.is_within(self.probing.line_gap_at, self.times.hiccup);
+        let mut probed = self.parties.judge(now, &self.times, self.config.probation, has_line);
         if self.is_line_check_due() {
             self.probing.checked_at = now;
             probed.extend(self.parties.likeliest());
@@ -117,7 +126,7 @@ impl Fitness {
         self.config.shares_address && self.parties.misses_carrier() && !self.must_keep_address()
     }
 
-    /// Whether a move would lose the uncopied calls of parties that still answer, across a cut link.
+    /// Whether a move across a cut link would lose the uncopied calls of parties that answer.
     fn must_keep_address(&self) -> bool {
         self.holder() == Some(self.config.me)
             && self.is_within(self.parties.answered_at, self.times.settled)
