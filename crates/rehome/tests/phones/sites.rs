@@ -14,8 +14,9 @@ use crate::trio;
 /// Nobody answers there: who is called is found by `routes`.
 const NOBODY: SocketAddr = sip_at(254);
 const T1_MS: u64 = 500;
-/// Rehome gives up a call that is not answered for so long.
-const RINGS_S: u64 = 3;
+/// Rehome gives up a call that is not answered for so long. Two dozen phones that share two
+/// processors can need seconds for their first answer.
+const RINGS_S: u64 = 5;
 
 /// `[sip]` and what applications need, with a way to each phone.
 fn sip(intake: &Intake) -> String {
