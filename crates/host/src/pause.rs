@@ -46,7 +46,7 @@ pub(crate) struct Hold {
     /// Stale 2xx responses wait for the merge, since the ring time may end before the phone's next
     /// retransmission. They are dropped if the hold lasts beyond this time, as a fence may.
     keeps_answers_until: Option<Instant>,
-    /// The process starves, so all messages within dialogs wait as those responses do.
+    /// The process has paused twice within T2, so in-dialog messages also wait for the merge.
     is_relapse: bool,
     state: State,
     /// The brief pauses since the last long one.

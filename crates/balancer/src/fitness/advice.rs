@@ -27,8 +27,8 @@ message! {
         pub valid_for: Duration = 5,
         /// The link loses packets, so each order to a relay of the other site would wait for TCP.
         pub is_link_lossy: bool = 6,
-        /// No party is heard either. An edge that has restarted knows none to ask, so this is all
-        /// that it can say of an isolation.
+        /// The edge hears neither its peer nor any SIP. This keeps a site isolated over a restart
+        /// of its edge, which then knows no phone or trunk to probe.
         pub hears_nobody: bool = 7,
     }
 }

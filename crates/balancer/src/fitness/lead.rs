@@ -28,7 +28,7 @@ pub enum Shortfall {
     Drill,
     /// Its public line loses packets.
     Loss,
-    /// Its host stands still again and again.
+    /// The edge's process pauses repeatedly, because its host lacks CPU time.
     NoCpu,
     /// A carrier of the operator answers only the peer edge.
     NoCarrier,
