@@ -96,6 +96,8 @@ pub(super) struct Line {
     pub(super) refusal: Option<(StatusCode, String)>,
     /// How long the phone waits after a 491.
     pub(super) back_off: Duration,
+    /// The phone refuses a request with an old CSeq. Such a request is a complaint either way.
+    pub(super) checks_cseq: bool,
     /// The dialog that a 180 to its INVITE has formed.
     pub(crate) early: Option<Dialog>,
     /// When the last request was sent that has had a provisional response.
@@ -129,6 +131,7 @@ impl Line {
             remote_sdp: Bytes::new(),
             refusal: None,
             back_off: back_off_of(local.port()),
+            checks_cseq: true,
             early: None,
             proceeding: None,
             ringing: None,
@@ -426,7 +429,9 @@ impl Line {
             Some((last, at)) if cseq.number <= last && request.method != Method::Bye => {
                 self.is_overtaken = now < at + PATIENCE && self.skipped.contains(&cseq.number);
                 self.news.push(News::OutOfOrder);
-                return StatusCode::SERVER_INTERNAL_ERROR;
+                if self.checks_cseq {
+                    return StatusCode::SERVER_INTERNAL_ERROR;
+                }
             }
             last => {
                 self.skipped = last.map_or(0, |(last, _)| last + 1)..cseq.number;

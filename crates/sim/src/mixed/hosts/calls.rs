@@ -94,6 +94,7 @@ impl Call {
         let seat = Seat { number, side: 0 };
         let user_at = user_address(number, usize::from(kind.is_inbound()));
         let mut user = Line::new(&user_of(number), user_at, Manner::draw(rng));
+        user.checks_cseq = !number.is_multiple_of(3);
         if kind == Kind::Connected {
             user.agent.transport = "tcp";
         }

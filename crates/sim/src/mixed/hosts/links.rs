@@ -1,7 +1,8 @@
 //! The TCP connections between the processes of the sites, over the private links.
 //!
-//! Bytes wait behind a short cut, and a connection breaks behind a longer one. The kernel of a hung
-//! process takes bytes, but no new connection gets through its handshake.
+//! Bytes wait behind a short cut for their next retransmission, and a connection breaks behind a
+//! longer one. The kernel of a hung process takes bytes, but no new connection gets through its
+//! handshake.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -11,7 +12,7 @@ use host::{Input, LinkEvent, LinkId};
 use tier_protocol::SiteMessage;
 use tier_protocol::frame::TierFrame;
 
-use super::net::{Mail, Net};
+use super::net::{Mail, Net, RETRANSMIT_AFTER};
 use super::plan::{Part, Unit};
 use crate::mixed::links::{BACK_OFF, UNANSWERED_MAX};
 
@@ -35,6 +36,8 @@ struct End {
     /// When the last segment of this end arrives. No later one overtakes it.
     arrives_at: Duration,
     stalled_since: Option<Duration>,
+    /// When `unsent` is tried again, and the timeout that has led to that (RFC 6298 §5.5).
+    retransmission: Option<(Duration, Duration)>,
 }
 
 struct Dialling {
@@ -84,7 +87,14 @@ impl Links {
             if joins_sites(name) { LinkId::FromSite(number) } else { LinkId::Engine(number) };
         let arrives_at = net.now + HANDSHAKE_WAYS * way;
         for (process, name, far) in [(from, name, to), (to, accepted, from)] {
-            let end = End { name, far, unsent: Vec::new(), arrives_at, stalled_since: None };
+            let end = End {
+                name,
+                far,
+                unsent: Vec::new(),
+                arrives_at,
+                stalled_since: None,
+                retransmission: None,
+            };
             self.ends.insert((process, number), end);
             net.give(arrives_at - net.now, process, Mail::Link(number, Segment::Up));
         }
@@ -157,9 +167,9 @@ impl Links {
     pub(super) fn tick(&mut self, net: &mut Net) {
         let mut healed = Vec::new();
         for (&(process, number), end) in &mut self.ends {
-            if net.damage.are_linked(process.host, end.far.host) {
+            end.flush(net, process, number);
+            if net.damage.are_linked(process.host, end.far.host) && end.unsent.is_empty() {
                 if end.stalled_since.take().is_some() {
-                    end.flush(net, process, number);
                     healed.push((process, number, end.far));
                 }
             } else if *end.stalled_since.get_or_insert(net.now) + UNANSWERED_MAX <= net.now {
@@ -185,9 +195,18 @@ impl Links {
 
 impl End {
     fn flush(&mut self, net: &mut Net, from: Unit, number: u64) {
-        if !net.damage.are_linked(from.host, self.far.host) {
+        if self.unsent.is_empty() || self.retransmission.is_some_and(|(at, _)| net.now < at) {
             return;
         }
+        if !net.damage.are_linked(from.host, self.far.host) {
+            let timeout = match self.retransmission {
+                Some((_, before)) => 2 * before,
+                None => RETRANSMIT_AFTER + 2 * net.delay(from.host, self.far.host),
+            };
+            self.retransmission = Some((net.now + timeout, timeout));
+            return;
+        }
+        self.retransmission = None;
         for segment in self.unsent.drain(..) {
             let delay = net.stream_delay(from.host, self.far.host);
             self.arrives_at = self.arrives_at.max(net.now + delay);

@@ -29,7 +29,7 @@ pub(super) const TO_PHONE: Duration = Duration::from_millis(5);
 /// The time of a packet within a site.
 const NEARBY: Duration = Duration::from_micros(200);
 /// TCP repeats a lost segment after this time.
-const RETRANSMIT_AFTER: Duration = Duration::from_millis(200);
+pub(super) const RETRANSMIT_AFTER: Duration = Duration::from_millis(200);
 
 /// What arrives at a process.
 pub(super) enum Mail {
