@@ -169,6 +169,11 @@ impl InviteClient {
         }
     }
 
+    /// Whether the INVITE has been sent three times without any response.
+    pub(crate) fn is_overdue(&self, timers: &SipTimers) -> bool {
+        matches!(self.state, State::Calling { repeat, .. } if repeat.interval >= 4 * timers.t1)
+    }
+
     pub(crate) fn is_terminated(&self) -> bool {
         self.state == State::Terminated
     }

@@ -24,12 +24,11 @@ use crate::setting::applications::record_of;
 use crate::setting::{Env, Setting};
 use crate::state::call::Call;
 use crate::state::client_transaction::ClientMachine;
-use crate::transaction::invite_client::{InviteClient, State};
 use crate::transaction::{Packet, Unacknowledged};
 
 /// How often a peer is asked to use the other edge.
 const TRIES_MAX: u8 = 3;
-/// An INVITE or 2xx whose retransmission interval has grown to so many T1 holds up no other leg.
+/// A 2xx whose retransmission interval has grown to so many T1 holds up no other leg.
 const OVERDUE_T1: u32 = 4;
 
 impl Call {
@@ -264,15 +263,9 @@ impl Call {
     }
 
     fn negotiates(&self, leg: u16, env: &Env<'_>) -> bool {
-        let is_overdue = |index: usize| {
-            let machine = &self.local.client_txs[index].machine;
-            let ClientMachine::Invite(InviteClient {
-                state: State::Calling { repeat, .. }, ..
-            }) = machine
-            else {
-                return false;
-            };
-            repeat.interval >= env.setting.timers.t1 * OVERDUE_T1
+        let is_overdue = |index: usize| match &self.local.client_txs[index].machine {
+            ClientMachine::Invite(machine) => machine.is_overdue(&env.setting.timers),
+            ClientMachine::Other(_) => false,
         };
         self.local.open_invite_from(leg).is_some()
             || self.local.open_invite_to(leg).is_some_and(|index| !is_overdue(index))

@@ -222,17 +222,39 @@ impl Stepper<'_> {
         }
     }
 
+    /// Whether an INVITE rings a phone for a queue, a group or a transfer, and is overdue.
+    ///
+    /// RFC 3261 §9.1 holds its CANCEL back, which could overtake the INVITE. But a retransmission
+    /// would ring the phone for nothing after an outage, just as the queue calls it again.
+    fn is_unreached_member(&self, index: usize) -> bool {
+        let Some(invite) = self.call.local.client_txs.get(index) else { return false };
+        let ClientMachine::Invite(machine) = &invite.machine else { return false };
+        let crossing = &self.call.crossing;
+        !invite.is_in_dialog
+            && machine.is_overdue(&self.env.setting.timers)
+            && crossing.leg(invite.leg).is_some_and(|leg| leg.trunk.is_empty() && !leg.is_hairpin())
+            && self
+                .call
+                .local
+                .server_txs
+                .iter()
+                .any(|it| it.is_initial && it.peer().is_some_and(|peer| peer.is_hairpin()))
+    }
+
     /// Cancels an INVITE of ours, as soon as that is allowed. `cause` is what the other leg sent:
     /// its Reason tells a phone that a colleague answered (RFC 3326).
     pub(crate) fn cancel(&mut self, index: usize, cause: Option<&Request>) {
         let now = self.env.now;
+        let is_unreached_member = self.is_unreached_member(index);
         let Some(client_tx) = self.call.local.client_txs.get_mut(index) else { return };
         client_tx.fallback = None;
-        let ClientMachine::Invite(machine) = &client_tx.machine else { return };
+        let ClientMachine::Invite(machine) = &mut client_tx.machine else { return };
         if !machine.is_pending() || client_tx.cancel == Cancel::Sent {
             return;
         }
-        if !machine.may_be_cancelled() {
+        if is_unreached_member {
+            machine.rest();
+        } else if !machine.may_be_cancelled() {
             client_tx.cancel = Cancel::Wanted;
             client_tx.cancelled_by = cause.map(Request::print);
             return;
