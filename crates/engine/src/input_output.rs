@@ -82,7 +82,7 @@ pub enum Input {
     /// the JSON that the service replies.
     Told(Box<Told>),
     /// A relay or a mixer has died: each call of the site that has this label gets a step with
-    /// [`call::Input::Nudged`], at most once a second however many engines say so.
+    /// [`call::Input::Nudged`], once however many engines say so within a second.
     Nudge(Label),
     /// The answer to an [`Output::WhoIs`]: the user, or that there is none.
     Is(Name, Option<Arc<User>>),

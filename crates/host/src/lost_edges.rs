@@ -12,7 +12,7 @@ use vocab::{Instant, Label, LabelKind};
 
 use crate::LOG;
 
-/// A call ignores a nudge within a second of the one before.
+/// A call ignores a nudge within a second of another engine's.
 const PAUSE_MIN: Duration = Duration::from_millis(1_100);
 const PAUSE_MAX: Duration = Duration::from_secs(5);
 /// The calls of a host are nudged so often for a trunk, since most of them have nothing to do.

@@ -143,7 +143,7 @@ impl Partition {
                 cx.reply(engine, Reply::Found { key, turn, keys, has_more });
             }
             Command::Nudge { view: _, key: _, labels } => {
-                labels.into_iter().for_each(|label| self.calls.nudge(cx.now, label));
+                labels.into_iter().for_each(|label| self.calls.nudge(cx.now, engine, label));
             }
             Command::Confirm { view: _, key, turn } => {
                 cx.reply(engine, Reply::Confirmed { key, turn });

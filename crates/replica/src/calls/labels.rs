@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use hashbrown::HashMap;
 use tier_protocol::Count;
-use vocab::{CallKey, Instant, Label, LabelKind};
+use vocab::{CallKey, EngineId, Instant, Label, LabelKind};
 
 use crate::calls::Calls;
 use crate::calls::call::Call;
@@ -21,7 +21,7 @@ const MINUTE: Duration = Duration::from_secs(60);
 /// How many beginnings of calls are remembered; a call has one for each counted label. Beyond this
 /// number, the oldest are forgotten before their minute is over.
 const BEGUN_MAX: usize = 1 << 20;
-/// Every engine reports the same death, so a call takes no second nudge of a label for this long.
+/// Every engine reports the same death, so a call ignores the nudges of the others for this long.
 const QUIET_FOR: Duration = Duration::from_secs(1);
 /// Each nudged call may send two re-INVITEs, and new calls must get through beside them. This
 /// pace holds only for a replica that is not told how busy its engines and their relays are.
@@ -60,6 +60,8 @@ pub(crate) struct Labels {
     begun_at_trunks: VecDeque<(Instant, Label)>,
     /// The calls that can be nudged, and from when on.
     users: BTreeMap<(Label, CallKey), Instant>,
+    /// The engine that has just nudged each label, and until when the others are ignored.
+    nudgers: BTreeMap<Label, (EngineId, Instant)>,
     /// The calls that are owed a nudge. One that is locked or being fetched leaves `waiting`, and
     /// returns to it when it is free.
     owed: BTreeMap<CallKey, Rank>,
@@ -76,6 +78,7 @@ impl Labels {
             begun: VecDeque::new(),
             begun_at_trunks: VecDeque::new(),
             users: BTreeMap::new(),
+            nudgers: BTreeMap::new(),
             owed: BTreeMap::new(),
             waiting: BTreeSet::new(),
             pacer: Pacer::new(NUDGES_PER_S),
@@ -254,12 +257,16 @@ impl Calls {
         &mut self.labels
     }
 
-    /// Owes a nudge to each call with this label.
-    pub(crate) fn nudge(&mut self, now: Instant, label: Label) {
+    /// Owes a nudge to each call with this label. An engine that nudges twice has news, as when a
+    /// whole line is found to be down just after one trunk.
+    pub(crate) fn nudge(&mut self, now: Instant, by: EngineId, label: Label) {
+        self.labels.nudgers.retain(|_, (_, until)| now < *until);
+        let has_news = self.labels.nudgers.get(&label).is_some_and(|(first, _)| *first == by);
+        self.labels.nudgers.entry(label).or_insert((by, now + QUIET_FOR));
         let all = (label, CallKey([0; 16]))..=(label, CallKey([u8::MAX; 16]));
         let mut keys = Vec::new();
         for ((_, key), from) in self.labels.users.range_mut(all) {
-            if *from <= now {
+            if has_news || *from <= now {
                 *from = now + QUIET_FOR;
                 keys.push(*key);
             }

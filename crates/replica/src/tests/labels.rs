@@ -93,6 +93,7 @@ fn talking_calls_are_nudged_first_and_many_engines_nudge_once() {
     sleep(&mut bench, 4, relay());
     assert_eq!(nudged(&mut bench, nudge(A)), [key(2), key(1)]);
     assert_eq!(nudged(&mut bench, nudge(B)), []);
+    assert_eq!(nudged(&mut bench, nudge(A)), [key(2), key(1)], "the first engine has news");
     put(&mut bench, key(2), BOUNDARY, &[]);
     assert_eq!(grants(&bench.pass(ms(3_000))), []);
     assert_eq!(nudged(&mut bench, nudge(B)), [key(1)], "it has not moved");
