@@ -14,7 +14,9 @@
 //! tasks of their own. Deliberately absent: the protocol of a relay, and mixers, which taps choose.
 
 mod room;
+mod unheard;
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use admin_api::{HopState, RelayStatus};
@@ -31,7 +33,7 @@ const LOG: &str = "node::media::relay";
 pub const PAUSE: Duration = Duration::from_millis(100);
 /// The calls of a dead relay are nudged this often, for those that the first nudge missed.
 const NUDGE_EVERY: Duration = Duration::from_secs(5);
-/// A call ignores a nudge within a second of the one before, which may have come before the loss.
+/// A call ignores a nudge within a second of another engine's, which may have preceded the loss.
 const AGAIN_AFTER: Duration = Duration::from_millis(1_100);
 
 /// Between two readings of how many sessions a relay has ended by itself.
@@ -179,6 +181,8 @@ struct Watched {
     losses: u64,
     failures: u64,
     shunned_until: Option<Instant>,
+    /// The trunks whose RTP does not arrive here, and until when their new calls go elsewhere.
+    unheard: BTreeMap<String, Instant>,
     /// The sessions that it has ended by itself, by its own count.
     timeouts: u64,
     /// The nudges that are owed for them, and the earliest time of the next one.
@@ -248,6 +252,7 @@ impl Relays {
             losses: 0,
             failures: 0,
             shunned_until: None,
+            unheard: BTreeMap::new(),
             timeouts: 0,
             checks: (0, now),
         };
@@ -258,6 +263,7 @@ impl Relays {
     pub fn note(&mut self, now: Instant, relay: usize, found: Found) -> Option<Label> {
         let watched = &mut self.all[relay];
         watched.shunned_until.take_if(|until| *until <= now);
+        watched.unheard.retain(|_, until| now < *until);
         let was_dead = watched.is_dead();
         if found != Found::Nothing {
             watched.found = found;
@@ -438,7 +444,7 @@ impl Relays {
             return Errand { left: named.into_iter().collect(), begins: false, failed: Vec::new() };
         }
         let mut left = self.ranked_for(order.call());
-        left.sort_by_key(|relay| order.avoids.contains(&self.all[*relay].relay.name));
+        left.sort_by_key(|relay| self.is_avoided(*relay, order));
         left.reverse();
         Errand { left, begins: true, failed: Vec::new() }
     }

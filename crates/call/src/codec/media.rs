@@ -33,7 +33,8 @@ message! {
         meters: Vec<Meter> = 11,
         plain_names: u32 = 12,
         silent_relay: String = 13,
-        newer: Bytes = 14 as Rest,
+        unheard_trunk: String = 14,
+        newer: Bytes = 15 as Rest,
     }
 }
 

@@ -137,11 +137,15 @@ impl Media<'_> {
             let session = self.settled_session(watched.leg).filter(|it| it.id == watched.session);
             let Some(session) = session else { continue };
             let Some(done) = done_in(replied) else { continue };
+            if done.is_gone {
+                self.lose_session(session.id);
+                continue;
+            }
             self.read_meters(session.id, &done, asked_at);
             let Some([of_a, of_b]) = done.packets else { continue };
             let packets = if session.a == watched.leg { of_a } else { of_b };
             let of_partner = if session.a == watched.leg { of_b } else { of_a };
-            self.leave_if_never_heard(&session, watched.leg, packets, of_partner);
+            self.leave_if_unheard(&session, watched, packets, of_partner);
             let before = std::mem::replace(&mut watched.packets, packets);
             let is_dropped = packets.rejected.saturating_sub(before.rejected) >= STREAM_MIN;
             let may_have_new_port =

@@ -44,12 +44,27 @@ pub struct Order {
     /// [`Task::Check`] gives them up if there is a better one. An older engine ignores the list.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub avoids: Vec<String>,
+    /// The names of the trunks that a new session is for. An older engine ignores the list.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub trunks: Vec<String>,
+    /// What the call has found out about another relay. An older engine ignores it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unheard: Option<Box<Unheard>>,
     /// What is known of the phones, for a task with SDP or an end. An older engine ignores it.
     #[serde(flatten)]
     pub ends: Ends,
     /// What a tap needs beside the task. An older engine or tap ignores it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verb: Option<Box<Verb>>,
+}
+
+/// A trunk whose RTP did not arrive at one relay, and at once did so at another.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Unheard {
+    /// The name of the first relay.
+    pub relay: String,
+    /// The name of the trunk.
+    pub trunk: String,
 }
 
 /// How the check of a session's sound stands.

@@ -131,6 +131,8 @@ impl Media<'_> {
             } else {
                 Vec::new()
             },
+            trunks: if session.relay.is_empty() { self.trunks_of(session) } else { Vec::new() },
+            unheard: None,
             party: session.party(leg),
             task,
             renews_dtls: aim == Aim::Held && self.renews_dtls(session, leg),
@@ -242,7 +244,12 @@ impl Media<'_> {
         let is_late = |it: &Ordered| it.since.is_some_and(|at| now.since(at) >= it.aim.times().0);
         while let Some(at) = self.sound.orders.iter().position(is_late) {
             let order = self.sound.orders.remove(at);
-            self.close(&order, Err("the relay or its tap did not answer in time".into()));
+            // A relay that is not given up may carry the sound behind a cut link. The next count
+            // of packets asks it again.
+            let asked = serde_json::from_slice::<Order>(&order.body);
+            if !asked.is_ok_and(|it| it.task == Task::Check) {
+                self.close(&order, Err("the relay or its tap did not answer in time".into()));
+            }
         }
     }
 

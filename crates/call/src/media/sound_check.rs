@@ -127,6 +127,9 @@ impl Media<'_> {
         let is_late = checked.is_silent || now.since(checked.checked_since?) >= SILENT_AFTER;
         let has_srtp =
             checked.legs().any(|leg| self.sound.phone(leg).profile == Some(Profile::Srtp));
+        if finding == Finding::Sound && is_fresh {
+            self.report_unheard_trunk(&checked);
+        }
         self.seek_held(&checked, reception, is_fresh);
         let is_refreshed = !is_fresh && self.refresh_rejected(id, reception).is_some();
         let fault =

@@ -4,9 +4,10 @@
 //! better one, so a call with nowhere to go stays where it is.
 
 use super::Media;
-use super::order::{Packets, Task};
+use super::order::{Ends, Packets, Task, Unheard};
+use super::ordering::{printed, question};
 use crate::setting::edges::CutPath;
-use crate::state::media::{Aim, Session};
+use crate::state::media::{Aim, Session, Watched};
 
 /// A party that has sent so many packets has been talking for some seconds.
 const TALKED_MIN: u64 = 150;
@@ -23,6 +24,11 @@ impl Media<'_> {
             avoided.push(self.sound.silent_relay.clone());
         }
         avoided
+    }
+
+    pub(super) fn trunks_of(&self, session: &Session) -> Vec<String> {
+        let legs = session.legs().filter_map(|leg| self.crossing.leg(leg));
+        legs.filter(|leg| !leg.trunk.is_empty()).map(|leg| leg.trunk.clone()).collect()
     }
 
     /// A callee's address is known only with its SDP, and until then its trunk stands for it.
@@ -43,21 +49,42 @@ impl Media<'_> {
         }
     }
 
-    /// Tries another relay once if a party has never sent a packet, while its partner talks.
-    pub(super) fn leave_if_never_heard(
+    /// Tries another relay once if a party has never sent a packet while its partner talks, or if
+    /// a trunk has sent neither RTP nor RTCP for a whole round. A phone does that when it is muted.
+    pub(super) fn leave_if_unheard(
         &mut self,
         session: &Session,
-        leg: u16,
+        watched: &Watched,
         own: Packets,
         of_partner: Packets,
     ) {
-        let is_missing = own == Packets::default()
+        let Some(leg) = self.crossing.leg(watched.leg) else { return };
+        let is_trunk = !leg.trunk.is_empty();
+        let is_missing = (own == Packets::default() || is_trunk && own == watched.packets)
             && of_partner.accepted >= TALKED_MIN
-            && self.is_talking(leg)
-            && self.crossing.leg(leg).is_some_and(|leg| !leg.is_hairpin());
-        if is_missing && self.sound.silent_relay.is_empty() {
-            self.sound.silent_relay.clone_from(&session.relay);
-            self.order(Aim::Check, 0, (session, session.a), Task::Check);
+            && self.is_talking(leg.id)
+            && !leg.is_hairpin();
+        if !is_missing || !self.sound.silent_relay.is_empty() {
+            return;
         }
+        self.sound.silent_relay.clone_from(&session.relay);
+        self.sound.unheard_trunk.clone_from(&leg.trunk);
+        self.order(Aim::Check, 0, (session, session.a), Task::Check);
+    }
+
+    /// Reports a trunk that is heard as soon as it has left its silent relay, so that new calls
+    /// avoid that relay. The order is not kept, because the next silent call would repeat it.
+    pub(super) fn report_unheard_trunk(&mut self, session: &Session) {
+        let trunk = std::mem::take(&mut self.sound.unheard_trunk);
+        let relay = self.sound.silent_relay.clone();
+        if trunk.is_empty() || relay == session.relay {
+            return;
+        }
+        let about = (session, session.a);
+        let mut order = self.make_order(Aim::Verb, 0, about, Task::Check, Ends::default());
+        order.unheard = Some(Box::new(Unheard { relay, trunk }));
+        let id = self.env.setting.secret.call_key(&[b"unheard", order.session.as_bytes()]);
+        let within = self.env.setting.timers.t1;
+        self.out.push(question(self.env.key, id, self.call_id(), printed(&order), within));
     }
 }

@@ -36,8 +36,10 @@ pub(crate) struct MediaState {
     /// `None` while no phone is watched.
     pub(crate) watch: Option<Watch>,
     pub(crate) meters: Vec<Meter>,
-    /// The relay at which the RTP of a party never arrived; empty if there was none.
+    /// The relay at which the RTP of a party did not arrive; empty if there was none.
     pub(crate) silent_relay: String,
+    /// The name of that party's trunk, if it has one, until another relay has heard it.
+    pub(crate) unheard_trunk: String,
     pub(crate) newer: Bytes,
 }
 

@@ -1,6 +1,6 @@
 //! When calls are nudged, when a relay is given up, and where a new session goes.
 
-use call::media::order::Party;
+use call::media::order::{Party, Unheard};
 
 use super::*;
 
@@ -24,6 +24,8 @@ fn order(relay: &str) -> Order {
         verb: None,
         renews_dtls: false,
         avoids: Vec::new(),
+        trunks: Vec::new(),
+        unheard: None,
         sound_check: None,
         ends: Default::default(),
     }
@@ -190,6 +192,20 @@ fn an_avoided_relay_is_asked_last_and_left_only_for_a_better_one() {
     assert!(relays.gives_up(NOW, 0, &avoiding("r1")));
     relays.note(NOW, 1, Found::Silent);
     assert!(!relays.gives_up(NOW, 0, &avoiding("r1")));
+}
+
+#[test]
+fn only_the_new_calls_of_a_trunk_avoid_the_relay_that_has_not_heard_it_and_not_for_ever() {
+    let mut relays = relays(&[1, 2]);
+    let first_for = |relays: &Relays, trunk: &str| {
+        relays.errand(&Order { trunks: vec![trunk.into()], ..order("") }).relay()
+    };
+    let report = Unheard { relay: "r1".into(), trunk: "main".into() };
+    relays.note_order(NOW, &Order { unheard: Some(report.into()), ..order("r2") });
+    assert_eq!(first_for(&relays, "main"), Some(1));
+    assert_eq!(first_for(&relays, "spare"), Some(0));
+    relays.note(NOW + Duration::from_mins(30), 0, Found::Alive);
+    assert_eq!(first_for(&relays, "main"), Some(0));
 }
 
 fn usage(calls: u64, cores: u64) -> Usage {

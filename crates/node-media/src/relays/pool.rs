@@ -47,6 +47,7 @@ impl Relays {
             self.sounds.speak(text, verb.voice.as_ref()).await?;
             return Ok(Done::default());
         }
+        self.health().note_order(self.clock.now(), order);
         let mut errand = self.health().errand(order);
         while let Some(index) = errand.relay() {
             let result = self.at(index, id, order).await;

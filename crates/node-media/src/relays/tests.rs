@@ -55,6 +55,8 @@ impl Desk {
             verb: None,
             renews_dtls: false,
             avoids: Vec::new(),
+            trunks: Vec::new(),
+            unheard: None,
             sound_check: self.sound_check,
             ends: self.ends.clone(),
         };

@@ -27,6 +27,8 @@ pub async fn session(config: &media::Relay) -> Result<&'static str, String> {
         verb: None,
         renews_dtls: false,
         avoids: Vec::new(),
+        trunks: Vec::new(),
+        unheard: None,
         sound_check: None,
         ends: Ends::default(),
     };

@@ -90,6 +90,8 @@ impl Tapped {
             verb: None,
             renews_dtls: false,
             avoids: Vec::new(),
+            trunks: Vec::new(),
+            unheard: None,
             sound_check: None,
             ends: Default::default(),
         };

@@ -222,6 +222,8 @@ async fn refusals(tap: &Tapped, untrusted: &CertificateFiles) {
         verb: None,
         renews_dtls: false,
         avoids: Vec::new(),
+        trunks: Vec::new(),
+        unheard: None,
         sound_check: None,
         ends: Default::default(),
     };

@@ -154,6 +154,13 @@ fn phones_move_to_another_relay_within_their_sessions() {
 }
 
 #[test]
+fn a_check_that_a_cut_link_leaves_unanswered_moves_no_phone() {
+    let mut stage = Stage::relayed();
+    assert_eq!(stage.input(Input::Nudged) + &stage.after(60), "");
+    assert_eq!(stage.orders(), []);
+}
+
+#[test]
 fn a_relay_that_outlives_the_site_keeps_its_calls() {
     let mut stage = Stage::relayed();
     assert_eq!(stage.take_over() + &stage.relay("Check A", &json!({})) + &stage.after(60), "");

@@ -173,3 +173,24 @@ fn a_call_asks_for_another_relay_once_if_a_party_is_never_heard() {
         assert_eq!(checks.filter(|order| order.avoids.contains(&order.relay)).count(), expected);
     }
 }
+
+#[test]
+fn a_call_asks_for_another_relay_once_if_a_trunk_falls_silent() {
+    let muted = Packets { reports: 1, ..NOTHING };
+    for (trunk, rate, expected) in [("main", NOTHING, 1), ("main", muted, 0), ("", NOTHING, 0)] {
+        let mut scene = Scene::going_on_with(rate);
+        scene.stage.world.call.crossing.legs[1].trunk = trunk.into();
+        scene.run(60);
+        let checks = scene.relay.orders.iter().filter(|order| order.task == Task::Check);
+        assert_eq!(checks.filter(|order| order.avoids.contains(&order.relay)).count(), expected);
+    }
+}
+
+#[test]
+fn a_call_that_has_missed_its_nudge_finds_its_session_gone_with_the_next_count() {
+    let mut scene = Scene::going_on_with(SPEECH);
+    scene.relay.die();
+    assert!(scene.hears("alice").is_empty());
+    scene.run(12);
+    assert_eq!(scene.hears("alice").len(), 1);
+}
