@@ -35,6 +35,7 @@ use crate::{About as _, Outcome, drill, identity, link};
 pub use child::become_child;
 use peers::Peers;
 use supervisor::{Freshness, Supervisor};
+pub use tunnel::start_tunnels;
 
 /// A start waits at most so long for changes that are still arriving.
 const CATCH_UP_S: u64 = 30;
@@ -116,7 +117,6 @@ fn keep_files(home: &Home, name: &str, compiled: &Compiled, supervisor: &Supervi
     let peers = Peers::default();
     peers.follow(home, &installed);
     drop(crate::within(CATCH_UP_S, || peers.all_tried()));
-    tunnel::start(home);
     let applications = runner::start(home, gateway, &installed)?;
     drill::remove_users(&store, name);
     drill::schedule(home.clone());

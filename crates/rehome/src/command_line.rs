@@ -250,6 +250,11 @@ fn serve_with_log(arguments: &ConfigArguments, compiled: &Compiled) -> ExitCode 
     for warning in warnings {
         tracing::warn!("{warning}");
     }
+    if let Some(member) = &config.member
+        && config.role.has_engine()
+    {
+        deployment::service::start_tunnels(&member.home);
+    }
     match node::serve(config) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {

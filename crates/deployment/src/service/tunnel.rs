@@ -2,6 +2,9 @@
 //!
 //! rtpengine asks for no password, and is told the keys of SRTP. So it listens on loopback, and
 //! each other host has the same ports on its own loopback, which lead there.
+//!
+//! The near end runs in the engine's process, so that a fault of this host's service does not cost
+//! the engine the relays of the other hosts. The far end runs in the service beside the relay.
 
 mod sockets;
 
@@ -9,6 +12,8 @@ use std::io::{self, Read as _};
 use std::net::{TcpListener, TcpStream, UdpSocket};
 use std::ops::DerefMut;
 use std::os::fd::{AsFd as _, BorrowedFd};
+use std::path::Path;
+use std::sync::mpsc::{self, Sender};
 use std::time::{Duration, Instant};
 
 use nix::poll::{PollFd, PollFlags, poll};
@@ -26,6 +31,8 @@ use sockets::{Route, Sockets};
 const SILENCE_MAX: Duration = Duration::from_secs(2);
 const HTTP_SILENCE_MAX: Duration = Duration::from_secs(60);
 const RETRY_AFTER: Duration = Duration::from_millis(300);
+/// An engine starts at most so much later, because its first probe would find a closed port.
+const FIRST_TRY_WITHIN: Duration = Duration::from_millis(500);
 /// How often either end looks whether the other still belongs to the deployment.
 const RECHECK_EVERY: Duration = Duration::from_secs(1);
 /// So many datagrams that wait already are taken from one source before the others have their turn.
@@ -96,28 +103,36 @@ impl<'a> Watch<'a> {
     }
 }
 
-/// Keeps a tunnel to each relay of another host.
-pub(super) fn start(home: &Home) {
-    let home = home.clone();
+/// Keeps a tunnel to each relay of another host, for as long as this process runs.
+pub fn start_tunnels(home: &Path) {
+    let home = Home(home.into());
+    let (first_try, first_tries) = mpsc::channel();
     std::thread::spawn(move || {
+        let mut first_try = Some(first_try);
         let mut kept = Vec::new();
         loop {
             for slot in SITES.into_iter().chain(relays::slots(&home).into_values()) {
                 if !kept.contains(&slot) {
                     kept.push(slot);
                     let home = home.clone();
-                    std::thread::spawn(move || keep(&home, slot));
+                    let first_try = first_try.clone();
+                    std::thread::spawn(move || keep(&home, slot, first_try));
                 }
             }
+            first_try = None;
             std::thread::sleep(SILENCE_MAX);
         }
     });
+    let _all_dropped_or_late = first_tries.recv_timeout(FIRST_TRY_WITHIN);
 }
 
-fn keep(home: &Home, slot: u16) {
+/// A value that is dropped when the first connection of a tunnel stands, or has failed.
+type FirstTry = Option<Sender<()>>;
+
+fn keep(home: &Home, slot: u16, mut first_try: FirstTry) {
     loop {
         // The engine reports a relay that it cannot reach.
-        let pause = match home.store().and_then(|store| connect(home, &store, slot)) {
+        let pause = match home.store().and_then(|it| connect(home, &it, slot, first_try.take())) {
             Ok(false) => SILENCE_MAX,
             Ok(true) | Err(_) => RETRY_AFTER,
         };
@@ -129,18 +144,16 @@ fn keep(home: &Home, slot: u16) {
 fn far_relay(home: &Home, store: &Store, slot: u16) -> Outcome<Option<(String, Relay)>> {
     let layout = Layout::here(home, &store.settings()?)?;
     let own = layout.host(&home.name()?)?;
-    if !own.works_on_calls() {
-        return Ok(None);
-    }
     let far = layout.relays().find(|it| it.name != own.name && layout.slot(own, it) == Some(slot));
     Ok(far.map(|it| (it.name.clone(), layout.relay(own, slot))))
 }
 
 /// Carries datagrams until the connection fails. Says whether a tunnel is needed at all.
-fn connect(home: &Home, store: &Store, slot: u16) -> Outcome<bool> {
+fn connect(home: &Home, store: &Store, slot: u16, first_try: FirstTry) -> Outcome<bool> {
     let Some((name, relay)) = far_relay(home, store, slot)? else { return Ok(false) };
     let mut link = Link::to(home, store, &name)?;
     link.ask::<()>(&Request::Tunnel { is_http: false })?;
+    drop(first_try);
     let pin = link.pin.clone();
     let open_http = |local: TcpStream| {
         let (home, name) = (home.clone(), name.clone());

@@ -1,5 +1,5 @@
 //! How an engine probes the relays of the hosts, and carries orders to them. [`host::relays`] makes
-//! the decisions. The way to another host's relay is a tunnel between the two services.
+//! the decisions. The way to another host's relay is a tunnel to the service there.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use super::parties::Far;
 use super::plan::{HOSTS, Part, Unit};
 use crate::mixed::relays::Farm;
 
-/// A service closes the ports of a tunnel that has been silent for so long.
+/// An engine closes the ports of a tunnel that has been silent for so long.
 const TUNNEL_SILENCE_MAX: Duration = Duration::from_secs(2);
 /// Each relay has many more ports than the calls of a run need.
 const PORTS: u64 = 10_000;
@@ -73,6 +73,7 @@ impl Desk {
     pub(super) fn ask(&mut self, net: &mut Net, farm: &mut Farm, question: Box<Question>) {
         if self.errands.iter().all(|(waiting, ..)| waiting.id != question.id) {
             let order = serde_json::from_slice(&question.body).expect("a call sends an order");
+            self.health.note_order(net.clock(self.engine), &order);
             let errand = self.health.errand(&order);
             self.carry(net, farm, question, order, errand);
         }
@@ -141,7 +142,7 @@ impl Desk {
         let is_closed = if there == here {
             !net.exists(Part::Relay.at(there))
         } else {
-            watch.waited >= TUNNEL_SILENCE_MAX && net.runs(Part::Service.at(here))
+            watch.waited >= TUNNEL_SILENCE_MAX
         };
         if is_closed {
             Found::Closed
@@ -154,9 +155,7 @@ impl Desk {
 
     fn reaches(&self, net: &Net, relay: usize) -> bool {
         let here = self.engine.host;
-        let has_tunnel = net.damage.are_linked(here, relay)
-            && net.runs(Part::Service.at(here))
-            && net.runs(Part::Service.at(relay));
+        let has_tunnel = net.damage.are_linked(here, relay) && net.runs(Part::Service.at(relay));
         net.runs(Part::Relay.at(relay)) && (here == relay || has_tunnel)
     }
 
