@@ -131,7 +131,23 @@ impl Gate {
         }
     }
 
+    /// Answers the readers once no site is heard any more, as a new read would be answered. Behind
+    /// a link that fails in bursts, each of them would delay a call by the whole `pull_wait`.
+    fn end_reads_in_silence(&mut self, now: Instant) {
+        let is_heard = |site: &SiteId| self.peers.is_alive(now, self.config.silent_after, *site);
+        if self.pulls.open.is_empty() || self.config.peers.iter().any(is_heard) {
+            return;
+        }
+        let reads =
+            self.pulls.open.extract_if(.., |_, it| matches!(it.asker, Asker::Reader { .. }));
+        for (_, read) in reads.collect::<Vec<_>>() {
+            self.stats.pulls_timed_out += 1;
+            self.finish(Pull { is_partial: true, ..read });
+        }
+    }
+
     pub(super) fn end_pulls(&mut self, now: Instant) {
+        self.end_reads_in_silence(now);
         while let Some(entry) = self.pulls.open.first_entry() {
             if entry.get().until > now {
                 break;
