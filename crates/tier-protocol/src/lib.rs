@@ -7,6 +7,7 @@
 pub mod batch;
 mod census;
 pub mod command;
+mod delays;
 pub mod dictionary;
 pub mod frame;
 pub mod merge;
@@ -27,6 +28,7 @@ pub mod view;
 pub use batch::{BatchError, Entry, PutCdrs};
 pub use census::{Census, Load, Phase, RelayLoad, Share};
 pub use command::{Command, PutFlags, Veto};
+pub use delays::Delays;
 pub use frame::{Decoder, Frame, FrameError, SiteFrame, TierFrame};
 pub use merge::{Condition, Fenced, MergeMessage};
 pub use partition::{

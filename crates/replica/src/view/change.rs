@@ -22,7 +22,7 @@ pub(super) enum Change {
     Join,
     /// The joiner has copied all calls, and becomes a member.
     Complete,
-    /// Another replica is silent or gone.
+    /// Another replica is silent, gone or slow.
     Remove(ReplicaId),
     /// Other sites have said what they hold of the site's calls, of its lives up to this one.
     Settle(u64),

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tier_protocol::PeerMessage;
+use tier_protocol::{Delays, PeerMessage};
 use vocab::{Instant, ReplicaId};
 
 use crate::config::Pace;
@@ -28,6 +28,7 @@ pub(super) struct Other {
     /// When the first of them was sent.
     silent_since: Instant,
     heard_at: Option<Instant>,
+    delays: Delays,
 }
 
 impl Other {
@@ -39,6 +40,7 @@ impl Other {
             unanswered: 0,
             silent_since: now,
             heard_at: None,
+            delays: Delays::default(),
         }
     }
 
@@ -80,7 +82,13 @@ impl View {
                 other.replaced_at = other.replaced_at.or(is_replaced.then_some(cx.now));
                 other.gone_since.get_or_insert(cx.now);
             }
-            PeerNews::Message(_) => {
+            PeerNews::Message(message) => {
+                if let PeerMessage::Pong { number } = message {
+                    let later_pings = u16::try_from(self.pings.saturating_sub(*number));
+                    let round_trip = cx.now.since(self.pinged_at)
+                        + cx.config.pace.ping_every * later_pings.unwrap_or(u16::MAX).into();
+                    other.delays.note(cx.now, round_trip);
+                }
                 other.unanswered = 0;
                 other.heard_at = Some(cx.now);
                 other.gone_since = None;
@@ -122,6 +130,17 @@ impl View {
     /// Whether another replica has answered so lately that it is not taken to be dead.
     pub(crate) fn hears(&self, cx: &Context, now: Instant, replica: ReplicaId) -> bool {
         self.was_heard(now, replica, cx.config.pace.silent_after)
+    }
+
+    /// Whether the pongs of a replica are late again and again.
+    pub(super) fn is_slow(&self, now: Instant, replica: ReplicaId) -> bool {
+        self.others.get(&replica).is_some_and(|other| other.delays.is_slow(now))
+    }
+
+    /// Whether a replica has answered each of the last pings at once.
+    pub(super) fn is_prompt(&self, now: Instant, replica: ReplicaId) -> bool {
+        let Some(other) = self.others.get(&replica) else { return false };
+        other.is_up && other.unanswered <= 1 && other.delays.is_prompt(now)
     }
 
     pub(super) fn was_heard(&self, now: Instant, replica: ReplicaId, within: Duration) -> bool {

@@ -59,6 +59,10 @@ impl View {
             // The others dial only who is on the map: without it none would answer.
             return Some(Change::Sit);
         }
+        // Behind a lossy link, this replica would slow down members that can do without it.
+        if view.members.len() >= 2 && !view.members.iter().any(|it| self.is_prompt(now, *it)) {
+            return None;
+        }
         // A member that does not hear this replica would have it removed again.
         let heard_for = self.heard_all_since.map(|since| now.since(since));
         heard_for.is_some_and(|heard| heard >= shared.join_after).then_some(Change::Join)
@@ -72,6 +76,13 @@ impl View {
         view.is_some_and(|view| view.members.iter().all(is_heard))
     }
 
+    /// A replica for which each put has to wait. A prompt member proves that the fault is not this
+    /// replica's own, and keeps the second copy.
+    fn slow_one(&self, now: Instant, view: &PartitionView) -> Option<ReplicaId> {
+        let slow = view.everybody().find(|other| self.is_slow(now, *other))?;
+        view.members.iter().any(|member| self.is_prompt(now, *member)).then_some(slow)
+    }
+
     fn wanted_by_member(&self, cx: &Context, now: Instant, view: &PartitionView) -> Option<Change> {
         let me = cx.config.replica;
         let dead = |replica: ReplicaId| self.dead_since(cx, replica).filter(|since| *since <= now);
@@ -82,7 +93,7 @@ impl View {
         let remove = others
             .filter(|other| dead(*other).is_some_and(|since| since + patience <= now))
             .find(|other| view.members != [*other]);
-        if let Some(replica) = remove {
+        if let Some(replica) = remove.or_else(|| self.slow_one(now, view)) {
             return Some(Change::Remove(replica));
         }
         if let Some(replica) = self.silent_seat(cx, now, view, patience) {
