@@ -16,6 +16,10 @@ pub struct HostFitness {
     pub holds_address: bool,
     /// Beacons pass the host's line, but the SIP of its phones or of the moving address does not.
     pub misses_sip: bool,
+    /// The host stands still again and again.
+    pub starves: bool,
+    /// The operator's trunks that do not answer this standby. Only its own edge knows them.
+    pub unprobed_trunks: Vec<String>,
     /// The addresses of the trunks that answer only the other host.
     pub cut_trunks: Vec<String>,
     /// The public line.
@@ -53,6 +57,8 @@ pub struct BgpOrder {
 pub struct BgpReply {
     /// What the host is to tell its router.
     pub announce: Announce,
+    /// The other edge is useless, so the AS path is to be shorter than any usual one.
+    pub outbids: bool,
     /// The other host's relay can take the calls of this one's.
     pub can_drain: bool,
 }

@@ -576,6 +576,10 @@ impl Balancer {
             self.engines.sites().find(|&site| self.engines.takes(site, over))
         });
         let Some(chosen) = chosen else {
+            if self.has_just_resumed(now) && self.engines.may_be_stalled(now) {
+                self.asks_until.get_or_insert(now);
+                return self.postpone(message);
+            }
             return self.refuse(now, &message, scan);
         };
         if let Some(region) = region.filter(|_| message.copy == 0) {
@@ -689,8 +693,16 @@ impl Balancer {
                     && self.planted != Some(Planted::StuckEngineServes);
                 let serving = serving && !(is_stuck && self.has_fitter_engine(from));
                 let shedding = report.as_ref().and_then(|report| report.shedding.clone());
-                let pong =
-                    Pong { engine, serving, is_stuck, knows_flows, reads_verdicts, shedding };
+                let is_slow = report.as_ref().is_some_and(|report| report.is_slow);
+                let pong = Pong {
+                    engine,
+                    serving,
+                    is_stuck,
+                    is_slow,
+                    knows_flows,
+                    reads_verdicts,
+                    shedding,
+                };
                 let site = self.engines.note_pong(now, from, Instant(nonce), pong);
                 // A site that returns, or an engine that has lost its state tier, hears nobody.
                 if let Some(site) = site.filter(|_| serving) {

@@ -52,6 +52,7 @@ struct Engine {
     reads_verdicts: bool,
     /// The engine says that it cannot commit in some partition, or reaches no relay.
     is_stuck: bool,
+    is_slow: bool,
     shedding: Option<Shedding>,
     /// It is down because its pongs have ceased, and not because its port is closed.
     is_silent: bool,
@@ -69,6 +70,7 @@ pub(crate) struct Pong {
     pub(crate) engine: EngineId,
     pub(crate) serving: bool,
     pub(crate) is_stuck: bool,
+    pub(crate) is_slow: bool,
     pub(crate) knows_flows: bool,
     pub(crate) reads_verdicts: bool,
     pub(crate) shedding: Option<Shedding>,
@@ -136,6 +138,7 @@ impl Engines {
                     knows_flows: false,
                     reads_verdicts: false,
                     is_stuck: false,
+                    is_slow: false,
                     shedding: None,
                     is_silent: false,
                     ignore_before: Instant(0),
@@ -174,6 +177,10 @@ impl Engines {
         let healthy = here.filter(|&&at| self.table[at].takes(over));
         let mut ranked: Vec<(u64, usize)> =
             healthy.map(|&at| (rank(self.table[at].addr, call), at)).collect();
+        let is_prompt = |(_, at): &(u64, usize)| !self.table[*at].is_slow;
+        if ranked.iter().any(is_prompt) {
+            ranked.retain(is_prompt);
+        }
         ranked.sort_unstable();
         let (_, position) = *ranked.get(copy.checked_rem(ranked.len())?)?;
         let engine = &mut self.table[position];
@@ -281,7 +288,8 @@ impl Engines {
         pinged_at: Instant,
         pong: Pong,
     ) -> Option<SiteId> {
-        let Pong { engine: id, serving, is_stuck, knows_flows, reads_verdicts, shedding } = pong;
+        let Pong { engine: id, serving, is_stuck, is_slow, knows_flows, reads_verdicts, shedding } =
+            pong;
         let position = *self.by_addr.get(&addr)?;
         let engine = &mut self.table[position];
         let late = pinged_at > now
@@ -316,6 +324,7 @@ impl Engines {
         };
         engine.shedding = shedding;
         engine.is_stuck = is_stuck;
+        engine.is_slow = is_slow;
         if serving && knows_flows {
             self.served_at = Some(now);
         }

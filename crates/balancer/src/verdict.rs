@@ -21,6 +21,7 @@ const WHOLE: u8 = 1;
 const PAUSED: u8 = 2;
 const MISSES_BALANCER: u8 = 4;
 const STUCK: u8 = 8;
+const SLOW: u8 = 16;
 
 /// What a balancer tells an engine with each ping.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -55,6 +56,8 @@ pub struct SiteReport {
     pub misses_balancer: bool,
     /// The engine lacks the replicas to commit in some partition, or the way to a relay.
     pub is_stuck: bool,
+    /// The engine's link to the replicas loses packets, so other engines of its site go first.
+    pub is_slow: bool,
     /// The sites that other balancers hear.
     pub heard_by_others: Vec<SiteId>,
     /// The fences, by [`Fence::id`], whose site has merged.
@@ -105,7 +108,8 @@ impl SiteReport {
             (u8::from(self.is_whole) * WHOLE)
                 | (u8::from(self.is_return_paused) * PAUSED)
                 | (u8::from(self.misses_balancer) * MISSES_BALANCER)
-                | (u8::from(self.is_stuck) * STUCK),
+                | (u8::from(self.is_stuck) * STUCK)
+                | (u8::from(self.is_slow) * SLOW),
         );
         put_list(&self.heard_by_others, out, |site, out| out.put_u16(site.0));
         put_list(&self.merged, out, |id, out| out.put_u64(*id));
@@ -122,6 +126,7 @@ impl SiteReport {
             is_return_paused: flags & PAUSED != 0,
             misses_balancer: flags & MISSES_BALANCER != 0,
             is_stuck: flags & STUCK != 0,
+            is_slow: flags & SLOW != 0,
             heard_by_others: list(&mut from, site)?,
             merged: list(&mut from, |from| from.try_get_u64().ok())?,
             returned: list(&mut from, site).unwrap_or_default(),

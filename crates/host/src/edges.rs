@@ -60,7 +60,7 @@ fn runs_on(host: &HostAdvice, peer: Peer) -> bool {
 fn cuts_in(hosts: &[HostAdvice]) -> Vec<call::CutPath> {
     let mut cuts = Vec::new();
     for host in hosts {
-        // All calls leave a relay that fails, and an earlier nudge would make them ignore that one.
+        // All calls leave a relay that fails, whichever trunk they use.
         let relay = if host.relay_proof == RelayProof::Fails { None } else { host.relay.clone() };
         for &trunk in &host.cut_trunks {
             cuts.push(call::CutPath { trunk, edge: host.edge, relay: relay.clone() });
@@ -143,6 +143,22 @@ impl Edges {
     /// Whether the edges confirm that the host of the other site is gone.
     pub(crate) fn is_survivor(&self, now: Instant) -> bool {
         self.believed(now).is_some_and(|advice| advice.is_survivor)
+    }
+
+    /// Whether the edges hear each other, so that either would tell this site of a takeover.
+    pub(crate) fn are_together(&self, now: Instant) -> bool {
+        self.believed(now).is_some_and(|advice| advice.is_together)
+    }
+
+    /// Whether an edge wants `site` to leave its calls to the other one. Either edge counts, since
+    /// the starved one is out of date after each pause. A pause does not age the advice.
+    pub(crate) fn is_starved(&self, now: Instant, site: SiteId) -> bool {
+        let is_just_awake = now.since(self.awake_at) < crate::pause::GRACE;
+        let mut verdicts = self.all.iter().filter_map(|seen| seen.verdict.as_ref());
+        verdicts.any(|(said, at)| {
+            let is_fresh = is_just_awake || now.since(*at) <= self.timeout;
+            is_fresh && said.advice.starved_site == Some(site)
+        })
     }
 
     /// Whether nobody hears this site of a deployment. `is_alone` says that the other site is

@@ -224,7 +224,7 @@ impl<E: EngineCore> EngineSide<E> {
                 (self.is_refilling, self.condition) = (*is_refilling, condition.clone());
                 self.note_alive(alive);
                 self.renew_doubt(now, pending);
-                if condition.as_ref().is_some_and(|it| it.is_merging) {
+                if self.awaits_merge(now) {
                     self.hold.begin(now);
                 }
             }

@@ -200,8 +200,10 @@ impl<E: EngineCore> Host<E> {
         let (now, pending) = (self.now, &mut self.pending);
         loop {
             if let Some(mut output) = pending.outputs.pop_front() {
-                if let Output::Tier(_, frame) = &mut output {
-                    transit::stamp(now, frame);
+                match &mut output {
+                    Output::Tier(_, frame) => transit::stamp(now, frame),
+                    Output::Site(_, message) => transit::stamp_for_site(now, message),
+                    _ => {}
                 }
                 return output;
             }

@@ -169,7 +169,7 @@ impl<E: EngineCore> Host<E> {
         if self.planted == Some(Planted::NoAskAfterPause) {
             return;
         }
-        if let Some(tier) = &self.tier {
+        if let Some(tier) = &mut self.tier {
             tier.note_pause(now, since, &mut self.pending);
         }
         if let Some(side) = &mut self.engine {
@@ -182,6 +182,9 @@ impl<E: EngineCore> Host<E> {
         let Some(side) = &mut self.engine else { return };
         let holds = side.renew_hold(now, &mut self.pending);
         side.renew_doubt(now, &mut self.pending);
+        if let Some(tier) = self.tier.as_mut().filter(|tier| !tier.is_shared()) {
+            tier.sites.set_silent(side.is_starved(now), "lacks CPU time", &mut self.pending);
+        }
         let (heard, fences) = std::mem::take(&mut side.verdicts);
         if !holds && heard.is_empty() && fences.is_empty() {
             return;
@@ -204,6 +207,9 @@ impl<E: EngineCore> Host<E> {
 impl<E> EngineSide<E> {
     fn note_pause(&mut self, now: Instant, pause: Duration, pending: &mut Pending) {
         self.edges.iter_mut().for_each(|edges| edges.awake_at = now);
+        if let Some(uplinks) = &mut self.uplinks {
+            uplinks.note_pause(pause);
+        }
         let Some(condition) = self.condition.as_ref().filter(|_| !self.peers.is_empty()) else {
             return;
         };
@@ -228,6 +234,22 @@ impl<E> EngineSide<E> {
         }
     }
 
+    /// Whether a merge is under way that may take calls from this site. A link that fails in bursts
+    /// begins one merge after another, which must not stop a site that nobody has replaced.
+    pub(crate) fn awaits_merge(&self, now: Instant) -> bool {
+        if !self.condition.as_ref().is_some_and(|it| it.is_merging) {
+            return false;
+        }
+        self.hold.is_active() || !self.edges.as_ref().is_some_and(|it| it.are_together(now))
+    }
+
+    /// Whether this site plays dead, because each of its pauses is too brief for a failover. A site
+    /// of several hosts passes the starved one over instead.
+    pub(crate) fn is_starved(&self, now: Instant) -> bool {
+        let Some(edges) = &self.edges else { return false };
+        self.uplinks.is_none() && edges.is_starved(now, self.here)
+    }
+
     /// Whether the backup site lives, and its link may be about to come back too.
     fn is_linking(&self, now: Instant) -> bool {
         let (Some(backup), Some(edges)) = (self.backup_to, &self.edges) else {
@@ -240,13 +262,14 @@ impl<E> EngineSide<E> {
 
     /// Returns whether the replicas are to be told now that they must hold their deadlines back.
     fn renew_hold(&mut self, now: Instant, pending: &mut Pending) -> bool {
-        let is_merging = self.condition.as_ref().is_some_and(|it| it.is_merging);
+        let is_merging = self.awaits_merge(now);
         let is_fenced = self.edges.as_ref().is_some_and(|it| it.is_fenced(now, self.here));
         let is_fenced = is_fenced && self.planted != Some(Planted::NoAskAfterPause);
         let is_linking = self.hold.state.is_rejoining() && self.is_linking(now);
         let is_isolated = self.edges.as_ref().is_some_and(|edges| {
             edges.is_isolated(now, self.doubt.is_alone(), self.hold.reasons.is_isolated)
         });
+        let is_isolated = is_isolated || self.is_starved(now);
         let hold = &mut self.hold;
         let was_held = hold.reasons.holds_site();
         let is_in_grace = hold.resumed_at.is_some_and(|at| now < at + GRACE);

@@ -44,7 +44,7 @@ impl<E> EngineSide<E> {
             Ok(EdgeFrame::Ping { nonce, routed, verdict }) => {
                 let is_return = |verdict| edges.is_return(now, from, verdict);
                 if verdict.as_ref().is_some_and(is_return) {
-                    if self.doubt.is_alone() {
+                    if self.doubt.is_alone() && !edges.are_together(now) {
                         self.hold.come_back(now);
                     }
                     self.doubt.note_missed(pending);
@@ -123,6 +123,7 @@ impl<E> EngineSide<E> {
                 is_return_paused: condition.is_return_paused,
                 misses_balancer,
                 is_stuck: lacks_replicas || self.lacks_relay,
+                is_slow: self.uplinks.as_ref().is_some_and(|uplinks| uplinks.is_slow(now)),
                 heard_by_others,
                 merged: condition.merged.clone(),
                 returned: condition.returned.clone(),
@@ -134,7 +135,10 @@ impl<E> EngineSide<E> {
         let pong = EdgeFrame::Pong {
             nonce,
             engine: self.id,
-            serving: self.is_serving && !self.is_draining && !self.hold.is_stale(),
+            serving: self.is_serving
+                && !self.is_draining
+                && !self.hold.is_stale()
+                && !self.is_starved(now),
             knows_flows: true,
             reads_verdicts: true,
             peers: self

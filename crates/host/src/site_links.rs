@@ -17,6 +17,7 @@ use crate::LOG;
 use crate::config::SiteConfig;
 use crate::input_output::{LinkEvent, LinkId, Output};
 use crate::pending::Pending;
+use crate::transit::Transit;
 
 /// Time between two log lines about links that are no peer's.
 const LINE_EVERY: Duration = Duration::from_secs(10);
@@ -27,6 +28,7 @@ struct From {
     named: Option<Vec<SiteId>>,
     /// Known once it said Hello.
     site: Option<SiteId>,
+    transit: Transit,
 }
 
 /// All links of this process with other sites.
@@ -42,6 +44,8 @@ pub(crate) struct SiteLinks {
     /// Links that nobody has greeted yet.
     ungreeted: BTreeSet<(SiteId, usize)>,
     from: BTreeMap<u64, From>,
+    /// The links that a silent site leaves open, because each new one would pass for a sign of life.
+    ignored: BTreeSet<u64>,
     /// What each other site last said of itself.
     states: BTreeMap<SiteId, SiteState>,
     /// Links of sites that their certificate does not name.
@@ -64,6 +68,7 @@ impl SiteLinks {
             to: BTreeMap::new(),
             ungreeted: BTreeSet::new(),
             from: BTreeMap::new(),
+            ignored: BTreeSet::new(),
             states: BTreeMap::new(),
             misnamed: 0,
             same_id: 0,
@@ -75,6 +80,9 @@ impl SiteLinks {
     /// Dials the other sites, and hears them, until [`Self::close`].
     pub(crate) fn open(&mut self, pending: &mut Pending) {
         self.is_open = true;
+        for link in std::mem::take(&mut self.ignored) {
+            pending.say(Output::Close(LinkId::FromSite(link)));
+        }
         self.dialled().for_each(|(link, address)| pending.say(Output::Dial(link, address)));
     }
 
@@ -91,9 +99,9 @@ impl SiteLinks {
     }
 
     /// Closes the links of a gate that stays open, or dials them again.
-    pub(crate) fn set_silent(&mut self, is_silent: bool, pending: &mut Pending) {
+    pub(crate) fn set_silent(&mut self, is_silent: bool, why: &str, pending: &mut Pending) {
         if is_silent && self.is_open {
-            tracing::warn!(target: LOG, "this site cannot commit, and hangs up on other sites");
+            tracing::warn!(target: LOG, "this site {why}, and hangs up on other sites");
             for site in Vec::from_iter(self.to.keys().copied()) {
                 self.lose(site, pending);
             }
@@ -117,6 +125,12 @@ impl SiteLinks {
                 self.take_to(site, index, &LinkEvent::Down, pending);
             }
             pending.say(Output::Dial(link, address));
+        }
+    }
+
+    pub(crate) fn note_pause(&mut self, pause: Duration) {
+        for link in self.from.values_mut() {
+            link.transit.note_pause(pause);
         }
     }
 
@@ -155,6 +169,9 @@ impl SiteLinks {
         pending: &mut Pending,
     ) {
         match (link, event) {
+            (LinkId::FromSite(link), LinkEvent::Up { .. }) if !self.is_open && !self.is_shared => {
+                self.ignored.insert(link);
+            }
             // A dialling that was given up may still say that it stands.
             (_, LinkEvent::Up { .. }) if !self.is_open => pending.say(Output::Close(link)),
             (LinkId::ToSite(site, index), event) => self.take_to(site, index, &event, pending),
@@ -162,7 +179,10 @@ impl SiteLinks {
             (LinkId::FromSite(link), LinkEvent::Frame(message)) => {
                 self.take_from(now, link, message, pending);
             }
-            (LinkId::FromSite(link), LinkEvent::Down) => drop(self.from.remove(&link)),
+            (LinkId::FromSite(link), LinkEvent::Down) => {
+                self.from.remove(&link);
+                self.ignored.remove(&link);
+            }
             (LinkId::FromSite(_), LinkEvent::Refused) => {}
             (LinkId::Engine(_) | LinkId::State(_) | LinkId::Peer(_), _) => {
                 debug_assert!(false, "tier links carry tier frames");
@@ -228,14 +248,22 @@ impl SiteLinks {
                 schema: 0,
                 refills: None,
                 boot: 0,
+                sent_us: 0,
             };
             pending.say(Output::Site(LinkId::FromSite(link), message));
         }
-        self.from.insert(link, From { named, site: None });
+        self.from.insert(link, From { named, site: None, transit: Transit::default() });
     }
 
-    fn take_from(&mut self, now: Instant, link: u64, message: SiteMessage, pending: &mut Pending) {
+    fn take_from(
+        &mut self,
+        now: Instant,
+        link: u64,
+        mut message: SiteMessage,
+        pending: &mut Pending,
+    ) {
         let Some(known) = self.from.get_mut(&link) else { return };
+        known.transit.age_batch(now, &mut message);
         if let (None, SiteMessage::Hello { site, .. }) = (known.site, &message) {
             // Without TLS, whoever has the secret may say that it is any site.
             let is_named = known.named.as_ref().is_none_or(|named| named.contains(site));

@@ -174,7 +174,7 @@ impl Tier {
         let answers = |member| member == replica.id() || replica.hears(now, member);
         let reach = Reach::of(&replica.view().members, answers);
         let is_stuck = self.gap.note(now, reach, MINORITY_FOR);
-        self.sites.set_silent(is_stuck, pending);
+        self.sites.set_silent(is_stuck, "cannot commit", pending);
     }
 
     /// What the gate last said of this site.
@@ -426,7 +426,11 @@ impl Tier {
     }
 
     /// This process has not run from `since` to `now`. The replica hears of it before all else.
-    pub(crate) fn note_pause(&self, now: Instant, since: Instant, pending: &mut Pending) {
+    pub(crate) fn note_pause(&mut self, now: Instant, since: Instant, pending: &mut Pending) {
+        self.sites.note_pause(now.since(since));
+        for link in self.accepted.values_mut() {
+            link.transit.note_pause(now.since(since));
+        }
         if self.missed_after.is_some_and(|after| now.since(since) >= after) {
             pending.messages.push_front(CoreInput::Gate(GateInput::Resumed { since }));
             let hold = replica::Input::Hold { until: now + GRACE };

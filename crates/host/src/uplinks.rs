@@ -166,6 +166,19 @@ impl Uplinks {
         self.gap.note(now, worst.unwrap_or(Reach::All), Duration::ZERO)
     }
 
+    /// Whether frames of several replicas come late, which puts the loss on this host's own link.
+    /// One prompt replica shows that this engine is not merely busy.
+    pub(crate) fn is_slow(&self, now: Instant) -> bool {
+        let prompt = self.up.values().filter(|it| it.transit.delays.is_prompt(now)).count();
+        prompt > 0 && 2 * prompt < self.up.len()
+    }
+
+    pub(crate) fn note_pause(&mut self, pause: Duration) {
+        for uplink in self.up.values_mut() {
+            uplink.transit.note_pause(pause);
+        }
+    }
+
     /// Takes an event of a link.
     pub(crate) fn take(
         &mut self,

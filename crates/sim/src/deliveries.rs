@@ -224,6 +224,7 @@ impl Inbound {
             schema: call::SCHEMA,
             refills: None,
             boot: 0,
+            sent_us: 0,
         };
         self.hear(site, message);
     }
@@ -240,7 +241,14 @@ impl Inbound {
         self.site.now = self.site.now + Duration::from_micros(10);
         self.batches += 1;
         let (id, bytes) = (self.batches, sent.batches[index].0.clone());
-        let message = SiteMessage::Batch { id, partition: PARTITION, view: ViewNumber(1), bytes };
+        let message = SiteMessage::Batch {
+            id,
+            partition: PARTITION,
+            view: ViewNumber(1),
+            bytes,
+            sent_us: 0,
+            waited: Duration::ZERO,
+        };
         self.hear(sent.site, message);
     }
 

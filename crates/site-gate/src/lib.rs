@@ -316,6 +316,7 @@ impl Gate {
                 schema,
                 refills,
                 boot,
+                ..
             } if speaker == site => {
                 if self
                     .peers
@@ -328,8 +329,7 @@ impl Gate {
                 self.ask_sweeps();
             }
             SiteMessage::Hello { .. } => self.stats.words_dropped += 1,
-            SiteMessage::Batch { id, partition, view, bytes } => {
-                let waited = Duration::ZERO;
+            SiteMessage::Batch { id, partition, view, bytes, waited, .. } => {
                 let batch = QueuedBatch { row: 0, from: site, partition, id, view, waited, bytes };
                 self.batch(batch);
             }
@@ -386,7 +386,17 @@ impl Gate {
         match output {
             GateBound::Publish { site, id, view, bytes } => {
                 if self.peers.is_linked(site) {
-                    self.tell_site(site, SiteMessage::Batch { id, partition, view, bytes });
+                    self.tell_site(
+                        site,
+                        SiteMessage::Batch {
+                            id,
+                            partition,
+                            view,
+                            bytes,
+                            sent_us: 0,
+                            waited: Duration::ZERO,
+                        },
+                    );
                 } else {
                     self.tell_replica(partition, SiteInput::BatchRefused { site, id });
                 }

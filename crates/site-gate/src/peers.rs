@@ -184,6 +184,7 @@ impl Gate {
                 schema,
                 refills,
                 boot: self.config.boot,
+                sent_us: 0,
             },
         );
         self.tell_fences(site);

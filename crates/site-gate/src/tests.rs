@@ -79,13 +79,30 @@ fn hello_of(
     course: Course,
 ) -> SiteMessage {
     let refills = Some(if state == SiteState::Returning { REFILLS_UNKNOWN } else { 0 });
-    SiteMessage::Hello { site, start, state, dictionary, course, schema: 2, refills, boot: 0 }
+    SiteMessage::Hello {
+        site,
+        start,
+        state,
+        dictionary,
+        course,
+        schema: 2,
+        refills,
+        boot: 0,
+        sent_us: 0,
+    }
 }
 
 /// A batch of ten bytes.
 fn batch(id: u64) -> SiteMessage {
     let bytes = Bytes::from_static(b"0123456789");
-    SiteMessage::Batch { id, partition: ONLY, view: ViewNumber(3), bytes }
+    SiteMessage::Batch {
+        id,
+        partition: ONLY,
+        view: ViewNumber(3),
+        bytes,
+        sent_us: 0,
+        waited: Duration::ZERO,
+    }
 }
 
 /// The rows that the gate wants written to the queue.
@@ -368,7 +385,14 @@ fn a_batch_goes_to_a_linked_site_and_comes_back_refused_otherwise() {
     assert_eq!(to_replica(&said), [SiteInput::BatchRefused { site: THERE, id: 4 }]);
     bench.up(THERE);
     let said = bench.replica(publish);
-    let message = SiteMessage::Batch { id: 4, partition: ONLY, view, bytes };
+    let message = SiteMessage::Batch {
+        id: 4,
+        partition: ONLY,
+        view,
+        bytes,
+        sent_us: 0,
+        waited: Duration::ZERO,
+    };
     assert_eq!(to_site(&said, THERE), [message]);
     let said = bench.message(THERE, SiteMessage::BatchStored { id: 4, partition: ONLY });
     assert_eq!(to_replica(&said), [SiteInput::BatchStored { site: THERE, id: 4 }]);

@@ -102,6 +102,8 @@ pub enum Progress {
 pub enum Answer {
     /// The program answers. An edge also wants the address, and BIRD also has its session.
     Ready,
+    /// The edge wants the address even if the other host goes on announcing it.
+    Outbids,
     /// The edge can serve, but wants the address only if no other host announces it.
     Yields,
     /// The program answers, and gives this reason why it is not ready.
@@ -139,9 +141,11 @@ pub enum Output {
     },
 }
 
-/// How attractive the announced route is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// How attractive the announced route is, the best first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Route {
+    /// A path that is shorter than any usual one.
+    First,
     /// The host's usual AS path.
     Usual,
     /// A path that is longer than any usual one. BIRD starts with it.

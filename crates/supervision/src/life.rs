@@ -136,7 +136,7 @@ impl Life {
         let moves_address = has_bird && matches!(self.program, Program::Edge | Program::Bird);
         run.probe_at = now + if moves_address { ADDRESS_PROBE_EVERY } else { PROBE_EVERY };
         match answer {
-            Answer::Ready | Answer::Yields | Answer::Unready(_) => {
+            Answer::Ready | Answer::Outbids | Answer::Yields | Answer::Unready(_) => {
                 run.heard_at = Some(now);
                 run.active_at = now;
             }

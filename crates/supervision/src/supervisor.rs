@@ -167,6 +167,7 @@ impl Supervisor {
     fn edge_said(&mut self, answer: Answer) {
         match (answer, &self.edge) {
             (Answer::Ready, _) => self.edge = Edge::Ready { at: self.clock, route: Route::Usual },
+            (Answer::Outbids, _) => self.edge = Edge::Ready { at: self.clock, route: Route::First },
             (Answer::Yields, _) => self.edge = Edge::Ready { at: self.clock, route: Route::Last },
             (Answer::Unready(why), _) | (Answer::Unknown(why), Edge::Unready(_)) => {
                 self.edge = Edge::Unready(why);
@@ -180,7 +181,7 @@ impl Supervisor {
             return;
         }
         match answer {
-            Answer::Ready | Answer::Yields => self.session = Session::Up,
+            Answer::Ready | Answer::Outbids | Answer::Yields => self.session = Session::Up,
             Answer::Unready(_) | Answer::Silent if self.session == Session::Up => {
                 self.session = Session::Down;
             }

@@ -4,6 +4,8 @@
 //! knows which sites are alive, and carries forwarded messages and pulls; it never decodes a
 //! record.
 
+use std::time::Duration;
+
 use std::net::SocketAddr;
 
 use bytes::Bytes;
@@ -212,6 +214,8 @@ message! {
             /// Tells a site that was set up anew from one with the same start count; 0 from an
             /// older release.
             boot: u64 = 26,
+            /// The sender's clock in microseconds; 0 from an older release.
+            sent_us: u64 = 33,
         },
         /// A batch for the receiver's durable queue.
         Batch = 2 {
@@ -223,6 +227,10 @@ message! {
             view: ViewNumber = 7,
             /// Compressed entries, see `batch`.
             bytes: Bytes = 8,
+            /// The sender's clock in microseconds; 0 from an older release.
+            sent_us: u64 = 33,
+            /// How long the batch was held up on its way, which the receiver fills in.
+            waited: Duration = 34,
         },
         /// The batch is on disk at the receiver: acknowledged, never lost.
         BatchStored = 3 {

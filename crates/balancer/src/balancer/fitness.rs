@@ -35,6 +35,8 @@ pub(super) struct Consulted {
     /// The other edge is silent, and this one has an address of its own. When a cut ends, SIP can
     /// then arrive before the policy that the other edge has made meanwhile.
     pub(super) may_lack_policy: bool,
+    /// How many connections have yet to be closed for a cut link; `None` while there is no cut.
+    to_send_away: Option<usize>,
 }
 
 /// Whether a message accepts a REGISTER, and leaves its user with a binding.
@@ -133,10 +135,32 @@ impl Balancer {
         if fitness.has_handed_over() {
             self.edge.send_away(now, SENT_AWAY_AT_ONCE);
         }
+        self.send_phones_to_their_calls(now, fitness);
         for (party, request) in fitness.take_requests() {
             self.send_outside(party, request);
         }
         self.drain_edge(now);
+    }
+
+    /// Closes the connections that a cut link parts from their calls, so that the phones connect
+    /// to the other edge. It does so once, because a phone that comes back has no other edge.
+    fn send_phones_to_their_calls(&mut self, now: Instant, fitness: &Fitness) {
+        let running_at = self.policy.runner_of(fitness.config().members[0].site);
+        if self.consulted.traffic.reached.contains(&running_at) {
+            self.consulted.to_send_away = None;
+        } else if fitness.is_cut_from_calls(running_at) {
+            let left = self.consulted.to_send_away.unwrap_or_else(|| self.accepted_connections());
+            let count = left.min(SENT_AWAY_AT_ONCE);
+            self.consulted.to_send_away = Some(left - count);
+            if count > 0 {
+                self.edge.send_away(now, count);
+            }
+        }
+    }
+
+    fn accepted_connections(&self) -> usize {
+        let edge = self.edge.stats();
+        edge.open.values().sum::<usize>().saturating_sub(edge.outward)
     }
 
     fn observe_traffic(&mut self, now: Instant) {
@@ -150,8 +174,7 @@ impl Balancer {
         if self.engines.count_up() > 0 {
             traffic.engine_at = Some(now);
         }
-        let edge = self.edge.stats();
-        traffic.has_connections = edge.open.values().sum::<usize>() > edge.outward;
+        self.consulted.traffic.has_connections = self.accepted_connections() > 0;
     }
 
     /// Whether the calls of an engine that cannot commit have anywhere else to go.

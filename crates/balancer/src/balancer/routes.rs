@@ -76,6 +76,13 @@ impl Balancer {
         }
     }
 
+    /// Whether engines may seem silent only because this host has stood still. Messages then wait,
+    /// since each retransmission may meet a further pause.
+    pub(super) fn has_just_resumed(&self, now: Instant) -> bool {
+        let health = &self.config.health;
+        health.auto_failover && self.resumed_at.is_some_and(|at| now.since(at) < health.dead_after)
+    }
+
     /// Keeps a first request until that round is over. The edge repeats those of connections.
     pub(super) fn postpone(&mut self, message: Message) {
         if message.source.transport.is_stream() || self.postponed.len() >= POSTPONED_MAX {
@@ -120,7 +127,8 @@ impl Balancer {
         // The edge repeats what came over a connection.
         if self.config.health.auto_failover && !message.source.transport.is_stream() {
             let missed = self.policy.runner_of(home);
-            let missed = (!self.engines.is_healthy(missed)).then_some(missed);
+            let is_missed = !self.engines.is_healthy(missed) && !self.has_just_resumed(now);
+            let missed = is_missed.then_some(missed);
             self.waiting.keep(now, (home, missed), message.source, &message.bytes);
         }
     }

@@ -31,6 +31,7 @@ fn frames() -> Vec<EdgeFrame> {
     let missed = Verdict { is_missed: true, sites: None };
     let report = SiteReport {
         is_stuck: false,
+        is_slow: false,
         is_whole: true,
         is_return_paused: false,
         misses_balancer: true,

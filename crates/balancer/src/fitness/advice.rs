@@ -3,10 +3,11 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use vocab::SiteId;
 use wire::{choice, message};
 
 use super::line::{LOSSY_PERCENT, State};
-use super::{EDGES, Fitness, Path, Times, peer_of};
+use super::{EDGES, Fitness, Path, Times, Verdict, lags, peer_of};
 
 /// The advice names so many trunks that a host is cut from, so that a ping fits one packet.
 const CUT_TRUNKS_MAX: usize = 32;
@@ -30,6 +31,10 @@ message! {
         /// The edge hears neither its peer nor any SIP. This keeps a site isolated over a restart
         /// of its edge, which then knows no phone or trunk to probe.
         pub hears_nobody: bool = 7,
+        /// The site that is to fall silent, so that the other one takes its calls over.
+        pub starved_site: Option<SiteId> = 8,
+        /// The edge knows of each takeover: it has heard its peer for a while, or that one starves.
+        pub is_together: bool = 9,
     }
 }
 
@@ -139,9 +144,21 @@ impl Fitness {
             is_survivor: self.is_confirmed_survivor(),
             is_isolated: false,
             hears_nobody: false,
+            is_together: self.is_firmly(Verdict::Together)
+                || self.starves_alone(peer_of(self.config.me)),
+            starved_site: self.starved_site(),
             valid_for: self.times.down,
             is_link_lossy: self.link_loss_percent() >= LOSSY_PERCENT,
         }
+    }
+
+    /// Site 1, while its host lacks CPU time and site 2 can serve. A starved site 2 goes on taking
+    /// copies, because it usually runs no calls.
+    fn starved_site(&self) -> Option<SiteId> {
+        let [first, second] = EDGES;
+        let members = &self.config.members;
+        let has_backup = self.heard(second)?.traffic.serving().contains(&members[second].site);
+        (has_backup && self.starves_alone(first)).then_some(members[first].site)
     }
 
     /// Whether the other host's relay can take the calls of this one's.
@@ -223,10 +240,29 @@ impl Fitness {
         }
     }
 
+    /// Whether calls are to leave the relay beside a lost edge, because nobody watches its line.
+    /// They stay if phones may depend on that edge, since no re-INVITE would reach those.
+    fn leaves_unwatched_relay(&self, edge: usize) -> bool {
+        let me = self.config.me;
+        let Some(report) = self.report(edge).filter(|_| edge != me) else { return false };
+        let held_address = self.config.shares_address
+            && !lags(report.traffic.sip_at, Some(report.at), self.times.settled);
+        // Only BGP takes phones on UDP to the other edge at once.
+        let has_phones = report.traffic.has_connections
+            || (report.parts.leads || held_address) && report.parts.bgp.is_none();
+        !has_phones
+            && self.is_firmly(Verdict::Survivor)
+            && self.relay_proof(me) == RelayProof::Carries
+    }
+
     pub(super) fn relay_proof(&self, edge: usize) -> RelayProof {
         let report = if self.keeps_silent_relays() { self.report(edge) } else { self.heard(edge) };
         let drains = report.is_some_and(|report| report.parts.drains);
-        if drains || self.has_lost_parties(edge) || self.starves_alone(edge) {
+        if drains
+            || self.has_lost_parties(edge)
+            || self.starves_alone(edge)
+            || self.leaves_unwatched_relay(edge)
+        {
             return RelayProof::Fails;
         }
         let answers = report.and_then(|report| report.parts.relay);

@@ -237,6 +237,8 @@ impl Fitness {
             is_heard: echo.is_some(),
             holds_address: false,
             misses_sip: false,
+            starves: false,
+            unprobed_trunks: Vec::new(),
             cut_trunks: Vec::new(),
             line,
             link,

@@ -6,13 +6,17 @@
 
 use std::cmp::Ordering;
 
+use vocab::SiteId;
+
 use super::beacon::{Report, Traffic};
 use super::line::{CLEAN_PERCENT, State};
-use super::{EDGES, Fitness, Path, lags, peer_of};
+use super::{EDGES, Fitness, Path, Verdict, lags, peer_of};
 
 /// What an edge's host is to tell its router.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Announce {
+    /// The moving address, with an AS path that is shorter than any usual one.
+    First,
     /// The moving address, with the usual AS path of its site.
     Usual,
     /// The moving address, with an AS path that is longer than any usual one.
@@ -54,10 +58,23 @@ impl Fitness {
         if engine_at.is_none() {
             Announce::Nothing
         } else if self.own.parts.leads && !may_be_worse {
-            Announce::Usual
+            if self.outbids_peer() { Announce::First } else { Announce::Usual }
         } else {
             Announce::Last
         }
+    }
+
+    /// Whether the first edge is proven to be useless. Its host should then lengthen or withdraw
+    /// its route, but cannot while its service hangs.
+    fn outbids_peer(&self) -> bool {
+        let first = EDGES[0];
+        if self.config.me == first {
+            return false;
+        }
+        // A silent host may still serve its phones, unless its site answers while its edge does not.
+        let has_lost_edge = self.is_firmly(Verdict::Survivor)
+            && self.own.traffic.reached.contains(&self.config.members[first].site);
+        has_lost_edge || self.shortfall(first) >= Some(Shortfall::NoSip)
     }
 
     /// Why this edge yields, if it hears a strictly fitter one.
@@ -113,10 +130,14 @@ impl Fitness {
     }
 
     /// Whether the host of an edge lacks CPU time, while the other one is well. The last report
-    /// counts, because such a host is silent for most of the time.
+    /// counts, because such a host is silent for most of the time. Across a cut link, a move would
+    /// lose the calls that have no copy.
     pub(super) fn starves_alone(&self, edge: usize) -> bool {
         let peer = peer_of(edge);
-        self.report(edge).is_some_and(|report| report.parts.starves)
+        let Some(report) = self.report(edge) else { return false };
+        let linked_at = self.arrival(edge, peer, Path::Private);
+        report.parts.starves
+            && !lags(linked_at, Some(report.at), self.times.settled)
             && self.heard(peer).is_some_and(|report| !report.parts.starves)
             && self.lines[peer].state != State::Down
     }
@@ -234,6 +255,18 @@ impl Fitness {
         !self.own.parts.leads
             && (!self.own.parts.is_steady || self.yields().is_some())
             && self.holder() == Some(peer_of(self.config.me))
+    }
+
+    /// Whether phones at this edge's own address are cut off from their calls, because the link is
+    /// cut and the site that runs those is served by a well peer.
+    pub(crate) fn is_cut_from_calls(&self, running_at: SiteId) -> bool {
+        let me = self.config.me;
+        let linked_at = self.exchange(me, peer_of(me), Path::Private).max(Some(self.awake_at));
+        !self.config.shares_address
+            && !self.is_within(linked_at, self.times.settled)
+            && !self.own.traffic.reached.contains(&running_at)
+            && self.shortfall(peer_of(me)).is_none()
+            && self.peer_traffic().is_some_and(|peer| peer.serving().contains(&running_at))
     }
 
     /// What the balancer of the other edge observes, unless that edge is silent.

@@ -20,7 +20,7 @@ const TRUNKS_MAX: usize = 4_096;
 /// Each beacon tells of so many trunks, and the others take their turns.
 const REPORTS_MAX: usize = 8;
 /// The probes of a standby follow the pings with so many different delays.
-const DELAY_STEPS: u32 = 4;
+const DELAY_STEPS: u32 = 5;
 /// A party is left alone after so many probes in a row without an answer, if others do answer.
 const MISSES_MAX: u8 = 3;
 
@@ -88,6 +88,8 @@ struct Trunk {
     /// A standby follows the next ping after so many `retry` times. At a fixed pace, it could miss
     /// each gap of a path that fails in bursts.
     delay_steps: u32,
+    /// When that probe is due. Further pings do not put it off.
+    follow_at: Option<Instant>,
 }
 
 #[derive(Debug, Default)]
@@ -218,7 +220,7 @@ impl Parties {
             self.phones.retain(|phone| phone.address != address);
             self.trunks.insert(
                 address,
-                Trunk { party, path: PartyPath::default(), owner, delay_steps: 0 },
+                Trunk { party, path: PartyPath::default(), owner, delay_steps: 0, follow_at: None },
             );
         } else {
             self.untracked += 1;
@@ -295,14 +297,18 @@ impl Parties {
             path.judge(now, times, probation, has_line);
         }
         let mut probed = self.phones_to_probe(now, times);
-        for Trunk { party, path, delay_steps, .. } in self.trunks.values_mut() {
-            let follows_ping = self.is_standby
-                && party.pinged_at > party.asked_at
-                && now.since(party.pinged_at) >= times.retry * *delay_steps;
-            if follows_ping {
-                *delay_steps = (*delay_steps + 1) % DELAY_STEPS;
+        for Trunk { party, path, delay_steps, follow_at, .. } in self.trunks.values_mut() {
+            if self.is_standby && party.pinged_at > party.asked_at {
+                follow_at.get_or_insert(party.pinged_at + times.retry * *delay_steps);
             }
-            let may_be_probed = party.may_be_probed() || path.state == PathState::Cut;
+            let follows_ping = follow_at.take_if(|at| *at <= now).is_some();
+            if follows_ping {
+                *delay_steps = (*delay_steps + 2) % DELAY_STEPS;
+            }
+            // A carrier may admit the standby at any time, and bans nobody for so few requests.
+            let has_rested = now.since(party.asked_at) >= REMEMBERED_FOR;
+            party.has_refused &= !has_rested;
+            let may_be_probed = party.may_be_probed() || has_rested || path.state == PathState::Cut;
             if may_be_probed && (follows_ping || path.take_probe(now, times)) {
                 probed.push(party.address);
             }
@@ -387,6 +393,17 @@ impl Parties {
     /// Whether a carrier of the operator answers only the peer edge.
     pub(super) fn misses_carrier(&self) -> bool {
         self.cut_trunks(true).any(|address| self.trunks[&address].owner == Owner::Operator)
+    }
+
+    /// The carriers of the operator that ignore or refuse this standby, and so cannot be compared.
+    pub(super) fn unprobed_carriers(&self) -> Vec<SocketAddr> {
+        let is_unprobed = |trunk: &&Trunk| {
+            self.is_standby
+                && trunk.owner == Owner::Operator
+                && trunk.path.state != PathState::Cut
+                && !trunk.party.may_be_probed()
+        };
+        self.trunks.values().filter(is_unprobed).map(|trunk| trunk.party.address).collect()
     }
 
     pub(super) fn phones(&self) -> impl Iterator<Item = &Party> {

@@ -195,14 +195,13 @@ impl PartyPath {
         });
         // An overdue answer stands for two lost probes, which count for good when the gap ends.
         let pending = if is_overdue { 2 * LOSS_PER_PROBE } else { 0 };
-        let is_lossy = has_line
-            && self.loss + pending >= LOSS_MAX
+        let is_lossy = self.loss + pending >= LOSS_MAX
             && peer.is_some_and(|it| it.is_clean)
             && peer_answered_at > Some(self.changed_at);
         let is_over = now.since(self.changed_at) >= times.settled;
         let next = match self.state {
             PathState::Works if is_overdue => PathState::Suspect,
-            PathState::Suspect if peer_works && (fails || is_lossy) => PathState::Cut,
+            PathState::Suspect if has_line && peer_works && (fails || is_lossy) => PathState::Cut,
             PathState::Suspect if is_overdue && is_over && !is_outdone => PathState::Silent,
             PathState::Suspect if !is_overdue && (self.loss == 0 || is_over) => PathState::Works,
             PathState::Silent if !is_overdue => PathState::Works,

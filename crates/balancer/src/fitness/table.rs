@@ -33,6 +33,10 @@ pub struct Row {
     pub holds_address: bool,
     /// Beacons pass the host's line, but the SIP of its phones or of the moving address does not.
     pub misses_sip: bool,
+    /// The host stands still again and again.
+    pub starves: bool,
+    /// The operator's trunks that do not answer this standby. Only its own edge knows them.
+    pub unprobed_trunks: Vec<SocketAddr>,
     /// The trunks that answer only the other edge.
     pub cut_trunks: Vec<SocketAddr>,
     /// The public line.
@@ -68,6 +72,14 @@ impl Fitness {
             is_heard: report.is_some(),
             holds_address: self.holder() == Some(member),
             misses_sip: report.is_some_and(|report| report.parts.misses_sip),
+            starves: self.report(member).is_some_and(|report| {
+                report.parts.starves && self.is_within(Some(report.at), self.times.lasting)
+            }),
+            unprobed_trunks: if member == self.config.me {
+                self.parties.unprobed_carriers()
+            } else {
+                Vec::new()
+            },
             cut_trunks: self.cut_trunks(member),
             line: self.line_grade(member),
             link: self.path_grade(member, Path::Private),

@@ -161,7 +161,7 @@ fn new_calls_leave_a_line_on_suspicion_and_running_ones_on_proof() {
         }
         assert_eq!(hosts.cores[lost].yields(), Some(Shortfall::NoLine));
         assert_eq!(hosts.announced()[lost], Announce::Last);
-        assert_eq!(hosts.announced()[peer_of(lost)], Announce::Usual);
+        assert_eq!(hosts.announced()[peer_of(lost)], [Announce::First, Announce::Usual][lost]);
     }
 }
 
@@ -195,13 +195,51 @@ fn a_host_that_stands_still_again_and_again_is_left_unless_both_do() {
 }
 
 #[test]
+fn calls_leave_the_relay_beside_a_lost_edge_unless_phones_depend_on_that_edge() {
+    for (lost, has_connections, leave) in [(B, false, true), (B, true, false), (A, false, false)] {
+        let mut hosts = Hosts::well();
+        hosts.traffic[lost].has_connections = has_connections;
+        hosts.pass(200);
+        hosts.stopped = vec![lost];
+        hosts.pass_calmly(1_000);
+        hosts.pass(1_000);
+        assert_eq!(hosts.relays(peer_of(lost))[lost] == RelayProof::Fails, leave);
+    }
+}
+
+#[test]
+fn a_silent_edge_is_outbid_only_while_its_site_answers() {
+    for (site, expected) in [(1, Announce::First), (2, Announce::Usual)] {
+        let mut hosts = Hosts::well();
+        hosts.traffic[B].reached = vec![SiteId(site)];
+        hosts.stopped = vec![A];
+        hosts.pass(2_000);
+        assert_eq!(hosts.announced()[B], expected);
+    }
+}
+
+#[test]
+fn only_a_lasting_cut_of_the_link_parts_an_edge_from_the_calls_of_the_other_site() {
+    let mut hosts = Hosts::well();
+    for (edge, site) in [(A, 1), (B, 2)] {
+        hosts.cores[edge].config.shares_address = false;
+        hosts.traffic[edge].reached = vec![SiteId(site)];
+    }
+    let are_cut = |hosts: &Hosts| EDGES.map(|it| hosts.cores[it].is_cut_from_calls(SiteId(1)));
+    hosts.cut(A, Path::Private);
+    hosts.pass(2_000);
+    assert_eq!(are_cut(&hosts), [false, false]);
+    hosts.pass(1_000);
+    assert_eq!(are_cut(&hosts), [false, true]);
+}
+
+#[test]
 fn a_tie_a_silent_prober_and_a_pause_move_no_call() {
-    let faults: [fn(&mut Hosts); 6] = [
+    let faults: [fn(&mut Hosts); 5] = [
         |hosts| EDGES.into_iter().for_each(|edge| hosts.cut(edge, Path::Public)),
         |hosts| hosts.lossy = vec![A, B],
         |hosts| hosts.cut(W, Path::Public),
         |hosts| hosts.stopped = vec![W],
-        |hosts| hosts.stopped = vec![B],
         |hosts| hosts.stopped = vec![A, W],
     ];
     for fault in faults {
@@ -231,7 +269,7 @@ fn a_restart_does_not_make_a_failed_line_one_that_never_worked() {
     hosts.pass(3_000);
     hosts.cores[A] = Fitness::new(hosts.now, config(A, 5));
     hosts.pass(2_000);
-    assert_eq!(hosts.announced(), [Announce::Last, Announce::Usual]);
+    assert_eq!(hosts.announced(), [Announce::Last, Announce::First]);
     assert_eq!(hosts.relays(A), [RelayProof::Fails, RelayProof::Carries]);
 }
 
@@ -367,7 +405,7 @@ fn an_edge_yields_when_the_probes_of_a_living_witness_cease() {
         hosts.traffic[A].was_probed = was_probed;
         hosts.traffic[A].sip_at = Some(hosts.now);
         hosts.pass_calmly(3_000);
-        assert_eq!(hosts.announced() == [Announce::Last, Announce::Usual], yields);
+        assert_eq!(hosts.announced() == [Announce::Last, Announce::First], yields);
         hosts.traffic[B].sip_at = Some(hosts.now);
         hosts.pass(200);
         assert_eq!(hosts.cores[A].has_handed_over(), yields);
@@ -394,7 +432,7 @@ fn an_edge_without_a_site_yields_only_when_the_other_has_had_one_for_a_while() {
     assert_eq!(hosts.announced(), [Announce::Usual, Announce::Last]);
     hosts.pass(500);
     assert_eq!(hosts.cores[A].yields(), Some(Shortfall::NoSite));
-    assert_eq!(hosts.announced(), [Announce::Last, Announce::Usual]);
+    assert_eq!(hosts.announced(), [Announce::Last, Announce::First]);
 }
 
 #[test]

@@ -142,11 +142,11 @@ impl Fitness {
         self.verdict == Verdict::CutOff && outside_at <= self.verdict_since
     }
 
-    /// Whether this host hears nobody, although it has asked its parties.
+    /// Whether this host hears nobody, after it has asked its parties or has lost its line.
     pub(crate) fn is_isolated(&self, outside_at: Instant) -> bool {
-        self.hears_nobody(outside_at)
-            && !self.own.parts.is_answered
-            && !self.parties.likeliest().is_empty()
+        let has_asked = !self.own.parts.is_answered && !self.parties.likeliest().is_empty();
+        let has_lost_line = self.lines[self.config.me].state == State::Down;
+        self.hears_nobody(outside_at) && (has_asked || has_lost_line)
     }
 
     /// The sites that phones may be using through the peer edge; `None` if nobody can tell. This

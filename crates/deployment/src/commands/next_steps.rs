@@ -50,6 +50,13 @@ pub(super) fn of(layout: &Layout, file: &Value) -> String {
         "At the carrier, enter and allow {}.\nRTP comes from {senders}.",
         sip.join(", and as the next address ")
     ));
+    if layout.address.is_some() {
+        let edges: Vec<_> = layout.edges().map(Host::public).collect();
+        parts.push(format!(
+            "Have the carrier also answer OPTIONS from {}, so that a lost route is noticed.",
+            edges.join(" and ")
+        ));
+    }
     parts.extend(private_edges(layout));
     parts.push("Then `rehome drill` tries all this from outside.".into());
     parts.iter().map(|part| format!("\n{part}")).collect::<Vec<_>>().join("\n")

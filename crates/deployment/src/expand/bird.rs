@@ -2,6 +2,7 @@
 //!
 //! Site 2 has the worse route, so that the packets of one connection are not spread over both
 //! edges. Until the service enables the protocol `usual`, a route is worse than any usual one.
+//! With `outbidding`, it is better than any.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::path::Path;
@@ -23,6 +24,7 @@ pub(crate) fn file(layout: &Layout, host: &Host) -> Outcome<Option<String>> {
     let pace = "{ interval 200 ms; multiplier 5; }";
     let mut text = format!(
         "log stderr {{ warning, error, fatal }};\nrouter id {id};\nprotocol device {{}}\n\
+         protocol static outbidding {{ disabled; {family} {{ preference 210; }}; {route} }}\n\
          protocol static usual {{ disabled; {family}; {route} }}\n\
          protocol static yielding {{ {family} {{ preference 100; }}; {route} }}\n\
          protocol bfd {{ interface \"*\" {pace}; multihop {pace}; }}\n"
@@ -58,8 +60,13 @@ fn rank(bgp: &Bgp, site: u16) -> String {
             format!("bgp_path.prepend({}); ", bgp.own_as).repeat(steps)
         }
     };
-    let usual = if site == 2 { 3 } else { 0 };
-    format!("if proto = \"yielding\" then {{ {}accept; }} {}", worse_by(usual + 6), worse_by(usual))
+    let outbidding = worse_by(0);
+    let usual = worse_by(if site == 2 { 3 } else { 1 });
+    let yielding = worse_by(if site == 2 { 9 } else { 6 });
+    format!(
+        "if proto = \"outbidding\" then {{ {outbidding}accept; }} \
+         if proto = \"yielding\" then {{ {yielding}accept; }} {usual}"
+    )
 }
 
 fn prefix(address: IpAddr, length: Option<u8>) -> String {

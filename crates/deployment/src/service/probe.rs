@@ -152,6 +152,7 @@ impl Admin {
             reply => serde_json::from_str::<BgpReply>(&reply?).unwrap_or_default(),
         };
         Ok(match reply.announce {
+            Announce::Usual if reply.outbids => Answer::Outbids,
             Announce::Usual => Answer::Ready,
             Announce::Last => Answer::Yields,
             Announce::Nothing => Answer::Unready("no engine serves".into()),
@@ -173,12 +174,15 @@ fn ask_bird(route: Route) -> io::Result<Answer> {
     bird.set_read_timeout(Some(PROBE_WITHIN))?;
     let mut bird = BufReader::new(bird);
     let _greeting = reply_of_bird(&mut bird)?;
-    let order = match route {
-        Route::Usual => "enable usual\n",
-        Route::Last => "disable usual\n",
+    let orders = match route {
+        Route::First => ["enable outbidding\n", "enable usual\n"],
+        Route::Usual => ["enable usual\n", "disable outbidding\n"],
+        Route::Last => ["disable usual\n", "disable outbidding\n"],
     };
-    bird.get_mut().write_all(order.as_bytes())?;
-    reply_of_bird(&mut bird)?;
+    for order in orders {
+        bird.get_mut().write_all(order.as_bytes())?;
+        reply_of_bird(&mut bird)?;
+    }
     bird.get_mut().write_all(b"show protocols\n")?;
     if reply_of_bird(&mut bird)?.contains("Established") {
         return Ok(Answer::Ready);

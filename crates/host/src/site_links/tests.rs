@@ -23,6 +23,7 @@ fn hello(site: SiteId) -> LinkEvent<SiteMessage> {
         schema,
         refills: None,
         boot: 0,
+        sent_us: 0,
     })
 }
 
@@ -135,8 +136,20 @@ fn of_a_site_of_two_processes_the_link_counts_that_is_greeted() {
 #[test]
 fn links_that_come_after_the_end_do_not_count() {
     let mut here = Here::new(1);
+    here.0.is_shared = true;
     here.0.close(&mut Pending::default());
     assert_eq!(here.take(FIRST, UP), ["closed"]);
     assert_eq!(here.take(FROM, UP), ["closed"]);
     assert!(here.take(FROM, hello(TWO)).is_empty());
+}
+
+#[test]
+fn a_silent_site_of_one_process_ignores_a_link_and_closes_it_when_it_speaks_again() {
+    let mut here = Here::new(1);
+    here.0.set_silent(true, "is tested", &mut Pending::default());
+    assert!(here.take(FROM, UP).is_empty());
+    assert!(here.take(FROM, hello(TWO)).is_empty());
+    let mut pending = Pending::default();
+    here.0.set_silent(false, "is tested", &mut pending);
+    assert!(matches!(pending.outputs.front(), Some(Output::Close(FROM))));
 }

@@ -23,7 +23,7 @@ pub(super) struct Accepted {
     /// Who dialled, once it has said Hello.
     dialler: Option<Dialler>,
     pinged_at: Instant,
-    transit: Transit,
+    pub(super) transit: Transit,
 }
 
 /// Who dialled.
@@ -123,9 +123,12 @@ impl Tier {
     }
 
     /// The kernel of a hung engine keeps its link open, so only the missing pings show the hang.
+    /// An engine whose frames come late is passed over as well.
     fn overdue_engines(&self, now: Instant) -> Vec<EngineId> {
         let is_overdue = |link: u64| {
-            self.accepted.get(&link).is_some_and(|it| now.since(it.pinged_at) > OVERDUE_AFTER)
+            self.accepted.get(&link).is_some_and(|it| {
+                now.since(it.pinged_at) > OVERDUE_AFTER || !it.transit.delays.is_prompt(now)
+            })
         };
         let overdue = self.engine_links.iter().filter(|(_, link)| is_overdue(**link));
         overdue.map(|(engine, _)| *engine).collect()

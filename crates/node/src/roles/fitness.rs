@@ -178,11 +178,12 @@ impl FitnessShell {
         };
         self.core.handle_input(now, input);
         let announce = match self.core.announcement() {
-            Announce::Usual => admin_api::Announce::Usual,
+            Announce::First | Announce::Usual => admin_api::Announce::Usual,
             Announce::Last => admin_api::Announce::Last,
             Announce::Nothing => admin_api::Announce::Nothing,
         };
-        BgpReply { announce, can_drain: self.core.can_drain() }
+        let outbids = self.core.announcement() == Announce::First;
+        BgpReply { announce, outbids, can_drain: self.core.can_drain() }
     }
 
     pub(crate) fn report(&self, status: &mut StatusReply) {
@@ -227,6 +228,8 @@ fn host_fitness(row: Row) -> HostFitness {
         heard: row.is_heard,
         holds_address: row.holds_address,
         misses_sip: row.misses_sip,
+        starves: row.starves,
+        unprobed_trunks: row.unprobed_trunks.iter().map(ToString::to_string).collect(),
         cut_trunks: row.cut_trunks.iter().map(ToString::to_string).collect(),
         line: grade(row.line),
         link: grade(row.link),

@@ -102,15 +102,34 @@ fn d21_a_batch_that_was_damaged_on_its_way_is_refused_and_the_next_one_taken() {
         let mut bytes = good.to_vec();
         bytes[at] ^= 1 << (at % 8);
         let id = at as u64;
-        let said =
-            bench.message(THERE, SiteMessage::Batch { id, partition, view, bytes: bytes.into() });
+        let said = bench.message(
+            THERE,
+            SiteMessage::Batch {
+                id,
+                partition,
+                view,
+                bytes: bytes.into(),
+                sent_us: 0,
+                waited: Duration::ZERO,
+            },
+        );
         assert!(appended(&said).is_empty());
         assert_eq!(to_site(&said, THERE), [SiteMessage::BatchRefused { id, partition }]);
     }
     let stats = bench.stats();
     let count = good.len() as u64 - 4;
     assert_eq!((stats.batches_damaged, stats.batches_refused), (count, count));
-    let said = bench.message(THERE, SiteMessage::Batch { id: 4, partition, view, bytes: good });
+    let said = bench.message(
+        THERE,
+        SiteMessage::Batch {
+            id: 4,
+            partition,
+            view,
+            bytes: good,
+            sent_us: 0,
+            waited: Duration::ZERO,
+        },
+    );
     assert_eq!(appended(&said).len(), 1);
 }
 
@@ -148,6 +167,8 @@ fn a_deposed_sender_is_refused() {
         partition: ONLY,
         view: ViewNumber(2),
         bytes: Bytes::from_static(b"old"),
+        sent_us: 0,
+        waited: Duration::ZERO,
     };
     let said = bench.message(THERE, old);
     assert_eq!(to_site(&said, THERE), [SiteMessage::BatchRefused { id: 2, partition: ONLY }]);
@@ -298,7 +319,7 @@ fn batch_with(id: u64, dictionary: u8) -> SiteMessage {
     assert!(!tier_protocol::batch::is_damaged(&bytes));
     assert_eq!(tier_protocol::batch::dictionary_of(&bytes), u16::from(dictionary));
     let (partition, view, bytes) = (ONLY, ViewNumber(1), Bytes::from(bytes));
-    SiteMessage::Batch { id, partition, view, bytes }
+    SiteMessage::Batch { id, partition, view, bytes, sent_us: 0, waited: Duration::ZERO }
 }
 
 #[test]

@@ -160,6 +160,8 @@ fn a_queue_that_is_away_is_waited_for_but_not_for_ever() {
         partition: ONLY,
         view: ViewNumber(1),
         bytes: Bytes::from_static(b"batch"),
+        sent_us: 0,
+        waited: Duration::ZERO,
     };
     let said = bench.message(THERE, message);
     assert_eq!(to_site(&said, THERE), [SiteMessage::BatchRefused { id: 1, partition: ONLY }]);
@@ -238,7 +240,14 @@ fn a_site_whose_last_batches_lie_on_the_queue_is_put_off() {
     let mut bench = Bench::new();
     bench.up(THERE);
     let bytes = Bytes::from_static(b"last words");
-    let batch = SiteMessage::Batch { id: 1, partition: ONLY, view: ViewNumber(1), bytes };
+    let batch = SiteMessage::Batch {
+        id: 1,
+        partition: ONLY,
+        view: ViewNumber(1),
+        bytes,
+        sent_us: 0,
+        waited: Duration::ZERO,
+    };
     bench.message(THERE, batch);
     let said = bench.message(THERE, SiteMessage::KeysetAsk { cursor: None });
     let later = SiteMessage::KeysetPage { entries: Vec::new(), next: None, ask_later: true };

@@ -32,6 +32,7 @@ fn greet(bench: &mut Bench, schema: u32) -> Vec<GateOutput> {
             schema,
             refills: None,
             boot: 0,
+            sent_us: 0,
         },
     )
 }

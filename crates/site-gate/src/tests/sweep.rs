@@ -42,7 +42,14 @@ fn calls_are_not_compared_while_the_queue_is_long() {
     let mut bench = Bench::new();
     bench.up(THERE);
     let bytes = Bytes::from_static(b"batch");
-    let batch = SiteMessage::Batch { id: 1, partition: ONLY, view: ViewNumber(3), bytes };
+    let batch = SiteMessage::Batch {
+        id: 1,
+        partition: ONLY,
+        view: ViewNumber(3),
+        bytes,
+        sent_us: 0,
+        waited: Duration::ZERO,
+    };
     bench.message(THERE, batch);
     let message = |message| SiteMessage::Sweep { ask: 1, message };
     assert_eq!(to_replica(&bench.message(THERE, message(calls()))).len(), 1);

@@ -27,6 +27,18 @@ const SHORT: &[&str] = &[
     // A site or an engine that was cut off begins and ends no call by what it has missed.
     "--world hosts --scenario floating/a.edge.hangs@0+40,a.host.cut@0+35 --from 0",
     "--world hosts --scenario large/d.link.cut@0+2 --from 0",
+    "--world hosts --scenario singles --only link.lossy@0+40 --from 0",
+    "--world hosts --scenario large/c.engine.hangs@0+2 --from 0",
+    "--world hosts --scenario floating/w.host.away@0+40,a.cpu.starves@0+40 --from 0",
+    "--world hosts --scenario floating/a.cpu.starves@0+40 --from 0",
+    "--world hosts --scenario floating/w.host.away@0+40,b.line.mute@0+40 --from 0",
+    // One host is whole in these pairs, and has to serve alone.
+    "--world hosts --scenario listener/a.edge.hangs@0+40,a.service.hangs@1.7+35 --from 0",
+    "--world hosts --scenario plain/a.service.hangs@0+40,a.line.blackhole@1.4+35 --from 0",
+    "--world hosts --scenario dns/b.edge.dies@0+40,b.line.cut@0+35 --from 0",
+    "--world hosts --scenario plain/a.line.cut@0+40,a.link.cut@3.2+35 --from 0",
+    "--world hosts --scenario plain/a.link.lossy@0+40,a.site.dies@6+35 --from 0",
+    "--world hosts --scenario dns/a.edge.dies@0+40,b.edge.hangs@1.7+35 --from 0",
 ];
 /// A line without `--from` draws seeds that no run has had. The hosts have fixed seeds, because
 /// their known faults are listed by seed.

@@ -83,7 +83,9 @@ impl Situation<'_> {
             C::PacketLoss => {
                 "Calls are set up more slowly. On a public line, their sound is choppy too."
             }
-            C::LineInDoubt => "Nothing while the other edge works. This one may not stand in.",
+            C::LineInDoubt => {
+                "Incoming calls can take 4 s longer, and a failover to this host may fail."
+            }
             C::HostAway => "Calls go on, but changes of users and settings may not reach it.",
             C::ClockWrong => "Calls go on, but the times in CDRs can be wrong.",
             C::ProbeNeverWorked => "Nothing now. But if that path fails, calls will not avoid it.",
@@ -193,7 +195,7 @@ fn next_step(condition: C, level: Level, host: &HostOverview) -> Option<String> 
         C::PacketLoss => format!("Find the hop that loses them, with `mtr` at {name}."),
         C::ClockWrong => format!("Check `timedatectl` at {name}, and turn NTP on."),
         C::ProbeNeverWorked => {
-            format!("Open the UDP ports of ports.md between {name} and the others.")
+            format!("Open the UDP ports of ports.md between {name} and its peers.")
         }
         C::SilentCalls => format!("Run `rehome drill`, which tries the relay of {name}."),
         _ => return None,

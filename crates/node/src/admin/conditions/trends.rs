@@ -210,21 +210,36 @@ impl Trends {
         }
     }
 
-    /// Finds the lines that miss a trunk or all SIP, or are in doubt for longer than a probation.
+    /// Finds the hosts that starve, and the lines that miss a trunk or all SIP, or are in doubt for
+    /// longer than a probation.
     pub(super) fn look_at_lines(&self, found: &mut Found, status: &StatusReply) {
         for host in status.balancer.iter().flat_map(|balancer| &balancer.fitness) {
-            if !host.cut_trunks.is_empty() {
+            let mut warn = |condition: C, what: &str, detail: String| {
                 found.add(Finding {
-                    condition: C::LineInDoubt.name().into(),
+                    condition: condition.name().into(),
                     level: Level::Warning,
                     site: 0,
-                    title: format!("Host {} does not reach a trunk", host.name),
-                    detail: format!(
-                        "Only the other host gets answers from {}.",
-                        host.cut_trunks.join(", ")
-                    ),
+                    title: format!("Host {} {what}", host.name),
+                    detail,
                     host: Some(host.name.clone()),
                 });
+            };
+            if host.starves {
+                let detail = "It stands still again and again: check its load and steal time.";
+                warn(C::SiteUnfit, "lacks CPU time", detail.into());
+            }
+            if !host.cut_trunks.is_empty() {
+                let trunks = host.cut_trunks.join(", ");
+                let detail = format!("Only the other host gets answers from {trunks}.");
+                warn(C::LineInDoubt, "does not reach a trunk", detail);
+            }
+            if !host.unprobed_trunks.is_empty() {
+                let trunks = host.unprobed_trunks.join(", ");
+                let detail = format!(
+                    "Have {trunks} answer OPTIONS from this host's own address. It is asked again \
+                     every ten minutes."
+                );
+                warn(C::ProbeNeverWorked, "cannot probe a carrier", detail);
             }
         }
         for name in doubted(status) {

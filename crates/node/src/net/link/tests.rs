@@ -62,6 +62,7 @@ fn hello(start: u64) -> SiteFrame {
         schema: call::SCHEMA,
         refills: None,
         boot: 0,
+        sent_us: 0,
     })
 }
 
@@ -71,6 +72,8 @@ fn batch(id: u64, length: usize) -> SiteFrame {
         partition: vocab::PartitionId(0),
         view: vocab::ViewNumber(1),
         bytes: bytes::Bytes::from(vec![0; length]),
+        sent_us: 0,
+        waited: Duration::ZERO,
     })
 }
 

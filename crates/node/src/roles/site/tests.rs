@@ -70,6 +70,7 @@ fn greet_with(site: &mut Site, peer: SiteId, schema: u32) -> Instant {
         schema,
         refills: None,
         boot: 0,
+        sent_us: 0,
     };
     let (to, from) = (LinkId::ToSite(peer, 0), LinkId::FromSite(peer.0.into()));
     for link in [to, from] {

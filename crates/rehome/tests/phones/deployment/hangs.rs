@@ -37,3 +37,22 @@ fn each_program_that_hangs_is_told_and_replaced() {
         assert_eq!(a.child("site"), healthy);
     });
 }
+
+#[test]
+fn a_hung_service_keeps_neither_the_address_nor_its_engine_from_the_other_host() {
+    office::test("deployment_hung_service", |stage| {
+        let world = World::as_printed(stage, Recipe::MovingAddress);
+        let a = &world.hosts[0];
+        let edge = a.child("edge").expect("the edge runs");
+        let service = std::fs::read_to_string(a.home.join("service.pid")).expect("it runs");
+        let signal = |name| {
+            program::run(Command::new("kill").args([name, service.trim(), &edge])).succeeded();
+        };
+        signal("-STOP");
+        world.wait(1, "status", |it| it["balancer"]["fitness"][1]["holds_address"] == true);
+        assert!(a.child("bird").is_some(), "host a still announces the address");
+        let site = world.json(0, "status --admin https://10.1.0.1:8081");
+        assert_eq!(site["relays"][1]["state"], "alive", "{site}");
+        signal("-CONT");
+    });
+}

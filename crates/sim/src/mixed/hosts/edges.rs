@@ -93,6 +93,7 @@ impl Edges {
         let stands = bgp.map(|bgp| bgp == Bgp::Up);
         edge.beacons.core.handle_input(net.clock(edge.unit), fitness::Input::Bgp(stands));
         match edge.beacons.core.announcement() {
+            Announce::First => Answer::Outbids,
             Announce::Usual => Answer::Ready,
             Announce::Last => Answer::Yields,
             Announce::Nothing => Answer::Unready("no engine serves".into()),

@@ -59,7 +59,7 @@ impl Routers {
             };
         }
         let path = |host: usize| match self.sessions[host] {
-            Session::Up { route, .. } => Some((route == Route::Last, host)),
+            Session::Up { route, .. } => Some((route, host)),
             Session::Down { .. } => None,
         };
         let holder = (0..self.sessions.len()).filter_map(path).min().map(|(_, host)| host);

@@ -603,6 +603,7 @@ fn sites() -> Vec<(&'static str, SiteFrame)> {
         schema: 0,
         refills: None,
         boot: 0,
+        sent_us: 0,
     };
     let greeting = |state, dictionary| on_course(state, dictionary, Course::default());
     let hello = |state| greeting(state, 0);
@@ -621,7 +622,17 @@ fn sites() -> Vec<(&'static str, SiteFrame)> {
         ("hello_dictionary", greeting(SiteState::Serving, 1)),
         ("hello_evacuates", on_course(SiteState::Serving, 1, course)),
         ("hello_refills", refilling),
-        ("batch", SiteMessage::Batch { id, partition, view: VIEW, bytes }),
+        (
+            "batch",
+            SiteMessage::Batch {
+                id,
+                partition,
+                view: VIEW,
+                bytes,
+                sent_us: 0,
+                waited: Duration::ZERO,
+            },
+        ),
         ("batch_stored", SiteMessage::BatchStored { id, partition }),
         ("batch_refused", SiteMessage::BatchRefused { id, partition }),
         ("superseded", SiteMessage::Superseded(vec![Superseded { key, epoch: EPOCH }])),

@@ -150,6 +150,8 @@ async fn nobody_reads_what_crosses() {
         partition: vocab::PartitionId(0),
         view: vocab::ViewNumber(1),
         bytes: bytes::Bytes::from(secret.clone()),
+        sent_us: 0,
+        waited: Duration::ZERO,
     };
     SiteFrame(message.clone()).encode_into(outbox.buffer());
     outbox.flush().unwrap();
