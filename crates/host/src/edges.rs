@@ -151,14 +151,12 @@ impl Edges {
     }
 
     /// Whether an edge wants `site` to leave its calls to the other one. Either edge counts, since
-    /// the starved one is out of date after each pause. A pause does not age the advice.
+    /// the starved one is out of date after each pause. The advice outlasts a brief pause.
     pub(crate) fn is_starved(&self, now: Instant, site: SiteId) -> bool {
-        let is_just_awake = now.since(self.awake_at) < crate::pause::GRACE;
-        let mut verdicts = self.all.iter().filter_map(|seen| seen.verdict.as_ref());
-        verdicts.any(|(said, at)| {
-            let is_fresh = is_just_awake || now.since(*at) <= self.timeout;
-            is_fresh && said.advice.starved_site == Some(site)
-        })
+        let is_just_awake = now.since(self.awake_at) < self.timeout / 3;
+        let span = if is_just_awake { 5 * self.timeout } else { self.timeout };
+        let mut fresh = self.all.iter().filter_map(|seen| seen.said_within(span, now));
+        fresh.any(|said| said.advice.starved_site == Some(site))
     }
 
     /// Whether nobody hears this site of a deployment. `is_alone` says that the other site is

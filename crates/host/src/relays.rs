@@ -395,8 +395,9 @@ impl Relays {
         }
         // The sound goes on, so the call moves only for what a caller would wait for in vain.
         let must_move = !matches!(order.task, Task::Check | Task::Count);
-        // An answer can go only to the relay that has heard its offer.
-        let is_bound = matches!(order.task, Task::Delete | Task::Answer { .. });
+        // An answer can go only to the relay that has heard its offer, and a move may lose a key.
+        let is_bound =
+            matches!(order.task, Task::Delete | Task::Answer { .. } | Task::Digits { .. });
         let is_slow = watched.is_behind_loss && !is_bound;
         must_move && (watched.is_dead() && self.has_usable() || is_slow && self.has_better(order))
     }

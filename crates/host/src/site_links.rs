@@ -44,7 +44,7 @@ pub(crate) struct SiteLinks {
     /// Links that nobody has greeted yet.
     ungreeted: BTreeSet<(SiteId, usize)>,
     from: BTreeMap<u64, From>,
-    /// The links that a silent site leaves open, because each new one would pass for a sign of life.
+    /// The links that a silent site leaves open, as each new one would pass for a sign of life.
     ignored: BTreeSet<u64>,
     /// What each other site last said of itself.
     states: BTreeMap<SiteId, SiteState>,

@@ -30,15 +30,14 @@ fn frames() -> Vec<EdgeFrame> {
     let (name, ours) = (Some("a.example".into()), "us.example:5060".into());
     let missed = Verdict { is_missed: true, sites: None };
     let report = SiteReport {
-        is_stuck: false,
-        is_slow: false,
+        is_slow: true,
         is_whole: true,
-        is_return_paused: false,
         misses_balancer: true,
         heard_by_others: vec![SiteId(1)],
         merged: vec![3, u64::MAX],
         returned: vec![SiteId(2)],
         shedding: crate::Shedding::new(0.25, &["112".into(), "15".into()]),
+        ..SiteReport::default()
     };
     vec![
         EdgeFrame::Stream(StreamFrame::Inbound(to, None, bytes.clone())),

@@ -71,7 +71,7 @@ impl Fitness {
         if self.config.me == first {
             return false;
         }
-        // A silent host may still serve its phones, unless its site answers while its edge does not.
+        // A silent host may still serve its phones, unless only its edge is silent.
         let has_lost_edge = self.is_firmly(Verdict::Survivor)
             && self.own.traffic.reached.contains(&self.config.members[first].site);
         has_lost_edge || self.shortfall(first) >= Some(Shortfall::NoSip)

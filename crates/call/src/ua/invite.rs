@@ -19,12 +19,13 @@ use crate::message::{flow, header_rules, sdp};
 use crate::outgoing::compose::aside;
 use crate::outgoing::trunk::of_caller;
 use crate::outgoing::{self, Launch};
+use crate::state::call::Call;
 use crate::state::client_transaction::{Acked, Cancel, ClientMachine, ClientTransaction, Purpose};
 use crate::state::journal::callers::Invite;
 use crate::state::local::Local;
 use crate::state::reserve_usual;
 use crate::stepper::Stepper;
-use crate::transaction::{Packet, cancel_of};
+use crate::transaction::{Packet, SipTimers, cancel_of};
 
 /// More than a dialog's CSeq grows in its life, gaps of activations included: the BYE of a dialog
 /// that is not known here must not be taken for an old request.
@@ -59,6 +60,23 @@ impl Local {
         }
         effects.send(packet);
         true
+    }
+}
+
+impl Call {
+    /// Whether an INVITE rings a phone for a queue, a group or a transfer, and is overdue.
+    ///
+    /// RFC 3261 §9.1 holds its CANCEL back, which could overtake the INVITE. But a retransmission
+    /// would ring the phone for nothing after an outage, just as the queue calls it again.
+    fn is_unreached_member(&self, index: usize, timers: &SipTimers) -> bool {
+        let Some(invite) = self.local.client_txs.get(index) else { return false };
+        let ClientMachine::Invite(machine) = &invite.machine else { return false };
+        let Some(leg) = self.crossing.leg(invite.leg) else { return false };
+        let rings_phone = !invite.is_in_dialog && leg.trunk.is_empty() && !leg.is_hairpin();
+        let mut callers = self.local.server_txs.iter().filter(|it| it.is_initial);
+        rings_phone
+            && machine.is_overdue(timers)
+            && callers.any(|it| it.peer().is_some_and(|peer| peer.is_hairpin()))
     }
 }
 
@@ -222,30 +240,11 @@ impl Stepper<'_> {
         }
     }
 
-    /// Whether an INVITE rings a phone for a queue, a group or a transfer, and is overdue.
-    ///
-    /// RFC 3261 §9.1 holds its CANCEL back, which could overtake the INVITE. But a retransmission
-    /// would ring the phone for nothing after an outage, just as the queue calls it again.
-    fn is_unreached_member(&self, index: usize) -> bool {
-        let Some(invite) = self.call.local.client_txs.get(index) else { return false };
-        let ClientMachine::Invite(machine) = &invite.machine else { return false };
-        let crossing = &self.call.crossing;
-        !invite.is_in_dialog
-            && machine.is_overdue(&self.env.setting.timers)
-            && crossing.leg(invite.leg).is_some_and(|leg| leg.trunk.is_empty() && !leg.is_hairpin())
-            && self
-                .call
-                .local
-                .server_txs
-                .iter()
-                .any(|it| it.is_initial && it.peer().is_some_and(|peer| peer.is_hairpin()))
-    }
-
     /// Cancels an INVITE of ours, as soon as that is allowed. `cause` is what the other leg sent:
     /// its Reason tells a phone that a colleague answered (RFC 3326).
     pub(crate) fn cancel(&mut self, index: usize, cause: Option<&Request>) {
         let now = self.env.now;
-        let is_unreached_member = self.is_unreached_member(index);
+        let is_unreached_member = self.call.is_unreached_member(index, &self.env.setting.timers);
         let Some(client_tx) = self.call.local.client_txs.get_mut(index) else { return };
         client_tx.fallback = None;
         let ClientMachine::Invite(machine) = &mut client_tx.machine else { return };

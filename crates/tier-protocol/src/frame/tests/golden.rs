@@ -616,23 +616,14 @@ fn sites() -> Vec<(&'static str, SiteFrame)> {
     let sweep = |message| SiteMessage::Sweep { ask, message };
     let (slot, stamp) = (vocab::Slot(5), record().header.stamp);
     let bytes = Bytes::from_static(b"batch");
+    let waited = Duration::ZERO;
     [
         ("hello_returning", hello(SiteState::Returning)),
         ("hello_serving", hello(SiteState::Serving)),
         ("hello_dictionary", greeting(SiteState::Serving, 1)),
         ("hello_evacuates", on_course(SiteState::Serving, 1, course)),
         ("hello_refills", refilling),
-        (
-            "batch",
-            SiteMessage::Batch {
-                id,
-                partition,
-                view: VIEW,
-                bytes,
-                sent_us: 0,
-                waited: Duration::ZERO,
-            },
-        ),
+        ("batch", SiteMessage::Batch { id, partition, view: VIEW, bytes, sent_us: 0, waited }),
         ("batch_stored", SiteMessage::BatchStored { id, partition }),
         ("batch_refused", SiteMessage::BatchRefused { id, partition }),
         ("superseded", SiteMessage::Superseded(vec![Superseded { key, epoch: EPOCH }])),
