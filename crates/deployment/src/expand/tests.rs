@@ -45,7 +45,8 @@ fn ibgp_ranks_by_local_preference_and_each_router_gets_a_session() {
                multihop = 2, prefix_length = 24, lines = ['bfd off;'] }";
     let layout = Layout::of(&settings("address = '198.51.100.77'", bgp)).unwrap();
     let file = bird::file(&layout, layout.host("a").unwrap()).unwrap().unwrap();
-    for part in ["198.51.100.0/24", "local 192.0.2.1 as 7; multihop 2;", "= 94;", "bfd off;"] {
+    assert_eq!(file.matches("198.51.100.0/24").count(), 3, "{file}");
+    for part in ["local 192.0.2.1 as 7; multihop 2;", "= 100;", "= 99;", "= 94;", "bfd off;"] {
         assert_eq!(file.matches(part).count(), 2, "{part} in {file}");
     }
     assert!(!file.contains("prepend"));

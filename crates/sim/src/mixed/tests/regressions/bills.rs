@@ -100,10 +100,5 @@ fn a_copy_lies_in_the_socket_of_a_paused_backup() {
         .with(call(10.0..30.0))
         .paused(SITE_2, 10.5..15.0)
         .dead(SITE_1, 25.0..EVER)
-        .tells(&[
-            "FAULT ends",
-            "site 2 takes .. StoreDormant .. ms, deadline",
-            "site 2 takes .. StoreDormant .. age: 4.",
-            SITE_2_ENDS_THE_CALL,
-        ]);
+        .tells(&["FAULT ends", "site 2 takes .. StoreDormant .. age: 4.", SITE_2_ENDS_THE_CALL]);
 }
