@@ -48,7 +48,7 @@ pub enum Bug {
     RegistrarIgnored,
     /// No REGISTER of a trunk reaches the second server.
     RegisterStays,
-    /// The calls of a dead relay are not nudged.
+    /// The calls of a dead relay are not nudged, and do not find out by a count of packets.
     NoNudge,
     /// A message leaves before the backup site has the state that explains it.
     ReleasedBeforeCrossed,

@@ -190,7 +190,11 @@ impl Desk {
 
     pub(super) fn ask(&mut self, net: &mut Net, question: Box<Question>) {
         if self.errands.iter().all(|(waiting, ..)| waiting.id != question.id) {
-            let order = serde_json::from_slice(&question.body).expect("a call sends an order");
+            let order: Order =
+                serde_json::from_slice(&question.body).expect("a call sends an order");
+            if net.bug == Some(Bug::NoNudge) && order.task == Task::Count {
+                return;
+            }
             let errand = self.health.errand(&order);
             self.carry(net, question, order, errand);
         }
