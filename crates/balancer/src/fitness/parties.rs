@@ -396,12 +396,14 @@ impl Parties {
     }
 
     /// The carriers of the operator that ignore or refuse this standby, and so cannot be compared.
+    /// Silence counts only after the probe that follows a rest, as a route may have been starting.
     pub(super) fn unprobed_carriers(&self) -> Vec<SocketAddr> {
         let is_unprobed = |trunk: &&Trunk| {
             self.is_standby
                 && trunk.owner == Owner::Operator
                 && trunk.path.state != PathState::Cut
                 && !trunk.party.may_be_probed()
+                && (trunk.party.has_refused || trunk.party.misses > MISSES_MAX)
         };
         self.trunks.values().filter(is_unprobed).map(|trunk| trunk.party.address).collect()
     }
@@ -420,5 +422,31 @@ impl Parties {
 
     fn paths_mut(&mut self) -> impl Iterator<Item = &mut PartyPath> {
         self.trunks.values_mut().map(|trunk| &mut trunk.path).chain([&mut self.to_phones])
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_carrier_that_ignores_the_standby_is_named_after_a_second_try_until_it_answers() {
+        let carrier = SocketAddr::from(([198, 51, 100, 2], 5060));
+        let mut parties = Parties { is_standby: true, ..Parties::default() };
+        let mut now = Instant(0);
+        for (seconds, probes, unprobed) in [(300, 3, vec![]), (400, 1, vec![carrier])] {
+            let mut sent = 0;
+            for _ in 0..seconds {
+                now = now + Duration::from_secs(1);
+                parties.learn_trunk(carrier, now, Owner::Operator);
+                for party in parties.judge(now, &Times::default(), Duration::ZERO, true) {
+                    parties.note(now, party, Seen::Ping);
+                    sent += 1;
+                }
+            }
+            assert_eq!((sent, parties.unprobed_carriers()), (probes, unprobed));
+        }
+        parties.note(now, carrier, Seen::ProbeAnswer);
+        assert_eq!(parties.unprobed_carriers(), []);
     }
 }
