@@ -167,7 +167,7 @@ impl Uplinks {
     }
 
     /// Whether frames of several replicas come late, which puts the loss on this host's own link.
-    /// One prompt replica shows that this engine is not merely busy.
+    /// The frames of some replica must be on time, because a busy engine reads all of them late.
     pub(crate) fn is_slow(&self, now: Instant) -> bool {
         let prompt = self.up.values().filter(|it| it.transit.delays.is_prompt(now)).count();
         prompt > 0 && 2 * prompt < self.up.len()

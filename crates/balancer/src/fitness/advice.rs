@@ -244,7 +244,10 @@ impl Fitness {
     /// They stay if phones may depend on that edge, since no re-INVITE would reach those.
     fn leaves_unwatched_relay(&self, edge: usize) -> bool {
         let me = self.config.me;
-        let Some(report) = self.report(edge).filter(|_| edge != me) else { return false };
+        if edge == me {
+            return false;
+        }
+        let Some(report) = self.report(edge) else { return false };
         let held_address = self.config.shares_address
             && !lags(report.traffic.sip_at, Some(report.at), self.times.settled);
         // Only BGP takes phones on UDP to the other edge at once.
