@@ -159,7 +159,12 @@ impl Known {
         arrived: &Arrived,
         name: &Name,
     ) -> Result<Option<&User>, Stop> {
-        let (key, until) = (self.key(name), arrived.since + PATIENCE);
+        let key = self.key(name);
+        // A slow record must leave the directory its time, or the call would show no number.
+        let until = match self.readings.get(key) {
+            Some((read_at, true)) => arrived.since.max(*read_at) + PATIENCE,
+            Some(_) | None => arrived.since + PATIENCE,
+        };
         match self.users.get(key) {
             None if self.nobodies.get(key).is_none() && arrived.now < until => {
                 Err(Stop::Waits(Question::WhoIs(name.clone()), until))
@@ -254,6 +259,17 @@ impl Known {
         }
         let (_, user) = self.users.get(*self.hosts.get(self.host_key(sender.ip()))?)?;
         self.has_phone_at(now, sender).then_some(user.domain.as_str())
+    }
+
+    /// Lets an emergency call wait for its user's record, if that is still being read. Otherwise
+    /// the INVITE could be challenged and its retransmission admitted, which would make two calls.
+    pub(crate) fn await_reading(&self, arrived: &Arrived, name: &Name) -> Result<(), Stop> {
+        let Some((asked_at, false)) = self.readings.get(self.key(name)) else { return Ok(()) };
+        let until = arrived.since.min(*asked_at) + WAIT_MAX;
+        if arrived.now < until {
+            return Err(Stop::Waits(Question::WhereIs(name.clone()), until));
+        }
+        Ok(())
     }
 
     /// How near the sender is to a phone of this user. Another engine or site may have taken the

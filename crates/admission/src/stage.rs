@@ -688,13 +688,14 @@ impl Admission {
         let neighbours = self.known.domain_at(arrived.now, sender);
         let is_in_office = self.known.has_phone_at(arrived.now, sender)
             && neighbours.is_none_or(|its| config.domains.iter().any(|it| it == its));
+        let claimed = pbx.or(named.filter(|it| it.name != "anonymous")).or(at_port);
         // A locked user has no registration, and a phone in the office is not challenged.
-        if let Some(name) = pbx.or(named.filter(|it| it.name != "anonymous")).or(at_port)
-            && (is_in_office && self.known.is_locked(arrived, &name)?
-                || self.known.nearness(arrived, &name, sender, true, stats)? != Nearness::Elsewhere)
+        if let Some(name) = &claimed
+            && (is_in_office && self.known.is_locked(arrived, name)?
+                || self.known.nearness(arrived, name, sender, true, stats)? != Nearness::Elsewhere)
         {
             by_address.identity.user = Some(name.uri().to_string());
-            let number = self.known.last_heard_of(arrived, &name)?.and_then(|it| it.number.clone());
+            let number = self.known.last_heard_of(arrived, name)?.and_then(|it| it.number.clone());
             by_address.asserted = number.map(|number| format!("<{}>, <tel:{number}>", name.uri()));
         }
         let has_credentials = self.login.has_credentials(request);
@@ -727,6 +728,9 @@ impl Admission {
             }
             by_address.quotas.push(quota);
             return Ok(by_address);
+        }
+        if !has_credentials && let Some(name) = &claimed {
+            self.known.await_reading(arrived, name)?;
         }
         stats.emergencies_refused += 1;
         match refusal {

@@ -47,6 +47,8 @@ struct Office {
     /// `None` while the directory is away.
     users: Option<Vec<&'static str>>,
     requests: u32,
+    /// When the record of any user arrives, which says that the phone is at `DESK`.
+    late_record_at: Option<Instant>,
     /// The last request as the stage left it, and the headers of the last refusal.
     passed: Request,
     refusal: Vec<String>,
@@ -60,6 +62,7 @@ impl Office {
             now: Instant(0) + Duration::from_secs(1_000_000),
             users: Some(vec!["alice", "bob", "5550100", "modern", "locked"]),
             requests: 0,
+            late_record_at: None,
             passed: Request::new(sip_message::Method::Ack, "sip:d.test".parse().unwrap()),
             refusal: Vec::new(),
         }
@@ -124,11 +127,27 @@ impl Office {
                 let dial = if name.name == "bob" { vec!["+44".into()] } else { Vec::new() };
                 let (is_known, Name { name, domain }) = (users.contains(&&*name.name), name);
                 let is_locked = name == "locked";
-                let user =
-                    User { name, domain, hashes, dial, numbers, is_locked, ..User::default() };
+                let number = self.late_record_at.map(|_| "+4930777".into());
+                let user = User {
+                    number,
+                    name,
+                    domain,
+                    hashes,
+                    dial,
+                    numbers,
+                    is_locked,
+                    ..User::default()
+                };
                 self.stage.is(self.now, &asked, is_known.then(|| user.into()));
             }
-            (Question::WhereIs(name), Some(_)) => self.stage.is_at(self.now, &name, &[]),
+            (Question::WhereIs(name), Some(_)) => match self.late_record_at {
+                Some(at) if until < at => self.now = until,
+                Some(at) => {
+                    self.now = at;
+                    self.stage.is_at(at, &name, &[DESK.parse().unwrap()]);
+                }
+                None => self.stage.is_at(self.now, &name, &[]),
+            },
             (_, None) => self.now = until,
         }
     }

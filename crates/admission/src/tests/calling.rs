@@ -246,6 +246,17 @@ fn a_number_of_the_country_is_an_emergency_for_all_but_strangers() {
 }
 
 #[test]
+fn an_emergency_call_waits_two_seconds_for_a_slow_record_before_it_is_challenged() {
+    for (seconds, status) in [(1, PASSES), (3, 407)] {
+        let mut office = with_numbers_of_a_country();
+        office.late_record_at = Some(office.now + Duration::from_secs(seconds));
+        let text = office.request("INVITE sip:999@d.test", "bob");
+        assert_eq!(office.send(DESK, &text), status);
+        assert_eq!(office.shows("<sip:bob@d.test>, <tel:+4930777>"), status == PASSES);
+    }
+}
+
+#[test]
 fn a_number_of_the_country_needs_no_directory() {
     let mut office = with_numbers_of_a_country();
     office.register(DESK, "alice", RIGHT);
