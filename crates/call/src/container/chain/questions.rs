@@ -33,6 +33,8 @@ const OPEN_FOR_CALLS_MAX: usize = 256;
 const OPEN_BYTES_MAX: usize = 128 * 1024;
 /// The last names that an application has told are remembered, to refuse a second use.
 const NAMES_KEPT: usize = 32;
+/// A repetition that is so late shows that no engine has served the call meanwhile.
+const UNSERVED_MIN: Duration = Duration::from_millis(500);
 
 /// The pause before a question of this age is sent again: short while a server may be restarting,
 /// and longer than a call takes to settle, so that an open question keeps no call from crossing.
@@ -222,6 +224,12 @@ impl Applications {
 impl Chain<'_, '_> {
     pub(super) fn fire_questions(&mut self) {
         let now = self.step.env.now;
+        // A call that has waited for a lost engine could not ask, which is no fault of the service.
+        for open in &mut self.all.questions {
+            if open.until <= now && now.since(open.again_at) >= UNSERVED_MIN {
+                open.until = now + open.until.since(open.again_at);
+            }
+        }
         let over: Vec<Open> = self.all.questions.extract_if(.., |open| open.until <= now).collect();
         for open in over {
             self.close(open, Err(Unanswered::Silent));

@@ -37,6 +37,20 @@ fn a_question_is_repeated_under_one_id_and_its_reply_counts_once() {
 }
 
 #[test]
+fn the_time_in_which_no_engine_has_served_a_call_does_not_count_against_a_service() {
+    let ask =
+        json!({ "type": "ask", "name": "q", "service": "billing", "body": 1, "within_ms": 2000 });
+    let mut stage = Stage::called(&["a"]);
+    stage.hears("a", "begin", &[ask]);
+    stage.world.now = stage.world.now + secs(3);
+    stage.after(1);
+    assert_eq!(stage.step("a"), None);
+    assert!(ids_at_the_service(&stage).len() > 1);
+    stage.after(1);
+    assert_eq!(stage.step("a").expect("it hears").1["event"]["error"]["type"], "silent");
+}
+
+#[test]
 fn two_sites_that_see_one_end_tell_it_under_one_id() {
     let mut ids = BTreeSet::new();
     for is_taken_over in [false, true] {
