@@ -125,6 +125,7 @@ impl Fitness {
     /// do not if the link between the two loses packets as well.
     pub(super) fn is_relieved_of_loss(&self, edge: usize) -> bool {
         self.lines[edge].state == State::Lossy
+            && self.lines[peer_of(edge)].state != State::Down
             && self.can_be_relieved(edge)
             && self.link_loss_percent() <= CLEAN_PERCENT
     }
@@ -153,7 +154,7 @@ impl Fitness {
         self.own.parts.leads = match self.heard(peer_of(me)) {
             Some(peer) => self.leads_beside(peer),
             None if self.is_within(Some(self.awake_at), self.times.silent) => led,
-            None => self.has_outlived_peer(),
+            None => self.has_outlived_peer() || self.may_offer_route(),
         };
         let is_cut_off = self.others().all(|other| self.heard(other).is_none());
         let has_failed = self.yields().is_some() || is_cut_off && !self.own.parts.leads;
@@ -162,6 +163,14 @@ impl Fitness {
             self.unfit_at = Some(self.own.at);
         }
         self.own.parts.is_steady = !self.is_within(self.unfit_at, self.config.probation);
+    }
+
+    /// Whether the second edge announces its usual route although only parties have answered it.
+    /// That takes the address from no first edge that still leads, because routers prefer that one.
+    fn may_offer_route(&self) -> bool {
+        self.config.me == EDGES[1]
+            && self.own.parts.bgp == Some(true)
+            && self.is_firmly(Verdict::Survivor)
     }
 
     /// Notices a closed SIP port, or a route that ends elsewhere: the witness's beacons arrive, but
