@@ -6,12 +6,15 @@ use std::time::Duration;
 use vocab::Instant;
 
 use super::beacon::{Hearing, Reception, Report, Stamp};
+use super::line::LOSSY_PERCENT;
 use super::{Member, Path};
 
 /// A gap on a path that was clean is an outage, and counts as no more than so many lost beacons.
 const FIRST_GAP_MAX: u64 = 5;
 /// A gap that follows other losses within this many beacons counts for up to half as many.
 const RELAPSE_WITHIN: u32 = 20;
+/// So many separate gaps among the last 32 beacons are a heavy loss, which needs no longer proof.
+const HEAVY_GAPS_MIN: u32 = 5;
 /// The clocks of two hosts drift apart by less than this share of the time.
 const DRIFT_DIVISOR: u32 = 1_000;
 
@@ -126,6 +129,12 @@ impl Arrivals {
     }
 
     pub(super) fn reception(&self) -> Reception {
-        Reception { at: self.at, loss_percent: (self.lost.count_ones() * 100 / u128::BITS) as u8 }
+        let mut percent = self.lost.count_ones() * 100 / u128::BITS;
+        let recent = self.lost as u32;
+        let gap_ends = recent & !(recent << 1);
+        if gap_ends.count_ones() >= HEAVY_GAPS_MIN {
+            percent = percent.max(LOSSY_PERCENT.into());
+        }
+        Reception { at: self.at, loss_percent: percent as u8 }
     }
 }

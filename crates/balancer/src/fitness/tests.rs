@@ -311,9 +311,9 @@ fn without_a_witness_the_router_or_a_phone_decides() {
 #[test]
 fn calls_leave_a_line_that_loses_packets() {
     let mut hosts = Hosts { lossy: vec![B], ..Hosts::well() };
-    hosts.pass(7_000);
+    hosts.pass(3_500);
     assert_eq!(hosts.relays(A), [RelayProof::Carries, RelayProof::Fails]);
-    hosts.pass(7_000);
+    hosts.pass(10_500);
     let table = hosts.cores[A].table();
     assert_eq!(table[A].line_loss_percent, 0);
     assert!((19..=20).contains(&table[B].line_loss_percent), "{table:?}");
