@@ -25,7 +25,7 @@ use balancer::fitness::{RelayChoice, RelayProof};
 use call::media::order::{Done, Order, Task};
 pub use room::Usage;
 pub use tier_protocol::RelayLoad;
-use vocab::{Instant, Label, LabelKind};
+use vocab::{Instant, Label, LabelKind, SiteId};
 
 /// The target of the log lines, which operators' filters name.
 const LOG: &str = "node::media::relay";
@@ -63,6 +63,8 @@ pub struct RelayHost {
     pub site: u16,
     /// The host has no edge, so its relay gets calls only once the edges have vouched for it.
     pub is_further: bool,
+    /// The host has an edge and runs this engine.
+    pub is_own: bool,
     /// rtpengine's `max-sessions`.
     pub calls_max: Option<u64>,
 }
@@ -163,7 +165,7 @@ struct Watched {
     /// The edges have said at some time that it carries sound.
     was_proven: bool,
     usage: Option<Usage>,
-    /// The relay stands at the other site, and the link to that loses packets.
+    /// The link to the relay loses packets.
     is_behind_loss: bool,
     /// When its tap counts as lost, while the edge is silent in whose process the tap runs.
     tap_lost_at: Option<Instant>,
@@ -294,6 +296,9 @@ impl Relays {
 
     /// Takes the advice of the edges. Gives the labels of the calls that have to move.
     pub fn advise(&mut self, now: Instant, advice: &Advice) -> Vec<Label> {
+        // Another host of a lossy edge's site reaches the far relay better than that edge's relay.
+        let is_at_edge = self.all.iter().any(|it| it.relay.host.is_some_and(|host| host.is_own));
+        let is_loss_near = !is_at_edge && advice.lossy_edge == Some(SiteId(self.here));
         for watched in &mut self.all {
             let said = advice.on_relay(&watched.relay.name);
             let unadvised =
@@ -307,8 +312,12 @@ impl Relays {
             } else {
                 watched.tap_lost_at = None;
             }
-            let is_far = watched.relay.host.is_some_and(|host| host.site != self.here);
-            watched.is_behind_loss = is_far && advice.is_link_lossy;
+            let passes_loss = match watched.relay.host {
+                Some(host) if is_loss_near => host.site == self.here && !host.is_further,
+                Some(host) => host.site != self.here,
+                None => false,
+            };
+            watched.is_behind_loss = passes_loss && advice.is_link_lossy;
             if watched.is_behind_loss {
                 watched.choice = RelayChoice::Last;
             }

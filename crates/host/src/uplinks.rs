@@ -166,11 +166,19 @@ impl Uplinks {
         self.gap.note(now, worst.unwrap_or(Reach::All), Duration::ZERO)
     }
 
-    /// Whether frames of several replicas come late, which puts the loss on this host's own link.
+    /// Whether the frames of most members come late, so that another engine reaches them better.
     /// The frames of some replica must be on time, because a busy engine reads all of them late.
     pub(crate) fn is_slow(&self, now: Instant) -> bool {
-        let prompt = self.up.values().filter(|it| it.transit.delays.is_prompt(now)).count();
-        prompt > 0 && 2 * prompt < self.up.len()
+        let mut late = 0;
+        let mut prompt = 0;
+        for member in self.views.values().flat_map(|view| &view.members) {
+            match self.by_replica.get(member).and_then(|link| self.up.get(link)) {
+                Some(uplink) if uplink.transit.delays.is_prompt(now) => prompt += 1,
+                Some(_) => late += 1,
+                None => {}
+            }
+        }
+        late > prompt && self.up.values().any(|uplink| uplink.transit.delays.is_prompt(now))
     }
 
     pub(crate) fn note_pause(&mut self, pause: Duration) {

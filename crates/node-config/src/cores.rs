@@ -105,6 +105,11 @@ pub fn replica(config: &Config, start: u64, among: Option<ReplicaId>) -> replica
             Sender::Primary => replica::Sender::Primary,
             Sender::Youngest => replica::Sender::Youngest,
         },
+        placement: match &config.member {
+            Some(member) if member.edge_here.is_some() => replica::Placement::BesideEdge,
+            Some(_) => replica::Placement::Elsewhere,
+            None => replica::Placement::Unknown,
+        },
     });
     let shipped = match among.zip(shared) {
         Some((id, shared)) => site(config).shared_tier(id, partition(config), shared).replica,
@@ -592,10 +597,12 @@ pub fn may_choose(config: &Config) -> bool {
 /// The relays of an engine.
 pub fn relays(config: &Config) -> Vec<host::relays::Relay> {
     let host_of = |name: &str| {
-        let host = config.member.as_ref()?.relays.get(name)?;
+        let member = config.member.as_ref()?;
+        let host = member.relays.get(name)?;
         Some(host::relays::RelayHost {
             site: host.site,
             is_further: host.is_further,
+            is_own: member.edge_here.is_some() && host.site == member.site && !host.is_further,
             calls_max: host.calls_max,
         })
     };

@@ -60,6 +60,20 @@ pub struct Shared {
     pub join_after: Duration,
     /// Who builds the batches of its partition, as long as it leads it.
     pub sender: Sender,
+    /// The host that the replica runs on.
+    pub placement: Placement,
+}
+
+/// Where a replica runs. Of the last two members with a lossy link between them, this decides
+/// which one stays.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Placement {
+    /// The site is hand-made and may have no backup site, so both members stay.
+    Unknown,
+    /// The replica shares a host of a deployment with the edge, so its calls need no link.
+    BesideEdge,
+    /// The replica runs on another host of a deployment.
+    Elsewhere,
 }
 
 /// Which member of a view builds and sends the batches for other sites.

@@ -34,6 +34,8 @@ pub(crate) struct Context {
     pub(crate) heard_at: BTreeMap<(SiteId, EngineId), Instant>,
     /// Until then no call is handed by time alone.
     pub(crate) held_until: Instant,
+    /// The number of engines whose pings arrive on time.
+    pub(crate) timely_engines: usize,
     pub(crate) throttle: Throttle,
     pub(crate) counts: Counts,
     pub(crate) unsaved: Unsaved,
@@ -51,6 +53,7 @@ impl Context {
             routed_at: BTreeMap::new(),
             heard_at: BTreeMap::new(),
             held_until: Instant(0),
+            timely_engines: 0,
             throttle: Throttle::default(),
             counts: Counts::default(),
             unsaved: Unsaved::default(),

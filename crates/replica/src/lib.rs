@@ -54,7 +54,7 @@ mod view;
 use tier_protocol::{Command, PartitionView, PeerMessage, Progress, Record, SetAside, SiteMap};
 use vocab::{CallKey, Instant, ReplicaId};
 
-pub use config::{Config, Limits, Pace, Saves, Sender, Shared, Spill, SpillAfter};
+pub use config::{Config, Limits, Pace, Placement, Saves, Sender, Shared, Spill, SpillAfter};
 pub use database::{DatabaseAsk, DatabaseMessage, FoundRow, Refused, SpillRow};
 pub use disk::{DiskAsk, DiskMessage, Saved};
 pub use input_output::{
@@ -167,7 +167,7 @@ impl Replica {
                 self.view.forget_deferred(engine);
                 self.partition.engine_down(engine, since);
             }
-            Input::Overdue(engines) => return self.partition.pass_over(engines),
+            Input::Overdue(engines) => self.partition.pass_over(engines),
             Input::Routed { engine, homes } => self.partition.cx_mut().note_routed(engine, &homes),
             Input::Heard { engine, homes } => self.partition.cx_mut().note_heard(engine, &homes),
             Input::Hold { until } => self.partition.cx_mut().hold(until),

@@ -78,10 +78,6 @@ impl Partition {
         &self.calls
     }
 
-    pub(crate) fn pass_over(&mut self, engines: Vec<EngineId>) {
-        self.calls.pass_over(engines);
-    }
-
     pub(crate) fn inspect(&self) -> Inspector<'_> {
         Inspector(self)
     }

@@ -158,6 +158,7 @@ impl World {
             partitions: sizes.partitions,
             replicas: sizes.replicas,
             join_after: Duration::from_millis(500),
+            placement: replica::Placement::Unknown,
             sender: replica::Sender::Primary,
         };
         let mut tier = site.shared_tier(replica, place.partition, shared);

@@ -6,7 +6,7 @@ use std::time::Duration;
 use vocab::SiteId;
 use wire::{choice, message};
 
-use super::line::{LOSSY_PERCENT, State};
+use super::line::{CLEAN_PERCENT, LOSSY_PERCENT, State};
 use super::{EDGES, Fitness, Path, Times, Verdict, lags, peer_of};
 
 /// The advice names so many trunks that a host is cut from, so that a ping fits one packet.
@@ -35,6 +35,8 @@ message! {
         pub starved_site: Option<SiteId> = 8,
         /// The edge knows of each takeover: it has heard its peer for a while, or that one starves.
         pub is_together: bool = 9,
+        /// The site whose edge loses packets to all hosts, while the other edge does not.
+        pub lossy_edge: Option<SiteId> = 10,
     }
 }
 
@@ -149,7 +151,19 @@ impl Fitness {
             starved_site: self.starved_site(),
             valid_for: self.times.down,
             is_link_lossy: self.link_loss_percent() >= LOSSY_PERCENT,
+            lossy_edge: self.lossy_edge(),
         }
+    }
+
+    fn lossy_edge(&self) -> Option<SiteId> {
+        for edge in EDGES {
+            let own_loss = self.loss_percent(edge, Path::Private)?;
+            let peer_loss = self.loss_percent(peer_of(edge), Path::Private)?;
+            if own_loss > CLEAN_PERCENT && peer_loss <= CLEAN_PERCENT {
+                return Some(self.config.members[edge].site);
+            }
+        }
+        None
     }
 
     /// Site 1, while its host lacks CPU time and site 2 can serve. A starved site 2 goes on taking

@@ -241,7 +241,8 @@ fn calls_are_spread_by_room_and_pass_a_crowded_relay() {
 #[test]
 fn a_further_relay_gets_no_call_and_is_no_room_before_its_line_is_proven() {
     let mut relays = relays(&[1]);
-    relays.all[0].relay.host = Some(RelayHost { site: 2, is_further: true, calls_max: Some(7) });
+    relays.all[0].relay.host =
+        Some(RelayHost { site: 2, is_further: true, is_own: false, calls_max: Some(7) });
     relays.note(NOW, 0, Found::Alive);
     relays.note_usage(0, usage(0, 1));
     assert_eq!(relays.errand(&order("")).relay(), None);

@@ -22,6 +22,8 @@ const OVERDUE_AFTER: Duration = Duration::from_millis(500);
 pub(super) struct Accepted {
     /// Who dialled, once it has said Hello.
     dialler: Option<Dialler>,
+    /// The name of that process. In a deployment it is the name of its host.
+    name: String,
     pinged_at: Instant,
     pub(super) transit: Transit,
 }
@@ -43,8 +45,13 @@ impl Tier {
     ) {
         match event {
             LinkEvent::Up { .. } => {
-                let transit = Transit::default();
-                self.accepted.insert(link, Accepted { dialler: None, pinged_at: now, transit });
+                let accepted = Accepted {
+                    dialler: None,
+                    name: String::new(),
+                    pinged_at: now,
+                    transit: Transit::default(),
+                };
+                self.accepted.insert(link, accepted);
             }
             LinkEvent::Frame(frame) => self.take_frame(now, link, frame, pending),
             LinkEvent::Down => self.lose(now, link, pending),
@@ -58,6 +65,7 @@ impl Tier {
         match (accepted.dialler, frame) {
             (Some(_), TierFrame::Ping { .. }) => {
                 accepted.pinged_at = now;
+                self.close_engines_of_lost_hosts(now, pending);
                 pending.for_replica(replica::Input::Overdue(self.overdue_engines(now)));
                 pending.say(Output::Tier(LinkId::Engine(link), TierFrame::Pong { sent_us: 0 }))
             }
@@ -73,9 +81,11 @@ impl Tier {
                     );
                 }
                 accepted.dialler = Some(Dialler::Replica(replica));
+                accepted.name = name;
                 pending.say(Output::Tier(LinkId::Engine(link), self.hello()));
             }
             (Some(Dialler::Replica(replica)), TierFrame::Peer(message)) => {
+                accepted.pinged_at = now;
                 let news = PeerNews::Message(message);
                 pending.for_replica(replica::Input::Peer { replica, news });
             }
@@ -89,6 +99,7 @@ impl Tier {
                 if version == PROTOCOL_VERSION =>
             {
                 accepted.dialler = Some(Dialler::Engine(role));
+                accepted.name.clone_from(&name);
                 self.admit_engine(now, link, (role, dictionary, schema), &name, pending);
             }
             (Some(Dialler::Engine(engine)), TierFrame::Command { command, .. }) => {
@@ -132,6 +143,35 @@ impl Tier {
         };
         let overdue = self.engine_links.iter().filter(|(_, link)| is_overdue(**link));
         overdue.map(|(engine, _)| *engine).collect()
+    }
+
+    /// Gives up each engine that has fallen silent together with the replica of its host, once the
+    /// site has removed that replica. Its calls would otherwise stay locked for a whole lease.
+    fn close_engines_of_lost_hosts(&mut self, now: Instant, pending: &mut Pending) {
+        let mut lost_hosts = Vec::new();
+        let mut silent_engines = Vec::new();
+        for (link, accepted) in &self.accepted {
+            if now.since(accepted.pinged_at) <= 2 * OVERDUE_AFTER {
+                continue;
+            }
+            let views = &self.replica.map().partitions;
+            match accepted.dialler {
+                Some(Dialler::Replica(id)) if !views.iter().any(|view| view.names(id)) => {
+                    lost_hosts.push(accepted.name.clone());
+                }
+                Some(Dialler::Engine(id)) => {
+                    silent_engines.push((*link, id, accepted.name.clone()));
+                }
+                Some(Dialler::Replica(_)) | None => {}
+            }
+        }
+        for (link, engine, host) in silent_engines {
+            if lost_hosts.contains(&host) {
+                // No call can have silenced a whole host, so none comes under suspicion.
+                pending.for_replica(replica::Input::EngineSilent { engine, since: Instant(0) });
+                self.close(now, link, pending);
+            }
+        }
     }
 
     fn admit_engine(

@@ -173,6 +173,21 @@ impl Partition {
         }
     }
 
+    /// Takes the engines that have missed a ping. Their nudged calls go to another engine at once,
+    /// because a call whose relay has died would be silent for the rest of the lease.
+    pub(crate) fn pass_over(&mut self, engines: Vec<EngineId>) {
+        self.cx.timely_engines = self.calls.engines_len().saturating_sub(engines.len());
+        if !engines.is_empty() && self.cx.timely_engines > 0 && self.cx.leads() {
+            for key in self.calls.locked() {
+                let Some(lock) = self.calls.get(key).and_then(Call::lock) else { continue };
+                if lock.cause == Cause::Nudged && !lock.has_put && engines.contains(&lock.engine) {
+                    self.end_lock(key, Ending::Unreached);
+                }
+            }
+        }
+        self.calls.pass_over(engines);
+    }
+
     /// An engine's link broke: its locks end, its turns are forgotten.
     pub(crate) fn engine_down(&mut self, engine: EngineId, silent_since: Instant) {
         if !self.calls.engine_down(engine) {

@@ -66,6 +66,7 @@ impl Site {
             partitions: 1,
             replicas: 3,
             join_after: Duration::ZERO,
+            placement: crate::Placement::Unknown,
             sender: self.sender.unwrap_or_default(),
         };
         let config = Config {

@@ -23,6 +23,7 @@ pub(super) fn seated(name: &str, replica: ReplicaId) -> Config {
         partitions: 1,
         replicas: 2,
         join_after: Duration::ZERO,
+        placement: crate::Placement::Unknown,
         sender: crate::Sender::Primary,
     };
     let config = config_of(replica, crate::outside(PartitionId(0)));

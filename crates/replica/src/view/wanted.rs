@@ -5,7 +5,7 @@ use std::time::Duration;
 use tier_protocol::PartitionView;
 use vocab::{Instant, ReplicaId};
 
-use crate::config::Saves;
+use crate::config::{Placement, Saves};
 use crate::context::Context;
 use crate::planted::Planted;
 use crate::view::View;
@@ -60,7 +60,8 @@ impl View {
             return Some(Change::Sit);
         }
         // Behind a lossy link, this replica would slow down members that can do without it.
-        if view.members.len() >= 2 && !view.members.iter().any(|it| self.is_prompt(now, *it)) {
+        let is_spare = view.members.len() >= 2 || shared.placement != Placement::Unknown;
+        if is_spare && !view.members.iter().any(|it| self.is_prompt(now, *it)) {
             return None;
         }
         // A member that does not hear this replica would have it removed again.
@@ -76,11 +77,20 @@ impl View {
         view.is_some_and(|view| view.members.iter().all(is_heard))
     }
 
-    /// A replica for which each put has to wait. A prompt member proves that the fault is not this
-    /// replica's own, and keeps the second copy.
-    fn slow_one(&self, now: Instant, view: &PartitionView) -> Option<ReplicaId> {
+    /// A replica for which each put has to wait, if this one is the better of the two to keep.
+    fn slow_one(&self, cx: &Context, now: Instant, view: &PartitionView) -> Option<ReplicaId> {
         let slow = view.everybody().find(|other| self.is_slow(now, *other))?;
-        view.members.iter().any(|member| self.is_prompt(now, *member)).then_some(slow)
+        // A prompt member proves that the fault is not this replica's own, and keeps a second copy.
+        if view.members.iter().any(|member| self.is_prompt(now, *member)) {
+            return Some(slow);
+        }
+        let may_stay_alone = match cx.config.shared.as_ref()?.placement {
+            Placement::Unknown => false,
+            Placement::BesideEdge => true,
+            // Each host has one engine, so a second timely one proves this host's link.
+            Placement::Elsewhere => cx.timely_engines >= 2,
+        };
+        (may_stay_alone && view.members.len() <= 2).then_some(slow)
     }
 
     fn wanted_by_member(&self, cx: &Context, now: Instant, view: &PartitionView) -> Option<Change> {
@@ -93,7 +103,7 @@ impl View {
         let remove = others
             .filter(|other| dead(*other).is_some_and(|since| since + patience <= now))
             .find(|other| view.members != [*other]);
-        if let Some(replica) = remove.or_else(|| self.slow_one(now, view)) {
+        if let Some(replica) = remove.or_else(|| self.slow_one(cx, now, view)) {
             return Some(Change::Remove(replica));
         }
         if let Some(replica) = self.silent_seat(cx, now, view, patience) {
