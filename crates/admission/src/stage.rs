@@ -710,10 +710,8 @@ impl Admission {
             Some(Err(refusal)) => Some(refusal),
             None => None,
         };
-        if by_address.identity.user.is_some()
-            || config.peers.at(arrived.source).is_some()
-            || is_in_office
-        {
+        let is_of_peer = config.peers.at(arrived.source).is_some();
+        if by_address.identity.user.is_some() || is_of_peer || is_in_office {
             return Ok(by_address);
         }
         let admits_strangers = config.emergency.iter().any(|listed| listed == number);
