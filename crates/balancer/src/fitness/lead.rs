@@ -166,7 +166,7 @@ impl Fitness {
     }
 
     /// Whether the second edge announces its usual route although only parties have answered it.
-    /// That takes the address from no first edge that still leads, because routers prefer that one.
+    /// Routers prefer the first edge, so the address moves only if that edge has yielded.
     fn may_offer_route(&self) -> bool {
         self.config.me == EDGES[1]
             && self.own.parts.bgp == Some(true)
