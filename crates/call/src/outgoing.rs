@@ -19,6 +19,7 @@ mod caller_id;
 pub(crate) mod compose;
 pub(crate) mod fitting;
 pub(crate) mod hairpin;
+pub(crate) mod new_leg;
 mod office_cdr;
 mod party;
 mod pbx;
@@ -46,10 +47,13 @@ use crate::io::outbox::{Negotiation, SdpRole};
 use crate::message::kind::MessageKind;
 use crate::message::routing::Outgoing;
 use crate::message::{header_rules, sdp};
+use crate::setting::Setting;
+use crate::state::call::Call;
 use crate::state::client_transaction::Purpose;
 use crate::state::trunk::Login;
-use crate::stepper::{Routed, Stepper};
+use crate::stepper::Stepper;
 use crate::transaction::Packet;
+use new_leg::{NewLeg, Routed};
 use prack::finish_ack;
 use spending::Spending;
 use trunk::sign_ack;
@@ -85,9 +89,9 @@ pub(crate) struct Launch {
 }
 
 /// Takes a request that is about to begin a transaction through the stages.
-pub(crate) fn request(step: &mut Stepper<'_>, launch: &mut Launch) -> Staged {
+pub(crate) fn request(step: &mut Stepper<'_>, launch: &mut Launch, new: NewLeg) -> Staged {
     let Launch { ref mut outgoing, leg, purpose, is_in_dialog, .. } = *launch;
-    let routed = if is_in_dialog { None } else { step.routed.take() };
+    let NewLeg { cause, routed, dials_as, masks_caller, aimed_at } = new;
     if routed.is_some() {
         route::note(&mut step.call.crossing, leg, step.env.setting);
     }
@@ -97,12 +101,12 @@ pub(crate) fn request(step: &mut Stepper<'_>, launch: &mut Launch) -> Staged {
         return Staged { withheld: Some(Withheld::ByPolicy), ..Staged::default() };
     }
     let is_first = !is_in_dialog && outgoing.request.method != Method::Cancel;
-    edit(step, leg, outgoing, is_in_dialog);
+    edit(step.call, leg, outgoing, is_in_dialog, step.env.setting);
     let meter =
         if is_first && outgoing.request.method == Method::Invite { step.meter } else { None };
-    step.call.crossing.charge_office(step.cause.as_deref(), step.env.setting);
+    step.call.crossing.charge_office(cause.as_deref(), step.env.setting);
     if meter.is_some()
-        && let Some(cause) = step.cause.take()
+        && let Some(cause) = cause
         && let Some(callee) = step.call.crossing.leg_mut(leg)
     {
         callee.paid = Some(Box::new(Paid::of(*cause, step.env.setting)));
@@ -111,7 +115,7 @@ pub(crate) fn request(step: &mut Stepper<'_>, launch: &mut Launch) -> Staged {
         callee.begin_walk(choice, chosen, outgoing, step.dead_trunks, &step.env);
     }
     if is_first {
-        privacy::in_first_request(step.call, leg, outgoing, step.masks_caller, step.env.setting);
+        privacy::in_first_request(step.call, leg, outgoing, masks_caller, step.env.setting);
     }
     if let Some(choice) = &trunks
         && let Some(question) = route_service::question(step.call, leg, choice, &step.env)
@@ -121,7 +125,7 @@ pub(crate) fn request(step: &mut Stepper<'_>, launch: &mut Launch) -> Staged {
     }
     let is_new = !is_in_dialog && step.call.crossing.leg(leg).is_some_and(|it| it.trunk.is_empty());
     let crossing = &mut step.call.crossing;
-    let aimed_at = step.aimed_at.as_ref();
+    let aimed_at = aimed_at.as_ref();
     let login = trunk::prepare(crossing, leg, outgoing, is_in_dialog, aimed_at, step.env.setting);
     fitting::hide_refer(&step.call.crossing, leg, &mut outgoing.request.headers, step.env.setting);
     if let Some(leg) = step.call.crossing.leg_mut(leg) {
@@ -132,7 +136,7 @@ pub(crate) fn request(step: &mut Stepper<'_>, launch: &mut Launch) -> Staged {
     }
     if !is_in_dialog {
         pbx::name_dialled_number(step.call, leg, outgoing, step.env.setting);
-        hairpin::prepare(&mut step.call.crossing, leg, &mut step.dials_as, outgoing);
+        hairpin::prepare(&mut step.call.crossing, leg, dials_as, outgoing);
         hairpin::name_conversation(step.call, outgoing, step.env.setting);
         if step.is_of_former_customer {
             hairpin::disown(outgoing);
@@ -153,13 +157,13 @@ pub(crate) fn request(step: &mut Stepper<'_>, launch: &mut Launch) -> Staged {
 }
 
 /// Keeps a withheld caller hidden in later requests, and adds the headers of applications.
-fn edit(step: &Stepper<'_>, leg: u16, outgoing: &mut Outgoing, is_in_dialog: bool) {
-    let Some(leg) = step.call.crossing.leg(leg) else { return };
-    if outgoing.request.method == Method::Refer && step.call.crossing.journal.follows(leg.id) {
-        step.call.continue_in_refer(&mut outgoing.request.headers, &step.env.setting.secret);
+fn edit(call: &Call, leg: u16, outgoing: &mut Outgoing, is_in_dialog: bool, setting: &Setting) {
+    let Some(leg) = call.crossing.leg(leg) else { return };
+    if outgoing.request.method == Method::Refer && call.crossing.journal.follows(leg.id) {
+        call.continue_in_refer(&mut outgoing.request.headers, &setting.secret);
     }
     if is_in_dialog || outgoing.request.method == Method::Cancel {
-        privacy::in_later_request(step.call, leg, outgoing, step.env.setting);
+        privacy::in_later_request(call, leg, outgoing, setting);
     }
     // A first request that goes to its trunk once more has the edits, and the trunk's on top.
     if is_in_dialog || leg.trunk.is_empty() {

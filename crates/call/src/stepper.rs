@@ -8,10 +8,8 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use bytes::Bytes;
-use interface::identity::Identity;
 use servlet::EndReason;
-use servlet::container::TrunkChoice;
-use sip_message::{Request, StatusCode, Uri};
+use sip_message::StatusCode;
 use vocab::{Instant, Peer};
 
 use crate::io::cdr::Cdr;
@@ -33,19 +31,11 @@ pub(crate) struct Stepper<'a> {
     pub(crate) is_of_former_customer: bool,
     /// How the phone that has that dialog is reached.
     pub(crate) aimed_at: Option<Destination>,
-    /// The next INVITE shows a `caller_id` in place of its caller.
-    pub(crate) masks_caller: bool,
-    /// Who the next INVITE through the hairpin is admitted as.
-    pub(crate) dials_as: Option<Box<Identity>>,
-    /// What the leg that is about to begin is dialled for.
-    pub(crate) cause: Option<Box<Cause>>,
     /// What the engine knows of payers and their calls.
     pub(crate) meter: Option<&'a dyn Meter>,
     /// The Contact of the 3xx that is this step's input.
     pub(crate) redirection: Option<Bytes>,
     pub(crate) effects: Outbox,
-    /// A servlet has just named the next hop of the leg that is about to begin.
-    pub(crate) routed: Option<Routed>,
     /// The media stage follows the SIP work of this step.
     pub(crate) has_media: bool,
     /// The step sends a request to a trunk once more, with credentials.
@@ -71,30 +61,6 @@ pub(crate) struct Stepper<'a> {
     pub(crate) dead_trunks: &'a BTreeSet<String>,
     /// What the applications of the chain have yet to hear.
     pub(crate) news: VecDeque<News>,
-}
-
-/// For whom a leg is dialled, and which number, before a route has rewritten that.
-#[derive(Debug)]
-pub(crate) struct Cause {
-    pub(crate) identity: Identity,
-    pub(crate) target: Uri,
-}
-
-impl Cause {
-    /// The cause of a leg for a request which has come to a servlet; `None` without admission.
-    pub(crate) fn of(request: &Request) -> Option<Box<Self>> {
-        let identity = Identity::of(&request.headers)?;
-        Some(Box::new(Self { identity, target: request.uri.clone() }))
-    }
-}
-
-/// A servlet's choice of a next hop.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Routed {
-    /// The place of the route among those of the B2BUA.
-    pub(crate) route: Option<usize>,
-    /// The trunks of that route, if there is a choice.
-    pub(crate) trunks: Option<Box<TrunkChoice>>,
 }
 
 /// A session that ended.
@@ -128,13 +94,9 @@ pub(crate) fn stepper<'a>(call: &'a mut Call, now: Instant, setting: &'a Setting
         call,
         is_aimed: false,
         aimed_at: None,
-        masks_caller: false,
-        dials_as: None,
-        cause: None,
         meter: None,
         redirection: None,
         effects: Outbox::default(),
-        routed: None,
         has_media: false,
         answers_challenge: false,
         heard: None,

@@ -11,6 +11,7 @@ use sip_message::{HeaderName, Method, Request, StatusCode};
 
 use crate::message::header_rules::Edit;
 use crate::message::routing::TargetRoute;
+use crate::outgoing::new_leg::NewLeg;
 use crate::roles::proxy::{self, Forwarding};
 use crate::setting::{self, FIRST_NAMED, SCHEMA_CHAIN, number_of};
 use crate::state::server_transaction::ServerTransaction;
@@ -29,7 +30,7 @@ pub(crate) fn serves(
         return false;
     }
     if request.method == Method::Register {
-        step.decide(server_tx, request, Decision::Respond(noted(request)));
+        step.decide(server_tx, request, Decision::Respond(noted(request)), NewLeg::default());
         return true;
     }
     let back = step.known().next_route(server_tx, request);
@@ -39,6 +40,7 @@ pub(crate) fn serves(
             server_tx,
             request,
             Decision::BackToBack(OutboundLeg::new(request.uri.clone())),
+            NewLeg { aimed_at: step.aimed_at.clone(), ..NewLeg::default() },
         );
         return true;
     }

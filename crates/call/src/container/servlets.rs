@@ -9,14 +9,16 @@ use sip_message::{Method, Request, StatusCode};
 use super::{identity, ims};
 use crate::io::outside::{Notice, NoticeKind};
 use crate::message::answer::Answer;
+use crate::message::destination::Destination;
 use crate::message::fields::kept_request;
+use crate::outgoing::new_leg::{Cause, NewLeg, Routed};
 use crate::query::named_dialog::is_for_a_dialog;
 use crate::records::bindings;
 use crate::setting::{self, Env, FIRST_NAMED, Setting};
 use crate::state::local::Local;
 use crate::state::news::{Decided, News};
 use crate::state::servlet::ApplicationState;
-use crate::stepper::{Cause, Ended, Routed, Stepper};
+use crate::stepper::{Ended, Stepper};
 use crate::ua::cdr;
 
 /// A timer of a servlet that this engine lacks is put off by this, for an engine that has it.
@@ -111,7 +113,7 @@ impl Stepper<'_> {
         server_tx.deferred_until = None;
         let (id, request) = (server_tx.id, server_tx.request.as_ref().and_then(kept_request));
         if let Some(request) = request {
-            self.decide(id, &request, decision);
+            self.decide(id, &request, decision, NewLeg::default());
         }
     }
 
@@ -164,12 +166,18 @@ impl Stepper<'_> {
     }
 
     /// Lets a servlet decide about a first request.
-    pub(crate) fn ask_servlet(&mut self, application: u16, server_tx: u16, request: &Request) {
+    pub(crate) fn ask_servlet(
+        &mut self,
+        application: u16,
+        server_tx: u16,
+        request: &Request,
+        aimed_at: Option<Destination>,
+    ) {
         if ims::serves(self, application, server_tx, request) {
             return;
         }
         if let Some(reply) = identity::barred(application, request, self.env.setting) {
-            return self.decide(server_tx, request, Decision::Respond(reply));
+            return self.decide(server_tx, request, Decision::Respond(reply), NewLeg::default());
         }
         if let Some(named) =
             self.env.setting.servlet(application).filter(|_| application >= FIRST_NAMED)
@@ -206,17 +214,23 @@ impl Stepper<'_> {
         {
             decision = Decision::BackToBack(servlet::OutboundLeg::new(request.uri.clone()));
         }
-        self.routed = Some(std::mem::take(&mut asked.routed));
-        self.decide(server_tx, request, decision);
+        let routed = Some(std::mem::take(&mut asked.routed));
+        self.decide(server_tx, request, decision, NewLeg { routed, aimed_at, ..NewLeg::default() });
         self.follow(application, asked);
     }
 
     /// Carries out what the application decided for an initial request.
-    pub(crate) fn decide(&mut self, server_tx: u16, request: &Request, decision: Decision) {
+    pub(crate) fn decide(
+        &mut self,
+        server_tx: u16,
+        request: &Request,
+        decision: Decision,
+        mut new: NewLeg,
+    ) {
         let caller =
             self.call.local.server_tx(server_tx).and_then(|it| self.call.crossing.leg(it.leg?));
         let is_steered = caller.is_some_and(|caller| caller.is_steered);
-        let routed = self.routed.take().unwrap_or_default();
+        let routed = new.routed.take().unwrap_or_default();
         let mut decided = None;
         match decision {
             Decision::Respond(reply) if is_steered && reply.status.code() >= 300 => {
@@ -254,13 +268,11 @@ impl Stepper<'_> {
                 }
             }
             Decision::BackToBack(outbound) => {
-                self.routed = outbound.next_hop.is_some().then_some(routed);
-                self.cause = Cause::of(request);
+                new.routed = outbound.next_hop.is_some().then_some(routed);
+                new.cause = Cause::of(request);
                 decided = self
-                    .open_callee(server_tx, request, outbound, None)
+                    .open_callee(server_tx, request, outbound, None, new)
                     .map(|leg| Decided::Dialled { leg });
-                self.routed = None;
-                self.cause = None;
             }
             Decision::Defer => self.call.local.defer(server_tx, request, &self.env),
         }

@@ -170,7 +170,7 @@ impl Stepper<'_> {
             Some(_) => {
                 self.news.push_back(News::Begins { server_tx, request: request.clone().into() })
             }
-            None => self.ask_servlet(application, server_tx, request),
+            None => self.ask_servlet(application, server_tx, request, self.aimed_at.clone()),
         }
     }
 }

@@ -17,7 +17,7 @@ pub(crate) const REPLACES: &str = "rehome.replaces";
 pub(super) fn prepare(
     crossing: &mut Crossing,
     leg: u16,
-    dials_as: &mut Option<Box<Identity>>,
+    dials_as: Option<Box<Identity>>,
     outgoing: &mut Outgoing,
 ) -> Option<()> {
     let Outgoing { request, to } = outgoing;
@@ -28,7 +28,7 @@ pub(super) fn prepare(
     (dialog.at, dialog.routes) = (Some(HAIRPIN), Vec::new());
     request.headers.remove(&HeaderName::Route);
     let tenant = Some(crossing.tenant.clone()).filter(|it| !it.is_empty());
-    if let Some(identity) = dials_as.take() {
+    if let Some(identity) = dials_as {
         Identity { tenant, ..*identity }.write(&mut request.headers);
     } else if Identity::of(&request.headers).is_none() {
         request.uri = through_hairpin(&request.headers)?;

@@ -5,10 +5,10 @@ use interface::identity::OFFICE;
 
 use crate::dialog::cdr::uri_of;
 use crate::io::events::OPERATOR;
+use crate::outgoing::new_leg::Cause;
 use crate::setting::Setting;
 use crate::state::crossing::Crossing;
 use crate::state::journal::words::Spelling;
-use crate::stepper::Cause;
 
 impl Crossing {
     fn office(&self) -> &str {

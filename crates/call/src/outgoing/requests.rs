@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use sip_message::{Method, Request};
 
+use super::new_leg::NewLeg;
 use super::{Launch, Staged, Withheld, route_service};
 use crate::dialog::Dialog;
 use crate::message::destination::Destination;
@@ -43,8 +44,13 @@ impl Stepper<'_> {
     }
 
     /// Sends a request of ours and begins its client transaction.
-    pub(crate) fn launch(&mut self, mut launch: Launch) {
-        let Staged { withheld, login, negotiation } = super::request(self, &mut launch);
+    pub(crate) fn launch(&mut self, launch: Launch) {
+        self.launch_leg(launch, NewLeg::default());
+    }
+
+    /// As [`Self::launch`], for the first request of a leg.
+    pub(crate) fn launch_leg(&mut self, mut launch: Launch, new: NewLeg) {
+        let Staged { withheld, login, negotiation } = super::request(self, &mut launch, new);
         let Launch { outgoing, branch, cseq, leg, fork, purpose, is_in_dialog } = launch;
         let flow_recovery = FlowRecovery::of(&self.call.crossing, leg, &outgoing.to, &self.env);
         let (now, timers) = (self.env.now, &self.env.setting.timers);

@@ -18,10 +18,10 @@ use crate::io::outside::{Notice, NoticeKind};
 use crate::message::answer::Answer;
 use crate::message::destination::Destination;
 use crate::message::routing::Outgoing;
+use crate::outgoing::new_leg::Cause;
 use crate::setting::meter::{DirectoryAway, Meter};
 use crate::setting::{Env, Setting};
 use crate::state::crossing::Crossing;
-use crate::stepper::Cause;
 
 /// Why no trunk may carry a leg.
 #[derive(Clone, Copy, Debug)]

@@ -18,6 +18,7 @@ use crate::message::fields::{has_credentials, is_unreached, remaining_forwards, 
 use crate::message::flow::PeerFlow;
 use crate::message::header_rules;
 use crate::message::routing::{Outgoing, TargetRoute, chosen, destination, hop};
+use crate::outgoing::new_leg::NewLeg;
 use crate::outgoing::{Launch, sips};
 use crate::query::Known;
 use crate::query::challenged_invite::{self, Origin};
@@ -67,6 +68,7 @@ impl Stepper<'_> {
         request: &Request,
         outbound: OutboundLeg,
         to_phone: Option<&TargetRoute>,
+        mut new: NewLeg,
     ) -> Option<u16> {
         let Some(forwards) = remaining_forwards(request) else {
             self.respond(server_tx, Answer::new(StatusCode::TOO_MANY_HOPS));
@@ -74,12 +76,12 @@ impl Stepper<'_> {
         };
         // A request for the phone that has a dialog goes there, whoever the routes would call.
         let way = way_to_a_dialog(request, &self.env.setting.secret);
-        let fits = |it: &TargetRoute| way.is_none() || self.aimed_at.as_ref() == Some(&it.to);
+        let fits = |it: &TargetRoute| way.is_none() || new.aimed_at.as_ref() == Some(&it.to);
         let to_phone = to_phone.filter(|it| it.is_the_only() && fits(it));
         let (to, outbound, routes) = match way {
             Some((target, routes)) => {
-                self.routed = None;
-                let to = self.aimed_at.clone().or_else(|| destination(&hop(&target, &routes)?));
+                new.routed = None;
+                let to = new.aimed_at.clone().or_else(|| destination(&hop(&target, &routes)?));
                 (to, OutboundLeg { target, next_hop: None, ..outbound }, routes)
             }
             None => {
@@ -122,7 +124,7 @@ impl Stepper<'_> {
         });
         let callee = launch.as_ref().map(|launch| launch.leg);
         match launch {
-            Some(launch) => self.launch(launch),
+            Some(launch) => self.launch_leg(launch, new),
             None => {
                 let status = StatusCode::SERVER_INTERNAL_ERROR;
                 self.respond(server_tx, Answer::new(status));

@@ -22,6 +22,7 @@ use crate::message::fields::kept_request;
 use crate::message::header_rules::Edit;
 use crate::message::routing::{Outgoing, TargetRoute};
 use crate::message::sdp;
+use crate::outgoing::new_leg::NewLeg;
 use crate::outgoing::{Launch, trunk};
 use crate::setting::Env;
 use crate::setting::{NO_SERVLET, extensions};
@@ -47,6 +48,7 @@ pub(crate) fn call(
     (from, partner): (Bytes, Option<u16>),
     edits: &[Edit],
     forwards: u8,
+    new: NewLeg,
 ) -> Option<u16> {
     let crossing = &mut step.call.crossing;
     let (id, tag) = (crossing.fresh_ordinal(), crossing.fresh_ordinal());
@@ -73,15 +75,9 @@ pub(crate) fn call(
     request.headers.set(HeaderName::MaxForwards, forwards.to_string());
     step.known().propose_session(id, &Method::Invite, &mut request.headers);
     let (outgoing, purpose) = (Outgoing { request, to: way.to.clone() }, Purpose::Own);
-    step.launch(Launch {
-        outgoing,
-        branch,
-        cseq: 1,
-        leg: id,
-        fork: 0,
-        purpose,
-        is_in_dialog: false,
-    });
+    let launch =
+        Launch { outgoing, branch, cseq: 1, leg: id, fork: 0, purpose, is_in_dialog: false };
+    step.launch_leg(launch, new);
     Some(id)
 }
 

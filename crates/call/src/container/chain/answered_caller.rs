@@ -13,10 +13,10 @@ use crate::message::answer::Answer;
 use crate::message::destination::Destination;
 use crate::message::fields::untagged;
 use crate::message::routing::{TargetRoute, at, destination};
+use crate::outgoing::new_leg::{Cause, NewLeg};
 use crate::roles::third_party;
 use crate::setting::{NO_SERVLET, SCHEMA_SOUND, Setting};
 use crate::state::chain::{Applications, First, To};
-use crate::stepper::Cause;
 
 /// In place of the name of a transaction.
 const NO_SERVER_TX: u16 = u16::MAX;
@@ -49,13 +49,10 @@ impl Chain<'_, '_> {
         let mut refusal = Answer::new(StatusCode::NOT_FOUND);
         match decision {
             Some(Decision::BackToBack(outbound)) => {
-                self.step.routed = outbound.next_hop.is_some().then_some(asked.routed);
+                let routed = outbound.next_hop.is_some().then_some(asked.routed);
                 let caller = self.all.phones(member, interface::CALLER).first().copied();
-                self.step.cause = Cause::of(request);
-                let called = self.call_for((first, caller), request, &outbound);
-                self.step.routed = None;
-                self.step.cause = None;
-                if let Some(leg) = called {
+                let new = NewLeg { cause: Cause::of(request), routed, ..NewLeg::default() };
+                if let Some(leg) = self.call_for((first, caller), request, &outbound, new) {
                     self.all.point_next(from, To::Leg { leg });
                     return;
                 }
@@ -71,6 +68,7 @@ impl Chain<'_, '_> {
         (first, caller): (&First, Option<u16>),
         request: &Request,
         outbound: &servlet::OutboundLeg,
+        new: NewLeg,
     ) -> Option<u16> {
         let to = match &outbound.next_hop {
             Some(NextHop::Addr(addr)) => Destination::from(*addr),
@@ -89,6 +87,7 @@ impl Chain<'_, '_> {
             (from, caller),
             &edits,
             forwards,
+            new,
         )?;
         self.step.call.crossing.leg_mut(leg)?.application = NO_SERVLET;
         Some(leg)

@@ -199,9 +199,8 @@ impl Chain<'_, '_> {
         if let Some(leg) = caller.and_then(|leg| self.step.call.crossing.leg_mut(leg)) {
             (leg.application, leg.is_steered) = (number, is_steered);
         }
-        self.step.aimed_at = offer.first.aimed_at.clone();
         let legs = self.step.call.crossing.legs.len();
-        self.step.ask_servlet(number, server_tx, request);
+        self.step.ask_servlet(number, server_tx, request, offer.first.aimed_at.clone());
         if let Some(callee) = self.step.call.crossing.legs.get_mut(legs) {
             callee.edits = offer.first.edits.clone();
         }

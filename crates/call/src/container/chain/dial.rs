@@ -14,6 +14,7 @@ use crate::io::valid::Callee;
 use crate::message::answer::Answer;
 use crate::message::fields::MAX_FORWARDS;
 use crate::message::header_rules::{self, Edit};
+use crate::outgoing::new_leg::{NewLeg, Routed};
 use crate::outgoing::trunk;
 use crate::roles::proxy::{self, Forwarding};
 use crate::roles::third_party;
@@ -81,32 +82,7 @@ impl Chain<'_, '_> {
             return;
         }
         let begun = match plan {
-            Plan::Dial(callee) => {
-                self.step.dials_as = self.all.members[at]
-                    .identity_for(&callee, self.step.call, self.step.env.setting)
-                    .map(Box::new);
-                let call = &*self.step.call;
-                let billed = self.all.cdr_leg(at, &call.crossing);
-                let admitted = billed.and_then(|leg| call.crossing.leg(leg)?.identity());
-                let setting = self.step.env.setting;
-                self.step.cause =
-                    self.all.member(at).cause_of(name, &callee, admitted, &call.local, setting);
-                if let Some(identity) = &mut self.step.dials_as
-                    && let Some(cause) = &self.step.cause
-                {
-                    identity.liability = cause.identity.liability.clone();
-                }
-                let mask = self.all.mask_of(at, name, &callee, &self.step.call.crossing);
-                self.step.masks_caller = mask.is_some();
-                if let (Some(mask), Some(identity)) = (&mask, &mut self.step.dials_as) {
-                    identity.asserted = Some(mask.to_string());
-                }
-                let begun = self.dial(at, name, &callee, mask.as_ref());
-                self.step.masks_caller = false;
-                self.step.cause = None;
-                self.step.dials_as = None;
-                begun
-            }
+            Plan::Dial(callee) => self.dial(at, name, &callee, None),
             // No hairpin leads to a tenant that is gone, and these routes are the operator's own.
             Plan::Route(_) if self.all.own_tenant(at, self.step.env.setting).is_some() => {
                 return self.failed(at, name, Answer::new(StatusCode::NOT_FOUND));
@@ -118,13 +94,10 @@ impl Chain<'_, '_> {
                     self.step.consult(number_of("b2bua"), None, |routes, cx| {
                         routes.on_initial_request(cx, &request)
                     });
-                let Some(plan) = super::numbers::routed(callee, decision) else {
+                let Some(Plan::Dial(callee)) = super::numbers::routed(callee, decision) else {
                     return self.failed(at, name, Answer::new(StatusCode::NOT_FOUND));
                 };
-                self.step.routed = Some(asked.routed);
-                self.carry_out(at, name, plan);
-                self.step.routed = None;
-                Some(())
+                self.dial(at, name, &callee, Some(asked.routed))
             }
             Plan::Next { leaves } => self.pass_on(at, leaves),
             Plan::AfterPrompts => Some(()),
@@ -135,7 +108,34 @@ impl Chain<'_, '_> {
         }
     }
 
-    fn dial(&mut self, at: usize, name: &str, callee: &Callee, mask: Option<&Uri>) -> Option<()> {
+    /// Describes the leg `name`, which shows `mask` as its caller if there is one.
+    fn new_leg(&mut self, at: usize, name: &str, callee: &Callee, mask: Option<&Uri>) -> NewLeg {
+        let call = &*self.step.call;
+        let setting = self.step.env.setting;
+        let mut dials_as = self.all.members[at].identity_for(callee, call, setting).map(Box::new);
+        let billed = self.all.cdr_leg(at, &call.crossing);
+        let admitted = billed.and_then(|leg| call.crossing.leg(leg)?.identity());
+        let cause = self.all.member(at).cause_of(name, callee, admitted, &call.local, setting);
+        if let Some(identity) = &mut dials_as {
+            if let Some(cause) = &cause {
+                identity.liability = cause.identity.liability.clone();
+            }
+            if let Some(mask) = mask {
+                identity.asserted = Some(mask.to_string());
+            }
+        }
+        NewLeg { cause, dials_as, masks_caller: mask.is_some(), ..NewLeg::default() }
+    }
+
+    fn dial(
+        &mut self,
+        at: usize,
+        name: &str,
+        callee: &Callee,
+        routed: Option<Routed>,
+    ) -> Option<()> {
+        let mask = &self.all.mask_of(at, name, callee, &self.step.call.crossing);
+        let mut new = NewLeg { routed, ..self.new_leg(at, name, callee, mask.as_ref()) };
         let member = &self.all.members[at];
         let (edits, partners) = (member.edits_of(name), member.partners(name));
         let uri = &callee.outbound.target;
@@ -153,17 +153,13 @@ impl Chain<'_, '_> {
             if let Some(mask) = mask {
                 identity::mask(&mut request, mask, &edits);
             }
-            self.step.aimed_at = first.aimed_at;
+            new.aimed_at = first.aimed_at;
             if callee.replaces.is_some() {
                 aim(&mut request, callee);
-                self.step.aimed_at = Some(callee.way.to.clone());
+                new.aimed_at = Some(callee.way.to.clone());
             }
-            self.step.open_callee(
-                first.server_tx,
-                &request,
-                callee.outbound.clone(),
-                Some(&callee.way),
-            )?
+            let outbound = callee.outbound.clone();
+            self.step.open_callee(first.server_tx, &request, outbound, Some(&callee.way), new)?
         } else {
             let shown = partners.first().map_or(CALLER, String::as_str);
             let phone = self.all.phones(at, shown).first().copied();
@@ -185,14 +181,8 @@ impl Chain<'_, '_> {
             let mut edits = identity::asserted(first.as_ref(), &edits);
             edits.splice(..0, privacy);
             edits.extend(replacing(callee));
-            third_party::call(
-                self.step,
-                [uri, &callee.called],
-                &callee.way,
-                (from, phone),
-                &edits,
-                forwards,
-            )?
+            let uris = [uri, &callee.called];
+            third_party::call(self.step, uris, &callee.way, (from, phone), &edits, forwards, new)?
         };
         let made = self.step.call.crossing.leg_mut(leg)?;
         (made.application, made.edits) = (NO_SERVLET, edits);

@@ -10,11 +10,11 @@ use telephone::Number;
 use vocab::HAIRPIN;
 
 use crate::io::valid::Callee;
+use crate::outgoing::new_leg::Cause;
 use crate::outgoing::trunk;
 use crate::setting::Setting;
 use crate::state::chain::{First, Member};
 use crate::state::local::Local;
-use crate::stepper::Cause;
 
 impl Member {
     /// The first request as the next application gets it.
