@@ -87,7 +87,7 @@ pub(crate) fn align_to(request: &mut Request, is_for_a_dialog: bool, config: &Co
         return;
     }
     to.uri = match config.domains.first().filter(|_| is_for_a_dialog) {
-        Some(domain) => Uri::sip(Some("transfer"), domain.as_str(), None),
+        Some(domain) => Uri::sip(None, domain.as_str(), None),
         None => request.uri.clone(),
     };
     request.headers.set(HeaderName::To, to.print());

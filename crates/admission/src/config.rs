@@ -63,6 +63,8 @@ pub struct Config {
     pub internal: Vec<String>,
     /// So is whatever begins with this code, by which a call is picked up.
     pub pickup: Option<String>,
+    /// The numbers of the parking slots, at which a user fetches a call that is counted already.
+    pub slots: Vec<String>,
     /// The feature codes. Every user may dial what begins with one, but no route takes that.
     pub codes: Vec<String>,
     /// Subscriptions that one user has at once.
@@ -131,6 +133,7 @@ impl Default for Config {
             extension_digits: 4,
             internal: Vec::new(),
             pickup: None,
+            slots: Vec::new(),
             codes: Vec::new(),
             subscriptions_max: None,
             emergency: vec!["112".into(), "911".into()],

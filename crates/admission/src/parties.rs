@@ -57,7 +57,7 @@ impl Config {
     #[must_use]
     pub fn attended(&self, refer: &Request, target: &Uri) -> Option<String> {
         let headers = replacing_headers(refer, target)?;
-        let uri = Uri::sip(Some("transfer"), target.host()?, target.port());
+        let uri = Uri::sip(None, target.host()?, target.port());
         self.is_ours(target).then(|| format!("{uri}?{headers}"))
     }
 

@@ -4,7 +4,7 @@
 
 use std::net::{IpAddr, Ipv6Addr};
 
-use sip_message::{Method, Request, StatusCode};
+use sip_message::{HeaderName, Method, Request, StatusCode};
 use vocab::{Label, LabelKind};
 
 use crate::config::Config;
@@ -94,22 +94,12 @@ pub(crate) fn add(admitted: &mut Admitted, request: &Request, arrived: &Arrived,
     }
     let peer = identity.peer.as_ref().and_then(|name| config.peers.named(name));
     let peer = peer.as_deref();
-    // A pick-up and an attended transfer take over a call that the tenant has already.
-    let picks_up = |code: &String| {
-        request
-            .uri
-            .decoded_user()
-            .is_some_and(|it| it.len() > code.len() && it.starts_with(code.as_bytes()))
-    };
-    let is_new =
-        || !(arrived.is_for_a_dialog || identity.is_proven && config.pickup.iter().any(picks_up));
-    quotas.extend(
-        config
-            .tenant
-            .iter()
-            .filter(|_| is_new())
-            .map(|it| Quota::new(LabelKind::Tenant, it, config.tenant_bounds)),
-    );
+    if let Some(tenant) = &config.tenant
+        && !arrived.is_for_a_dialog
+        && !(identity.is_proven && takes_call_over(request, config))
+    {
+        quotas.push(Quota::new(LabelKind::Tenant, tenant, config.tenant_bounds));
+    }
     quotas.extend(identity.user.as_ref().map(|user| Quota::new(LabelKind::User, user, *bounds)));
     quotas.extend(peer.map(|peer| Quota::new(LabelKind::Peer, &peer.name, peer.bounds)));
     if peer.is_none_or(|peer| peer.is_for_phones) {
@@ -124,6 +114,17 @@ pub(crate) fn add(admitted: &mut Admitted, request: &Request, arrived: &Arrived,
             quota.bounds.calls_per_minute = quota.bounds.calls_per_minute.and(Some(u32::MAX));
         }
     }
+}
+
+/// Whether a user picks up or fetches a call that the tenant has already.
+fn takes_call_over(invite: &Request, config: &Config) -> bool {
+    let Some(dialled) = invite.uri.decoded_user() else { return false };
+    if config.slots.iter().any(|slot| *dialled == *slot.as_bytes()) {
+        // A phone that is transferred to a slot waits there by itself.
+        return !invite.headers.contains(&HeaderName::ReferredBy);
+    }
+    let code = config.pickup.as_ref();
+    code.is_some_and(|code| dialled.len() > code.len() && dialled.starts_with(code.as_bytes()))
 }
 
 /// Whoever has one IPv6 address has its whole /64.

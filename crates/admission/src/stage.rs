@@ -393,9 +393,6 @@ impl Admission {
         stats: &mut Stats,
     ) -> Result<Option<String>, Stop> {
         let Some(headers) = replacing_headers(refer, target) else { return Ok(None) };
-        if self.config.is_ours(target) {
-            return Ok(self.config.attended(refer, target));
-        }
         let ip = target.host().and_then(|host| host.ip());
         let address = ip.map(|ip| SocketAddr::new(ip, target.port().unwrap_or(5060)));
         let registered = address.and_then(|it| self.known.user_at(arrived.now, it));
@@ -410,7 +407,7 @@ impl Admission {
                 return Ok(Some(format!("{uri}?{headers}")));
             }
         }
-        Ok(None)
+        Ok(self.config.attended(refer, target))
     }
 
     fn owners<'a>(&'a self, arrived: &'a Arrived) -> Owners<'a> {

@@ -70,6 +70,11 @@ impl Room {
         }
     }
 
+    fn receive(&self, call: &mut Call<Visit>) -> Result<(), Refused> {
+        *call.state() = Visit { number: self.number.clone(), ..Visit::default() };
+        if self.pin.is_some() { self.ask(call) } else { self.admit(call) }
+    }
+
     fn ask(&self, call: &mut Call<Visit>) -> Result<(), Refused> {
         call.play(CALLER, self.ask_pin.as_deref().unwrap_or(ASK))?;
         call.collect(CALLER, PIN_DIGITS_MAX + 1, "#", KEY_WITHIN)
@@ -114,7 +119,7 @@ impl Application for Conference {
     const NAME: &'static str = "rehome.conference";
     const PART: Part = Part::Destination;
     const EVENTS: &'static [EventKind] =
-        &[EventKind::Collected, EventKind::Played, EventKind::SoundFailed];
+        &[EventKind::Collected, EventKind::Played, EventKind::SoundFailed, EventKind::Replaced];
     type Settings = Vec<Room>;
     type State = Visit;
 
@@ -132,13 +137,9 @@ impl Application for Conference {
         let Some(room) = self.room(&request.callee) else {
             return Ok(Begin::Pass);
         };
-        call.state().number.clone_from(&room.number);
         // The Contact of a focus is the URI of the conference (RFC 4579 §3.1).
         call.header(CALLER, "Contact", Some(&format!("{};isfocus", room.number)))?;
-        match room.pin {
-            Some(_) => room.ask(call)?,
-            None => room.admit(call)?,
-        }
+        room.receive(call)?;
         Ok(Begin::Hold)
     }
 
@@ -148,6 +149,12 @@ impl Application for Conference {
         let waits = call.leg(CALLER).is_some_and(|leg| leg != LegState::Answered);
         match event {
             Event::SoundFailed(..) if waits => call.answer(CALLER, Reply::new(503)),
+            // The pin that the transferor has entered lets nobody else in.
+            Event::Replaced(..) => {
+                call.stop(CALLER, Verb::Join)?;
+                call.stop(CALLER, Verb::Play)?;
+                room.receive(call)
+            }
             Event::Collected(_, keys) if room.pin.as_deref().is_none_or(|pin| pin == keys) => {
                 room.admit(call)
             }

@@ -96,6 +96,7 @@ impl Application for Groups {
         EventKind::Ended,
         EventKind::Replied,
         EventKind::Told,
+        EventKind::Replaced,
     ];
     type Settings = NoSettings;
     type State = State;

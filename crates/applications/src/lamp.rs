@@ -66,10 +66,15 @@ impl Lamp {
         event: Option<Event>,
     ) {
         let timer = if self.is_callee { "lamp-in" } else { "lamp-out" };
+        if let (Some(Event::Replaced(CALLER, address)), Some(caller)) = (event, &mut self.caller) {
+            *caller = party(&crate::request_from(address));
+            self.calling_user = None;
+        }
         // Each phone that rings makes another early dialog with the caller, who keeps the last one.
         let renews = event == Some(Event::Timer(timer))
             || event == Some(Event::TakenOver)
-            || self.is_callee && matches!(event, Some(Event::Ringing(_)));
+            || self.is_callee
+                && matches!(event, Some(Event::Ringing(_) | Event::Replaced(CALLER, _)));
         if light == self.light && !renews {
             return;
         }

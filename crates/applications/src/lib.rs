@@ -46,3 +46,17 @@ fn wants_person(request: &interface::Request) -> bool {
 fn unescaped(text: &str) -> Option<String> {
     Some(percent_encoding::percent_decode_str(text).decode_utf8().ok()?.into())
 }
+
+/// A request that names only its sender: the `party` of an [`interface::Event::Replaced`].
+fn request_from(party: &str) -> interface::Request {
+    let nowhere = sip_message::Uri::sip(None, "invalid", None);
+    let mut request = sip_message::Request::new(sip_message::Method::Invite, nowhere);
+    request.headers.push(sip_message::HeaderName::From, party.to_owned());
+    (&request).into()
+}
+
+/// The URI of whoever has transferred a call.
+fn referrer_of(request: &interface::Request) -> Option<String> {
+    let referrer = request.header("Referred-By")?.to_owned();
+    Some(sip_message::NameAddr::parse(&referrer.into()).ok()?.uri.to_string())
+}

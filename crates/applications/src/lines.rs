@@ -66,6 +66,7 @@ impl Application for Lines {
         EventKind::Ended,
         EventKind::Timer,
         EventKind::TakenOver,
+        EventKind::Replaced,
     ];
     type Settings = Self;
     type State = Line;
@@ -117,6 +118,11 @@ impl Application for Lines {
             Event::Replied(_, Ok(state)) => pick_up(call, state)?,
             Event::Replied(_, Err(_)) => {
                 call.answer(CALLER, Reply::new(500).reason("Calls Cannot Be Looked Up Now"))?;
+            }
+            // The party beyond a hairpin has its lamp in its own record.
+            Event::Replaced(..) => {
+                call.state().far = None;
+                self.show(call, Some(event));
             }
             _ => self.show(call, Some(event)),
         }

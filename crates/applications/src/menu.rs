@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use interface::host::Part;
 use interface::{
-    Application, Begin, CALLER, Event, EventKind, LegState, NoSettings, Refused, Reply, Request,
-    Verb, Waypoint,
+    Application, Begin, CALLER, Event, EventKind, LegState, NEXT, NoSettings, Refused, Reply,
+    Request, Verb, Waypoint,
 };
 use office::Kind;
 use office::destination::Asked;
@@ -125,6 +125,7 @@ impl Application for Menus {
         EventKind::Answered,
         EventKind::Failed,
         EventKind::Timer,
+        EventKind::Replaced,
     ];
     type Settings = NoSettings;
     type State = Walk;
@@ -164,6 +165,13 @@ impl Application for Menus {
                 Some(goal) => self.go(call, &goal)?,
                 None => self.on_key(call, menu, key)?,
             },
+            (Some(_), Event::Replaced(CALLER, _))
+                if [NEXT, INSIDE, OUTSIDE].iter().all(|leg| call.leg(leg).is_none()) =>
+            {
+                call.stop(CALLER, Verb::Play)?;
+                let name = call.state().menu.clone();
+                self.enter(call, &name)?
+            }
             // Without a relay nobody can choose, but somebody can still answer.
             (Some(menu), Event::SoundFailed(_, Verb::Collect, _)) => {
                 let goal = call.state().then.take();

@@ -13,7 +13,8 @@ use std::time::Duration;
 
 use interface::host::Part;
 use interface::{
-    Application, Begin, CALLS, Event, NoSettings, RESOURCES, Refused, Request, Target, USERS, json,
+    Application, Begin, CALLS, Event, EventKind, NoSettings, RESOURCES, Refused, Request, Target,
+    USERS, json,
 };
 use office::Kind;
 use office::destination::Asked;
@@ -116,6 +117,7 @@ impl Message {
 impl Application for Parking {
     const NAME: &'static str = "rehome.parking";
     const PART: Part = Part::Destination;
+    const EVENTS: &'static [EventKind] = EventKind::WITH_REPLACED;
     const SERVICES: &'static [&'static str] = &[CALLS, RESOURCES, USERS];
     type Settings = NoSettings;
     type State = State;

@@ -10,7 +10,7 @@ mod line;
 use std::time::Duration;
 
 use interface::host::Part;
-use interface::{Application, Begin, CALLS, Event, Refused, Request};
+use interface::{Application, Begin, CALLS, Event, EventKind, Refused, Request};
 use office::Kind;
 use office::destination::is_open_to;
 use office::switch::Switches;
@@ -136,6 +136,7 @@ enum Offer {
 impl Application for Queues {
     const NAME: &'static str = interface::identity::QUEUE;
     const PART: Part = Part::Destination;
+    const EVENTS: &'static [EventKind] = EventKind::WITH_REPLACED;
     const SERVICES: &'static [&'static str] = &[CALLS];
     /// The domain of the agents, and the queues.
     type Settings = (String, Vec<Queue>);

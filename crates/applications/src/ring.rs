@@ -21,6 +21,7 @@ use std::time::Duration;
 
 use interface::call_back::EmergencyCall;
 use interface::host::Part;
+use interface::identity::LEAVES;
 use interface::{
     Application, Begin, CALLER, Event, EventKind, Key, LegState, NEXT, REGISTRATIONS, Refused,
     Relay, Request, USERS, Value, json,
@@ -102,8 +103,13 @@ impl Application for Ring {
     const PART: Part = Part::Phones;
     const SERVICES: &'static [&'static str] = &[USERS, REGISTRATIONS];
     const METHODS: &'static [&'static str] = &["INVITE", "MESSAGE"];
-    const EVENTS: &'static [EventKind] =
-        &[EventKind::Replied, EventKind::Answered, EventKind::Failed, EventKind::Timer];
+    const EVENTS: &'static [EventKind] = &[
+        EventKind::Replied,
+        EventKind::Answered,
+        EventKind::Failed,
+        EventKind::Timer,
+        EventKind::Replaced,
+    ];
     type Settings = Self;
     /// Nothing is remembered of a call that is answered, unless it has a lamp.
     type State = Option<Hunt>;
@@ -128,7 +134,13 @@ impl Application for Ring {
             notice.tell(call, request);
         }
         let called = self.called(request);
-        let may_record_partner = request.replaces_at.is_some() && self.recordings.domain.is_some();
+        let replaces = request.header("Replaces");
+        // The call whose caller is exchanged goes on with its own recording.
+        if self.recordings.are_of_all_calls && replaces.is_some_and(|it| it.ends_with(LEAVES)) {
+            return Ok(Begin::Pass);
+        }
+        let is_aimed = replaces.is_some() || request.replaces_at.is_some();
+        let may_record_partner = is_aimed && self.recordings.domain.is_some();
         let has_user = request.caller.proven || may_record_partner;
         let asks_caller = self.has_relays && has_user && request.method == "INVITE";
         if request.method == "INVITE" && request.emergency || called.is_none() && !asks_caller {
@@ -214,6 +226,12 @@ impl Turn<'_, '_> {
         let entry = |reply: Result<&Value, _>| Entry::deserialize(reply.ok()?).ok();
         match event {
             _ if self.hunt.only_records => Ok(()),
+            Event::Replaced(CALLER, party) => {
+                self.hunt.from = self.ring.caller_id(&crate::request_from(party));
+                self.hunt.referrer = self.hunt.caller.take();
+                self.hunt.is_from_user = false;
+                Ok(())
+            }
             Event::Replied("caller", reply) => {
                 let caller = entry(reply).unwrap_or_default();
                 self.wants_relay(caller.relay)?;

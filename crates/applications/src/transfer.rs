@@ -24,8 +24,6 @@ const HANGS_UP_WITHIN: Duration = Duration::from_secs(3);
 const TONE: &str = "tone:425/1000";
 const TONE_EVERY: Duration = Duration::from_secs(4);
 const RINGBACK: &str = "ringback";
-/// A phone or a mobile network is busy for a moment after the CANCEL of a consultation.
-const CLEARS_WITHIN: Duration = Duration::from_secs(1);
 
 type Call<'a> = interface::Call<'a, Option<Order>>;
 
@@ -43,9 +41,6 @@ pub struct Order {
     /// The URI of the transferor.
     by: String,
     has_failed: bool,
-    /// The URI of a target that is dialled once its consultation has cleared.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    postponed: String,
 }
 
 impl Application for Transfer {
@@ -63,16 +58,11 @@ impl Application for Transfer {
     fn on_begin(&self, call: &mut Call, refer: &Request) -> Result<Begin, Refused> {
         let by = refer.header("Referred-By").unwrap_or_default();
         let cseq = refer.header("CSeq").and_then(|it| it.split_whitespace().next()).unwrap_or("0");
-        let order = Order {
-            cseq: cseq.into(),
-            by: by.trim_matches(['<', '>']).into(),
-            has_failed: false,
-            postponed: String::new(),
-        };
+        let order =
+            Order { cseq: cseq.into(), by: by.trim_matches(['<', '>']).into(), has_failed: false };
         if call.leg(OLD).is_none() {
-            // The transferor has left while the target rang for it.
-            *call.state() = Some(Order { postponed: refer.uri.clone(), ..order });
-            call.timer(NEW, CLEARS_WITHIN)?;
+            // The transferor has left while the target rings on.
+            *call.state() = Some(order);
             self.ring_back(call)?;
             return Ok(Begin::Hold);
         }
@@ -100,11 +90,6 @@ impl Application for Transfer {
         };
         match event {
             Event::Timer(RINGBACK) => self.ring_back(call),
-            Event::Timer(NEW) => {
-                call.dial(NEW, &order.postponed, RING_FOR)?;
-                call.header(NEW, "Referred-By", Some(&format!("<{}>", order.by)))?;
-                call.link(CALLER, NEW)
-            }
             Event::Answered(leg) => {
                 if leg == NEW {
                     order.notify(call, 200);
@@ -119,6 +104,8 @@ impl Application for Transfer {
                 call.link_keeping(CALLER, OLD, &[CALLER])?;
                 stop_ringback(call)
             }
+            // Release 0.4 has cancelled the target, and was to dial it again at this timer.
+            Event::Timer(NEW) => self.come_back(call, &order),
             Event::Failed(NEW, _) => self.come_back(call, &order),
             Event::Ended(OLD, _) if order.has_failed => self.come_back(call, &order),
             Event::Timer(OLD) if call.leg(OLD).is_some() => {

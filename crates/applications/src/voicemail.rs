@@ -9,6 +9,7 @@ mod listening;
 pub mod mailbox;
 mod sounds;
 
+use std::mem::take;
 use std::time::Duration;
 
 use interface::host::Part;
@@ -116,6 +117,9 @@ pub struct Visit {
     /// The box takes messages beyond `messages_max`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_mailed: bool,
+    /// The recording of a caller who has transferred the call is about to end, and is no message.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    discards_recording: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -146,6 +150,7 @@ impl Application for Voicemail {
         EventKind::Collected,
         EventKind::Recorded,
         EventKind::SoundFailed,
+        EventKind::Replaced,
     ];
     type Settings = Self;
     type State = Visit;
@@ -154,12 +159,20 @@ impl Application for Voicemail {
         Ok(settings)
     }
 
+    fn is_personal(&self, visit: &Visit) -> bool {
+        visit.from.is_none()
+    }
+
     fn on_begin(&self, call: &mut Call, request: &Request) -> Result<Begin, Refused> {
         let local = |uri| Address::of(uri).filter(|address| self.domains.contains(&address.domain));
         let owner = if request.emergency {
             return Ok(Begin::Pass);
         } else if Number::is_same(&request.callee, &self.number, self.plan) {
-            match local(&request.caller.uri).filter(|_| request.caller.proven) {
+            // A transfer has the rights of its user, whose messages are for nobody else.
+            if !request.caller.proven || request.header("Referred-By").is_some() {
+                return Ok(Begin::Answer(Reply::new(403)));
+            }
+            match local(&request.caller.uri) {
                 Some(owner) => owner,
                 None => return Ok(Begin::Answer(Reply::new(403))),
             }
@@ -188,6 +201,15 @@ impl Application for Voicemail {
     fn on_event(&self, call: &mut Call, event: Event) -> Result<(), Refused> {
         let is_owner = call.state().from.is_none();
         match event {
+            Event::Replaced(_, party) => return self.greet_anew(call, party),
+            Event::Recorded(_, key, _) if take(&mut call.state().discards_recording) => {
+                return tell(call, json!({ "delete": key }));
+            }
+            Event::SoundFailed(_, Verb::Record, _)
+                if take(&mut call.state().discards_recording) =>
+            {
+                return Ok(());
+            }
             Event::Recorded(_, key, ms) if ms >= self.message_min_ms.into() => {
                 leaving::note_message(call, key, ms)?;
                 lamp::count(call);
@@ -255,11 +277,8 @@ impl Voicemail {
 
     /// Begins to speak to the caller or the owner, once the box has been read.
     fn welcome(&self, call: &mut Call, greeting: Option<String>) -> Result<(), Refused> {
-        if call.state().from.is_some() {
-            return self.greet(call, greeting.as_deref());
-        }
         call.state().greeting = greeting;
-        self.present(call)
+        if call.state().from.is_some() { self.greet(call) } else { self.present(call) }
     }
 
     fn name_of(&self, sound: Sound) -> String {

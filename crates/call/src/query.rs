@@ -15,6 +15,7 @@ pub(crate) mod schema;
 pub(crate) mod status;
 pub(crate) mod summary;
 mod transferee;
+mod transferor;
 pub(crate) mod veto;
 
 use vocab::Peer;

@@ -127,13 +127,11 @@ impl Call {
         );
         reg_event::after(stepper.call, before, &stepper.env, &mut stepper.news);
         chain::run(&mut stepper);
-        let events = stepper.call.take_events(&stepper.env, stepper.is_of_former_customer);
         let mut effects = stepper.effects.into_effects();
         let accounts = stepper.accounts.into_iter();
         effects.extend(accounts.map(|account| Effect::Cdr(Box::new(account))));
-        if let Some(events) = events {
-            effects.push(Effect::Events(events));
-        }
+        let tell = |events| effects.push(Effect::Events(events));
+        stepper.call.take_events(&stepper.env, stepper.is_of_former_customer, tell);
         self.local.prune();
         let changed = before.map_or(Changed::Crossing, |it| self.changed_since(it, setting));
         Step { effects, changed }

@@ -264,7 +264,7 @@ pub(crate) fn labels(
     call.add_paid_labels(&mut labels);
     let had = had.iter().filter(|label| label.is_counted() && !is_of_leg(**label));
     for label in had.chain(gained.iter().map(|(label, _)| label)) {
-        if labels.iter().filter(|other| *other == label).count() < call.places() {
+        if labels.iter().filter(|other| *other == label).count() < call.places(*label) {
             labels.push(*label);
         }
     }

@@ -282,8 +282,7 @@ pub(crate) fn aim(
     let secret = &setting.secret;
     let aimed = catch_unwind(AssertUnwindSafe(|| {
         let (call, _) = decode(of, record, now)?;
-        let aimed =
-            call.aim_at_consultation(request, setting).or_else(|| call.aim(request, secret));
+        let aimed = call.aim_at_transferor(request, setting).or_else(|| call.aim(request, secret));
         let aimed = aimed.map(|aimed| call.without_withheld_target(aimed, setting));
         let way = |aimed: &Request| match call.takes_itself(aimed, setting) {
             true => Some(vocab::HAIRPIN.into()),

@@ -140,7 +140,8 @@ fn outcome(main: &Leg<'_>, legs: &Legs<'_>) -> (&'static str, String) {
 /// A party that left long before, as after a transfer, has not ended the conversation.
 fn ending(main: &Leg<'_>, legs: &Legs<'_>) -> String {
     let distance = |leg: &&Leg<'_>| leg.ended_ms.abs_diff(main.ended_ms);
-    let causes = legs.of_parties().filter(|leg| leg.is_answered && leg.is_cause());
+    let parties = legs.0.iter().filter(|leg| !leg.is_hairpin || legs.has_joined(leg));
+    let causes = parties.filter(|leg| leg.is_answered && leg.is_cause());
     let near = causes.filter(|leg| distance(leg) < PASSED_ON_WITHIN_MS);
     near.min_by_key(distance).map_or_else(|| main.ending(), Leg::ending)
 }

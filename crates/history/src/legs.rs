@@ -114,6 +114,12 @@ impl<'a> Legs<'a> {
         self.0.iter().find(|leg| leg.has_joined(caller) && leg.answered_ms >= caller.ended_ms)
     }
 
+    /// Whether the party of a leg has picked up or fetched a call of this conversation.
+    pub(crate) fn has_joined(&self, leg: &Leg<'_>) -> bool {
+        let first = self.0.iter().find(|it| it.record == leg.record && it.dialled.is_some());
+        first.is_some_and(|caller| leg.has_joined(caller))
+    }
+
     /// The leg of the party that speaks through a leg, which may be a hairpin.
     pub(crate) fn speaker<'s>(&'s self, mut leg: &'s Leg<'a>) -> Option<&'s Leg<'a>> {
         for _ in 0..self.0.len() {
@@ -189,7 +195,7 @@ impl<'a> Leg<'a> {
     }
 
     /// Whether Rehome has led its party from another call into the record of `caller`.
-    pub(crate) fn has_joined(&self, caller: &Leg<'_>) -> bool {
+    fn has_joined(&self, caller: &Leg<'_>) -> bool {
         let is_beside = self.record == caller.record && self.number != caller.number;
         is_beside && self.is_hairpin && self.dialled.is_some()
     }

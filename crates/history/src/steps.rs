@@ -15,7 +15,7 @@ pub(crate) fn way(events: &[CallEvent]) -> Vec<String> {
             places.pop_if(|last| *last == entered);
             places.push(place(routed));
         } else if let Happened::Transferred(transfer) = &event.what {
-            places.push(format!("transfer to {}", transfer.to));
+            places.push(format!("transfer{}", if_known("to", &transfer.to)));
         }
     }
     places
@@ -32,10 +32,12 @@ pub(crate) fn all(events: &[CallEvent], legs: &Legs<'_>, main: &Leg<'_>) -> Vec<
 }
 
 fn step(event: &CallEvent, legs: &Legs<'_>, main: &Leg<'_>) -> Option<String> {
-    let is_shown = |leg: &&Leg<'_>| !leg.is_hairpin || leg.key == main.key && leg.dialled.is_some();
+    let is_shown = |leg: &&Leg<'_>| {
+        !leg.is_hairpin || legs.has_joined(leg) || leg.key == main.key && leg.dialled.is_some()
+    };
     let leg = |number| legs.get(event, number).filter(is_shown);
     Some(match &event.what {
-        Happened::Admitted(admitted) if leg(admitted.leg)?.has_joined(main) => {
+        Happened::Admitted(admitted) if legs.has_joined(leg(admitted.leg)?) => {
             format!("{} joined the call", leg(admitted.leg)?.party)
         }
         Happened::Admitted(admitted) => {
@@ -57,7 +59,8 @@ fn step(event: &CallEvent, legs: &Legs<'_>, main: &Leg<'_>) -> Option<String> {
             Leg { party, dialled: None, .. } => format!("{party} answered"),
         },
         Happened::Transferred(transfer) => {
-            format!("{} transferred the call to {}", leg(transfer.leg)?.party, transfer.to)
+            let party = leg(transfer.leg)?.party;
+            format!("{party} transferred the call{}", if_known("to", &transfer.to))
         }
         Happened::MessageLeft(message) => {
             format!(
@@ -71,7 +74,7 @@ fn step(event: &CallEvent, legs: &Legs<'_>, main: &Leg<'_>) -> Option<String> {
     })
 }
 
-/// A tenant is not shown addresses.
+/// A tenant is not shown addresses, and an attended transfer need not name its target.
 fn if_known(word: &str, via: &str) -> String {
     if via.is_empty() { String::new() } else { format!(" {word} {via}") }
 }

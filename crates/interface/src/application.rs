@@ -49,6 +49,12 @@ pub trait Application: Send + Sync + Sized + 'static {
         true
     }
 
+    /// Whether this call is for its caller alone, though the application takes new callers.
+    #[doc(hidden)]
+    fn is_personal(&self, _state: &Self::State) -> bool {
+        false
+    }
+
     /// Which state a request meets. Never asked for an INVITE: each call has a state of its own.
     fn key(&self, _request: &Request) -> Key {
         Key::Own

@@ -58,6 +58,9 @@ pub enum Event<'a> {
     /// An HTTP request, for [`Call::respond_http`](crate::Call::respond_http). It may be the first
     /// event of a call.
     Web(&'a crate::WebRequest),
+    /// A transfer or a pick-up has put the party with this address, as in From, at the leg. That
+    /// party has proven nothing. See [`EventKind::Replaced`].
+    Replaced(&'a str, &'a str),
 }
 
 /// The events that an application can ask to hear.
@@ -109,11 +112,17 @@ pub enum EventKind {
     CopyEnded,
     /// An HTTP request has come to `[web]`.
     Web,
+    /// Another party is at a leg. Only an application that asks for this event has its caller
+    /// exchanged by an attended transfer.
+    Replaced,
 }
 
 impl EventKind {
+    /// Every kind but [`Self::Replaced`], which an application has to ask for.
+    pub const ALL: &'static [Self] = Self::WITH_REPLACED.split_at(1).1;
     /// Every kind.
-    pub const ALL: &'static [Self] = &[
+    pub const WITH_REPLACED: &'static [Self] = &[
+        Self::Replaced,
         Self::Begin,
         Self::Ringing,
         Self::Answered,

@@ -106,6 +106,16 @@ impl Deployed {
         hosted.wants_callee(str::from_utf8(&callee).unwrap_or_default())
     }
 
+    /// Whether the call that has this state may be given another caller.
+    #[must_use]
+    pub fn takes_new_caller(&self, state: &[u8]) -> bool {
+        if !self.events.contains(&EventKind::Replaced) {
+            return false;
+        }
+        let Runs::Here(hosted) = &self.runs else { return true };
+        !hosted.is_personal_call(&serde_json::from_slice(state).unwrap_or_default())
+    }
+
     /// An application in Rust.
     pub fn of<A: Application>(application: A) -> Self {
         let events = A::EVENTS.iter().copied().filter(|kind| *kind != EventKind::Refused);
@@ -155,6 +165,10 @@ pub trait Hosted: Send + Sync {
     fn wants_callee(&self, _callee: &str) -> bool {
         true
     }
+    /// See [`Application::is_personal`].
+    fn is_personal_call(&self, _state: &Value) -> bool {
+        false
+    }
     /// The name of the shared state that a request meets, if any.
     fn shared_key(&self, request: &Request) -> Option<String>;
     /// Runs the callback for one step.
@@ -164,6 +178,10 @@ pub trait Hosted: Send + Sync {
 impl<A: Application> Hosted for A {
     fn wants_callee(&self, callee: &str) -> bool {
         self.wants(callee)
+    }
+
+    fn is_personal_call(&self, state: &Value) -> bool {
+        read_state(state).map_or(true, |state| self.is_personal(&state))
     }
 
     fn shared_key(&self, request: &Request) -> Option<String> {
@@ -212,6 +230,7 @@ fn call_back<A: Application>(
         }
         Happened::Told { body } => Event::Told(body),
         Happened::Web { request } => Event::Web(request),
+        Happened::Replaced { leg, party } => Event::Replaced(leg, party),
         Happened::TakenOver { .. } => Event::TakenOver,
         Happened::Played { leg } => Event::Played(leg),
         Happened::Collected { leg, digits } => Event::Collected(leg, digits),

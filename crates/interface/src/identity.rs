@@ -43,6 +43,10 @@ pub const CONNECTED: &str = "Rehome-Connected";
 /// The application that carries out a REFER in the place of a party that cannot.
 pub const TRANSFER: &str = "rehome.transfer";
 
+/// Rehome's own parameter of Replaces: the party at the named leg leaves, and all behind that leg
+/// stays. Release 0.4 reads this spelling too.
+pub const LEAVES: &str = "rehome-consulting";
+
 /// The application that sends MWI to phones which do not subscribe.
 pub const MWI: &str = "rehome.mwi";
 /// The name of the built-in call queue.
@@ -158,6 +162,8 @@ pub struct Identity {
     pub conversation: Option<u64>,
     /// The caller of that call withholds its number from the tenant.
     pub follows_withheld: bool,
+    /// Another record counts this caller against the bounds of the tenant.
+    pub is_counted: bool,
 }
 
 impl Identity {
@@ -185,6 +191,7 @@ impl Identity {
                 ("source", address) => identity.source = address.parse().ok(),
                 ("conversation", number) => identity.conversation = number.parse().ok(),
                 ("follows-withheld", _) => identity.follows_withheld = true,
+                ("counted", _) => identity.is_counted = true,
                 ("proven", _) => identity.is_proven = true,
                 ("emergency", _) => identity.is_emergency = true,
                 ("call-back", _) => identity.is_call_back = true,
@@ -218,6 +225,7 @@ impl Identity {
             ("source=", source.as_deref()),
             ("conversation=", conversation.as_deref()),
             ("follows-withheld", self.follows_withheld.then_some("")),
+            ("counted", self.is_counted.then_some("")),
             ("proven", self.is_proven.then_some("")),
             ("emergency", self.is_emergency.then_some("")),
             ("call-back", self.is_call_back.then_some("")),

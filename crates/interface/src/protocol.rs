@@ -124,6 +124,13 @@ pub enum Happened {
         /// The request.
         request: crate::WebRequest,
     },
+    /// A transfer or a pick-up has put another party at a leg, who has proven nothing.
+    Replaced {
+        /// The leg.
+        leg: String,
+        /// The address of that party, as in From.
+        party: String,
+    },
     /// Another site has the call now.
     TakenOver {
         /// The id of that site.
@@ -588,6 +595,7 @@ impl Happened {
             Self::Replied { .. } => EventKind::Replied,
             Self::Told { .. } => EventKind::Told,
             Self::Web { .. } => EventKind::Web,
+            Self::Replaced { .. } => EventKind::Replaced,
             Self::TakenOver { .. } => EventKind::TakenOver,
             Self::Played { .. } => EventKind::Played,
             Self::Collected { .. } => EventKind::Collected,

@@ -3,11 +3,10 @@
 
 use std::time::Duration;
 
-use interface::{Begin, CALLER, CALLS, Event, LegState, Refused, Reply, Request, Waypoint};
+use interface::{Begin, CALLER, CALLS, Event, LegState, Refused, Reply, Request, Verb, Waypoint};
 use office::Kind;
 use office::destination::Destination;
 use serde::{Deserialize, Serialize};
-use sip_message::NameAddr;
 
 use super::{ASK_WITHIN, Call, Lot, Message, PATIENCE, Parking, slots};
 use crate::lamp::{Lamp, Light};
@@ -52,11 +51,8 @@ pub(super) fn begin(
     request: &Request,
 ) -> Result<Begin, Refused> {
     let Some(Address { domain, .. }) = Address::of(&request.uri) else { return Ok(Begin::Pass) };
-    let referrer = request.header("Referred-By");
-    let parker = match referrer.and_then(|it| NameAddr::parse(&it.to_owned().into()).ok()) {
-        Some(referrer) => Address::of(&referrer.uri.to_string()),
-        None => Address::of(&request.caller.uri),
-    };
+    let referrer = crate::referrer_of(request);
+    let parker = Address::of(referrer.as_ref().unwrap_or(&request.caller.uri));
     let mut wanted = lot.slots.clone();
     wanted.retain(|slot| request.callee == lot.number || request.callee == *slot);
     let otherwise = lot.otherwise.as_deref().and_then(Destination::parse);
@@ -108,6 +104,12 @@ impl Parked {
                 self.leave(call, if self.is_promised { "fetched" } else { "abandoned" })
             }
             _ if !waits => Ok(()),
+            // The number of the slot was meant for the parker.
+            Event::Replaced(CALLER, _) if self.slot.is_some() => {
+                self.is_attended = false;
+                call.stop(CALLER, Verb::Play)?;
+                waiting::play_music(call, self.music.as_ref())
+            }
             Event::Timer(CLAIM) | Event::TakenOver => self.claim(call),
             Event::Timer(PATIENCE) => {
                 self.is_promised = false;
@@ -193,7 +195,8 @@ impl Parked {
         call.header(RECALL, "Referred-By", Some(&self.address()))
     }
 
-    /// After an attended transfer, this call knows only the parker's address, and shows the slot.
+    /// A call that knows only the parker's address, as one that release 0.4 has parked by an
+    /// attended transfer, shows the slot.
     fn target(&self, uri: &str) -> interface::Target {
         let target = crate::in_office(uri);
         if self.is_attended { target.caller_id(&self.address()) } else { target }

@@ -29,6 +29,8 @@ pub(super) struct Caller {
     wrap_up_s: u16,
     agent: Option<String>,
     has_left: bool,
+    /// The call that rang for an agent was picked up, and its answer is about to come.
+    is_picked_up: bool,
     /// The place among the agents at which ringing goes on, while release 0.3 runs the line.
     next_agent: usize,
     /// How often a sound has failed.
@@ -100,6 +102,20 @@ impl Caller {
         match event {
             _ if self.has_left => Ok(()),
             Event::Ended(CALLER, _) => self.leave(call, "abandoned"),
+            Event::Replaced(CALLER, _) if waits => {
+                match self.queue(all).and_then(|it| it.welcome.as_ref()) {
+                    // A welcome that is under way begins anew by itself.
+                    Some(welcome) if self.sequence > 0 => call.play(CALLER, welcome),
+                    _ => Ok(()),
+                }
+            }
+            Event::Replaced(CALLER, _) => Ok(()),
+            Event::Replaced(..) if waits => {
+                self.is_picked_up = true;
+                Ok(())
+            }
+            // The agent has transferred the call, and only its recording goes on here.
+            Event::Replaced(..) => self.leave(call, "answered"),
             Event::Played(_) if self.sequence == 0 => self.report(call, all),
             Event::SoundFailed(..) if waits => {
                 waiting::retry_music(call, &mut self.silences)?;
@@ -214,15 +230,19 @@ impl Caller {
     }
 
     fn on_answered(&mut self, call: &mut Call, all: &Queues, leg: &str) -> Result<(), Refused> {
-        self.note_end(call, "answered");
-        self.agent = leg.strip_prefix(AGENT).map(str::to_owned);
+        if self.is_picked_up {
+            self.leave(call, "answered")?;
+        } else {
+            self.note_end(call, "answered");
+            self.agent = leg.strip_prefix(AGENT).map(str::to_owned);
+        }
         call.cancel_timer("wait")?;
         call.stop(CALLER, Verb::Play)?;
         // Where all calls are recorded, the agent's own call does that.
         if self.queue(all).is_some_and(|queue| queue.record) && !all.recordings.are_of_all_calls {
             all.recordings.start(call, &self.number);
         }
-        self.report(call, all)
+        if self.has_left { Ok(()) } else { self.report(call, all) }
     }
 
     fn note_end(&self, call: &mut Call, outcome: &str) {

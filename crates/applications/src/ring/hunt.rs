@@ -50,6 +50,9 @@ pub struct Hunt {
     /// The caller's address and Contact, by [`mark`].
     pub(super) caller: Option<u32>,
     pub(super) contact: Option<u32>,
+    /// The address of the user who has transferred the call.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) referrer: Option<u32>,
     pub(super) relay: Option<Relay>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) is_recorded: bool,
@@ -110,7 +113,11 @@ impl Hunt {
         let is_referred = request.header("Referred-By").is_some();
         // A destination may bring a call back to the user who has transferred it there.
         let is_brought_back = is_referred && !request.caller.proven;
+        // An outside caller could name anybody.
+        let is_from_office = request.caller.proven || request.caller.peer.is_none();
+        let referrer = if is_from_office { crate::referrer_of(request) } else { None };
         Self {
+            referrer: referrer.as_deref().and_then(mark),
             is_message: request.method == "MESSAGE",
             is_sips: request.uri.get(..5).is_some_and(|it| it.eq_ignore_ascii_case("sips:")),
             is_from_user: request.caller.proven && !is_referred,

@@ -61,7 +61,8 @@ impl Turn<'_, '_> {
         let user = &self.hunt.at.to;
         let to = self.ring.switches.of_user(FORWARD, user)?.to.as_ref()?;
         let target = self.ring.forwarded_to(to, &Address::of(user)?)?;
-        let is_exempt = self.hunt.wants_person || self.hunt.caller == mark(&target);
+        let is_exempt = self.hunt.wants_person
+            || [self.hunt.caller, self.hunt.referrer].contains(&mark(&target));
         (!is_exempt).then_some(target)
     }
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use interface::privacy::Privacy;
-use interface::{CALLER, MessageLeft, Refused, Request, Waypoint};
+use interface::{CALLER, MessageLeft, Refused, Request, Verb, Waypoint};
 
 use super::mailbox::{self, Message};
 use super::{Call, Sound, Stage, Voicemail, play_stored};
@@ -43,11 +43,25 @@ impl Voicemail {
         self.conclude(call, Sound::Full)
     }
 
-    pub(super) fn greet(&self, call: &mut Call, greeting: Option<&str>) -> Result<(), Refused> {
+    /// Begins again for the party that a transfer has brought.
+    pub(super) fn greet_anew(&self, call: &mut Call, party: &str) -> Result<(), Refused> {
+        let visit = call.state();
+        visit.from = Some(sender(&crate::request_from(party)));
+        match visit.stage {
+            Stage::Asking | Stage::Parting => return Ok(()),
+            Stage::Recording => visit.discards_recording = true,
+            Stage::Greeting | Stage::Hearing | Stage::Choosing => {}
+        }
+        call.stop(CALLER, Verb::Record)?;
+        call.stop(CALLER, Verb::Play)?;
+        self.greet(call)
+    }
+
+    pub(super) fn greet(&self, call: &mut Call) -> Result<(), Refused> {
         let waypoint = waypoint_of(call);
         call.note_route(waypoint)?;
         call.state().stage = Stage::Greeting;
-        match greeting {
+        match &call.state().greeting.clone() {
             Some(own) => play_stored(call, own)?,
             None => self.play(call, Sound::Greeting)?,
         }

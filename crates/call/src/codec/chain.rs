@@ -79,6 +79,7 @@ message! {
         answered: Bytes = 7,
         payer: Option<String> = 8,
         chosen_by: Option<String> = 9,
+        new_caller: Bytes = 10,
     }
 }
 

@@ -233,7 +233,7 @@ pub(super) fn write_leg(leg: &Leg, peer: Option<&Leg>, out: &mut Writer<'_>) {
     let Leg { answered_at, is_challenging, has_news, refers, newer, .. } = leg;
     let Leg { cdr, is_steered, keeps_origin, has_sound, glare_until, edits, streams, .. } = leg;
     let Leg { trunk, is_routed, duration_max_s, lacks_refer, remote_sdp, spares_peer, .. } = leg;
-    let Leg { demands_offer, walk, paid, .. } = leg;
+    let Leg { demands_offer, walk, paid, connected, .. } = leg;
     let is_ours = &(*side == Side::Uac);
     let hides_caller = &leg.hides_caller;
     write_each!(
@@ -258,7 +258,7 @@ pub(super) fn write_leg(leg: &Leg, peer: Option<&Leg>, out: &mut Writer<'_>) {
         streams: u8 = 27, trunk: String = 40, is_routed: bool = 72, duration_max_s: u32 = 73,
         lacks_refer: bool = 74, remote_sdp: Bytes = 75, spares_peer: bool = 76,
         demands_offer: bool = 77, walk: Option<Box<Walk>> = 78, paid: Option<Box<Paid>> = 90,
-        hides_caller: bool = 95
+        hides_caller: bool = 95, connected: Bytes = 96
     );
     out.put(newer);
 }
@@ -277,7 +277,7 @@ pub(super) fn read_leg(from: &Reader<'_>, earlier: &[Leg]) -> Result<Leg, Decode
         streams: u8 = 27, trunk: String = 40, is_routed: bool = 72, duration_max_s: u32 = 73,
         lacks_refer: bool = 74, remote_sdp: Bytes = 75, spares_peer: bool = 76,
         demands_offer: bool = 77, walk: Option<Box<Walk>> = 78, paid: Option<Box<Paid>> = 90,
-        hides_caller: bool = 95, newer: Bytes = 96 as Rest
+        hides_caller: bool = 95, connected: Bytes = 96, newer: Bytes = 97 as Rest
     );
     if dialogs.is_empty() {
         return Err(DecodeError::Missing { what: "dialog of a leg" });
@@ -324,6 +324,7 @@ pub(super) fn read_leg(from: &Reader<'_>, earlier: &[Leg]) -> Result<Leg, Decode
         remote_sdp,
         spares_peer,
         demands_offer,
+        connected,
         newer,
     })
 }

@@ -36,17 +36,26 @@ impl Events {
 
 impl Message for Journal {
     const NAME: &'static str = "journal";
-    const LAST: u32 = 7;
+    const LAST: u32 = 8;
 
     fn write_fields(&self, base: u32, out: &mut Writer<'_>) {
         let Self {
-            conversation, dials_for, count, is_drill, is_withheld, waypoints, entries, ..
+            conversation,
+            dials_for,
+            newcomer,
+            count,
+            is_drill,
+            is_withheld,
+            waypoints,
+            entries,
+            ..
         } = self;
         write_each!(
             base, out,
             conversation: u64 = 1 as EightBytes,
             is_drill: bool = 2, is_withheld: bool = 3, waypoints: u32 = 4,
-            entries: Vec<Entry> = 5, dials_for: Option<u64> = 6, count: u32 = 7
+            entries: Vec<Entry> = 5, dials_for: Option<u64> = 6, count: u32 = 7,
+            newcomer: Option<u16> = 8
         );
     }
 
@@ -60,12 +69,13 @@ impl Message for Journal {
             conversation: u64 = 1 as EightBytes,
             is_drill: bool = 2, is_withheld: bool = 3, waypoints: u32 = 4,
             entries: Vec<Entry> = 5, dials_for: Option<u64> = 6, count: u32 = 7,
-            newer: Bytes = 8 as Rest
+            newcomer: Option<u16> = 8, newer: Bytes = 9 as Rest
         );
         let fresh = Vec::new();
         Ok(Self {
             conversation,
             dials_for,
+            newcomer,
             count,
             is_drill,
             is_withheld,

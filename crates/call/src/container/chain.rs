@@ -10,7 +10,9 @@ mod answered_caller;
 mod begin;
 mod dial;
 mod events;
+mod exchange;
 mod hairpin;
+mod introduction;
 mod legs;
 mod liability;
 mod media_verbs;
@@ -21,6 +23,7 @@ mod publishing;
 mod questions;
 mod scope;
 mod speech;
+mod splice;
 mod status;
 mod subscriptions;
 #[cfg(test)]
@@ -105,7 +108,12 @@ impl Chain<'_, '_> {
             News::Answered { leg } => {
                 let (at, name) = self.all.find(To::Leg { leg })?;
                 self.answered(at, &name);
+                let newcomer = self.step.call.crossing.journal.newcomer?;
+                if self.all.talks_with(at, &name) == Some(newcomer) {
+                    self.meet(newcomer, leg, self.step.call.crossing.hides_party());
+                }
             }
+            News::Replaced { leg } => self.introduce(leg, self.step.call.crossing.hides_party())?,
             News::Failed { leg, answer } => {
                 let (at, name) = self.all.find(To::Leg { leg })?;
                 self.failed(at, &name, *answer);

@@ -10,7 +10,7 @@ use telephone::Number;
 
 use super::ims;
 use crate::dialog::leg::{ANONYMOUS, Leg};
-use crate::message::fields::kept_request;
+use crate::message::fields::{kept_request, tagged};
 use crate::message::header_rules::{self, Edit};
 use crate::setting::{Setting, number_of};
 use crate::state::call::Call;
@@ -75,6 +75,20 @@ pub(crate) fn mask(request: &mut Request, caller_id: &Uri, edits: &[Edit]) {
     for edit in edits.iter().filter(|edit| privacy::names_sender(&HeaderName::parse(&edit.name))) {
         header_rules::apply(std::slice::from_ref(edit), headers);
     }
+}
+
+/// Makes a first request that of the transferred `party`. Its sender still pays for the call, and
+/// nothing else that it has proven counts.
+pub(crate) fn change_caller(request: &mut Request, party: &Bytes) -> Option<()> {
+    let headers = &mut request.headers;
+    let mut identity = Identity::of(headers)?;
+    identity.liability.payer = identity.liability.payer.or(identity.user.take());
+    identity.asserted = None;
+    identity.is_proven = false;
+    identity.rewrite(headers);
+    let tag = headers.from_tag().ok()?.unwrap_or_default();
+    headers.set(HeaderName::From, tagged(party, &tag));
+    Some(())
 }
 
 /// Gives a request the URI that an application has chosen. Another callee is that application's

@@ -92,6 +92,8 @@ pub(crate) struct Leg {
     pub(crate) remote_sdp: Bytes,
     /// An application keeps the linked leg when this one ends.
     pub(crate) spares_peer: bool,
+    /// The address of the party behind a hairpin, if a transfer has put another one there.
+    pub(crate) connected: Bytes,
     pub(crate) newer: Bytes,
 }
 
@@ -160,6 +162,7 @@ impl Leg {
             demands_offer: false,
             remote_sdp: Bytes::new(),
             spares_peer: false,
+            connected: Bytes::new(),
             newer: Bytes::new(),
         }
     }
@@ -203,10 +206,10 @@ impl Leg {
         self.side == Side::Uac && self.state == LegState::Opening
     }
 
-    /// Whether it is a user's unanswered call, which a transfer may cancel and dial anew.
+    /// Whether it is a call that a user has made, and may give to somebody else.
     pub(crate) fn is_consulting(&self) -> bool {
         self.side == Side::Uas
-            && self.state == LegState::Opening
+            && self.state != LegState::Leaving
             && !self.is_of_servlet()
             && self.identity().is_some_and(|caller| caller.is_proven && !caller.is_emergency)
     }

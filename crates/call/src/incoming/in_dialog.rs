@@ -1,5 +1,7 @@
 //! Requests within a dialog (RFC 3261 §12.2.2, §14.2, §15.1.2; RFC 3311 §5.2).
 
+use std::collections::VecDeque;
+
 use servlet::EndReason;
 use sip_message::{Method, Request, StatusCode};
 use vocab::Peer;
@@ -140,6 +142,9 @@ impl Stepper<'_> {
             return self.refuse(request, source, Answer::new(StatusCode::BAD_REQUEST));
         };
         note_request(self.call, &self.env, request, (id, fork));
+        if only_names_party(self.call, id, request, &mut self.news) {
+            return self.respond(server_tx, Answer::new(StatusCode::OK));
+        }
         self.call.crossing.hear(id, fork, reply_peer(request, source), None, self.env.setting);
         if is_bye && !is_passed_first {
             // §15.1.2: "the UAS core … MUST generate a 2xx response to the BYE", at once: the other
@@ -166,13 +171,10 @@ impl Stepper<'_> {
             if is_provisional {
                 self.call.local.bound_pending(server_tx, &self.env);
             }
-        } else if is_steered || self.known().transferee(id, request).is_some() {
+        } else if is_steered || self.known().transferee(id, request, false).is_some() {
             self.call.crossing.note_streams(id, &request.body);
-            self.news.push_back(News::Request {
-                leg: id,
-                server_tx,
-                request: request.clone().into(),
-            });
+            let request = request.clone().into();
+            self.news.push_back(News::Request { leg: id, server_tx, request });
         } else {
             self.pass_on(server_tx, request, peer, fork);
         }
@@ -221,6 +223,20 @@ fn note_request(call: &mut Call, env: &Env<'_>, request: &Request, (leg, fork): 
     if let Some(dialog) = call.crossing.dialog_mut(leg, fork) {
         dialog.remote_cseq = request.headers.cseq().ok().map(|cseq| cseq.number);
     }
+}
+
+/// Notes a new party beyond a hairpin. Returns whether the request is the UPDATE of a call that
+/// still rings, which says nothing else.
+fn only_names_party(
+    call: &mut Call,
+    leg: u16,
+    request: &Request,
+    news: &mut VecDeque<News>,
+) -> bool {
+    request.method != Method::Bye
+        && call.crossing.note_party(leg, &request.headers, news)
+        && is_refresh(request)
+        && call.crossing.confirmed_fork(leg).is_none()
 }
 
 fn is_refresh(request: &Request) -> bool {

@@ -103,6 +103,9 @@ impl Stepper<'_> {
             return;
         }
         let client_tx = &self.call.local.client_txs[index];
+        if is_2xx_to_invite {
+            self.call.crossing.note_party(client_tx.leg, &response.headers, &mut self.news);
+        }
         if client_tx.cancel == Cancel::Wanted {
             self.cancel(index, None);
         }

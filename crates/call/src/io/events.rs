@@ -182,6 +182,22 @@ pub struct Bill {
     pub is_emergency: bool,
 }
 
+impl Event {
+    /// The leg that it is about, if it is about one.
+    pub(crate) fn leg(&self) -> Option<u16> {
+        match self {
+            Self::Admitted(caller) => Some(caller.leg),
+            Self::Attempt(callee) => Some(callee.leg),
+            Self::Rang { leg } | Self::Answered { leg, .. } | Self::Transferred { leg, .. } => {
+                Some(*leg)
+            }
+            Self::Ended(end) => Some(end.leg),
+            Self::Quality(quality) => Some(quality.leg),
+            Self::Routed { .. } | Self::MessageLeft(_) => None,
+        }
+    }
+}
+
 impl Subject {
     /// The id of the conversation, as the feed has it.
     #[must_use]

@@ -5,7 +5,6 @@
 //! the caller needs no re-INVITE for a callee that may never answer.
 
 use super::Media;
-use crate::state::chain::To;
 use crate::state::media::{Doing, Kind, OWN, RINGBACK};
 
 impl Media<'_> {
@@ -36,16 +35,12 @@ impl Media<'_> {
 
     /// The callees that applications have linked with an answered leg, and that have yet to answer.
     fn ringing_for(&self, leg: u16) -> Vec<u16> {
-        let chain = &self.crossing.chain;
         if self.crossing.leg(leg).is_none_or(|leg| leg.peer.is_some()) {
             return Vec::new();
         }
-        let Some((at, name)) = chain.find(To::Leg { leg }) else { return Vec::new() };
-        let partners = chain.members[at].partners(&name);
-        let phones = partners.iter().flat_map(|partner| chain.phones(at, partner));
-        phones
-            .filter(|it| self.crossing.leg(*it).is_some_and(|it| it.is_opening_callee()))
-            .collect()
+        let mut callees = self.crossing.chain.partners_of(leg);
+        callees.retain(|it| self.crossing.leg(*it).is_some_and(|it| it.is_opening_callee()));
+        callees
     }
 
     /// The session in which a callee has given an early answer, if it is at the caller's relay.

@@ -38,6 +38,10 @@ impl Crossing {
         let spelling = Spelling::of(trunk.as_deref(), env.setting);
         let called =
             if is_named_by_to(leg) { &headers.parsed_to()?.uri } else { &outgoing.request.uri };
+        // The To of an INVITE with Replaces is whatever the transferor has written.
+        let caller = leg.peer.and_then(|peer| self.leg(peer)?.identity());
+        let replaced = caller.and_then(|caller| caller.replaces_at.as_ref()?.parse().ok());
+        let called = replaced.as_ref().unwrap_or(called);
         let paid = leg.paid.as_deref();
         let carrier = match &trunk {
             Some(trunk) => Some(trunk.name.clone()),

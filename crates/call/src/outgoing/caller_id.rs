@@ -8,6 +8,7 @@ use interface::privacy::{self, Privacy};
 use sip_message::{HeaderName, Headers, NameAddr, Request, Uri};
 use telephone::Number;
 
+use super::hairpin::REPLACES;
 use super::stir_shaken;
 use crate::dialog::leg::{ANONYMOUS, Leg};
 use crate::message::fields::{tagged, untagged};
@@ -43,7 +44,11 @@ impl Claim {
             None => Self::Checked,
             Some(identity) if identity.peer.is_some() => Self::OfPeer,
             // A transfer shows the party that was moved, who may be anybody.
-            Some(identity) if identity.dialled_by.as_deref() == Some(TRANSFER) => Self::OfPeer,
+            Some(identity)
+                if matches!(identity.dialled_by.as_deref(), Some(TRANSFER | REPLACES)) =>
+            {
+                Self::OfPeer
+            }
             Some(identity) if identity.dialled_by.is_some() => Self::Checked,
             Some(_) => Self::OfStranger,
         }

@@ -5,6 +5,7 @@ use interface::identity::Identity;
 use sip_message::HeaderName;
 use vocab::HAIRPIN;
 
+use crate::dialog::leg::Leg;
 use crate::message::routing::Outgoing;
 use crate::query::named_dialog::through_hairpin;
 use crate::setting::Setting;
@@ -35,7 +36,9 @@ pub(super) fn prepare(
         request.headers.remove(&HeaderName::Replaces);
         request.headers.remove(&HeaderName::Require);
         let dialled_by = Some(REPLACES.into());
-        Identity { tenant, dialled_by, is_barred: true, ..Identity::default() }
+        // A phone that follows a REFER ends the call in which it was counted.
+        let is_counted = crossing.legs.iter().all(Leg::is_hairpin);
+        Identity { tenant, dialled_by, is_counted, is_barred: true, ..Identity::default() }
             .write(&mut request.headers);
     }
     Some(())

@@ -95,9 +95,16 @@ impl Call {
     }
 
     /// How many calls the record counts as for bounds: one for each caller, and one while a callee
-    /// talks on without its caller.
+    /// talks on without its caller. For a tenant, a transferred caller counts in its own record.
     #[must_use]
-    pub fn places(&self) -> usize {
+    pub fn places(&self, label: Label) -> usize {
+        let callers = self.crossing.legs.iter().filter(|leg| leg.side == Side::Uas);
+        if label.is(LabelKind::Tenant)
+            && callers.clone().all(Leg::is_hairpin)
+            && callers.filter_map(Leg::identity).any(|caller| caller.is_counted)
+        {
+            return 0;
+        }
         let talks = self.crossing.legs.iter().any(|leg| leg.state == LegState::Confirmed);
         self.callers().max(usize::from(talks))
     }

@@ -12,13 +12,14 @@ mod tests;
 
 use bytes::{Bytes, BytesMut};
 use interface::Target;
-use interface::identity::{self, Identity};
+use interface::identity::{self, Identity, LEAVES};
 use sip_message::{HeaderName, Headers, Method, NameAddr, Request, Uri};
 use vocab::{CallKey, HAIRPIN, Peer, Token, TokenKind, TokenSecret};
 
 use crate::dialog::Dialog;
 use crate::dialog::leg::{ANONYMOUS, Leg, LegState};
 use crate::message::destination::Destination;
+use crate::message::fields::kept_request;
 use crate::message::routing::hop;
 use crate::setting::Setting;
 use crate::state::call::Call;
@@ -30,8 +31,6 @@ static NAMING: [HeaderName; 3] = [HeaderName::Replaces, HeaderName::Join, Header
 const NO_TAG: &[u8] = b"0";
 
 pub(crate) const EARLY_ONLY: &str = "early-only";
-/// Rehome's own parameter of Replaces: the named leg is a transferor's, whose target still rings.
-pub(crate) const CONSULTING: &str = "rehome-consulting";
 
 /// What one of the headers says.
 struct Name<'a> {
@@ -143,29 +142,31 @@ impl Call {
         Some(aimed)
     }
 
-    /// As [`Self::aim`], for an INVITE that replaces a user's call whose callee still rings. No
-    /// callee may accept that (RFC 3891 §3), so this call takes the INVITE itself.
+    /// As [`Self::aim`], for an INVITE that takes the place of a user in a call that the user has
+    /// made, if this call exchanges that party itself.
     #[must_use]
-    pub fn aim_at_consultation(&self, invite: &Request, setting: &Setting) -> Option<Request> {
+    pub fn aim_at_transferor(&self, invite: &Request, setting: &Setting) -> Option<Request> {
         let secret = &setting.secret;
         let name = Name::of(&invite.headers, &NAMING[0])?;
         let (Ours::Receiver, token) = name.token(secret)? else { return None };
         let mut params = name.params.clone();
         params.retain(|(param, _)| !param.eq_ignore_ascii_case(EARLY_ONLY.as_bytes()));
-        params.push((CONSULTING.as_bytes(), None));
+        params.push((LEAVES.as_bytes(), None));
         let swapped = [name.tag(1)?, name.tag(0)?];
         let mut turned = invite.clone();
         turned
             .headers
             .set(HeaderName::Replaces, Name { params, ..name }.rewritten(name.call_id, swapped));
-        if token.key != self.key || !self.replaced_here(&turned, setting)?.is_consulting() {
+        let transferor = self.replaced_here(&turned, setting)?;
+        let is_late = name.has(EARLY_ONLY) && transferor.state != LegState::Opening;
+        if token.key != self.key || is_late {
             return None;
         }
         let mut aimed = self.aim(&turned, secret)?;
         // The transferor leaves, so neither a lamp nor a CDR is to name its phone.
         let sender = Identity::of(&aimed.headers)?;
         Identity { replaces_at: None, ..sender }.rewrite(&mut aimed.headers);
-        aimed.uri = Uri::sip(Some("transfer"), "rehome.invalid", None);
+        aimed.uri = Uri::sip(None, "rehome.invalid", None);
         Some(aimed)
     }
 
@@ -197,8 +198,16 @@ impl Call {
         // Both tags of a leg to the hairpin are tokens. An aimed request has ours as from-tag.
         let token = setting.secret.read(name.tag(1)?)?;
         let (leg, _) = self.end_of(&name, Ours::Other, &token, &setting.secret)?;
-        let is_consulting = name.has(CONSULTING) && leg.is_consulting() && setting.moves_calls();
-        (is_consulting || is_replaced_here(leg, setting)).then_some(leg)
+        let is_here = if name.has(LEAVES) {
+            self.exchanges_caller(
+                leg,
+                &self.crossing.chain,
+                setting.of_tenant(&self.crossing.tenant),
+            )
+        } else {
+            is_replaced_here(leg, setting)
+        };
+        is_here.then_some(leg)
     }
 
     /// Takes a withheld number out of the URI of an INVITE that this call takes itself. That URI
@@ -240,7 +249,7 @@ impl Call {
         if let Some(peer_flow) = &dialog.peer_flow {
             target.edge = Some(peer_flow.to_string());
         }
-        if is_replaced_here(leg, setting) {
+        if is_replaced_here(leg, setting) || self.follows_refer(leg) && setting.moves_calls() {
             (target.via, target.edge) = (Some(HAIRPIN.to_string()), None);
             if leg.withholds_number() {
                 // Replaces alone finds the leg, and the URI would stand in the other call's CDR.
@@ -258,8 +267,20 @@ impl Call {
         Some(target)
     }
 
-    /// Who is at a leg: the user who has called, or whoever was called.
+    /// Whether a caller waits for the target of a transfer. If its phone gave this call up for
+    /// another one, it would report the transfer as failed.
+    fn follows_refer(&self, caller: &Leg) -> bool {
+        let invite = self.local.open_invite_from(caller.id);
+        let invite = invite.and_then(|invite| kept_request(invite.request.as_ref()?));
+        invite.is_some_and(|invite| invite.headers.contains(&HeaderName::ReferredBy))
+    }
+
+    /// Who is at a leg: the user who has called, or whoever was called. The party beyond a hairpin
+    /// is known to its own record.
     pub(crate) fn party_at(&self, leg: &Leg) -> Option<String> {
+        if leg.is_hairpin() {
+            return None;
+        }
         if leg.side == servlet::Side::Uas {
             return leg.identity()?.user.clone();
         }
@@ -304,7 +325,7 @@ impl Call {
     }
 }
 
-fn is_replaced_here(leg: &Leg, setting: &Setting) -> bool {
+pub(super) fn is_replaced_here(leg: &Leg, setting: &Setting) -> bool {
     setting.moves_calls() && (leg.is_anchored() || leg.is_hairpin()) && !leg.is_of_servlet()
 }
 
@@ -313,7 +334,7 @@ fn is_replaced_here(leg: &Leg, setting: &Setting) -> bool {
 pub(crate) fn through_hairpin(aimed: &Headers) -> Option<Uri> {
     let name = Name::of(aimed, &NAMING[0])?;
     let mut uri = Uri::sip(Some(str::from_utf8(name.tag(1)?).ok()?), "rehome.invalid", None);
-    for flag in [EARLY_ONLY, CONSULTING] {
+    for flag in [EARLY_ONLY, LEAVES] {
         if name.has(flag) {
             uri = uri.with_param(flag, None);
         }

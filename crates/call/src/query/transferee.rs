@@ -23,15 +23,21 @@ impl Known<'_> {
     }
 
     /// The leg that Rehome itself has to move for this request of the leg `from`. Admission writes
-    /// an identity only into the REFER of a phone, so that of a peer is passed on.
-    pub(crate) fn transferee(&self, from: u16, request: &Request) -> Option<u16> {
+    /// an identity only into the REFER of a phone, so that of a peer is passed on. A caller whom a
+    /// queue records is always moved here, because that recording goes on.
+    pub(crate) fn transferee(
+        &self,
+        from: u16,
+        request: &Request,
+        is_recorded: bool,
+    ) -> Option<u16> {
         if request.method != Method::Refer || !request.headers.contains(&identity::HEADER) {
             return None;
         }
         let answered = |id| self.call.crossing.leg(id).filter(|it| it.state == LegState::Confirmed);
         let far = answered(answered(from)?.peer?)?;
-        let is_ours = far.is_anchored() && !far.is_hairpin() && !far.is_of_servlet();
-        (is_ours && self.setting.moves_calls()).then_some(far.id)
+        let is_ours = is_recorded || far.is_anchored() && !far.is_hairpin();
+        (is_ours && !far.is_of_servlet() && self.setting.moves_calls()).then_some(far.id)
     }
 }
 

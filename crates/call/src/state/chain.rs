@@ -110,6 +110,8 @@ pub(crate) struct First {
     pub(crate) payer: Option<String>,
     /// The operator's application that has chosen `uri`.
     pub(crate) chosen_by: Option<String>,
+    /// The address of the party that a transfer has put in the place of its sender.
+    pub(crate) new_caller: Bytes,
 }
 
 /// A leg as one application sees it.
@@ -279,6 +281,27 @@ impl Applications {
         let Some((other, name)) = self.across(at, end.to) else { return Vec::new() };
         let partners = self.members[other].partners(&name);
         partners.iter().flat_map(|partner| self.phones(other, partner)).collect()
+    }
+
+    /// The members that the links lead through from a phone, each with its leg towards that phone.
+    pub(crate) fn behind(&self, leg: u16) -> Vec<(usize, String)> {
+        let mut found = Vec::new();
+        let mut ahead = Vec::from_iter(self.find(To::Leg { leg }));
+        while let Some((at, near)) = ahead.pop() {
+            let member = &self.members[at];
+            for far in member.partners(&near) {
+                ahead.extend(member.end(&far).and_then(|end| self.across(at, end.to)));
+            }
+            found.push((at, near));
+        }
+        found
+    }
+
+    /// The phones that talk with this one, or ring for it.
+    pub(crate) fn partners_of(&self, leg: u16) -> Vec<u16> {
+        let Some((at, name)) = self.find(To::Leg { leg }) else { return Vec::new() };
+        let partners = self.members[at].partners(&name);
+        partners.iter().flat_map(|partner| self.phones(at, partner)).collect()
     }
 
     /// The answered phone that the links lead to from this leg.

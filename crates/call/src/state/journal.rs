@@ -27,6 +27,8 @@ pub(crate) struct Journal {
     pub(crate) conversation: u64,
     /// The conversation of a transferred caller, for whom this record dials in its own one's place.
     pub(crate) dials_for: Option<u64>,
+    /// The leg of that caller. All that begins from this leg on is told in that conversation.
+    pub(crate) newcomer: Option<u16>,
     pub(crate) is_drill: bool,
     pub(crate) is_withheld: bool,
     /// How many steps of the way applications have told.
@@ -202,30 +204,43 @@ impl Call {
         entries.any(|entry| entry.bill.is_some() && entry.times.answered_ms.is_some())
     }
 
-    /// Takes the events of the step that ends. The next customer with the domain of the call's
-    /// tenant must not read those of a call that `is_of_former_customer`.
+    /// Takes the events of the step that ends: those of the record's own conversation, and those of
+    /// a transferred caller's. The next customer with the domain of the call's tenant must not read
+    /// those of a call that `is_of_former_customer`.
     pub(crate) fn take_events(
         &mut self,
         env: &Env<'_>,
         is_of_former_customer: bool,
-    ) -> Option<Events> {
+        mut take: impl FnMut(Events),
+    ) {
         if self.crossing.journal.fresh.is_empty() {
-            return None;
-        }
-        let mut subject = self.subject();
-        if is_of_former_customer {
-            subject.tenant.clear();
+            return;
         }
         let journal = &mut self.crossing.journal;
-        let earlier = journal.count;
-        journal.count = earlier.wrapping_add(journal.fresh.len() as u32);
-        Some(Events {
-            earlier,
-            subject,
-            site: env.setting.here,
-            at_ms: env.setting.wall_ms(env.now),
-            age_ms: self.crossing.age_ms(env.now),
-            list: std::mem::take(&mut self.crossing.journal.fresh),
-        })
+        let mut own = std::mem::take(&mut journal.fresh);
+        let mut transferred = Vec::new();
+        if let Some(newcomer) = journal.newcomer {
+            transferred.extend(own.extract_if(.., |it| it.leg().is_none_or(|leg| leg >= newcomer)));
+        }
+        for (list, conversation) in [(own, None), (transferred, journal.dials_for)] {
+            if list.is_empty() {
+                continue;
+            }
+            let mut subject = self.subject();
+            subject.conversation = conversation.unwrap_or(subject.conversation);
+            if is_of_former_customer {
+                subject.tenant.clear();
+            }
+            let earlier = self.crossing.journal.count;
+            self.crossing.journal.count = earlier.wrapping_add(list.len() as u32);
+            take(Events {
+                earlier,
+                subject,
+                site: env.setting.here,
+                at_ms: env.setting.wall_ms(env.now),
+                age_ms: self.crossing.age_ms(env.now),
+                list,
+            });
+        }
     }
 }

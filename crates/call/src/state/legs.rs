@@ -1,10 +1,14 @@
 //! Changes to the legs of a call, each found by its id: what their peers have said, and their SDP.
 
+use std::collections::VecDeque;
+
 use bytes::Bytes;
-use sip_message::{Headers, Method, Request};
+use interface::identity::CONNECTED;
+use sip_message::{HeaderName, Headers, Method, Request};
 use vocab::{Peer, Transport};
 
 use super::crossing::Crossing;
+use super::news::News;
 use crate::dialog::leg::{LegState, withheld};
 use crate::dialog::refer::{REFERS_MAX, Refer, rename};
 use crate::message::fields::refreshes_target;
@@ -20,6 +24,24 @@ impl Crossing {
             leg.note_answered(Some(now), env.setting);
             leg.dialogs.retain(|dialog| dialog.fork == fork);
         }
+    }
+
+    /// Notes whom a message from beyond a hairpin names as its party. Returns whether it names one.
+    pub(crate) fn note_party(
+        &mut self,
+        id: u16,
+        headers: &Headers,
+        news: &mut VecDeque<News>,
+    ) -> bool {
+        let Some(leg) = self.leg_mut(id).filter(|leg| leg.is_hairpin()) else { return false };
+        let Some(party) = headers.get(&HeaderName::parse(CONNECTED.as_bytes())) else {
+            return false;
+        };
+        if leg.connected != party {
+            leg.connected = party.clone();
+            news.push_back(News::Replaced { leg: id });
+        }
+        true
     }
 
     /// The last SDP of a leg's peer without its hold, if that is known.

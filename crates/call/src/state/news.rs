@@ -25,6 +25,10 @@ pub(crate) enum News {
     Answered {
         leg: u16,
     },
+    /// The record beyond a hairpin has said that another party is there.
+    Replaced {
+        leg: u16,
+    },
     /// A callee refused or was silent. Its caller has not been told.
     Failed {
         leg: u16,

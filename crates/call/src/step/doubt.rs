@@ -133,8 +133,10 @@ impl Call {
             |_| true,
             &trial.env,
         );
-        let events = trial.call.take_events(&trial.env, trial.is_of_former_customer);
         let cdrs = trial.accounts.into_iter().map(|it| Effect::Cdr(Box::new(it)));
-        Some(cdrs.chain(events.map(Effect::Events)).collect())
+        let mut effects: Vec<Effect> = cdrs.collect();
+        let tell = |events| effects.push(Effect::Events(events));
+        trial.call.take_events(&trial.env, trial.is_of_former_customer, tell);
+        Some(effects)
     }
 }

@@ -128,6 +128,23 @@ pub(crate) fn hand_over(crossing: &mut Crossing, caller: u16, callee: u16) -> Op
     Some(())
 }
 
+/// Lets the transferor `old` pay for the rest of its call, in a CDR of the caller `new`.
+pub(crate) fn continue_with(crossing: &mut Crossing, old: u16, new: u16) -> Option<()> {
+    let leg = crossing.leg(old)?;
+    let mut cdr = leg.cdr.clone().filter(|cdr| !cdr.is_unbilled)?;
+    cdr.referred_by = cdr.identity.get().uri()?.to_owned().into();
+    if cdr.payer.is_empty() {
+        cdr.payer = cdr.referred_by.clone();
+    }
+    if cdr.dialled.is_empty() {
+        cdr.dialled = uri_of(&leg.local);
+    }
+    let own = crossing.leg_mut(new)?.cdr.as_mut()?;
+    cdr.identity = own.identity.clone();
+    *own = cdr;
+    Some(())
+}
+
 impl Known<'_> {
     /// Whether a peer opened the leg by an INVITE, or it stands for the caller of a program's call.
     fn is_callers(&self, leg: &Leg) -> bool {

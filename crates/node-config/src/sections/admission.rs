@@ -225,6 +225,7 @@ pub fn resolved(office: &Office<'_>) -> Option<admission::Config> {
         home_prefixes: office.home_prefixes.clone(),
         extension_digits: section.extension_digits,
         pickup: super::notifier::lines(office).and_then(|lines| lines.pickup),
+        slots: office.parking.iter().flat_map(|lot| lot.slots.clone()).collect(),
         codes: super::switch::dialled(office),
         subscriptions_max: config
             .notifier

@@ -27,11 +27,18 @@ impl Applications {
         let has_sound = setting.media.is_some() && setting.schema_max >= SCHEMA_SOUND;
         self.member(at).has_used_sound |= has_sound;
         if let Some(first) = self.member(at).first.as_mut().filter(|_| has_sound) {
-            let mut request = request.clone();
-            request.body.clear();
-            request.headers.remove(&HeaderName::ContentType);
-            (first.server_tx, first.answered) = (NO_SERVER_TX, request.print());
+            first.keep_answered(request.clone());
         }
+    }
+}
+
+impl First {
+    /// Keeps the request without its offer, because its transaction is about to end.
+    pub(super) fn keep_answered(&mut self, mut request: Request) {
+        request.body.clear();
+        request.headers.remove(&HeaderName::ContentType);
+        self.server_tx = NO_SERVER_TX;
+        self.answered = request.print();
     }
 }
 

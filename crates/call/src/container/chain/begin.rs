@@ -237,6 +237,9 @@ impl First {
             identity::retarget(&mut request, Uri::parse(&self.uri).ok()?, setting);
             self.write_liability(&mut request);
         }
+        if !self.new_caller.is_empty() {
+            identity::change_caller(&mut request, &self.new_caller)?;
+        }
         header_rules::apply(&self.edits, &mut request.headers);
         stir_shaken::write_verdict(&self.edits, &mut request.headers);
         Some(request)

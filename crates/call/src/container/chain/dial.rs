@@ -63,6 +63,9 @@ fn privacy_of(leg: &leg::Leg) -> Option<Edit> {
 }
 
 pub(super) fn shown_as(leg: &leg::Leg, env: &Env<'_>) -> Bytes {
+    if !leg.connected.is_empty() {
+        return leg.connected.clone();
+    }
     leg::withheld(leg).or_else(|| with_plus(leg, env)).unwrap_or(leg.remote.clone())
 }
 

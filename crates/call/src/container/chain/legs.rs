@@ -4,6 +4,7 @@
 //! application gets the events later.
 
 use bytes::Bytes;
+use interface::identity::TRANSFER;
 use interface::protocol::Happened;
 use interface::{CALLER, LegState, NEXT, Why};
 use servlet::EndReason;
@@ -85,6 +86,9 @@ impl Chain<'_, '_> {
                 self.answered(before, &name);
             }
             return;
+        }
+        if self.all.members[at].name == TRANSFER {
+            self.on_transfer_answered(at, name);
         }
         self.all.queue(at, Happened::Answered { leg: name.into() }, &self.step.env);
         self.cause = Some(answered_elsewhere());

@@ -56,7 +56,9 @@ impl Invite<'_> {
         call.crossing.note_caller(0, self, &env);
         call.crossing.journal.entry_mut(0)?.reason = Some(words::text(phrase));
         call.crossing.journal.note_end(0, EndReason::Failed(status), b"rehome");
-        call.take_events(&env, false)
+        let mut told = None;
+        call.take_events(&env, false, |events| told = Some(events));
+        told
     }
 
     /// The number that the callee is shown, or else the best that is known of the caller.
@@ -129,6 +131,7 @@ impl Crossing {
                 && caller.to.starts_with(DRILL);
             journal.is_withheld = false;
             journal.dials_for = None;
+            journal.newcomer = None;
         }
         journal.is_withheld |= invite.is_withheld();
         // Where Rehome has users, a peer whose caller is none of them brings calls from outside.
@@ -155,12 +158,14 @@ impl Crossing {
             return None;
         }
         let target = NameAddr::parse(refer.headers.get(&HeaderName::ReferTo)?).ok()?.uri;
-        let transfer = Event::Transferred {
-            leg,
-            cseq: refer.headers.cseq().ok()?.number,
-            to: Spelling::of(None, env.setting).party(&target.without_headers()),
-            replaces: replaced_call_id(&target),
-        };
+        let replaces = replaced_call_id(&target);
+        let mut to = Spelling::of(None, env.setting).party(&target.without_headers());
+        if replaces.is_some() && target.user().is_none() {
+            // The target is Rehome's own Contact, which names nobody.
+            to.clear();
+        }
+        let transfer =
+            Event::Transferred { leg, cseq: refer.headers.cseq().ok()?.number, to, replaces };
         self.journal.entry_mut(leg)?.transfer = Some(Box::new(transfer));
         Some(())
     }

@@ -58,7 +58,7 @@ impl Call {
     /// Names the conversation in a REFER that goes to a phone.
     pub(crate) fn continue_in_refer(&self, headers: &mut Headers, secret: &TokenSecret) {
         let Some(referrer) = headers.get(&HeaderName::ReferredBy) else { return };
-        let conversation = self.conversation();
+        let conversation = self.crossing.journal.dials_for.unwrap_or(self.conversation());
         let signature = signature(conversation, &self.crossing.tenant, secret);
         let parameter = format!("{PARAMETER}{conversation:016x}{signature:016x}");
         let value = [&referrer[..], parameter.as_bytes()].concat();

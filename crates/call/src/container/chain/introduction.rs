@@ -1,0 +1,109 @@
+//! Tells applications, phones and the history that a transfer has put another party at a leg.
+//!
+//! The header [`CONNECTED`] takes that news through hairpins, so each record of a call has it. A
+//! carrier is told nothing, because it bills by an asserted identity.
+
+use bytes::Bytes;
+use interface::identity::{CONNECTED, TRANSFER};
+use interface::protocol::Happened;
+use interface::{CALLER, EventKind, Waypoint};
+use sip_message::{Method, NameAddr};
+
+use super::Chain;
+use super::dial::shown_as;
+use crate::dialog::leg::ANONYMOUS;
+use crate::message::header_rules::Edit;
+use crate::state::chain::To;
+use crate::state::client_transaction::Purpose;
+use crate::state::crossing::Crossing;
+use crate::state::journal::words::Spelling;
+
+impl Crossing {
+    /// Whether one party of the call is kept from knowing another.
+    pub(super) fn hides_party(&self) -> bool {
+        self.legs.iter().any(|leg| leg.hides_caller)
+    }
+}
+
+impl Chain<'_, '_> {
+    /// Tells all that is behind a leg who is at that leg now.
+    pub(super) fn introduce(&mut self, leg: u16, is_hidden: bool) -> Option<()> {
+        let party = self.address_at(leg, is_hidden)?;
+        self.tell_applications(leg, &party);
+        for partner in self.all.partners_of(leg) {
+            self.show(partner, &party);
+        }
+        Some(())
+    }
+
+    /// The party at `new` begins to talk with `partner`.
+    pub(super) fn meet(&mut self, new: u16, partner: u16, is_hidden: bool) -> Option<()> {
+        let party = self.address_at(partner, is_hidden)?;
+        self.show(new, &party);
+        // The events of an older leg are in the conversation of the transferor.
+        let crossing = &mut self.step.call.crossing;
+        if crossing.journal.newcomer == Some(new) && crossing.journal.follows(new) && partner < new
+        {
+            let address =
+                NameAddr::parse(&shown_as(crossing.leg(partner)?, &self.step.env)).ok()?;
+            let name = Spelling::of(None, self.step.env.setting).party(&address.uri);
+            let step = Waypoint::new("transfer", name).outcome("answered");
+            crossing.journal.note_waypoint(TRANSFER, step);
+        }
+        Some(())
+    }
+
+    /// The leg `name` of the transfer application has answered.
+    pub(super) fn on_transfer_answered(&mut self, at: usize, name: &str) -> Option<()> {
+        let caller = *self.all.phones(at, CALLER).first()?;
+        let crossing = &mut self.step.call.crossing;
+        if crossing.journal.newcomer == Some(caller) {
+            crossing.leg_mut(caller)?.answered_at.get_or_insert(self.step.env.now);
+        }
+        let To::Leg { leg } = self.all.members[at].end(name)?.to else { return None };
+        // A target that has named its party has been introduced already.
+        if crossing.leg(leg)?.connected.is_empty() {
+            self.tell_applications(leg, &self.address_at(leg, false)?);
+        }
+        Some(())
+    }
+
+    fn address_at(&self, leg: u16, is_hidden: bool) -> Option<Bytes> {
+        let leg = self.step.call.crossing.leg(leg)?;
+        if is_hidden || leg.withholds_number() {
+            return Some(ANONYMOUS.into());
+        }
+        Some(shown_as(leg, &self.step.env))
+    }
+
+    fn tell_applications(&mut self, leg: u16, party: &Bytes) {
+        for (at, near) in self.all.behind(leg) {
+            let member = self.all.member(at);
+            if near == CALLER
+                && member.name != TRANSFER
+                && let Some(first) = &mut member.first
+            {
+                first.new_caller = party.clone();
+            }
+            // An older engine could not read this event, so it waits for no unknown application.
+            let application = self.step.env.setting.deployed(&member.name);
+            if application.is_some_and(|it| it.events.contains(&EventKind::Replaced)) {
+                let party = String::from_utf8_lossy(party).into();
+                self.all.queue(at, Happened::Replaced { leg: near, party }, &self.step.env);
+            }
+        }
+    }
+
+    /// Names the party in all further messages of a leg. A callee that rings is told at once.
+    fn show(&mut self, id: u16, party: &Bytes) -> Option<()> {
+        let leg = self.step.call.crossing.leg_mut(id).filter(|leg| leg.trunk.is_empty())?;
+        leg.edits.retain(|edit| edit.name != CONNECTED);
+        leg.edits.push(Edit { name: CONNECTED.into(), value: Some(party.clone()) });
+        if leg.is_opening_callee() && leg.has_rung() && (leg.is_hairpin() || leg.is_update_allowed)
+        {
+            let fork = leg.dialogs.last()?.fork;
+            self.step.ask_within(id, fork, &Method::Update, Purpose::Ending, |_, _| {});
+        }
+        Some(())
+    }
+}
