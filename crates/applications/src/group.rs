@@ -3,6 +3,8 @@
 //! The caller is not answered here, so a group needs no relay, and a missed call costs nothing.
 //! Deliberately absent: waiting for a member who is busy, which is what a queue does.
 
+mod confirmation;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -18,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use telephone::{Number, Plan};
 
 use crate::ring::{Address, Miss};
-use crate::team::{self, IDLE_KEPT_FOR, Strategy, Team};
+use crate::team::{self, IDLE_KEPT_FOR, IN_ANOTHER_CALL, Strategy, Team};
 use crate::waiting::{self, OTHERWISE, now_ms};
 
 /// All members can ring at once.
@@ -40,6 +42,8 @@ pub struct Groups {
     pub plan: Plan,
     /// The first domain of the office.
     pub domain: String,
+    /// The language in which a member is asked to press 1, if that is not English.
+    pub language: Option<String>,
     /// They say which members pause.
     pub switches: Switches,
 }
@@ -51,6 +55,8 @@ pub struct Group {
     pub numbers: Vec<String>,
     /// The URIs of the members.
     pub members: Vec<String>,
+    /// The members with public numbers have to press 1.
+    pub confirms: bool,
     /// Who rings.
     pub strategy: Strategy,
     /// How long a member rings.
@@ -76,6 +82,11 @@ struct Ringing {
     are_all_busy: bool,
     otherwise: Option<String>,
     answered_by: Option<String>,
+    #[serde(default)]
+    confirms: bool,
+    /// The members who were in a call at their turn, and so ring last.
+    #[serde(default)]
+    passed_over: Vec<String>,
 }
 
 /// What a call tells the state under its group's name.
@@ -97,6 +108,9 @@ impl Application for Groups {
         EventKind::Replied,
         EventKind::Told,
         EventKind::Replaced,
+        EventKind::Ringing,
+        EventKind::Collected,
+        EventKind::SoundFailed,
     ];
     type Settings = NoSettings;
     type State = State;
@@ -123,6 +137,8 @@ impl Application for Groups {
             are_all_busy: true,
             otherwise: group.otherwise.clone(),
             answered_by: None,
+            confirms: group.confirms,
+            passed_over: Vec::new(),
         };
         ringing.team.set(group.strategy, members);
         waiting::note(call, Waypoint::new("group", name));
@@ -135,6 +151,7 @@ impl Application for Groups {
     }
 
     fn on_event(&self, call: &mut Call, event: Event) -> Result<(), Refused> {
+        let Some(event) = self.confirm(call, event)? else { return Ok(()) };
         let has_caller = call.leg(CALLER).is_some();
         let now = now_ms(call);
         let decision = match (event, call.state().ringing.take()) {
@@ -155,8 +172,13 @@ impl Application for Groups {
             {
                 let member = leg.trim_start_matches(MEMBER);
                 let is_busy = matches!(Miss::of(status), Miss::Busy | Miss::Declined);
-                self.report(call, leg, &ringing.group, member, now);
-                ringing.team.note_miss(member, now);
+                if status == IN_ANOTHER_CALL && ringing.needs_idle(member) {
+                    ringing.passed_over.push(member.into());
+                    ringing.team.put_last(member);
+                } else {
+                    self.report(call, leg, &ringing.group, member, now);
+                    ringing.team.note_miss(member, now);
+                }
                 ringing.are_all_busy &= is_busy;
                 ringing.go_on(call)?
             }
@@ -164,6 +186,7 @@ impl Application for Groups {
                 let member = leg.trim_start_matches(MEMBER);
                 self.report(call, "answered", &ringing.group, member, now + TALKS_FOR_MS);
                 ringing.note_end(call, "answered");
+                ringing.drop_unconfirmed(call, member)?;
                 ringing.answered_by = Some(member.into());
                 ringing.team = Team::default();
                 call.state().ringing = Some(ringing);
@@ -227,8 +250,7 @@ impl Ringing {
         let id = call.id().to_owned();
         let now = now_ms(call);
         while let Some(member) = self.team.next(&id, now, |it| it.missed_ms.is_none()).first() {
-            if team::ring(call, &format!("{MEMBER}{member}"), crate::in_office(member), self.ring)?
-            {
+            if self.ring(call, member)? {
                 self.team.note_ringing(member, &id, now);
             } else {
                 self.team.note_miss(member, now);
@@ -244,6 +266,21 @@ impl Ringing {
             None if self.are_all_busy => Ok(Begin::Answer(Miss::Busy.reply())),
             None => Ok(Begin::Answer(Miss::NoAnswer.reply())),
         }
+    }
+
+    /// A group that rings all at once reaches those who talk by call waiting.
+    fn needs_idle(&self, member: &str) -> bool {
+        self.team.strategy != Strategy::All && self.passed_over.iter().all(|it| it != member)
+    }
+
+    /// `false`: the member cannot be dialled now.
+    fn ring(&self, call: &mut Call, member: &str) -> Result<bool, Refused> {
+        let leg = format!("{MEMBER}{member}");
+        let target = team::member_of(&self.group, member, self.needs_idle(member));
+        if self.has_to_confirm(member) {
+            return team::dial(call, &leg, target, self.ring);
+        }
+        team::ring(call, &leg, target, self.ring)
     }
 
     fn note_end(&self, call: &mut Call, outcome: &str) {

@@ -250,6 +250,7 @@ impl Turn<'_, '_> {
                 self.on_user(entry(reply))
             }
             Event::Replied("user", reply) => self.on_user(entry(reply)),
+            Event::Replied("calls", state) => self.on_calls(state.unwrap_or(&Value::Null)),
             Event::Replied("redirect", reply) => self.follow_redirect(entry(reply)),
             Event::Replied("phones", found) if self.hunt.is_call_back => {
                 self.on_phones_of_dialler(found.unwrap_or(&Value::Null))
@@ -299,7 +300,7 @@ impl Turn<'_, '_> {
             }
             self.plan_forwards(&entry);
         }
-        self.ask_phones()
+        self.ask_phones_if_idle()
     }
 
     /// Of the wishes of the caller and of those who are called, the one for more relaying counts.

@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use interface::identity::Through;
 use interface::{CALLER, Call, Refused};
 use serde::{Deserialize, Serialize};
 
@@ -11,6 +12,9 @@ use serde::{Deserialize, Serialize};
 pub const RINGING_MAX: usize = 12;
 /// A team that has had no call for so long forgets who has been idle longest.
 pub(crate) const IDLE_KEPT_FOR: Duration = Duration::from_secs(24 * 3_600);
+
+/// The status with which a member is passed over who is in a call. A phone that is busy gives 486.
+pub(crate) const IN_ANOTHER_CALL: u16 = 600;
 
 /// Who of a team rings.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -118,6 +122,16 @@ impl Team {
         }
     }
 
+    /// Lets a member ring again after all others.
+    pub(crate) fn put_last(&mut self, name: &str) {
+        self.members.retain(|member| member.name != name);
+        self.members.push(Member {
+            name: name.into(),
+            idle_ms: Some(u64::MAX),
+            ..Member::default()
+        });
+    }
+
     pub(crate) fn note_idle(&mut self, name: &str, since_ms: u64) {
         if self.strategy == Strategy::LongestIdle
             && let Some(member) = self.member(name)
@@ -131,9 +145,30 @@ impl Team {
     }
 }
 
+/// The target for the member with this URI, whose phone is told the name of its team.
+pub(crate) fn member_of(team: &str, uri: &str, needs_idle: bool) -> interface::Target {
+    let mut target = crate::in_office(uri);
+    target.through = Some(Box::new(Through { name: team.into(), needs_idle }));
+    target
+}
+
 /// Rings a person for the caller, and lets no mailbox answer. `false`: the person cannot be dialled
 /// now, which must not keep others from ringing.
 pub(crate) fn ring<S>(
+    call: &mut Call<S>,
+    leg: &str,
+    person: interface::Target,
+    time: Duration,
+) -> Result<bool, Refused> {
+    let is_dialled = dial(call, leg, person, time)?;
+    if is_dialled {
+        call.link(CALLER, leg)?;
+    }
+    Ok(is_dialled)
+}
+
+/// As [`ring`], but an answer does not connect the caller yet.
+pub(crate) fn dial<S>(
     call: &mut Call<S>,
     leg: &str,
     person: interface::Target,
@@ -143,7 +178,6 @@ pub(crate) fn ring<S>(
         return Ok(false);
     }
     crate::ask_for_person(call, leg)?;
-    call.link(CALLER, leg)?;
     Ok(true)
 }
 

@@ -1,7 +1,7 @@
 //! The one way out of a call (decision 43). A new request passes these stages as a typed value:
 //!
 //! 1. [`policy`]: may its sender make Rehome send this there?
-//! 2. the headers that applications have set, which are the operator's word;
+//! 2. the headers that applications have set, which are the operator's word, and [`diversion`];
 //! 3. the choice of a trunk, where the route has several ([`walk`]);
 //!    then [`privacy`], which hides a caller;
 //! 4. what a trunk or the hairpin wants of it, and the mark for the STIR/SHAKEN signature;
@@ -17,6 +17,7 @@ mod attempt;
 mod call_back;
 mod caller_id;
 pub(crate) mod compose;
+mod diversion;
 pub(crate) mod fitting;
 pub(crate) mod hairpin;
 pub(crate) mod new_leg;
@@ -89,9 +90,10 @@ pub(crate) struct Launch {
 }
 
 /// Takes a request that is about to begin a transaction through the stages.
-pub(crate) fn request(step: &mut Stepper<'_>, launch: &mut Launch, new: NewLeg) -> Staged {
+pub(crate) fn request(step: &mut Stepper<'_>, launch: &mut Launch, new: Option<NewLeg>) -> Staged {
     let Launch { ref mut outgoing, leg, purpose, is_in_dialog, .. } = *launch;
-    let NewLeg { cause, routed, dials_as, masks_caller, aimed_at } = new;
+    let is_dialled = new.is_some();
+    let NewLeg { cause, routed, dials_as, masks_caller, aimed_at } = new.unwrap_or_default();
     if routed.is_some() {
         route::note(&mut step.call.crossing, leg, step.env.setting);
     }
@@ -102,6 +104,9 @@ pub(crate) fn request(step: &mut Stepper<'_>, launch: &mut Launch, new: NewLeg) 
     }
     let is_first = !is_in_dialog && outgoing.request.method != Method::Cancel;
     edit(step.call, leg, outgoing, is_in_dialog, step.env.setting);
+    if is_dialled {
+        diversion::add(&step.call.crossing, cause.as_deref(), outgoing, step.env.setting);
+    }
     let meter =
         if is_first && outgoing.request.method == Method::Invite { step.meter } else { None };
     step.call.crossing.charge_office(cause.as_deref(), step.env.setting);

@@ -125,7 +125,8 @@ pub(crate) struct State {
     pub(crate) runs: String,
     /// The highest value of the key `edition` that its release knows; 0 if it lacks that key.
     pub(crate) newest_edition: u16,
-    /// The host's release knows the keys that were added after 0.4.
+    /// The host's release knows the keys that were added after 0.4. `Store::hosts_up_to_0_4` knows
+    /// this field by its name.
     pub(crate) knows_keys_after_0_4: bool,
     /// Its release reads objects. `Store::hosts_without_objects` knows this field by its name.
     pub(crate) reads_objects: bool,

@@ -121,6 +121,15 @@ impl Liability {
     }
 }
 
+/// The group or queue that rings one of its members.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Through {
+    /// The name of the group, or the number of the queue.
+    pub name: String,
+    /// A member who is in another call is not rung.
+    pub needs_idle: bool,
+}
+
 /// What is known of the sender of a request.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Identity {
@@ -164,6 +173,10 @@ pub struct Identity {
     pub follows_withheld: bool,
     /// Another record counts this caller against the bounds of the tenant.
     pub is_counted: bool,
+    /// The user part that the caller has dialled, if destinations of the office have sent it on.
+    pub first_dialled: Option<String>,
+    /// The group or queue that has dialled it.
+    pub through: Option<Through>,
 }
 
 impl Identity {
@@ -192,6 +205,11 @@ impl Identity {
                 ("conversation", number) => identity.conversation = number.parse().ok(),
                 ("follows-withheld", _) => identity.follows_withheld = true,
                 ("counted", _) => identity.is_counted = true,
+                ("first-dialled", number) => identity.first_dialled = Some(number.into()),
+                ("through", name) => {
+                    identity.through.get_or_insert_default().name = name.replace("%20", " ")
+                }
+                ("needs-idle", _) => identity.through.get_or_insert_default().needs_idle = true,
                 ("proven", _) => identity.is_proven = true,
                 ("emergency", _) => identity.is_emergency = true,
                 ("call-back", _) => identity.is_call_back = true,
@@ -211,6 +229,7 @@ impl Identity {
         let source = self.source.map(printed);
         let hops = (self.hops > 0).then(|| self.hops.to_string());
         let conversation = self.conversation.map(|number| number.to_string());
+        let through = self.through.as_ref().map(|it| it.name.replace(char::is_whitespace, "%20"));
         let [payer, chosen_by] = self.liability.words();
         let words = [
             ("user=", self.user.as_deref()),
@@ -226,6 +245,9 @@ impl Identity {
             ("conversation=", conversation.as_deref()),
             ("follows-withheld", self.follows_withheld.then_some("")),
             ("counted", self.is_counted.then_some("")),
+            ("first-dialled=", self.first_dialled.as_deref()),
+            ("through=", through.as_deref()),
+            ("needs-idle", self.through.as_ref().is_some_and(|it| it.needs_idle).then_some("")),
             ("proven", self.is_proven.then_some("")),
             ("emergency", self.is_emergency.then_some("")),
             ("call-back", self.is_call_back.then_some("")),

@@ -36,6 +36,10 @@ pub struct Request {
     /// not one that the application dials, or retargets to another number.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub barred: bool,
+    /// See [`identity::Through::needs_idle`]. Only built-in applications read it.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub needs_idle: bool,
     /// Name and value of each header line, in their order.
     pub headers: Vec<(String, String)>,
     /// The body.
@@ -105,6 +109,7 @@ impl From<&sip_message::Request> for Request {
             caller: caller.unwrap_or_default(),
             emergency: identity.is_emergency,
             barred: identity.is_barred,
+            needs_idle: identity.through.is_some_and(|through| through.needs_idle),
             replaces_at: identity.replaces_at,
             tenant: identity.tenant,
             ims: Ims::read(words).map(Box::new),
@@ -244,6 +249,10 @@ pub struct Target {
     /// The Replaces header of a dialled leg: the dialog of the callee that it takes the place of.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replaces: Option<String>,
+    /// The built-in group or queue that dials a member.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub through: Option<Box<identity::Through>>,
 }
 
 impl Target {
@@ -258,6 +267,7 @@ impl Target {
             caller_id: None,
             to: None,
             replaces: None,
+            through: None,
         }
     }
 

@@ -153,6 +153,18 @@ const WORDS: &[Entry] = &[
         ],
     },
     Entry {
+        name: "accept",
+        files: &["followme/options"],
+        tone: "880/150+0/150+880/150",
+        texts: [
+            "To take this call, press 1.",
+            "Um den Anruf anzunehmen, drücken Sie die 1.",
+            "Pour prendre cet appel, faites le 1.",
+            "Para atender la llamada, pulse 1.",
+            "Per accettare la chiamata, prema 1.",
+        ],
+    },
+    Entry {
         name: "busy",
         files: &["queue-periodic-announce"],
         tone: "0/20",

@@ -234,6 +234,7 @@ impl Media {
             | Task::Check
             | Task::Hide { .. }
             | Task::Relearn
+            | Task::Block
             | Task::Hush => sessions,
             Task::Play { sound, .. } if sound == SILENCE => sessions,
             Task::Play { .. } => sounds,

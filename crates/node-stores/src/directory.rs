@@ -173,10 +173,19 @@ impl Store {
 
     /// The hosts that have joined, and whose service has not reported that it reads objects.
     pub fn hosts_without_objects(&self) -> Result<Vec<String>, String> {
+        self.hosts_without("reads_objects")
+    }
+
+    /// The hosts that have joined, and that run release 0.4 or an older one.
+    pub fn hosts_up_to_0_4(&self) -> Result<Vec<String>, String> {
+        self.hosts_without("knows_keys_after_0_4")
+    }
+
+    fn hosts_without(&self, ability: &str) -> Result<Vec<String>, String> {
         let mut older = Vec::new();
         for (name, _) in self.list("member/")? {
             let state = self.get(&format!("state/{name}"))?.unwrap_or_default();
-            if state.parse::<serde_json::Value>().unwrap_or_default()["reads_objects"] != true {
+            if state.parse::<serde_json::Value>().unwrap_or_default()[ability] != true {
                 older.push(name);
             }
         }

@@ -162,17 +162,19 @@ impl Offices {
     pub fn change(&mut self, order: &Order, adopts: bool) -> Result<Changed, ChangeError> {
         let Self { catalog, store, position, .. } = self;
         let store = writable(catalog, store.as_ref())?;
+        let older = &store.hosts_up_to_0_4().map_err(ChangeError::Store)?;
         let changed = store.change(|log| {
             take_news(log, catalog, position)?;
             let is_by_tenant = order.scope.is_some();
             if let Some(catalog) = &coming::catalog(log, catalog, order)? {
-                let mut judge = Judge { catalog, is_by_tenant, adopts, warnings: Vec::new() };
+                let mut judge =
+                    Judge { catalog, older, is_by_tenant, adopts, warnings: Vec::new() };
                 let trial = Order { is_dry_run: true, ..order.clone() };
                 if let Err(refusal) = office::change(log, catalog.claims(), &mut judge, &trial)? {
                     return Ok(Err(refusal));
                 }
             }
-            let mut judge = Judge { catalog, is_by_tenant, adopts, warnings: Vec::new() };
+            let mut judge = Judge { catalog, older, is_by_tenant, adopts, warnings: Vec::new() };
             let steps = office::change(log, catalog.claims(), &mut judge, order)?;
             let position = log.end()?;
             Ok(steps.map(|steps| Changed { steps, warnings: judge.warnings, position }))
@@ -214,6 +216,8 @@ fn writable<'a>(catalog: &Catalog, store: Option<&'a Store>) -> Result<&'a Store
 
 struct Judge<'a> {
     catalog: &'a Catalog,
+    /// The hosts that know only the fields of release 0.4.
+    older: &'a [String],
     is_by_tenant: bool,
     adopts: bool,
     warnings: Vec<Mistake>,
@@ -247,6 +251,11 @@ impl office::Judge for Judge<'_> {
     ) -> Result<(), Refusal> {
         if address.kind == Kind::User {
             judging::hash_password(self.catalog.file(), address, before, fields)?;
+        }
+        if address.kind == Kind::Group && fields.contains_key("confirm") && !self.older.is_empty() {
+            let what = "a host runs release 0.4, and could not read this group";
+            let remedy = "leave the field out until all hosts are upgraded";
+            return Err(Mistake::new(address, "confirm", what, remedy).refusal(Cause::Conflict));
         }
         self.catalog.complete(address, fields)
     }

@@ -152,6 +152,7 @@ impl Relay {
                 seat.played.push(sound);
                 (seat.plays_until, done.ms) = (now + length, length.as_millis() as u64);
             }
+            Task::Block => {}
             Task::Hush => seat.plays_until = now,
             Task::Digits { after, back_ms } => {
                 let since = now.saturating_sub(Duration::from_millis(back_ms));

@@ -700,6 +700,15 @@ export interface Web {
   request: WebRequest;
 }
 
+/** A transfer or a pick-up has put another party at a leg, who has proven nothing. */
+export interface Replaced {
+  type: "replaced";
+  /** The leg. */
+  leg: string;
+  /** The address of that party, as in From. */
+  party: string;
+}
+
 /** Another site has the call now. */
 export interface TakenOver {
   type: "taken_over";
@@ -810,6 +819,7 @@ export type Happened =
   | Replied
   | Told
   | Web
+  | Replaced
   | TakenOver
   | Played
   | Collected
@@ -855,6 +865,7 @@ export const EVENTS: readonly Happened["type"][] = [
   "replied",
   "told",
   "web",
+  "replaced",
   "taken_over",
   "played",
   "collected",

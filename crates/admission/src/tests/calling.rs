@@ -102,7 +102,7 @@ fn h53_a_transfer_goes_where_its_user_may_dial() {
     assert_eq!(["alice", "bob"].map(|it| office.send_as(DESK, &abroad, it, RIGHT)), [403, PASSES]);
     assert_eq!(office.send(TRUNK, &abroad), PASSES);
     assert_eq!(office.send_as(DESK, &attended, "alice", RIGHT), PASSES);
-    assert!(office.shows("Refer-To: <sip:transfer@d.test:5070?Replaces=c>"));
+    assert!(office.shows("Refer-To: <sip:d.test:5070?Replaces=c>"));
 }
 
 #[test]

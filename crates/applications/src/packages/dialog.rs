@@ -143,6 +143,15 @@ pub(crate) fn waiting_in(state: &str, id: Option<&str>) -> Option<Waiting> {
     })
 }
 
+/// Whether the user with this state talks, or is calling somebody.
+pub(crate) fn is_in_call(state: &str) -> bool {
+    let Ok(all) = Element::read(state, ROOT) else { return false };
+    all.children.iter().any(|dialog| {
+        dialog.text_at(&["state"]) == Some("confirmed")
+            || dialog.attribute("direction") == Some("initiator")
+    })
+}
+
 /// The address of the caller that watchers of a ringing call see.
 fn caller_in(dialog: &Element) -> Option<String> {
     let uri = dialog.text_at(&["remote", "identity"])?;

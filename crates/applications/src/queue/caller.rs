@@ -206,7 +206,7 @@ impl Caller {
         let available = self.available(all, queue);
         let time = Duration::from_secs(queue.ring_s.into());
         for agent in ring.unwrap_or_else(|| self.choose(call, queue, &busy)) {
-            let target = crate::in_office(&self.uri(&agent));
+            let target = team::member_of(&self.number, &self.uri(&agent), true);
             if !available.contains(&agent) || !team::ring(call, &leg_of(&agent), target, time)? {
                 self.report_soon(call)?;
             }

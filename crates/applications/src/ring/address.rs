@@ -46,6 +46,11 @@ impl Address {
         interface::user_resource(&self.name, &self.domain)
     }
 
+    /// Whether its name is a public number.
+    pub(crate) fn is_public(&self) -> bool {
+        self.is_number() && self.name.len() >= PUBLIC_DIGITS_MIN
+    }
+
     /// Whether it could be dialled on a keypad, apart from its parameters.
     pub(super) fn is_number(&self) -> bool {
         self.name.is_empty() || Number::dialled(&self.name, Plan::default()).is_some()

@@ -42,6 +42,9 @@ pub struct Hunt {
     /// The caller, such as a queue, wants a person to answer (RFC 3841).
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) wants_person: bool,
+    /// The first user is not rung while in another call.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) needs_idle: bool,
     /// The call is only for the phone with which its user has made an emergency call.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) is_call_back: bool,
@@ -121,6 +124,7 @@ impl Hunt {
             is_message: request.method == "MESSAGE",
             is_sips: request.uri.get(..5).is_some_and(|it| it.eq_ignore_ascii_case("sips:")),
             is_from_user: request.caller.proven && !is_referred,
+            needs_idle: request.needs_idle,
             wants_person: crate::wants_person(request),
             caller: if is_brought_back { None } else { mark(&request.caller.uri) },
             contact: NameAddr::parse(&contact.into()).ok().and_then(|it| mark(&it.uri.to_string())),

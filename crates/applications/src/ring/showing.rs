@@ -1,11 +1,19 @@
-//! The lamp of the user whose phones ring, or who has answered.
+//! The lamp of the user whose phones ring, or who has answered. What the lamps show is the one
+//! state of a user, by which groups and queues also pass over a member who is in a call.
+
+use std::time::Duration;
 
 use interface::host::Deployed;
-use interface::{CALLER, Event, EventKind, LegState};
+use interface::{CALLER, Event, EventKind, LegState, RESOURCES, Refused, Reply, Value, json};
 
 use super::phones::leg;
-use super::{Address, Call, Ring};
+use super::{Address, Call, Ring, Turn};
 use crate::lamp::Light;
+use crate::packages::dialog;
+use crate::team::IN_ANOTHER_CALL;
+
+/// A user whose state is not known after this time is rung.
+const STATE_WITHIN: Duration = Duration::from_secs(1);
 
 impl Ring {
     /// The application with the events that it needs. Only lamps need those of an answered call.
@@ -34,5 +42,28 @@ impl Ring {
             lamp.show(call, shown, light, Some(event));
         }
         *call.state() = Some(hunt);
+    }
+}
+
+impl Turn<'_, '_> {
+    /// Asks for the phones of the present user, and before that whether a member is idle.
+    pub(super) fn ask_phones_if_idle(&mut self) -> Result<(), Refused> {
+        let has_state = self.ring.shown.is_some_and(|shown| shown.in_dialog);
+        if std::mem::take(&mut self.hunt.needs_idle)
+            && has_state
+            && let Some(user) = Address::of(&self.hunt.at.to)
+        {
+            let resource = format!("{}:{}", dialog::NAME, user.resource());
+            self.call.ask("calls", RESOURCES, json!({ "resource": resource }), STATE_WITHIN)
+        } else {
+            self.ask_phones()
+        }
+    }
+
+    pub(super) fn on_calls(&mut self, state: &Value) -> Result<(), Refused> {
+        if state["body"]["text"].as_str().is_some_and(dialog::is_in_call) {
+            return self.call.answer(CALLER, Reply::new(IN_ANOTHER_CALL).reason("In Another Call"));
+        }
+        self.ask_phones()
     }
 }

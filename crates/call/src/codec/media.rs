@@ -119,7 +119,8 @@ message! {
         presses_keys: bool = 14,
         is_answered: bool = 15,
         widened: Option<u16> = 16,
-        newer: Bytes = 17 as Rest,
+        is_callee_blocked: bool = 17,
+        newer: Bytes = 18 as Rest,
     }
 }
 

@@ -108,12 +108,12 @@ impl Chain<'_, '_> {
             News::Answered { leg } => {
                 let (at, name) = self.all.find(To::Leg { leg })?;
                 self.answered(at, &name);
-                let newcomer = self.step.call.crossing.journal.newcomer?;
-                if self.all.talks_with(at, &name) == Some(newcomer) {
-                    self.meet(newcomer, leg, self.step.call.crossing.hides_party());
-                }
+                self.meet_newcomer(leg);
             }
-            News::Replaced { leg } => self.introduce(leg, self.step.call.crossing.hides_party())?,
+            News::Replaced { leg } => {
+                self.introduce(leg, self.step.call.crossing.hides_party());
+                self.meet_newcomer(leg);
+            }
             News::Failed { leg, answer } => {
                 let (at, name) = self.all.find(To::Leg { leg })?;
                 self.failed(at, &name, *answer);

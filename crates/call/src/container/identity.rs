@@ -37,10 +37,13 @@ pub(crate) fn withheld_in(request: &Request) -> Option<Bytes> {
 }
 
 /// The headers of an INVITE that is made for a caller and is no copy of its `first` request: who
-/// the caller is and what it wants kept private, and then the `edits` of the application.
+/// the caller is, what it wants kept private and who has diverted it, and then the `edits` of the
+/// application.
 pub(crate) fn asserted(first: Option<&Request>, edits: &[Edit]) -> Vec<Edit> {
     let admitted = first.filter(|first| Identity::of(&first.headers).is_some());
-    let copies = [HeaderName::PAssertedIdentity, HeaderName::Privacy].map(|name| {
+    let names =
+        [HeaderName::PAssertedIdentity, HeaderName::Privacy, HeaderName::parse(b"Diversion")];
+    let copies = names.map(|name| {
         let lines: Vec<Bytes> = admitted?.headers.get_all(&name).cloned().collect();
         let value = lines.join(if name == HeaderName::Privacy { &b';' } else { &b',' });
         let name = Bytes::copy_from_slice(name.as_bytes());
@@ -88,6 +91,15 @@ pub(crate) fn change_caller(request: &mut Request, party: &Bytes) -> Option<()> 
     identity.rewrite(headers);
     let tag = headers.from_tag().ok()?.unwrap_or_default();
     headers.set(HeaderName::From, tagged(party, &tag));
+    Some(())
+}
+
+/// Keeps what the caller has dialled, before a destination of the office sends the call on.
+pub(crate) fn keep_first_dialled(request: &mut Request) -> Option<()> {
+    let mut identity = Identity::of(&request.headers).filter(|it| it.first_dialled.is_none())?;
+    let number = request.uri.user()?.split(|byte| *byte == b';').next()?;
+    identity.first_dialled = Some(str::from_utf8(number).ok()?.into());
+    identity.rewrite(&mut request.headers);
     Some(())
 }
 

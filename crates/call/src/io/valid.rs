@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use interface::identity::Through;
 use interface::{Body, CALLER, NEXT, Refused, RefusedKind, Reply, Target, Value};
 use servlet::{NextHop, OutboundLeg};
 use sip_message::{HeaderName, Headers, Host, NameAddr, StatusCode, Uri};
@@ -35,6 +36,7 @@ pub(crate) struct Callee {
     /// The URI of its To header.
     pub(crate) called: Uri,
     pub(crate) replaces: Option<Bytes>,
+    pub(crate) through: Option<Through>,
 }
 
 fn invalid(reason: String) -> Refused {
@@ -150,6 +152,7 @@ pub(crate) fn callee(target: &Target) -> Result<Callee, Refused> {
     let called = target.to.as_deref().map_or_else(|| Ok(uri.clone()), self::uri)?;
     Ok(Callee {
         called,
+        through: target.through.as_deref().cloned(),
         replaces: target.replaces.as_deref().map(line).transpose()?,
         outbound: OutboundLeg::new(uri).via(next_hop),
         way,

@@ -2,10 +2,11 @@
 //! such as a carrier's announcement that a mobile is switched off.
 //!
 //! Each of the two is alone in a session, and the tap passes the sound from one to the other. So
-//! the caller needs no re-INVITE for a callee that may never answer.
+//! the caller needs no re-INVITE for a callee that may never answer. The caller of a group hears none.
 
 use super::Media;
-use crate::state::media::{Doing, Kind, OWN, RINGBACK};
+use super::order::Task;
+use crate::state::media::{Aim, Doing, Kind, OWN, RINGBACK};
 
 impl Media<'_> {
     /// Begins or stops what a phone hears of those who ring for it.
@@ -20,6 +21,7 @@ impl Media<'_> {
             return self.stop_own(leg, Kind::Join);
         }
         if let [callee] = callees[..]
+            && self.crossing.passes_early_media(callee)
             && let Some(announcer) = self.announcing_session(leg, callee)
             && self.sound.phone(leg).announcer != announcer
         {
@@ -31,6 +33,33 @@ impl Media<'_> {
         if self.sound.verbs(leg).any(|verb| verb.kind == Kind::Join && verb.has_begun) {
             self.stop_ringing_tones(leg);
         }
+    }
+
+    /// Whether this is a call to a carrier that rings for a member of a group or queue.
+    pub(super) fn is_ringing_member(&self, leg: u16) -> bool {
+        let Some(callee) = self.crossing.leg(leg) else { return false };
+        callee.is_opening_callee()
+            && !callee.trunk.is_empty()
+            && self.crossing.team_caller().is_some()
+    }
+
+    /// Drops the RTP of such a member until it answers. A caller who has only had a 180 still
+    /// plays whatever arrives (RFC 3960 §3.2).
+    pub(super) fn match_block(&mut self, at: usize) {
+        let session = &self.sound.sessions[at];
+        let blocks =
+            session.is_answered && session.b.is_some_and(|leg| self.is_ringing_member(leg));
+        if blocks == session.is_callee_blocked {
+            return;
+        }
+        let session = session.clone();
+        self.sound.sessions[at].is_callee_blocked = blocks;
+        self.order(
+            Aim::Verb,
+            0,
+            (&session, session.a),
+            if blocks { Task::Block } else { Task::Hush },
+        );
     }
 
     /// The callees that applications have linked with an answered leg, and that have yet to answer.

@@ -226,6 +226,8 @@ pub enum Task {
     Play { sound: String, is_linked: bool },
     /// Stops what is played.
     Hush,
+    /// Keeps the other party's sound from this one, until [`Task::Hush`].
+    Block,
     /// Sends DTMF to a party that is alone, once for each [`Verb::id`]. [`Done::ms`] is its length.
     Keys { keys: String },
     /// Keeps the party's DTMF from all but `Digits`, or lets it pass again.

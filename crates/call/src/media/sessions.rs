@@ -67,7 +67,8 @@ impl Media<'_> {
         let media = self.env.setting.media.as_ref();
         let when = media.map(|media| self.sound.relaying([leg, other], media));
         let needs_work =
-            [&one, &two].iter().any(|it| it.is_converted || it.sends_info || self.holds(it.leg));
+            [&one, &two].iter().any(|it| it.is_converted || it.sends_info || self.holds(it.leg))
+                || self.is_ringing_member(other);
         let cannot_meet = legs().any(|leg| self.is_behind_nat(leg))
             || [&one, &two].iter().any(|it| it.profile == Some(Profile::WebRtc))
             || one.profile.zip(two.profile).is_some_and(|(one, two)| one != two);

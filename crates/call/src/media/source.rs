@@ -100,6 +100,7 @@ impl Media<'_> {
             self.match_early_media(leg.id);
         }
         for at in 0..self.sound.sessions.len() {
+            self.match_block(at);
             let session = &self.sound.sessions[at];
             match self.sound.source(session.a, session) {
                 Source::Partner => {}

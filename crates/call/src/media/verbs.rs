@@ -66,6 +66,7 @@ impl Media<'_> {
                     self.fail(at, "the leg is linked with another one");
                 }
                 Some(session) if doing.repeats && self.sound.has_room_or_bot(leg, &session) => {}
+                Some(session) if self.awaits_resume(&doing, &session) => {}
                 Some(session) if self.is_next(at) => self.begin(at, &session),
                 Some(session) if self.is_spoken_next(&doing, leg) => {
                     self.prefetch(at, &session, leg)
@@ -102,6 +103,16 @@ impl Media<'_> {
             }
         }
         Some(())
+    }
+
+    /// Whether this is a sound of the office for a phone that is alone and holds the call. The relay
+    /// would refuse to play it, which an author's application still hears as a failure.
+    fn awaits_resume(&self, doing: &Doing, session: &Session) -> bool {
+        let mut members = self.crossing.chain.members.iter();
+        doing.kind == Kind::Play
+            && session.b.is_none()
+            && self.sound.known(session.a).is_some_and(|it| it.has_listened && !it.takes_audio())
+            && members.any(|member| member.id == doing.member && member.is_built_in())
     }
 
     /// After a sound, a phone hears the phone again that it is linked with.

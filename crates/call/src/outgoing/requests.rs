@@ -45,11 +45,11 @@ impl Stepper<'_> {
 
     /// Sends a request of ours and begins its client transaction.
     pub(crate) fn launch(&mut self, launch: Launch) {
-        self.launch_leg(launch, NewLeg::default());
+        self.launch_leg(launch, None);
     }
 
-    /// As [`Self::launch`], for the first request of a leg.
-    pub(crate) fn launch_leg(&mut self, mut launch: Launch, new: NewLeg) {
+    /// As [`Self::launch`], with what is known of the leg that the request begins.
+    pub(crate) fn launch_leg(&mut self, mut launch: Launch, new: Option<NewLeg>) {
         let Staged { withheld, login, negotiation } = super::request(self, &mut launch, new);
         let Launch { outgoing, branch, cseq, leg, fork, purpose, is_in_dialog } = launch;
         let flow_recovery = FlowRecovery::of(&self.call.crossing, leg, &outgoing.to, &self.env);

@@ -124,7 +124,7 @@ impl Stepper<'_> {
         });
         let callee = launch.as_ref().map(|launch| launch.leg);
         match launch {
-            Some(launch) => self.launch_leg(launch, new),
+            Some(launch) => self.launch_leg(launch, Some(new)),
             None => {
                 let status = StatusCode::SERVER_INTERNAL_ERROR;
                 self.respond(server_tx, Answer::new(status));

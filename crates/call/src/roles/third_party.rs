@@ -77,7 +77,7 @@ pub(crate) fn call(
     let (outgoing, purpose) = (Outgoing { request, to: way.to.clone() }, Purpose::Own);
     let launch =
         Launch { outgoing, branch, cseq: 1, leg: id, fork: 0, purpose, is_in_dialog: false };
-    step.launch_leg(launch, new);
+    step.launch_leg(launch, Some(new));
     Some(id)
 }
 
@@ -235,6 +235,22 @@ fn join_answered(step: &mut Stepper<'_>, one: u16, other: u16) -> Option<()> {
 }
 
 impl Crossing {
+    /// Keeps the offer of a party that is alone. The record before a hairpin names another session
+    /// once it has joined its own party, who has heard nothing of a prompt until then.
+    fn keep_offer(&mut self, id: u16, offer: Bytes) -> Option<()> {
+        let leg = self.leg_mut(id)?;
+        let before = std::mem::replace(&mut leg.remote_sdp, offer);
+        let is_same = sdp::is_same_session(&sdp::resumed(&before), &sdp::resumed(&leg.remote_sdp));
+        if leg.is_hairpin() && !is_same {
+            for verb in &mut self.sound.as_mut()?.doings {
+                if verb.leg == Some(id) && verb.is_prompt() && !verb.is_stopped {
+                    verb.place = None;
+                }
+            }
+        }
+        Some(())
+    }
+
     fn join(&mut self, one: u16, other: u16) {
         for (id, peer) in [(one, other), (other, one)] {
             if let Some(leg) = self.leg_mut(id) {
@@ -390,11 +406,8 @@ pub(crate) fn answer_here(
         if is_invite && leg.state == LegState::Opening {
             step.call.crossing.confirm_caller(id, 0, &step.env);
         }
-        if is_kept
-            && offer.len() <= step.env.setting.limits.sdp_bytes_max
-            && let Some(leg) = step.call.crossing.leg_mut(id)
-        {
-            leg.remote_sdp = offer;
+        if is_kept && offer.len() <= step.env.setting.limits.sdp_bytes_max {
+            step.call.crossing.keep_offer(id, offer);
         }
         step.call.crossing.grant_session(id, request, &mut answer.headers, &step.env);
         answer.body = step.call.crossing.pass_body(id, &answer.headers, &answer.body, &step.env);

@@ -3,10 +3,11 @@
 use std::collections::VecDeque;
 
 use bytes::Bytes;
-use interface::identity::CONNECTED;
+use interface::identity::{CONNECTED, GROUP, Identity};
 use sip_message::{HeaderName, Headers, Method, Request};
 use vocab::{Peer, Transport};
 
+use super::chain::To;
 use super::crossing::Crossing;
 use super::news::News;
 use crate::dialog::leg::{LegState, withheld};
@@ -42,6 +43,21 @@ impl Crossing {
             news.push_back(News::Replaced { leg: id });
         }
         true
+    }
+
+    /// The identity of the caller, if this record calls a member of a group or queue.
+    pub(crate) fn team_caller(&self) -> Option<&Identity> {
+        let caller = self.legs.first().filter(|leg| leg.is_hairpin())?;
+        caller.identity().filter(|identity| identity.through.is_some())
+    }
+
+    /// Whether the caller is to hear the early media of a callee. The announcement of a mobile
+    /// that is switched off would make the caller of a group hang up, though others may answer.
+    pub(crate) fn passes_early_media(&self, callee: u16) -> bool {
+        let Some((at, _)) = self.chain.find(To::Leg { leg: callee }) else { return true };
+        let mut edits = self.leg(callee).into_iter().flat_map(|leg| &leg.edits);
+        // A group asks its members for a person, but not its `otherwise`.
+        self.chain.members[at].name != GROUP || edits.all(|edit| edit.name != "Reject-Contact")
     }
 
     /// The last SDP of a leg's peer without its hold, if that is known.

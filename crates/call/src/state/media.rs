@@ -161,6 +161,8 @@ pub(crate) struct Session {
     pub(crate) silence_at: Option<Instant>,
     /// Silence was ordered and not stopped. A sound has replaced it, unless that sound failed.
     pub(crate) may_play_silence: bool,
+    /// The relay drops the early media of the party `b`.
+    pub(crate) is_callee_blocked: bool,
     /// A phone has come to it in the middle of its call.
     pub(crate) is_moved: bool,
     /// What its own keys of SRTP are derived from; empty if the relay passes on the phones' keys.

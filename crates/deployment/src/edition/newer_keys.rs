@@ -42,7 +42,12 @@ const ADDED: &[(&str, &str)] = &[
 ];
 
 /// The keys that release 0.4 does not know, each behind its table.
-const AFTER_0_4: &[(&str, &str)] = &[("route_table", "trunk"), ("timers", "ringback_ms")];
+const AFTER_0_4: &[(&str, &str)] = &[
+    ("route_table", "trunk"),
+    ("timers", "ringback_ms"),
+    ("ring_group", "confirm"),
+    ("tenant.ring_group", "confirm"),
+];
 
 const ROUTES: [&str; 4] = ["b2bua", "b2bua.routes", "tenant.b2bua", "tenant.b2bua.routes"];
 

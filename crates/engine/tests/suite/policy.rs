@@ -97,7 +97,7 @@ fn a_users_number_is_asserted_for_that_user_alone() {
 
 #[test]
 fn a_transfer_passes_to_where_its_sender_may_dial() {
-    let attended = "sip:transfer@a.test?Replaces=c";
+    let attended = "sip:a.test?Replaces=c";
     for (from, target, passed) in [
         (ANN, OUTSIDE, Some(OUTSIDE)),
         (PBX, OUTSIDE, Some(OUTSIDE)),

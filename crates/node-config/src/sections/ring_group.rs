@@ -27,8 +27,12 @@ pub struct Section {
     /// What callers dial: one number or several.
     #[serde(default)]
     pub(super) number: Texts,
-    /// Who rings: 1 to 12 users or outside numbers. Their mailboxes do not answer.
+    /// Who rings: 1 to 12 users or outside numbers. A user's mailbox does not answer.
     pub(super) members: Vec<String>,
+    /// A member with a public number has to press 1, so that no mobile's mailbox takes the call.
+    /// This needs a relay.
+    #[serde(default)]
+    confirm: bool,
     /// The members ring at once, or one at a time: from the top of the list, or by who has been
     /// idle longest.
     #[serde(default)]
@@ -63,6 +67,7 @@ pub(crate) fn application(office: &Office<'_>) -> Groups {
     let group = |section: &Section| Group {
         numbers: section.number.0.clone(),
         members: section.members.iter().filter_map(uri).collect(),
+        confirms: section.confirm,
         strategy: section.strategy,
         ring: Duration::from_secs(section.ring_s.into()),
         otherwise: section.otherwise.as_ref().and_then(uri),
@@ -71,6 +76,7 @@ pub(crate) fn application(office: &Office<'_>) -> Groups {
     Groups {
         groups: groups.collect(),
         plan: office.plan,
+        language: super::hearing::language(office),
         domain: office.domains.first().cloned().unwrap_or_default(),
         switches: office.switches.clone(),
     }
@@ -103,6 +109,10 @@ pub(super) fn check(office: &Office<'_>, findings: &mut Findings<'_>) {
             let what = format!("the members would ring for {} s in all", group.round_s());
             let remedy = format!("let each ring shorter, so that {RING_S_MAX} s are enough");
             wrong("ring_s", what, &remedy);
+        }
+        if group.confirm && office.file.media.is_none() {
+            let what = "asking a member to press 1 needs a relay".into();
+            wrong("confirm", what, "add [[media.relays]], or leave `confirm` out");
         }
         if let Some(text) = &group.otherwise
             && let Some(remedy) = destinations::lack(office, &resolver, text)

@@ -165,6 +165,7 @@ impl Relays {
             Task::Relearn => new_port::follow(&session).await?,
             Task::Press { keys, is_stretched } => session.press(id, keys, *is_stretched).await?,
             Task::Keep { key } => done = Box::pin(self.keep(index, order, key)).await?,
+            Task::Block => session.interrupt(order.party).await?,
             Task::Hush => session.hush(order.party).await?,
             Task::Digits { .. }
             | Task::Record { .. }

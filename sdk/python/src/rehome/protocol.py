@@ -958,6 +958,24 @@ class Web:
 
 
 @dataclass(frozen=True)
+class Replaced:
+    """A transfer or a pick-up has put another party at a leg, who has proven nothing."""
+
+    type: ClassVar[str] = "replaced"
+    leg: str
+    """The leg."""
+    party: str
+    """The address of that party, as in From."""
+
+    @classmethod
+    def read(cls, data: Any) -> Replaced:
+        return cls(
+            leg=data["leg"],
+            party=data["party"],
+        )
+
+
+@dataclass(frozen=True)
 class TakenOver:
     """Another site has the call now."""
 
@@ -1164,6 +1182,7 @@ Happened = (
     | Replied
     | Told
     | Web
+    | Replaced
     | TakenOver
     | Played
     | Collected
@@ -1204,6 +1223,8 @@ def read_happened(data: Any) -> Happened:
             return Told.read(data)
         case "web":
             return Web.read(data)
+        case "replaced":
+            return Replaced.read(data)
         case "taken_over":
             return TakenOver.read(data)
         case "played":

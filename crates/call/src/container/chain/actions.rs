@@ -21,6 +21,7 @@ use crate::state::chain::{Applications, End, Member, OpenKind, Sent, To, Waiting
 use crate::state::client_transaction::Purpose;
 use crate::state::crossing::Crossing;
 use crate::state::media::{Doing, Kind};
+use crate::ua::invite::answered_elsewhere;
 
 /// Phones of one record whose legs applications steer: a caller, and all contacts of a user.
 const LEGS_MAX: usize = 20;
@@ -383,7 +384,9 @@ impl Hearing<'_, '_, '_> {
             let partners = member.partners(leg);
             let forks = partners.iter().chain([with]).all(|name| member.is_calling(name));
             if !forks {
+                self.chain.cause = member.is_built_in().then(answered_elsewhere);
                 self.chain.cancel_partners(at, leg);
+                self.chain.cause = None;
                 self.chain.all.member(at).unlink(leg);
             }
         }

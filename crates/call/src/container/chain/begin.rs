@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 use interface::host::Part;
-use interface::identity::Identity;
+use interface::identity::{Identity, OFFICE};
 use interface::protocol::Happened;
 use interface::{CALLER, EventKind, NEXT};
 use sip_message::{Method, Request, StatusCode, Uri};
@@ -234,6 +234,9 @@ impl First {
         };
         let mut request = kept_request(kept)?;
         if !self.uri.is_empty() {
+            if self.payer.as_deref() == Some(OFFICE) {
+                identity::keep_first_dialled(&mut request);
+            }
             identity::retarget(&mut request, Uri::parse(&self.uri).ok()?, setting);
             self.write_liability(&mut request);
         }

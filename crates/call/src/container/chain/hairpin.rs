@@ -62,11 +62,24 @@ impl Member {
             let is_proven = user.is_some();
             return Some(Identity { user, is_proven, is_barred: !is_proven, ..nobody });
         }
+        if self.is_built_in() {
+            identity::keep_first_dialled(&mut first);
+        }
         identity::retarget(&mut first, target.clone(), setting);
-        let Identity { user, peer, asserted, is_barred, is_checked, hops, .. } =
+        let Identity { user, peer, asserted, is_barred, is_checked, hops, first_dialled, .. } =
             Identity::of(&first.headers).unwrap_or_default();
         let hops = hops.saturating_add(self.is_built_in().into());
-        Some(Identity { user, peer, asserted, is_barred, is_checked, hops, ..nobody })
+        Some(Identity {
+            user,
+            peer,
+            asserted,
+            is_barred,
+            is_checked,
+            hops,
+            first_dialled,
+            through: callee.through.clone(),
+            ..nobody
+        })
     }
 }
 

@@ -36,6 +36,16 @@ impl Chain<'_, '_> {
         Some(())
     }
 
+    /// Lets the party at a leg meet the transferred caller of this record, if the two talk.
+    pub(super) fn meet_newcomer(&mut self, leg: u16) -> Option<()> {
+        let newcomer = self.step.call.crossing.journal.newcomer?;
+        let (at, name) = self.all.find(To::Leg { leg: newcomer })?;
+        if self.all.talks_with(at, &name)? == leg {
+            self.meet(newcomer, leg, self.step.call.crossing.hides_party());
+        }
+        Some(())
+    }
+
     /// The party at `new` begins to talk with `partner`.
     pub(super) fn meet(&mut self, new: u16, partner: u16, is_hidden: bool) -> Option<()> {
         let party = self.address_at(partner, is_hidden)?;
@@ -96,7 +106,12 @@ impl Chain<'_, '_> {
 
     /// Names the party in all further messages of a leg. A callee that rings is told at once.
     fn show(&mut self, id: u16, party: &Bytes) -> Option<()> {
-        let leg = self.step.call.crossing.leg_mut(id).filter(|leg| leg.trunk.is_empty())?;
+        let leg = self
+            .step
+            .call
+            .crossing
+            .leg_mut(id)
+            .filter(|leg| leg.trunk.is_empty() || leg.is_hairpin())?;
         leg.edits.retain(|edit| edit.name != CONNECTED);
         leg.edits.push(Edit { name: CONNECTED.into(), value: Some(party.clone()) });
         if leg.is_opening_callee() && leg.has_rung() && (leg.is_hairpin() || leg.is_update_allowed)

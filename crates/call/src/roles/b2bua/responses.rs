@@ -35,7 +35,12 @@ impl Stepper<'_> {
         if let Some(server_tx) = server_tx {
             let tag = peer
                 .and_then(|caller| self.call.crossing.tag_for_fork(caller, fork, &self.call.local));
-            let answer = self.call.crossing.relayed_answer(peer, response, &self.env);
+            let answer =
+                if response.body.is_empty() || self.call.crossing.passes_early_media(callee) {
+                    self.call.crossing.relayed_answer(peer, response, &self.env)
+                } else {
+                    Answer::new(StatusCode::RINGING)
+                };
             self.respond(server_tx, Answer { tag, ..answer });
         }
         let has_tag = to_tag(&response.headers).is_some_and(|tag| !tag.is_empty());

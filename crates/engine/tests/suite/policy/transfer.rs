@@ -97,9 +97,12 @@ fn tag_of(address: &str) -> &str {
 
 #[test]
 fn whoever_takes_a_call_over_is_told_its_caller_unless_that_is_hidden() {
-    for (more, expected) in
-        [("", "<sip:+4969111111@far.test>"), ("Privacy: id\n", ""), ("Show: sip:7@a.test\n", "")]
-    {
+    let hidden = "\"Anonymous\" <sip:anonymous@anonymous.invalid>";
+    for (more, expected) in [
+        ("", "<sip:+4969111111@far.test>"),
+        ("Privacy: id\n", hidden),
+        ("Show: sip:7@a.test\n", hidden),
+    ] {
         let mut office = office();
         let (ann, _) = office.talk(&mut End::calling(CARRIER, "sip:ann@a.test"), ANN, more);
         let named =
@@ -123,7 +126,7 @@ fn a_phone_cannot_choose_what_its_partner_shows() {
 }
 
 #[test]
-fn a_transfer_while_its_target_rings_dials_anew_at_the_transferors_cost() {
+fn the_target_of_an_early_transfer_rings_on_at_the_transferors_cost() {
     let mut office = office();
     let mut consulting = End::calling(ANN, OUTSIDE);
     office.ask(&mut consulting, "INVITE", "");
@@ -132,29 +135,23 @@ fn a_transfer_while_its_target_rings_dials_anew_at_the_transferors_cost() {
     let to = text(&office.response_at(ANN).headers, "To");
     let named =
         format!("Replaces: {};to-tag={};from-tag=caller\n", consulting.call_id, tag_of(&to));
-    let mut ben = End::calling(BEN, "sip:transfer@a.test");
+    let mut ben = End::calling(BEN, "sip:a.test");
     office.ask(&mut ben, "INVITE", &named);
     assert_eq!(office.response_at(ANN).status.code(), 487);
-    let cancel = office.request_at(CARRIER).expect("the consultation ends");
-    assert_eq!(cancel.method, Method::Cancel);
-    office.answer(CARRIER, &cancel, 200, "");
-    office.answer(CARRIER, &first, 487, "");
     let answer = office.response_at(BEN);
     ben.learn(&answer.headers);
     ben.to = text(&answer.headers, "To");
     office.ask(&mut ben, "ACK", "");
 
     office.world.advance(Duration::from_millis(1_100));
-    let second = office.request_at(CARRIER).expect("the target rings again");
-    assert_eq!(second.method, Method::Invite);
-    assert_eq!(second.uri, first.uri);
-    office.answer(CARRIER, &second, 486, "");
+    assert_eq!(office.request_at(CARRIER), None, "the target is not disturbed");
+    office.answer(CARRIER, &first, 486, "");
     office.world.advance(Duration::from_millis(100));
     let back = office.request_at(ANN).expect("the call comes back");
     assert!(text(&back.headers, "From").contains("ben@"), "{back:?}");
     let outside = office.world.accounts.iter().map(|it| &it.0).filter(|it| !it.trunk.is_empty());
     let payers: Vec<_> = outside.map(|it| it.payer.clone()).collect();
-    assert_eq!(payers, ["sip:ann@a.test", "sip:ann@a.test"]);
+    assert_eq!(payers, ["sip:ann@a.test"]);
 }
 
 #[test]

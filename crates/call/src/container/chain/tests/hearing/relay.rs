@@ -115,6 +115,7 @@ impl Model {
                 seat.played = Some((sound, end));
                 seat.is_partner_blocked |= is_linked;
             }
+            Task::Block => seat.is_partner_blocked = true,
             Task::Hush => {
                 seat.played = None;
                 seat.is_partner_blocked = false;
