@@ -9,9 +9,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use clap::{Parser, ValueEnum};
+use sim::mixed::office_day::Chain;
 use sim::mixed::{Bug, Weather};
 use sim::{Planted, Size, run};
 
+mod days;
 mod deployments;
 mod known;
 mod scenes;
@@ -69,12 +71,15 @@ struct Cli {
     world: Option<World>,
     /// Plays a named scene with each seed; an unknown name lists them. `deliveries` is a million
     /// deliveries of batches, and `all` is all of them but those of the mixed world: `flapping`,
-    /// `steady`, `blackout` and `every-message`. The world `hosts` has the lists `singles`,
-    /// `flaps`, `twins`, `reboots`, `stops`, `pairs`, `rented-singles`, `rented-pairs`,
+    /// `steady`, `blackout`, `every-message` and `office-day`. The world `hosts` has the lists
+    /// `singles`, `flaps`, `twins`, `reboots`, `stops`, `pairs`, `rented-singles`, `rented-pairs`,
     /// `grown-singles`, `paths`, `no-witness` and `known`, and names such as
     /// `plain/a.line.cut@0+40`.
     #[arg(long, value_name = "NAME")]
     scenario: Option<String>,
+    /// Plays one chain of `office-day`, such as `in:user attended:queue bye:guest`.
+    #[arg(long, value_name = "WORDS")]
+    chain: Option<Chain>,
     /// In the mixed world: runs only the seeds whose deployment or story has these words. In
     /// `every-message` and `hosts`: only the runs with this in their name, such as `Fork/Killed`.
     #[arg(long, value_name = "WORDS")]
@@ -121,6 +126,9 @@ fn main() -> ExitCode {
     if cli.world == Some(World::Hosts) {
         return if deployments::play(&cli) { ExitCode::SUCCESS } else { ExitCode::FAILURE };
     }
+    if cli.chain.is_some() || cli.scenario.as_deref() == Some(days::OFFICE_DAY) {
+        return if office_day(&cli) { ExitCode::SUCCESS } else { ExitCode::FAILURE };
+    }
     let weather = cli.scenario.as_deref().and_then(sweep::weather);
     if weather.is_some() || cli.world == Some(World::Mixed) {
         let weather = weather.unwrap_or(Weather::Stories);
@@ -158,6 +166,14 @@ fn main() -> ExitCode {
         sizes.iter().filter(|size| !search(**size, seeds.clone(), planted)).count() == 0
     };
     if is_fine { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+fn office_day(cli: &Cli) -> bool {
+    if let Some(chain) = cli.chain.clone().or(cli.replay.map(Chain::of_seed)) {
+        return days::replay(&chain);
+    }
+    let from = cli.from.unwrap_or_else(fresh);
+    days::search(from..from + cli.seeds.unwrap_or(SEEDS))
 }
 
 fn mixed(cli: &Cli, weather: Weather) -> bool {

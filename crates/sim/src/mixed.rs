@@ -13,6 +13,7 @@
 //! | `relays` | are the media relays, and what sites know of them |
 //! | `truth`, `judge` | say which complaint is excused |
 //! | `every_message` | strikes a site after each message of a flow |
+//! | `office_day` | hands one call around an office, by drawn chains of actions |
 //! | `bills` | judges the accounting files at the end |
 //! | `hosts` | puts the same phones in front of the hosts that `rehome init` makes |
 //!
@@ -31,10 +32,12 @@ mod gateways;
 pub mod hosts;
 mod household;
 mod judge;
+mod lamp;
 mod layout;
 mod line;
 mod links;
 mod net;
+pub mod office_day;
 mod planted;
 mod relays;
 mod report;

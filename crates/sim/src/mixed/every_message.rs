@@ -17,6 +17,7 @@ use std::time::Duration;
 
 pub use anchored::Move;
 pub use flows::Flow;
+pub(super) use play::escaped;
 pub use reception::Parked;
 
 use super::actor::Cast;
@@ -43,7 +44,7 @@ impl Blow {
     pub const ALL: [Self; 3] = [Self::Killed, Self::Frozen, Self::Restarted];
 
     /// Its times count from the message.
-    fn episode(self, layout: &Layout) -> Episode {
+    pub(super) fn episode(self, layout: &Layout) -> Episode {
         let (fault, until) = match self {
             Self::Killed => (Fault::Dead(layout.data_centre(0)), FOR_GOOD),
             Self::Frozen => (Fault::Paused(Place::Site(0)), Duration::from_secs(5)),

@@ -90,6 +90,12 @@ pub(super) struct Line {
     pub(super) dialog: Option<Dialog>,
     /// Its offers and answers, where they have to be told from those of other lines.
     pub(super) sdp: Option<Bytes>,
+    /// The body of its INFOs and NOTIFYs.
+    pub(super) body: Bytes,
+    /// The phone rings with a 183 that has its SDP.
+    pub(super) has_early_media: bool,
+    /// The phone names its methods while it rings, and answers an empty UPDATE without SDP.
+    pub(super) allows_early: bool,
     /// The last session description of the other side that this phone has accepted.
     pub(super) remote_sdp: Bytes,
     /// The status and the Contact with which it refuses each call.
@@ -128,6 +134,9 @@ impl Line {
             news: Vec::new(),
             dialog: None,
             sdp: None,
+            body: Bytes::new(),
+            has_early_media: false,
+            allows_early: false,
             remote_sdp: Bytes::new(),
             refusal: None,
             back_off: back_off_of(local.port()),
@@ -205,6 +214,8 @@ impl Line {
         }
         if let Some(sdp) = self.sdp.clone().filter(|_| !request.body.is_empty()) {
             request.body = sdp;
+        } else if matches!(request.method, Method::Info | Method::Notify) {
+            request.body = self.body.clone();
         }
         self.agent.ask(now, &request);
     }
@@ -224,6 +235,14 @@ impl Line {
         *answers_at = Some(now);
         self.wake(now);
         true
+    }
+
+    /// Refuses the call that rings, with this URI as the Contact.
+    pub(super) fn refuse(&mut self, now: Duration, status: StatusCode, contact: &str) {
+        let Some((invite, _)) = self.ringing.take() else { return };
+        self.refusal = Some((status, format!("<{contact}>")));
+        self.ring(now, invite);
+        self.end();
     }
 
     /// Makes the phone refuse each call from now on.
@@ -399,6 +418,14 @@ impl Line {
         self.state = State::Ringing;
         self.dialog = Some(Dialog::incoming(&invite, &self.agent.tag()));
         let mut ringing = self.agent.answer(&invite, StatusCode::RINGING);
+        if self.has_early_media && !invite.body.is_empty() {
+            ringing = self.agent.answer(&invite, StatusCode::SESSION_PROGRESS);
+            ringing.headers.push(HeaderName::ContentType, "application/sdp");
+            ringing.body = self.sdp.clone().unwrap_or_default();
+        }
+        if self.allows_early {
+            ringing.headers.push(HeaderName::Allow, self.agent.allow);
+        }
         let mut supported = invite.headers.values(&HeaderName::Supported);
         let is_reliable = self.manner.is_reliable && supported.any(|it| it == "100rel");
         if is_reliable {
@@ -481,7 +508,11 @@ impl Line {
             )
             .into();
         }
-        if let Some(sdp) = self.sdp.clone().filter(|_| is_refreshed) {
+        let is_empty_update = request.method == Method::Update && request.body.is_empty();
+        if let Some(sdp) = self.sdp.clone()
+            && is_refreshed
+            && !(self.allows_early && is_empty_update)
+        {
             response.headers.set(HeaderName::ContentType, "application/sdp");
             response.body = sdp;
         }

@@ -10,7 +10,7 @@ use std::ops::Range;
 use std::rc::Rc;
 use std::time::Duration;
 
-use call::media::order::{Done, Order, Packets, Reading, Task};
+use call::media::order::{Done, Order, Packets, Profile, Reading, SILENCE, Task};
 use call::{Question, Replied};
 use host::relays::{self, Errand, Found, Outcome, Patience, Relays};
 
@@ -26,6 +26,9 @@ const NAMES: [&str; 2] = ["east", "west"];
 const SEATED: [&str; 5] = [NAMES[0], NAMES[1], "middle", "north", "south"];
 /// `media.dead_after_ms`, as shipped.
 const DEAD_AFTER: Duration = Duration::from_millis(400);
+
+/// The length of each sound at a farm that [`Farm::is_detailed`].
+const PROMPT: Duration = Duration::from_secs(4);
 
 /// A relay loses its sessions, and is away for a time, which may be empty.
 #[derive(Clone, Debug)]
@@ -51,6 +54,25 @@ pub(super) struct Side {
     pub(super) from: Option<IpAddr>,
     /// The seat that the SDP names, if the party is another session and no phone.
     pub(super) next_seat: Option<String>,
+    pub(super) port: Option<u16>,
+    is_secure: bool,
+}
+
+impl Side {
+    fn of(sdp: &str, from: Option<IpAddr>) -> Self {
+        Self { from, next_seat: seat_in(sdp), port: port_in(sdp), is_secure: sdp.contains("SAVP") }
+    }
+}
+
+pub(super) fn port_in(sdp: &str) -> Option<u16> {
+    sdp.split_once("m=audio ")?.1.split(' ').next()?.parse().ok()
+}
+
+/// The same SDP with SRTP, or without it.
+pub(super) fn with_srtp(sdp: &str, is_secure: bool) -> String {
+    const PLAIN: &str = "RTP/AVP 8\r\n";
+    const SECURE: &str = "RTP/SAVP 8\r\na=crypto:1 AES_CM_128_HMAC_SHA1_80 inline:key\r\n";
+    if is_secure { sdp.replace(PLAIN, SECURE) } else { sdp.replace(SECURE, PLAIN) }
 }
 
 /// The seat to which an SDP directs sound.
@@ -73,6 +95,12 @@ pub(super) struct Farm {
     pub(super) keys: BTreeMap<String, Duration>,
     /// The parties A and B of each seat.
     pub(super) sides: BTreeMap<String, [Side; 2]>,
+    /// The relays convert SRTP and keep [`Self::sounds`], and their prompts are short.
+    pub(super) is_detailed: bool,
+    /// What each party of a seat is played, and until when.
+    pub(super) sounds: BTreeMap<(String, usize), (String, Duration)>,
+    /// The parties of seats that do not hear their partners.
+    pub(super) blocked: BTreeSet<(String, usize)>,
 }
 
 impl Farm {
@@ -118,14 +146,14 @@ impl Farm {
         let side = match &order.task {
             Task::Offer { sdp, from, .. }
             | Task::Answer { sdp, from }
-            | Task::Meet { sdp, from } => Side { from: *from, next_seat: seat_in(sdp) },
+            | Task::Meet { sdp, from } => Side::of(sdp, *from),
             _ => return,
         };
         let sides = self.sides.entry(seat.into()).or_default();
         let party = order.party as usize;
         sides[party] = side;
         if let Some((answer, _)) = &order.ends.answer {
-            sides[1 - party] = Side { from: order.ends.hearer, next_seat: seat_in(answer) };
+            sides[1 - party] = Side::of(answer, order.ends.hearer);
         }
     }
 
@@ -164,7 +192,40 @@ impl Farm {
             Task::Delete => drop(self.sessions.remove(&seat)),
             _ => {}
         }
+        if self.is_detailed {
+            self.add_details(now, self.seat(now, relay, &order.session), order, &mut done);
+        }
         Some(Done { relay: SEATED[relay].into(), ..done })
+    }
+
+    fn add_details(&mut self, now: Duration, seat: String, order: &Order, done: &mut Done) {
+        let party = order.party as usize;
+        match &order.task {
+            Task::Offer { to, .. } | Task::Greet { to } => {
+                done.sdp = with_srtp(&done.sdp, *to == Profile::Srtp);
+            }
+            Task::Meet { .. } => {
+                done.sdp = with_srtp(&done.sdp, self.sides[&seat][party].is_secure)
+            }
+            Task::Answer { .. } => {
+                done.sdp = with_srtp(&done.sdp, self.sides[&seat][1 - party].is_secure);
+            }
+            Task::Play { sound, .. } if sound != SILENCE => {
+                done.ms = PROMPT.as_millis() as u64;
+                self.sounds.insert((seat, party), (sound.clone(), now + PROMPT));
+            }
+            Task::Join { .. } => {
+                _ = self.sounds.insert((seat, party), ("room".into(), Duration::MAX))
+            }
+            Task::Block => _ = self.blocked.insert((seat, party)),
+            Task::Hush | Task::Leave => {
+                self.blocked.remove(&(seat.clone(), party));
+                self.sounds.remove(&(seat, party));
+            }
+            // No phone speaks frames there, and a mailbox deletes an empty recording.
+            Task::Keep { .. } => done.ms = PROMPT.as_millis() as u64,
+            _ => {}
+        }
     }
 }
 
@@ -192,7 +253,9 @@ impl Desk {
         if self.errands.iter().all(|(waiting, ..)| waiting.id != question.id) {
             let order: Order =
                 serde_json::from_slice(&question.body).expect("a call sends an order");
-            if net.bug == Some(Bug::NoNudge) && order.task == Task::Count {
+            // Keys come by INFO, so the relay has none to report.
+            let awaits_keys = matches!(order.task, Task::Digits { .. });
+            if awaits_keys || net.bug == Some(Bug::NoNudge) && order.task == Task::Count {
                 return;
             }
             let errand = self.health.errand(&order);

@@ -83,6 +83,14 @@ pub(super) struct Setup {
     pub(super) recorded_user: Option<String>,
     /// The applications in front of the one that rings users.
     pub(super) chain: Vec<Deployed>,
+    /// The destinations that stand behind the lamps of the callers, as in the product.
+    pub(super) destinations: Vec<Deployed>,
+    pub(super) voicemail: Option<applications::voicemail::Voicemail>,
+    /// The numbers of the parking slots.
+    pub(super) slots: Vec<String>,
+    pub(super) tenant_bounds: Bounds,
+    /// With this the sites have events, and each adds its own here.
+    pub(super) feed: Option<Rc<RefCell<Vec<admin_api::call_event::CallEvent>>>>,
     /// The feature codes. With them, each site has a directory for the switches.
     pub(super) codes: Option<applications::switch::Codes>,
     /// The sites save their lasting records.
@@ -169,6 +177,7 @@ impl Setup {
         setting.limits.duration_max_s = self.call_max_s;
         setting.phones.may_rest = true;
         setting.accounts = self.billing.is_some();
+        setting.emits_events = self.feed.is_some();
         setting.trunks = Arc::new(self.trunks.clone());
         setting.media = self.relays.as_ref().map(|_| self.media());
         setting.packages = applications::packages::all();
@@ -186,8 +195,10 @@ impl Setup {
                 recordings: self.recordings.clone(),
             };
             setting.chain.extend(self.shown.map(lines).map(Deployed::of));
+            setting.chain.extend(self.destinations.iter().cloned());
             setting.chain.push(
                 Ring {
+                    has_voicemail: self.voicemail.is_some(),
                     ring_s: self.ring_s.unwrap_or(RING_S),
                     shown: self.shown,
                     recordings: self.recordings.clone(),
@@ -196,6 +207,7 @@ impl Setup {
                 }
                 .deployed(),
             );
+            setting.chain.extend(self.voicemail.clone().map(Deployed::of));
             setting.chain.push(Deployed::of(Transfer { has_relays: self.relays.is_some() }));
         }
         bug.iter().for_each(|bug| bug.in_setting(site, &mut setting));
@@ -239,6 +251,12 @@ impl Setup {
         host::Input::Trunks(names.map(host::Trunk::registering).collect())
     }
 
+    pub(super) fn note_events(&self, events: &call::Events, epoch: vocab::Epoch) {
+        if let Some(feed) = &self.feed {
+            feed.borrow_mut().extend(host::events::read(events, epoch));
+        }
+    }
+
     /// The answer of the DNS.
     pub(super) fn find(&self, query: Query) -> engine::Input {
         let server = |addr: &SocketAddr| Server {
@@ -262,6 +280,8 @@ impl Setup {
             edge: Some(Host::Ip(EDGE.ip())),
             peers: Peers::from_iter([carrier, peer]),
             tenant_minutes_per_day: self.minutes_per_day.or(Some(PLENTY)),
+            slots: self.slots.clone(),
+            tenant_bounds: self.tenant_bounds,
             pbxs: self.pbxs.iter().map(of_admission).collect(),
             pickup: Some("**".into()),
             ..admission::Config::default()

@@ -236,7 +236,16 @@ fn obey_engine(
             net.give(LOOK_UP, here, Mail::Host(Box::new(Input::Engine(setup.find(query)))));
         }
         engine::Output::Cdr { account, epoch } => net.bills.files[site].push((*account, epoch)),
-        engine::Output::CdrCopies { batch, cdrs, .. } => {
+        engine::Output::Events { events, epoch } => setup.note_events(&events, epoch),
+        engine::Output::Ask(question) if is_for(&question, interface::STORAGE) => {
+            // Each mailbox is empty.
+            let replied = Replied { id: question.id, result: Ok("{}".into()), affinity: None };
+            return Some(engine::Input::Replied { key: question.key, replied });
+        }
+        engine::Output::CdrCopies { batch, cdrs, events } => {
+            for (events, epoch) in events {
+                setup.note_events(&events, epoch);
+            }
             net.give(SYNC, here, Mail::Synced(batch, cdrs))
         }
         engine::Output::Ask(question) if net.truth.are_joined(here, Place::Outside) => {

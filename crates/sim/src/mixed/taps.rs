@@ -78,6 +78,11 @@ impl Taps {
         done
     }
 
+    /// Whether a tap records at this seat.
+    pub(super) fn records(&self, seat: &str) -> bool {
+        self.takes.values().any(|take| take.seat == seat)
+    }
+
     /// A frame arrives at a seat of a living relay.
     #[cfg_attr(not(test), expect(dead_code, reason = "only the phones of tests speak"))]
     pub(super) fn hear(&mut self, now: Duration, seat: &str) {

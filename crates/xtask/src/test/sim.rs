@@ -8,6 +8,7 @@ const SHORT: &[&str] = &[
     "--seeds 300 --from 10000",
     "--world wide --seeds 100 --from 10000",
     "--scenario every-message --seeds 1 --one-blow",
+    "--scenario office-day --seeds 200 --from 0",
     "--world hosts --scenario singles --every 9 --from 0 --excused-max 2",
     "--world hosts --scenario rented-singles --every 11 --from 0 --excused-max 0",
     "--world hosts --seeds 20 --from 0 --excused-max 3",
@@ -51,6 +52,7 @@ const SHORT: &[&str] = &[
 const FULL: &[&str] = &[
     "--seeds 5000",
     "--scenario every-message --seeds 11 --from 0",
+    "--scenario office-day --seeds 10000",
     "--world wide --seeds 1000",
     // Duplicated, reordered and stale deliveries, a million of each seed.
     "--scenario deliveries --seeds 1 --from 0",

@@ -91,6 +91,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     (
         "sim",
         &[
+            "history",
             "office",
             "deployment",
             "node-config",

@@ -101,7 +101,7 @@ impl Move {
                     Pass(Duration::from_secs(8)),
                     Refer(ALICE, "bob", Some(ALICE_2)),
                 ];
-                (then(&transfers), BOB_2, CUSTOMER)
+                (then(&transfers), BOB, CUSTOMER)
             }
             Self::Refused => (then(&[blind, Pass(STEP_MAX)]), ALICE, CUSTOMER),
             Self::SecondTry => {
@@ -167,7 +167,8 @@ impl Office {
             Move::ForwardKey => {
                 lines[ALICE].refusal = Some((StatusCode::MOVED_TEMPORARILY, outside))
             }
-            Move::Recalled | Move::WhileRinging => lines[BOB].manner.rings_for = None,
+            Move::Recalled => lines[BOB].manner.rings_for = None,
+            Move::WhileRinging => lines[BOB].manner.rings_for = Some(Duration::from_secs(20)),
             Move::PickUp => lines[ALICE].manner.rings_for = None,
             _ => {}
         }

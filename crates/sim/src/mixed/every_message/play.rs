@@ -194,7 +194,7 @@ impl Play {
 }
 
 /// The value of a header in a URI, or the reverse.
-pub(super) fn escaped(value: &str, escapes: bool) -> String {
+pub(in crate::mixed) fn escaped(value: &str, escapes: bool) -> String {
     let pairs = [(";", "%3B"), ("=", "%3D"), ("@", "%40")].into_iter();
     pairs.fold(value.to_owned(), |all, (plain, code)| match escapes {
         true => all.replace(plain, code),

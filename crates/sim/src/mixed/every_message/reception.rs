@@ -10,8 +10,8 @@ mod tests;
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use sip_message::{Bytes, HeaderName, Limits, Message, Method, StatusCode, parse_datagram};
-use user_agent::{Dialog, Received};
+use sip_message::{Bytes, HeaderName, Limits, Message, Method, parse_datagram};
+use user_agent::Dialog;
 
 pub use scenes::Parked;
 
@@ -19,6 +19,7 @@ use super::play::escaped;
 use crate::mixed::actor::{Actor, Seat, Stage};
 use crate::mixed::faults::OPENING;
 use crate::mixed::judge::{Activity, Cover, Rule};
+use crate::mixed::lamp::Lamp;
 use crate::mixed::layout::DOMAIN;
 use crate::mixed::line::{Line, Manner, News, State};
 use crate::mixed::setup::Setup;
@@ -75,9 +76,7 @@ pub(super) struct Reception {
     seat: Seat,
     bindings: Vec<Binding>,
     parties: Vec<Party>,
-    watcher: Line,
-    /// The CSeq of the newest NOTIFY, and whether that has lit the lamp.
-    lamp: Option<(u32, bool)>,
+    lamp: Option<Lamp>,
     steps: VecDeque<Step>,
     /// When the first of the steps began.
     since: Option<Duration>,
@@ -107,7 +106,6 @@ impl Reception {
             seat,
             bindings: (ALICE..=CAROL).map(binding).collect(),
             parties: Vec::new(),
-            watcher: Line::new(NAMES[WATCHER], seat.phone(WATCHER), MANNER),
             lamp: None,
             steps: steps.iter().copied().chain([Step::AllOver]).collect(),
             since: None,
@@ -149,11 +147,8 @@ impl Reception {
                 lines.next()?.ask(now, Method::Refer, vec![target]);
             }
             Step::Bye(phone) => self.lines(phone).next()?.ask(now, Method::Bye, Vec::new()),
-            Step::Lamp(_) if self.watcher.dialog.is_none() => {
-                let watcher = &mut self.watcher;
-                let from = uri(NAMES[WATCHER]);
-                watcher.dialog = Some(Dialog::outgoing(&mut watcher.agent, &from, &uri(SLOT)));
-                watcher.ask(now, Method::Subscribe, vec![(HeaderName::Event, "dialog".into())]);
+            Step::Lamp(_) if self.lamp.is_none() => {
+                self.lamp = Some(Lamp::watch(now, SLOT, NAMES[WATCHER], self.seat.phone(WATCHER)));
             }
             _ => {}
         }
@@ -186,7 +181,7 @@ impl Reception {
                 ringing.sort_unstable();
                 lasted.is_zero() && ringing == phones
             }
-            Step::Lamp(wanted) => self.lamp.is_some_and(|(_, is_lit)| is_lit == wanted),
+            Step::Lamp(wanted) => self.lamp.as_ref().and_then(Lamp::is_lit) == Some(wanted),
             Step::Pass(seconds) => lasted.as_secs() >= seconds,
             Step::AllOver => self.parties.iter().all(|party| party.line.state == State::Over),
         }
@@ -199,15 +194,6 @@ impl Reception {
         stage.complain(&Cover::new(0), Rule::NoService, what);
         self.parties.iter_mut().for_each(|party| party.line.end());
         self.steps.clear();
-    }
-
-    fn on_notify(&mut self, now: Duration, bytes: &Bytes) {
-        let agent = &mut self.watcher.agent;
-        let Received::Request(notify) = agent.receive(now, bytes) else { return };
-        let response = agent.answer(&notify, StatusCode::OK);
-        agent.respond(now, &notify, &response);
-        let is_lit = String::from_utf8_lossy(&notify.body).contains("confirmed");
-        self.lamp = self.lamp.max(notify.headers.cseq().ok().map(|cseq| (cseq.number, is_lit)));
     }
 
     fn judge_news(&mut self, stage: &mut Stage<'_>, at: usize) {
@@ -231,10 +217,10 @@ impl Actor for Reception {
         let headers = message.headers();
         if headers.cseq().is_ok_and(|it| it.method == Method::Register) {
             return self.bindings[phone - ALICE].hear(stage, bytes);
-        } else if phone == WATCHER && message.is_request() {
-            return self.on_notify(stage.now, bytes);
-        } else if phone == WATCHER {
-            return self.watcher.receive(stage.now, bytes);
+        } else if phone == WATCHER
+            && let Some(lamp) = &mut self.lamp
+        {
+            return lamp.receive(stage.now, bytes);
         }
         let is_its = |party: &Party| {
             party.phone == phone && headers.call_id().is_ok_and(|id| *id == party.line.call_id())
@@ -259,7 +245,6 @@ impl Actor for Reception {
         if let Some(binding) = self.bindings.iter_mut().find(|it| !it.is_bound) {
             return binding.act(stage);
         }
-        self.watcher.wake(now);
         for at in 0..self.parties.len() {
             self.parties[at].line.wake(now);
             self.judge_news(stage, at);
@@ -278,7 +263,10 @@ impl Actor for Reception {
                 break;
             }
         }
-        stage.send_all(&mut self.watcher.agent);
+        if let Some(lamp) = &mut self.lamp {
+            lamp.line.wake(now);
+            stage.send_all(&mut lamp.line.agent);
+        }
         self.parties.iter_mut().for_each(|party| stage.send_all(&mut party.line.agent));
     }
 
@@ -290,7 +278,8 @@ impl Actor for Reception {
             Step::Pass(seconds) => since + Duration::from_secs(*seconds),
             _ => since + STEP_MAX,
         });
-        let lines = self.parties.iter().map(|party| &party.line).chain([&self.watcher]);
+        let watcher = self.lamp.as_ref().map(|lamp| &lamp.line);
+        let lines = self.parties.iter().map(|party| &party.line).chain(watcher);
         lines.filter_map(Line::wake_at).chain(due).min()
     }
 

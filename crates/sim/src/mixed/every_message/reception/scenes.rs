@@ -60,7 +60,7 @@ pub(super) fn group(strategy: Strategy) -> Groups {
         members: NAMES[ALICE..=CAROL].iter().copied().map(uri).collect(),
         strategy,
         ring: Duration::from_secs(12),
-        otherwise: None,
+        ..Group::default()
     };
     Groups { groups: [("all".into(), group)].into(), domain: DOMAIN.into(), ..Groups::default() }
 }
