@@ -7,6 +7,7 @@
 mod blackout;
 mod host;
 mod office;
+mod parked;
 mod sites;
 
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
@@ -14,6 +15,8 @@ use std::process::Command;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use serde_json::Value;
+use tier_protocol::Record;
+use vocab::Instant;
 
 use crate::harness::process::Node;
 use crate::harness::stage::Stage;
@@ -22,6 +25,7 @@ use crate::harness::{program, wait_for};
 const RECORDED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/e2e/released");
 const RELEASE_0_2: &str = "93111ba";
 const RELEASE_0_3: &str = "90254af";
+const RELEASE_0_4: &str = "7f95643";
 const SOON: Duration = Duration::from_secs(30);
 
 /// The hosts of the recording, which its calls and configurations name.
@@ -61,6 +65,27 @@ fn serve(stage: &Stage, name: &str, admin_port: u16) -> Node {
     node.clock().set(clock_offset_s(stage));
     node.start_again();
     node.serving()
+}
+
+/// Asserts that each record in a table is read, and is written again unchanged.
+fn rewritten_schemas(stage: &Stage, file: &str, table: &str) -> Vec<u32> {
+    let database = rusqlite::Connection::open(stage.path(file)).expect("a file");
+    let mut query =
+        database.prepare(&format!("SELECT body FROM {table}")).expect("it has the table");
+    let now = Instant(0) + Duration::from_hours(1);
+    let mut schemas = Vec::new();
+    for body in query.query_map([], |row| row.get::<_, Vec<u8>>(0)).expect("it is read") {
+        let Record { header, crossing, local } =
+            Record::decode(body.expect("a blob").into()).expect("a record");
+        let (call, outbox) =
+            call::Call::decode(header.key, header.schema, &crossing, &local, Duration::ZERO, now)
+                .expect("the record is read");
+        let again = call.encode(now, &outbox);
+        assert_eq!(again.schema, header.schema);
+        assert_eq!(again.crossing, crossing);
+        schemas.push(header.schema);
+    }
+    schemas
 }
 
 fn sip_at(host: Ipv4Addr) -> SocketAddr {

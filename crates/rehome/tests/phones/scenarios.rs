@@ -132,7 +132,7 @@ fn is_told(a: &Phone, b: &Phone) -> bool {
 }
 
 /// `b` has reached `c`, so that the call between `a` and `b` ends.
-fn let_go(a: &mut Phone, b: &mut Phone, [ours, theirs]: [Call; 2]) -> Outcome {
+pub(crate) fn let_go(a: &mut Phone, b: &mut Phone, [ours, theirs]: [Call; 2]) -> Outcome {
     if is_told(a, b) {
         a.wait(Transferred, ours)?;
     } else {

@@ -8,6 +8,7 @@ mod hearing;
 mod listener;
 mod menu;
 mod patience;
+mod transfers;
 mod voicemail;
 
 use std::net::SocketAddr;

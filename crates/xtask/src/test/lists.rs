@@ -136,7 +136,7 @@ pub(super) const LONG: &[(&str, &str)] = &[
     ("deployment::upkeep::the_file_grows", UPKEEP),
     ("deployment::upkeep::mistakes", UPKEEP),
     // This test adds queues, parking and a PBX to a tenant's loss of its host.
-    ("deployment::customers::", THE_GUIDE),
+    ("deployment::customers::a_", THE_GUIDE),
     // These tests change objects at several hosts at once, and behind a cut.
     ("deployment::objects::", "tenants::objects::"),
     // These tests add size or duration.
@@ -144,6 +144,8 @@ pub(super) const LONG: &[(&str, &str)] = &[
     ("voice::hearing::an_hour", "voice::hearing::each_party"),
     ("voice::patience::", "voice::hearing::each_party"),
     ("bulk_wake::d32", "steering::an_order_to_wake_all"),
+    // This test adds each kind of phone as the receptionist.
+    ("voice::transfers::", "real_phones"),
     // This test kills a site in the middle of an update.
     ("boxes::", "resources::boxes_that_rest"),
     // These tests have sites of many processes under load.
@@ -182,6 +184,7 @@ pub(super) const PREREQUISITES: &[(&str, &str)] = &[
     ("bounds::older_replicas", "REHOME_OLDEST"),
     ("upgrade::d4", "REHOME_OLDER"),
     ("deployment::upgrade::d4", "REHOME_OLDER"),
+    ("deployment::customers::d4", "REHOME_OLDER"),
 ];
 
 /// Tests that read the torture messages of RFC 4475 and RFC 5118, which the repository may not

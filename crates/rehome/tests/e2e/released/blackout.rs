@@ -2,14 +2,12 @@
 //! records, the copy of a CDR, and the journal and the snapshot of users.
 
 use std::fs;
-use std::time::Duration;
 
 use serde_json::Value;
-use tier_protocol::Record;
-use vocab::Instant;
 
 use super::{
-    CALLEE, CALLER, RELEASE_0_3, SERVER, SOON, facts, hear, phone, recorded, respond, serve, sip_at,
+    CALLEE, CALLER, RELEASE_0_3, SERVER, SOON, facts, hear, phone, recorded, respond,
+    rewritten_schemas, serve, sip_at,
 };
 use crate::harness::{program, wait_for, wait_until};
 use crate::registrar::{self, phone::Phone};
@@ -17,21 +15,7 @@ use crate::registrar::{self, phone::Phone};
 #[test]
 fn its_records_are_read_and_written_again_unchanged() {
     let stage = recorded(RELEASE_0_3, "released_schema_5");
-    let database = rusqlite::Connection::open(stage.path("site1/calls.sqlite")).expect("a file");
-    let mut query = database.prepare("SELECT body FROM record").expect("it has the table");
-    let now = Instant(0) + Duration::from_hours(1);
-    let mut schemas = Vec::new();
-    for body in query.query_map([], |row| row.get::<_, Vec<u8>>(0)).expect("it is read") {
-        let Record { header, crossing, local } =
-            Record::decode(body.expect("a blob").into()).expect("a record");
-        let (call, outbox) =
-            call::Call::decode(header.key, header.schema, &crossing, &local, Duration::ZERO, now)
-                .expect("the record is read");
-        let again = call.encode(now, &outbox);
-        assert_eq!(again.schema, header.schema);
-        assert_eq!(again.crossing, crossing);
-        schemas.push(header.schema);
-    }
+    let schemas = rewritten_schemas(&stage, "site1/calls.sqlite", "record");
     assert!(schemas.contains(&5), "{schemas:?}");
 }
 

@@ -139,25 +139,29 @@ class Phone:
     def accept(self, method):
         request = self.hear(method)
         lines = re.findall(r"^((?:Via|From|Call-ID|CSeq): .*)\r", request, re.M)
-        to = f"To: {header(request, 'To')}" + ";tag=2" * (method == "INVITE")
+        to = f"To: {header(request, 'To')}" + ";tag=2" * (";tag=" not in header(request, "To"))
         self.send(self.text(["SIP/2.0 200 OK", *lines, to], method == "INVITE"))
         return request
 
     def log_in(self, method, uri, to, call=None):
+        self.send(self.request(method, uri, to, call or method, 1))
+        self.send(self.request(method, uri, to, call or method, 2, self.proof(method, uri)))
+        return self.hear("SIP/2.0 200")
+
+    def proof(self, method: str, uri: str) -> str:
+        """Waits for a challenge, and returns the header line that answers it."""
+
         def md5(text):
             return hashlib.md5(text.encode()).hexdigest()
 
-        self.send(self.request(method, uri, to, call or method, 1))
         challenge = self.hear("SIP/2.0 40")
         realm, nonce = (re.search(f'{it}="(.*?)"', challenge)[1] for it in ("realm", "nonce"))
         who, what = md5(f"al:{realm}:{PASSWORD}"), md5(f"{method}:{uri}")
-        proof = "Proxy-" * challenge.startswith("SIP/2.0 407") + (
+        return "Proxy-" * challenge.startswith("SIP/2.0 407") + (
             f'Authorization: Digest username="al", realm="{realm}", nonce="{nonce}", uri="{uri}", '
             f'qop=auth, nc=00000001, cnonce="c", response="'
             f'{md5(f"{who}:{nonce}:00000001:c:auth:{what}")}"'
         )
-        self.send(self.request(method, uri, to, call or method, 2, proof))
-        return self.hear("SIP/2.0 200")
 
 
 def state(own, other, dialled):

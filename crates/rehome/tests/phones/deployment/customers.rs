@@ -1,5 +1,5 @@
 //! The examples onboard three customers by API, and real phones play their day. At noon the host
-//! dies that runs all their calls.
+//! dies that runs all their calls, or all hosts are upgraded.
 
 use std::time::Duration;
 
@@ -8,9 +8,11 @@ use test_support::servers::smtp::Smtp;
 
 use super::SOON;
 use super::machine::Fault;
+use super::upgrade::replace;
 use super::upkeep::{ask, read};
 use super::world::{Recipe, World};
-use crate::harness::{let_pass, wait_for, wait_until};
+use crate::harness::program::assert_has;
+use crate::harness::{let_pass, older, wait_for, wait_until};
 use crate::lamps::desk::{Desk, Lamp};
 use crate::network::{self, Line, TRUNK, sip_at};
 use crate::office::{self, hear_each_other};
@@ -250,6 +252,36 @@ impl Support {
     }
 }
 
+/// A caller whom one user of the support desk has put through to another.
+struct Transferred {
+    caller: Outsider,
+    desks: [Phone; 2],
+    call: Call,
+}
+
+impl Transferred {
+    fn morning(world: &World<'_>, customer: &Customer) -> Outcome<Self> {
+        world.hosts[0].rehome("objects put desk.example/numbers/+494022202 to=202").succeeded();
+        let mut first = customer.phone(world, Kind::Baresip, "202")?;
+        let mut second = customer.phone(world, Kind::Baresip, "203")?;
+        let mut caller = Outsider::new(world)?;
+        caller.dial("+494022202")?;
+        let taken = caller.is_taken_by(&mut first)?;
+        first.transfer(taken, "203")?;
+        let call = caller.is_taken_by(&mut second)?;
+        Ok(Self { caller, desks: [first, second], call })
+    }
+
+    fn afternoon(mut self) -> Outcome {
+        let [first, second] = &mut self.desks;
+        hear_each_other(&self.caller.phone, second)?;
+        second.transfer(self.call, "202")?;
+        let call = self.caller.is_taken_by(first)?;
+        self.caller.hang_up()?;
+        first.wait(Event::Ended, call)
+    }
+}
+
 struct Company {
     pbx: Phone,
     caller: Outsider,
@@ -287,15 +319,21 @@ impl Company {
     }
 }
 
+fn start_provider(world: &mut World<'_>) -> Smtp {
+    let stage = world.stage;
+    let smtp = Smtp::start_at(stage.folder(), network::server(25));
+    let provider =
+        format!("[notifier]\n{}starttls = false\n[[trunk]]\nshared = true", smtp.section());
+    stage.write("office.toml", &stage.read("office.toml").replace("[[trunk]]", &provider));
+    world.run_commands();
+    smtp
+}
+
 #[test]
 fn a_practice_a_desk_and_a_pbx_work_on_when_their_host_dies_at_noon() {
     office::test("deployment_customers", |stage| {
         let mut world = World::new(stage, Recipe::MovingAddress);
-        let smtp = Smtp::start_at(stage.folder(), network::server(25));
-        let provider =
-            format!("[notifier]\n{}starttls = false\n[[trunk]]\nshared = true", smtp.section());
-        stage.write("office.toml", &stage.read("office.toml").replace("[[trunk]]", &provider));
-        world.run_commands();
+        let smtp = start_provider(&mut world);
         let practice = Practice::morning(&world).expect("the practice has its morning");
         let company = Company::morning(&world).expect("the PBX has its morning");
         let support = Support::morning(&world).expect("the desk has its morning");
@@ -308,5 +346,34 @@ fn a_practice_a_desk_and_a_pbx_work_on_when_their_host_dies_at_noon() {
         company.afternoon(&world).expect("the PBX has its afternoon");
         practice.afternoon().expect("the practice has its afternoon");
         wait_until("the mail of the afternoon", SOON, || smtp.mails().len() == 2);
+    });
+}
+
+#[test]
+#[ignore = "needs the released programs: it builds them, unless REHOME_OLDER names one"]
+fn d42_parked_queued_and_transferred_calls_of_the_last_release_outlive_the_upgrade() {
+    let old = older::program(older::RELEASE_0_4);
+    office::test("deployment_customers_upgrade", |stage| {
+        let mut world = World::new(stage, Recipe::MovingAddress);
+        let new = world.hosts[0].program.clone();
+        for host in &mut world.hosts {
+            host.program.clone_from(&old);
+        }
+        let _smtp = start_provider(&mut world);
+        let practice = Practice::morning(&world).expect("the practice has its morning");
+        let support = Support::morning(&world).expect("the desk has its morning");
+        let transferred =
+            Transferred::morning(&world, &support.customer).expect("it is put through");
+
+        let group = "objects put desk.example/groups/duty members=[202,203] confirm=true";
+        replace(&mut world, 1, &new);
+        assert_has(&world.hosts[1].rehome(group).err, &["release 0.4", "upgraded"]);
+        replace(&mut world, 2, &new);
+        replace(&mut world, 0, &new);
+        world.hosts[1].rehome(group).succeeded();
+
+        transferred.afternoon().expect("the call is transferred once more");
+        support.afternoon(&world).expect("the desk has its afternoon");
+        practice.afternoon().expect("the practice has its afternoon");
     });
 }

@@ -132,7 +132,7 @@ fn settle(world: &World<'_>, text: &str) {
     wait_until(text, SOON, || world.hosts.iter().all(has_it));
 }
 
-fn replace(world: &mut World<'_>, host: usize, program: &Path) {
+pub(super) fn replace(world: &mut World<'_>, host: usize, program: &Path) {
     world.hosts[host].program = program.into();
     world.hosts[host].restart();
     world.wait(host, "drill", |it| it["passed"] == true);
