@@ -128,6 +128,9 @@ fn outcome(main: &Leg<'_>, legs: &Legs<'_>) -> (&'static str, String) {
     match main.end {
         None if main.is_answered => ("talking", String::new()),
         None => ("ringing", String::new()),
+        Some(end) if end.reason.as_deref() == Some("transferred") => {
+            ("ended", format!("{} put another caller through", main.party))
+        }
         Some(_) if main.is_answered => ("ended", ending(main, legs)),
         Some(_) if main.status() == 487 && main.has_left() => {
             ("cancelled", "the caller gave up".to_owned())

@@ -18,6 +18,7 @@ mod liability;
 mod media_verbs;
 mod notes;
 mod numbers;
+mod parties;
 mod prompts;
 mod publishing;
 mod questions;
@@ -36,7 +37,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use interface::protocol::Happened;
 use interface::{CALLER, LegState, Why};
-use sip_message::{Request, StatusCode};
+use sip_message::{Method, Request, StatusCode};
 
 use crate::io::input_output::Effect;
 use crate::io::outbox::Outbox;
@@ -45,6 +46,7 @@ use crate::message::answer::Answer;
 use crate::roles::third_party;
 use crate::setting::Env;
 use crate::state::chain::{self, Applications, To};
+use crate::state::client_transaction::Purpose;
 use crate::state::crossing::Crossing;
 use crate::state::news::News;
 use crate::stepper::Stepper;
@@ -108,11 +110,15 @@ impl Chain<'_, '_> {
             News::Answered { leg } => {
                 let (at, name) = self.all.find(To::Leg { leg })?;
                 self.answered(at, &name);
-                self.meet_newcomer(leg);
+                self.parties().meet_newcomer(leg);
             }
             News::Replaced { leg } => {
-                self.introduce(leg, self.step.call.crossing.hides_party());
-                self.meet_newcomer(leg);
+                let is_hidden = self.step.call.crossing.hides_party();
+                self.parties().introduce(leg, is_hidden);
+                self.parties().meet_newcomer(leg);
+            }
+            News::Shown { leg, fork } => {
+                self.step.ask_within(leg, fork, &Method::Update, Purpose::Ending, |_, _| {});
             }
             News::Failed { leg, answer } => {
                 let (at, name) = self.all.find(To::Leg { leg })?;

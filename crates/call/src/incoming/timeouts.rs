@@ -101,7 +101,7 @@ impl Stepper<'_> {
         {
             fail_here(self, index, refusal);
         }
-        bye_retry::on_silence(self, index);
+        bye_retry::on_silence(self.call, &self.env, &mut self.effects, index);
         if let Some(client_tx) = self.call.local.client_txs.get_mut(index)
             && let Some(failure) = client_tx.fire_flow_recovery(&self.env, &mut self.effects)
         {

@@ -2,7 +2,7 @@
 //! such as a carrier's announcement that a mobile is switched off.
 //!
 //! Each of the two is alone in a session, and the tap passes the sound from one to the other. So
-//! the caller needs no re-INVITE for a callee that may never answer. The caller of a group hears none.
+//! the caller needs no re-INVITE for a callee that may never answer.
 
 use super::Media;
 use super::order::Task;

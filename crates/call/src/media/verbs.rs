@@ -105,8 +105,8 @@ impl Media<'_> {
         Some(())
     }
 
-    /// Whether this is a sound of the office for a phone that is alone and holds the call. The relay
-    /// would refuse to play it, which an author's application still hears as a failure.
+    /// Whether this is a sound of the office for a phone that is alone and holds the call. The
+    /// relay would refuse to play it, which an author's application still hears as a failure.
     fn awaits_resume(&self, doing: &Doing, session: &Session) -> bool {
         let mut members = self.crossing.chain.members.iter();
         doing.kind == Kind::Play

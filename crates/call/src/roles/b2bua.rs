@@ -122,16 +122,15 @@ impl Stepper<'_> {
             let (leg, purpose) = (callee, Purpose::Relay { server_tx });
             Some(Launch { outgoing, branch, cseq, leg, fork, purpose, is_in_dialog: false })
         });
-        let callee = launch.as_ref().map(|launch| launch.leg);
-        match launch {
-            Some(launch) => self.launch_leg(launch, Some(new)),
-            None => {
-                let status = StatusCode::SERVER_INTERNAL_ERROR;
-                self.respond(server_tx, Answer::new(status));
-                self.forget_pair_of(server_tx, EndReason::Failed(status));
-            }
-        }
-        callee
+        let Some(launch) = launch else {
+            let status = StatusCode::SERVER_INTERNAL_ERROR;
+            self.respond(server_tx, Answer::new(status));
+            self.forget_pair_of(server_tx, EndReason::Failed(status));
+            return None;
+        };
+        let callee = launch.leg;
+        self.launch_leg(launch, Some(new));
+        Some(callee)
     }
 
     /// Returns the callee's leg, and the number of its first dialog.

@@ -29,6 +29,11 @@ pub(crate) enum News {
     Replaced {
         leg: u16,
     },
+    /// A callee that rings is to be told of its new caller.
+    Shown {
+        leg: u16,
+        fork: u16,
+    },
     /// A callee refused or was silent. Its caller has not been told.
     Failed {
         leg: u16,

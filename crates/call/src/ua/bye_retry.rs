@@ -3,19 +3,27 @@
 
 use sip_message::{CSeq, HeaderName, Method, Response};
 
+use crate::io::outbox::Outbox;
 use crate::message::fields::{CSEQ_MAX, MAX_FORWARDS, kept_request};
 use crate::message::routing::Outgoing;
 use crate::outgoing::Launch;
 use crate::outgoing::plain_bye::make_plain;
+use crate::setting::Env;
+use crate::state::call::Call;
 use crate::state::client_transaction::{ClientMachine, Purpose};
 use crate::stepper::Stepper;
 use crate::transaction::client::State;
 
 /// Lets a plain BYE take the place of one that has gone without an answer for 7 T1. Its transaction
 /// ends when the first one would have ended.
-pub(crate) fn on_silence(step: &mut Stepper<'_>, index: usize) -> Option<()> {
-    let (now, timers) = (step.env.now, &step.env.setting.timers);
-    let ClientMachine::Other(machine) = &step.call.local.client_txs.get(index)?.machine else {
+pub(crate) fn on_silence(
+    call: &mut Call,
+    env: &Env<'_>,
+    effects: &mut Outbox,
+    index: usize,
+) -> Option<()> {
+    let (now, timers) = (env.now, &env.setting.timers);
+    let ClientMachine::Other(machine) = &call.local.client_txs.get(index)?.machine else {
         return None;
     };
     let State::Trying { give_up_at, .. } = machine.state else { return None };
@@ -24,10 +32,10 @@ pub(crate) fn on_silence(step: &mut Stepper<'_>, index: usize) -> Option<()> {
         return None;
     }
     let mut bye = kept_request(&machine.request.bytes)?;
-    let branch = make_plain(&mut bye, true).then(|| step.call.fresh_branch())?;
+    let branch = make_plain(&mut bye, true).then(|| call.fresh_branch())?;
     bye.headers.pop_via();
-    bye.headers.push_front(HeaderName::Via, step.known().via(branch));
-    let client_tx = &mut step.call.local.client_txs[index];
+    bye.headers.push_front(HeaderName::Via, call.known(env).via(branch));
+    let client_tx = &mut call.local.client_txs[index];
     // The first BYE may have arrived, and a new transaction needs a higher number (RFC 3261
     // §12.2.1.1). The numbers of a proxied dialog are the phone's.
     if !matches!(client_tx.purpose, Purpose::Proxy { .. }) {
@@ -38,7 +46,7 @@ pub(crate) fn on_silence(step: &mut Stepper<'_>, index: usize) -> Option<()> {
     if let ClientMachine::Other(machine) = &mut client_tx.machine {
         machine.begin_anew(branch, bye.print(), now, timers);
     }
-    step.effects.send(step.call.local.client_txs[index].request().clone());
+    effects.send(call.local.client_txs[index].request().clone());
     Some(())
 }
 

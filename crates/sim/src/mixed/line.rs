@@ -419,6 +419,7 @@ impl Line {
         self.dialog = Some(Dialog::incoming(&invite, &self.agent.tag()));
         let mut ringing = self.agent.answer(&invite, StatusCode::RINGING);
         if self.has_early_media && !invite.body.is_empty() {
+            self.accept_sdp(&invite.body);
             ringing = self.agent.answer(&invite, StatusCode::SESSION_PROGRESS);
             ringing.headers.push(HeaderName::ContentType, "application/sdp");
             ringing.body = self.sdp.clone().unwrap_or_default();

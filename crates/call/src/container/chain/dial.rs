@@ -8,6 +8,7 @@ use sip_message::{HeaderName, Method, NameAddr, StatusCode, Uri};
 use telephone::Number;
 
 use super::Chain;
+use super::parties::Parties;
 use crate::container::identity;
 use crate::dialog::leg::{self, LegState};
 use crate::io::valid::Callee;
@@ -79,6 +80,27 @@ fn with_plus(leg: &leg::Leg, env: &Env<'_>) -> Option<Bytes> {
     Some(address.print())
 }
 
+impl Parties<'_, '_> {
+    /// Describes the leg `name`, which shows `mask` as its caller if there is one.
+    fn new_leg(&mut self, at: usize, name: &str, callee: &Callee, mask: Option<&Uri>) -> NewLeg {
+        let call = &*self.call;
+        let setting = self.env.setting;
+        let mut dials_as = self.all.members[at].identity_for(callee, call, setting).map(Box::new);
+        let billed = self.all.cdr_leg(at, &call.crossing);
+        let admitted = billed.and_then(|leg| call.crossing.leg(leg)?.identity());
+        let cause = self.all.member(at).cause_of(name, callee, admitted, &call.local, setting);
+        if let Some(identity) = &mut dials_as {
+            if let Some(cause) = &cause {
+                identity.liability = cause.identity.liability.clone();
+            }
+            if let Some(mask) = mask {
+                identity.asserted = Some(mask.to_string());
+            }
+        }
+        NewLeg { cause, dials_as, masks_caller: mask.is_some(), ..NewLeg::default() }
+    }
+}
+
 impl Chain<'_, '_> {
     pub(super) fn carry_out(&mut self, at: usize, name: &str, plan: Plan) {
         if self.all.member(at).end(name).is_none_or(|end| end.to != To::Planned) {
@@ -111,25 +133,6 @@ impl Chain<'_, '_> {
         }
     }
 
-    /// Describes the leg `name`, which shows `mask` as its caller if there is one.
-    fn new_leg(&mut self, at: usize, name: &str, callee: &Callee, mask: Option<&Uri>) -> NewLeg {
-        let call = &*self.step.call;
-        let setting = self.step.env.setting;
-        let mut dials_as = self.all.members[at].identity_for(callee, call, setting).map(Box::new);
-        let billed = self.all.cdr_leg(at, &call.crossing);
-        let admitted = billed.and_then(|leg| call.crossing.leg(leg)?.identity());
-        let cause = self.all.member(at).cause_of(name, callee, admitted, &call.local, setting);
-        if let Some(identity) = &mut dials_as {
-            if let Some(cause) = &cause {
-                identity.liability = cause.identity.liability.clone();
-            }
-            if let Some(mask) = mask {
-                identity.asserted = Some(mask.to_string());
-            }
-        }
-        NewLeg { cause, dials_as, masks_caller: mask.is_some(), ..NewLeg::default() }
-    }
-
     fn dial(
         &mut self,
         at: usize,
@@ -138,7 +141,7 @@ impl Chain<'_, '_> {
         routed: Option<Routed>,
     ) -> Option<()> {
         let mask = &self.all.mask_of(at, name, callee, &self.step.call.crossing);
-        let mut new = NewLeg { routed, ..self.new_leg(at, name, callee, mask.as_ref()) };
+        let mut new = NewLeg { routed, ..self.parties().new_leg(at, name, callee, mask.as_ref()) };
         let member = &self.all.members[at];
         let (edits, partners) = (member.edits_of(name), member.partners(name));
         let uri = &callee.outbound.target;

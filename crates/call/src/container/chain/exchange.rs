@@ -9,6 +9,7 @@ use servlet::EndReason;
 use sip_message::{HeaderName, StatusCode, Uri};
 
 use super::Chain;
+use super::parties::Parties;
 use super::splice::{Cut, NEW, OLD};
 use super::transfer::order_of;
 use crate::dialog::leg;
@@ -26,23 +27,19 @@ use crate::ua::invite::answered_elsewhere;
 impl Chain<'_, '_> {
     /// Puts the caller `new` into the call of the leg that `uri` names.
     pub(super) fn take_replaces(&mut self, server_tx: u16, new: u16, uri: &Uri) {
-        let Some(cut) = self.cut_for(uri) else {
+        let Some(cut) = self.parties().cut_for(uri) else {
             return self.step.respond(server_tx, Answer::new(StatusCode::CALL_DOES_NOT_EXIST));
         };
         let is_hidden = self.step.call.crossing.hides_party();
-        let exchanged = match cut {
-            Cut::Stays(stays) if self.is_taken(stays, uri) => None,
-            Cut::Stays(stays) => self.exchange_partner(stays, new),
-            Cut::Leaves(old) => self.exchange_caller(old, new),
-        };
-        if exchanged.is_none() {
+        let is_taken = matches!(cut, Cut::Stays(stays) if self.parties().is_taken(stays, uri));
+        if is_taken || self.exchange(cut, new).is_none() {
             return self.step.respond(server_tx, Answer::new(StatusCode::BUSY_HERE));
         }
-        self.introduce(new, is_hidden);
+        self.parties().introduce(new, is_hidden);
         let partner = self.all.find(To::Leg { leg: new });
         let partner = partner.and_then(|(at, name)| self.all.talks_with(at, &name));
         if let Some(partner) = partner {
-            self.meet(new, partner, is_hidden);
+            self.parties().meet(new, partner, is_hidden);
         }
         // The offer of the new party can go only to a partner that has a session already.
         if partner.is_none_or(|leg| self.step.call.crossing.confirmed_fork(leg).is_none())
@@ -62,11 +59,45 @@ impl Chain<'_, '_> {
         }
     }
 
+    fn exchange(&mut self, cut: Cut, new: u16) -> Option<()> {
+        let at = self.parties().splice(cut)?;
+        let name = match cut {
+            Cut::Stays(_) => NEW,
+            Cut::Leaves(old) => {
+                let rings = self.all.member(at).is_open(NEW);
+                if rings {
+                    self.parties().ring_on(at, old);
+                }
+                self.step.call.pass_place(old, new);
+                self.step.end_leg(
+                    old,
+                    if rings { EndReason::Cancelled } else { EndReason::Ended },
+                    None,
+                );
+                self.step.call.crossing.journal.explain_end(old, "transferred");
+                CALLER
+            }
+        };
+        let why = if self.all.member(at).is_open(OLD) { Why::Cancelled } else { Why::Application };
+        self.cause = Some(answered_elsewhere());
+        self.hang_up(at, OLD, why, None);
+        self.cause = None;
+        let end = End::calling(name, To::Leg { leg: new }, None);
+        self.all.member(at).ends.push(End { state: LegState::Answered, ..end });
+        self.all.member(at).links.push((CALLER.into(), NEW.into()));
+        if name == NEW {
+            self.answered(at, CALLER);
+        }
+        Some(())
+    }
+}
+
+impl Parties<'_, '_> {
     fn cut_for(&self, uri: &Uri) -> Option<Cut> {
-        let call = &*self.step.call;
-        let mut named = call.leg_named_by(uri, &self.step.env.setting.secret)?;
+        let call = &*self.call;
+        let mut named = call.leg_named_by(uri, &self.env.setting.secret)?;
         if uri.has_param(LEAVES) {
-            if call.exchanges_caller(named, &self.all, self.step.env.setting) {
+            if call.exchanges_caller(named, &self.all, self.env.setting) {
                 return Some(Cut::Leaves(named.id));
             }
             // A phone has answered since this call was read.
@@ -78,46 +109,17 @@ impl Chain<'_, '_> {
 
     /// Whether somebody else was faster in taking a caller who has waited.
     fn is_taken(&self, caller: u16, uri: &Uri) -> bool {
-        let is_waiting = self.step.call.crossing.confirmed_fork(caller).is_none();
+        let is_waiting = self.call.crossing.confirmed_fork(caller).is_none();
         // A caller that is being picked up has no answer yet, but its application has.
         let member = self.all.find(To::Leg { leg: caller });
         let is_open = member.map_or(is_waiting, |(at, name)| self.all.members[at].is_open(&name));
         !is_open && (is_waiting || uri.has_param(EARLY_ONLY))
     }
 
-    fn exchange_partner(&mut self, stays: u16, new: u16) -> Option<()> {
-        let at = self.splice(Cut::Stays(stays))?;
-        self.put_in_place_of_old(at, NEW, new);
-        self.answered(at, CALLER);
-        Some(())
-    }
-
-    fn exchange_caller(&mut self, old: u16, new: u16) -> Option<()> {
-        let at = self.splice(Cut::Leaves(old))?;
-        let rings = self.all.member(at).is_open(NEW);
-        if rings {
-            self.ring_on(at, old);
-        }
-        self.step.call.pass_place(old, new);
-        self.step.end_leg(old, if rings { EndReason::Cancelled } else { EndReason::Ended }, None);
-        self.put_in_place_of_old(at, CALLER, new);
-        Some(())
-    }
-
-    fn put_in_place_of_old(&mut self, at: usize, name: &str, new: u16) {
-        let why = if self.all.member(at).is_open(OLD) { Why::Cancelled } else { Why::Application };
-        self.cause = Some(answered_elsewhere());
-        self.hang_up(at, OLD, why, None);
-        self.cause = None;
-        let end = End::calling(name, To::Leg { leg: new }, None);
-        self.all.member(at).ends.push(End { state: LegState::Answered, ..end });
-        self.all.member(at).links.push((CALLER.into(), NEW.into()));
-    }
-
     /// Lets callees and applications go on without the INVITE of `old`, as they do for a caller
     /// whom a menu has answered. The member `at` brings the call back if nobody takes it.
     fn ring_on(&mut self, at: usize, old: u16) -> Option<()> {
-        let call = &mut *self.step.call;
+        let call = &mut *self.call;
         let served = call.local.open_invite_from(old)?;
         let server_tx = served.id;
         let invite = kept_request(served.request.as_ref()?)?;
@@ -134,7 +136,7 @@ impl Chain<'_, '_> {
         let mut refer = kept_request(&trimmed(&invite))?;
         Identity { is_barred: true, ..Identity::default() }.write(&mut refer.headers);
         refer.headers.set(HeaderName::ReferTo, format!("<{}>", invite.uri));
-        let order = order_of(call.crossing.leg(old)?, &refer, self.step.env.setting)?;
+        let order = order_of(call.crossing.leg(old)?, &refer, self.env.setting)?;
         self.begin_transfer(at, &order);
         Some(())
     }

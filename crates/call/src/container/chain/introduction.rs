@@ -7,16 +7,16 @@ use bytes::Bytes;
 use interface::identity::{CONNECTED, TRANSFER};
 use interface::protocol::Happened;
 use interface::{CALLER, EventKind, Waypoint};
-use sip_message::{Method, NameAddr};
+use sip_message::NameAddr;
 
-use super::Chain;
 use super::dial::shown_as;
+use super::parties::Parties;
 use crate::dialog::leg::ANONYMOUS;
 use crate::message::header_rules::Edit;
 use crate::state::chain::To;
-use crate::state::client_transaction::Purpose;
 use crate::state::crossing::Crossing;
 use crate::state::journal::words::Spelling;
+use crate::state::news::News;
 
 impl Crossing {
     /// Whether one party of the call is kept from knowing another.
@@ -25,7 +25,7 @@ impl Crossing {
     }
 }
 
-impl Chain<'_, '_> {
+impl Parties<'_, '_> {
     /// Tells all that is behind a leg who is at that leg now.
     pub(super) fn introduce(&mut self, leg: u16, is_hidden: bool) -> Option<()> {
         let party = self.address_at(leg, is_hidden)?;
@@ -38,10 +38,10 @@ impl Chain<'_, '_> {
 
     /// Lets the party at a leg meet the transferred caller of this record, if the two talk.
     pub(super) fn meet_newcomer(&mut self, leg: u16) -> Option<()> {
-        let newcomer = self.step.call.crossing.journal.newcomer?;
+        let newcomer = self.call.crossing.journal.newcomer?;
         let (at, name) = self.all.find(To::Leg { leg: newcomer })?;
         if self.all.talks_with(at, &name)? == leg {
-            self.meet(newcomer, leg, self.step.call.crossing.hides_party());
+            self.meet(newcomer, leg, self.call.crossing.hides_party());
         }
         Some(())
     }
@@ -51,12 +51,11 @@ impl Chain<'_, '_> {
         let party = self.address_at(partner, is_hidden)?;
         self.show(new, &party);
         // The events of an older leg are in the conversation of the transferor.
-        let crossing = &mut self.step.call.crossing;
+        let crossing = &mut self.call.crossing;
         if crossing.journal.newcomer == Some(new) && crossing.journal.follows(new) && partner < new
         {
-            let address =
-                NameAddr::parse(&shown_as(crossing.leg(partner)?, &self.step.env)).ok()?;
-            let name = Spelling::of(None, self.step.env.setting).party(&address.uri);
+            let address = NameAddr::parse(&shown_as(crossing.leg(partner)?, &self.env)).ok()?;
+            let name = Spelling::of(None, self.env.setting).party(&address.uri);
             let step = Waypoint::new("transfer", name).outcome("answered");
             crossing.journal.note_waypoint(TRANSFER, step);
         }
@@ -66,9 +65,9 @@ impl Chain<'_, '_> {
     /// The leg `name` of the transfer application has answered.
     pub(super) fn on_transfer_answered(&mut self, at: usize, name: &str) -> Option<()> {
         let caller = *self.all.phones(at, CALLER).first()?;
-        let crossing = &mut self.step.call.crossing;
+        let crossing = &mut self.call.crossing;
         if crossing.journal.newcomer == Some(caller) {
-            crossing.leg_mut(caller)?.answered_at.get_or_insert(self.step.env.now);
+            crossing.leg_mut(caller)?.answered_at.get_or_insert(self.env.now);
         }
         let To::Leg { leg } = self.all.members[at].end(name)?.to else { return None };
         // A target that has named its party has been introduced already.
@@ -79,11 +78,11 @@ impl Chain<'_, '_> {
     }
 
     fn address_at(&self, leg: u16, is_hidden: bool) -> Option<Bytes> {
-        let leg = self.step.call.crossing.leg(leg)?;
+        let leg = self.call.crossing.leg(leg)?;
         if is_hidden || leg.withholds_number() {
             return Some(ANONYMOUS.into());
         }
-        Some(shown_as(leg, &self.step.env))
+        Some(shown_as(leg, &self.env))
     }
 
     fn tell_applications(&mut self, leg: u16, party: &Bytes) {
@@ -96,10 +95,10 @@ impl Chain<'_, '_> {
                 first.new_caller = party.clone();
             }
             // An older engine could not read this event, so it waits for no unknown application.
-            let application = self.step.env.setting.deployed(&member.name);
+            let application = self.env.setting.deployed(&member.name);
             if application.is_some_and(|it| it.events.contains(&EventKind::Replaced)) {
                 let party = String::from_utf8_lossy(party).into();
-                self.all.queue(at, Happened::Replaced { leg: near, party }, &self.step.env);
+                self.all.queue(at, Happened::Replaced { leg: near, party }, &self.env);
             }
         }
     }
@@ -107,7 +106,6 @@ impl Chain<'_, '_> {
     /// Names the party in all further messages of a leg. A callee that rings is told at once.
     fn show(&mut self, id: u16, party: &Bytes) -> Option<()> {
         let leg = self
-            .step
             .call
             .crossing
             .leg_mut(id)
@@ -117,7 +115,7 @@ impl Chain<'_, '_> {
         if leg.is_opening_callee() && leg.has_rung() && (leg.is_hairpin() || leg.is_update_allowed)
         {
             let fork = leg.dialogs.last()?.fork;
-            self.step.ask_within(id, fork, &Method::Update, Purpose::Ending, |_, _| {});
+            self.news.push_back(News::Shown { leg: id, fork });
         }
         Some(())
     }

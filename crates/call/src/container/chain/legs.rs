@@ -88,7 +88,7 @@ impl Chain<'_, '_> {
             return;
         }
         if self.all.members[at].name == TRANSFER {
-            self.on_transfer_answered(at, name);
+            self.parties().on_transfer_answered(at, name);
         }
         self.all.queue(at, Happened::Answered { leg: name.into() }, &self.step.env);
         self.cause = Some(answered_elsewhere());

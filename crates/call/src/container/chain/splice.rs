@@ -9,8 +9,8 @@ use interface::host::Part;
 use interface::identity::{CONNECTED, QUEUE, TRANSFER};
 use interface::{CALLER, LegState};
 
-use super::Chain;
 use super::begin::{MEMBERS_MAX, origin_of};
+use super::parties::Parties;
 use crate::dialog::leg::{self, Leg};
 use crate::io::outside::{Notice, NoticeKind};
 use crate::state::chain::{Applications, End, Member, To};
@@ -69,32 +69,29 @@ impl Applications {
     }
 }
 
-impl Chain<'_, '_> {
+impl Parties<'_, '_> {
     /// Adds the member, and returns its index.
     pub(super) fn splice(&mut self, cut: Cut) -> Option<usize> {
-        let env = self.step.env;
+        let env = self.env;
         if self.all.members.len() >= MEMBERS_MAX {
             let text = "a transfer was refused, because the call has had too many that failed";
-            self.step.effects.push(Notice::effect(
-                TRANSFER,
-                env.key,
-                NoticeKind::Full,
-                text.into(),
-            ));
+            self.effects.push(Notice::effect(TRANSFER, env.key, NoticeKind::Full, text.into()));
             return None;
         }
         let (Cut::Stays(from) | Cut::Leaves(from)) = cut;
-        let leg = self.step.call.crossing.leg(from)?;
+        let leg = self.call.crossing.leg(from)?;
         let partner = leg.peer;
         let is_answered = leg.state == leg::LegState::Confirmed;
         let unchained = || Some((Vec::new(), Side::Outer(To::Leg { leg: partner? })));
         let (path, tail) = self.all.path_from(from).or_else(unchained)?;
         let (near, far): (Vec<_>, Vec<_>) =
             path.into_iter().partition(|[side, _]| self.goes_with(leg, side, cut));
-        let ordinal = self.step.call.crossing.fresh_ordinal();
+        let ordinal = self.call.crossing.fresh_ordinal();
         let id = env.setting.secret.authenticate(&[&env.key.0[..], &ordinal.to_be_bytes()]);
         let names = if cut == Cut::Stays(from) { [CALLER, OLD] } else { [OLD, NEW] };
-        let state = if is_answered { LegState::Answered } else { LegState::Calling };
+        // An application that stays may still wait for an answer, though its caller has had one.
+        let is_awaited = matches!(near.last(), Some([_, Side::End(at, name)]) if self.all.members[*at].is_open(name));
+        let state = if is_answered && !is_awaited { LegState::Answered } else { LegState::Calling };
         let member = Member {
             id,
             origin: self.steer(cut, partner, origin_of(id))?,
@@ -129,7 +126,7 @@ impl Chain<'_, '_> {
     fn goes_with(&self, leg: &Leg, side: &Side, cut: Cut) -> bool {
         let Side::End(at, name) = side else { return false };
         let member = &self.all.members[*at];
-        let has_its_lamp = match self.step.env.setting.part_of(member.name.as_bytes()) {
+        let has_its_lamp = match self.env.setting.part_of(member.name.as_bytes()) {
             Part::CallingPhone => name == CALLER,
             Part::Phones => name != CALLER && leg.trunk.is_empty() && !leg.is_hairpin(),
             Part::Ordinary | Part::Destination | Part::Subscriptions => false,
@@ -145,14 +142,14 @@ impl Chain<'_, '_> {
     }
 
     pub(super) fn is_recording_queue(&self, at: usize) -> bool {
-        let mut verbs = self.all.doings(at, &self.step.call.crossing);
+        let mut verbs = self.all.doings(at, &self.call.crossing);
         self.all.members[at].name == QUEUE && verbs.any(|verb| verb.kind == Kind::Record)
     }
 
     /// Gives the legs at both ends of the path to the chain, and the CDR to the one that stays.
     /// Returns the origin of that CDR, which gets `origin` if it has none.
     fn steer(&mut self, cut: Cut, partner: Option<u16>, mut origin: u32) -> Option<u32> {
-        let crossing = &mut self.step.call.crossing;
+        let crossing = &mut self.call.crossing;
         let [leaves, stays] = match cut {
             Cut::Stays(leg) => [partner, Some(leg)],
             Cut::Leaves(leg) => [Some(leg), partner],

@@ -6,6 +6,7 @@ use interface::protocol::Happened;
 use sip_message::{HeaderName, Method, NameAddr, Request, StatusCode};
 
 use super::Chain;
+use super::parties::Parties;
 use super::splice::Cut;
 use crate::dialog::leg;
 use crate::message::answer::Answer;
@@ -22,7 +23,8 @@ impl Chain<'_, '_> {
         let served = self.step.call.local.server_tx(server_tx).filter(|it| it.is_pending())?;
         let from = served.leg?;
         let mut members = self.all.behind(from).into_iter();
-        let is_recorded = members.any(|(at, near)| near != CALLER && self.is_recording_queue(at));
+        let is_recorded =
+            members.any(|(at, near)| near != CALLER && self.parties().is_recording_queue(at));
         let stays = self.step.known().transferee(from, refer, is_recorded)?;
         let Some(order) =
             order_of(self.step.call.crossing.leg(from)?, refer, self.step.env.setting)
@@ -30,7 +32,7 @@ impl Chain<'_, '_> {
             self.step.respond(server_tx, crate::outgoing::policy::refusal());
             return Some(());
         };
-        let Some(at) = self.splice(Cut::Stays(stays)) else {
+        let Some(at) = self.parties().splice(Cut::Stays(stays)) else {
             self.step.respond(server_tx, Answer::new(StatusCode::FORBIDDEN));
             return Some(());
         };
@@ -39,15 +41,17 @@ impl Chain<'_, '_> {
         let crossing = &mut self.step.call.crossing;
         crossing.leg_mut(from)?.has_sound = false;
         crossing.sound.iter_mut().for_each(|sound| sound.phone(from).agreed = 0);
-        self.begin_transfer(at, &order);
+        self.parties().begin_transfer(at, &order);
         Some(())
     }
+}
 
+impl Parties<'_, '_> {
     /// Gives a member of the transfer application its order.
     pub(super) fn begin_transfer(&mut self, at: usize, order: &Request) {
         let first = First { answered: order.print(), forwards: MAX_FORWARDS, ..First::default() };
         self.all.member(at).first = Some(first);
-        self.all.queue(at, Happened::Begin { request: order.into() }, &self.step.env);
+        self.all.queue(at, Happened::Begin { request: order.into() }, &self.env);
     }
 }
 

@@ -190,7 +190,11 @@ pub(super) fn on_request(
     let it = step.call.crossing.subscription.as_ref()?;
     if to_tag(&request.headers)?.is_empty() {
         let is_repeated = it.made_by == terms::hash(request, step.env.setting);
-        return is_repeated.then(|| confirm(step, request, source, StatusCode::OK))?;
+        if !is_repeated {
+            return None;
+        }
+        step.effects.push(confirmation(step, request, source, StatusCode::OK)?);
+        return Some(());
     } else if !it.ending.is_empty() || !is_within(step.known(), &it.leg, request) {
         return None;
     }
@@ -216,7 +220,9 @@ pub(super) fn on_request(
     let is_satisfied = step.call.crossing.subscription.as_ref()?.is_satisfied();
     let status = if is_satisfied { StatusCode::NO_NOTIFICATION } else { StatusCode::OK };
     if granted_s > 0 || is_repeated {
-        confirm(step, request, source, status);
+        if let Some(response) = confirmation(step, request, source, status) {
+            step.effects.push(response);
+        }
         go_on_or_migrate(step);
         return Some(());
     }
@@ -298,13 +304,13 @@ fn refresh(
     }
 }
 
-/// Answers a SUBSCRIBE without a transaction.
-fn confirm(
-    step: &mut Stepper<'_>,
+/// The response to a SUBSCRIBE, which needs no transaction.
+fn confirmation(
+    step: &Stepper<'_>,
     request: &Request,
     source: Peer,
     status: StatusCode,
-) -> Option<()> {
+) -> Option<Effect> {
     let (it, known) = (step.call.crossing.subscription.as_ref()?, step.known());
     let mut response = Response::to_request(request, status);
     if to_tag(&request.headers)?.is_empty() {
@@ -315,6 +321,5 @@ fn confirm(
     response.headers.push(HeaderName::Contact, known.own_contact(None, 0));
     edit(&it.leg, &mut response.headers);
     let to = Destination::Peer(reply_peer(request, source));
-    step.effects.push(Effect::printed(to, response.print()));
-    Some(())
+    Some(Effect::printed(to, response.print()))
 }
