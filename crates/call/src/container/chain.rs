@@ -37,6 +37,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use interface::protocol::Happened;
 use interface::{CALLER, LegState, Why};
+use servlet::EndReason;
 use sip_message::{Method, Request, StatusCode};
 
 use crate::io::input_output::Effect;
@@ -111,6 +112,10 @@ impl Chain<'_, '_> {
                 let (at, name) = self.all.find(To::Leg { leg })?;
                 self.answered(at, &name);
                 self.parties().meet_newcomer(leg);
+            }
+            // The transfer then fails, because its offer comes with this news.
+            News::Replaced { leg } if self.all.is_personal(leg, self.step.env.setting) => {
+                self.step.end_leg(leg, EndReason::Ended, None);
             }
             News::Replaced { leg } => {
                 let is_hidden = self.step.call.crossing.hides_party();

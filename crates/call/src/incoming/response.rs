@@ -131,7 +131,7 @@ impl Stepper<'_> {
                 prack::on_response(self, server_tx, response);
             }
             Purpose::Relay { server_tx } => {
-                if self.call.retry_link(index, server_tx, response.status, self.env.now).is_none() {
+                if self.call.retry_link(index, server_tx, response, self.env.now).is_none() {
                     self.on_answer_within(index, server_tx, response);
                 }
             }

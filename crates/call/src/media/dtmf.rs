@@ -104,6 +104,16 @@ pub(crate) fn take_info(
 }
 
 impl MediaState {
+    /// Forgets the keys of a party that has left a leg, such as the first digits of its PIN.
+    pub(crate) fn forget_dtmf(&mut self, leg: u16) {
+        for doing in self.doings.iter_mut().filter(|doing| doing.leg == Some(leg)) {
+            doing.got.clear();
+        }
+        for phone in self.phones.iter_mut().filter(|phone| phone.leg == leg) {
+            phone.keys.clear();
+        }
+    }
+
     /// Notes the key of an INFO, if the phone is at a relay or keys are collected from it.
     pub(crate) fn note_info(&mut self, leg: u16, request: &Request, now: Instant) -> Option<()> {
         let key = key_in(request)?;

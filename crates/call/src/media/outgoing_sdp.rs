@@ -250,8 +250,12 @@ impl Media<'_> {
             None => self.sound.has_verb(held.leg).then_some(Profile::Rtp),
         };
         let is_waiting = self.sound.without_until.is_some();
+        // The record before a hairpin would pass a hold on, and later offer it as its party's own.
+        let is_lone_hairpin =
+            held.of.is_none() && self.crossing.leg(held.leg).is_some_and(|leg| leg.is_hairpin());
         let phone = self.sound.phone(held.leg);
-        let differs = phone.profile.zip(other).is_some_and(|(one, other)| one != other);
+        let differs =
+            is_lone_hairpin || phone.profile.zip(other).is_some_and(|(one, other)| one != other);
         let same = Some(phone.sent.clone()).filter(|it| is_waiting && differs && !it.is_empty());
         self.release(0, same);
     }

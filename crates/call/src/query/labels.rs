@@ -95,11 +95,12 @@ impl Call {
     }
 
     /// How many calls the record counts as for bounds: one for each caller, and one while a callee
-    /// talks on without its caller. For a tenant, a transferred caller counts in its own record.
+    /// talks on without its caller. For its tenant and its transferor, a transferred caller counts
+    /// before the hairpin.
     #[must_use]
     pub fn places(&self, label: Label) -> usize {
         let callers = self.crossing.legs.iter().filter(|leg| leg.side == Side::Uas);
-        if label.is(LabelKind::Tenant)
+        if (label.is(LabelKind::Tenant) || label.is(LabelKind::User))
             && callers.clone().all(Leg::is_hairpin)
             && callers.filter_map(Leg::identity).any(|caller| caller.is_counted)
         {

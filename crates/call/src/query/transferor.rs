@@ -2,6 +2,7 @@
 
 use interface::CALLER;
 use interface::host::Part;
+use interface::identity::TRANSFER;
 
 use super::named_dialog::is_replaced_here;
 use crate::dialog::leg::{Leg, LegState};
@@ -24,10 +25,7 @@ impl Call {
         let mut has_taker = false;
         for (at, _) in chain.behind(caller.id) {
             let member = &chain.members[at];
-            let takes = setting.deployed(&member.name).is_some_and(|application| {
-                application.part != Part::CallingPhone
-                    && application.takes_new_caller(&member.state)
-            });
+            let takes = member.takes_new_caller(setting);
             if !takes && !member.only_passes_on() {
                 return false;
             }
@@ -44,7 +42,26 @@ impl Call {
     }
 }
 
+impl Applications {
+    /// Whether the caller at a leg is alone with an application that takes no new one.
+    pub(crate) fn is_personal(&self, leg: u16, setting: &Setting) -> bool {
+        let Some((at, near)) = self.behind(leg).pop() else { return false };
+        let member = &self.members[at];
+        near == CALLER
+            && member.name != TRANSFER
+            && !member.is_open(CALLER)
+            && member.partners(CALLER).is_empty()
+            && !member.takes_new_caller(setting)
+    }
+}
+
 impl Member {
+    fn takes_new_caller(&self, setting: &Setting) -> bool {
+        setting.deployed(&self.name).is_some_and(|application| {
+            application.part != Part::CallingPhone && application.takes_new_caller(&self.state)
+        })
+    }
+
     /// Whether it has linked its caller with others without answering it. It has then asked for no
     /// PIN, and a new caller gets no more from it than by a blind transfer.
     fn only_passes_on(&self) -> bool {

@@ -276,6 +276,13 @@ fn reinvite(step: &mut Stepper<'_>, id: u16, purpose: Purpose, offer: &Bytes) {
     }
 }
 
+/// Whether another INVITE is in the way, such as one whose ACK was lost (RFC 3261 §14.2).
+fn is_glare(response: &Response) -> bool {
+    response.status == StatusCode::REQUEST_PENDING
+        || response.status == StatusCode::SERVER_INTERNAL_ERROR
+            && response.headers.contains(&HeaderName::RetryAfter)
+}
+
 /// A response to a request of [`Purpose::Own`] or [`Purpose::Offer`] within a dialog.
 pub(crate) fn on_response(step: &mut Stepper<'_>, index: usize, response: &Response) {
     let client_tx = &step.call.local.client_txs[index];
@@ -283,6 +290,9 @@ pub(crate) fn on_response(step: &mut Stepper<'_>, index: usize, response: &Respo
         (client_tx.leg, client_tx.fork, client_tx.purpose, response.status);
     if status.is_provisional() {
         return;
+    }
+    if client_tx.is_invite() && is_glare(response) {
+        return on_status(step, index, StatusCode::REQUEST_PENDING);
     }
     if !client_tx.is_invite() || !status.is_success() {
         return on_status(step, index, status);
@@ -328,13 +338,11 @@ impl Call {
         &mut self,
         index: usize,
         server_tx: u16,
-        status: StatusCode,
+        response: &Response,
         now: Instant,
     ) -> Option<()> {
-        let served = self
-            .local
-            .server_tx(server_tx)
-            .filter(|it| it.is_invite() && status == StatusCode::REQUEST_PENDING)?;
+        let served =
+            self.local.server_tx(server_tx).filter(|it| it.is_invite() && is_glare(response))?;
         self.crossing.leg_mut(served.leg?).filter(|it| it.state == LegState::Opening)?.peer = None;
         let client_tx = &mut self.local.client_txs[index];
         client_tx.purpose = Purpose::Own;

@@ -49,16 +49,18 @@ impl Chain {
     /// Plays the chain. The trace keeps its lines if the run `is_shown`.
     #[must_use]
     pub fn run(&self, is_shown: bool) -> Outcome {
+        // A chain without a death saves most of its time by not copying each step of a call.
+        let has_death = self.death.is_some();
         let layout = Layout {
-            front: Front::Two,
-            has_witness: true,
+            front: if has_death { Front::Two } else { Front::One },
+            has_witness: has_death,
             sites: 2,
             is_all_active: false,
             distance: Duration::from_millis(15),
             loss: 0,
             buffer: 4_096,
             machines_live: false,
-            is_acknowledged: true,
+            is_acknowledged: has_death,
         };
         let script = Script { story: "an office's day", episodes: Vec::new(), closing: OPENING };
         let mut draws = Rng::new(0);

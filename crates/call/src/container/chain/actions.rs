@@ -393,8 +393,9 @@ impl Hearing<'_, '_, '_> {
         let member = self.chain.all.member(at);
         let answers = sides.iter().any(|(leg, with)| *leg == CALLER && !member.is_open(with));
         member.links.push((one, other));
-        if answers {
+        if answers && member.is_open(CALLER) {
             self.chain.answered(at, CALLER);
+            self.chain.parties().meet_partner_of_newcomer();
         }
         Ok(())
     }

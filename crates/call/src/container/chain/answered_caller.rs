@@ -47,9 +47,10 @@ impl Chain<'_, '_> {
     pub(super) fn route_answered(&mut self, from: To, first: &First, request: &Request) {
         let To::Member { id } = from else { return };
         let Some(member) = self.all.position(id) else { return };
+        let onward = self.all.members[member].onward_leg();
         let (number, _) = self.step.env.setting.servlet_for(request);
         if let Some(reply) = identity::barred(number, request, self.step.env.setting) {
-            return self.failed(member, interface::NEXT, reply.into());
+            return self.failed(member, onward, reply.into());
         }
         let (decision, asked) =
             self.step.consult(number, None, |servlet, cx| servlet.on_initial_request(cx, request));
@@ -67,7 +68,7 @@ impl Chain<'_, '_> {
             Some(Decision::Respond(reply)) if reply.status.code() >= 300 => refusal = reply.into(),
             Some(Decision::Respond(_) | Decision::Defer) | None => {}
         }
-        self.failed(member, interface::NEXT, refusal);
+        self.failed(member, onward, refusal);
     }
 
     fn call_for(

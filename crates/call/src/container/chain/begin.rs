@@ -164,7 +164,7 @@ impl Chain<'_, '_> {
         if let To::Member { id } = offer.from
             && let Some(at) = self.all.position(id).filter(|_| !offer.first.answered.is_empty())
         {
-            return self.failed(at, NEXT, refusal);
+            return self.failed(at, self.all.members[at].onward_leg(), refusal);
         }
         self.step.respond(offer.first.server_tx, refusal);
     }
@@ -268,11 +268,12 @@ impl Applications {
         kinds.all(|kind| matches!(kind, EventKind::Begin | EventKind::Replied | EventKind::Refused))
     }
 
-    /// Lets the leg `next` of the member that `from` names lead to `to`.
+    /// Lets the onward leg of the member that `from` names lead to `to`.
     pub(super) fn point_next(&mut self, from: To, to: To) -> Option<()> {
         let To::Member { id } = from else { return None };
         let at = self.position(id)?;
-        self.member(at).end_mut(NEXT)?.to = to;
+        let onward = self.members[at].onward_leg();
+        self.member(at).end_mut(onward)?.to = to;
         Some(())
     }
 }

@@ -156,7 +156,6 @@ impl Call {
         for verb in crossing.sound.iter_mut().flat_map(|sound| &mut sound.doings) {
             if verb.leg == Some(old) && verb.member != OWN && !verb.is_stopped {
                 verb.leg = Some(new);
-                verb.got.clear();
             }
         }
         cdr::continue_with(crossing, old, new);

@@ -29,6 +29,9 @@ impl Parties<'_, '_> {
     /// Tells all that is behind a leg who is at that leg now.
     pub(super) fn introduce(&mut self, leg: u16, is_hidden: bool) -> Option<()> {
         let party = self.address_at(leg, is_hidden)?;
+        if let Some(sound) = &mut self.call.crossing.sound {
+            sound.forget_dtmf(leg);
+        }
         self.tell_applications(leg, &party);
         for partner in self.all.partners_of(leg) {
             self.show(partner, &party);
@@ -37,13 +40,21 @@ impl Parties<'_, '_> {
     }
 
     /// Lets the party at a leg meet the transferred caller of this record, if the two talk.
-    pub(super) fn meet_newcomer(&mut self, leg: u16) -> Option<()> {
-        let newcomer = self.call.crossing.journal.newcomer?;
-        let (at, name) = self.all.find(To::Leg { leg: newcomer })?;
-        if self.all.talks_with(at, &name)? == leg {
-            self.meet(newcomer, leg, self.call.crossing.hides_party());
+    pub(super) fn meet_newcomer(&mut self, leg: u16) {
+        if self.partner_of_newcomer() == Some(leg) {
+            self.meet_partner_of_newcomer();
         }
-        Some(())
+    }
+
+    pub(super) fn meet_partner_of_newcomer(&mut self) -> Option<()> {
+        let newcomer = self.call.crossing.journal.newcomer?;
+        self.meet(newcomer, self.partner_of_newcomer()?, self.call.crossing.hides_party())
+    }
+
+    fn partner_of_newcomer(&self) -> Option<u16> {
+        let leg = self.call.crossing.journal.newcomer?;
+        let (at, name) = self.all.find(To::Leg { leg })?;
+        self.all.talks_with(at, &name)
     }
 
     /// The party at `new` begins to talk with `partner`.

@@ -7,7 +7,7 @@
 
 use interface::host::Part;
 use interface::identity::{CONNECTED, QUEUE, TRANSFER};
-use interface::{CALLER, LegState};
+use interface::{CALLER, LegState, NEXT};
 
 use super::begin::{MEMBERS_MAX, origin_of};
 use super::parties::Parties;
@@ -37,6 +37,13 @@ enum Side {
     End(usize, String),
     /// What is outside the chain.
     Outer(To),
+}
+
+impl Member {
+    /// The leg behind which further applications hand a waiting caller on.
+    pub(super) fn onward_leg(&self) -> &'static str {
+        if self.name == TRANSFER { NEW } else { NEXT }
+    }
 }
 
 impl Applications {

@@ -61,7 +61,7 @@ pub(super) struct Keys {
     secret: Option<Secret>,
     /// HTTP: a file that holds `secret`; read again when an address answers 401 or 403.
     secret_file: Option<PathBuf>,
-    /// HTTP: the events that are sent to it. Default: all but `request` and `refused`.
+    /// HTTP: the events that are sent to it. Default: all but `request`, `refused` and `replaced`.
     #[cfg_attr(test, schemars(with = "Option<BTreeSet<crate::foreign::EventKind>>"))]
     events: Option<BTreeSet<EventKind>>,
     /// HTTP: the requests that begin something with it. Default: `["INVITE"]`.

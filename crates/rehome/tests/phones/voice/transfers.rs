@@ -4,7 +4,7 @@
 use super::{dial, hang_up, hears, pick_up};
 use crate::network::Line::{BehindNat, Open};
 use crate::office::{self, hear_each_other};
-use crate::phone::Event::{Ended, Holding, Incoming, Ringing, Talking};
+use crate::phone::Event::{Calling, Ended, Holding, Incoming, Ringing, Talking};
 use crate::phone::Kind::{Baresip, Linphone, Pjsip};
 use crate::phone::{Call, Outcome, Phone};
 use crate::scenarios::let_go;
@@ -65,7 +65,8 @@ impl Parties<'_> {
         self.caller.ear.forget();
         self.receptionist.connect(held[0], consultation)?;
         self.receptionist.wait(Ended, consultation)?;
-        let call = self.caller.new_call(Talking)?;
+        let call = self.caller.new_call(Calling)?;
+        self.caller.wait(Talking, call)?;
         let_go(self.receptionist, self.caller, held)?;
         Ok(call)
     }

@@ -6,7 +6,7 @@ use std::str::FromStr;
 use crate::rng::Rng;
 
 /// The options of a chain, each with its share of 1,000 chains.
-const OPTIONS: [(&str, u64); 11] = [
+const OPTIONS: [(&str, u64); 12] = [
     // The tenant records all calls. Without this option, only the queue does.
     ("+record", 300),
     // Sound passes a relay only where it has to.
@@ -20,6 +20,8 @@ const OPTIONS: [(&str, u64); 11] = [
     ("+early-media", 400),
     ("+prack", 300),
     ("+srtp", 250),
+    // All relays restart while the transferred guest waits in a queue or a slot.
+    ("+relays-restart", 100),
     // Sessions expire after 90 s, and the last conversation lasts longer.
     ("+timers", 100),
     // An author's application stays in each call. The second one takes new callers.
@@ -90,7 +92,10 @@ fn places_of(verb: &str, is_last: bool) -> Vec<&'static str> {
         places.extend(LONELY);
     }
     if verb == "attended" {
-        places.push("own-mailbox");
+        places.extend(["own-mailbox", "bank", "far-bank"]);
+    }
+    if is_last && ["half", "blind"].contains(&verb) {
+        places.extend(["late-voicemail", "late-mobile"]);
     }
     places
 }

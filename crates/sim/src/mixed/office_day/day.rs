@@ -18,7 +18,7 @@ use crate::mixed::faults::OPENING;
 use crate::mixed::judge::{Activity, Cover, Rule};
 use crate::mixed::lamp::Lamp;
 use crate::mixed::line::{News, State, text};
-use crate::mixed::relays::Farm;
+use crate::mixed::relays::{Death, Farm};
 use crate::mixed::setup::Setup;
 use crate::mixed::users::Binding;
 
@@ -170,6 +170,13 @@ impl Day {
                 lamp.is_lit() == Some(is_busy || slot == Some(lamp.name))
             }),
             Step::IsRecorded(party) => self.heard_by(now, party)?.is_recorded,
+            Step::RestartRelays => {
+                for relay in 0..2 {
+                    let during = now..now + Duration::from_millis(500);
+                    self.farm.borrow_mut().deaths.push(Death { relay, during, is_closed: true });
+                }
+                true
+            }
             Step::Pass(seconds) => (now - self.since).as_secs() >= seconds,
         })
     }

@@ -12,8 +12,11 @@ use applications::notifier::Notifier;
 use applications::parking::Parking;
 use applications::queue::Queues;
 use applications::voicemail::Voicemail;
-use interface::host::Deployed;
-use interface::{Application, Begin, Call, EventKind, NoSettings, Refused, Relay, Request, json};
+use interface::host::{Deployed, Part};
+use interface::{
+    Application, Begin, CALLER, Call, Event, EventKind, NoSettings, Refused, Relay, Reply, Request,
+    json,
+};
 use serde_json::from_value;
 
 use super::Chain;
@@ -42,6 +45,7 @@ pub(super) const PHONES: [Party; 12] =
     ["10", "11", "12", "13", "13b", "14", "15", "17", "21", "22", "31", "32"];
 pub(super) const CARRIER: usize = PHONES.len();
 pub(super) const WATCHER: usize = CARRIER + 1;
+pub(super) const BANK: &str = "900";
 /// The slot whose calls wait, and the one whose calls are soon recalled.
 pub(super) const SLOTS: [&str; 2] = ["71", "81"];
 
@@ -74,6 +78,33 @@ impl Application for Bystander {
     }
 }
 
+/// An author's application that trusts its caller, and so does not ask for `replaced`.
+struct Bank;
+
+impl Application for Bank {
+    const NAME: &'static str = "bank";
+    const PART: Part = Part::Destination;
+    type Settings = NoSettings;
+    type State = ();
+
+    fn new(_: NoSettings) -> Result<Self, String> {
+        Ok(Self)
+    }
+
+    fn on_begin(&self, call: &mut Call<()>, request: &Request) -> Result<Begin, Refused> {
+        if request.callee != BANK {
+            return Ok(Begin::Pass);
+        }
+        call.answer(CALLER, Reply::new(200))?;
+        call.play(CALLER, "tone:balance")?;
+        Ok(Begin::Hold)
+    }
+
+    fn on_event(&self, call: &mut Call<()>, event: Event) -> Result<(), Refused> {
+        if matches!(event, Event::Played(_)) { call.drop_leg(CALLER) } else { Ok(()) }
+    }
+}
+
 pub(super) fn configure(setup: &mut Setup, seat: Seat, chain: &Chain) {
     setup.is_tenant = true;
     // Beside the guest's call there is room for one more, so a call that counts twice shows.
@@ -94,7 +125,9 @@ pub(super) fn configure(setup: &mut Setup, seat: Seat, chain: &Chain) {
     // All parties of an actor share one IP address, by which a phone would pass for the trunk.
     setup.trunks[0].carrier = Arc::new(Account(Ipv4Addr::UNSPECIFIED.into()));
     setup.users.extend(PHONES.map(|phone| (user_of(phone).into(), Vec::new())));
-    for (user, forward) in [("16", MOBILE), (ABSENT, DEPUTY), ("18", "voicemail")] {
+    let has_mobile = chain.actions.iter().any(|action| action.place == "late-mobile");
+    let late = if has_mobile { MOBILE } else { "voicemail" };
+    for (user, forward) in [("16", MOBILE), (ABSENT, DEPUTY), ("18", "voicemail"), (DEPUTY, late)] {
         setup.users.insert(user.into(), vec![forward.into()]);
     }
     if chain.has("+author") || chain.has("+author-opts-in") {
@@ -136,6 +169,7 @@ fn destinations(setup: &Setup) -> serde_json::Result<Vec<Deployed>> {
     };
     let rooms = from_value(json!([{ "number": "800", "pin": "1", "ask_pin": "tone:pin" }]))?;
     Ok(vec![
+        Deployed::of(Bank),
         Deployed::of(menus()),
         Deployed::of(groups()),
         Deployed::of(queues),
@@ -184,6 +218,9 @@ fn groups() -> Groups {
     let mut duty = Group { numbers: vec!["601".into()], ..desk.clone() };
     duty.members.push(uri(MOBILE));
     let confirmed = Group { confirms: true, numbers: vec!["602".into()], ..duty.clone() };
-    let groups = [("desk".into(), desk), ("duty".into(), duty), ("confirmed".into(), confirmed)];
+    // This group puts a hairpin between the bank and its caller.
+    let bank = Group { numbers: vec!["603".into()], members: vec![uri(BANK)], ..desk.clone() };
+    let groups = [("desk", desk), ("duty", duty), ("confirmed", confirmed), ("bank", bank)];
+    let groups = groups.map(|(name, group)| (name.into(), group));
     Groups { groups: groups.into(), domain: DOMAIN.into(), ..Groups::default() }
 }

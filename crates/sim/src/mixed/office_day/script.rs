@@ -3,7 +3,7 @@
 use super::Chain;
 use super::chain::Action;
 use super::office::{
-    ABSENT, AGENTS, CUSTOMER, DEPUTY, MEMBERS, MOBILE, PLAIN, PROBER, Party, SLOTS, TWINS,
+    ABSENT, AGENTS, BANK, CUSTOMER, DEPUTY, MEMBERS, MOBILE, PLAIN, PROBER, Party, SLOTS, TWINS,
     is_phone, key_for,
 };
 
@@ -48,6 +48,7 @@ pub(super) enum Step {
     /// The lamps of the users with calls are lit, and that of this slot.
     Lamps(Option<&'static str>),
     IsRecorded(Party),
+    RestartRelays,
     Pass(u64),
 }
 
@@ -150,6 +151,11 @@ impl Script {
             _ if name.contains("queue") => place("700", free(&AGENTS)),
             "mobile" => place(MOBILE, vec![MOBILE]),
             "forward" => place("16", vec![MOBILE]),
+            "late-voicemail" | "late-mobile" if self.host != Some(DEPUTY) => {
+                place(DEPUTY, vec![DEPUTY])
+            }
+            "bank" => place(BANK, Vec::new()),
+            "far-bank" => place("603", Vec::new()),
             "voicemail" => place("18", Vec::new()),
             "own-mailbox" => place("*97", Vec::new()),
             "room" => place("800", Vec::new()),
@@ -189,6 +195,13 @@ impl Script {
     /// Lets somebody take the ringing call, and returns that party.
     fn take(&mut self, place: &Place, caller: Party) -> Option<Party> {
         let mut taker = *place.rung.first()?;
+        if place.number == DEPUTY {
+            self.does(DEPUTY, Deed::Decline);
+            if place.name == "late-voicemail" {
+                return None;
+            }
+            taker = MOBILE;
+        }
         if place.name.ends_with("pickup") {
             self.steps.extend([Step::Pass(1), Step::Lamps(None)]);
             self.does(place.colleague, Deed::Dial(format!("**{taker}")));
@@ -242,9 +255,9 @@ impl Script {
             self.does(host, Deed::Hold);
         }
         self.does(host, Deed::Connect);
-        if place.name == "own-mailbox" {
+        if place.name == "own-mailbox" || place.name.ends_with("bank") {
             self.steps.push(Step::IsRefused(host));
-            // An empty mailbox hangs up by itself.
+            // Both places hang up by themselves.
             self.steps.extend([Step::Only(vec![self.guest, host]), Step::Pass(4)]);
             return self.does(host, Deed::Resume);
         }
@@ -271,7 +284,17 @@ impl Script {
             self.does(place.rung[0], Deed::Decline);
             return self.does(host, Deed::Answer);
         }
+        if place.name == "queue" {
+            self.restart_relays("tone:queue");
+        }
         self.host = self.take(place, self.guest);
+        self.stay(place, host);
+    }
+
+    fn restart_relays(&mut self, music: &'static str) {
+        if self.chain.has("+relays-restart") {
+            self.steps.extend([Step::Pass(1), Step::RestartRelays, Step::Hears(self.guest, music)]);
+        }
     }
 
     fn enter_room(&mut self, party: Party) {
@@ -284,7 +307,7 @@ impl Script {
     /// The guest is alone in a mailbox, a room or a slot.
     fn stay(&mut self, place: &Place, sender: Party) {
         let guest = self.guest;
-        if place.name == "voicemail" {
+        if place.name.ends_with("voicemail") && self.host.is_none() {
             self.steps.extend([Step::Hears(guest, "tone:greeting"), Step::Pass(20)]);
             self.has_message = true;
         } else if place.name == "room" {
@@ -297,6 +320,7 @@ impl Script {
             self.does(sender, Deed::Answer);
             self.host = Some(sender);
         } else if place.name == "park" {
+            self.restart_relays("tone:parking");
             // A second customer fills the tenant meanwhile.
             self.does(PROBER, Deed::Dial(ABSENT.into()));
             self.steps.push(Step::Rings(ABSENT));
