@@ -252,6 +252,14 @@ impl Media<'_> {
         }
     }
 
+    /// Whether a leg has just been linked, and still has the hold of its wait. If it were offered
+    /// that again, its answer would put the partner on hold for good.
+    fn awaits_partners_answer(&self, id: u16) -> bool {
+        let Some(leg) = self.crossing.leg(id) else { return false };
+        let partner = leg.peer.and_then(|peer| self.crossing.leg(peer));
+        partner.is_some_and(|partner| partner.has_news) && !Sdp(&leg.sdp).takes_audio()
+    }
+
     /// The leg of one phone whose sound does not go where it should. It has to get a re-INVITE.
     pub(crate) fn phone_to_move(&mut self) -> Option<u16> {
         let now = self.env.now;
@@ -266,7 +274,9 @@ impl Media<'_> {
             return None;
         }
         // The callee is first, so that the relay hears offer and answer as at the call's beginning.
-        let legs: Vec<_> = answered.rev().map(|it| (it.id, it.peer, it.sdp.is_empty())).collect();
+        let mut legs: Vec<_> =
+            answered.rev().map(|it| (it.id, it.peer, it.sdp.is_empty())).collect();
+        legs.sort_by_key(|(leg, ..)| self.awaits_partners_answer(*leg));
         let is_settled = !legs.is_empty() && self.sound.without_until.is_none();
         for (leg, peer, is_undescribed) in legs {
             let session = self.sound.between(leg, peer).map_or(0, |session| session.id);
