@@ -61,6 +61,10 @@ impl Config {
             .or_else(|| of(HeaderName::parse(b"P-Preferred-Identity")))
             .or_else(|| self.any_domain_of(&request.uri))
             .or_else(|| named(known.domain_at(arrived.now, sender(request, arrived, self))?))
+            // A call that has replaced another one has no domain in From, and after a failover the
+            // phone's address is not known yet.
+            .or_else(|| of(HeaderName::ReferredBy))
+            .or_else(|| of(HeaderName::ReferTo))
     }
 
     /// The realm of a challenge.

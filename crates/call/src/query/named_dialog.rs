@@ -152,7 +152,8 @@ impl Call {
         let mut params = name.params.clone();
         params.retain(|(param, _)| !param.eq_ignore_ascii_case(EARLY_ONLY.as_bytes()));
         params.push((LEAVES.as_bytes(), None));
-        let swapped = [name.tag(1)?, name.tag(0)?];
+        let known = self.in_place_of_lost_tag(&token, setting);
+        let swapped = [name.tag(1)?, known.as_deref().map(str::as_bytes).or(name.tag(0))?];
         let mut turned = invite.clone();
         turned
             .headers
@@ -168,6 +169,21 @@ impl Call {
         Identity { replaces_at: None, ..sender }.rewrite(&mut aimed.headers);
         aimed.uri = Uri::sip(None, "rehome.invalid", None);
         Some(aimed)
+    }
+
+    /// The first tag of the waiting caller, if `token` is a tag that has died with another site. A
+    /// 180 does not wait for its copy, so the caller may know an early dialog that this site lacks.
+    fn in_place_of_lost_tag(&self, token: &Token, setting: &Setting) -> Option<String> {
+        let legs = &self.crossing.legs;
+        let caller = legs.first().filter(|leg| leg.state == LegState::Opening)?;
+        let is_known =
+            legs.iter().flat_map(|leg| &leg.dialogs).any(|it| it.local_tag == token.ordinal);
+        if is_known || token.site == setting.here || token.salt != self.crossing.salt {
+            return None;
+        }
+        let tag =
+            self.mint(TokenKind::Tag, caller.site, caller.dialogs[0].local_tag, &setting.secret);
+        Some(tag.to_string())
     }
 
     /// How the phone is reached that `aimed` was written for, by [`Self::aim`]: a phone behind NAT

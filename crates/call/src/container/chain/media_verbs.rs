@@ -287,6 +287,11 @@ impl Applications {
             let at = self.position(doing.member);
             let at = at.filter(|at| self.members[*at].end(&doing.name).is_some());
             let leg = at.and_then(|at| self.phones(at, &doing.name).first().copied());
+            // A transfer that fails brings the caller back to the office's recording.
+            let is_office = at.is_some_and(|at| self.members[at].is_built_in());
+            if doing.kind == Kind::Record && is_office && leg.is_none() {
+                continue;
+            }
             if at.is_none() || doing.place.is_some() && doing.leg != leg {
                 doing.is_stopped = true;
                 doing.end.get_or_insert(RecordingEnd::LegEnded);

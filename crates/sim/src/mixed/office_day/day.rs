@@ -107,8 +107,8 @@ impl Day {
         match deed {
             Deed::Dial(_) => {}
             Deed::Answer => _ = call.line.pick_up(now),
-            Deed::Decline => call.line.refuse(now, StatusCode::BUSY_HERE, &uri(party)),
-            Deed::Redirect(to) => call.line.refuse(now, StatusCode::new(302)?, &uri(to)),
+            Deed::Decline => call.refuse(now, StatusCode::BUSY_HERE, &uri(party)),
+            Deed::Redirect(to) => call.refuse(now, StatusCode::new(302)?, &uri(to)),
             Deed::Hold => call.wishes.push_back(Wish::Hold(true)),
             Deed::Resume => call.wishes.push_back(Wish::Hold(false)),
             Deed::Press(key) => call.wishes.push_back(Wish::Press(key)),

@@ -4,12 +4,14 @@ use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use sip_message::{Bytes, HeaderName, Message, Method, NameAddr};
+use sip_message::{Bytes, HeaderName, Message, Method, NameAddr, StatusCode};
 
 use super::Chain;
 use super::office::{Party, is_phone, uri, user_of};
 use crate::mixed::line::{Line, Manner, State, text};
 use crate::mixed::relays::with_srtp;
+
+const REFUSE_EVERY: Duration = Duration::from_secs(1);
 
 pub(super) type Headers = Vec<(HeaderName, String)>;
 
@@ -42,6 +44,9 @@ pub(super) struct Handset {
     pub(super) ended_at: Option<Duration>,
     pub(super) is_secure: bool,
     holds: bool,
+    /// The INVITE that it has rung for, and when it repeats its refusal (RFC 3261 §17.2.1).
+    invite: Bytes,
+    refuse_again_at: Option<Duration>,
 }
 
 pub(super) fn user_in(address: &str) -> Option<String> {
@@ -76,6 +81,8 @@ impl Handset {
             ended_at: None,
             is_secure: is_phone(party) && chain.has("+srtp"),
             holds: false,
+            invite: Bytes::new(),
+            refuse_again_at: None,
         }
     }
 
@@ -84,6 +91,11 @@ impl Handset {
         self.extra.clone_from(&extra);
         self.describe("");
         self.line.call_with(now, (&uri(user_of(self.party)), target), extra);
+    }
+
+    pub(super) fn refuse(&mut self, now: Duration, status: StatusCode, contact: &str) {
+        self.line.refuse(now, status, contact);
+        self.refuse_again_at = Some(now + REFUSE_EVERY);
     }
 
     pub(super) fn is_idle(&self) -> bool {
@@ -116,6 +128,7 @@ impl Handset {
             Message::Request(request) => {
                 let body = String::from_utf8_lossy(&request.body);
                 if self.line.state == State::Idle {
+                    self.invite = bytes.clone();
                     self.shown =
                         text(headers, "From").and_then(|it| user_in(&it)).unwrap_or_default();
                     self.has_diversion = text(headers, "Diversion").is_some();
@@ -127,6 +140,8 @@ impl Handset {
                     self.describe(&body);
                 } else if request.method == Method::Notify {
                     self.on_notify(&body);
+                } else if request.method == Method::Ack {
+                    self.refuse_again_at = None;
                 }
             }
             Message::Response(response) => {
@@ -158,6 +173,11 @@ impl Handset {
 
     pub(super) fn wake(&mut self, now: Duration) {
         self.line.wake(now);
+        if self.refuse_again_at.is_some_and(|at| at <= now) {
+            self.refuse_again_at = Some(now + REFUSE_EVERY);
+            // The user agent answers a repetition with its last response.
+            self.line.receive(now, &self.invite);
+        }
         if self.line.state == State::Up {
             self.answered_at.get_or_insert(now);
             if !self.line.is_busy()

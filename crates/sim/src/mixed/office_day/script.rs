@@ -123,6 +123,7 @@ impl Script {
             ("consult", Some(host)) => {
                 self.consult(&place, host);
                 self.does(host, Deed::HangUp);
+                self.steps.push(Step::Only(vec![guest, host]));
                 self.does(host, Deed::Resume);
             }
             ("half", Some(host)) => self.transfer_early(&place, host),
