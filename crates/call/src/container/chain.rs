@@ -107,6 +107,7 @@ impl Chain<'_, '_> {
             News::Ringing { leg } => {
                 let (at, name) = self.all.find(To::Leg { leg })?;
                 self.all.ringing(at, &name, &self.step.env);
+                self.parties().on_ringing(leg);
             }
             News::Answered { leg } => {
                 let (at, name) = self.all.find(To::Leg { leg })?;

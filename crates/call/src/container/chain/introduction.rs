@@ -7,7 +7,7 @@ use bytes::Bytes;
 use interface::identity::{CONNECTED, TRANSFER};
 use interface::protocol::Happened;
 use interface::{CALLER, EventKind, Waypoint};
-use sip_message::NameAddr;
+use sip_message::{Method, NameAddr};
 
 use super::dial::shown_as;
 use super::parties::Parties;
@@ -123,10 +123,28 @@ impl Parties<'_, '_> {
             .filter(|leg| leg.trunk.is_empty() || leg.is_hairpin())?;
         leg.edits.retain(|edit| edit.name != CONNECTED);
         leg.edits.push(Edit { name: CONNECTED.into(), value: Some(party.clone()) });
+        self.update_display(id)
+    }
+
+    /// Tells a callee that rings only now of a transfer which came after its INVITE.
+    pub(super) fn on_ringing(&mut self, id: u16) -> Option<()> {
+        let crossing = &self.call.crossing;
+        let is_transferred =
+            crossing.journal.newcomer.is_some() || !crossing.legs.first()?.connected.is_empty();
+        let has_party = crossing.leg(id)?.edits.iter().any(|edit| edit.name == CONNECTED);
+        let mut client_txs = self.call.local.client_txs.iter();
+        let is_told = client_txs.any(|it| it.leg == id && *it.method() == Method::Update);
+        if is_transferred && has_party && !is_told {
+            self.update_display(id);
+        }
+        Some(())
+    }
+
+    fn update_display(&mut self, id: u16) -> Option<()> {
+        let leg = self.call.crossing.leg(id)?;
         if leg.is_opening_callee() && leg.has_rung() && (leg.is_hairpin() || leg.is_update_allowed)
         {
-            let fork = leg.dialogs.last()?.fork;
-            self.news.push_back(News::Shown { leg: id, fork });
+            self.news.push_back(News::Shown { leg: id, fork: leg.dialogs.last()?.fork });
         }
         Some(())
     }

@@ -97,7 +97,10 @@ impl Parties<'_, '_> {
         let id = env.setting.secret.authenticate(&[&env.key.0[..], &ordinal.to_be_bytes()]);
         let names = if cut == Cut::Stays(from) { [CALLER, OLD] } else { [OLD, NEW] };
         // An application that stays may still wait for an answer, though its caller has had one.
-        let is_awaited = matches!(near.last(), Some([_, Side::End(at, name)]) if self.all.members[*at].is_open(name));
+        let is_awaited = match near.last() {
+            Some([_, Side::End(at, name)]) => self.all.members[*at].is_open(name),
+            Some(_) | None => false,
+        };
         let state = if is_answered && !is_awaited { LegState::Answered } else { LegState::Calling };
         let member = Member {
             id,

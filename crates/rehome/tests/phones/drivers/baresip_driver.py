@@ -7,6 +7,7 @@ import sys
 import uuid
 
 import baresip
+from baresip._native import lib
 from baresip.events import Event
 
 from common import tell, tone_file
@@ -18,6 +19,14 @@ WORDS = {
     Event.CALL_HOLD: "held",
     Event.CALL_RESUME: "talking",
 }
+
+
+async def connect(call: baresip.Call, consultation: baresip.Call) -> None:
+    """Completes an attended transfer. Only the binding refuses one whose target still rings."""
+    if consultation.state is baresip.CallState.ESTABLISHED:
+        return await call.attended_transfer(consultation)
+    handles = f"{call.handle} {consultation.handle}"
+    await call._execute_transfer(handles, cmd=lib.BP_CMD_CALL_REPLACE_TRANSFER, timeout=30)
 
 
 class Phone:
@@ -173,7 +182,7 @@ class Phone:
                 if word == "transfer":
                     await call.transfer(self.uri(command["to"]))
                 else:
-                    await call.attended_transfer(await self.calls[command["with"]])
+                    await connect(call, await self.calls[command["with"]])
                 tell("transferred", number)
             except baresip.TransferFailed as error:
                 tell("refused", number, why=str(error))
