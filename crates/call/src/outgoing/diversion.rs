@@ -29,7 +29,9 @@ pub(super) fn add(
     let domain = setting.rules.as_ref()?.domains.first()?;
     let uri = format!("sip:{}@{domain}", caller.first_dialled.as_ref()?);
     let mut address = NameAddr::new(uri.parse().ok()?);
-    if let (Some(through), None) = (&caller.through, cause) {
+    if cause.is_none()
+        && let Some(through) = &caller.through
+    {
         let name = through.name.replace('\\', "\\\\").replace('"', "\\\"");
         address.display = Some(format!("\"{name}\"").into());
     }

@@ -68,7 +68,7 @@ pub(super) fn port_in(sdp: &str) -> Option<u16> {
     sdp.split_once("m=audio ")?.1.split(' ').next()?.parse().ok()
 }
 
-/// The same SDP with SRTP, or without it.
+/// Turns SRTP on or off in an SDP.
 pub(super) fn with_srtp(sdp: &str, is_secure: bool) -> String {
     const PLAIN: &str = "RTP/AVP 8\r\n";
     const SECURE: &str = "RTP/SAVP 8\r\na=crypto:1 AES_CM_128_HMAC_SHA1_80 inline:key\r\n";

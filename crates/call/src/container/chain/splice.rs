@@ -30,7 +30,7 @@ pub(super) enum Cut {
     Leaves(u16),
 }
 
-/// One side of a joint in the path between two phones.
+/// A side of a joint in the path between two phones.
 #[derive(Clone)]
 enum Side {
     /// A leg of a member.
@@ -50,7 +50,8 @@ impl Applications {
     /// The members from the phone `leg` on, each with its nearer and its farther leg, and what is
     /// behind them: the other phone, or a member that rings several.
     fn path_from(&self, leg: u16) -> Option<(Vec<[Side; 2]>, Side)> {
-        let ((mut at, mut near), mut path) = (self.find(To::Leg { leg })?, Vec::new());
+        let (mut at, mut near) = self.find(To::Leg { leg })?;
+        let mut path = Vec::new();
         loop {
             let member = &self.members[at];
             let [far] = &member.partners(&near)[..] else {
@@ -165,7 +166,10 @@ impl Parties<'_, '_> {
             Cut::Leaves(leg) => [Some(leg), partner],
         };
         let is_answered = stays.is_some_and(|leg| crossing.confirmed_fork(leg).is_some());
-        if let (Some(leaves), Some(stays), true) = (leaves, stays, is_answered) {
+        if is_answered
+            && let Some(leaves) = leaves
+            && let Some(stays) = stays
+        {
             cdr::hand_over(crossing, leaves, stays);
         }
         for id in leaves.into_iter().chain(stays) {

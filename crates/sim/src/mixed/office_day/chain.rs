@@ -44,7 +44,7 @@ const LONELY: [&str; 3] = ["voicemail", "room", "park-abandon"];
 const ENDINGS: [&str; 3] = ["guest", "host", "held"];
 const DEATH: &str = "+dies:";
 
-/// One thing that somebody does.
+/// An action is what somebody does with the call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Action {
     pub(super) verb: &'static str,

@@ -44,7 +44,10 @@ pub(super) fn listen(now: Duration, farm: &Farm, call: &Handset) -> Heard {
         let near = sides.iter().position(|side| {
             side.next_seat == before && (before.is_some() || side.port == Some(call.port))
         });
-        let (Some(near), true) = (near, farm.relays(now, &seat)) else { break };
+        let Some(near) = near else { break };
+        if !farm.relays(now, &seat) {
+            break;
+        }
         heard.is_recorded |= farm.taps.records(&seat);
         if let Some((sound, until)) = farm.sounds.get(&(seat.clone(), near))
             && now < *until

@@ -1,4 +1,4 @@
-//! One call of a desk phone or of the carrier: its SDP, its display, and its part in a transfer.
+//! A call of a desk phone or of the carrier: its SDP, its display, and its part in a transfer.
 
 use std::collections::VecDeque;
 use std::net::SocketAddr;
