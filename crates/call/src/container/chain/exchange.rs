@@ -97,7 +97,7 @@ impl Parties<'_, '_> {
         let call = &*self.call;
         let mut named = call.leg_named_by(uri, &self.env.setting.secret)?;
         if uri.has_param(LEAVES) {
-            if call.exchanges_caller(named, &self.all, self.env.setting) {
+            if call.exchanges_caller(named, self.all, self.env.setting) {
                 return Some(Cut::Leaves(named.id));
             }
             // A phone has answered since this call was read.
