@@ -16,10 +16,21 @@ pub struct DialPlan {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct DialPlanReply {
-    /// The plan that was asked for.
+    /// The routes that the file has for the office.
     pub plan: DialPlan,
-    /// The domains of all tenants.
+    /// The domains of the file's tenants.
     pub tenants: Vec<String>,
     /// Why the plan cannot be changed here.
     pub read_only: Option<String>,
+    /// All routes of the office in the order in which calls try them, wherever they are kept.
+    pub in_force: Vec<RouteInForce>,
+}
+
+/// One route of an office. The default route has neither `user_prefix` nor `domain`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RouteInForce {
+    /// The route. An edit with `in_place` takes its path.
+    pub route: crate::OfficeObject,
+    /// The path of an earlier route that takes all of its calls.
+    pub hidden_by: Option<String>,
 }

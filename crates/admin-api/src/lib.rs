@@ -60,7 +60,7 @@ pub use config::{
 };
 pub use connections::{ConnectionsStatus, ListenerStatus};
 pub use deployment::{DeploymentOverview, Fault, HostOverview, HostPart, MachineStatus};
-pub use dial_plan::{DialPlan, DialPlanReply};
+pub use dial_plan::{DialPlan, DialPlanReply, RouteInForce};
 pub use directory::DirectoryStatus;
 pub use end::{EndKind, EndOrder, EndReply};
 pub use fitness::{Announce, BgpOrder, BgpReply, BgpSession, Grade, HostFitness};
@@ -148,6 +148,7 @@ pub const ROUTES: &[(&str, &str)] = &[
     ("get", "/v1/tenants/{tenant}/prompts/{name}/sound"),
     ("put", "/v1/tenants/{tenant}/prompts/{name}/sound"),
     ("post", "/v1/batch"),
+    ("post", "/v1/adopt"),
     ("get", "/v1/dial-plan"),
     ("put", "/v1/dial-plan"),
     ("get", "/v1/calls"),

@@ -1,5 +1,7 @@
 //! The objects of offices: `/v1/tenants` and `/v1/batch`.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
@@ -87,6 +89,12 @@ pub struct ObjectsChanged {
     pub replicated: Option<bool>,
     /// What works, and should be known.
     pub warnings: Vec<String>,
+    /// The fields before and after, of each object that is now otherwise.
+    #[serde(default)]
+    pub changes: Vec<ObjectChange>,
+    /// The tokens that `generate` has made, by their paths. They are never shown again.
+    #[serde(default)]
+    pub tokens: BTreeMap<String, String>,
 }
 
 /// A change of which nothing was made.
@@ -188,4 +196,6 @@ pub struct TenantFile {
 pub struct TokenHolder {
     /// The domain of the tenant; null for a token of the operator.
     pub tenant: Option<String>,
+    /// The name of the token, if it is an object.
+    pub name: Option<String>,
 }

@@ -11,6 +11,8 @@ pub struct TrunksReply {
     pub trunks: Vec<TrunkEntry>,
     /// Why they cannot be changed here.
     pub read_only: Option<String>,
+    /// The trunks of all offices, from the file and from objects, in the order of their paths.
+    pub in_force: Vec<crate::OfficeObject>,
 }
 
 /// One `[[trunk]]`.

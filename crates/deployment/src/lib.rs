@@ -33,7 +33,7 @@ mod working_copy;
 
 pub use home::Home;
 pub use layout::is_deployment;
-pub use preview::{HostPreview, preview};
+pub use preview::{HostPreview, preview, with_engine_of};
 pub use users_in_force::await_users;
 
 /// A result whose error is for the operator.

@@ -8,6 +8,7 @@ use std::path::Path;
 
 use node_config::Config;
 use node_config::sections::applications::Compiled;
+use node_config::source::Source;
 
 use crate::Outcome;
 use crate::install::Installed;
@@ -42,6 +43,27 @@ pub fn preview(text: &str, secret: &str) -> Outcome<Vec<HostPreview>> {
     let proposal = Proposal::read(file, text.into(), &Proposal::default())?;
     let hosts = Trial::with_secret(secret)?.check(&proposal, &Compiled::default())?;
     Ok(hosts.into_iter().map(preview_of).collect())
+}
+
+/// Runs a job on what an engine would make of a deployment's file, which need not be applied. At a
+/// host, the configuration has that host's users and objects.
+pub fn with_engine_of<T>(
+    file: &Path,
+    compiled: &Compiled,
+    job: impl FnOnce(Config) -> Outcome<T>,
+) -> Outcome<T> {
+    let home = crate::Home::find();
+    let store = home.store().ok();
+    let known = store.as_ref().map(Proposal::in_force).transpose()?.unwrap_or_default();
+    let text = Source::read(file).map_err(|mistake| mistake.to_string())?.text.0;
+    let proposal = Proposal::read(file, text, &known)?;
+    let trial = Trial::new()?;
+    let hosts = trial.check(&proposal, compiled)?;
+    let engine = crate::proposal::engine(&hosts).ok_or("no host of this file works on calls")?;
+    match store {
+        Some(_) => job(engine.clone().with_directory_in(&home.0)),
+        None => job(engine.clone()),
+    }
 }
 
 fn preview_of(installed: Installed) -> HostPreview {

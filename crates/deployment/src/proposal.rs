@@ -23,6 +23,8 @@ pub(crate) struct Proposal {
     pub(crate) name: String,
     pub(crate) settings: Settings,
     pub(crate) contents: Contents,
+    /// The objects of an export that come with the file, which may name them.
+    pub(crate) restored: node_stores::offices::Backup,
 }
 
 /// A home that exists only for checks.
@@ -47,7 +49,7 @@ impl Trial {
         proposal: &Proposal,
         compiled: &Compiled,
     ) -> Outcome<Vec<Installed>> {
-        let Proposal { name, settings, contents } = proposal;
+        let Proposal { name, settings, contents, .. } = proposal;
         let (layout, before) = (Layout::of(settings)?, std::env::current_dir());
         let all = layout.hosts().map(|host| {
             let installed =
@@ -93,6 +95,7 @@ impl Proposal {
             name: crate::home::WORKING_COPY.into(),
             contents: store.contents(&settings)?,
             settings,
+            ..Self::default()
         })
     }
 
@@ -121,7 +124,7 @@ impl Proposal {
                 attachments::attach(folder, path, &mut settings, &mut contents)?;
             }
         }
-        Ok(Self { name, settings, contents })
+        Ok(Self { name, settings, contents, ..Self::default() })
     }
 
     pub(crate) fn warnings(&self, hosts: &[Installed]) -> BTreeSet<String> {

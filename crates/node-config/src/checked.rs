@@ -78,8 +78,18 @@ impl Config {
         tenant::check::install(&mut config, &mut findings);
         emergency::check(&config, &mut findings);
         stir_shaken::check(&config, &mut findings);
+        config.open_names = crate::sections::open_names::of(&config, &lines);
         config.trunks.fill(&config);
         findings.into_result().map(|warnings| (Self(config), warnings))
+    }
+
+    /// Lets a deployment's file that is only tried out read the directory of a real host.
+    #[must_use]
+    pub fn with_directory_in(mut self, home: &std::path::Path) -> Self {
+        if let Some(member) = &mut self.0.member {
+            member.home = home.into();
+        }
+        self
     }
 
     /// Adds the secret that a lone node generates at its first start.

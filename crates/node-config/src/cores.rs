@@ -308,6 +308,7 @@ pub fn setting_of(office: &Office<'_>, stir: &StirShaken) -> Setting {
     setting.early = is_early.then(|| call::number_of("b2bua")).into_iter().collect();
     setting.protection = protection(config);
     install(config, &mut setting);
+    crate::sections::spending::bar_withdrawn(office, &mut setting.dial_of_applications);
     setting.reaches = crate::sections::applications::reach::of(office);
     setting.dials_after_prompts = config.follows(crate::sections::edition::Rule::DialsAfterPrompts);
     let language = office.tenant.as_ref().and_then(|tenant| tenant.language.clone());
@@ -587,6 +588,7 @@ pub(crate) fn hops(config: &Resolved) -> Vec<Group> {
 /// Whether a call may have more than one address to go to, so that it matters that one refuses.
 pub fn may_choose(config: &Config) -> bool {
     !config.trunk.is_empty()
+        || config.why_no_objects().is_none()
         || config.routing_tables().map(b2bua_config).any(|b2bua| {
             let routed = b2bua.routes.into_iter().map(|route| route.next_hop);
             let mut all = b2bua.default_next_hop.into_iter().chain(routed);

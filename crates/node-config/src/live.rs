@@ -212,6 +212,7 @@ pub fn merged(running: &Config, new: &Config) -> Config {
     next.mail.clone_from(&new.mail);
     next.feature_codes.clone_from(&new.feature_codes);
     next.tenant.clone_from(&new.tenant);
+    next.open_names.clone_from(&new.open_names);
     next.user.clone_from(&new.user);
     next.trunk.clone_from(&new.trunk);
     for trunk in &mut next.trunk {

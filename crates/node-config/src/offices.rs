@@ -4,11 +4,16 @@
 //! A merge can leave an object with a mistake. It is built as far as it goes, and its mistake is
 //! kept for the alarm: one object never stops its tenant or the process.
 
+mod adopting;
 mod building;
+mod dial_plan;
+mod excerpt;
 mod fields;
 mod forwards;
 mod judging;
+mod open_names;
 mod own_numbers;
+mod rights;
 mod roster;
 mod trunks;
 mod updates;
@@ -16,34 +21,34 @@ mod updates;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
-use office::{Address, Claim, Claims, Fields, Kind, Mistake, OPERATOR, Office};
+use office::{Address, Claim, Claims, Kind, Mistake, Model, OPERATOR, Office};
 
 use crate::Config;
 use crate::sections::tenant::Tenant;
 use crate::sections::trunk::Trunk;
 pub use building::Built;
 pub(crate) use building::NOWHERE;
-pub use fields::{Prompt, entries_of, typed};
+pub use fields::{Prompt, typed};
 use forwards::Forwards;
-pub use roster::Roster;
+pub use roster::{Holder, Roster};
 use trunks::{Mentions, Trunks};
 use updates::Outdated;
-pub use updates::Update;
+pub use updates::{Ready, Update};
 
 /// The claimant of the names of the file's trunks, peers and groups.
 const FILE: &str = "the file";
 
 /// All offices.
 pub struct Catalog {
-    file: Config,
+    file: Arc<Config>,
     /// What every tenant takes from the file.
     common: toml::Table,
     /// The place of each tenant of the file.
-    in_file: BTreeMap<String, usize>,
+    in_file: Arc<BTreeMap<String, usize>>,
     /// The entries of the file that objects could be.
-    entries: BTreeMap<Address, Fields>,
-    offices: BTreeMap<String, Office>,
-    claims: Claims,
+    entries: Arc<office::file::Entries>,
+    offices: BTreeMap<String, Arc<Office>>,
+    claims: Arc<Claims>,
     /// The trunks of the offices that have any.
     trunks: HashMap<String, Trunks>,
     /// The same trunks by their names.
@@ -53,29 +58,45 @@ pub struct Catalog {
     /// The tenants that have used up their share of the storage.
     full: BTreeSet<String>,
     outdated: Outdated,
+    /// Set if this is a copy with one tenant alone.
+    excerpt: Option<excerpt::Excerpt>,
 }
 
 impl Catalog {
     /// The offices of a file, and the stored ones. It fills the file's [`Roster`].
     pub fn new(file: &Config, offices: Vec<Office>) -> Self {
-        let mut catalog = Self {
-            file: file.clone(),
+        Self::with_shared(file, offices.into_iter().map(Arc::new).collect())
+    }
+
+    fn with_shared(file: &Config, offices: Vec<Arc<Office>>) -> Self {
+        let mut catalog = Self::empty(Arc::new(file.clone()));
+        catalog.set_file(file);
+        catalog.take_shared(offices);
+        catalog.outdated = Outdated::default();
+        catalog
+    }
+
+    /// The same objects with another file, whose [`Roster`] it fills.
+    pub fn with_file(&self, file: &Config) -> Self {
+        Self::with_shared(file, self.offices.values().cloned().collect())
+    }
+
+    fn empty(file: Arc<Config>) -> Self {
+        Self {
+            file,
             common: toml::Table::new(),
-            in_file: BTreeMap::new(),
-            entries: BTreeMap::new(),
+            in_file: Arc::default(),
+            entries: Arc::default(),
             offices: BTreeMap::new(),
-            claims: Claims::default(),
+            claims: Arc::default(),
             trunks: HashMap::new(),
             trunks_by_name: BTreeMap::new(),
             mentions: Mentions::default(),
             forwards: Forwards::default(),
             full: BTreeSet::new(),
             outdated: Outdated::default(),
-        };
-        catalog.set_file(file);
-        catalog.take(offices);
-        catalog.outdated = Outdated::default();
-        catalog
+            excerpt: None,
+        }
     }
 
     /// Takes a changed file. Tenants that are objects are built anew only if it concerns them.
@@ -83,18 +104,20 @@ impl Catalog {
         let common = common_to_tenants(file);
         let mut all = if common == self.common { BTreeSet::new() } else { self.tenants() };
         all.extend(self.in_file.keys().cloned());
+        all.extend(self.file.open_names.iter().chain(&file.open_names).map(|it| it.office.clone()));
         self.note_trunks_of(file);
         self.outdated.has_file_changed = true;
-        self.file = file.clone();
+        self.file = Arc::new(file.clone());
         self.common = common;
-        self.in_file = file.tenant.iter().map(|it| it.domain.clone()).zip(0..).collect();
+        self.in_file = Arc::new(file.tenant.iter().map(|it| it.domain.clone()).zip(0..).collect());
         if file.role.has_engine() {
-            self.entries = fields::of_file(file);
+            self.entries =
+                Arc::new(office::file::entries(file.source.values().unwrap_or_default()));
         }
         let names = (file.trunk.iter().map(|trunk| &trunk.name))
             .chain(file.next_hops.iter().map(|group| &group.name))
             .chain(file.peer.iter().map(|peer| &peer.name));
-        all.extend(self.claims.set(FILE, names.map(|name| (Claim::trunk(name), 0)).collect()));
+        all.extend(self.set_claims(FILE, names.map(|name| (Claim::trunk(name), 0)).collect()));
         all.extend(self.in_file.keys().cloned());
         all.insert(OPERATOR.into());
         self.settle(all);
@@ -102,10 +125,17 @@ impl Catalog {
 
     /// Takes offices that have changed.
     pub fn take(&mut self, offices: Vec<Office>) {
+        if self.excerpt.is_some() {
+            return self.take_into_excerpt(offices);
+        }
+        self.take_shared(offices.into_iter().map(Arc::new).collect());
+    }
+
+    fn take_shared(&mut self, offices: Vec<Arc<Office>>) {
         let tenants = offices.iter().map(|office| office.tenant.clone()).collect();
         for office in offices {
             if self.file.role.has_engine() {
-                self.mentions.replace(self.offices.get(&office.tenant), &office);
+                self.mentions.replace(self.offices.get(&office.tenant).map(Arc::as_ref), &office);
             }
             if self.office(&office.tenant).life.number != office.life.number {
                 self.forwards.forget(&office.tenant);
@@ -113,6 +143,14 @@ impl Catalog {
             self.offices.insert(office.tenant.clone(), office);
         }
         self.settle(tenants);
+    }
+
+    /// Excerpts share the claims, so these are copied only if they change.
+    fn set_claims(&mut self, tenant: &str, claims: BTreeMap<Claim, u64>) -> BTreeSet<String> {
+        if self.claims.are_of(tenant, &claims) {
+            return BTreeSet::new();
+        }
+        Arc::make_mut(&mut self.claims).set(tenant, claims)
     }
 
     /// Decides what these tenants and their rivals own now.
@@ -123,7 +161,7 @@ impl Catalog {
                 claims.extend(section.numbers.iter().map(|prefix| (Claim::numbers(prefix), 0)));
                 claims.extend(section.token_sha256.iter().map(|hash| (Claim::token(hash), 0)));
             }
-            tenants.extend(self.claims.set(&tenant, claims));
+            tenants.extend(self.set_claims(&tenant, claims));
         }
         tenants.remove(FILE);
         if tenants.contains(OPERATOR) {
@@ -135,6 +173,7 @@ impl Catalog {
             if self.file.roster.set(&tenant, office.life, stored) {
                 self.outdated.users.insert(tenant.clone());
             }
+            self.file.roster.set_named_tokens(&tenant, self.tokens_of(&office, &mut Vec::new()));
             if self.file.role.has_engine() {
                 self.renew_trunks(&tenant);
             }
@@ -164,21 +203,29 @@ impl Catalog {
     }
 
     /// The entries of the file, as the objects that could take their place.
-    pub fn entries_of_file(&self) -> &BTreeMap<Address, Fields> {
+    pub fn entries_of_file(&self) -> &office::file::Entries {
         &self.entries
     }
 
     /// The offices that the directory has anything of, by their tenants.
-    pub fn stored(&self) -> &BTreeMap<String, Office> {
+    pub fn stored(&self) -> &BTreeMap<String, Arc<Office>> {
         &self.offices
     }
 
     /// The stored objects of a tenant, of which there may be none.
-    pub fn office(&self, tenant: &str) -> std::borrow::Cow<'_, Office> {
+    pub fn office(&self, tenant: &str) -> Arc<Office> {
         match self.offices.get(tenant) {
-            Some(office) => std::borrow::Cow::Borrowed(office),
-            None => std::borrow::Cow::Owned(Office { tenant: tenant.into(), ..Office::default() }),
+            Some(office) => office.clone(),
+            None => Arc::new(Office { tenant: tenant.into(), ..Office::default() }),
         }
+    }
+
+    /// The entries of an office, wherever they are kept.
+    pub fn model(&self, tenant: &str) -> Model<'_> {
+        let object = self.file.roster.tenant(tenant);
+        let settings = object.as_deref().or(self.section(tenant));
+        let plan = settings.map_or(self.file.plan, |tenant| tenant.plan(self.file.plan));
+        Model { filed: &self.entries, stored: self.office(tenant), plan }
     }
 
     /// The domains of all tenants, and of those that are gone.
@@ -207,14 +254,33 @@ impl Catalog {
         self.build(&self.office(tenant), self.trunks.get(tenant), self.trunks.get(OPERATOR))
     }
 
-    /// The mistakes that another file would give to objects. It fills that file's [`Roster`].
-    pub fn harm_of(&self, file: &Config) -> Vec<Mistake> {
-        if self.offices.is_empty() {
-            return Vec::new();
-        }
-        let next = Self::new(file, self.offices.values().cloned().collect());
-        let tenants = self.offices.keys();
+    /// The mistakes that the offices have with the file of `next`, and do not have now.
+    pub fn harm_of(&self, next: &Self) -> Vec<Mistake> {
+        let tenants = next.joined_offices().into_iter();
         tenants.flat_map(|tenant| self.new_mistakes(tenant, &next.built(tenant))).collect()
+    }
+
+    /// The warnings that the offices have with the file of `next`, and do not have now.
+    pub fn warnings_of(&self, next: &Self) -> Vec<Mistake> {
+        let mut warnings = Vec::new();
+        for tenant in next.in_file.keys().map(String::as_str).chain([OPERATOR]) {
+            warnings.extend(self.new_warnings(tenant, next.built(tenant).warnings));
+        }
+        warnings
+    }
+
+    /// Leaves out the warnings that the office has now.
+    pub fn new_warnings(&self, tenant: &str, mut warnings: Vec<Mistake>) -> Vec<Mistake> {
+        if !warnings.is_empty() {
+            let known = BTreeSet::from_iter(self.built(tenant).warnings);
+            warnings.retain(|warning| !known.contains(warning));
+        }
+        warnings
+    }
+
+    /// The offices that the check of the file alone cannot judge.
+    fn joined_offices(&self) -> BTreeSet<&String> {
+        self.offices.keys().chain(self.file.open_names.iter().map(|name| &name.office)).collect()
     }
 
     /// The mistakes of `built` that the office does not have now.
@@ -233,7 +299,7 @@ impl Catalog {
 /// The values of a file that each tenant is built with.
 fn common_to_tenants(file: &Config) -> toml::Table {
     let mut values = file.source.values().unwrap_or_default();
-    let lists = fields::LISTS.map(|(list, _)| list);
+    let lists = office::file::LISTS.map(|(list, _)| list);
     for key in lists.into_iter().chain(["b2bua", "peer", "tenant", "trunk", "user"]) {
         values.remove(key);
     }

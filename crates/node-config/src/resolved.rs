@@ -26,6 +26,8 @@ pub struct Resolved {
     pub trunks: crate::sections::trunk::table::Table,
     /// The tenants that are objects. All copies of the configuration of a process share it.
     pub roster: crate::offices::Roster,
+    /// The names that the file leaves to objects.
+    pub open_names: Vec<crate::sections::open_names::OpenName>,
     /// The file that all this was read from.
     pub source: crate::source::Source,
     /// Shared by all copies of the configuration of a process.
@@ -40,6 +42,7 @@ impl Resolved {
             file,
             trunks: Default::default(),
             roster: crate::offices::Roster::default(),
+            open_names: Vec::new(),
             plan,
             application_names,
             installed,

@@ -31,6 +31,7 @@ pub mod menu;
 pub mod next_hops;
 pub mod notifier;
 pub(crate) mod office;
+pub mod open_names;
 pub(crate) mod parking;
 pub mod queue;
 pub(crate) mod recording;

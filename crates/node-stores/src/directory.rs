@@ -5,6 +5,7 @@
 
 mod filed;
 pub(crate) mod offices;
+mod release_0_4;
 mod revisions;
 mod settings;
 pub mod unstored;
@@ -18,6 +19,7 @@ use node_base::clock::wall_time;
 use rusqlite::{Connection, OptionalExtension as _, Row, TransactionBehavior};
 
 pub use office::USER;
+pub use release_0_4::Release04;
 pub use revisions::Revision;
 pub use settings::{Contents, PublishError, Settings};
 
@@ -43,6 +45,8 @@ const BY_DOMAIN: &str = "CREATE INDEX IF NOT EXISTS by_domain
     ON entries (substr(key, instr(key, '@') + 1), key) WHERE instr(key, '@') > 0";
 /// In place of another log, whose ids are odd: the cursor up to which another host has this log.
 const REPLICATED: u64 = 2;
+/// The key that only a directory has which a later release than 0.4 has made.
+const FOUNDED_AFTER_0_4: &str = "founded-after-0.4";
 
 /// An open copy. Each error is a text that names the file.
 pub struct Store {
@@ -179,6 +183,23 @@ impl Store {
     /// The hosts that have joined, and that run release 0.4 or an older one.
     pub fn hosts_up_to_0_4(&self) -> Result<Vec<String>, String> {
         self.hosts_without("knows_keys_after_0_4")
+    }
+
+    /// Notes that this directory is new, so that nobody needs a way back to release 0.4.
+    pub fn note_founding(&self) -> Result<(), String> {
+        self.write(vec![(FOUNDED_AFTER_0_4.into(), Some(String::new()))])
+    }
+
+    /// How release 0.4 bears on what may be stored here.
+    pub fn release_0_4(&self) -> Result<Release04, String> {
+        let older = self.hosts_up_to_0_4()?;
+        if !older.is_empty() {
+            return Ok(Release04::Runs(older));
+        }
+        match self.get(FOUNDED_AFTER_0_4)? {
+            Some(_) => Ok(Release04::NeverRan),
+            None => Ok(Release04::MayReturn),
+        }
     }
 
     fn hosts_without(&self, ability: &str) -> Result<Vec<String>, String> {

@@ -2,26 +2,31 @@
 
 mod backup;
 mod call_back;
+mod changing;
 mod coming;
 mod erasure;
 pub mod holdings;
+mod judge;
 mod listing;
+mod next_file;
 pub mod retention;
 mod switches;
 
 use directory::Log as _;
 use node_config::Config;
 use node_config::offices::Catalog;
-use office::{Address, Cause, Fields, Kind, Mistake, Office, Order, Proposal, Refusal, Step};
+use office::{Mistake, Office, Refusal, Step};
 
 use crate::directory::offices::{LONE, folder};
 use crate::directory::{Store, Tables};
-use crate::users::judging;
 pub use backup::Backup;
-pub use listing::shown;
+pub use listing::{shown, told};
+pub use next_file::{Objection, judge_file};
 
 /// The author of a change of a lone node's file that did not come by the API.
 const UNKNOWN_EDITOR: &str = "an editor of the file";
+/// So many connections wait for the next excerpts.
+const SPARE_MAX: usize = 4;
 
 /// Why an order was not carried out.
 #[derive(Debug)]
@@ -53,6 +58,8 @@ pub struct Offices {
     pub file_author: Option<String>,
     store: Option<Store>,
     position: u64,
+    /// Connections that excerpts have given back.
+    spare: Vec<Store>,
 }
 
 impl Offices {
@@ -67,7 +74,7 @@ impl Offices {
         {
             catalog.start_with_users(&store.read(|log| log.users_who_forward_by_kind())?);
         }
-        Ok(Self { catalog, file_author: None, store, position })
+        Ok(Self { catalog, file_author: None, store, position, spare: Vec::new() })
     }
 
     /// The same for a process that starts. A lone node that can take objects makes its directory.
@@ -77,9 +84,14 @@ impl Offices {
             && config.why_no_objects().is_none()
         {
             let folder = data_dir.join(LONE);
+            let is_new = !folder.exists();
             let made = node_base::files::private::create_folder(&folder);
             made.map_err(|error| format!("{}: {error}", folder.display()))?;
-            if let Err(why) = Store::open(&folder)?.note_own_file(config, UNKNOWN_EDITOR) {
+            let store = Store::open(&folder)?;
+            if is_new {
+                store.note_founding()?;
+            }
+            if let Err(why) = store.note_own_file(config, UNKNOWN_EDITOR) {
                 tracing::error!(why, "the changes of the file are missing in the history for now");
             }
         }
@@ -96,6 +108,7 @@ impl Offices {
                     file_author: None,
                     store: None,
                     position: 0,
+                    spare: Vec::new(),
                 })
             }
             opened => opened.inspect(Self::finish_erasures),
@@ -114,7 +127,7 @@ impl Offices {
         if store.end()? == self.position {
             return Ok(());
         }
-        store.read(|log| take_news(log, &mut self.catalog, &mut self.position))
+        store.read(|log| take_news(log, &mut self.catalog, &mut self.position)).map(drop)
     }
 
     /// Takes a changed file, also if the directory fails.
@@ -130,21 +143,30 @@ impl Offices {
         self.catch_up()
     }
 
-    /// Why the objects, as they are stored now, do not go with another file.
-    pub fn objection_to(&mut self, file: &Config) -> Option<Mistake> {
-        // A directory that fails must not keep the file from changing.
-        drop(self.catch_up());
-        if let Some(Mistake { object, field, what, .. }) = self.catalog.harm_of(file).first() {
-            let what = format!("this would break {object}: {what}");
-            return Some(Mistake::new(object, field, what, "change that object first"));
-        }
-        // Tenants enter the file of a deployment only by `rehome apply`, which asks the store.
-        if file.member.is_some() {
+    /// A copy with one tenant alone, which reads and changes that tenant without these offices.
+    /// `None` if there is no such tenant, or no directory that can be opened.
+    pub fn excerpt(&mut self, tenant: &str) -> Option<Self> {
+        if self.store.is_none() || !self.catalog.has_tenant(tenant) {
             return None;
         }
-        let early =
-            self.store.as_ref()?.objection_to_own_file(self.catalog.file(), file).ok()??;
-        Some(Mistake { what: format!("{}: {}", early.object, early.what), ..early })
+        let store = match self.spare.pop() {
+            Some(store) => store,
+            None => Store::open(&folder(self.catalog.file())?).ok()?,
+        };
+        Some(Self {
+            catalog: self.catalog.excerpt(tenant),
+            file_author: None,
+            store: Some(store),
+            position: self.position,
+            spare: Vec::new(),
+        })
+    }
+
+    /// Keeps the connection of an excerpt that has done its work.
+    pub fn take_back(&mut self, excerpt: &mut Self) {
+        if self.spare.len() < SPARE_MAX {
+            self.spare.extend(excerpt.store.take());
+        }
     }
 
     /// The position up to which the directory has been read.
@@ -156,45 +178,21 @@ impl Offices {
     pub fn replicated(&self) -> u64 {
         self.store.as_ref().and_then(|store| store.replicated().ok()).unwrap_or_default()
     }
-
-    /// Checks and stores an order in one transaction. With `adopts`, an object may take the place
-    /// of an entry of the file.
-    pub fn change(&mut self, order: &Order, adopts: bool) -> Result<Changed, ChangeError> {
-        let Self { catalog, store, position, .. } = self;
-        let store = writable(catalog, store.as_ref())?;
-        let older = &store.hosts_up_to_0_4().map_err(ChangeError::Store)?;
-        let changed = store.change(|log| {
-            take_news(log, catalog, position)?;
-            let is_by_tenant = order.scope.is_some();
-            if let Some(catalog) = &coming::catalog(log, catalog, order)? {
-                let mut judge =
-                    Judge { catalog, older, is_by_tenant, adopts, warnings: Vec::new() };
-                let trial = Order { is_dry_run: true, ..order.clone() };
-                if let Err(refusal) = office::change(log, catalog.claims(), &mut judge, &trial)? {
-                    return Ok(Err(refusal));
-                }
-            }
-            let mut judge = Judge { catalog, older, is_by_tenant, adopts, warnings: Vec::new() };
-            let steps = office::change(log, catalog.claims(), &mut judge, order)?;
-            let position = log.end()?;
-            Ok(steps.map(|steps| Changed { steps, warnings: judge.warnings, position }))
-        });
-        let changed = changed.map_err(ChangeError::Store)?.map_err(ChangeError::Refused)?;
-        if changed.steps.iter().any(Step::is_erasure) {
-            store.drop_old_pages();
-        }
-        self.catch_up().map_err(ChangeError::Store)?;
-        Ok(changed)
-    }
 }
 
-/// Gives the catalog what has been stored behind `position`, and moves that on.
-fn take_news(log: &Tables<'_>, catalog: &mut Catalog, position: &mut u64) -> rusqlite::Result<()> {
-    let news = office::News::behind(log, *position)?;
+/// Gives the catalog what has been stored behind `position`, and moves that on. Says whether any
+/// of it concerns the catalog.
+fn take_news(
+    log: &Tables<'_>,
+    catalog: &mut Catalog,
+    position: &mut u64,
+) -> rusqlite::Result<bool> {
+    let news = office::News::about(log, *position, |tenant| catalog.covers(tenant))?;
+    let has_news = !news.offices.is_empty() || !news.users.is_empty();
     catalog.take(news.offices);
     catalog.take_users(&news.users);
     *position = news.position;
-    Ok(())
+    Ok(has_news)
 }
 
 /// The directory, if it takes changes of objects as things stand.
@@ -212,64 +210,6 @@ fn writable<'a>(catalog: &Catalog, store: Option<&'a Store>) -> Result<&'a Store
         )));
     }
     Ok(store)
-}
-
-struct Judge<'a> {
-    catalog: &'a Catalog,
-    /// The hosts that know only the fields of release 0.4.
-    older: &'a [String],
-    is_by_tenant: bool,
-    adopts: bool,
-    warnings: Vec<Mistake>,
-}
-
-impl office::Judge for Judge<'_> {
-    fn inherited(&self, address: &Address) -> Result<Option<Fields>, Refusal> {
-        // The switch of a user is off until it is set, so a patch need not follow a put.
-        if address.kind == Kind::Switch && office::switch::needs_no_making(&address.name) {
-            return Ok(Some(Fields::new()));
-        }
-        let Some(fields) = self.catalog.entries_of_file().get(address) else { return Ok(None) };
-        let remedy = if self.is_by_tenant {
-            "ask the operator"
-        } else if address.kind == Kind::Trunk {
-            "change it there or by /v1/trunks, or make a trunk with another name"
-        } else if self.adopts {
-            return Ok(Some(fields.clone()));
-        } else {
-            "change it there, or add `adopt` to make an object that counts in its place"
-        };
-        Err(Mistake::new(address, "", "it is an entry of the file", remedy)
-            .refusal(Cause::Conflict))
-    }
-
-    fn complete(
-        &self,
-        address: &Address,
-        before: Option<&Fields>,
-        fields: &mut Fields,
-    ) -> Result<(), Refusal> {
-        if address.kind == Kind::User {
-            judging::hash_password(self.catalog.file(), address, before, fields)?;
-        }
-        if address.kind == Kind::Group && fields.contains_key("confirm") && !self.older.is_empty() {
-            let what = "a host runs release 0.4, and could not read this group";
-            let remedy = "leave the field out until all hosts are upgraded";
-            return Err(Mistake::new(address, "confirm", what, remedy).refusal(Cause::Conflict));
-        }
-        self.catalog.complete(address, fields)
-    }
-
-    fn check(&mut self, proposal: &Proposal) -> Result<(), Refusal> {
-        let built = self.catalog.check(proposal, self.is_by_tenant)?;
-        judging::check(self.catalog, proposal, &built)?;
-        let of_users = judging::emergency_warnings(self.catalog, proposal, &built);
-        let is_edited = |it: &Mistake| proposal.steps.iter().any(|step| step.address == it.object);
-        let all =
-            built.into_values().flat_map(|office| [office.mistakes, office.warnings]).flatten();
-        self.warnings = all.filter(is_edited).chain(of_users).collect();
-        Ok(())
-    }
 }
 
 #[cfg(test)]

@@ -219,6 +219,7 @@ pub(crate) fn report(status: &mut admin_api::StatusReply) {
         ("admin_refused_token", &tokens::REFUSED_TOKEN),
         ("admin_refused_role", &tokens::REFUSED_ROLE),
         ("admin_refused_name", &scope::REFUSED_NAME),
+        ("admin_refused_busy", &crate::offices::REFUSED_BUSY),
         ("admin_refused_upload", &uploads::REFUSED),
         ("feed_readers_refused", &feed::REFUSED_READERS),
         ("admin_evicted", &bounded::EVICTED),

@@ -2,6 +2,9 @@
 //! and when the directory has news from another host.
 //!
 //! Tenants are built here, on threads that hold no call up. The owner gets a few at a time.
+//! Whatever concerns one tenant alone is done on an excerpt, outside the lock that others need.
+
+mod turns;
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -14,10 +17,12 @@ use node_services::Servers;
 use node_stores::directory::LOOK_EVERY;
 use node_stores::offices::Offices;
 use node_stores::users::Follower;
-use tokio::sync::{Notify, OwnedMutexGuard, mpsc, oneshot};
+use tokio::sync::{Notify, mpsc, oneshot};
 
 use crate::admin::Refusal;
 use crate::event::Event;
+pub(crate) use turns::REFUSED_BUSY;
+use turns::Turns;
 
 /// An answer waits so long for another host to store its change.
 pub(crate) const REPLICATED_WITHIN: Duration = Duration::from_secs(2);
@@ -31,7 +36,7 @@ pub(crate) const NOT_REPLICATED: &str =
 pub(crate) struct Keeper {
     kept: Arc<Mutex<Kept>>,
     /// Requests wait here for their turn, and not on the threads that also look names up.
-    turn: Arc<tokio::sync::Mutex<()>>,
+    pub(crate) turns: Arc<Turns>,
     /// Tells that a tenant has changed.
     pub(crate) changed: Arc<Notify>,
 }
@@ -41,7 +46,7 @@ pub(crate) struct Kept {
     owner: mpsc::Sender<Event>,
     users: Option<Arc<Follower>>,
     servers: Option<Servers>,
-    stir: StirShaken,
+    stir: Arc<StirShaken>,
     changed: Arc<Notify>,
 }
 
@@ -56,22 +61,28 @@ impl Keeper {
         let has_directory = offices.has_directory();
         let changed = Arc::new(Notify::new());
         let kept = Kept {
-            stir: node_services::stir_shaken::of_engine(offices.catalog.file()),
+            stir: node_services::stir_shaken::of_engine(offices.catalog.file()).into(),
             offices,
             owner: owner.clone(),
             users,
             servers,
             changed: changed.clone(),
         };
-        let keeper = Self { kept: Arc::new(Mutex::new(kept)), turn: Arc::default(), changed };
+        let keeper = Self { kept: Arc::new(Mutex::new(kept)), turns: Arc::default(), changed };
         if has_directory {
             let follower = keeper.clone();
             let owner = owner.clone();
             std::thread::spawn(move || {
                 let log = LogLimiter::default();
+                let mut builder: Option<std::thread::JoinHandle<()>> = None;
                 while !owner.is_closed() {
                     std::thread::sleep(LOOK_EVERY);
-                    follower.lock().follow(&log);
+                    let large = follower.lock().follow(&log);
+                    if !large.is_empty() && builder.as_ref().is_none_or(|it| it.is_finished()) {
+                        let keeper = follower.clone();
+                        let build = move || large.iter().for_each(|it| keeper.build_if_large(it));
+                        builder = Some(std::thread::spawn(build));
+                    }
                 }
             });
         }
@@ -83,30 +94,86 @@ impl Keeper {
         self.kept.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Waits for the changes that have begun, and holds later ones up until the guard is dropped.
-    pub(crate) async fn take_turn(&self) -> OwnedMutexGuard<()> {
-        self.turn.clone().lock_owned().await
-    }
-
     /// Runs a job on the newest offices, and puts what it changes in force. Once it has begun, it
     /// goes on to its end even if its client goes away.
     pub(crate) async fn with<T: Send + 'static>(
         &self,
         job: impl FnOnce(&mut Offices) -> T + Send + 'static,
     ) -> Result<T, Refusal> {
-        let turn = self.take_turn().await;
+        let turn = self.turns.of_office(office::OPERATOR).await;
         let keeper = self.clone();
-        let done = tokio::task::spawn_blocking(move || {
+        blocking(move || {
             let _turn = turn;
-            let mut kept = keeper.lock();
-            // The follower tells of a directory that fails, and what was read before still holds.
-            drop(kept.offices.catch_up());
-            let result = job(&mut kept.offices);
-            kept.put_in_force();
-            kept.users.iter().for_each(|users| users.catch_up(&BTreeSet::new()));
+            keeper.lock().run(job)
+        })
+        .await
+    }
+
+    /// Does the same for a job that reads and changes one office, and makes no claim.
+    pub(crate) async fn within<T: Send + 'static>(
+        &self,
+        tenant: &str,
+        job: impl FnOnce(&mut Offices) -> T + Send + 'static,
+    ) -> Result<T, Refusal> {
+        let tenant = tenant.to_ascii_lowercase();
+        let turn = self.turns.of_office(&tenant).await;
+        let keeper = self.clone();
+        blocking(move || {
+            let _turn = turn;
+            keeper.run_on_excerpt(&tenant, job)
+        })
+        .await
+    }
+
+    /// Does the same for a request with a tenant's token. A tenant that keeps asking for costly
+    /// work waits in between, so that it gets only a share of the processor and of the directory.
+    pub(crate) async fn within_share<T: Send + 'static>(
+        &self,
+        tenant: &str,
+        job: impl FnOnce(&mut Offices) -> T + Send + 'static,
+    ) -> Result<T, Refusal> {
+        let mut share = self.turns.share_of(tenant).await?;
+        let turn = self.turns.of_office(tenant).await;
+        let keeper = self.clone();
+        let tenant = tenant.to_owned();
+        blocking(move || {
+            let _turn = turn;
+            let began = Instant::now();
+            let result = keeper.run_on_excerpt(&tenant, job);
+            share.charge(began, began.elapsed());
             result
-        });
-        done.await.map_err(|error| Refusal { status: 500, error: error.to_string() })
+        })
+        .await
+    }
+
+    fn run_on_excerpt<T>(&self, tenant: &str, job: impl FnOnce(&mut Offices) -> T) -> T {
+        let mut kept = self.lock();
+        // The follower tells of a directory that fails, and what was read before still holds.
+        drop(kept.catch_up());
+        let Some(mut excerpt) = kept.offices.excerpt(tenant) else { return kept.run(job) };
+        drop(kept);
+        let result = job(&mut excerpt);
+        self.lock().run(|offices| offices.take_back(&mut excerpt));
+        self.build_if_large(tenant);
+        result
+    }
+
+    /// Puts a tenant in force that was too large to be built under the lock.
+    fn build_if_large(&self, tenant: &str) {
+        let mut kept = self.lock();
+        if !kept.offices.catalog.large_outdated().iter().any(|large| large == tenant) {
+            return;
+        }
+        let excerpt = kept.offices.catalog.excerpt(tenant);
+        let stir = kept.stir.clone();
+        drop(kept);
+        let Some(ready) = excerpt.build_excerpt(&stir) else { return };
+        let mut kept = self.lock();
+        // The trunks that the tenant names come first.
+        kept.put_in_force();
+        if let Some(update) = kept.offices.catalog.update_with(ready) {
+            kept.hand_over(update);
+        }
     }
 
     /// Waits a while for another host to store the directory up to `position`. Says if one has.
@@ -122,13 +189,36 @@ impl Keeper {
     }
 }
 
+async fn blocking<T: Send + 'static>(
+    job: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, Refusal> {
+    let done = tokio::task::spawn_blocking(job).await;
+    done.map_err(|error| Refusal { status: 500, error: error.to_string() })
+}
+
 impl Kept {
+    /// Runs a job on the newest offices, and puts what it changes in force.
+    pub(crate) fn run<T>(&mut self, job: impl FnOnce(&mut Offices) -> T) -> T {
+        // The follower tells of a directory that fails, and what was read before still holds.
+        drop(self.catch_up());
+        let result = job(&mut self.offices);
+        self.put_in_force();
+        self.users.iter().for_each(|users| users.catch_up(&BTreeSet::new()));
+        result
+    }
+
+    fn catch_up(&mut self) -> Result<(), String> {
+        self.offices.catch_up()?;
+        self.offices.catalog.set_large_aside();
+        Ok(())
+    }
+
     /// Takes a changed file, and returns when the next message will meet it.
     pub(crate) fn set_file(&mut self, file: &Config) {
         if let Err(why) = self.offices.set_file(file) {
             tracing::error!(why, "the directory fails, and the objects stay as they were");
         }
-        self.stir = node_services::stir_shaken::of_engine(file);
+        self.stir = node_services::stir_shaken::of_engine(file).into();
         if !file.role.has_engine() && file.role != Role::Tap {
             self.tell(|done| Event::Changed(Box::new(file.clone()), done));
         }
@@ -144,13 +234,15 @@ impl Kept {
         }
     }
 
-    fn follow(&mut self, log: &LogLimiter) {
-        if let Err(why) = self.offices.catch_up()
+    /// Takes the news of the directory, and returns the tenants that are left to be built.
+    fn follow(&mut self, log: &LogLimiter) -> Vec<String> {
+        if let Err(why) = self.catch_up()
             && log.admit().is_some()
         {
             tracing::error!(why, "the directory fails, and the objects stay as they were");
         }
         self.put_in_force();
+        self.offices.catalog.large_outdated()
     }
 
     fn put_in_force(&mut self) {
@@ -161,11 +253,15 @@ impl Kept {
             users.catch_up(&tenants);
         }
         while let Some(update) = self.offices.catalog.next_update(&self.stir) {
-            if !update.tenants.is_empty() {
-                self.changed.notify_one();
-            }
-            self.tell(|done| Event::Offices(Box::new(update), done));
+            self.hand_over(update);
         }
+    }
+
+    fn hand_over(&self, update: node_config::offices::Update) {
+        if !update.tenants.is_empty() {
+            self.changed.notify_one();
+        }
+        self.tell(|done| Event::Offices(Box::new(update), done));
     }
 
     /// This fails only while the process ends, and its next start reads the same offices.

@@ -10,9 +10,10 @@
 //! configuration between two messages.
 
 mod dial_plan;
+mod file;
 mod stored;
 mod trunks;
-mod values;
+mod writer;
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -34,11 +35,12 @@ use tokio::task::spawn_blocking;
 use crate::admin::{FILE_BODY_BYTES_MAX, Refusal};
 use crate::file_age;
 use crate::offices::Keeper;
+pub(crate) use writer::FileWriter;
 
 /// A prepared change keeps others out for so long, in case its command has died.
 const RESERVED_FOR: Duration = Duration::from_secs(60);
 
-struct Changer {
+pub(crate) struct Changer {
     /// The configuration of the start, through which its copies find the running one.
     first: Source,
     running: Config,
@@ -59,8 +61,9 @@ struct Prepared {
 
 type Shared = Arc<Mutex<Changer>>;
 
-/// Obeys [`node_base::files::reread::order`] from now on. Gives the routes of `rehome apply`.
-pub(crate) fn start<S>(config: &Config, keeper: Keeper) -> Router<S>
+/// Obeys [`node_base::files::reread::order`] from now on. Gives the routes that change the file,
+/// and the writer for further ones.
+pub(crate) fn start<S>(config: &Config, keeper: Keeper) -> (Router<S>, FileWriter)
 where
     S: Clone + Send + Sync + 'static,
 {
@@ -78,13 +81,16 @@ where
             drop(with(at_order.clone(), Changer::read_again).await);
         }
     });
-    Router::new()
+    let has_other_hosts = config.member.is_some();
+    let writer = FileWriter { changer: changer.clone(), keeper: keeper.clone(), has_other_hosts };
+    let routes = Router::new()
         .route("/v1/config/prepare", route(&changer, Changer::prepare))
         .route("/v1/config/commit", commit_route(&changer, keeper))
         .route("/v1/config/abort", route(&changer, Changer::abort))
-        .merge(dial_plan::routes(&changer))
+        .merge(dial_plan::routes(&writer))
         .layer(DefaultBodyLimit::max(FILE_BODY_BYTES_MAX))
-        .merge(trunks::routes(&changer))
+        .merge(trunks::routes(&writer));
+    (routes, writer)
 }
 
 fn route<S, T>(
@@ -110,7 +116,7 @@ where
     let changer = changer.clone();
     post(move |body: crate::admin::Given| async move {
         let ticket = crate::admin::given(body)?;
-        let turn = keeper.take_turn().await;
+        let turn = keeper.turns.of_file().await;
         let committed = with(changer, move |changer| {
             let _turn = turn;
             changer.commit(ticket)
@@ -188,8 +194,9 @@ impl Changer {
         }
         let began = Instant::now();
         let source = running.own_again().and_then(Applied::or_own).map_err(|it| vec![it]);
-        match source.and_then(node_config::examine_running) {
-            Ok((new, _)) => match self.is_the_same_process(&new) {
+        let checked = source.and_then(node_config::examine_running);
+        match checked.and_then(|(new, _)| self.with_all_names(new)) {
+            Ok(new) => match self.is_the_same_process(&new) {
                 Ok(()) => {
                     forget_outdated(&new.source);
                     self.take(&new);
@@ -204,6 +211,17 @@ impl Changer {
                  fail"
             ),
         }
+    }
+
+    /// Refuses a file that names what no object is. A deployment's file was judged when it was
+    /// stored, and its objects may still be on their way.
+    fn with_all_names(&self, new: Config) -> Result<Config, Vec<Mistake>> {
+        if new.member.is_some() || new.open_names.is_empty() {
+            return Ok(new);
+        }
+        let catalog = &self.keeper.lock().offices.catalog;
+        let mistakes = catalog.newly_unresolved(&catalog.with_file(&new));
+        if mistakes.is_empty() { Ok(new) } else { Err(mistakes) }
     }
 
     fn is_the_same_process(&self, new: &Config) -> Result<(), String> {
@@ -255,14 +273,20 @@ impl Changer {
             }
         };
         self.is_the_same_process(&config).map_err(Refusal::conflict)?;
-        if let Some(note) = self.harm_to_objects(&config) {
-            return Ok(ConfigReply { mistakes: vec![note], ..ConfigReply::default() });
-        }
+        let of_offices = match self.judge_offices(&config) {
+            Ok(warnings) => warnings,
+            Err(note) => return Ok(ConfigReply { mistakes: vec![note], ..ConfigReply::default() }),
+        };
         if let Some(user) = locked_out(&self.running, &config) {
             return Ok(ConfigReply { mistakes: vec![user], ..ConfigReply::default() });
         }
         let (differences, _) = self.compare(&config);
-        let warnings = about(&differences, warnings);
+        let mut warnings = about(&differences, warnings);
+        for what in of_offices {
+            if !warnings.iter().any(|told| what.ends_with(&told.what)) {
+                warnings.push(ConfigNote { line: 0, what, remedy: String::new() });
+            }
+        }
         let kept_in = is_staged.then(|| shown(&copy));
         let reply = ConfigReply { differences, warnings, kept_in, ..ConfigReply::default() };
         if dry_run {
@@ -273,10 +297,10 @@ impl Changer {
         Ok(ConfigReply { ticket: Some(ticket), ..reply })
     }
 
-    /// Tells of an object that needs what a new file lacks.
-    fn harm_to_objects(&self, new: &Config) -> Option<ConfigNote> {
-        let office::Mistake { what, remedy, .. } = self.keeper.lock().offices.objection_to(new)?;
-        Some(ConfigNote { line: 0, what, remedy })
+    /// Checks a new file together with the objects, and returns the warnings.
+    fn judge_offices(&self, new: &Config) -> Result<Vec<String>, ConfigNote> {
+        let verdict = self.keeper.lock().offices.judge_file(new);
+        verdict.map_err(|it| ConfigNote { line: it.line as u64, what: it.what, remedy: it.remedy })
     }
 
     /// The same file may be prepared again at once, so that a command that has died is repeated.
@@ -304,7 +328,7 @@ impl Changer {
             return Err(Refusal::conflict(error.into()));
         };
         let Prepared { config, copy, is_staged, at, .. } = prepared;
-        if let Some(ConfigNote { what, remedy, .. }) = self.harm_to_objects(&config) {
+        if let Err(ConfigNote { what, remedy, .. }) = self.judge_offices(&config) {
             copy.unstage();
             return Err(Refusal::conflict(format!("{what}; {remedy}")));
         }

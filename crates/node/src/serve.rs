@@ -676,9 +676,17 @@ async fn listen(config: &Config, links: &Links, site_links: &Links) -> Result<()
 }
 
 fn open_offices(config: &Config) -> Result<Offices, StartError> {
-    Offices::open_to_serve(config)
-        .map_err(io::Error::other)
-        .named(|| "the directory cannot be used".into())
+    let opened = Offices::open_to_serve(config).map_err(io::Error::other);
+    let offices = opened.named(|| "the directory cannot be used".into())?;
+    for mistake in offices.catalog.unresolved() {
+        // A merge or a restore can take an object away, and the other calls must go on then.
+        if config.member.is_none() && offices.catalog.stored().is_empty() {
+            let error = io::Error::other(mistake.to_string());
+            return Err(error).named(|| "the file has a mistake".into());
+        }
+        tracing::error!(%mistake, "the calls that need this name fail");
+    }
+    Ok(offices)
 }
 
 /// A role without an engine needs the offices for the tokens of the tenants.
@@ -694,8 +702,9 @@ async fn start_admin_with(
     sender: &mpsc::Sender<Event>,
 ) -> Result<(), StartError> {
     admin::web::start(config, sender).named(|| "`web.listen` cannot be bound".into())?;
-    let changes = crate::reload::start(config, keeper.clone());
-    let objects = admin::objects::start(config, keeper.clone(), sender).map_err(io::Error::other);
+    let (changes, file) = crate::reload::start(config, keeper.clone());
+    let objects =
+        admin::objects::start(config, keeper.clone(), file, sender).map_err(io::Error::other);
     let changes = changes.merge(objects.named(|| "[storage] cannot be used".into())?);
     let feed = admin::feed::Feed::start(config, event_store);
     if config.admin.is_none() && config.snmp.is_none() {

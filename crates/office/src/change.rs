@@ -1,10 +1,12 @@
 //! The one way to change objects: all edits of an order are checked together, and then all are
 //! written, or none. A patch is a JSON merge patch (RFC 7396).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
+use crate::destination::{self, Destination};
+use crate::dial_plan::TABLE;
 use crate::history::{self, Author};
 use crate::{
     Address, Cause, Claim, Claims, Fields, Kind, Ledger, Mistake, Object, Office, Refusal,
@@ -16,6 +18,8 @@ pub const EDITS_MAX: usize = 1_000;
 /// Objects of one office, without its users. A change checks all of them.
 const OBJECTS_MAX: usize = 2_000;
 const OBJECT_BYTES_MAX: usize = 64 << 10;
+/// The size up to which a tenant's token lets its office grow. Each start reads all offices.
+const OFFICE_BYTES_MAX: usize = 4 << 20;
 
 /// What is done to an object.
 #[derive(Clone, Debug)]
@@ -63,6 +67,22 @@ pub struct Order {
     pub scope: Option<String>,
     /// The order is only checked.
     pub is_dry_run: bool,
+}
+
+impl Order {
+    /// The office that the order is about, if it can make no [`Claim`] and concerns no other one.
+    #[must_use]
+    pub fn only_office(&self) -> Option<&str> {
+        if let Some(own) = &self.scope {
+            return Some(own);
+        }
+        let tenant = &self.edits.first()?.address.tenant;
+        let is_within = |Edit { address, .. }: &Edit| {
+            address.tenant == *tenant
+                && !matches!(address.kind, Kind::Tenant | Kind::Trunk | Kind::Token)
+        };
+        self.edits.iter().all(is_within).then_some(tenant)
+    }
 }
 
 /// What an edit comes to.
@@ -134,6 +154,20 @@ pub fn change<L: Ledger>(
     judge: &mut impl Judge,
     order: &Order,
 ) -> Result<Result<Vec<Step>, Refusal>, L::Error> {
+    match prepare(ledger, claims, judge, order)? {
+        Ok(prepared) if order.is_dry_run => Ok(Ok(prepared.steps)),
+        Ok(prepared) => prepared.write(ledger, &order.author).map(Ok),
+        Err(refusal) => Ok(Err(refusal)),
+    }
+}
+
+/// The first half of [`change`], which checks an order and only reads.
+pub fn prepare<L: Ledger>(
+    ledger: &L,
+    claims: &Claims,
+    judge: &mut impl Judge,
+    order: &Order,
+) -> Result<Result<Prepared, Refusal>, L::Error> {
     let mut proposal = Proposal::default();
     for edit in &order.edits {
         let tenant = &edit.address.tenant;
@@ -141,9 +175,13 @@ pub fn change<L: Ledger>(
             proposal.offices.insert(tenant.clone(), Office::read(ledger, tenant)?);
         }
         let before = Object::read(ledger, &edit.address)?;
-        if let Err(refusal) = step(edit, before, order, judge).and_then(|it| proposal.add(it)) {
-            return Ok(Err(refusal));
+        match step(edit, before, order, judge) {
+            Ok(step) => proposal.add(step),
+            Err(refusal) => return Ok(Err(refusal)),
         }
+    }
+    if let Err(refusal) = proposal.check_collisions().and_then(|()| proposal.check_room(order)) {
+        return Ok(Err(refusal));
     }
     if let Err(refusal) = proposal.check_claims(claims).and_then(|()| judge.check(&proposal)) {
         return Ok(Err(refusal));
@@ -160,27 +198,43 @@ pub fn change<L: Ledger>(
             return Ok(Err(mistake.refusal(Cause::NamesUsedUp)));
         }
     }
-    if order.is_dry_run {
-        return Ok(Ok(proposal.steps));
-    }
-    let author = &order.author;
-    for (address, fields) in arrivals {
-        succession::arrive(ledger, author.at_ms, &address.tenant, fields)?;
-    }
-    for step in &mut proposal.steps {
-        if step.is_erasure() {
-            erase(ledger, author, &step.address.tenant)?;
-        } else if step.before != step.after {
-            let version = history::write(ledger, author, &step.address, step.after.as_ref())?;
-            if let Some(after) = &mut step.after {
-                after.version = version;
-            }
-            if step.turns_emergency_switch() {
-                call_back::forget(ledger, &step.address.tenant, author.at_ms, |_| true)?;
+    Ok(Ok(Prepared { steps: proposal.steps, arrivals }))
+}
+
+/// An order that has passed its checks.
+#[derive(Debug)]
+pub struct Prepared {
+    /// What each edit comes to.
+    pub steps: Vec<Step>,
+    /// The new tenants, each with its fields.
+    arrivals: Vec<(Address, Fields)>,
+}
+
+impl Prepared {
+    /// The second half of [`change`]. Nothing that the checks have read may have changed since.
+    pub fn write<L: Ledger>(
+        mut self,
+        ledger: &mut L,
+        author: &Author,
+    ) -> Result<Vec<Step>, L::Error> {
+        for (address, fields) in &self.arrivals {
+            succession::arrive(ledger, author.at_ms, &address.tenant, fields)?;
+        }
+        for step in &mut self.steps {
+            if step.is_erasure() {
+                erase(ledger, author, &step.address.tenant)?;
+            } else if step.before != step.after {
+                let version = history::write(ledger, author, &step.address, step.after.as_ref())?;
+                if let Some(after) = &mut step.after {
+                    after.version = version;
+                }
+                if step.turns_emergency_switch() {
+                    call_back::forget(ledger, &step.address.tenant, author.at_ms, |_| true)?;
+                }
             }
         }
+        Ok(self.steps)
     }
-    Ok(Ok(proposal.steps))
 }
 
 fn step(
@@ -206,8 +260,15 @@ fn step(
     };
     let mut after = None;
     if let Some(mut fields) = edited(edit, old.as_ref())? {
+        // A tenant is not shown its routes, so it cannot write them back.
+        if order.scope.is_some()
+            && matches!(edit.verb, Verb::Put(_))
+            && let Some(routes) = old.as_ref().and_then(|old| old.get(TABLE))
+        {
+            fields.entry(TABLE).or_insert(routes.clone());
+        }
         judge.complete(address, old.as_ref(), &mut fields)?;
-        after = Some(successor(address, before.as_ref(), fields, order.author.at_ms));
+        after = Some(successor(address, before.as_ref(), fields, order));
     }
     let step = Step { address: address.clone(), before, after };
     if order.scope.is_some() {
@@ -221,7 +282,7 @@ fn step(
     Ok(step)
 }
 
-fn check_base(edit: &Edit, present: Option<&Object>) -> Result<(), Refusal> {
+pub(crate) fn check_base(edit: &Edit, present: Option<&Object>) -> Result<(), Refusal> {
     let what = match (&edit.base, present) {
         (Base::Any, _) | (Base::Absent, None) | (Base::Present, Some(_)) => return Ok(()),
         (Base::Version(seen), Some(object)) if *seen == object.version => return Ok(()),
@@ -234,7 +295,7 @@ fn check_base(edit: &Edit, present: Option<&Object>) -> Result<(), Refusal> {
 }
 
 /// The fields after an edit; `None` after a removal.
-fn edited(edit: &Edit, old: Option<&Fields>) -> Result<Option<Fields>, Refusal> {
+pub(crate) fn edited(edit: &Edit, old: Option<&Fields>) -> Result<Option<Fields>, Refusal> {
     let address = &edit.address;
     let mut fields = old.cloned().unwrap_or_default();
     if let Verb::Put(new) | Verb::Patch(new) = &edit.verb
@@ -277,7 +338,7 @@ fn ends_password(old: &Fields, new: &Fields) -> bool {
     new.get("password") == Some(&Value::Null) || is_new("md5") || is_new("sha256")
 }
 
-fn patch(fields: &mut Fields, changes: &Fields) {
+pub(crate) fn patch(fields: &mut Fields, changes: &Fields) {
     for (name, change) in changes {
         let old = fields.remove(name);
         if let Value::Object(inner_changes) = change {
@@ -292,55 +353,110 @@ fn patch(fields: &mut Fields, changes: &Fields) {
 
 /// An object that is written as it was keeps its version: a needless entry could overrule a real
 /// change at another host.
-fn successor(address: &Address, before: Option<&Object>, fields: Fields, now_ms: u64) -> Object {
+fn successor(address: &Address, before: Option<&Object>, fields: Fields, order: &Order) -> Object {
     if let Some(same) = before.filter(|object| object.fields == fields) {
         return same.clone();
     }
     let dated = |claim| {
         let since_ms = before.and_then(|object| object.claims.get(&claim).copied());
-        (claim, since_ms.unwrap_or(now_ms))
+        (claim, since_ms.unwrap_or(order.author.at_ms))
     };
     let claims = Claim::all_of(address, &fields).into_iter().map(dated).collect();
-    Object { fields, claims, ..Object::default() }
+    let bytes = serde_json::json!(fields).to_string().len();
+    let mut object = Object { fields, claims, bytes, ..Object::default() };
+    // Each call through a forward is checked against the rights of its user.
+    if address.kind != Kind::Switch {
+        object.chosen_by_tenant = chosen_by_tenant(before, &object.fields, order.scope.is_some());
+    }
+    object
+}
+
+/// A destination belongs to whoever has first written it into the object.
+fn chosen_by_tenant(before: Option<&Object>, new: &Fields, is_by_tenant: bool) -> BTreeSet<String> {
+    let old = before.map(|object| destination::all_in(&object.fields)).unwrap_or_default();
+    let old: BTreeSet<_> = old.into_iter().map(|(_, text)| text).collect();
+    let mut chosen = BTreeSet::new();
+    for (_, text) in destination::all_in(new) {
+        let was_chosen = before.is_some_and(|object| object.chosen_by_tenant.contains(text));
+        let is_new = is_by_tenant && !old.contains(text);
+        if (was_chosen || is_new) && !Destination::parse(text).is_some_and(Destination::names_kind)
+        {
+            chosen.insert(text.clone());
+        }
+    }
+    chosen
 }
 
 /// The switches that need no making do not count, because the users bound their number.
-fn lacks_room(objects: &BTreeMap<(Kind, String), Object>, new: &(Kind, String)) -> bool {
-    let counts = |(kind, name): &(Kind, String)| {
-        *kind != Kind::Switch || !crate::switch::needs_no_making(name)
-    };
-    counts(new) && objects.keys().filter(|place| counts(place)).count() >= OBJECTS_MAX
+fn takes_room(kind: Kind, name: &str) -> bool {
+    kind != Kind::User && (kind != Kind::Switch || !crate::switch::needs_no_making(name))
+}
+
+pub(crate) fn edited_twice(address: &Address) -> Refusal {
+    let what = "another edit of the batch changes it too";
+    Mistake::new(address, "", what, "make one edit of the two").into()
 }
 
 impl Proposal {
-    fn add(&mut self, step: Step) -> Result<(), Refusal> {
+    fn add(&mut self, step: Step) {
         let address = &step.address;
-        let collides = |other: &Step| {
-            let is_either_erasure = other.is_erasure() || step.is_erasure();
-            other.address == *address || is_either_erasure && other.address.tenant == address.tenant
-        };
-        if self.steps.iter().any(collides) {
-            let what = "another edit of the batch changes it too";
-            return Err(Mistake::new(address, "", what, "make one edit of the two").into());
-        }
         let objects = &mut self.offices.entry(address.tenant.clone()).or_default().objects;
         let place = (address.kind, address.name.clone());
         match &step.after {
             _ if address.kind == Kind::User => {}
-            Some(_) if step.before.is_none() && lacks_room(objects, &place) => {
-                let what = format!("an office has at most {OBJECTS_MAX} objects beside its users");
-                return Err(Mistake::new(address, "", what, "remove some").refusal(Cause::Conflict));
-            }
             Some(object) => drop(objects.insert(place, object.clone())),
             None if step.is_erasure() => objects.clear(),
             None => drop(objects.remove(&place)),
         }
         self.steps.push(step);
+    }
+
+    /// No object is edited twice, and none of a tenant that is erased.
+    fn check_collisions(&self) -> Result<(), Refusal> {
+        let mut edited = BTreeSet::new();
+        let mut is_erased = BTreeMap::new();
+        for step in &self.steps {
+            let earlier = is_erased.insert(&step.address.tenant, step.is_erasure());
+            let meets_erasure = earlier.is_some_and(|was_erased| was_erased || step.is_erasure());
+            if !edited.insert(&step.address) || meets_erasure {
+                return Err(edited_twice(&step.address));
+            }
+        }
+        Ok(())
+    }
+
+    /// An office that is beyond a bound already can still be changed, as long as it does not grow.
+    fn check_room(&self, order: &Order) -> Result<(), Refusal> {
+        let mut sizes = BTreeMap::new();
+        for (tenant, office) in &self.offices {
+            let objects = office.objects.keys().filter(|(kind, name)| takes_room(*kind, name));
+            sizes.insert(tenant, (objects.count(), office.bytes()));
+        }
+        for Step { address, before, after } in self.steps.iter().rev() {
+            let Some(after) = after else { continue };
+            let (count, bytes) = sizes[&address.tenant];
+            let grows = after.bytes > before.as_ref().map_or(0, |object| object.bytes);
+            let what = if before.is_none()
+                && count > OBJECTS_MAX
+                && takes_room(address.kind, &address.name)
+            {
+                format!("an office has at most {OBJECTS_MAX} objects beside its users")
+            } else if grows
+                && bytes > OFFICE_BYTES_MAX
+                && order.scope.is_some()
+                && address.kind != Kind::User
+            {
+                "the objects of an office have at most 4 MiB".into()
+            } else {
+                continue;
+            };
+            return Err(Mistake::new(address, "", what, "remove some").refusal(Cause::Conflict));
+        }
         Ok(())
     }
 
     /// The tenants that neither the directory nor the file has yet.
-    fn new_tenants(&self, judge: &impl Judge) -> Vec<(&Address, &Fields)> {
+    fn new_tenants(&self, judge: &impl Judge) -> Vec<(Address, Fields)> {
         let mut tenants = Vec::new();
         for Step { address, before, after } in &self.steps {
             if address.kind == Kind::Tenant
@@ -348,7 +464,7 @@ impl Proposal {
                 && let Some(tenant) = after
                 && judge.inherited(address) == Ok(None)
             {
-                tenants.push((address, &tenant.fields));
+                tenants.push((address.clone(), tenant.fields.clone()));
             }
         }
         tenants

@@ -38,6 +38,9 @@ impl Claim {
         if address.kind == Kind::Trunk {
             return vec![Self::trunk(&address.name)];
         }
+        if address.kind == Kind::Token {
+            return Vec::from_iter(fields.get("sha256").and_then(Value::as_str).map(Self::token));
+        }
         if address.kind != Kind::Tenant {
             return Vec::new();
         }
@@ -71,9 +74,15 @@ pub struct Claims {
 }
 
 impl Claims {
+    /// Whether a tenant has exactly these claims.
+    #[must_use]
+    pub fn are_of(&self, tenant: &str, claims: &BTreeMap<Claim, u64>) -> bool {
+        self.of_tenants.get(tenant) == Some(claims)
+    }
+
     /// Replaces the claims of a tenant. Returns the other tenants that may gain or lose by that.
     pub fn set(&mut self, tenant: &str, claims: BTreeMap<Claim, u64>) -> BTreeSet<String> {
-        if self.of_tenants.get(tenant) == Some(&claims) {
+        if self.are_of(tenant, &claims) {
             return BTreeSet::new();
         }
         let before = self.of_tenants.remove(tenant).unwrap_or_default();

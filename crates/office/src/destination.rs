@@ -8,10 +8,14 @@ use std::collections::BTreeMap;
 
 use interface::identity::{APPLICATION, KIND};
 pub use interface::identity::{TRUNK, VOICEMAIL};
+use serde_json::Value;
 use sip_message::Uri;
 use telephone::{Number, Plan};
 
-use crate::Kind;
+use crate::{Fields, Kind};
+
+/// The fields of any kind but a user that name destinations.
+pub const FIELDS: [&str; 7] = ["keys", "otherwise", "closed", "open", "to", "agents", "members"];
 
 /// The remedy for a text that is no destination.
 pub const FORMS: &str = "write a user, a number, a `sip:` URI, \"voicemail:USER\", \
@@ -104,6 +108,40 @@ impl<'a> Destination<'a> {
             }
         }
     }
+}
+
+/// Tidies a text that is a name, a URI or a number. `555-0100` may be the name of a user, so a
+/// number keeps its separators if hyphens and dots are all that it has.
+pub fn tidy_target(text: &mut String) {
+    let trimmed = telephone::trim(text);
+    let is_plain = trimmed.bytes().all(|it| it.is_ascii_digit() || b"+*#-.".contains(&it));
+    *text = match Number::typed(trimmed, Plan::default()) {
+        Ok(number) if !is_plain => number.keys().into(),
+        Ok(_) | Err(_) => trimmed.into(),
+    };
+}
+
+/// Every text within a value.
+#[must_use]
+pub fn texts(value: &Value) -> Vec<&String> {
+    match value {
+        Value::String(text) => vec![text],
+        Value::Array(all) => all.iter().flat_map(texts).collect(),
+        Value::Object(all) => all.values().flat_map(texts).collect(),
+        Value::Null | Value::Bool(_) | Value::Number(_) => Vec::new(),
+    }
+}
+
+/// The destinations among some fields, each behind the name of its field.
+#[must_use]
+pub fn all_in(fields: &Fields) -> Vec<(&'static str, &String)> {
+    let mut all = Vec::new();
+    for field in FIELDS {
+        for text in fields.get(field).map(texts).unwrap_or_default() {
+            all.push((field, text));
+        }
+    }
+    all
 }
 
 fn is_word(text: &str) -> bool {

@@ -43,11 +43,13 @@ pub enum Kind {
     Route,
     /// An account with a carrier.
     Trunk,
+    /// What admits a person or a portal to the admin API.
+    Token,
 }
 
 impl Kind {
     /// Every kind.
-    pub const ALL: [Self; 13] = [
+    pub const ALL: [Self; 14] = [
         Self::Tenant,
         Self::User,
         Self::Number,
@@ -61,6 +63,7 @@ impl Kind {
         Self::Switch,
         Self::Route,
         Self::Trunk,
+        Self::Token,
     ];
 
     /// The word for it in keys and destinations. A path of the API has the plural.
@@ -80,6 +83,7 @@ impl Kind {
             Self::Switch => "switch",
             Self::Route => "route",
             Self::Trunk => "trunk",
+            Self::Token => "token",
         }
     }
 
@@ -102,6 +106,31 @@ impl Kind {
         Self::ALL.into_iter().find(|kind| *kind != Self::Tenant && kind.plural() == plural)
     }
 
+    /// The key of the file that the address of an object stands for.
+    #[must_use]
+    pub fn naming_key(self) -> Option<&'static str> {
+        match self {
+            Self::Tenant => Some("domain"),
+            Self::Queue | Self::Parking | Self::Room => Some("number"),
+            Self::User | Self::Number | Self::Menu | Self::Schedule => Some("name"),
+            Self::Group | Self::Trunk | Self::Switch => Some("name"),
+            Self::Prompt | Self::Route | Self::Token => None,
+        }
+    }
+
+    /// Names what release 0.4 could not use of an object with these fields.
+    #[must_use]
+    pub fn newer_than_0_4(self, fields: &Fields) -> Option<&'static str> {
+        match self {
+            Self::Group if fields.contains_key("confirm") => Some("a group with `confirm`"),
+            Self::Route if crate::dial_plan::is_default(fields) => {
+                Some("a default route that is an object")
+            }
+            Self::Token => Some("a named token"),
+            _ => None,
+        }
+    }
+
     /// The fields that can be written and never read.
     #[must_use]
     pub fn secrets(self) -> &'static [&'static str] {
@@ -111,6 +140,7 @@ impl Kind {
             Self::Parking => &[],
             Self::Room => &["pin"],
             Self::Trunk => &["password"],
+            Self::Token => &["sha256"],
             Self::Number | Self::Menu | Self::Schedule | Self::Group | Self::Queue => &[],
             Self::Prompt | Self::Switch | Self::Route => &[],
         }
@@ -124,10 +154,11 @@ impl Kind {
         shown
     }
 
-    /// Whether a tenant's token sees objects of this kind. The carriers are the operator's.
+    /// Whether a tenant's token sees objects of this kind. The carriers are the operator's, and a
+    /// stolen token must not make further ones.
     #[must_use]
     pub fn is_shown_to_tenant(self) -> bool {
-        !matches!(self, Self::Route | Self::Trunk)
+        !matches!(self, Self::Route | Self::Trunk | Self::Token)
     }
 
     /// Whether a tenant's token may change this field.
@@ -141,7 +172,7 @@ impl Kind {
             }
             Self::Number | Self::Menu | Self::Schedule | Self::Group | Self::Queue => true,
             Self::Parking | Self::Room | Self::Prompt | Self::Switch => true,
-            Self::Route | Self::Trunk => false,
+            Self::Route | Self::Trunk | Self::Token => false,
         }
     }
 }
@@ -180,7 +211,7 @@ impl Address {
     }
 }
 
-fn is_name(text: &str) -> bool {
+pub(crate) fn is_name(text: &str) -> bool {
     let is_plain = |it: char| it.is_alphanumeric() || "+-_.!~*#'()".contains(it);
     (1..=NAME_BYTES_MAX).contains(&text.len()) && text.chars().all(is_plain)
 }

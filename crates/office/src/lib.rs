@@ -1,9 +1,11 @@
-//! An office as data (decision 58): objects in the directory, and the one way to change them.
+//! An office as data (decision 58): its entries, wherever they are kept, and how they are changed.
 //!
 //! ```text
-//! API, commands ─► Edit ─► change ─► Ledger ◄─ merge ─► the ledgers of the other hosts
-//!                            │         │
-//!                          Judge    Office::read ─► what an engine is told of one tenant
+//!                   ┌─► file::Edit ─► the file ─┐
+//! Edit ─► placing ──┤                           ├─► Model ─► lists, and what an engine is told
+//!                   └─► change ─────► Ledger ───┘
+//!                         │             ▲
+//!                       Judge           └─ merge ─► the ledgers of the other hosts
 //! ```
 //!
 //! The caller runs each function in one transaction of its [`Ledger`].
@@ -11,25 +13,34 @@
 //! Deliberately absent: the fields of each kind and what they mean. They are the keys of the
 //! configuration file, so the [`Judge`] checks an object with the code that checks a file.
 
+pub mod adoption;
 pub mod call_back;
 mod change;
 mod claims;
 pub mod destination;
+pub mod dial_plan;
 mod erasure;
+pub mod file;
 pub mod history;
 mod kind;
 mod ledger;
 pub mod life;
+mod model;
 mod object;
+pub mod placing;
 mod refusal;
 pub mod succession;
 pub mod switch;
+pub mod token;
 pub mod tombstones;
 
-pub use change::{Base, EDITS_MAX, Edit, Judge, Order, Proposal, Step, Verb, change};
+pub use change::{
+    Base, EDITS_MAX, Edit, Judge, Order, Prepared, Proposal, Step, Verb, change, prepare,
+};
 pub use claims::{Claim, Claims};
 pub use erasure::{begin_life, erase, erase_earlier, forget_erased, merge};
 pub use kind::{Address, Fields, Kind, OPERATOR};
 pub use ledger::{Ledger, USER};
+pub use model::{Entry, Model, Source};
 pub use object::{News, Object, Office};
 pub use refusal::{Cause, Mistake, Refusal};

@@ -8,27 +8,74 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use siphasher::sip::SipHasher13;
 
-use crate::ledger::{OBJECT, USER, owner};
+use crate::ledger::{OBJECT, USER, domain_of_user, owner};
 use crate::life::{self, Life};
 use crate::{Address, Claim, Fields, Kind, Ledger, call_back};
 
-/// An object as it is stored.
+/// The field by which people know a tenant.
+const DISPLAY_NAME: &str = "display_name";
+
+/// One object.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "Stored", into = "Stored")]
 pub struct Object {
     /// Its fields, with the secrets.
     pub fields: Fields,
     /// What no other tenant may have, each with the time at which this object first had it.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub claims: BTreeMap<Claim, u64>,
+    /// The outside numbers among its destinations that a tenant's token has written. A call
+    /// reaches them only while the office's users may dial them.
+    pub chosen_by_tenant: BTreeSet<String>,
     /// Its ETag, which is the same at all hosts.
-    #[serde(skip)]
     pub version: String,
     /// The time of its entry, which rises from one version to the next.
-    #[serde(skip)]
     pub changed_ms: u64,
+    /// The size of its entry.
+    pub bytes: usize,
+}
+
+/// An object as it is stored. Release 0.4 skips unknown keys here, but not among the fields.
+#[derive(Serialize, Deserialize)]
+struct Stored {
+    fields: Fields,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    claims: BTreeMap<Claim, u64>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    chosen_by_tenant: BTreeSet<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    display_name: Option<serde_json::Value>,
+}
+
+impl From<Stored> for Object {
+    fn from(Stored { mut fields, claims, chosen_by_tenant, display_name }: Stored) -> Self {
+        if let Some(name) = display_name {
+            fields.insert(DISPLAY_NAME.into(), name);
+        }
+        Self { fields, claims, chosen_by_tenant, ..Self::default() }
+    }
+}
+
+impl From<Object> for Stored {
+    fn from(Object { mut fields, claims, chosen_by_tenant, .. }: Object) -> Self {
+        let display_name = fields.remove(DISPLAY_NAME);
+        Self { fields, claims, chosen_by_tenant, display_name }
+    }
 }
 
 impl Object {
+    /// An object with these fields that has not been stored.
+    #[must_use]
+    pub fn with(fields: Fields) -> Self {
+        Self { fields, ..Self::default() }
+    }
+
+    /// The object as one of its office's entries.
+    #[must_use]
+    pub fn entry(&self) -> crate::Entry<'_> {
+        let source = crate::Source::Directory;
+        crate::Entry { source, fields: &self.fields, version: Some(&self.version) }
+    }
+
     /// `None` for a tombstone.
     pub(crate) fn of(kind: Kind, entry: &Entry) -> Option<Self> {
         let value = entry.value.as_ref()?;
@@ -40,7 +87,11 @@ impl Object {
         } else {
             object = serde_json::from_str(value).ok()?;
         }
-        object.version = digest(entry, Some(kind.shown(&object.fields)));
+        // Release 0.4 must come to the same version, and does not see the display name.
+        let mut shown = kind.shown(&object.fields);
+        shown.remove(DISPLAY_NAME);
+        object.version = digest(entry, Some(shown));
+        object.bytes = value.len();
         object.changed_ms = entry.time_ms;
         Some(object)
     }
@@ -149,6 +200,12 @@ impl Office {
         from.take_while(move |((its, _), _)| *its == kind).map(|((_, name), object)| (name, object))
     }
 
+    /// The size of its objects as they are stored.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        self.objects.values().map(|object| object.bytes).sum()
+    }
+
     /// The claims of all its objects.
     #[must_use]
     pub fn claims(&self) -> BTreeMap<Claim, u64> {
@@ -170,6 +227,15 @@ pub struct News {
 impl News {
     /// Reads what has changed behind `position`.
     pub fn behind<L: Ledger>(ledger: &L, position: u64) -> Result<Self, L::Error> {
+        Self::about(ledger, position, |_| true)
+    }
+
+    /// Reads what has changed behind `position` in the offices and domains that are wanted.
+    pub fn about<L: Ledger>(
+        ledger: &L,
+        position: u64,
+        is_wanted: impl Fn(&str) -> bool,
+    ) -> Result<Self, L::Error> {
         let mut news = Self { position, ..Self::default() };
         let mut tenants = BTreeSet::new();
         loop {
@@ -179,11 +245,12 @@ impl News {
             for (_, entry) in page {
                 if let Some((tenant, _)) = owner(&entry.key, &[OBJECT, life::ENDED]) {
                     tenants.insert(tenant.to_owned());
-                } else if entry.key.starts_with(USER) {
+                } else if domain_of_user(&entry.key).is_some_and(&is_wanted) {
                     news.users.push((entry.key, entry.value));
                 }
             }
         }
+        tenants.retain(|tenant| is_wanted(tenant));
         for tenant in tenants {
             news.offices.push(Office::read(ledger, &tenant)?);
         }

@@ -37,7 +37,11 @@ impl Mistake {
 
 impl fmt::Display for Mistake {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}", self.object)?;
+        if self.object == Address::new(crate::OPERATOR, crate::Kind::Tenant, "") {
+            f.write_str("your own office")?;
+        } else {
+            write!(f, "{}", self.object)?;
+        }
         if !self.field.is_empty() {
             write!(f, ", `{}`", self.field)?;
         }

@@ -56,6 +56,11 @@ pub(crate) fn run(
         Ok(source) => node_config::examine_source(source),
         Err(mistake) => Err(vec![mistake]),
     };
+    if let Ok((config, warnings)) = &mut checked
+        && let Err(mistakes) = resolve_open_names(config, warnings)
+    {
+        checked = Err(mistakes);
+    }
     let mut probed = Probed::default();
     let mut routes = Routes::default();
     if let Ok((config, warnings)) = &mut checked {
@@ -72,6 +77,26 @@ pub(crate) fn run(
         Err(mistakes) => return complain(mistakes),
     }
     if passes { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+/// Looks the names that a file leaves open up among the objects, or says that it cannot.
+fn resolve_open_names(
+    config: &node_config::Config,
+    warnings: &mut Vec<Warning>,
+) -> Result<(), Vec<Mistake>> {
+    if config.open_names.is_empty() {
+        return Ok(());
+    }
+    if let Ok(offices) = node_stores::offices::Offices::open(config)
+        && offices.has_directory()
+    {
+        let mistakes = offices.catalog.unresolved();
+        return if mistakes.is_empty() { Ok(()) } else { Err(mistakes) };
+    }
+    for name in &config.open_names {
+        warnings.push(Warning { line: name.line, what: name.unchecked(), remedy: None });
+    }
+    Ok(())
 }
 
 fn print(

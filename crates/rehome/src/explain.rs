@@ -24,7 +24,7 @@ pub(crate) struct Arguments {
     /// Who dials: a user as NAME or NAME@DOMAIN, or a trunk or peer.
     #[arg(long, value_name = "WHO")]
     from: String,
-    /// The configuration of an engine. A host of a deployment needs none.
+    /// The file to try, which need not be applied. A host of a deployment needs none.
     #[arg(long, short)]
     config: Option<PathBuf>,
     /// Prints one JSON object.
@@ -33,12 +33,23 @@ pub(crate) struct Arguments {
 }
 
 pub(crate) fn run(arguments: &Arguments, compiled: &Compiled) -> Result<(), String> {
-    let config = crate::users::load(arguments.config.as_deref(), compiled)?;
+    match arguments.config.as_deref() {
+        Some(file) if deployment::is_deployment(file) => {
+            deployment::with_engine_of(file, compiled, |config| explain(arguments, config))
+        }
+        file => explain(arguments, crate::users::load(file, compiled)?),
+    }
+}
+
+fn explain(arguments: &Arguments, config: node_config::Config) -> Result<(), String> {
     // A lone node makes its secret when it starts, and any will do for a call in memory.
     let config = config.with_generated_secret(node_config::secrets::Secret("01".repeat(32)));
     let number = Number::typed(&arguments.number, config.plan);
     let dialled = number.as_ref().map_or(&arguments.number[..], Number::keys);
     let mut catalog = node_stores::offices::Offices::open(&config)?.catalog;
+    for mistake in catalog.unresolved() {
+        eprintln!("warning: line {}: {}", mistake.line, mistake.what);
+    }
     dry_run::forget_phones(&mut catalog);
     let way = dry_run::play(&catalog, &arguments.from, dialled)?;
     let text = match arguments.json {

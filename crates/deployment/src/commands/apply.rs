@@ -10,6 +10,7 @@ use node_config::sections::applications::Compiled;
 use node_config::sections::emergency::routes::Routes;
 use node_config::source::Source;
 use node_stores::directory::{Store, USER};
+use node_stores::offices::judge_file;
 use serde_json::json;
 
 use super::office::Office;
@@ -32,17 +33,28 @@ pub fn check(file: &Path, as_json: bool, compiled: &Compiled) -> ExitCode {
         let hosts = trial.check(&proposal, compiled)?;
         let mut warnings = proposal.warnings(&hosts);
         warnings.extend(edition::check_users(&office.users, &hosts)?);
-        let mut offices = Vec::new();
+        let mut offices = office.objects.offices();
+        let mut knows_objects = !offices.is_empty();
         if let Ok(store) = Home::find().store_of_member() {
             offices = store.offices()?;
             let in_force = trial.check(&known, compiled).unwrap_or_default();
+            knows_objects = true;
+            warnings.extend(judge_offices(&store, &proposal, &in_force, &hosts)?);
             edition::refuse_older_hosts(&store, &in_force, &hosts)?;
             edition::refuse_newer_keys(&store, &known, &proposal)?;
             warnings.extend(edition::check_users(&store.list(USER)?, &hosts)?);
         }
+        let mut routes = Routes::default();
+        if let Some(catalog) = proposal::add_offices(&hosts, offices) {
+            let open_names = &catalog.file().open_names;
+            if knows_objects || open_names.is_empty() {
+                routes = Routes::of(&catalog);
+                warnings.extend(catalog.unresolved().into_iter().map(|mistake| mistake.what));
+            } else {
+                warnings.extend(open_names.iter().map(|name| name.unchecked()));
+            }
+        }
         let lines: String = warnings.iter().map(|it| format!("warning: {it}\n")).collect();
-        let catalog = proposal::add_offices(&hosts, offices);
-        let routes = catalog.as_ref().map(Routes::of).unwrap_or_default();
         Ok(Report {
             text: format!("{lines}{}{}: all hosts can start", routes.text(), file.display()),
             json: json!({ "can_start": true, "warnings": warnings, "emergency": routes }),
@@ -104,12 +116,14 @@ pub(super) fn propose(
     refuse_harm_to_hosts(home, &store, &Layout::of(&old.settings)?, &layout)?;
     let before = trial.check(old, compiled).unwrap_or_default();
     let refuse_harm_to_offices = || {
-        refuse_harm_to_objects(&store, &before, &after)?;
+        let warnings = judge_offices(&store, new, &before, &after)?;
         refuse_harm_to_users(&store, &after)?;
-        refuse_early_successor(&store, old, new)
+        refuse_early_successor(&store, old, new).map(|()| warnings)
     };
     let checked_until = store.end()?;
-    refuse_harm_to_offices()?;
+    for warning in refuse_harm_to_offices()? {
+        eprintln!("warning: {warning}");
+    }
     warn_of_tenants(&store, old, new, &after)?;
     edition::refuse_older_hosts(&store, &before, &after)?;
     edition::refuse_newer_keys(&store, old, new)?;
@@ -129,7 +143,7 @@ pub(super) fn propose(
     };
     // The check can take seconds, so it holds other writers up only if one has come between.
     let check_again =
-        || if store.end()? == checked_until { Ok(()) } else { refuse_harm_to_offices() };
+        || if store.end()? == checked_until { Ok(()) } else { refuse_harm_to_offices().map(drop) };
     home.store()?
         .publish_if(&old.settings, &new.settings, &new.contents, check_again)
         .about(&new.name)?;
@@ -190,17 +204,23 @@ fn refuse_harm_to_hosts(home: &Home, store: &Store, old: &Layout, new: &Layout) 
     Ok(())
 }
 
-/// It also makes the tenants that are objects known to the check of the users.
-fn refuse_harm_to_objects(store: &Store, old: &[Installed], new: &[Installed]) -> Outcome {
+/// Checks a file together with the objects, and returns the warnings that the file alone does not
+/// give. It also makes the tenants that are objects known to the check of the users.
+fn judge_offices(
+    store: &Store,
+    proposal: &Proposal,
+    old: &[Installed],
+    new: &[Installed],
+) -> Outcome<Vec<String>> {
+    let offices = proposal.restored.over(store.offices()?);
     // A file in force that fails the check may be repaired by any other.
-    let catalog = proposal::add_offices(if old.is_empty() { new } else { old }, store.offices()?);
-    let Some((catalog, file)) = catalog.zip(proposal::engine(new)) else { return Ok(()) };
-    match catalog.harm_of(file).first() {
-        Some(office::Mistake { object, what, .. }) => Err(format!(
-            "this would break {object}: {what}\n  remedy: change that first, with `rehome objects`"
-        )),
-        None => Ok(()),
-    }
+    let present = proposal::add_offices(if old.is_empty() { new } else { old }, offices);
+    let Some((present, file)) = present.zip(proposal::engine(new)) else { return Ok(Vec::new()) };
+    let verdict = judge_file(&present, &present.with_file(file), &store.release_0_4()?);
+    let mut warnings = verdict.about(&proposal.name)?;
+    let of_file = proposal.warnings(new);
+    warnings.retain(|warning| !of_file.iter().any(|told| warning.ends_with(told)));
+    Ok(warnings)
 }
 
 fn refuse_early_successor(store: &Store, old: &Proposal, new: &Proposal) -> Outcome {

@@ -123,7 +123,12 @@ pub(super) fn edit_file(
     if settings.text.parse::<toml::Table>() == old.settings.text.parse() {
         return Ok(());
     }
-    let new = Proposal { name: old.name.clone(), settings, contents: old.contents.clone() };
+    let new = Proposal {
+        name: old.name.clone(),
+        settings,
+        contents: old.contents.clone(),
+        ..Proposal::default()
+    };
     apply::propose(home, &old, &new, wait_s, compiled).map(drop)
 }
 

@@ -96,7 +96,7 @@ pub(super) fn restore(
     let layout = Layout::resolve(&name, &settings.text, &settings)?;
     names::refuse_loopback(&layout, &settings).about(&name)?;
     settings.addresses = layout.addresses().clone();
-    let proposal = Proposal { name, settings, contents };
+    let proposal = Proposal { name, settings, contents, restored: Backup::of(objects.offices()) };
     let hosts = Trial::new()?.check(&proposal, compiled)?;
     proposal::add_offices(&hosts, objects.offices());
     let domains = proposal::domains(proposal::engine(&hosts).into_iter());

@@ -26,6 +26,10 @@ pub(super) fn init(
     let office = Office::read(file, compiled)?;
     let proposal = Proposal::read(file, office.text.clone(), &Proposal::default())?;
     let hosts = Trial::new()?.check(&proposal, compiled)?;
+    let catalog = crate::proposal::add_offices(&hosts, office.objects.offices());
+    if let Some(mistake) = catalog.and_then(|it| it.unresolved().into_iter().next()) {
+        return Err(node_config::Mistake { file: proposal.name, ..mistake }.to_string());
+    }
     let mut warnings = proposal.warnings(&hosts);
     warnings.extend(edition::check_users(&office.users, &hosts)?);
     found(home, (&proposal, office), &warnings, first, compiled)
@@ -60,6 +64,7 @@ pub(super) fn found(
         retired: 0,
         founded_s: now_s(),
     };
+    store.note_founding()?;
     office.objects.restore(&store, &[])?;
     let rows = office.users.into_iter().map(|(user, row)| (format!("{USER}{user}"), Some(row)));
     store.write(rows.chain([secret.entry(""), member.entry(&own.name)]).collect())?;

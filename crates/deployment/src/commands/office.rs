@@ -46,7 +46,8 @@ impl Office {
                  registers again: restart the phones when `rehome drill` has passed"
             );
         }
-        let objects = Backup::of(Offices::open(&config)?.catalog.stored().values().cloned());
+        let catalog = Offices::open(&config)?.catalog;
+        let objects = Backup::of(catalog.stored().values().map(|it| office::Office::clone(it)));
         let mut office = Self { objects, ..Self::default() };
         let mut gone = [&DERIVED[..], &OF_A_LONE_NODE].concat();
         if let Some(users) = config.users.as_ref().filter(|users| users.is_own()) {

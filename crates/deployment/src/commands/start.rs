@@ -38,7 +38,7 @@ pub(super) fn begin(
     how: &Start,
     compiled: &Compiled,
 ) -> Outcome<String> {
-    let Proposal { name: file, settings, contents } = Proposal::in_force(&store)?;
+    let Proposal { name: file, settings, contents, .. } = Proposal::in_force(&store)?;
     install::trust(home, &store)?;
     install::find_interfaces(home, name, &settings)?;
     let installed = install::settings(home, (name, &file), (&settings, &contents), compiled)?;

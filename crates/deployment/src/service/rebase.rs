@@ -16,8 +16,12 @@ pub(super) fn settings(store: &Store, compiled: &Compiled) -> Outcome<Settings> 
         let Some(revision) = missing else { return Ok(present) };
         let check = |settings: &Settings| {
             let contents = store.contents(settings)?;
-            let proposal =
-                Proposal { name: home::WORKING_COPY.into(), settings: settings.clone(), contents };
+            let proposal = Proposal {
+                name: home::WORKING_COPY.into(),
+                settings: settings.clone(),
+                contents,
+                ..Proposal::default()
+            };
             Trial::new()?.check(&proposal, compiled).map(drop)
         };
         let mut merged = merging::settings(&revision.before, &present, &revision.after).ok();

@@ -1,19 +1,20 @@
 //! Builds one office from the file and its objects, and checks it with the checks of the file.
 
-use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use office::dial_plan;
 use office::switch::Switches;
+use office::token::Token;
 use office::{Address, Claim, Kind, Mistake, OPERATOR, Office as Stored};
 use serde::de::DeserializeOwned;
 use telephone::{Number, Plan};
 
 use super::trunks::Trunks;
-use super::{Catalog, Prompt, fields};
+use super::{Catalog, Prompt, fields, rights};
 use crate::Office;
 use crate::check::{Note, notes_of, split_host_port};
 use crate::sections::b2bua::{B2bua, Route};
-use crate::sections::next_hops::NextHop;
+use crate::sections::next_hops::{NextHop, is_hop};
 use crate::sections::tenant::Tenant;
 use crate::sections::{destinations, menu};
 
@@ -38,6 +39,8 @@ struct Builder<'a> {
     warnings: Vec<Mistake>,
     /// The names of the routes that are objects. They stand before all others.
     routes: Vec<String>,
+    /// The name of the default route, if that is an object.
+    default_route: Option<String>,
 }
 
 impl Catalog {
@@ -71,6 +74,29 @@ impl Catalog {
         Some(tenant)
     }
 
+    /// The named tokens of an office that count, each behind its name.
+    pub(super) fn tokens_of(
+        &self,
+        office: &Stored,
+        mistakes: &mut Vec<Mistake>,
+    ) -> Vec<(String, Token)> {
+        let mut tokens = Vec::new();
+        for (name, object) in office.of_kind(Kind::Token) {
+            let address = Address::new(&office.tenant, Kind::Token, name);
+            if let Some(claim) = object.claims.keys().next()
+                && let Some(holder) = self.claims.earlier(claim, &office.tenant)
+            {
+                mistakes.push(claim.lost_to(holder, &address));
+                continue;
+            }
+            match fields::typed(&address, object.fields.clone()) {
+                Ok(token) => tokens.push((name.clone(), token)),
+                Err(mistake) => mistakes.push(mistake),
+            }
+        }
+        tokens
+    }
+
     /// `own` are the trunks of the office, and `of_operator` those that it may share.
     pub(super) fn build(
         &self,
@@ -88,16 +114,25 @@ impl Catalog {
         };
         let trunks = own.into_iter().chain(of_operator);
         office.stored_trunks = trunks.map(|trunks| trunks.usable.clone()).collect();
+        office.awaits_objects = false;
+        self.tokens_of(stored, &mut mistakes);
         office.life = stored.life;
         office.emergency_calls = stored.emergency_calls.as_slice().into();
         office.switches = Switches::of(stored, office.domains.first().map_or("", String::as_str));
         office.is_full = self.is_full(&stored.tenant);
-        let mut builder = Builder { stored, mistakes, warnings: Vec::new(), routes: Vec::new() };
-        // What the file has alone was checked with the file.
-        if !stored.objects.is_empty() {
+        let mut builder = Builder {
+            stored,
+            mistakes,
+            warnings: Vec::new(),
+            routes: Vec::new(),
+            default_route: None,
+        };
+        // An office that can have no objects was checked as a whole with the file.
+        if !stored.objects.is_empty() || self.file.why_no_objects().is_none() {
             builder.lay_over(&mut office);
             builder.add_routes(&mut office.b2bua, office.plan);
             builder.check(&mut office);
+            builder.warnings.extend(rights::withdraw(&mut office, stored));
         }
         Built { office: Some(office), mistakes: builder.mistakes, warnings: builder.warnings }
     }
@@ -193,23 +228,36 @@ impl Builder<'_> {
         office.conference.append(&mut self.values(Kind::Room));
     }
 
-    /// Objects have no order, so the longest prefix comes first.
+    /// Puts the routes that are objects before those of the table.
     fn add_routes(&mut self, table: &mut Option<B2bua>, plan: Plan) {
-        let mut routes = self.sections::<Route>(Kind::Route);
-        if routes.is_empty() {
-            return;
+        let mut readable = BTreeMap::from_iter(self.sections::<Route>(Kind::Route));
+        let mut matching = Vec::new();
+        for dial_plan::Route { name, fields, .. } in dial_plan::objects(self.stored, plan) {
+            let Some(route) = readable.remove(&name) else { continue };
+            if !dial_plan::is_default(&fields) {
+                matching.push(route);
+                self.routes.push(name);
+            } else if let Some(first) = &self.default_route {
+                let what = format!("both `{first}` and `{name}` are default routes");
+                self.mistake(Kind::Route, &name, "", what, "keep one, with both trunks in a list");
+            } else {
+                let table = table.get_or_insert_default();
+                if table.next_hop.is_some() {
+                    let what = "it takes all calls of `b2bua.next_hop`, which is never used";
+                    self.warnings.push(Mistake::new(
+                        &self.address(Kind::Route, &name),
+                        "",
+                        what,
+                        "",
+                    ));
+                }
+                table.set_default(route);
+                self.default_route = Some(name);
+            }
         }
-        let length = |prefix: &String| {
-            Number::prefix(prefix, plan).map_or(prefix.len(), |it| it.canonical().len())
-        };
-        routes.sort_by_cached_key(|(_, it)| {
-            Reverse(it.user_prefix.as_ref().map_or(usize::MAX, length))
-        });
-        self.routes = routes.iter().map(|(name, _)| name.clone()).collect();
-        table
-            .get_or_insert_default()
-            .routes
-            .splice(..0, routes.into_iter().map(|(_, route)| route));
+        if !matching.is_empty() {
+            table.get_or_insert_default().routes.splice(..0, matching);
+        }
     }
 
     fn check(&mut self, office: &mut Office<'_>) {
@@ -264,9 +312,13 @@ impl Builder<'_> {
             ["b2bua", "routes", index, field @ ..] if at(index)? < self.routes.len() => {
                 (Kind::Route, &*self.routes[at(index)?], field)
             }
-            _ if self.stored.tenant == OPERATOR => return None,
             ["b2bua", "routes", ..] => (Kind::Tenant, "", &path[..2]),
-            ["b2bua" | "record" | "ring", ..] => (Kind::Tenant, "", &path[..]),
+            ["b2bua", field @ ..] if self.default_route.is_some() => {
+                (Kind::Route, self.default_route.as_deref()?, field)
+            }
+            ["b2bua", ..] | ["ring", "last"] => (Kind::Tenant, "", &path[..]),
+            _ if self.stored.tenant == OPERATOR => return None,
+            ["record" | "ring", ..] => (Kind::Tenant, "", &path[..]),
             [_, "home_prefixes" | "emergency" | "music" | "language", ..]
             | ["admission", "location" | "emergency_notify", ..] => (Kind::Tenant, "", &path[1..]),
             ["sip"] => (Kind::Tenant, "", &path[1..]),
@@ -275,7 +327,8 @@ impl Builder<'_> {
         Some((self.address(kind, name), field.join(".")))
     }
 
-    /// A list of hosts would need a group of next hops of its own, which is what a trunk is.
+    /// Takes the trunks that the office lacks out of its routes. Only the file may list hosts:
+    /// they need a group of next hops, which is what a trunk is.
     fn check_hops(&mut self, office: &mut Office<'_>) {
         let Some(mut table) = office.b2bua.take() else { return };
         let is_usable = |name: &String| {
@@ -283,10 +336,15 @@ impl Builder<'_> {
                 || split_host_port(name).is_some()
                 || office.file.next_hops.iter().any(|group| group.name == *name)
         };
-        let is_all_stored = self.stored.get(Kind::Tenant, "").is_some();
-        let stored = if is_all_stored { usize::MAX } else { self.routes.len() };
+        let is_table_filed = self.stored.get(Kind::Tenant, "").is_none();
+        let mut objects: Vec<_> = self.routes.iter().cloned().map(Some).collect();
+        objects.resize(table.routes.len(), None);
+        objects.push(self.default_route.clone());
         let hops = table.routes.iter_mut().map(|it| &mut it.next_hop).chain(&mut table.next_hop);
-        for (index, hop) in hops.take(stored).enumerate() {
+        for (object, hop) in objects.into_iter().zip(hops) {
+            if object.is_none() && is_table_filed && hop.texts().iter().all(|text| is_hop(text)) {
+                continue;
+            }
             let is_trunk = |name: &str| office.trunk(name).is_some();
             let mut lacking = hop.texts().to_vec();
             lacking.retain(|name| !is_trunk(name));
@@ -299,7 +357,7 @@ impl Builder<'_> {
                 lacking.join(", ")
             );
             let remedy = "name a trunk of this office, a shared one, or one \"host:port\"";
-            match self.routes.get(index).cloned() {
+            match object {
                 Some(route) => self.mistake(Kind::Route, &route, "next_hop", what, remedy),
                 None => self.mistake(Kind::Tenant, "", "b2bua", what, remedy),
             }

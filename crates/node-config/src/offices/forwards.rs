@@ -20,6 +20,15 @@ pub(super) struct Forwards {
 }
 
 impl Forwards {
+    /// A copy with the users of one domain.
+    pub(super) fn of(&self, domain: &str) -> Self {
+        let mut copy = Self::default();
+        if let Some(users) = self.all.get(domain) {
+            copy.all.insert(domain.into(), users.clone());
+        }
+        copy
+    }
+
     /// The users of an ended life leave the directory without tombstones.
     pub(super) fn forget(&mut self, domain: &str) {
         self.all.remove(domain);

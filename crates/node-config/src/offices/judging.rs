@@ -2,14 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use office::destination::Destination;
+use office::file::LISTS;
 use office::{Address, Cause, Fields, Kind, Mistake, OPERATOR, Proposal, Refusal, Step};
 use serde_json::json;
 
-use super::fields::{self, DESTINATIONS, LISTS, SOUNDS};
+use super::fields;
+use super::rights::steps_beyond_rights;
 use super::trunks::{Trunks, outline};
 use super::{Built, Catalog};
-use crate::sections::admission;
 use crate::sections::tenant::Tenant;
 use crate::sections::tenant::check::Taken;
 
@@ -36,7 +36,7 @@ impl Catalog {
                     "make an object of each entry".into()
                 }
                 (Kind::User, "domain") | (Kind::Trunk, "tenant") => "the path says it".into(),
-                _ if fields::naming_key(kind) == Some(field) => "the path says it".into(),
+                _ if kind.naming_key() == Some(field) => "the path says it".into(),
                 _ => continue,
             };
             return Err(
@@ -109,7 +109,8 @@ impl Catalog {
             mistakes.extend(self.new_mistakes(tenant, &built));
             all.insert(tenant.clone(), built);
         }
-        for tenant in proposed.iter().flat_map(|trunks| self.offices_concerned_by(trunks)) {
+        let concerned = proposed.as_ref().map(|trunks| self.offices_concerned_by(trunks));
+        for tenant in concerned.iter().flatten() {
             if !all.contains_key(tenant) {
                 let built = self.build(&self.office(tenant), self.trunks.get(tenant), of_operator);
                 mistakes.extend(self.new_mistakes(tenant, &built));
@@ -127,12 +128,12 @@ impl Catalog {
     }
 
     /// The offices that could lose a trunk if the operator had these.
-    fn offices_concerned_by(&self, proposed: &Trunks) -> BTreeSet<&String> {
+    fn offices_concerned_by(&self, proposed: &Trunks) -> BTreeSet<String> {
         let present = self.trunks.get(OPERATOR).into_iter().flat_map(|trunks| trunks.usable.iter());
         let changed = present.filter(|(name, trunk)| {
             proposed.usable.get(*name).is_none_or(|new| outline(new) != outline(trunk))
         });
-        changed.flat_map(|(name, _)| self.mentions.of(name)).collect()
+        changed.flat_map(|(name, _)| self.offices_naming(name)).collect()
     }
 
     /// Whether a domain is one of `registrar.domains`.
@@ -148,6 +149,11 @@ impl Catalog {
         let address = &step.address;
         let tenant = &address.tenant;
         if step.after.is_none() {
+            if let Some(line) = self.line_that_needs(address) {
+                let what = format!("line {line} of the file names it");
+                let remedy = "change that first";
+                return Err(Mistake::new(address, "", what, remedy).refusal(Cause::Conflict));
+            }
             if self.entries.contains_key(address) && (step.before.is_none() || step.is_erasure()) {
                 let remedy = "take it out of the file, and `rehome apply` that";
                 return Err(
@@ -184,60 +190,4 @@ impl Catalog {
 
 fn refuse(cause: Cause, mistakes: Vec<Mistake>) -> Result<(), Refusal> {
     if mistakes.is_empty() { Ok(()) } else { Err(Refusal { cause, mistakes }) }
-}
-
-/// The mistakes of all steps that a tenant's token may not take. `built` has their offices.
-fn steps_beyond_rights(proposal: &Proposal, built: &BTreeMap<String, Built<'_>>) -> Vec<Mistake> {
-    let mut mistakes = Vec::new();
-    for (tenant, built) in built {
-        let Some(rules) = built.office.as_ref().and_then(admission::resolved) else { continue };
-        for step in proposal.steps.iter().filter(|step| step.address.tenant == *tenant) {
-            mistakes.extend(beyond_rights(step, &rules));
-        }
-    }
-    mistakes
-}
-
-/// What a tenant's token may not write. A menu calls without the bars of a user, and other sounds
-/// than prompts are the operator's files and servers, or the voicemail of other tenants.
-fn beyond_rights(step: &Step, rules: &::admission::Config) -> Option<Mistake> {
-    let is_own_sound = |sound: &str| {
-        sound.is_empty() || ["prompt:", "tone:"].iter().any(|it| sound.starts_with(it))
-    };
-    let may_reach = |text: &str| match Destination::parse(text) {
-        Some(Destination::Object(..)) => true,
-        Some(Destination::Mailbox(user)) => !user.contains('@'),
-        Some(Destination::Dialled("hang_up")) => {
-            !matches!(step.address.kind, Kind::Queue | Kind::Group | Kind::Parking)
-        }
-        Some(number @ Destination::Dialled(_)) => {
-            number.uri(&step.address.tenant).parse().is_ok_and(|uri| rules.may_dial(&[], &uri))
-        }
-        Some(
-            Destination::Address(_) | Destination::Trunk { .. } | Destination::Application { .. },
-        )
-        | None => false,
-    };
-    // Each call through a forward is checked against the rights of its user.
-    let is_forward = step.address.kind == Kind::Switch;
-    for (field, value) in &step.after.as_ref()?.fields {
-        let old = step.before.as_ref().and_then(|object| object.fields.get(field));
-        let known = BTreeSet::from_iter(old.map(fields::texts).unwrap_or_default());
-        for text in fields::texts(value).into_iter().filter(|text| !known.contains(text)) {
-            let mut target = text.clone();
-            crate::sections::country::tidy_target(&mut target);
-            let remedy = if SOUNDS.contains(&field.as_str()) && !is_own_sound(text) {
-                "upload a prompt, and write \"prompt:NAME\""
-            } else if Destination::parse(&target).is_some_and(Destination::is_operators_choice) {
-                "ask the operator, who chooses trunks and applications"
-            } else if DESTINATIONS.contains(&field.as_str()) && !is_forward && !may_reach(&target) {
-                "name its kind, like \"user:11\", or a number that all users may dial"
-            } else {
-                continue;
-            };
-            let what = format!("the token of a tenant cannot write `{text}` here");
-            return Some(Mistake::new(&step.address, field, what, remedy));
-        }
-    }
-    None
 }

@@ -7,8 +7,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use admin_api::EmergencyRoutes;
 use admission::Blocks;
 use interface::call_back::EmergencyCall;
-use office::Mistake;
 use office::life::Life;
+use office::token::{Role, Token};
+use office::{Mistake, OPERATOR};
 
 use crate::Resolved;
 use crate::sections::emergency::routes::Route;
@@ -20,6 +21,22 @@ use crate::sections::tenant::Tenant;
 #[derive(Clone, Default)]
 pub struct Roster(Arc<Mutex<Lists>>);
 
+/// Whom a token admits.
+pub struct Holder {
+    /// `None` for the operator.
+    pub tenant: Option<Arc<Tenant>>,
+    /// The name of the token; `None` for a tenant's `token_sha256`.
+    pub name: Option<String>,
+    /// What the holder may do.
+    pub role: Role,
+}
+
+struct NamedToken {
+    office: String,
+    name: String,
+    role: Role,
+}
+
 #[derive(Default)]
 struct Lists {
     tenants: HashMap<String, Arc<Tenant>>,
@@ -28,6 +45,10 @@ struct Lists {
     blocks: Blocks,
     /// The domain of each token's hash.
     tokens: HashMap<String, String>,
+    /// The tokens that are objects, by their hashes.
+    named_tokens: HashMap<String, NamedToken>,
+    /// The hashes of the named tokens of each office.
+    hashes: HashMap<String, Vec<String>>,
     mistakes: BTreeMap<String, Vec<Mistake>>,
     /// The offices whose emergency numbers all have a route.
     routed: HashSet<String>,
@@ -70,6 +91,20 @@ impl Roster {
             lists.tenants.insert(domain.into(), Arc::new(tenant));
         }
         has_changed
+    }
+
+    pub(super) fn set_named_tokens(&self, office: &str, tokens: Vec<(String, Token)>) {
+        let mut lists = self.lists();
+        for hash in lists.hashes.remove(office).unwrap_or_default() {
+            if lists.named_tokens.get(&hash).is_some_and(|token| token.office == office) {
+                lists.named_tokens.remove(&hash);
+            }
+        }
+        for (name, Token { role, sha256 }) in tokens {
+            let Some(hash) = sha256 else { continue };
+            lists.hashes.entry(office.into()).or_default().push(hash.0.clone());
+            lists.named_tokens.insert(hash.0, NamedToken { office: office.into(), name, role });
+        }
     }
 
     pub(super) fn set_mistakes(&self, tenant: &str, mistakes: Vec<Mistake>) {
@@ -204,16 +239,31 @@ impl Resolved {
         }
     }
 
-    /// The tenant whose token has this hash. An object counts in place of the file's entry.
-    pub fn tenant_with_token(&self, hash: &str) -> Option<Arc<Tenant>> {
+    /// The holder of the token with this hash. An object counts in place of the file's entry.
+    pub fn holder_of_token(&self, hash: &str) -> Option<Holder> {
         let lists = self.roster.lists();
         if lists.refuses_tokens {
             return None;
         }
-        if let Some(domain) = lists.tokens.get(hash) {
-            return lists.tenants.get(domain).cloned();
+        let mut holder = Holder { tenant: None, name: None, role: Role::Administer };
+        let domain = if let Some(token) = lists.named_tokens.get(hash) {
+            holder.name = Some(token.name.clone());
+            holder.role = token.role;
+            &token.office
+        } else if let Some(domain) = lists.tokens.get(hash) {
+            domain
+        } else {
+            let filed = self.tenant.iter().find(|it| it.token_sha256.as_deref() == Some(hash))?;
+            if lists.tenants.contains_key(&filed.domain) {
+                return None;
+            }
+            &filed.domain
+        };
+        if domain != OPERATOR {
+            let filed =
+                || self.tenant.iter().find(|it| it.domain == *domain).cloned().map(Arc::new);
+            holder.tenant = Some(lists.tenants.get(domain).cloned().or_else(filed)?);
         }
-        let in_file = self.tenant.iter().find(|it| it.token_sha256.as_deref() == Some(hash))?;
-        (!lists.tenants.contains_key(&in_file.domain)).then(|| Arc::new(in_file.clone()))
+        Some(holder)
     }
 }

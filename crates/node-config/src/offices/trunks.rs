@@ -22,12 +22,12 @@ use crate::sections::trunk::Trunk;
 const WATCH_S_OF_TENANTS: u64 = 30;
 
 /// The trunks of one office.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Trunks {
     /// The trunks that have passed their checks.
     pub(super) usable: StoredTrunks,
     /// The fields that each of those was made of.
-    made_of: BTreeMap<String, Fields>,
+    made_of: Arc<BTreeMap<String, Fields>>,
     pub(super) mistakes: Vec<Mistake>,
 }
 
@@ -64,12 +64,23 @@ impl Mentions {
         }
     }
 
-    pub(super) fn of(&self, trunk: &str) -> impl Iterator<Item = &String> + use<'_> {
+    fn of(&self, trunk: &str) -> impl Iterator<Item = &String> + use<'_> {
         self.0.get(trunk).into_iter().flatten()
     }
 }
 
 impl Catalog {
+    /// Whether a route or a destination may send calls to a trunk.
+    pub fn routes_to(&self, trunk: &str) -> bool {
+        self.file.routes_to(trunk) || self.mentions.of(trunk).next().is_some()
+    }
+
+    /// The offices that may depend on a trunk by their objects, or by an open name of the file.
+    pub(super) fn offices_naming(&self, trunk: &str) -> Vec<String> {
+        let in_file = self.file.open_names.iter().filter(|name| name.trunk() == Some(trunk));
+        self.mentions.of(trunk).chain(in_file.map(|name| &name.office)).cloned().collect()
+    }
+
     /// Notes what a new file changes of the trunks. The operator's objects are among those, because
     /// they show the file's `ring.numbers`.
     pub(super) fn note_trunks_of(&mut self, new: &Config) {
@@ -77,7 +88,7 @@ impl Catalog {
             let in_file =
                 |file: &Config| file.trunk.iter().find(|it| it.name == *name).map(outline);
             if in_file(&self.file) != in_file(new) {
-                self.outdated.offices.extend(self.mentions.of(name).cloned());
+                self.outdated.offices.extend(self.offices_naming(name));
             }
             self.outdated.trunks.insert(name.clone());
         }
@@ -101,7 +112,7 @@ impl Catalog {
                 continue;
             }
             if before.map(|it| outline(it)) != after.map(|it| outline(it)) {
-                self.outdated.offices.extend(self.mentions.of(name).cloned());
+                self.outdated.offices.extend(self.offices_naming(name));
             }
             if before.and_then(|it| as_fallback(it)) != after.and_then(|it| as_fallback(it)) {
                 self.outdated.offices.extend(self.file.roster.tenants_without_route());
@@ -131,7 +142,7 @@ impl Catalog {
             match self.trunk(office, &address, &object.fields) {
                 Ok(trunk) => {
                     Arc::make_mut(&mut trunks.usable).insert(name.clone(), trunk);
-                    trunks.made_of.insert(name.clone(), object.fields.clone());
+                    Arc::make_mut(&mut trunks.made_of).insert(name.clone(), object.fields.clone());
                 }
                 Err(mistakes) => trunks.mistakes.extend(mistakes),
             }

@@ -3,20 +3,25 @@
 //! A large change goes in several updates. Trunks come before the offices that name them, and go
 //! after those have ceased to, so no call meets a route without its trunk.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use office::OPERATOR;
+use interface::call_back::EmergencyCall;
+use office::{Mistake, OPERATOR};
 use vocab::EngineId;
 
 use super::Catalog;
 use crate::cores::{self, StirShaken};
+use crate::sections::emergency::routes::Route;
+use crate::sections::switch::{self, Duties};
 use crate::sections::trunk::table::Entry;
 use crate::{Config, Office};
 
 /// The most trunks, and the most tenants, that one update hands to the running process. All trunks
 /// of a configuration file fit into one update.
 const AT_ONCE_MAX: usize = 64;
+/// A tenant whose objects have more bytes is built from an excerpt, so that it holds no other up.
+const SMALL_BYTES_MAX: usize = 16 << 10;
 
 /// What the process has yet to be told.
 #[derive(Debug, Default)]
@@ -28,6 +33,42 @@ pub(super) struct Outdated {
     gone_trunks: BTreeSet<String>,
     pub(super) offices: BTreeSet<String>,
     pub(super) users: BTreeSet<String>,
+    /// The outdated tenants that are built from excerpts.
+    large: BTreeMap<String, Large>,
+    /// Rises with each excerpt, and with each change of a large tenant.
+    serial: u64,
+}
+
+/// The state of a large tenant, in the numbers of [`Outdated::serial`].
+#[derive(Debug)]
+struct Large {
+    /// An earlier excerpt is older than what the engine has.
+    told: u64,
+    /// An earlier excerpt lacks the last change.
+    changed: u64,
+}
+
+impl Outdated {
+    pub(super) fn next_serial(&mut self) -> u64 {
+        self.serial += 1;
+        self.serial
+    }
+}
+
+/// A large tenant that was built from an excerpt.
+pub struct Ready {
+    serial: u64,
+    tenant: engine::Tenant,
+    facts: Facts,
+}
+
+/// What the roster keeps of an office that is in force.
+#[derive(Default)]
+struct Facts {
+    mistakes: Vec<Mistake>,
+    emergency_routes: Vec<Route>,
+    emergency_calls: Arc<[EmergencyCall]>,
+    duties: Duties,
 }
 
 /// What a process puts in force between two messages.
@@ -68,6 +109,10 @@ impl Catalog {
         if !self.file.role.has_engine() {
             self.outdated = Outdated::default();
         }
+        // A trunk goes only after the offices that have named it.
+        if !self.outdated.trunks.is_empty() {
+            self.outdated.offices.extend(std::mem::take(&mut self.outdated.large).into_keys());
+        }
         let Outdated { trunks, gone_trunks, offices, .. } = &self.outdated;
         if trunks.is_empty() && gone_trunks.is_empty() && offices.is_empty() {
             return None;
@@ -84,19 +129,59 @@ impl Catalog {
             return Some(update);
         }
         if std::mem::take(&mut self.outdated.has_file_changed) {
-            update.file = Some(self.file.clone());
+            update.file = Some(self.file().clone());
         }
         if self.outdated.offices.remove(OPERATOR) {
             // A running engine keeps its id, its start and its views.
             update.own = Some(Box::new(self.own(EngineId(0), 0, stir)));
         }
         for domain in take_some(&mut self.outdated.offices) {
+            self.outdated.large.remove(&domain);
             update.tenants.push(self.tenant(domain, stir));
         }
         if self.outdated.offices.is_empty() {
             update.gone_trunks = take_some(&mut self.outdated.gone_trunks);
         }
         Some(update)
+    }
+
+    /// Keeps the large tenants that are outdated now out of [`Self::next_update`].
+    pub fn set_large_aside(&mut self) {
+        for tenant in self.outdated.offices.clone() {
+            if tenant != OPERATOR && self.office(&tenant).bytes() > SMALL_BYTES_MAX {
+                self.outdated.offices.remove(&tenant);
+                let now = self.outdated.next_serial();
+                let first = Large { told: now, changed: now };
+                self.outdated.large.entry(tenant).or_insert(first).changed = now;
+            }
+        }
+    }
+
+    /// The large tenants that wait to be built.
+    pub fn large_outdated(&self) -> Vec<String> {
+        self.outdated.large.keys().cloned().collect()
+    }
+
+    /// Builds the tenant of an excerpt; `None` if this is the whole catalog.
+    pub fn build_excerpt(&self, stir: &StirShaken) -> Option<Ready> {
+        let excerpt = self.excerpt.as_ref()?;
+        let (office, facts) = self.built_with_facts(&excerpt.tenant);
+        let tenant = told(excerpt.tenant.clone(), office, stir);
+        Some(Ready { serial: excerpt.serial, tenant, facts })
+    }
+
+    /// The update that a tenant from an excerpt comes to; `None` if the engine has a newer one.
+    pub fn update_with(&mut self, Ready { serial, tenant, facts }: Ready) -> Option<Update> {
+        let large = self.outdated.large.get_mut(&tenant.domain)?;
+        if serial < large.told {
+            return None;
+        }
+        large.told = serial;
+        if serial > large.changed {
+            self.outdated.large.remove(&tenant.domain);
+        }
+        self.publish(&tenant.domain, facts);
+        Some(Update { tenants: vec![tenant], ..Update::default() })
     }
 
     fn entry(&self, name: &str) -> Option<Arc<Entry>> {
@@ -114,25 +199,41 @@ impl Catalog {
     }
 
     fn tenant(&self, domain: String, stir: &StirShaken) -> engine::Tenant {
-        let told = self.built_for_use(&domain).and_then(|office| cores::tenant(&office, stir));
-        told.unwrap_or(engine::Tenant { domain, office: None })
+        let office = self.built_for_use(&domain);
+        told(domain, office, stir)
     }
 
     /// Builds an office that is about to be put in force, and keeps its mistakes for the alarm.
     fn built_for_use(&self, tenant: &str) -> Option<Office<'_>> {
-        let mut built = self.built(tenant);
-        if let Some(office) = &built.office {
-            built.mistakes.extend(self.dangling_forwards(office));
-        }
-        self.file.roster.set_mistakes(tenant, built.mistakes);
-        let routes = built.office.as_ref().map(Office::emergency_routes);
-        self.file.roster.set_emergency_routes(tenant, routes.unwrap_or_default());
-        let calls = built.office.as_ref().map(|office| office.emergency_calls.clone());
-        self.file.roster.set_emergency_calls(tenant, calls.unwrap_or_default());
-        let duties = built.office.as_ref().map(crate::sections::switch::duties);
-        self.file.roster.set_duties(tenant, duties.unwrap_or_default());
-        built.office
+        let (office, facts) = self.built_with_facts(tenant);
+        self.publish(tenant, facts);
+        office
     }
+
+    fn built_with_facts(&self, tenant: &str) -> (Option<Office<'_>>, Facts) {
+        let built = self.built(tenant);
+        let mut facts = Facts { mistakes: built.mistakes, ..Facts::default() };
+        if let Some(office) = &built.office {
+            facts.mistakes.extend(self.dangling_forwards(office));
+            facts.emergency_routes = office.emergency_routes();
+            facts.emergency_calls = office.emergency_calls.clone();
+            facts.duties = switch::duties(office);
+        }
+        (built.office, facts)
+    }
+
+    fn publish(&self, tenant: &str, facts: Facts) {
+        let roster = &self.file.roster;
+        roster.set_mistakes(tenant, facts.mistakes);
+        roster.set_emergency_routes(tenant, facts.emergency_routes);
+        roster.set_emergency_calls(tenant, facts.emergency_calls);
+        roster.set_duties(tenant, facts.duties);
+    }
+}
+
+fn told(domain: String, office: Option<Office<'_>>, stir: &StirShaken) -> engine::Tenant {
+    let told = office.and_then(|office| cores::tenant(&office, stir));
+    told.unwrap_or(engine::Tenant { domain, office: None })
 }
 
 fn take_some(names: &mut BTreeSet<String>) -> Vec<String> {

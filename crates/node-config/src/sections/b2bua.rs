@@ -77,6 +77,18 @@ pub struct B2bua {
     pub early: bool,
 }
 
+impl B2bua {
+    /// Replaces the route of the calls that no other one matches.
+    pub(crate) fn set_default(&mut self, route: Route) {
+        self.next_hop = Some(route.next_hop);
+        self.table = route.table;
+        self.ask = route.ask;
+        self.host = route.host;
+        self.relay = route.relay;
+        self.profile = route.profile;
+    }
+}
+
 /// One of `b2bua.routes`.
 #[derive(Clone, Debug, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]

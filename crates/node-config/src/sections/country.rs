@@ -12,6 +12,8 @@ use telephone::{Number, NumberError, Plan};
 use super::b2bua::Route;
 use super::edition::{Change, Rule};
 use super::trunk::Trunk;
+pub(crate) use office::destination::tidy_target;
+
 use crate::Office;
 use crate::Resolved;
 use crate::check::Findings;
@@ -100,17 +102,6 @@ fn other_reading(country: &str) -> Option<String> {
             format!("some numbers would be read otherwise: {keys} as {after}, and not as {before}")
         })
     })
-}
-
-/// Tidies a text that is a name, a URI or a number. `555-0100` may be the name of a user, so a
-/// number keeps its separators if hyphens and dots are all that it has.
-pub(crate) fn tidy_target(text: &mut String) {
-    let trimmed = telephone::trim(text);
-    let is_plain = trimmed.bytes().all(|it| it.is_ascii_digit() || b"+*#-.".contains(&it));
-    *text = match Number::typed(trimmed, Plan::default()) {
-        Ok(number) if !is_plain => number.keys().into(),
-        Ok(_) | Err(_) => trimmed.into(),
-    };
 }
 
 /// Why a text that begins like a public number is none.

@@ -38,10 +38,20 @@ fn is_of_parking(resolver: &Resolver, number: &str) -> bool {
     lots.any(|lot| lot.numbers.iter().any(|own| own == number))
 }
 
+/// Whether only the objects can tell if a destination leads anywhere.
+pub(crate) fn awaits(office: &Office<'_>, resolver: &Resolver, to: Destination<'_>) -> bool {
+    match to {
+        Destination::Object(..) => office.awaits_objects && resolver.resolve(to, "").is_none(),
+        Destination::Trunk { name, .. } => office.awaits_trunk(name),
+        _ => false,
+    }
+}
+
 /// The remedy for a text that leads nowhere in this office.
 pub fn lack(office: &Office<'_>, resolver: &Resolver, text: &str) -> Option<String> {
     let Some(destination) = Destination::parse(text) else { return Some(FORMS.into()) };
     match destination {
+        _ if awaits(office, resolver, destination) => None,
         Destination::Mailbox(_) if office.file.voicemail.is_none() => {
             Some("add [voicemail]".into())
         }

@@ -156,12 +156,16 @@ pub(crate) fn check_groups(config: &Resolved, findings: &mut Findings<'_>) {
 pub(crate) fn check_routes(office: &Office<'_>, findings: &mut Findings<'_>) {
     let Some(b2bua) = &office.b2bua else {
         // The calls of an IMS core go back to it.
-        if office.file.installed.taking_calls().is_empty()
+        if !office.awaits_objects
+            && office.file.installed.taking_calls().is_empty()
             && !office.file.peer.iter().any(|it| it.ims)
         {
             let what = match office.file.users {
                 Some(_) if !office.emergency_fallback().is_empty() => {
-                    "no [b2bua] section: only emergency calls get out, by the shared trunks"
+                    "it has no route: only emergency calls get out, by the shared trunks"
+                }
+                Some(_) if office.tenant.is_some() => {
+                    "it has no route: calls to outside and emergency numbers are refused"
                 }
                 Some(_) => "no [b2bua] section: calls to outside and emergency numbers are refused",
                 None => "no [b2bua] section: calls that begin are refused",
@@ -257,13 +261,14 @@ pub(super) fn warn_if_unused(
     name: &str,
     findings: &mut Findings<'_>,
 ) {
-    if !config.routes_to(name) {
+    // A route that is an object may name it.
+    if !config.routes_to(name) && config.why_no_objects().is_some() {
         let what = "no `next_hop` has this name: no call goes there";
         findings.warning(&[section, &index.to_string(), "name"], what);
     }
 }
 
-pub(super) fn is_hop(text: &str) -> bool {
+pub(crate) fn is_hop(text: &str) -> bool {
     split_host_port(text).is_some() || Query::read(text).is_some()
 }
 
@@ -301,7 +306,7 @@ fn check_hop(office: &Office<'_>, path: &[&str], hop: &NextHop, findings: &mut F
         NextHop::One(hop) if office.trunk(hop).is_some_and(|it| it.misreads_numbers_of(office)) => {
             trunk_lists::tell_misreading(path, hop, findings);
         }
-        NextHop::One(hop) if office.trunk(hop).is_some() => {}
+        NextHop::One(hop) if office.trunk(hop).is_some() || office.awaits_trunk(hop) => {}
         NextHop::One(hop)
             if office.tenant.is_some() || office.file.trunk.iter().any(|it| it.name == *hop) =>
         {

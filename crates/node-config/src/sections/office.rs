@@ -59,6 +59,10 @@ pub struct Office<'a> {
     pub(crate) life: Life,
     /// The office has used up its share of the storage.
     pub(crate) is_full: bool,
+    /// The office has only the file's entries so far, so a name that it lacks may be an object's.
+    pub(crate) awaits_objects: bool,
+    /// The numbers that the tenant has chosen as destinations, and may not dial any more.
+    pub(crate) withdrawn: Vec<String>,
 }
 
 impl Resolved {
@@ -87,6 +91,8 @@ impl Resolved {
             emergency_calls: Arc::default(),
             life: Life::default(),
             is_full: false,
+            awaits_objects: self.why_no_objects().is_none(),
+            withdrawn: Vec::new(),
         }
     }
 
@@ -120,6 +126,8 @@ impl Resolved {
             emergency_calls: Arc::default(),
             life: Life::default(),
             is_full: false,
+            awaits_objects: self.why_no_objects().is_none(),
+            withdrawn: Vec::new(),
         }
     }
 
@@ -154,6 +162,11 @@ impl Office<'_> {
         let trunk = self.file.trunk.iter().find(|trunk| trunk.name == name).or_else(stored)?;
         // A PBX that registers is reached by its numbers alone.
         (trunk.serves().has(self.tenant_domain()) && trunk.registers_as.is_none()).then_some(trunk)
+    }
+
+    /// Whether only the objects can tell if this is a trunk of the office.
+    pub(crate) fn awaits_trunk(&self, name: &str) -> bool {
+        self.awaits_objects && self.file.lacks_name(name)
     }
 
     /// Reads the numbers of the office, checks all that it has for itself, and makes its menus.

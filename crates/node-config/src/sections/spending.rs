@@ -30,6 +30,14 @@ pub(crate) fn dial_of_applications(config: &Resolved) -> BTreeMap<String, Vec<St
     all
 }
 
+/// Keeps the menus, groups, queues and numbers of an office from its withdrawn destinations.
+pub(crate) fn bar_withdrawn(office: &crate::Office<'_>, lists: &mut BTreeMap<String, Vec<String>>) {
+    for number in &office.withdrawn {
+        let dial = lists.entry(interface::identity::OFFICE.into()).or_insert(vec!["*".into()]);
+        dial.push(format!("!{number}"));
+    }
+}
+
 /// A servlet takes the place of the routes, so it is not among these.
 fn dialling(config: &Resolved) -> impl Iterator<Item = &Entry> {
     config.installed.0.iter().filter(|entry| entry.kind.deployed().is_some())

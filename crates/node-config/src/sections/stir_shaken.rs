@@ -145,6 +145,9 @@ fn check_peers<'a>(
     let peers = config.peer.iter().filter(|peer| !peer.login).map(|peer| &peer.name);
     let known: Vec<&String> = peers.chain(config.trunk.iter().map(|trunk| &trunk.name)).collect();
     for name in names.into_iter().filter(|name| !known.contains(name)) {
+        if config.why_no_objects().is_none() && config.lacks_name(name) {
+            continue;
+        }
         let remedy = "write the `name` of a [[trunk]], or of a [[peer]] without `login`";
         findings.mistake(path, format!("there is no peer or trunk {name:?}"), remedy);
     }

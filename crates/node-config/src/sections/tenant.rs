@@ -20,6 +20,8 @@ use crate::Resolved;
 pub struct Tenant {
     /// The domain of its users, and its name everywhere.
     pub domain: String,
+    /// What lists and the console call the customer.
+    pub display_name: Option<String>,
     /// Its public numbers, or their prefixes. Its users can have only these, and nobody else can.
     #[serde(default)]
     pub numbers: Vec<String>,

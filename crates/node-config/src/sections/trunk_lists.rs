@@ -136,9 +136,8 @@ pub(super) fn check(office: &Office<'_>, b2bua: &B2bua, findings: &mut Findings<
             let what = "each trunk of this route is addressed by its own `domain`".into();
             findings.mistake(&path("host"), what, "remove `host`");
         }
-        let is_of_trunks = |hop: &NextHop| {
-            hop.lists_trunks() || hop.texts().iter().all(|name| office.trunk(name).is_some())
-        };
+        let is_trunk = |name: &String| office.trunk(name).is_some() || office.awaits_trunk(name);
+        let is_of_trunks = |hop: &NextHop| hop.lists_trunks() || hop.texts().iter().all(is_trunk);
         if !route.next_hop.is_some_and(is_of_trunks) {
             let key = if route.table.is_some() { "table" } else { "ask" };
             let what = format!("`{key}` needs trunks for the calls that it does not decide");
@@ -166,6 +165,7 @@ fn check_table(office: &Office<'_>, path: &[&str], name: &str, findings: &mut Fi
                 tell_misreading(path, name, findings)
             }
             Some(_) => {}
+            None if office.awaits_trunk(name) => {}
             None => unknown.push(name.as_str()),
         }
     }
@@ -193,6 +193,7 @@ pub(super) fn check_list(
                 tell_misreading(path, name, findings)
             }
             Some(_) => {}
+            None if office.awaits_trunk(name) => {}
             None => findings.mistake(
                 path,
                 format!("`{name}` is no trunk that these routes may use"),

@@ -47,11 +47,12 @@ impl Filed {
     }
 
     fn of(mut values: toml::Table, digest_of_file: impl Fn(&str) -> Option<String>) -> Self {
-        let mut entries = users_of(&json!(values.remove("user")), &json!(values.get("registrar")));
+        let mut entries = office::file::users(&values);
+        values.remove("user");
         let mut own = Entry::default();
         for (name, value) in values {
             let section = toml::Table::from_iter([(name.clone(), value.clone())]);
-            let of_section = node_config::offices::entries_of(section);
+            let of_section = office::file::listed_entries(section);
             if SHOWN_SECTIONS.contains(&name.as_str()) {
                 own.fields.insert(name, json!(value));
             } else if of_section.is_empty() {
@@ -117,20 +118,6 @@ impl Filed {
         }
         Ok(())
     }
-}
-
-fn users_of(list: &Value, registrar: &Value) -> BTreeMap<Address, Fields> {
-    let mut users = BTreeMap::new();
-    for user in list.as_array().into_iter().flatten() {
-        let domain = user["domain"].as_str().or(registrar["domains"][0].as_str());
-        let domain = domain.unwrap_or_default().to_ascii_lowercase();
-        let name = user["name"].as_str().unwrap_or_default();
-        let mut fields = user.as_object().cloned().unwrap_or_default();
-        fields.remove("name");
-        fields.remove("domain");
-        users.insert(Address::new(&domain, Kind::User, name), fields);
-    }
-    users
 }
 
 fn change(author: &Author, address: &Address, old: Option<&Entry>, new: Option<&Entry>) -> Change {

@@ -60,6 +60,22 @@ impl Backup {
         self.0.iter().map(office).collect()
     }
 
+    /// The offices `present` as they would be after [`Self::restore`].
+    pub fn over(&self, present: Vec<Office>) -> Vec<Office> {
+        let mut all: BTreeMap<_, _> =
+            present.into_iter().map(|it| (it.tenant.clone(), it)).collect();
+        for saved in self.offices() {
+            match all.get_mut(&saved.tenant) {
+                Some(office) if office.life.number > saved.life.number => {}
+                Some(office) if office.life.number == saved.life.number => {
+                    office.objects.extend(saved.objects);
+                }
+                Some(_) | None => drop(all.insert(saved.tenant.clone(), saved)),
+            }
+        }
+        all.into_values().collect()
+    }
+
     /// Writes its objects and these rows of users, in one transaction. It leaves out the tenants
     /// that were erased since, or whose domain has passed to another customer, and returns them.
     pub fn restore(

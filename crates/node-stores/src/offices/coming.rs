@@ -26,6 +26,7 @@ pub(super) fn catalog(
     let Ok((file, _)) = node_config::examine_running(source) else { return Ok(None) };
     let edited = order.edits.iter().map(|edit| edit.address.tenant.as_str());
     let tenants: BTreeSet<_> = edited.chain([OPERATOR]).collect();
-    let offices = tenants.into_iter().filter_map(|tenant| present.stored().get(tenant).cloned());
+    let offices = tenants.into_iter().filter_map(|tenant| present.stored().get(tenant));
+    let offices = offices.map(|office| office::Office::clone(office));
     Ok(Some(Catalog::new(&file, offices.collect())))
 }

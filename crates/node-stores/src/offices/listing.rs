@@ -2,26 +2,30 @@
 
 use std::collections::BTreeMap;
 
-use admin_api::{ObjectChange, ObjectChanges, ObjectSource, ObjectsPage, OfficeObject};
+use admin_api::{
+    ObjectChange, ObjectChanges, ObjectSource, ObjectsPage, OfficeObject, RouteInForce,
+};
 use office::history::{self, Change};
-use office::{Address, Fields, Kind, OPERATOR, Object};
+use office::{Address, Entry, Kind, OPERATOR, Object, Source};
 
 use super::Offices;
 
-/// A stored object as it is shown.
-pub fn shown(address: &Address, object: &Object) -> OfficeObject {
-    let etag = Some(object.version.clone()).filter(|version| !version.is_empty());
-    OfficeObject { etag, source: ObjectSource::Directory, ..of_file(address, &object.fields) }
-}
-
-fn of_file(address: &Address, fields: &Fields) -> OfficeObject {
+/// An entry as it is shown.
+pub fn shown(address: &Address, Entry { source, fields, version }: Entry<'_>) -> OfficeObject {
     let secrets = address.kind.secrets().iter().filter(|field| fields.contains_key(**field));
+    let mut secrets: Vec<_> = secrets.map(|field| (*field).to_owned()).collect();
+    if fields.contains_key("password_file") && secrets.is_empty() {
+        secrets.push("password".into());
+    }
     OfficeObject {
         path: address.to_string(),
-        etag: None,
-        source: ObjectSource::File,
+        etag: version.filter(|version| !version.is_empty()).map(Into::into),
+        source: match source {
+            Source::Directory => ObjectSource::Directory,
+            Source::File => ObjectSource::File,
+        },
         fields: address.kind.shown(fields),
-        secrets: secrets.map(|field| (*field).to_owned()).collect(),
+        secrets,
     }
 }
 
@@ -55,18 +59,44 @@ impl Offices {
     /// One object, or the entry of the file with its address.
     pub fn get(&self, address: &Address) -> Result<Option<OfficeObject>, String> {
         match &self.store {
-            Some(store) if address.kind == Kind::User => {
-                Ok(store.read(|log| Object::read(log, address))?.map(|it| shown(address, &it)))
-            }
+            Some(store) if address.kind == Kind::User => Ok(store
+                .read(|log| Object::read(log, address))?
+                .map(|it| shown(address, it.entry()))),
             Some(_) | None => Ok(self.in_catalog(address)),
         }
     }
 
     fn in_catalog(&self, address: &Address) -> Option<OfficeObject> {
-        match self.catalog.office(&address.tenant).get(address.kind, &address.name) {
-            Some(object) => Some(shown(address, object)),
-            None => Some(of_file(address, self.catalog.entries_of_file().get(address)?)),
+        if address.kind == Kind::Tenant && address.tenant == OPERATOR {
+            return None;
         }
+        let model = self.catalog.model(&address.tenant);
+        Some(shown(address, model.get(address.kind, &address.name)?))
+    }
+
+    /// The trunks of all offices.
+    pub fn trunks(&self) -> Vec<OfficeObject> {
+        let mut all = Vec::new();
+        for tenant in [OPERATOR.to_owned()].into_iter().chain(self.catalog.tenants()) {
+            let model = self.catalog.model(&tenant);
+            for (name, entry) in model.of_kind(Kind::Trunk) {
+                all.push(shown(&model.address(Kind::Trunk, name), entry));
+            }
+        }
+        all
+    }
+
+    /// The routes of an office in their order.
+    pub fn routes(&self, tenant: &str) -> Vec<RouteInForce> {
+        let address = |name: &str| Address::new(tenant, Kind::Route, name);
+        let mut all = Vec::new();
+        for (route, hidden_by) in self.catalog.routes(tenant) {
+            all.push(RouteInForce {
+                route: shown(&address(&route.name), route.entry()),
+                hidden_by: hidden_by.map(|name| address(&name).to_string()),
+            });
+        }
+        all
     }
 
     /// The tenants whose domains follow `cursor`.
@@ -82,18 +112,17 @@ impl Offices {
     /// The objects of the same tenant and kind as `after`, whose names follow its name.
     pub fn list(&self, after: &Address, limit: usize) -> Result<ObjectsPage, String> {
         let Address { tenant, kind, name: cursor } = after;
-        let entries = self.catalog.entries_of_file().range(after..);
-        let entries = entries.take_while(|(it, _)| it.tenant == *tenant && it.kind == *kind);
-        let mut all: BTreeMap<_, _> =
-            entries.map(|(it, fields)| (it.name.clone(), of_file(it, fields))).collect();
         let users = match &self.store {
             Some(store) if *kind == Kind::User => store.read(|log| Object::users(log, tenant))?,
             Some(_) | None => BTreeMap::new(),
         };
-        for (name, object) in self.catalog.office(tenant).of_kind(*kind).chain(&users) {
-            all.insert(name.clone(), shown(&Address::new(tenant, *kind, name), object));
-        }
-        let (objects, next) = page(all.into_iter().filter(|(name, _)| name > cursor), limit);
+        let model = self.catalog.model(tenant);
+        let mut all = model.of_kind(*kind);
+        all.extend(users.iter().map(|(name, user)| (name.as_str(), user.entry())));
+        all.retain(|name, _| *name > cursor.as_str());
+        let all = all.into_iter();
+        let all = all.map(|(name, it)| (name.to_owned(), shown(&model.address(*kind, name), it)));
+        let (objects, next) = page(all, limit);
         Ok(ObjectsPage { objects, next })
     }
 
@@ -125,7 +154,8 @@ impl Offices {
     }
 }
 
-fn told(change: Change) -> ObjectChange {
+/// A change as it is shown.
+pub fn told(change: Change) -> ObjectChange {
     let is_outside = change.is_outside();
     ObjectChange {
         path: change.object.to_string(),

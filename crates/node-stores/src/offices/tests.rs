@@ -1,12 +1,15 @@
 //! Changes of objects against real directories and the real checks.
 
 mod emergency;
+mod excerpts;
+mod rights;
+mod sources;
 
 use node_base::clock::wall_time;
 use node_config::fixtures::node_text;
 use node_config::sections::users::domains::Domains;
 use office::history::Author;
-use office::{Base, Edit, Verb};
+use office::{Address, Base, Cause, Edit, Fields, Kind, Order, Verb};
 use serde_json::{Value, json};
 use test_support::scratch::Scratch;
 
@@ -160,7 +163,12 @@ fn a_refusal_names_the_object_and_its_field_and_stores_nothing() {
     }
     host.make(json!({ "a.test/queues/700": null, "a.test/users/11": { "forward": null } }));
     let without_carrier = config(&host.folder, &FILE.replace("'carrier'", "'other'"));
-    assert_eq!(host.offices.catalog.harm_of(&without_carrier)[0].object.name, "munich");
+    assert_eq!(
+        host.offices.catalog.harm_of(&host.offices.catalog.with_file(&without_carrier))[0]
+            .object
+            .name,
+        "munich"
+    );
 }
 
 #[test]
@@ -388,7 +396,7 @@ fn a_null_takes_a_password_away_and_an_entry_behind_an_object_is_warned_of() {
     let mut host = Host::with_customer("objects-surprises");
     let changed = host.ask(None, &json!({ "a.test/users/11": { "password": null } })).unwrap();
     let step = &changed.steps[0];
-    assert!(shown(&step.address, step.after.as_ref().unwrap()).secrets.is_empty());
+    assert!(shown(&step.address, step.after.as_ref().unwrap().entry()).secrets.is_empty());
 
     let text = "tenant = [{ domain = 'a.test' }, { domain = 'b.test' }]".into();
     let next = crate::directory::Settings { text, ..Default::default() };
@@ -402,7 +410,7 @@ fn one_new_hash_ends_the_old_password() {
     let mut secrets_after = |fields: Value| {
         let changed = host.ask(None, &json!({ "a.test/users/11": fields })).unwrap();
         let step = &changed.steps[0];
-        shown(&step.address, step.after.as_ref().unwrap()).secrets
+        shown(&step.address, step.after.as_ref().unwrap().entry()).secrets
     };
     let md5 = "1".repeat(32);
     let sha256 = "2".repeat(64);
@@ -425,8 +433,10 @@ fn no_new_tenant_gets_the_users_of_one_that_has_left_the_file() {
     let next = crate::directory::Settings { text, ..Default::default() };
     assert!(host.store().objection(&Default::default(), &next).unwrap().is_some());
     let with_newcomer = config(&host.folder, &FILE.replace("+4940", "+4941"));
-    assert!(host.offices.objection_to(&with_newcomer).unwrap().remedy.contains("purge filed.test"));
-    assert_eq!(host.offices.objection_to(&config(&host.folder, FILE)), None);
+    assert!(
+        host.offices.judge_file(&with_newcomer).unwrap_err().remedy.contains("purge filed.test")
+    );
+    host.offices.judge_file(&config(&host.folder, FILE)).unwrap();
 
     host.make(json!({ "filed.test/users/11": null }));
     host.make(newcomer);

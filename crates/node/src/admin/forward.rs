@@ -75,7 +75,7 @@ impl Forwarder {
             Some("calls") if method == Method::DELETE => (Role::has_engine, false),
             Some("recordings" | "mail") => (Role::has_engine, false),
             Some("calls" | "registrations") => (Role::has_tier, false),
-            Some("dial-plan" | "tenants" | "batch") => (Role::has_engine, false),
+            Some("dial-plan" | "tenants" | "batch" | "adopt") => (Role::has_engine, false),
             Some("users" | "trunks" | "end" | "applications" | "resources" | "voicemail") => {
                 (Role::has_engine, false)
             }
@@ -127,7 +127,8 @@ async fn pass(
     };
     let (mut refused, mut silent) = (None, Vec::new());
     // Another host may not know yet why this one refuses a change of objects.
-    let is_final = ["/v1/tenants", "/v1/batch"].iter().any(|it| head.uri.path().starts_with(it));
+    let is_final =
+        ["/v1/tenants", "/v1/batch", "/v1/adopt"].iter().any(|it| head.uri.path().starts_with(it));
     for remote in candidates {
         let Ok(Ok(stream)) = timeout(CONNECT_WITHIN, connect_admin(remote.at())).await else {
             silent.push(remote.at());

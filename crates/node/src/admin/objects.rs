@@ -2,7 +2,9 @@
 
 mod changing;
 mod files;
+mod in_place;
 mod prompts;
+mod reply;
 pub(crate) mod services;
 mod sweeping;
 mod switches;
@@ -26,6 +28,7 @@ use serde::Deserialize;
 use super::scope::{self, Scope};
 use super::{Owner, PAGE, PAGE_MAX, Refusal};
 use crate::offices::Keeper;
+use crate::reload::FileWriter;
 
 /// A batch with its history has to fit into what another host takes as a whole.
 const BATCH_BYTES_MAX: usize = 512 << 10;
@@ -35,6 +38,7 @@ const MISTAKES_MAX: usize = 20;
 #[derive(Clone)]
 struct Objects {
     keeper: Keeper,
+    file: FileWriter,
     /// The configuration knows the tokens of the tenants.
     config: Arc<Config>,
     storage: Option<Storage>,
@@ -42,7 +46,12 @@ struct Objects {
 }
 
 /// Starts to sweep the storage, and gives the routes. Only an engine has either.
-pub(crate) fn start<S>(config: &Config, keeper: Keeper, owner: &Owner) -> Result<Router<S>, String>
+pub(crate) fn start<S>(
+    config: &Config,
+    keeper: Keeper,
+    file: FileWriter,
+    owner: &Owner,
+) -> Result<Router<S>, String>
 where
     S: Clone + Send + Sync + 'static,
 {
@@ -73,14 +82,31 @@ where
             "/v1/tenants/{tenant}/{kind}/{name}/sound",
             sound.layer(DefaultBodyLimit::max(super::uploads::BYTES_MAX)),
         )
+        .route("/v1/adopt", post(in_place::adopt))
         .route("/v1/batch", post(changing::batch).layer(DefaultBodyLimit::max(BATCH_BYTES_MAX)));
     let has_other_hosts = config.member.is_some();
     Ok(routes.with_state(Objects {
         keeper,
+        file,
         config: Arc::new(config.clone()),
         storage,
         has_other_hosts,
     }))
+}
+
+impl Objects {
+    /// Runs a job that concerns one office.
+    async fn within<T: Send + 'static>(
+        &self,
+        tenant: &str,
+        scope: &Scope,
+        job: impl FnOnce(&mut Offices) -> T + Send + 'static,
+    ) -> Result<T, Refusal> {
+        match scope.tenant() {
+            Some(own) => self.keeper.within_share(own, job).await,
+            None => self.keeper.within(tenant, job).await,
+        }
+    }
 }
 
 /// A refusal that can name fields.
@@ -128,6 +154,12 @@ impl From<ChangeError> for Refused {
     }
 }
 
+impl From<office::Refusal> for Refused {
+    fn from(refusal: office::Refusal) -> Self {
+        ChangeError::Refused(refusal).into()
+    }
+}
+
 impl IntoResponse for Refused {
     fn into_response(self) -> Response {
         let Self(Refusal { status, error }, mistakes) = self;
@@ -167,7 +199,7 @@ fn address(path: &str, scope: &Scope) -> Result<Address, Refusal> {
             Err(scope::refusal(&format!("is good for {own} alone")))
         }
         Some(_) if !address.kind.is_shown_to_tenant() => {
-            Err(scope::refusal("opens neither routes nor trunks"))
+            Err(scope::refusal("opens neither routes nor trunks nor tokens"))
         }
         Some(_) | None => Ok(address),
     }
@@ -224,7 +256,7 @@ async fn list(
     let Query(page) = page?;
     let any = address(&format!("{tenant}/{kind}/any"), &scope)?;
     let after = Address { name: page.cursor.clone().unwrap_or_default(), ..any };
-    let listed = objects.keeper.with(move |offices| {
+    let listed = objects.within(&tenant, &scope, move |offices| {
         offices.list(&within_office(offices, after)?, page.limit()).map_err(unreadable)
     });
     Ok(Json(listed.await??))
@@ -236,7 +268,7 @@ async fn one(
     Path(parts): Path<Vec<String>>,
 ) -> Result<Response, Refused> {
     let address = address(&parts.join("/"), &scope)?;
-    let found = objects.keeper.with(move |offices| {
+    let found = objects.within(&parts[0], &scope, move |offices| {
         let address = within_office(offices, address)?;
         let found = offices.get(&address).map_err(unreadable)?;
         let error = match address.kind {
@@ -245,7 +277,8 @@ async fn one(
         };
         found.ok_or(Refusal { status: 404, error })
     });
-    let object = found.await??;
+    let mut object = found.await??;
+    reply::hide_routes(&scope, Some(&mut object.fields));
     Ok(with_etag(object.etag.clone(), object))
 }
 
@@ -258,10 +291,11 @@ async fn changes(
     let Query(page) = page?;
     let address = address(&tenant, &scope)?;
     let only = page.path.as_ref().map(|path| self::address(path, &scope)).transpose()?;
-    let listed = objects.keeper.with(move |offices| {
+    let is_operator = scope.tenant().is_none();
+    let listed = objects.within(&tenant, &scope, move |offices| {
         let only = only.map(|object| offices.canonical(object));
         let is_wanted = |change: &Change| {
-            let may_see = scope.tenant().is_none() || change.object.kind.is_shown_to_tenant();
+            let may_see = is_operator || change.object.kind.is_shown_to_tenant();
             let is_meant = only.as_ref().is_none_or(|object| *object == change.object);
             may_see && is_meant && (change.is_overruled || !page.overruled)
         };
@@ -274,5 +308,9 @@ async fn changes(
             .changes(&tenant, is_wanted, page.cursor.as_deref(), page.limit())
             .map_err(unreadable)
     });
-    Ok(Json(listed.await??))
+    let mut history = listed.await??;
+    for change in &mut history.changes {
+        reply::hide_routes(&scope, change.before.iter_mut().chain(&mut change.after));
+    }
+    Ok(Json(history))
 }

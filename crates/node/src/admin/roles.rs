@@ -4,24 +4,7 @@
 //! decides otherwise.
 
 use axum::http::Method;
-
-/// What a token may do. Each role may do what those before it may.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Access {
-    Look,
-    Operate,
-    Administer,
-}
-
-impl Access {
-    pub(super) fn as_str(self) -> &'static str {
-        match self {
-            Self::Look => "look",
-            Self::Operate => "operate",
-            Self::Administer => "administer",
-        }
-    }
-}
+pub(crate) use office::token::Role as Access;
 
 /// The first segments after `/v1/` below which everything may be read. Voicemail is not among
 /// them, because it is what people have said; nor is the configuration, which may hold secrets.

@@ -9,8 +9,15 @@ use serde_json::Value;
 use super::Refusal;
 
 /// The routes whose orders have a query, and check it themselves or pass it on.
-const WITH_QUERY: [&str; 6] =
-    ["/v1/batch", "/v1/tenants/", "/v1/dial-plan", "/v1/resources/", "/v1/sites/", "/v1/trunks/"];
+const WITH_QUERY: [&str; 7] = [
+    "/v1/adopt",
+    "/v1/batch",
+    "/v1/tenants/",
+    "/v1/dial-plan",
+    "/v1/resources/",
+    "/v1/sites/",
+    "/v1/trunks/",
+];
 
 /// A body of JSON, or why it is none.
 pub(crate) type Given = Result<Json<Value>, JsonRejection>;

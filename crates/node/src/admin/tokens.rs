@@ -63,6 +63,14 @@ impl Tokens {
         self.of_hosts.iter().find(|(_, all)| all.borrow().contains(&digest)).map(|(role, _)| *role)
     }
 
+    /// The role of a named token of the operator.
+    fn role_by_name(&self, headers: &HeaderMap) -> Option<Access> {
+        match Scope::of_token(self.config.as_ref()?, headers)? {
+            (role, Scope::Named(_)) => Some(role),
+            (_, Scope::All | Scope::Tenant { .. }) => None,
+        }
+    }
+
     /// Admits a request whose token has the role `needed` or a higher one, or is that of
     /// `application`, and says its role. Where no such token exists, it admits all.
     pub(super) fn admit(
@@ -81,25 +89,29 @@ impl Tokens {
             .chain(self.by_role.iter().map(|(role, token)| (*role, token)))
             .chain(own.iter().map(|token| (needed, token)));
         let role = valid.filter(|(_, token)| is_same(token, given)).map(|(role, _)| role).max();
-        match role.or_else(|| self.role_by_a_host(given)) {
-            Some(role) if role >= needed => Ok(role),
-            Some(role) => {
-                REFUSED_ROLE.fetch_add(1, Ordering::Relaxed);
-                let (needed, role) = (needed.as_str(), role.as_str());
-                let error = format!("this needs the role `{needed}`, and the token has `{role}`");
-                Err(Refusal { status: 403, error })
-            }
+        match role.or_else(|| self.role_by_a_host(given)).or_else(|| self.role_by_name(headers)) {
+            Some(role) => suffices(role, needed),
             None => {
                 REFUSED_TOKEN.fetch_add(1, Ordering::Relaxed);
                 let error = if given.is_empty() {
                     "give the token as `Authorization: Bearer`"
                 } else {
-                    "this token is not valid here: it may have been replaced, or its tenant erased"
+                    "this token is not valid here: it may have been revoked, or its tenant erased"
                 };
                 Err(Refusal { status: 401, error: error.into() })
             }
         }
     }
+}
+
+fn suffices(role: Access, needed: Access) -> Result<Access, Refusal> {
+    if role >= needed {
+        return Ok(role);
+    }
+    REFUSED_ROLE.fetch_add(1, Ordering::Relaxed);
+    let error =
+        format!("this needs the role `{}`, and the token has `{}`", needed.as_str(), role.as_str());
+    Err(Refusal { status: 403, error })
 }
 
 /// Keeps reading the files on a thread, because tokens are checked in the loop that carries SIP.
@@ -129,11 +141,13 @@ pub(super) async fn want_operator(
 pub(super) fn check(tokens: &Tokens, request: &Request) -> Result<(Access, Scope), Refusal> {
     let needed = roles::needed(request.method(), request.uri().path());
     let (role, scope) =
-        match tokens.config.as_ref().and_then(|it| Scope::of_tenant(it, request.headers())) {
-            Some(tenant) => {
+        match tokens.config.as_ref().and_then(|it| Scope::of_token(it, request.headers())) {
+            Some((role, named @ Scope::Named(_))) => (suffices(role, needed)?, named),
+            Some((role, tenant)) => {
                 tenant.admit_tenant(request.uri().path()).inspect_err(|_| {
                     REFUSED_ROLE.fetch_add(1, Ordering::Relaxed);
                 })?;
+                suffices(role, needed)?;
                 (needed, tenant)
             }
             None => (tokens.admit(request.headers(), needed, None)?, Scope::All),

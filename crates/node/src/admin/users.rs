@@ -18,7 +18,7 @@ use node_stores::users::{Manager, Password, objection};
 use office::destination::Destination;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
-use tokio::sync::{Mutex, OwnedMutexGuard};
+use tokio::sync::{Mutex, OwnedRwLockWriteGuard};
 use tokio::time::timeout;
 
 use super::scope::{self, Scope};
@@ -53,9 +53,9 @@ impl Users {
     }
 
     /// Holds changes of objects up, so that none takes a number between its check and its write.
-    async fn take_turn(&self) -> Result<Option<OwnedMutexGuard<()>>, Refusal> {
+    async fn take_turn(&self) -> Result<Option<OwnedRwLockWriteGuard<()>>, Refusal> {
         let Some(keeper) = &self.keeper else { return Ok(None) };
-        let Ok(turn) = timeout(ANSWER_WITHIN, keeper.take_turn()).await else {
+        let Ok(turn) = timeout(ANSWER_WITHIN, keeper.turns.of_file()).await else {
             let error = "other changes are being made, and this one was not; ask again";
             return Err(Refusal { status: 503, error: error.into() });
         };

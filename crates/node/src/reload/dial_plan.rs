@@ -1,28 +1,26 @@
-//! `/v1/dial-plan`: shows and replaces the routes of the operator or of one tenant. A change takes
-//! the same way as that of a trunk: it is checked with the whole file, written, and read again.
-
-use std::collections::BTreeSet;
+//! `/v1/dial-plan`: shows all routes of an office, and replaces those that the file has. So a
+//! script that reads a plan and writes it back neither copies nor removes an object.
 
 use admin_api::{DialPlan, DialPlanReply, KeyChange, TrunkChange};
 use axum::Router;
 use axum::extract::rejection::QueryRejection;
-use axum::extract::{Json, Query, State};
+use axum::extract::{Extension, Json, Query, State};
 use axum::http::{HeaderMap, header};
 use axum::response::IntoResponse;
 use axum::routing::get;
+use office::dial_plan::TABLE;
+use office::file::{Edit, Entries};
+use office::{Address, Fields, Kind, OPERATOR};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::trunks::file::TrunkFile;
-use super::values::{self, shown};
-use super::{Changer, Shared, trunks, with};
-use crate::admin::scope::operator_as_author;
+use super::file::shown;
+use super::{Changer, FileWriter, with};
+use crate::admin::scope::Scope;
 use crate::admin::{Given, Refusal, given};
 
-const ELSEWHERE: &str = "this process or site has routes of its own: change them in the file";
-
-pub(super) fn routes<S>(changer: &Shared) -> Router<S> {
-    Router::new().route("/v1/dial-plan", get(show).put(replace)).with_state(changer.clone())
+pub(super) fn routes<S>(writer: &FileWriter) -> Router<S> {
+    Router::new().route("/v1/dial-plan", get(show).put(replace)).with_state(writer.clone())
 }
 
 #[derive(Deserialize)]
@@ -35,69 +33,37 @@ struct Whose {
 
 type Asked = Result<Query<Whose>, QueryRejection>;
 
-fn tenants(file: &Value) -> Vec<String> {
-    let all = file["tenant"].as_array().into_iter().flatten();
-    all.map(|it| it["domain"].as_str().unwrap_or_default().to_ascii_lowercase()).collect()
-}
-
 impl Whose {
-    /// An object counts in place of the file's entry, so a plan in the file would do nothing.
-    fn must_be_no_object(&self, changer: &Changer) -> Result<(), Refusal> {
-        let domain = self.tenant.as_deref().unwrap_or_default().to_ascii_lowercase();
-        if changer.running.roster.tenant(&domain).is_none() {
-            return Ok(());
-        }
-        Err(Refusal::conflict(format!(
-            "{domain} is an object: its routes are in its field `b2bua`, and under \
-             /v1/tenants/{domain}/routes"
-        )))
-    }
-
-    /// The index of the tenant in a file, and its plan.
-    fn find(&self, file: &Value) -> Result<(Option<usize>, DialPlan), Refusal> {
-        let index = self.tenant.as_ref().map(|domain| {
-            let found = tenants(file).iter().position(|it| it.eq_ignore_ascii_case(domain));
-            found.ok_or(Refusal { status: 404, error: format!("there is no tenant {domain:?}") })
-        });
-        let index = index.transpose()?;
-        let section = &index.map_or(file, |index| &file["tenant"][index])["b2bua"];
-        let routes = section["routes"].as_array().cloned().unwrap_or_default();
-        Ok((index, DialPlan { routes, next_hop: section["next_hop"].clone() }))
-    }
-
-    /// The plan of a process, and why it cannot be changed at the top of the file.
-    fn in_force(&self, file: &TrunkFile) -> Result<DialPlanReply, Refusal> {
-        let own = json!(file.source.values());
-        let (_, plan) = self.find(&own)?;
-        let top = self.find(&toml::from_str(file.source.whole()).unwrap_or_default());
-        let read_only = (!top.is_ok_and(|(_, top)| top == plan)).then(|| ELSEWHERE.into());
-        Ok(DialPlanReply { plan, tenants: tenants(&own), read_only })
-    }
-
-    /// The file with the new plan.
-    fn edited(&self, text: &str, new: &DialPlan) -> Result<String, Refusal> {
-        values::changed(text, |file| {
-            let (index, _) = self.find(&json!(file)).ok()?;
-            let office = match index {
-                Some(index) => file.get_mut("tenant")?.get_mut(index)?.as_table_mut()?,
-                None => file,
-            };
-            let section =
-                office.entry("b2bua").or_insert(toml::Table::new().into()).as_table_mut()?;
-            let routes = if new.routes.is_empty() { Value::Null } else { json!(new.routes) };
-            values::set(section, "routes", &routes);
-            values::set(section, "next_hop", &new.next_hop);
-            Some(())
-        })
+    /// The address of the entry that has the table of routes.
+    fn holder(&self, changer: &Changer) -> Address {
+        let tenant = self.tenant.as_deref().unwrap_or(OPERATOR).to_ascii_lowercase();
+        changer.keeper.lock().offices.canonical(Address::new(&tenant, Kind::Tenant, ""))
     }
 }
 
-/// The names in a `next_hop` of any form.
-fn names_in(next_hop: &Value) -> Vec<&str> {
-    match next_hop.as_array() {
-        Some(list) => list.iter().flat_map(names_in).collect(),
-        None => next_hop.as_str().or(next_hop["trunk"].as_str()).into_iter().collect(),
-    }
+/// An object counts in place of the file's entry, so a plan in the file would do nothing.
+fn why_not_in_file(changer: &Changer, domain: &str) -> Option<String> {
+    changer.running.roster.tenant(domain)?;
+    Some(format!("{domain} is an object: change its routes by /v1/batch with `in_place`"))
+}
+
+fn table(entries: &Entries, holder: &Address) -> Result<Value, Refusal> {
+    let Some(fields) = entries.get(holder) else {
+        let error = format!("there is no tenant {:?}", holder.tenant);
+        return Err(Refusal { status: 404, error });
+    };
+    Ok(fields.get(TABLE).filter(|table| table.is_object()).cloned().unwrap_or(json!({})))
+}
+
+fn plan_in(table: &Value) -> DialPlan {
+    let routes = table["routes"].as_array().cloned().unwrap_or_default();
+    DialPlan { routes, next_hop: table["next_hop"].clone() }
+}
+
+fn edit(holder: &Address, mut table: Value, new: &DialPlan) -> Edit {
+    table["routes"] = if new.routes.is_empty() { Value::Null } else { json!(new.routes) };
+    table["next_hop"] = new.next_hop.clone();
+    Edit { address: holder.clone(), keys: Some(Fields::from_iter([(TABLE.into(), table)])) }
 }
 
 fn changes(old: &DialPlan, new: &DialPlan) -> Vec<KeyChange> {
@@ -114,19 +80,33 @@ fn version(plan: &DialPlan) -> String {
     format!("{:.16}", node_config::source::applied::digest(&json!(plan).to_string()))
 }
 
-async fn show(State(changer): State<Shared>, whose: Asked) -> Result<impl IntoResponse, Refusal> {
+async fn show(
+    State(writer): State<FileWriter>,
+    whose: Asked,
+) -> Result<impl IntoResponse, Refusal> {
     let Query(whose) = whose.map_err(|error| Refusal::bad(error.body_text()))?;
-    let shown = with(changer, move |changer| {
-        whose.must_be_no_object(changer)?;
-        let mut reply = whose.in_force(&trunks::open(changer)?)?;
-        reply.read_only = trunks::may_change(changer).err().map(|it| it.error).or(reply.read_only);
+    let shown = with(writer.changer, move |changer| {
+        let holder = whose.holder(changer);
+        let in_force = changer.keeper.lock().run(|offices| offices.routes(&holder.tenant));
+        let file = changer.open()?;
+        let read_only = why_not_in_file(changer, &holder.tenant);
+        let mut reply = DialPlanReply { in_force, read_only, ..DialPlanReply::default() };
+        if reply.read_only.is_none() {
+            reply.plan = plan_in(&table(&file.entries, &holder)?);
+            let closed = changer.may_change().err().map(|refusal| refusal.error);
+            reply.read_only = closed.or(file.read_only(Kind::Tenant).map(Into::into));
+        }
+        for tenant in json!(file.source.values())["tenant"].as_array().into_iter().flatten() {
+            reply.tenants.extend(tenant["domain"].as_str().map(str::to_ascii_lowercase));
+        }
         Ok(([(header::ETAG, format!("\"{}\"", version(&reply.plan)))], Json(reply)))
     });
     shown.await?
 }
 
 async fn replace(
-    State(changer): State<Shared>,
+    State(writer): State<FileWriter>,
+    Extension(scope): Extension<Scope>,
     whose: Asked,
     headers: HeaderMap,
     body: Given,
@@ -134,36 +114,24 @@ async fn replace(
     let Query(whose) = whose.map_err(|error| Refusal::bad(error.body_text()))?;
     let new: DialPlan = given(body)?;
     let seen = crate::admin::objects::if_match(&headers);
-    let changed = trunks::in_turn(changer, move |changer| {
-        whose.must_be_no_object(changer)?;
-        let hops = new.routes.iter().map(|route| &route["next_hop"]).chain([&new.next_hop]);
-        for name in hops.flat_map(names_in).collect::<BTreeSet<_>>() {
-            trunks::must_be_no_object(changer, name)?;
+    let changed = writer.in_turn(move |changer| {
+        let holder = whose.holder(changer);
+        if let Some(why) = why_not_in_file(changer, &holder.tenant) {
+            return Err(Refusal::conflict(why));
         }
-        let key = whose.tenant.as_ref().map_or("b2bua".into(), |it| format!("tenant.{it}.b2bua"));
-        let edit = trunks::Edit {
-            prefix: key.to_lowercase(),
-            preview: whose.preview,
-            by: operator_as_author(&headers),
-            plan: &|file| {
-                let DialPlanReply { plan: old, read_only, .. } = whose.in_force(file)?;
-                read_only.map_or(Ok(()), |why| Err(Refusal::conflict(why)))?;
-                if seen.as_ref().is_some_and(|seen| seen != "*" && *seen != version(&old)) {
-                    let error = "the plan has changed since it was read: read it again".into();
-                    return Err(Refusal { status: 412, error });
-                }
-                let mut plan = file.plan_text(whose.edited(file.source.whole(), &new)?)?;
-                plan.change.changes = changes(&old, &new);
-                Ok(plan)
-            },
-            in_settings: &|settings, _| {
-                settings.text = whose.edited(&settings.text, &new)?;
-                Ok(())
-            },
-        };
-        trunks::carry_out(changer, &edit)
+        let mut old = DialPlan::default();
+        let change = changer.write(&scope.author(&headers), whose.preview, |file| {
+            let table = table(&file.entries, &holder)?;
+            old = plan_in(&table);
+            if seen.as_ref().is_some_and(|seen| seen != "*" && *seen != version(&old)) {
+                let error = "the plan has changed since it was read: read it again".into();
+                return Err(Refusal { status: 412, error });
+            }
+            Ok(vec![edit(&holder, table, &new)])
+        })?;
+        Ok(TrunkChange { changes: changes(&old, &new), ..change })
     });
-    changed.await
+    writer.once_stored(changed.await??).await.map(Json)
 }
 
 #[cfg(test)]
@@ -181,17 +149,19 @@ mod tests {
             "[[b2bua.routes]]\nnext_hop = 'z'\n[[tenant]]\ndomain = 'a'\nb2bua.next_hop = 'z'\n\
              [users]\n[[tenant]]\ndomain = 'b'\n[[tenant.b2bua.routes]]\nnext_hop = 'z'",
         ] {
-            let all = [None, Some("a"), Some("b")]
-                .map(|it| Whose { tenant: it.map(Into::into), preview: false });
-            let plans = |text: &str| {
-                all.each_ref().map(|it| it.find(&toml::from_str(text).unwrap()).unwrap().1)
+            let all = [OPERATOR, "a", "b"].map(|it| Address::new(it, Kind::Tenant, ""));
+            let table_in = |text: &str, whose| {
+                table(&office::file::entries(text.parse().unwrap()), whose).unwrap()
             };
+            let plans = |text: &str| all.each_ref().map(|whose| plan_in(&table_in(text, whose)));
             for (at, whose) in all.iter().enumerate() {
                 let mut wanted = plans(text);
                 let mut text = text.to_owned();
                 for plan in [&new, &none, &new] {
                     wanted[at] = plan.clone();
-                    text = whose.edited(&text, plan).expect(&text);
+                    let edit = edit(whose, table_in(&text, whose), plan);
+                    text = crate::reload::file::edited(&text, &[edit], |_, _| unreachable!())
+                        .expect(&text);
                     assert_eq!(plans(&text), wanted, "{text}");
                 }
             }

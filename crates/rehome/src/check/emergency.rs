@@ -11,6 +11,9 @@ pub(super) fn routes(config: &Config) -> Routes {
         return Routes::default();
     }
     match Offices::open(config) {
+        Ok(offices) if offices.has_directory() => Routes::of(&offices.catalog),
+        // The routes may lead to trunks that cannot be seen from here.
+        _ if !config.open_names.is_empty() => Routes::default(),
         Ok(offices) => Routes::of(&offices.catalog),
         Err(why) => {
             eprintln!("the emergency routes of stored objects are not checked: {why}");

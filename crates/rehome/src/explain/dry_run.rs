@@ -299,7 +299,7 @@ pub(super) fn play(catalog: &Catalog, from: &str, dialled: &str) -> Result<Way, 
 /// shows where a call goes that none of them takes.
 pub(super) fn forget_phones(catalog: &mut Catalog) {
     let awaiting = catalog.stored().values().filter(|office| !office.emergency_calls.is_empty());
-    let mut offices: Vec<_> = awaiting.cloned().collect();
+    let mut offices: Vec<_> = awaiting.map(|office| office::Office::clone(office)).collect();
     for call in offices.iter_mut().flat_map(|office| &mut office.emergency_calls) {
         call.phone = None;
     }

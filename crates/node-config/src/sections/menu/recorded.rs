@@ -16,6 +16,13 @@ fn prompt_name(menu: &str, field: &str) -> String {
     format!("{menu}.{field}")
 }
 
+/// The names of the prompts that were recorded for a menu, each behind its field.
+pub(crate) fn recordings(menu: &str, stored: &office::Office) -> Vec<(&'static str, String)> {
+    let mut all = Vec::from([PROMPT, CLOSED_PROMPT].map(|field| (field, prompt_name(menu, field))));
+    all.retain(|(_, name)| Prompt::of(stored, name).is_some());
+    all
+}
+
 /// The application; `None` if nobody may record anything.
 pub(crate) fn application(office: &Office<'_>) -> Option<Recorder> {
     let mut slots = BTreeMap::new();

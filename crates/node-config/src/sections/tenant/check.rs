@@ -176,7 +176,7 @@ fn sharing(config: &Resolved, findings: &mut Findings<'_>) {
     for (index, (section, tenant, is_shared)) in trunks.chain(peers) {
         let Some(domain) = tenant else { continue };
         let path = [section, &index.to_string(), "tenant"];
-        if !config.tenant.iter().any(|it| it.domain.eq_ignore_ascii_case(domain)) {
+        if config.lacks_tenant(domain) && config.why_no_objects().is_some() {
             let remedy = "write the `domain` of a [[tenant]]";
             findings.mistake(&path, format!("there is no tenant {domain:?}"), remedy);
         } else if is_shared {

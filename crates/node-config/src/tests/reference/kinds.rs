@@ -51,6 +51,19 @@ fn section(kind: Kind, file: &Value) -> Value {
                 "sha256": text("The digest of the uploaded sound."),
             },
         }),
+        Kind::Token => json!({
+            "type": "object",
+            "additionalProperties": false,
+            "properties": {
+                "role": {
+                    "type": "string",
+                    "enum": ["look", "operate", "administer"],
+                    "default": "administer",
+                    "description": "What its holder may do.",
+                },
+                "sha256": text("The hash of its secret. `rehome tokens add` makes both."),
+            },
+        }),
         other => entry(other.word()),
     }
 }

@@ -1,16 +1,20 @@
 //! Turns requests into orders. The answer comes when the change is in force at this host and stored
 //! at the other site, or says that it is not stored there yet.
 
+use std::collections::BTreeMap;
+
 use admin_api::{ObjectBatch, ObjectEdit, ObjectVerb, ObjectsChanged};
 use axum::extract::{Extension, Json, Path, Query, State};
 use axum::http::{HeaderMap, Method, header};
 use axum::response::Response;
-use node_stores::offices::{Offices, shown};
+use node_config::source::applied::digest;
+use node_stores::offices::Offices;
+use node_stores::users::random_password;
 use office::history::Author;
-use office::{Address, Base, EDITS_MAX, Edit, Kind, Order, Verb};
+use office::{Address, Base, EDITS_MAX, Edit, Kind, Order, Source, Verb};
 use serde::Deserialize;
 
-use super::{Asked, Objects, Refused, address, if_match, unreadable, with_etag};
+use super::{Asked, Objects, Refused, address, if_match, in_place, reply, unreadable, with_etag};
 use crate::admin::scope::{self, Scope};
 use crate::admin::{Given, Refusal, given};
 use crate::offices::NOT_REPLICATED;
@@ -21,6 +25,12 @@ use crate::offices::NOT_REPLICATED;
 pub(super) struct How {
     pub(super) dry_run: bool,
     pub(super) adopt: bool,
+    /// Each entry is changed where it is kept. A tenant's token changes only objects.
+    pub(super) in_place: bool,
+    /// A new tenant gets the routes and bounds that it lacks.
+    pub(super) propose: bool,
+    /// Each edited token gets a new secret.
+    pub(super) generate: bool,
 }
 
 /// The edit of a request with the conditions of RFC 9110 §13.1.
@@ -142,6 +152,77 @@ fn keep_to_users_max(offices: &Offices, order: &Order, scope: &Scope) -> Result<
     Ok(())
 }
 
+/// Writes the hash of a new secret into each edit of a token, and returns the secrets.
+fn generate_tokens(order: &mut Order) -> Result<BTreeMap<String, String>, Refusal> {
+    let random = || random_password().map_err(|error| Refusal { status: 500, error });
+    let mut secrets = BTreeMap::new();
+    for Edit { address, verb, .. } in &mut order.edits {
+        if address.kind == Kind::Token
+            && let Verb::Put(fields) | Verb::Patch(fields) = verb
+        {
+            let secret = random()? + &random()?;
+            fields.insert("sha256".into(), digest(&secret).into());
+            if !order.is_dry_run {
+                secrets.insert(address.to_string(), secret);
+            }
+        }
+    }
+    Ok(secrets)
+}
+
+/// What has become of an order.
+enum Outcome {
+    /// Objects have changed, up to this position of the directory.
+    Done(ObjectsChanged, u64),
+    /// The order is about entries of the file.
+    ForFile(Order),
+}
+
+fn carry_out(
+    offices: &mut Offices,
+    mut order: Order,
+    how: How,
+    scope: &Scope,
+) -> Result<Outcome, Refused> {
+    order.author.at_ms = node_base::clock::wall_time().0;
+    for Edit { address, verb, .. } in &mut order.edits {
+        *address = offices.canonical(address.clone());
+        if how.propose
+            && address.kind == Kind::Tenant
+            && !offices.has(&address.tenant)
+            && let Verb::Put(fields) = verb
+        {
+            offices.catalog.propose(fields);
+        }
+    }
+    let tokens = if how.generate { generate_tokens(&mut order)? } else { BTreeMap::new() };
+    keep_to_users_max(offices, &order, scope)?;
+    let mut of_rows = Vec::new();
+    if how.in_place && order.scope.is_none() {
+        let placed = in_place::placed(&offices.catalog, offices.catalog.entries_of_file(), &order)?;
+        if !placed.of_file.is_empty() {
+            return Ok(Outcome::ForFile(order));
+        }
+        order.edits = placed.of_objects;
+        of_rows = placed.steps;
+    }
+    let mut changed = offices.change(&order, how.adopt)?;
+    // A route within a tenant is shown as a route, and not as the change of that tenant.
+    changed.steps.retain(|step| {
+        step.address.kind != Kind::Tenant
+            || of_rows.iter().all(|row| row.address.tenant != step.address.tenant)
+    });
+    changed.steps.append(&mut of_rows);
+    let mut reply = reply::of(&order, &changed.steps, Source::Directory, scope);
+    reply.warnings.extend(changed.warnings.iter().map(ToString::to_string));
+    reply.tokens = tokens;
+    if !order.is_dry_run {
+        let edits = order.edits.len();
+        tracing::info!(by = order.author.by, edits, "objects were changed through the admin API");
+    }
+    Ok(Outcome::Done(reply, changed.position))
+}
+
 impl Objects {
     pub(super) async fn change(
         &self,
@@ -150,46 +231,35 @@ impl Objects {
         scope: &Scope,
         headers: &HeaderMap,
     ) -> Result<ObjectsChanged, Refused> {
-        let by = scope.author(headers);
-        let mut order = Order {
+        let order = Order {
             edits: edits.into_iter().map(|edit| read(edit, scope)).collect::<Result<_, _>>()?,
-            author: Author { by: by.clone(), at_ms: 0 },
+            author: Author { by: scope.author(headers), at_ms: 0 },
             scope: scope.tenant().map(Into::into),
             is_dry_run: how.dry_run,
         };
-        let scope = scope.clone();
+        let only_office = order.only_office().map(String::from);
+        let holder = scope.clone();
         let config = self.config.clone();
-        let changed = self.keeper.with(move |offices| -> Result<_, Refused> {
-            scope.confirm(&config)?;
-            order.author.at_ms = node_base::clock::wall_time().0;
-            for edit in &mut order.edits {
-                edit.address = offices.canonical(edit.address.clone());
-            }
-            keep_to_users_max(offices, &order, &scope)?;
-            Ok(offices.change(&order, how.adopt)?)
-        });
-        let changed = changed.await??;
-        let mut reply = ObjectsChanged { dry_run: how.dry_run, ..ObjectsChanged::default() };
-        reply.warnings.extend(changed.warnings.iter().map(ToString::to_string));
-        for step in &changed.steps {
-            match &step.after {
-                Some(object) => reply.objects.push(shown(&step.address, object)),
-                None => reply.removed.push(step.address.to_string()),
-            }
+        let job = move |offices: &mut Offices| {
+            holder.confirm(&config)?;
+            carry_out(offices, order, how, &holder)
+        };
+        let outcome = match only_office {
+            Some(tenant) => self.within(&tenant, scope, job).await??,
+            None => self.keeper.with(job).await??,
+        };
+        match outcome {
+            Outcome::Done(reply, position) => Ok(self.once_replicated(reply, position).await),
+            Outcome::ForFile(order) => self.change_file(order).await,
         }
-        if how.dry_run {
-            return Ok(reply);
-        }
-        tracing::info!(
-            by,
-            edits = changed.steps.len(),
-            "objects were changed through the admin API"
-        );
-        Ok(self.once_replicated(reply, changed.position).await)
     }
 
-    async fn once_replicated(&self, mut reply: ObjectsChanged, position: u64) -> ObjectsChanged {
-        if self.has_other_hosts {
+    pub(super) async fn once_replicated(
+        &self,
+        mut reply: ObjectsChanged,
+        position: u64,
+    ) -> ObjectsChanged {
+        if self.has_other_hosts && !reply.dry_run {
             let is_replicated = self.keeper.await_second_host(position).await;
             reply.replicated = Some(is_replicated);
             if !is_replicated {

@@ -127,6 +127,16 @@ impl Services {
         self.keeper.with(job).await.map_err(failure)?
     }
 
+    /// Runs a job in one office; `None` is the operator's.
+    async fn within<T: Send + 'static>(
+        &self,
+        tenant: Option<String>,
+        job: impl FnOnce(&mut Offices) -> Result<T, Failure> + Send + 'static,
+    ) -> Result<T, Failure> {
+        let tenant = tenant.as_deref().unwrap_or(office::OPERATOR);
+        self.keeper.within(tenant, job).await.map_err(failure)?
+    }
+
     async fn answer(&self, question: &Question) -> Result<Value, Failure> {
         let unreadable = |error: serde_json::Error| Failure::Rejected(error.to_string());
         let by = format!("the application {}, in question {}", question.application, question.id);
@@ -137,7 +147,8 @@ impl Services {
         }
         let wish: Wish = serde_json::from_slice(&question.body).map_err(unreadable)?;
         let changes = wish.toggle || wish.on.is_some();
-        let position = self.with(move |offices| offices.fulfil(&wish, &asker)).await?;
+        let position =
+            self.within(wish.tenant.clone(), move |offices| offices.fulfil(&wish, &asker)).await?;
         if changes {
             self.await_second_host().await?;
         }
@@ -164,7 +175,7 @@ impl Services {
         let super::prompts::Placed { key, prompt, sound } = placed.map_err(failure)?;
         storage.put(&key, sound).await?;
         let author = Author { by: by.unwrap_or(asker.by), at_ms: asker.at_ms };
-        let changed = self.with(move |offices| {
+        let changed = self.within(Some(address.tenant.clone()), move |offices| {
             let mut edits = Vec::new();
             // A menu of the file finds its recording by the name of the prompt.
             if let Some((menu, field)) = menu

@@ -57,8 +57,10 @@ async fn expire(ends: &mut BTreeMap<String, u64>, keeper: &Keeper) {
             continue;
         }
         *until_ms = now_ms + AGAIN_AFTER_MS;
-        let tenant = tenant.clone();
-        if let Ok(Err(why)) = keeper.with(move |it| it.expire_switches(&tenant, now_ms)).await {
+        let own = tenant.clone();
+        if let Ok(Err(why)) =
+            keeper.within(tenant, move |it| it.expire_switches(&own, now_ms)).await
+        {
             let why = node_base::log::redaction::text(&why.to_string());
             tracing::warn!(why, "a switch stays on beyond its time");
         }

@@ -97,7 +97,10 @@ impl CallBacks {
         tokio::spawn(async move {
             loop {
                 let copy = call.clone();
-                let done = keeper.with(move |offices| change(offices, &copy, wall_time().0)).await;
+                let tenant = call.tenant.as_deref().unwrap_or(office::OPERATOR);
+                let done = keeper
+                    .within(tenant, move |offices| change(offices, &copy, wall_time().0))
+                    .await;
                 let failure = match done {
                     Ok(Ok(())) => return flight.count(Some(&Ok(Default::default()))),
                     Ok(Err(failure)) => failure,

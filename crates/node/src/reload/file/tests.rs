@@ -6,6 +6,7 @@ use serde_json::json;
 use test_support::scratch::Scratch;
 
 use super::*;
+use crate::reload::trunks;
 
 const HEAD: &str = r#"# The office.
 site.id = 1
@@ -47,14 +48,16 @@ impl Office {
         Self(scratch, Source::read(&path).unwrap())
     }
 
-    fn open(&self) -> TrunkFile {
-        TrunkFile::open(&self.1, None).unwrap()
+    fn open(&self) -> ConfigFile {
+        ConfigFile::open(&self.1, None).unwrap()
     }
 
     /// A null removes the trunk.
     fn put(&self, name: &str, order: Value, is_preview: bool) -> Result<TrunkChange, String> {
         let (file, order) = (self.open(), serde_json::from_value::<Option<_>>(order).unwrap());
-        let plan = file.plan(name, order.as_ref()).map_err(|refusal| refusal.error)?;
+        let planned = trunks::edit(&file, name, order.as_ref()).and_then(|it| file.plan(&[it]));
+        let mut plan = planned.map_err(|refusal| refusal.error)?;
+        plan.change.changes = trunks::changes(&file, name, order.as_ref());
         Ok(if is_preview { plan.change } else { file.write(plan).unwrap() })
     }
 
@@ -101,8 +104,7 @@ fn a_password_is_kept_in_a_private_file_and_never_shown() {
         let settings = json!({ "domain": "127.0.0.5:5060", "user": "u\"]", "register": true });
         let order = json!({ "settings": settings, "password": "se cret" });
         let added = office.put("third", order, false).unwrap();
-        assert!(added.warnings.concat().contains("no route sends calls"), "{added:?}");
-        let listed = office.open().list().pop().unwrap();
+        let listed = trunks::listed(&office.open()).pop().unwrap();
         assert_eq!((listed.has_password, json!(listed.settings)), (true, settings));
         assert!(!format!("{added:?}{}", office.text()).contains("se cret"));
         let file = office.0.path().join("office.toml.third.password");
@@ -146,7 +148,7 @@ fn a_mistake_is_refused_in_the_words_of_the_check_and_changes_nothing() {
     assert_eq!((office.text(), office.files()), (text, 1));
 
     fs::write(&office.1.path, "secret = hush\n").unwrap();
-    let broken = TrunkFile::open(&office.1, None).err().unwrap().error;
+    let broken = ConfigFile::open(&office.1, None).err().unwrap().error;
     assert!(broken.contains("office.toml:1:") && !broken.contains("hush"), "{broken}");
 }
 

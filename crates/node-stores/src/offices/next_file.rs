@@ -1,0 +1,85 @@
+//! The one check of a changed file against the objects, whichever way that file comes.
+
+use std::fmt;
+
+use node_config::Config;
+use node_config::offices::Catalog;
+use office::{Address, Kind, Mistake, OPERATOR};
+
+use super::Offices;
+use crate::directory::Release04;
+
+/// Why the objects do not go with a file.
+#[derive(Debug)]
+pub struct Objection {
+    /// The line of the file; 0 if no single line is at fault.
+    pub line: usize,
+    /// What is wrong.
+    pub what: String,
+    /// What to do about it.
+    pub remedy: String,
+}
+
+impl fmt::Display for Objection {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.line > 0 {
+            write!(f, "line {}: ", self.line)?;
+        }
+        write!(f, "{}\n  remedy: {}", self.what, self.remedy)
+    }
+}
+
+/// Judges the step from `present` to `next`, and returns its warnings.
+pub fn judge_file(
+    present: &Catalog,
+    next: &Catalog,
+    release: &Release04,
+) -> Result<Vec<String>, Objection> {
+    if let Some(mistake) = present.newly_unresolved(next).into_iter().next() {
+        return Err(Objection { line: mistake.line, what: mistake.what, remedy: mistake.remedy });
+    }
+    if let Some(Mistake { object, what, .. }) = present.harm_of(next).first() {
+        let what = format!("this would break {object}: {what}");
+        return Err(Objection { line: 0, what, remedy: "change that object first".into() });
+    }
+    let mut warnings: Vec<_> = present.warnings_of(next).iter().map(ToString::to_string).collect();
+    if let Some((line, newer)) = newer_than_0_4(next.file())
+        && newer_than_0_4(present.file()).is_none()
+    {
+        match release.judge(&Address::new(OPERATOR, Kind::Tenant, ""), newer) {
+            Ok(warning) => warnings.extend(warning.map(|warning| warning.what)),
+            Err(Mistake { what, remedy, .. }) => return Err(Objection { line, what, remedy }),
+        }
+    }
+    Ok(warnings)
+}
+
+/// The first thing among a file's offices that release 0.4 would refuse, behind its line.
+fn newer_than_0_4(file: &Config) -> Option<(usize, &'static str)> {
+    if let Some(name) = file.open_names.first() {
+        return Some((name.line, "a file that names an object"));
+    }
+    if file.tenant.iter().any(|tenant| tenant.display_name.is_some()) {
+        return Some((0, "a `display_name` in the file"));
+    }
+    None
+}
+
+impl Offices {
+    /// Judges another file by the objects as they are stored now, and returns its warnings.
+    pub fn judge_file(&mut self, file: &Config) -> Result<Vec<String>, Objection> {
+        // A directory that fails must not keep the file from changing.
+        drop(self.catch_up());
+        let Some(store) = &self.store else { return Ok(Vec::new()) };
+        let release = store.release_0_4().unwrap_or(Release04::MayReturn);
+        let warnings = judge_file(&self.catalog, &self.catalog.with_file(file), &release)?;
+        // Tenants enter the file of a deployment only by `rehome apply`, which asks the store.
+        if file.member.is_none()
+            && let Ok(Some(early)) = store.objection_to_own_file(self.catalog.file(), file)
+        {
+            let what = format!("{}: {}", early.object, early.what);
+            return Err(Objection { line: 0, what, remedy: early.remedy });
+        }
+        Ok(warnings)
+    }
+}

@@ -1,0 +1,137 @@
+//! The file and the objects as two sources of one office.
+
+use office::OPERATOR;
+
+use super::*;
+
+impl Host {
+    fn judge(&mut self, more: &str) -> Result<Vec<String>, Objection> {
+        self.offices.judge_file(&config(&self.folder, &[FILE, more].concat()))
+    }
+
+    fn take_file(&mut self, more: &str) {
+        self.offices.set_file(&config(&self.folder, &[FILE, more].concat())).unwrap();
+    }
+
+    fn own_next_hops(&self) -> Vec<String> {
+        let office = self.offices.catalog.built(OPERATOR).office.unwrap();
+        office.b2bua.unwrap().next_hop.unwrap().texts().to_vec()
+    }
+}
+
+#[test]
+fn the_file_names_an_object_once_that_exists_and_then_it_cannot_be_removed() {
+    let trunk = json!({ "domain": "spare.test" });
+    let menu = json!({ "number": "500" });
+    let tenant = json!({ "suspended": true });
+    for (line, path, fields) in [
+        ("b2bua.next_hop = ['carrier', 'spare']", "-/trunks/spare", &trunk),
+        ("b2bua.routes = [{ user_prefix = '+1', next_hop = 'spare' }]", "-/trunks/spare", &trunk),
+        ("menu = [{ name = 'day', otherwise = 'trunk:spare/11' }]", "-/trunks/spare", &trunk),
+        ("menu = [{ name = 'day', closed = 'menu:night' }]", "-/menus/night", &menu),
+        ("ring.last = 'menu:night'", "-/menus/night", &menu),
+        ("peer = [{ name = 'p', address = '192.0.2.1', tenant = 'b.test' }]", "b.test", &tenant),
+    ] {
+        let mut host = Host::new("open-names");
+        let objection = host.judge(line).unwrap_err();
+        assert_eq!(
+            objection.line,
+            node_text(&[FILE, line].concat()).lines().position(|it| it == line).unwrap() + 1,
+            "{objection}"
+        );
+        host.make(json!({ path: fields }));
+        host.judge(line).unwrap();
+        host.take_file(line);
+        host.refusal(None, &json!({ path: null }));
+    }
+}
+
+#[test]
+fn a_trunk_that_a_merge_takes_from_the_file_blocks_nothing() {
+    let mut a = Host::with_customer("merged-name-a");
+    let mut b = Host::new("merged-name-b");
+    a.make(json!({ "-/trunks/spare": { "domain": "spare.test" } }));
+    a.meet(&mut b);
+    let route = "b2bua.next_hop = ['spare', 'carrier']\n";
+    a.take_file(route);
+    assert_eq!(a.own_next_hops(), ["spare", "carrier"]);
+    b.make(json!({ "-/trunks/spare": null }));
+    a.meet(&mut b);
+    assert_eq!(a.own_next_hops(), ["carrier"]);
+    assert!(a.offices.catalog.built(OPERATOR).mistakes[0].what.contains("`spare`"));
+    a.judge(&[route, "ring.ring_s = 9"].concat()).unwrap();
+    a.make(json!({ "-/menus/main": { "number": "500" } }));
+}
+
+#[test]
+fn a_default_route_can_be_an_object_and_a_hidden_route_is_told_of() {
+    let mut host = Host::with_customer("default-route");
+    host.make(json!({
+        "-/routes/default": { "next_hop": ["second", "carrier"] },
+        "-/routes/home": { "user_prefix": "+49", "next_hop": "second" },
+    }));
+    assert_eq!(host.own_next_hops(), ["second", "carrier"]);
+    let (_, why) = host.refusal(None, &json!({ "-/routes/a": { "next_hop": "second" } }));
+    assert!(why.contains("are default routes"), "{why}");
+    let table = "b2bua.next_hop = 'carrier'
+        b2bua.routes = [{ user_prefix = '0170', next_hop = 'carrier' }]";
+    let warnings = host.judge(table).unwrap();
+    assert_eq!(warnings.iter().filter(|it| it.contains("never used")).count(), 2, "{warnings:?}");
+    host.take_file(table);
+    let listed = host.offices.routes(OPERATOR).into_iter();
+    assert_eq!(
+        json!(Vec::from_iter(listed.map(|it| (it.route.path, it.hidden_by)))),
+        json!([
+            ["-/routes/home", null],
+            ["-/routes/0170", "-/routes/home"],
+            ["-/routes/default", null],
+            ["-/routes/default~2", "-/routes/default"],
+        ])
+    );
+}
+
+#[test]
+fn a_new_tenant_is_proposed_only_the_shared_trunks_of_the_operators_routes() {
+    let mut host = Host::with_customer("proposal");
+    let proposed = |host: &Host| {
+        let mut fields = office::Fields::new();
+        host.offices.catalog.propose(&mut fields);
+        json!([fields["b2bua"]["next_hop"], fields["b2bua"]["routes"]])
+    };
+    assert_eq!(proposed(&host), json!([["carrier", "second"], null]));
+    let mobile = json!({ "user_prefix": "017", "next_hop": "carrier" });
+    host.make(json!({
+        "-/trunks/own": { "domain": "private.test" },
+        "-/routes/default": { "next_hop": ["own", "second"] },
+        "-/routes/abroad": { "user_prefix": "+1", "next_hop": "own" },
+        "-/routes/mobile": mobile,
+    }));
+    assert_eq!(proposed(&host), json!([["second"], [mobile]]));
+}
+
+#[test]
+fn what_release_0_4_cannot_use_is_refused_beside_it_and_told_of_after_it() {
+    let mut host = Host::with_customer("way-back");
+    let state = |json: Value| ("state/w".to_owned(), Some(json.to_string()));
+    let older = state(json!({ "reads_objects": true }));
+    let member = ("member/w".into(), Some("{}".into()));
+    host.store().write(vec![member, older, ("founded-after-0.4".into(), None)]).unwrap();
+    let newer =
+        [json!({ "-/routes/all": { "next_hop": "second" } }), json!({ "-/tokens/ann": {} })];
+    let file = "b2bua.routes = [{ user_prefix = '+1', next_hop = 'second' }]";
+    assert!(host.judge(file).unwrap_err().what.contains("runs release 0.4"));
+    for edits in &newer {
+        assert!(host.refusal(None, edits).1.contains("runs release 0.4"));
+    }
+    host.make(json!({ "a.test": { "display_name": "Acme" } }));
+    let stored = host.store().get("office/a.test/0/tenant/").unwrap().unwrap();
+    assert!(stored.parse::<Value>().unwrap()["fields"]["display_name"].is_null());
+    assert_eq!(host.offices.tenants("", 1).objects[0].fields["display_name"], "Acme");
+
+    let upgraded = state(json!({ "reads_objects": true, "knows_keys_after_0_4": true }));
+    host.store().write(vec![upgraded]).unwrap();
+    assert!(host.judge(file).unwrap().concat().contains("before going back"));
+    for edits in &newer {
+        assert!(host.ask(None, edits).unwrap().warnings[0].what.contains("before going back"));
+    }
+}
