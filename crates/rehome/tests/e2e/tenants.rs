@@ -2,6 +2,7 @@
 
 mod customer;
 mod destinations;
+mod divided;
 mod emergency;
 mod feed;
 mod file;

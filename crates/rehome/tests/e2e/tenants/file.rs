@@ -12,7 +12,7 @@ use crate::harness::program::{assert_has, rehome};
 
 impl Provider {
     #[track_caller]
-    fn apply_at_once(&self, text: &str) {
+    pub(super) fn apply_at_once(&self, text: &str) {
         self.stage.write("site.toml", text);
         let file = self.stage.path("site.toml").display().to_string();
         let told = rehome(&["apply", &file]).succeeded();
