@@ -101,7 +101,9 @@ pub use storage::{StorageStatus, VoicemailMessage, VoicemailReply};
 pub use trunk::{TrunkState, TrunkStatus};
 pub use trunk_entry::{KeyChange, TrunkChange, TrunkEntry, TrunkOrder, TrunksReply};
 pub use trunk_figures::{TrunkFigures, TrunkFiguresReply, TrunkSeries};
-pub use user::{UserLine, UserOrder, UserSettings, UsersReply};
+pub use user::{
+    OfficePhone, OfficePhones, PhoneServer, UserLine, UserOrder, UserSettings, UsersReply,
+};
 
 use serde::{Deserialize, Serialize};
 
@@ -143,6 +145,7 @@ pub const ROUTES: &[(&str, &str)] = &[
     ("get", "/v1/tenants/{tenant}/files/{name}"),
     ("delete", "/v1/tenants/{tenant}/files/{name}"),
     ("delete", "/v1/tenants/{tenant}/former"),
+    ("get", "/v1/tenants/{tenant}/phones"),
     ("get", "/v1/kinds"),
     ("get", "/v1/token"),
     ("get", "/v1/tenants/{tenant}/prompts/{name}/sound"),

@@ -232,9 +232,13 @@ fn the_schemas_of_the_console_have_the_fields_of_the_types() {
             locked: Some(true),
             email: Some(String::new()),
             record: Some(true),
+            display_name: Some(String::new()),
             ..UserSettings::default()
         },
     );
+    check("OfficePhones", &OfficePhones::default());
+    check("PhoneServer", &PhoneServer::default());
+    check("OfficePhone", &OfficePhone::default());
     check("UserOrder", &UserOrder::default());
 }
 

@@ -69,6 +69,9 @@ pub struct UserSettings {
     /// Whether the user's calls are recorded. When absent in an order, it stays.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub record: Option<bool>,
+    /// What lists and the console call the user; empty for none. When absent in an order, it stays.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub display_name: Option<String>,
 }
 
 /// Tells a field that is null from one that is absent.
@@ -84,4 +87,42 @@ pub struct UserOrder {
     pub settings: UserSettings,
     /// A new password, of which only hashes are stored. When absent, the present one stays.
     pub password: Option<String>,
+}
+
+/// Answer to `GET /v1/tenants/{tenant}/phones`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct OfficePhones {
+    /// The domain that a phone enters.
+    pub domain: String,
+    /// What a phone can enter as its outbound proxy.
+    pub servers: Vec<PhoneServer>,
+    /// The phones of the office's users.
+    pub registered: Vec<OfficePhone>,
+    /// False if further phones may be registered that this process cannot see.
+    pub complete: bool,
+}
+
+/// Where phones reach Rehome.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct PhoneServer {
+    /// `udp`, `tcp`, `tls`, `ws` or `wss`.
+    pub transport: String,
+    /// A host and a port.
+    pub address: String,
+}
+
+/// A registered phone.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct OfficePhone {
+    /// `name@domain`.
+    pub user: String,
+    /// The User-Agent of the phone.
+    pub agent: String,
+    /// The transport of its REGISTER.
+    pub transport: String,
+    /// The address that its REGISTER came from.
+    pub address: String,
 }

@@ -120,6 +120,9 @@ pub struct Visit {
     /// The recording of a caller who has transferred the call is about to end, and is no message.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     discards_recording: bool,
+    /// What the box has from before this time belongs to a former user.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    since_ms: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -248,11 +251,15 @@ impl Voicemail {
             ("user", Some(user)) if user["known"] != true => call.answer(CALLER, Reply::new(404)),
             ("user", Some(user)) => {
                 call.state().is_mailed = self.has_room_for_mailed && user["has_email"] == true;
-                let list = json!({ "list": call.state().prefix });
+                call.state().since_ms = user["mailbox_since_ms"].as_u64();
+                let list = call.state().list();
                 call.ask("list", STORAGE, list, ASK_WITHIN)
             }
             ("list", Some(list)) => self.on_listed(call, list),
-            ("greeting", Some(list)) => self.welcome(call, contents_of(list).greeting),
+            ("greeting", Some(list)) => {
+                let greeting = call.state().contents_of(list).greeting;
+                self.welcome(call, greeting)
+            }
             ("delete", Some(_)) => self.on_deleted(call),
             ("delete", None) => self.conclude(call, Sound::Failed),
             _ => call.answer(CALLER, Reply::new(480)),
@@ -260,7 +267,7 @@ impl Voicemail {
     }
 
     fn on_listed(&self, call: &mut Call, list: &Value) -> Result<(), Refused> {
-        let Contents { messages, greeting, leftovers } = contents_of(list);
+        let Contents { messages, greeting, leftovers } = call.state().contents_of(list);
         let has_more = list["more"] == true;
         let is_full = has_more || messages.len() >= self.messages_max;
         if call.state().from.is_none() {
@@ -317,11 +324,20 @@ impl Visit {
     fn key(&self, name: &str) -> String {
         format!("{}{name}", self.prefix)
     }
-}
 
-fn contents_of(list: &Value) -> Contents {
-    let objects = list["objects"].as_array().into_iter().flatten();
-    Contents::of(objects.filter_map(|object| object["name"].as_str()))
+    /// The question for the objects of the box. Detached messages must not fill the reply.
+    fn list(&self) -> Value {
+        match self.since_ms {
+            Some(since_ms) => json!({ "list": self.prefix, "after": format!("{since_ms:013}") }),
+            None => json!({ "list": self.prefix }),
+        }
+    }
+
+    fn contents_of(&self, list: &Value) -> Contents {
+        let objects = list["objects"].as_array().into_iter().flatten();
+        let names = objects.filter_map(|object| object["name"].as_str());
+        Contents::of(names.filter(|name| !mailbox::is_detached(name, self.since_ms.unwrap_or(0))))
+    }
 }
 
 fn play_stored(call: &mut Call, name: &str) -> Result<(), Refused> {

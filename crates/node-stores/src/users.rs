@@ -9,6 +9,7 @@
 //! a file, a database or LDAP ────► a thread ─► Cache ─┴─► applications (`interface::USERS`)
 //! ```
 
+pub(crate) mod aftermath;
 mod aliases;
 mod assigned;
 mod by_domain;
@@ -23,14 +24,18 @@ mod import;
 mod journal;
 pub(crate) mod judging;
 mod ldap;
+mod mailboxes;
 mod manage;
+pub(crate) mod missing;
 mod postgres;
 mod replicated;
 mod revoked;
+mod roll;
 mod rows;
 mod snapshot;
 mod sqlite;
 mod watch;
+mod writing;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -53,8 +58,10 @@ use emergency::Collisions;
 pub use import::{Imported, Sheet};
 pub use journal::Journal;
 pub use judging::objection;
+pub use mailboxes::mailbox_since_ms;
 pub use manage::{ForwardOfAll, Listing, Manager, Password, Written, random_password};
 pub use replicated::{Follower, account_of};
+pub use revoked::Removed;
 
 /// The users of an engine. Its threads end soon after it is dropped.
 #[derive(Default)]
@@ -65,6 +72,8 @@ pub struct Directory {
     served: tokio::sync::watch::Sender<Arc<Domains>>,
     /// The first that has a user counts.
     sources: Vec<Arc<Cache>>,
+    /// Tells the roll of other `sources`.
+    watched: tokio::sync::watch::Sender<Vec<Arc<Cache>>>,
     /// It follows the users of the directory, if this process has one.
     pub follower: Option<Arc<Follower>>,
     /// The directory is that of a lone node, which most operators never use.
@@ -126,8 +135,18 @@ impl Directory {
                 folder.map(|it| snapshot::Snapshot::new(it, &database.name, section, &domains));
             sources.push(watch::database(database, served.subscribe(), snapshot)?);
         }
+        let watched = tokio::sync::watch::Sender::new(sources.clone());
+        if let Some(folder) = folder
+            && let Some(follower) = follower.clone()
+            && let Some(directory) = crate::directory::offices::folder(config)
+        {
+            let store = crate::directory::Store::open(&directory)?;
+            roll::Roll::open(folder, store, follower, served.subscribe())
+                .watch(watched.subscribe())?;
+        }
         let assigned = Assigned::of(config);
         Ok(Self {
+            watched,
             section: section.clone(),
             domains,
             served,
@@ -163,6 +182,7 @@ impl Directory {
         } else {
             first.replace(accounts);
         }
+        self.watched.send_replace(self.sources.clone());
         (self.section, self.assigned) = (section.clone(), Assigned::of(config));
     }
 
@@ -276,6 +296,11 @@ impl Directory {
                 });
                 if record {
                     entry["record"] = true.into();
+                }
+                if let Some(follower) = &self.follower
+                    && let Some(since_ms) = follower.mailboxes().since_ms.get(&address)
+                {
+                    entry["mailbox_since_ms"] = (*since_ms).into();
                 }
                 if has_email {
                     entry["has_email"] = true.into();

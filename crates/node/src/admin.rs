@@ -13,6 +13,7 @@ pub(crate) mod feed;
 mod followed;
 mod forward;
 pub(crate) mod history;
+pub(crate) mod host_token;
 pub(crate) mod mail;
 pub(crate) mod metrics;
 pub(crate) mod objects;
@@ -27,6 +28,7 @@ pub(crate) mod resources;
 mod roles;
 pub(crate) mod scope;
 pub(crate) mod search;
+mod shares;
 pub(crate) mod snmp;
 mod stream;
 mod strict;
@@ -92,6 +94,7 @@ pub(crate) enum Ask {
     Call(CallKey),
     History(history::Request),
     Registrations { cursor: Option<CallKey>, limit: usize },
+    Phones(Vec<String>),
     Resources(resources::Listing),
     Resource(Box<resources::Access>),
     Applications,
@@ -208,7 +211,7 @@ pub(crate) fn console(
         .merge(queue_figures::routes(feed.clone()))
         .merge(trunk_figures::routes(feed.clone()))
         .merge(remote::routes(remotes))
-        .merge(users::routes(users::Users::of(config, keeper)))
+        .merge(users::routes(users::Users::of(config, keeper, owner)))
 }
 
 /// Adds what the admin API has refused, when the certificate of the process ends, and when its

@@ -10,6 +10,7 @@ use directory::{Message, Weight};
 use crate::history::{self, Author};
 use crate::ledger::{HISTORY, OBJECT, domain_of_user, owner};
 use crate::life::{self, Life, first_generation};
+use crate::notes::NOTE;
 use crate::{Ledger, succession};
 
 /// Takes a message of another host. What was written for a tenant behind a cut, while that tenant
@@ -18,7 +19,8 @@ pub fn merge<L: Ledger>(ledger: &mut L, now_ms: u64, message: &Message) -> Resul
     directory::merge(ledger, now_ms, message)?;
     let mut domains = BTreeSet::new();
     for entry in &message.entries {
-        let tenant = owner(&entry.key, &[OBJECT, HISTORY, life::ENDED]).map(|(tenant, _)| tenant);
+        let tenant =
+            owner(&entry.key, &[OBJECT, HISTORY, NOTE, life::ENDED]).map(|(tenant, _)| tenant);
         domains.extend(tenant.or_else(|| domain_of_user(&entry.key)));
         history::trim(ledger, &entry.key, entry.value.as_ref().map_or(0, String::len))?;
     }
@@ -79,6 +81,7 @@ pub fn forget_erased<L: Ledger>(ledger: &mut L, domain: &str) -> Result<usize, L
     }
     let mut forgotten = ledger.forget_users(domain, first_generation(erased))?;
     for life in 0..erased {
+        forgotten += ledger.forget_under(&format!("{NOTE}{domain}/{life}/"), 0)?;
         forgotten += ledger.forget_under(&format!("{OBJECT}{domain}/{life}/"), 0)?;
         forgotten += ledger.forget_under(&format!("{HISTORY}{domain}/{life}/"), 0)?;
     }

@@ -125,7 +125,10 @@ pub fn write<L: Ledger>(
     let life = Life::read(ledger, &address.tenant)?.number;
     let key = object::key(address, life);
     let replaced = ledger.get(&key)?;
-    let old = replaced.as_ref().and_then(|entry| Object::of(kind, entry));
+    let old = Object::read(ledger, address)?;
+    if kind == Kind::User {
+        crate::notes::store_label(ledger, author.at_ms, address, new.map(|it| &it.fields))?;
+    }
     let before = old.as_ref().map(|object| &object.fields);
     let mut change = Change::between(author, address, before, new.map(|object| &object.fields));
     life::write_entry(

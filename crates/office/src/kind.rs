@@ -195,6 +195,13 @@ impl Address {
         Self { tenant: tenant.into(), kind, name: name.into() }
     }
 
+    /// The address of the user `name@domain`.
+    #[must_use]
+    pub fn of_user(user: &str) -> Self {
+        let (name, domain) = user.rsplit_once('@').unwrap_or_default();
+        Self::new(domain, Kind::User, name)
+    }
+
     /// Reads `TENANT` or `TENANT/KINDS/NAME`, which is how an address is printed.
     #[must_use]
     pub fn parse(path: &str) -> Option<Self> {

@@ -26,6 +26,7 @@ mod kind;
 mod ledger;
 pub mod life;
 mod model;
+pub mod notes;
 mod object;
 pub mod placing;
 mod refusal;

@@ -10,10 +10,8 @@ use siphasher::sip::SipHasher13;
 
 use crate::ledger::{OBJECT, USER, domain_of_user, owner};
 use crate::life::{self, Life};
+use crate::notes::{self, DISPLAY_NAME};
 use crate::{Address, Claim, Fields, Kind, Ledger, call_back};
-
-/// The field by which people know a tenant.
-const DISPLAY_NAME: &str = "display_name";
 
 /// One object.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -105,7 +103,9 @@ impl Object {
         if address.kind != Kind::User {
             return json!(self).to_string();
         }
-        let mut row = json!(self.fields);
+        let mut fields = self.fields.clone();
+        fields.remove(DISPLAY_NAME);
+        let mut row = json!(fields);
         row["name"] = json!(address.name);
         row["domain"] = json!(address.tenant);
         row.to_string()
@@ -115,7 +115,11 @@ impl Object {
     pub fn read<L: Ledger>(ledger: &L, address: &Address) -> Result<Option<Self>, L::Error> {
         let life = Life::read(ledger, &address.tenant)?;
         let entry = ledger.get(&key(address, life.number))?;
-        Ok(entry.and_then(|entry| Self::of(address.kind, &entry)))
+        let mut object = entry.and_then(|entry| Self::of(address.kind, &entry));
+        if let Some(object) = &mut object {
+            notes::add_label(ledger, address, &mut object.fields)?;
+        }
+        Ok(object)
     }
 
     /// The users of a domain, by their names.
@@ -124,7 +128,11 @@ impl Object {
             let (name, _) = entry.key.strip_prefix(USER)?.split_once('@')?;
             Some((name.to_owned(), Self::of(Kind::User, entry)?))
         };
-        Ok(ledger.users_of(domain)?.iter().filter_map(named).collect())
+        let mut users: BTreeMap<_, _> = ledger.users_of(domain)?.iter().filter_map(named).collect();
+        for (name, user) in &mut users {
+            notes::add_label(ledger, &Address::new(domain, Kind::User, name), &mut user.fields)?;
+        }
+        Ok(users)
     }
 }
 

@@ -45,7 +45,8 @@ pub(super) fn count(call: &mut Call) {
     let visit = call.state();
     if visit.owner.is_some() {
         visit.counts += 1;
-        let (name, list) = (format!("{QUESTION}{}", visit.counts), json!({ "list": visit.prefix }));
+        let name = format!("{QUESTION}{}", visit.counts);
+        let list = visit.list();
         let _mended_later = call.ask(&name, STORAGE, list, ASK_WITHIN);
     }
 }

@@ -47,6 +47,16 @@ pub fn left_ms(name: &str) -> Option<u64> {
     name.split_once('-')?.0.parse().ok()
 }
 
+/// Whether an object of a box belongs to a former user; see [`office::notes::Mailbox`].
+#[must_use]
+pub fn is_detached(name: &str, since_ms: u64) -> bool {
+    let made_ms = match name.strip_prefix(GREETING) {
+        Some(rest) => rest.trim_end_matches(SOUND).parse().ok(),
+        None => left_ms(name),
+    };
+    made_ms.unwrap_or(0) < since_ms
+}
+
 /// The name of the recording of a message.
 #[must_use]
 pub fn sound_of(id: &str) -> String {

@@ -44,7 +44,7 @@ pub(super) fn export(home: &Home, file: &Path) -> Outcome<Report> {
     if file.symlink_metadata().is_ok_and(|it| !it.is_file()) {
         return Err(format!("{name} is no plain file: name one"));
     }
-    let objects = Backup::of(store.offices()?);
+    let objects = Backup::of(store.offices()?).with_notes(&store)?;
     let all = serde_json::to_vec_pretty(&Export {
         rehome_export: FORMAT,
         settings,

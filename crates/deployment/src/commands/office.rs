@@ -46,8 +46,7 @@ impl Office {
                  registers again: restart the phones when `rehome drill` has passed"
             );
         }
-        let catalog = Offices::open(&config)?.catalog;
-        let objects = Backup::of(catalog.stored().values().map(|it| office::Office::clone(it)));
+        let objects = Offices::open(&config)?.backup()?;
         let mut office = Self { objects, ..Self::default() };
         let mut gone = [&DERIVED[..], &OF_A_LONE_NODE].concat();
         if let Some(users) = config.users.as_ref().filter(|users| users.is_own()) {

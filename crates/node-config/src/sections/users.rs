@@ -8,6 +8,7 @@ pub mod domains;
 pub mod entries;
 pub mod ldap;
 pub mod password;
+pub mod servers;
 
 use std::path::{Path, PathBuf};
 

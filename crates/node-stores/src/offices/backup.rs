@@ -6,19 +6,23 @@ use std::collections::BTreeMap;
 use node_base::clock::wall_time;
 use office::history::{self, Author};
 use office::life::Life;
-use office::{Address, Kind, Object, Office};
+use office::notes::{self, NOTE, Note};
+use office::{Address, Kind, OPERATOR, Object, Office};
 use serde::{Deserialize, Serialize};
 
-use crate::directory::Store;
+use crate::directory::{Store, Tables};
 
 /// The offices by their tenants.
 #[derive(Default, Serialize, Deserialize)]
 pub struct Backup(BTreeMap<String, Saved>);
 
-#[derive(Serialize, Deserialize)]
+#[derive(Default, Serialize, Deserialize)]
 struct Saved {
     life: Life,
     objects: Vec<(Kind, String, Object)>,
+    /// The operator's office has the notes of all users, by their keys.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    notes: BTreeMap<String, String>,
 }
 
 impl Store {
@@ -28,15 +32,60 @@ impl Store {
     }
 }
 
+impl super::Offices {
+    /// The backup of these offices, with the notes of their users.
+    pub fn backup(&self) -> Result<Backup, String> {
+        let backup = Backup::of(self.catalog.stored().values().map(|it| Office::clone(it)));
+        match &self.store {
+            Some(store) => backup.with_notes(store),
+            None => Ok(backup),
+        }
+    }
+}
+
 impl Backup {
     /// The backup of these offices.
     pub fn of(offices: impl IntoIterator<Item = Office>) -> Self {
         let saved = |Office { tenant, life, objects, .. }| {
             let objects = objects.into_iter().map(|((kind, name), object)| (kind, name, object));
-            (tenant, Saved { life, objects: objects.collect() })
+            (tenant, Saved { life, objects: objects.collect(), ..Saved::default() })
         };
         let has_content = |office: &Office| office.life.number > 0 || !office.objects.is_empty();
         Self(offices.into_iter().filter(has_content).map(saved).collect())
+    }
+
+    /// Adds the labels of the users, and the notes that keep former users' voicemail from them.
+    pub fn with_notes(mut self, store: &Store) -> Result<Self, String> {
+        for (key, text) in store.list(NOTE)? {
+            self.0.entry(OPERATOR.into()).or_default().notes.insert(format!("{NOTE}{key}"), text);
+        }
+        Ok(self)
+    }
+
+    /// Writes the notes that the directory lacks. A user who comes back gets its mailbox back.
+    fn restore_notes(
+        &self,
+        log: &mut Tables<'_>,
+        now_ms: u64,
+        users: &[(String, String)],
+    ) -> rusqlite::Result<()> {
+        for (user, _) in users {
+            let user = Address::of_user(user);
+            let life = self.0.get(&user.tenant).map_or(0, |saved| saved.life.number);
+            if Life::read(log, &user.tenant)?.number == life && Object::read(log, &user)?.is_none()
+            {
+                Note::Mailbox.write(log, now_ms, &user, None)?;
+            }
+        }
+        for (key, text) in self.0.values().flat_map(|saved| &saved.notes) {
+            if let Some((note, user)) = Note::of_key(key)
+                && note.key(log, &user)? == *key
+                && (note == Note::Label || note.read(log, &user)?.is_none())
+            {
+                note.write(log, now_ms, &user, Some(text))?;
+            }
+        }
+        Ok(())
     }
 
     /// Whether it has no office.
@@ -110,8 +159,10 @@ impl Backup {
                     office::begin_life(log, author.at_ms, tenant, saved.life)?;
                 }
             }
+            self.restore_notes(log, author.at_ms, users)?;
             let mut erased = std::collections::BTreeSet::new();
-            for (address, object) in all {
+            for (address, mut object) in all {
+                notes::add_label(log, &address, &mut object.fields)?;
                 let life = self.0.get(&address.tenant).map_or(0, |saved| saved.life.number);
                 if Life::read(log, &address.tenant)?.number > life {
                     erased.insert(address.tenant);

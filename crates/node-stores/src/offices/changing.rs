@@ -9,6 +9,7 @@ use office::{Address, Cause, Kind, Mistake, Order, Prepared, Refusal, Step};
 use super::judge::{Judge, OverFile};
 use super::{ChangeError, Changed, Offices, coming, take_news, writable};
 use crate::directory::{Release04, Tables};
+use crate::users::aftermath::Aftermath;
 
 /// So often is an order checked without the directory's lock. After that it is checked under it.
 const OPTIMISTIC_ATTEMPTS: usize = 3;
@@ -24,6 +25,7 @@ struct Checker<'a> {
 /// An order that has passed.
 struct Checked {
     prepared: Prepared,
+    aftermath: Aftermath,
     warnings: Vec<Mistake>,
     /// The file that a deployment had stored at that time.
     file: Option<String>,
@@ -92,6 +94,7 @@ impl Offices {
                     Err(refusal) => return Ok(Err(refusal)),
                 }
             }
+            checked.aftermath.write(log, &checker.order.author)?;
             let steps = checked.prepared.write(log, &checker.order.author)?;
             Ok(Ok(Some(Changed { steps, warnings: checked.warnings, position: log.end()? })))
         });
@@ -125,6 +128,11 @@ impl Checker<'_> {
         let mut judge = Judge::new(catalog, &self.release, self.order, self.over_file);
         let prepared = office::prepare(log, catalog.claims(), &mut judge, self.order)?;
         let file = log.text_of_file()?;
-        Ok(prepared.map(|prepared| Checked { prepared, warnings: judge.warnings, file }))
+        Ok(prepared.map(|prepared| Checked {
+            prepared,
+            aftermath: judge.aftermath,
+            warnings: judge.warnings,
+            file,
+        }))
     }
 }

@@ -8,7 +8,8 @@ use office::{Address, Cause, Fields, Kind, Mistake, OPERATOR, Order, Proposal, R
 use serde_json::Value;
 
 use crate::directory::Release04;
-use crate::users::{Manager, judging};
+use crate::users::aftermath::Aftermath;
+use crate::users::{Manager, judging, missing};
 
 /// So many warnings are given about objects that an order does not edit.
 const OTHER_WARNINGS_MAX: usize = 20;
@@ -31,6 +32,7 @@ pub(super) struct Judge<'a> {
     /// The addresses of the users of the tenant that gives the order, once they are needed.
     colleagues: OnceCell<BTreeSet<String>>,
     pub(super) warnings: Vec<Mistake>,
+    pub(super) aftermath: Aftermath,
 }
 
 impl<'a> Judge<'a> {
@@ -42,7 +44,15 @@ impl<'a> Judge<'a> {
     ) -> Self {
         let is_by_tenant = order.scope.is_some();
         let colleagues = OnceCell::new();
-        Self { catalog, release, is_by_tenant, over_file, colleagues, warnings: Vec::new() }
+        Self {
+            catalog,
+            release,
+            is_by_tenant,
+            over_file,
+            colleagues,
+            warnings: Vec::new(),
+            aftermath: Aftermath::default(),
+        }
     }
 
     /// Writes a tenant's plain `11` as `user:11`, which cannot leave the office once 11 is gone.
@@ -67,6 +77,18 @@ impl<'a> Judge<'a> {
             let listing = Manager::of(self.catalog.file()).and_then(|mut it| it.list_of(tenant));
             listing.unwrap_or_default().rows().into_iter().map(|(user, _)| user).collect()
         })
+    }
+
+    fn plan_aftermath(&mut self, steps: &[Step]) {
+        // Entries that move out of the file stay what they were.
+        if self.over_file != OverFile::Replaces
+            && steps.iter().any(|step| step.address.kind == Kind::User || missing::concerns(step))
+            && let Ok(mut users) = Manager::of(self.catalog.file())
+        {
+            self.aftermath = Aftermath::of(&mut users, steps);
+            self.warnings.append(&mut self.aftermath.warnings);
+            self.warnings.extend(missing::warnings(&mut users, steps));
+        }
     }
 
     fn check_release(&mut self, Step { address, before, after }: &Step) -> Result<(), Refusal> {
@@ -112,6 +134,9 @@ impl office::Judge for Judge<'_> {
         fields: &mut Fields,
     ) -> Result<(), Refusal> {
         if address.kind == Kind::User {
+            if before.is_none() {
+                judging::check_new_name(address)?;
+            }
             judging::hash_password(self.catalog.file(), address, before, fields)?;
         }
         if self.is_by_tenant {
@@ -142,6 +167,7 @@ impl office::Judge for Judge<'_> {
             self.warnings.retain(|warning| !warning.field.starts_with(office::dial_plan::TABLE));
         }
         self.warnings.extend(of_users);
+        self.plan_aftermath(&proposal.steps);
         Ok(())
     }
 }

@@ -4,6 +4,7 @@ mod emergency;
 mod excerpts;
 mod rights;
 mod sources;
+mod users;
 
 use node_base::clock::wall_time;
 use node_config::fixtures::node_text;

@@ -4,17 +4,27 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant};
 
 use node_config::Mistake;
 use node_config::sections::users::account::Accounts;
 use node_config::sections::users::domains::Domains;
 use node_config::sections::users::entries::UsersFile;
 
+use super::watch::{Stamp, stamp};
+
+/// Two edits within this time can leave a file the same stamp.
+const STAMP_SURE_AFTER: Duration = Duration::from_secs(2);
+
 /// A process has at most two such files.
 static PARSED: Mutex<BTreeMap<PathBuf, Parsed>> = Mutex::new(BTreeMap::new());
 
 struct Parsed {
-    /// The text is compared, because two quick edits can leave a file the same time and size.
+    stamp: Stamp,
+    /// When the file was first seen with that stamp.
+    stamped: Instant,
+    /// When the file was last seen with `text`.
+    compared: Instant,
     text: String,
     domains: Domains,
     accounts: BTreeMap<String, Accounts>,
@@ -26,16 +36,28 @@ pub(super) fn read(
     domain: &str,
     domains: &Domains,
 ) -> Result<Accounts, Vec<Mistake>> {
-    let text = file.text()?;
     let mut all = PARSED.lock().unwrap_or_else(PoisonError::into_inner);
-    if all.get(&file.path).is_none_or(|known| known.text != text || known.domains != *domains) {
+    let stamp = stamp(&file.path);
+    let now = Instant::now();
+    if let Some(known) = all.get_mut(&file.path)
+        && known.stamp == stamp
+        && known.domains == *domains
+        && (known.compared > known.stamped + STAMP_SURE_AFTER || known.text == file.text()?)
+    {
+        known.compared = now;
+    } else {
+        let text = file.text()?;
         let mut accounts: BTreeMap<String, Accounts> = BTreeMap::new();
         let read = file.accounts(&text, file.entries(&text)?, domains)?;
         for (address, account) in BTreeMap::from_iter(read) {
             let (_, domain) = address.rsplit_once('@').unwrap_or_default();
             accounts.entry(domain.into()).or_default().insert(address, account);
         }
-        all.insert(file.path.clone(), Parsed { text, domains: domains.clone(), accounts });
+        let domains = domains.clone();
+        all.insert(
+            file.path.clone(),
+            Parsed { stamp, stamped: now, compared: now, text, domains, accounts },
+        );
     }
     Ok(all[&file.path].accounts.get(domain).cloned().unwrap_or_default())
 }

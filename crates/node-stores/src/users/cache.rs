@@ -141,6 +141,11 @@ impl Cache {
         self.changes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Whether the last reading has left out a row with the name of this user.
+    pub(super) fn has_unusable(&self, address: &str) -> bool {
+        self.await_changes().is_unusable(address)
+    }
+
     /// Whether the last attempt to read the source has succeeded.
     pub(super) fn is_sound(&self) -> bool {
         self.state().trouble.is_none()

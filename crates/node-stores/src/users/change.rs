@@ -3,6 +3,7 @@
 use directory::Weight;
 use node_config::Mistake;
 use node_config::sections::users::account::{self, Account};
+use office::{Address, Kind, Object, Step};
 use serde_json::{Map, Value};
 
 use super::Password;
@@ -14,6 +15,7 @@ pub(super) enum Verb {
     Remove,
 }
 
+#[derive(Clone)]
 pub(super) struct Change {
     pub(super) verb: Verb,
     pub(super) name: String,
@@ -26,6 +28,22 @@ pub(super) struct Change {
 impl Change {
     pub(super) fn address(&self) -> String {
         account::address(&self.name, &self.domain)
+    }
+
+    pub(super) fn object(&self) -> Address {
+        Address::new(&self.domain, Kind::User, &self.name)
+    }
+
+    /// What this change comes to for a user who was as given.
+    pub(super) fn step(&self, old: Object) -> Step {
+        let mut new = old.clone();
+        new.fields.extend(self.fields.clone());
+        new.fields.retain(|_, value| !value.is_null());
+        Step {
+            address: self.object(),
+            before: (self.verb != Verb::Add).then_some(old),
+            after: (self.verb != Verb::Remove).then_some(new),
+        }
     }
 
     /// The row of the user after this change, from the one before.

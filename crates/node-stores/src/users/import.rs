@@ -31,7 +31,8 @@ pub struct Imported {
     pub without_password: usize,
     /// How many of the passwords are easy to guess.
     pub weak_passwords: usize,
-    /// A sentence for each new or changed user who is dialled by an emergency number.
+    /// A sentence for each new or changed user who is dialled by an emergency number, and then
+    /// what else the writer should know.
     pub emergency_names: Vec<String>,
     /// Each with its line.
     pub mistakes: Vec<(u64, String)>,
@@ -91,7 +92,7 @@ impl Manager {
         done.mistakes.sort();
         self.are_inline(&changes)?;
         if done.mistakes.is_empty() && !is_dry_run && !changes.is_empty() {
-            self.write_all(&changes)?;
+            done.emergency_names.extend(self.write_all(&changes)?.warning);
             self.tell_other_sites(&changes)?;
         }
         Ok(done)
@@ -114,6 +115,9 @@ impl Manager {
         change.verb = if old.is_some() { Verb::Update } else { Verb::Add };
         if old.is_none() && password.is_none() && SUM_ROWS.contains(&name.to_lowercase().as_str()) {
             return Err(format!("{name:?} looks like a row of sums: delete the line"));
+        }
+        if old.is_none() {
+            super::judging::check_new_name(&change.object()).map_err(|it| it.to_string())?;
         }
         if let Some(password) = &password {
             *weak_passwords += usize::from(self.judge_password(password, &change)?);

@@ -65,6 +65,14 @@ pub(crate) fn hash_password(
     Ok(())
 }
 
+/// Refuses the names that a browser takes out of a URL. Users who have one keep it.
+pub(crate) fn check_new_name(user: &Address) -> Result<(), Mistake> {
+    if [".", ".."].contains(&user.name.as_str()) {
+        return Err(Mistake::new(user, "", "no URL can name this user", "choose another name"));
+    }
+    Ok(())
+}
+
 /// Most changes are spared the reading of users.
 fn concerns_users(step: &Step) -> bool {
     if step.address.kind == Kind::Switch {
@@ -139,13 +147,16 @@ pub(crate) fn emergency_warnings(
 }
 
 /// All that a user is dialled by.
-fn extensions_of<'a>(address: &'a Address, user: Option<&'a Object>) -> BTreeSet<&'a str> {
+pub(super) fn extensions_of<'a>(
+    address: &'a Address,
+    user: Option<&'a Object>,
+) -> BTreeSet<&'a str> {
     let Some(user) = user else { return BTreeSet::new() };
     let login = user.fields.get("login").and_then(Value::as_str);
     listed(user, "numbers").chain(login).chain([address.name.as_str()]).collect()
 }
 
-fn listed<'a>(user: &'a Object, field: &str) -> impl Iterator<Item = &'a str> + use<'a> {
+pub(super) fn listed<'a>(user: &'a Object, field: &str) -> impl Iterator<Item = &'a str> + use<'a> {
     let list = user.fields.get(field).and_then(Value::as_array);
     list.into_iter().flatten().filter_map(Value::as_str)
 }
@@ -167,11 +178,6 @@ struct Users<'a> {
     by_alias: BTreeMap<String, Vec<String>>,
     /// A number and its user, for each object that would take the calls of a user.
     hidden: BTreeMap<(Kind, String), (String, String)>,
-}
-
-fn address_of(user: &str) -> Address {
-    let (name, domain) = user.rsplit_once('@').unwrap_or_default();
-    Address::new(domain, Kind::User, name)
 }
 
 impl<'a> Users<'a> {
@@ -242,6 +248,7 @@ impl<'a> Users<'a> {
             );
         }
         let mut fields = after.fields.clone();
+        office::notes::take_label(address, &mut fields)?;
         fields.insert("name".into(), json!(address.name));
         fields.insert("domain".into(), json!(address.tenant));
         let read = typed::<User>(address, fields)?.account(&self.domains);
@@ -256,7 +263,7 @@ impl<'a> Users<'a> {
             for alias in account.aliases(user).chain([user.clone()]) {
                 self.by_alias.entry(alias).or_default().push(user.clone());
             }
-            let Address { tenant, name, .. } = address_of(user);
+            let Address { tenant, name, .. } = Address::of_user(user);
             for number in account.numbers.iter().chain([&name]) {
                 for owner in self.resolver.owners_of(number).filter(|it| it.is_in(&tenant)) {
                     let object = (owner.kind, owner.name.clone());
@@ -355,7 +362,7 @@ impl<'a> Users<'a> {
     /// A PBX would take the calls of a user whose number is in its blocks.
     fn within_blocks(&self, office: &Office<'_>, trunk: &Address) -> Option<Mistake> {
         self.accounts.iter().find_map(|(user, account)| {
-            let name = address_of(user).name;
+            let name = Address::of_user(user).name;
             let mut numbers = account.numbers.iter().chain([&name]);
             let number = numbers.find(|it| office.pbx_with(it) == Some(trunk.name.as_str()))?;
             let remedy = node_config::sections::trunk::pbx::ONE_OWNER;
@@ -388,7 +395,12 @@ impl<'a> Users<'a> {
         let (user, _) =
             self.accounts.iter().find(|(_, account)| account.forward.iter().any(is_it))?;
         let remedy = "change that first, or in the same batch";
-        Some(Mistake::new(&address_of(user), "forward", format!("it leads to {removed}"), remedy))
+        Some(Mistake::new(
+            &Address::of_user(user),
+            "forward",
+            format!("it leads to {removed}"),
+            remedy,
+        ))
     }
 }
 
@@ -400,7 +412,7 @@ pub fn objection(
     old: Option<&Account>,
     new: &Account,
 ) -> Option<String> {
-    let Address { tenant: domain, name, .. } = address_of(user);
+    let Address { tenant: domain, name, .. } = Address::of_user(user);
     let tenant = if catalog.is_own(&domain) { OPERATOR } else { &domain };
     let stored = catalog.office(tenant);
     let mut forwards: Vec<_> = new.forward.iter().collect();

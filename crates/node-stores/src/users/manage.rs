@@ -16,15 +16,17 @@ use node_config::sections::users::account::{self, Account, Accounts};
 use node_config::sections::users::domains::Domains;
 use node_config::sections::users::entries::{self, MISTAKES_MAX};
 use node_config::sections::users::password;
-use office::switch::{FORWARD, Position, Switches};
-use office::{Kind, OPERATOR, Object};
+use office::notes::{self, DISPLAY_NAME, Note};
+use office::switch::Position;
+use office::{Kind, Object, Step};
 use ring::rand::{SystemRandom, generate};
 use serde_json::{Map, Value, json};
 
+use super::aftermath::{self, Aftermath};
 use super::change::{Change, Verb, told};
 use super::database::Database;
 use super::replicated::Wanted;
-use super::{by_domain, edit, journal, replicated, rows};
+use super::{by_domain, edit, journal, judging, missing, replicated, rows, writing};
 use crate::directory::Store;
 
 /// Judges the address of a user, the user as it was, and as it would be.
@@ -45,7 +47,7 @@ pub struct Manager {
     /// The `[[user]]` entries of a configuration that is not changed from here.
     fixed: Accounts,
     /// The directory of a deployment, or that of a lone node.
-    replicated: Option<Store>,
+    pub(super) replicated: Option<Store>,
     /// At a lone node, only the users of these tenants go to the directory.
     roster: Option<node_config::offices::Roster>,
     /// See [`Self::confine_to`].
@@ -75,6 +77,13 @@ pub struct Written {
     pub was_public: bool,
     /// What the writer should know of the user.
     pub warning: Option<String>,
+}
+
+impl Written {
+    fn warn(&mut self, more: impl IntoIterator<Item = String>) {
+        let all = self.warning.take().into_iter().chain(more);
+        self.warning = all.reduce(|first, second| format!("{first}. {second}"));
+    }
 }
 
 /// A switch that sends all calls of a user elsewhere, as `*72` sets it.
@@ -274,6 +283,11 @@ impl Listing {
 impl Manager {
     /// Fails if the configuration has no users.
     pub fn of(config: &Config) -> Result<Self, String> {
+        Self::within(config, None)
+    }
+
+    /// Like [`Self::of`]. With a tenant, the `[[user]]` entries of all others may be left unread.
+    pub fn within(config: &Config, tenant: Option<&str>) -> Result<Self, String> {
         let Some((section, _)) = config.users.as_ref().zip(config.registrar.as_ref()) else {
             let file = if config.member.is_some() { "" } else { " with `file = \"users.toml\"`" };
             let remedy = format!("add [users]{file}, and [registrar] with `domains`");
@@ -282,8 +296,16 @@ impl Manager {
         node_tls::own::adopt(config.tls.as_ref()).map_err(|error| format!("[tls]: {error}"))?;
         let domains = Domains::of(config);
         let database = Database::of(section)?;
-        let fixed = section.configuration.is_none().then(|| config.user.clone());
-        let fixed = entries::accounts(fixed.unwrap_or_default(), &domains).unwrap_or_default();
+        let mut fixed = Vec::new();
+        if section.configuration.is_none() {
+            for user in &config.user {
+                let domain = user.domain.as_deref().unwrap_or_default();
+                if tenant.is_none_or(|tenant| tenant.eq_ignore_ascii_case(domain)) {
+                    fixed.push(user.clone());
+                }
+            }
+        }
+        let fixed = entries::accounts(fixed, &domains).unwrap_or_default();
         let replicated =
             crate::directory::offices::folder(config).map(|it| Store::open(&it)).transpose()?;
         let journal = config.journal_of_users().map(Into::into);
@@ -331,7 +353,10 @@ impl Manager {
         for file in self.section.files().filter(|file| !file.is_absent()) {
             let accounts = match wanted {
                 Wanted::OfDomain(domain) => by_domain::read(&file, domain, &self.domains),
-                Wanted::All | Wanted::At(_) => file.read(&self.domains),
+                Wanted::At(user) => {
+                    by_domain::read(&file, &office::Address::of_user(user).tenant, &self.domains)
+                }
+                Wanted::All => file.read(&self.domains),
             };
             listing.extend(file.path.display().to_string(), accounts.map_err(told)?);
         }
@@ -371,32 +396,53 @@ impl Manager {
         Ok(listing.users().next())
     }
 
-    /// The forward of all calls of `name@domain`, if it is on. It is an object of the office, so it
-    /// outlasts a lock and a new password.
+    /// A listing that has at least those of these users who exist. A source with a mistake gives an
+    /// empty one, because it must still take the change that mends it.
+    fn around(&mut self, users: &[office::Address]) -> Listing {
+        let read = match users {
+            [] => return Listing::default(),
+            [only] => self.read(Wanted::At(&aftermath::name_of(only))),
+            [first, ..] if users.iter().all(|it| it.tenant == first.tenant) => {
+                self.list_of(&first.tenant)
+            }
+            _ => self.list(),
+        };
+        read.unwrap_or_default()
+    }
+
+    /// Like [`Self::around`], without the users of the directory.
+    pub(super) fn outside_directory(&mut self, users: &[office::Address]) -> Listing {
+        let directory = self.replicated.take();
+        let listing = self.around(users);
+        self.replicated = directory;
+        listing
+    }
+
+    /// The `display_name` of `name@domain`.
+    pub fn label(&self, user: &str) -> Result<Option<String>, String> {
+        let Some(store) = &self.replicated else { return Ok(None) };
+        store.query(|log| Note::Label.read(log, &office::Address::of_user(user)))
+    }
+
+    /// The forward of all calls of `name@domain`, if it is on. It outlasts a new password.
     pub fn forward_of_all(&self, user: &str) -> Result<Option<ForwardOfAll>, String> {
         let Some(store) = &self.replicated else { return Ok(None) };
-        let Some((name, domain)) = user.rsplit_once('@') else { return Ok(None) };
-        let is_own = self.domains.own.iter().any(|own| own.eq_ignore_ascii_case(domain));
-        let tenant = if is_own { OPERATOR } else { domain };
-        let first_domain = if is_own { &self.domains.own[0] } else { domain };
-        let names = Switches { domain: first_domain.to_ascii_lowercase(), ..Switches::default() };
-        let uri = format!("sip:{}", interface::user_resource(name, domain));
-        let Some(switch) = names.name_of(FORWARD, &uri) else { return Ok(None) };
-        let address = office::Address::new(tenant, Kind::Switch, &switch);
+        let user = office::Address::of_user(user);
+        let Some(address) = aftermath::forward_switch(&self.domains, &user) else {
+            return Ok(None);
+        };
         let Some(object) = store.read(|log| Object::read(log, &address))? else { return Ok(None) };
         let Position { on: true, to: Some(to), .. } = Position::of(&object) else {
             return Ok(None);
         };
-        let path = office::Address::new(domain, Kind::Switch, &switch);
+        let path = office::Address::new(&user.tenant, Kind::Switch, &address.name);
         Ok(Some(ForwardOfAll { to, switch: path.to_string() }))
     }
 
     /// Why the token of its tenant may not add this user; see [`office::tombstones`].
     pub fn objection_to_name(&self, user: &str) -> Result<Option<office::Mistake>, String> {
         let Some(store) = &self.replicated else { return Ok(None) };
-        let who = self.change_of(Verb::Add, user);
-        let address = office::Address::new(&who.domain, office::Kind::User, &who.name);
-        store.read(|log| office::tombstones::objection(log, [&address]))
+        store.read(|log| notes::objection(log, &self.change_of(Verb::Add, user).object()))
     }
 
     /// Whether `user` has a hash, and every hash is that of this password.
@@ -421,7 +467,7 @@ impl Manager {
     ) -> Result<Written, String> {
         let mut change = self.change_of(if exists { Verb::Update } else { Verb::Add }, user);
         change.fields = fields;
-        let new = rows::account(change.applied_to(Map::new()), &self.domains)?;
+        let new = self.checked(&change)?;
         // A user who has such a name already must still be able to get a new password.
         if (!exists || change.fields.contains_key("numbers") || change.fields.contains_key("login"))
             && let Some(refusal) = self.emergency.refusal(&new.0, &new.1)
@@ -455,8 +501,21 @@ impl Manager {
             return Err("nothing would change: give an option such as --ask-password".into());
         }
         let mut written = self.write(&change)?;
-        written.warning = self.emergency_names.warning(&new.0, &new.1);
+        written.warn(self.emergency_names.warning(&new.0, &new.1));
         self.tell_other_sites(&[change]).map(|()| written)
+    }
+
+    /// The user who has only the fields of a change, behind its address.
+    fn checked(&self, change: &Change) -> Result<(String, Account), String> {
+        if change.verb == Verb::Add {
+            judging::check_new_name(&change.object()).map_err(|mistake| mistake.to_string())?;
+        }
+        let mut row = change.applied_to(Map::new());
+        if row.contains_key(DISPLAY_NAME) && self.replicated.is_none() {
+            return Err("this process keeps no objects, and so no `display_name`".into());
+        }
+        notes::take_label(&change.object(), &mut row).map_err(|mistake| mistake.to_string())?;
+        rows::account(row, &self.domains)
     }
 
     /// Refuses a weak password where the configuration does. Otherwise says whether it is weak.
@@ -493,7 +552,7 @@ impl Manager {
     /// Removes a user, also from the file or table if the configuration had the same user.
     pub fn remove(&mut self, user: &str) -> Result<Written, String> {
         let mut written = self.remove_here(user)?;
-        written.warning = self.emergency_names.warning_of_removal(&written.user);
+        written.warn(self.emergency_names.warning_of_removal(&written.user));
         self.tell_other_sites(&[self.change_of(Verb::Remove, user)]).map(|()| written)
     }
 
@@ -568,27 +627,46 @@ impl Manager {
         let user = changes.first().map(Change::address).unwrap_or_default();
         let are_replicated = self.database.is_none() && self.are_replicated(changes)?;
         let are_inline = self.are_inline(changes)?;
-        if are_replicated
-            && !are_inline
-            && let Some(store) = &self.replicated
-        {
-            refuse_newer_keys(store, changes)?;
-            replicated::change(store, changes, &self.by)?;
-            return Ok(Written { user, source: replicated::NAME.into(), ..Written::default() });
+        if self.replicated.is_none() {
+            return self.write_outside(user, changes, are_inline);
         }
-        let mut before = Listing::default();
-        if self.replicated.is_some() && changes.iter().any(|change| change.verb != Verb::Add) {
-            // A source with a mistake must still take the change that mends it.
-            before = self.list().unwrap_or_default();
-        }
-        let written = self.write_outside(user, changes, are_inline)?;
-        if let Some(store) = &self.replicated
-            && let Err(why) =
-                replicated::note_outside(store, changes, |it| before.account(it), &self.by)
-        {
+        let steps = self.steps_of(changes)?;
+        let are_outside = are_inline || !are_replicated;
+        let mut written = if are_outside {
+            self.write_outside(user, changes, are_inline)?
+        } else {
+            Written { user, source: replicated::NAME.into(), ..Written::default() }
+        };
+        let aftermath = Aftermath::of(self, &steps);
+        let store = self.replicated.as_ref().expect("it was there above");
+        if !are_outside {
+            writing::to_directory(store, changes, &aftermath, &self.by)?;
+        } else if let Err(why) = writing::note_outside(store, &steps, &aftermath, &self.by) {
             tracing::error!(why, "a change of users is made, and is missing in the history");
+            written
+                .warn(["the directory fails, so label, mailbox and forward are as before".into()]);
+            return Ok(written);
         }
+        written.warn(aftermath.warnings.iter().map(ToString::to_string));
+        written.warn(missing::warnings(self, &steps).iter().map(ToString::to_string));
         Ok(written)
+    }
+
+    fn steps_of(&mut self, changes: &[Change]) -> Result<Vec<Step>, String> {
+        let existing = changes.iter().filter(|change| change.verb != Verb::Add);
+        let known = self.around(&existing.map(Change::object).collect::<Vec<_>>());
+        let mut steps = Vec::new();
+        for change in changes {
+            let user = change.address();
+            let mut old = known.account(&user).map(rows::object).unwrap_or_default();
+            if change.verb != Verb::Add
+                && let Some(label) = self.label(&user)?
+            {
+                old.fields.insert(DISPLAY_NAME.into(), label.into());
+            }
+            steps.push(change.step(old));
+        }
+        Ok(steps)
     }
 
     /// Writes into a file or the database.
@@ -598,30 +676,22 @@ impl Manager {
         changes: &[Change],
         are_inline: bool,
     ) -> Result<Written, String> {
+        let mut changes = changes.to_vec();
+        for change in &mut changes {
+            change.fields.remove(DISPLAY_NAME);
+        }
+        changes.retain(|change| change.verb != Verb::Update || !change.fields.is_empty());
         if !are_inline && let Some(database) = &mut self.database {
-            database.change(changes)?;
+            database.change(&changes)?;
             return Ok(Written { user, source: database.name.clone(), ..Written::default() });
         }
         let file =
             if are_inline { self.section.files().next() } else { self.section.files().last() };
         let file =
             file.ok_or("this configuration is not changed from here: add `file` to [users]")?;
-        let was_public = edit::change(&file, changes, &self.domains)?;
+        let was_public = edit::change(&file, &changes, &self.domains)?;
         Ok(Written { user, source: file.path.display().to_string(), was_public, warning: None })
     }
-}
-
-/// Release 0.3 leaves out a user with a key that it does not know. That suits only a locked user.
-fn refuse_newer_keys(store: &Store, changes: &[Change]) -> Result<(), String> {
-    for key in ["outside_minutes_per_day", "email", "record"] {
-        let has_key = |change: &Change| change.fields.get(key).is_some_and(|it| !it.is_null());
-        if changes.iter().any(has_key)
-            && let Some(host) = store.hosts_without_objects()?.first()
-        {
-            return Err(format!("host {host} does not know `{key}`: upgrade it first"));
-        }
-    }
-    Ok(())
 }
 
 /// A password of 100 random bits that can be typed on a phone: no 0, 1, l or o.

@@ -3,18 +3,18 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
 use directory::{Entry, Log as _};
 use node_config::sections::users::account::Account;
 use node_config::sections::users::domains::Domains;
-use office::destination::Destination;
-use office::history::{self, Author};
-use office::{Address, Kind, Ledger as _, Object};
+use office::Ledger as _;
+use office::notes::{Mailbox, NOTE, Note};
 use serde_json::{Map, Value};
 
+use super::aftermath::name_of;
 use super::cache::Cache;
-use super::change::{Change, Verb};
+use super::mailboxes::Mailboxes;
 use super::rows::{self, Rows};
 use crate::directory::unstored::Inbox;
 use crate::directory::{LOOK_EVERY, Store, USER};
@@ -52,76 +52,14 @@ pub(super) fn read(store: &Store, wanted: Wanted<'_>, domains: &Domains) -> Resu
     Ok(rows)
 }
 
-/// The users are read and written in one transaction, so that an edit undoes no removal.
-pub(super) fn change(store: &Store, changes: &[Change], by: &str) -> Result<(), String> {
-    let forwards = changes.iter().filter_map(|it| it.fields.get("forward")?.as_array()).flatten();
-    let names_kind = |text: &&str| Destination::parse(text).is_some_and(Destination::names_kind);
-    let dials = changes.iter().filter_map(|it| it.fields.get("dial")?.as_array()).flatten();
-    let word = dials.filter_map(Value::as_str).find(|entry| admission::is_word(entry));
-    if let Some(text) = forwards.filter_map(Value::as_str).find(names_kind).or(word)
-        && let Some(host) = store.hosts_without_objects()?.first()
-    {
-        return Err(format!("host {host} would lock out a user with `{text}`: upgrade it first"));
-    }
-    let author = Author { by: by.into(), at_ms: node_base::clock::wall_time().0 };
-    store.change(|log| {
-        let mut users = Vec::new();
-        for change in changes {
-            let address = Address::new(&change.domain, Kind::User, &change.name);
-            let old = Object::read(log, &address)?;
-            if old.is_some() == (change.verb == Verb::Add) {
-                return Ok(Err(change.refusal()));
-            }
-            let mut fields = change.applied_to(old.unwrap_or_default().fields);
-            fields.remove("name");
-            fields.remove("domain");
-            users.push((
-                address,
-                (change.verb != Verb::Remove).then(|| Object { fields, ..Object::default() }),
-            ));
-        }
-        for (address, user) in users {
-            history::write(log, &author, &address, user.as_ref())?;
-        }
-        Ok(Ok(()))
-    })?
-}
-
-/// Notes changes of users who are kept in a file or a database. `old` gives each as it was.
-pub(super) fn note_outside<'a>(
-    store: &Store,
-    changes: &[Change],
-    old: impl Fn(&str) -> Option<&'a Account>,
-    by: &str,
-) -> Result<(), String> {
-    let author = Author { by: by.into(), at_ms: node_base::clock::wall_time().0 };
-    let unnamed = |mut row: Map<String, Value>| {
-        row.remove("name");
-        row.remove("domain");
-        row
-    };
-    store.change(|log| {
-        for change in changes {
-            let user = change.address();
-            let before = old(&user).and_then(|it| rows::row(&user, it).as_object().cloned());
-            let before = before.map(unnamed);
-            let row = unnamed(change.applied_to(before.clone().unwrap_or_default()));
-            let after = if change.verb == Verb::Remove { None } else { Some(&row) };
-            let address = Address::new(&change.domain, Kind::User, &change.name);
-            let mut noted = history::Change::between(&author, &address, before.as_ref(), after);
-            noted.version = log.end()?.to_string();
-            history::note_outside(log, &noted)?;
-        }
-        Ok(())
-    })
-}
-
 /// Keeps an engine's copy of these users fresh. A thread calls it, and so does whoever must know
 /// that a change is in force.
 pub struct Follower {
     cache: Weak<Cache>,
     served: tokio::sync::watch::Sender<Arc<Domains>>,
     reading: Mutex<Reading>,
+    /// The engine waits for this lock, so no disk is read under it.
+    mailboxes: Mutex<Mailboxes>,
 }
 
 struct Reading {
@@ -143,14 +81,26 @@ pub(super) fn follow(
     let domains = served.borrow().clone();
     let all = read(&store, Wanted::All, &domains)?;
     cache.replace_by_rows(all.accounts, all.left_out, all.unusable);
+    let mailboxes = Mutex::default();
+    for entry in store.read(|log| log.under(NOTE))? {
+        take_note(&store, &entry, &mailboxes)?;
+    }
     let reading = Mutex::new(Reading { store, position, domains, laid_over: BTreeSet::new() });
-    let follower = Arc::new(Follower { cache: Arc::downgrade(&cache), served, reading });
+    let follower = Arc::new(Follower { cache: Arc::downgrade(&cache), served, reading, mailboxes });
     let of_thread = follower.clone();
     super::watch::repeat(&cache, LOOK_EVERY, move |_| of_thread.catch_up(&BTreeSet::new()))?;
     Ok((cache, follower))
 }
 
 impl Follower {
+    pub(super) fn mailboxes(&self) -> MutexGuard<'_, Mailboxes> {
+        self.mailboxes.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn awaited(&self) -> BTreeSet<String> {
+        self.mailboxes().awaited.clone()
+    }
+
     /// Takes all changes that are stored. The users of `tenants` are read again: they may have come
     /// before their tenant did, or before its numbers.
     pub fn catch_up(&self, tenants: &BTreeSet<String>) {
@@ -161,7 +111,7 @@ impl Follower {
         }
         let mut reading = self.reading.lock().unwrap_or_else(PoisonError::into_inner);
         let served = self.served.borrow().clone();
-        match reading.advance(&cache, served, tenants) {
+        match reading.advance(&cache, &self.mailboxes, served, tenants) {
             Ok(()) => cache.recover(),
             Err(why) => cache.fail(why),
         }
@@ -182,6 +132,7 @@ impl Reading {
     fn advance(
         &mut self,
         cache: &Cache,
+        mailboxes: &Mutex<Mailboxes>,
         served: Arc<Domains>,
         tenants: &BTreeSet<String>,
     ) -> Result<(), String> {
@@ -201,6 +152,7 @@ impl Reading {
             let page = self.store.query(|log| log.after(self.position))?;
             let Some((last, _)) = page.last() else { break };
             for (_, entry) in &page {
+                take_note(&self.store, entry, mailboxes)?;
                 take(cache, entry, &self.domains);
                 if let Some(domain) = office::life::domain_of_key(&entry.key) {
                     self.drop_erased(cache, domain)?;
@@ -219,6 +171,15 @@ impl Reading {
     }
 }
 
+fn take_note(store: &Store, entry: &Entry, mailboxes: &Mutex<Mailboxes>) -> Result<(), String> {
+    if let Some((Note::Mailbox, user)) = Note::of_key(&entry.key) {
+        // The entry itself may be of an earlier life of its domain.
+        let mailbox = store.read(|log| Mailbox::read(log, &user))?;
+        mailboxes.lock().unwrap_or_else(PoisonError::into_inner).set(name_of(&user), &mailbox);
+    }
+    Ok(())
+}
+
 fn take(cache: &Cache, entry: &Entry, domains: &Domains) {
     if let Some(address) = entry.key.strip_prefix(USER) {
         let user = entry.value.as_ref().and_then(|row| account_of(row, domains).ok());
@@ -231,15 +192,18 @@ mod tests {
     use test_support::scratch::Scratch;
 
     use super::*;
+    use crate::users::change::{Change, Verb};
+    use crate::users::writing::to_directory;
 
     #[test]
     fn a_later_edit_behind_a_cut_undoes_neither_a_new_password_nor_a_removal() {
         let folders = ["directory-a", "directory-b"].map(Scratch::new);
         let [a, b] = &folders.each_ref().map(|it| Store::open(it.path()).unwrap());
         let make = |at, verb, name: &str, row| {
-            change(
+            to_directory(
                 at,
                 &[Change { verb, name: name.into(), domain: "x".into(), fields: fields(row) }],
+                &Default::default(),
                 "a test",
             )
             .unwrap();

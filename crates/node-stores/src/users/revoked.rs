@@ -42,6 +42,15 @@ pub(super) struct Changes {
     unusable: BTreeSet<String>,
 }
 
+/// See [`Directory::take_removed`].
+#[derive(Default)]
+pub struct Removed {
+    /// The removed users, each with the time at which that was seen.
+    pub users: BTreeMap<String, u64>,
+    /// The users whose mailboxes were detached or given back.
+    pub lamps: BTreeSet<String>,
+}
+
 pub(super) fn hashes(account: &Account) -> Hashes {
     Hashes { md5: account.md5.map(account::digits), sha256: account.sha256.map(account::digits) }
 }
@@ -131,7 +140,7 @@ impl Changes {
         self.certain.pop_first().or_else(|| Some((self.added.pop_first()?, Vec::new())))
     }
 
-    fn is_unusable(&self, address: &str) -> bool {
+    pub(super) fn is_unusable(&self, address: &str) -> bool {
         address.rsplit_once('@').is_some_and(|(name, _)| self.unusable.contains(name))
     }
 }
@@ -158,11 +167,21 @@ impl Directory {
         revoked.chain(locked.into_iter().filter_map(|address| self.lock_of(address))).collect()
     }
 
-    /// The users who were removed since the last time, each with the time at which that was seen.
-    pub fn take_removed(&mut self) -> BTreeMap<String, u64> {
-        let mut all = BTreeMap::new();
-        for mut changes in self.sources.iter().filter_map(|source| source.changes()) {
-            all.append(&mut changes.removed);
+    /// What has come of removals since the last time.
+    pub fn take_removed(&mut self) -> Removed {
+        let mut all = Removed::default();
+        for source in &self.sources {
+            let Some(mut changes) = source.changes() else { continue };
+            // A user whom another source has, has only moved.
+            for other in self.sources.iter().filter(|other| other.source != source.source) {
+                changes
+                    .removed
+                    .retain(|user, _| other.with(|it| it.contains_key(user)) != Some(true));
+            }
+            all.users.append(&mut changes.removed);
+        }
+        if let Some(follower) = &self.follower {
+            all.lamps.append(&mut follower.mailboxes().outdated);
         }
         all
     }

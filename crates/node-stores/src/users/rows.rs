@@ -115,6 +115,12 @@ pub(super) fn row(address: &str, account: &Account) -> Value {
     row
 }
 
+/// A user as the object that it would be in the directory.
+pub(super) fn object(account: &Account) -> office::Object {
+    // A row without an address has neither `name` nor `domain`.
+    office::Object::with(row("", account).as_object().cloned().unwrap_or_default())
+}
+
 /// A truth value as databases, LDAP and spreadsheets write it.
 pub(super) fn truth(text: &str) -> Option<bool> {
     match text.to_lowercase().as_str() {

@@ -50,9 +50,9 @@ pub(super) fn repeat(
 }
 
 /// What changes when a file is written or replaced, or at SIGHUP; `None` if it is not there.
-type Stamp = Option<(u64, u64, i64, i64, u64)>;
+pub(super) type Stamp = Option<(u64, u64, i64, i64, u64)>;
 
-fn stamp(path: &Path) -> Stamp {
+pub(super) fn stamp(path: &Path) -> Stamp {
     let file = path.metadata().ok()?;
     Some((
         file.ino(),

@@ -75,6 +75,7 @@ impl Forwarder {
             Some("calls") if method == Method::DELETE => (Role::has_engine, false),
             Some("recordings" | "mail") => (Role::has_engine, false),
             Some("calls" | "registrations") => (Role::has_tier, false),
+            Some("tenants") if route.split('/').nth(2) == Some("phones") => (Role::has_tier, false),
             Some("dial-plan" | "tenants" | "batch" | "adopt") => (Role::has_engine, false),
             Some("users" | "trunks" | "end" | "applications" | "resources" | "voicemail") => {
                 (Role::has_engine, false)
@@ -99,7 +100,7 @@ async fn pass(
     request: Request,
     next: Next,
 ) -> Result<Response, Refusal> {
-    let _place = uploads::admit(&request)?;
+    let _place = uploads::admit(&forwarder.tokens, &request)?;
     let candidates = forwarder.candidates(request.method(), request.uri());
     if candidates.is_empty() {
         return Ok(next.run(request).await);

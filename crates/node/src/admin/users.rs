@@ -3,7 +3,10 @@
 //! Changes need `admin.token`. Without one, every account on the machine may use the admin API, and
 //! could make itself a user who calls at the operator's cost.
 
+mod phones;
+
 use std::sync::Arc;
+use std::time::Instant;
 
 use admin_api::{UserLine, UserOrder, UserSettings, UsersReply};
 use axum::Router;
@@ -12,17 +15,18 @@ use axum::extract::{Extension, Json, Path, Query, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
-use node_config::Config;
+use node_config::{Config, Role};
 use node_stores::directory::LOOK_EVERY;
 use node_stores::users::{Manager, Password, objection};
-use office::destination::Destination;
+use office::destination::{Destination, texts};
+use office::{Fields, Kind, OPERATOR};
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
-use tokio::sync::{Mutex, OwnedRwLockWriteGuard};
+use tokio::sync::Mutex;
 use tokio::time::timeout;
 
 use super::scope::{self, Scope};
-use super::{ANSWER_WITHIN, Given, PAGE, PAGE_MAX, Refusal, given};
+use super::{ANSWER_WITHIN, Given, Owner, PAGE, PAGE_MAX, Refusal, given};
 use crate::offices::{Keeper, REPLICATED_WITHIN};
 
 const PASSWORD_BYTES_MAX: usize = 256;
@@ -31,20 +35,26 @@ const READ_ONLY: &str = "users are changed here only when this process has `admi
 
 /// Where the users of this process are kept.
 pub(super) struct Users {
-    /// Its lock lets one request at a time read or write them.
-    config: Arc<Mutex<Config>>,
+    config: Arc<Config>,
+    /// The operator's requests read one at a time, as those of each tenant do.
+    reading: Arc<Mutex<()>>,
+    owner: Owner,
     may_change: bool,
     /// The users are in the directory of a deployment.
     are_replicated: bool,
     /// The offices that users are checked against.
-    keeper: Option<Keeper>,
+    keeper: Keeper,
 }
 
 impl Users {
-    pub(super) fn of(config: &Config, keeper: Option<Keeper>) -> Option<Self> {
+    pub(super) fn of(config: &Config, keeper: Option<Keeper>, owner: &Owner) -> Option<Self> {
+        let keeper = keeper?;
+        let is_of_site = config.role.has_engine() || config.role == Role::State;
         let may_change = config.admin.as_ref().is_some_and(|admin| admin.token.is_some());
-        (config.role.has_engine() && config.users.is_some()).then(|| Self {
-            config: Arc::new(Mutex::new(config.clone())),
+        (is_of_site && config.users.is_some()).then(|| Self {
+            config: Arc::new(config.clone()),
+            reading: Arc::default(),
+            owner: owner.clone(),
             may_change,
             are_replicated: config.member.is_some()
                 && config.users.as_ref().is_some_and(|users| users.url.is_none()),
@@ -52,20 +62,10 @@ impl Users {
         })
     }
 
-    /// Holds changes of objects up, so that none takes a number between its check and its write.
-    async fn take_turn(&self) -> Result<Option<OwnedRwLockWriteGuard<()>>, Refusal> {
-        let Some(keeper) = &self.keeper else { return Ok(None) };
-        let Ok(turn) = timeout(ANSWER_WITHIN, keeper.turns.of_file()).await else {
-            let error = "other changes are being made, and this one was not; ask again";
-            return Err(Refusal { status: 503, error: error.into() });
-        };
-        Ok(Some(turn))
-    }
-
     /// Answers a change when it is in force here and stored at the other site. The answer has never
     /// had a body, so a header says whether that site was reached.
     async fn once_in_force(&self) -> Response {
-        let Some(keeper) = &self.keeper else { return StatusCode::NO_CONTENT.into_response() };
+        let keeper = &self.keeper;
         let caught_up = keeper.with(|offices| offices.position());
         if !self.are_replicated {
             // If the offices are busy for longer, the follower of the users has looked by itself.
@@ -80,19 +80,70 @@ impl Users {
         (StatusCode::NO_CONTENT, [("rehome-replicated", is_replicated.to_string())]).into_response()
     }
 
-    /// Runs `job` on a thread of its own, since disks and databases block.
-    async fn with<T: Send + 'static>(
+    /// Runs a job that only reads. It takes no office's turn, because a database may be slow.
+    async fn read<T: Send + 'static>(
         &self,
         scope: Scope,
-        job: impl FnOnce(&mut Manager, Scope) -> Result<T, Refusal> + Send + 'static,
+        job: impl FnOnce(&mut Manager, &Config, Scope) -> Result<T, Refusal> + Send + 'static,
     ) -> Result<T, Refusal> {
+        match scope.tenant().map(String::from) {
+            Some(tenant) => self.run(tenant, scope, async {}, job).await,
+            None => self.run(OPERATOR.into(), scope, self.reading.clone().lock_owned(), job).await,
+        }
+    }
+
+    /// Runs a job in the turn of a user's office, so that no object takes a number meanwhile.
+    async fn change<T: Send + 'static>(
+        &self,
+        user: &str,
+        scope: Scope,
+        job: impl FnOnce(&mut Manager, &Config, Scope) -> Result<T, Refusal> + Send + 'static,
+    ) -> Result<T, Refusal> {
+        let domain = user.split_once('@').unwrap_or_default().1.trim().to_ascii_lowercase();
+        let is_own = self.config.with_current(|config| {
+            let mut own = config.registrar.iter().flat_map(|registrar| &registrar.domains);
+            domain.is_empty() || own.any(|own| own.eq_ignore_ascii_case(&domain))
+        });
+        let office = if is_own { OPERATOR } else { &domain };
+        self.run(office.into(), scope, self.keeper.turns.of_office(office), job).await
+    }
+
+    /// Runs `job` on a thread of its own, and outside the lock of the offices, since disks and
+    /// databases block. A tenant's token pays for it with its share of the time.
+    async fn run<T: Send + 'static>(
+        &self,
+        office: String,
+        scope: Scope,
+        turn: impl Future<Output: Send + 'static>,
+        job: impl FnOnce(&mut Manager, &Config, Scope) -> Result<T, Refusal> + Send + 'static,
+    ) -> Result<T, Refusal> {
+        let share = match scope.tenant() {
+            Some(tenant) => Some(self.keeper.turns.share_of(tenant).await?),
+            None => None,
+        };
+        let keeper = self.keeper.clone();
+        let config = self.config.clone();
+        let work = move || {
+            let catalog = Arc::new(keeper.lock().run(|offices| offices.catalog.excerpt(&office)));
+            scope.confirm(&config)?;
+            let mut manager =
+                Manager::within(catalog.file(), scope.tenant()).map_err(Refusal::conflict)?;
+            let offices = catalog.clone();
+            manager.objection = Box::new(move |user, old, new| objection(&offices, user, old, new));
+            job(&mut manager, catalog.file(), scope)
+        };
         let done = timeout(ANSWER_WITHIN, async {
-            let config = self.config.clone().lock_owned().await;
-            let run = move || {
-                scope.confirm(&config)?;
-                job(&mut Manager::of(&config.current()).map_err(Refusal::conflict)?, scope)
+            let turn = turn.await;
+            let charged = move || {
+                let _turn = turn;
+                let began = Instant::now();
+                let result = work();
+                if let Some(mut share) = share {
+                    share.charge(began, began.elapsed());
+                }
+                result
             };
-            tokio::task::spawn_blocking(run).await
+            tokio::task::spawn_blocking(charged).await
         });
         let error = "the file or database of the users is slow; a change may still be made";
         let done = done.await.map_err(|_| Refusal { status: 503, error: error.into() })?;
@@ -106,10 +157,12 @@ pub(super) fn routes<S>(users: Option<Users>) -> Router<S> {
     Router::new()
         .route("/v1/users", get(list))
         .route("/v1/users/{user}", get(one).put(set).delete(remove))
+        .route("/v1/tenants/{tenant}/phones", get(phones::list))
         .with_state(users.map(Arc::new))
 }
 
 fn readable(State(users): Shared) -> Result<Arc<Users>, Refusal> {
+    let users = users.filter(|users| users.config.role.has_engine());
     users.ok_or_else(|| Refusal::wrong_role("only an engine with [users] knows users"))
 }
 
@@ -134,7 +187,7 @@ async fn list(
     let (users, search) = (readable(users)?, search.to_lowercase());
     let limit = limit.unwrap_or(PAGE).clamp(1, PAGE_MAX);
     let read_only = (!users.may_change).then(|| READ_ONLY.to_owned());
-    let listed = users.with(scope, move |manager, scope| {
+    let listed = users.read(scope, move |manager, _, scope| {
         let listing = match scope.tenant() {
             Some(domain) => manager.list_of(domain),
             None => manager.list(),
@@ -148,7 +201,7 @@ async fn list(
         {
             reply.total += 1;
             if reply.users.len() < limit {
-                reply.users.push(with_forward(user, manager, &scope)?);
+                reply.users.push(with_notes(user, manager, &scope)?);
             }
         }
         if scope.tenant().is_none() {
@@ -165,13 +218,13 @@ async fn one(
     Path(user): Path<String>,
 ) -> Result<Json<UserLine>, Refusal> {
     let (users, user) = (readable(users)?, scope.user(&user)?);
-    let found = users.with(scope, move |manager, scope| {
+    let found = users.read(scope, move |manager, _, scope| {
         let found =
             manager.find(&user).map_err(|why| scope.unreadable(why))?.map(|it| line(it, &scope));
         let Some(found) = found else {
             return Err(Refusal { status: 404, error: format!("there is no user `{user}`") });
         };
-        with_forward(found, manager, &scope)
+        with_notes(found, manager, &scope)
     });
     found.await.map(Json)
 }
@@ -187,10 +240,11 @@ fn line(user: Value, scope: &Scope) -> UserLine {
     }
 }
 
-/// Adds the forward of all calls, which is read only for the users that an answer shows.
-fn with_forward(mut line: UserLine, manager: &Manager, scope: &Scope) -> Result<UserLine, Refusal> {
+/// Adds the forward of all calls and the label, which are read only for the users that are shown.
+fn with_notes(mut line: UserLine, manager: &Manager, scope: &Scope) -> Result<UserLine, Refusal> {
     let forward = manager.forward_of_all(&line.user).map_err(|why| scope.unreadable(why))?;
     line.forward_all = forward.map(|forward| forward.to);
+    line.settings.display_name = manager.label(&line.user).map_err(|why| scope.unreadable(why))?;
     Ok(line)
 }
 
@@ -209,25 +263,38 @@ fn fields(settings: &UserSettings) -> Map<String, Value> {
     fields
 }
 
-/// A user's destinations and bounds are the operator's. A tenant cannot shed them by a removal.
-fn keep_rights(scope: &Scope, old: Option<Value>, new: &UserSettings) -> Result<(), Refusal> {
-    let rights = |it: &UserSettings| (it.dial.clone(), it.calls_max, it.calls_per_minute);
-    let old = old.map(|it| line(it, scope).settings).unwrap_or_default();
-    let minutes = old.outside_minutes_per_day.flatten();
-    let are_kept = rights(&old) == rights(new)
-        && new.outside_minutes_per_day.is_none_or(|wanted| wanted == minutes)
-        && new.locked.is_none_or(|wanted| wanted == old.locked.unwrap_or(false));
-    if scope.tenant().is_some() && !are_kept {
-        return Err(scope::refusal("cannot change or remove a user's `dial`, bounds and lock"));
+/// The fields of a user whom [`Manager::find`] has found.
+fn fields_of(user: Option<&Value>) -> Fields {
+    fields(&user.and_then(|user| UserSettings::deserialize(user).ok()).unwrap_or_default())
+}
+
+/// The part of a patch that a scope may make. A tenant's token may repeat the operator's fields,
+/// but they are not written, or that could undo a lock that has just come from another host.
+fn within_rights(scope: &Scope, old: &Fields, mut patch: Fields) -> Result<Fields, Refusal> {
+    if scope.tenant().is_none() {
+        return Ok(patch);
     }
-    let mut added = new.forward.iter().filter(|text| !old.forward.contains(text));
-    let is_operators = |text: &String| {
-        Destination::parse(telephone::trim(text)).is_some_and(Destination::is_operators_choice)
-    };
-    if scope.tenant().is_some() && added.any(is_operators) {
-        return Err(scope::refusal("cannot forward to a trunk or an application"));
+    for (field, new) in &patch {
+        let before = old.get(field).unwrap_or(&Value::Null);
+        if new != before && !Kind::User.lets_tenant_change(field) {
+            return Err(scope::refusal(&format!("cannot change or remove a user's `{field}`")));
+        }
     }
-    Ok(())
+    let known = texts(&old["forward"]);
+    for text in texts(&patch["forward"]).into_iter().filter(|text| !known.contains(text)) {
+        if Destination::parse(telephone::trim(text)).is_some_and(Destination::is_operators_choice) {
+            return Err(scope::refusal("cannot forward to a trunk or an application"));
+        }
+    }
+    patch.retain(|field, _| Kind::User.lets_tenant_change(field));
+    Ok(patch)
+}
+
+fn with_warning(mut response: Response, warning: Option<String>) -> Response {
+    if let Some(Ok(warning)) = warning.map(TryInto::try_into) {
+        response.headers_mut().insert("rehome-warning", warning);
+    }
+    response
 }
 
 async fn set(
@@ -244,18 +311,13 @@ async fn set(
     let user = scope.user(&user)?;
     let by = scope.author(&headers);
     let author = by.clone();
-    let keeper = users.keeper.clone();
-    let turn = users.take_turn().await?;
-    let written = users.with(scope, move |manager, scope| {
-        let _turn = turn;
+    let named = user.clone();
+    let written = users.change(&named, scope, move |manager, _, scope| {
         manager.by = author;
-        manager.objection = Box::new(move |user, old, new| {
-            objection(&keeper.as_ref()?.lock().offices.catalog, user, old, new)
-        });
         let mut put = || {
             let old = manager.find(&user).map_err(|why| scope.unreadable(why))?;
             let exists = old.is_some();
-            keep_rights(&scope, old, &settings)?;
+            let patch = within_rights(&scope, &fields_of(old.as_ref()), fields(&settings))?;
             if !exists && let Scope::Tenant { domain, users_max, .. } = &scope {
                 let all = manager.list_of(domain).map_err(|why| scope.unreadable(why))?;
                 if all.users_of(Some(domain)).count() >= *users_max {
@@ -268,7 +330,7 @@ async fn set(
                 }
             }
             let password = || Ok(password.clone().map_or(Password::Keep, Password::Set));
-            manager.put(&user, exists, fields(&settings), password).map_err(Refusal::bad)
+            manager.put(&user, exists, patch, password).map_err(Refusal::bad)
         };
         // The console asks all sites, so the same user may arrive from another one in between.
         match put() {
@@ -279,11 +341,7 @@ async fn set(
     let written = written.await?;
     let source = written.source;
     tracing::info!(source, by, "a user was added or changed through the admin API");
-    let mut response = users.once_in_force().await;
-    if let Some(Ok(warning)) = written.warning.map(TryInto::try_into) {
-        response.headers_mut().insert("rehome-warning", warning);
-    }
-    Ok(response)
+    Ok(with_warning(users.once_in_force().await, written.warning))
 }
 
 /// A user who is not there counts as removed: several engines may share one database.
@@ -294,20 +352,20 @@ async fn remove(
     headers: HeaderMap,
 ) -> Result<Response, Refusal> {
     let (users, user) = (writable(users)?, scope.user(&user)?);
-    let removed = users.with(scope, move |manager, scope| {
+    let named = user.clone();
+    let removed = users.change(&named, scope, move |manager, _, scope| {
         manager.by = scope.author(&headers);
-        if let Some(old) = manager.find(&user).map_err(|why| scope.unreadable(why))? {
-            let removed = UserSettings {
-                outside_minutes_per_day: Some(None),
-                locked: Some(false),
-                ..UserSettings::default()
-            };
-            keep_rights(&scope, Some(old), &removed)?;
-            let source = manager.remove(&user).map_err(|why| scope.unreadable(why))?.source;
-            tracing::info!(source, by = manager.by, "a user was removed through the admin API");
-        }
-        Ok(())
+        let Some(old) = manager.find(&user).map_err(|why| scope.unreadable(why))? else {
+            return Ok(None);
+        };
+        // A tenant cannot shed a user's bounds by a removal.
+        let old = fields_of(Some(&old));
+        within_rights(&scope, &old, old.keys().map(|key| (key.clone(), Value::Null)).collect())?;
+        let written = manager.remove(&user).map_err(|why| scope.unreadable(why))?;
+        let source = written.source;
+        tracing::info!(source, by = manager.by, "a user was removed through the admin API");
+        Ok(written.warning)
     });
-    removed.await?;
-    Ok(users.once_in_force().await)
+    let warning = removed.await?;
+    Ok(with_warning(users.once_in_force().await, warning))
 }

@@ -1,7 +1,7 @@
 //! `/v1/voicemail/USER`: lists, fetches, marks and deletes the messages of a box.
 //!
-//! These routes work on the storage, and update the message-waiting indicator. They do not check
-//! that the user exists, so that the box of a removed user can still be emptied.
+//! These routes work on the storage, and update the message-waiting indicator. A user's box lacks
+//! what former users have left. While a name has no user, all of that can be read and deleted.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,6 +20,7 @@ use node_clients::failure::Failure;
 use node_config::Config;
 use node_config::sections::users::domains::Domains;
 use node_stores::objects::{Object, Storage};
+use node_stores::users::{Manager, mailbox_since_ms};
 use office::life::Life;
 
 use super::{Owner, Refusal, resources};
@@ -27,7 +28,7 @@ use super::{Owner, Refusal, resources};
 /// The boxes of all users.
 pub(crate) struct Boxes {
     pub(super) storage: Storage,
-    config: Config,
+    config: Arc<Config>,
 }
 
 impl Boxes {
@@ -36,7 +37,7 @@ impl Boxes {
         if !config.role.has_engine() && config.voicemail.is_none() {
             return Ok(None);
         }
-        Ok(Storage::of(config)?.map(|storage| Self { storage, config: config.clone() }))
+        Ok(Storage::of(config)?.map(|storage| Self { storage, config: Arc::new(config.clone()) }))
     }
 
     /// The settings in force; `None` without `[voicemail]`.
@@ -50,12 +51,30 @@ impl Boxes {
         mailbox::prefix(user, life)
     }
 
+    /// Runs a job that reads the users, and gives it `name@domain`.
+    async fn about<T: Send + 'static>(
+        &self,
+        user: &Address,
+        job: fn(&Config, &str) -> Result<T, String>,
+    ) -> Result<T, Refusal> {
+        let config = self.config.clone();
+        let user = format!("{}@{}", user.name, user.domain);
+        match tokio::task::spawn_blocking(move || job(&config, &user)).await {
+            Ok(Ok(found)) => Ok(found),
+            Ok(Err(_)) | Err(_) => {
+                Err(Refusal { status: 503, error: "the directory of this host fails".into() })
+            }
+        }
+    }
+
     /// Sets the lamp of a box by what is in it.
     pub(super) async fn show(&self, user: &Address, owner: &Owner) -> Result<(), Refusal> {
         let Some(voicemail) = self.voicemail().filter(|it| it.has_lamps) else { return Ok(()) };
         let Some(prefix) = self.prefix(&voicemail, user) else { return Ok(()) };
         let objects = self.storage.list_all(&prefix).await?;
-        let contents = Contents::of(objects.iter().filter_map(|it| it.key.strip_prefix(&prefix)));
+        let since_ms = self.about(user, mailbox_since_ms).await?;
+        let names = objects.iter().filter_map(|it| it.key.strip_prefix(&prefix));
+        let contents = Contents::of(names.filter(|name| !mailbox::is_detached(name, since_ms)));
         let (resource, part, body) = voicemail.lamp(user, &contents);
         resources::set_part(owner, &resource, part, Some(body)).await.map(drop)
     }
@@ -111,7 +130,11 @@ impl Opened {
         };
         let all = boxes.storage.list_all(&prefix).await?;
         let named = |object: Object| Some((object.key.strip_prefix(&prefix)?.to_owned(), object));
-        let objects = all.into_iter().filter_map(named).collect();
+        let mut objects: BTreeMap<_, _> = all.into_iter().filter_map(named).collect();
+        if !objects.is_empty() {
+            let since_ms = boxes.about(&owner, shown_since_ms).await?;
+            objects.retain(|name, _| !mailbox::is_detached(name, since_ms));
+        }
         Ok(Self { storage: boxes.storage.clone(), prefix, objects, shared, user: owner })
     }
 
@@ -133,6 +156,15 @@ impl Opened {
         let sound = self.objects.get(&mailbox::sound_of(id)).ok_or_else(|| no_message(id))?;
         Ok([sound.key.clone(), format!("{}{}", self.prefix, mailbox::mark_of(id))])
     }
+}
+
+/// The time from which these routes show the box of a name.
+fn shown_since_ms(config: &Config, user: &str) -> Result<u64, String> {
+    let since_ms = mailbox_since_ms(config, user)?;
+    if since_ms > 0 && Manager::of(&config.current())?.find(user) == Ok(None) {
+        return Ok(0);
+    }
+    Ok(since_ms)
 }
 
 fn no_message(id: &str) -> Refusal {

@@ -342,6 +342,7 @@ impl BalancerShell {
             | Ask::Calls { .. }
             | Ask::Call(_)
             | Ask::Registrations { .. }
+            | Ask::Phones(_)
             | Ask::Resources(_)
             | Ask::Resource(_)
             | Ask::Quarantine

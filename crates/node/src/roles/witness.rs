@@ -116,6 +116,7 @@ impl WitnessShell {
             | Ask::Calls { .. }
             | Ask::Call(_)
             | Ask::Registrations { .. }
+            | Ask::Phones(_)
             | Ask::Resources(_)
             | Ask::Resource(_)
             | Ask::End(_)

@@ -7,10 +7,12 @@ mod emergency;
 mod feed;
 mod file;
 mod holdings;
+mod nouns;
 mod objects;
 mod pbx;
 mod provider;
 mod switches;
+mod users;
 mod waiting;
 
 use cli::ClientError;
@@ -59,7 +61,7 @@ fn each_has_its_numbers_menus_trunks_and_bounds() {
         page["cdrs"].as_array().filter(|all| all.len() == 3).cloned()
     });
     assert!(cdrs.iter().all(|it| it["tenant"] == "a.test"));
-    assert_eq!(cdrs.iter().filter(|it| it["trunk"] == "shared").count(), 2);
+    assert_eq!(cdrs.iter().filter(|it| it["trunk"] == "outside").count(), 2);
 }
 
 /// The words that random requests are made of beside the usual ones, and how many are sent.

@@ -38,6 +38,11 @@ fn section(kind: Kind, file: &Value) -> Value {
         Kind::Room => entry("conference"),
         Kind::Switch => schema::of_switch(),
         Kind::Route => file["b2bua"]["properties"]["routes"]["items"].clone(),
+        Kind::User => {
+            let mut user = entry("user");
+            user["properties"]["display_name"] = text("What lists and the console call the user.");
+            user
+        }
         Kind::Trunk => {
             let mut trunk = entry("trunk");
             trunk["properties"]["password"] = text("The password of the account.");

@@ -3,8 +3,9 @@
 //! As in the admin API, the reply comes when the change is in force here, and a second host has had
 //! the time to store it.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use admin_api::PortStatus;
 use applications::menu::recording::NewPrompt;
@@ -17,21 +18,26 @@ use node_clients::in_flight::InFlight;
 use node_config::Config;
 use node_stores::objects::Storage;
 use node_stores::offices::Offices;
+use node_stores::users::Removed;
 use office::history::Author;
 use office::switch::Wish;
 use office::{Address, Base, Edit, Fields, Kind, Order, Verb};
 use serde_json::{Value, json};
 
-use crate::admin::{Owner, Refusal};
+use crate::admin::{Boxes, Owner, Refusal};
 use crate::event::Event;
 use crate::offices::Keeper;
 
 /// Further questions are dropped, and their calls ask again.
 const IN_FLIGHT_MAX: usize = 64;
+/// A lamp that cannot be set is tried so often. After that, the next call to its box mends it.
+const LAMP_TRIES: usize = 12;
+const LAMP_PAUSE: Duration = Duration::from_secs(5);
 
 pub(crate) struct Services {
     keeper: Keeper,
     storage: Option<Storage>,
+    boxes: Option<Boxes>,
     has_other_hosts: bool,
     owner: Owner,
     flights: Arc<InFlight>,
@@ -61,6 +67,7 @@ impl Services {
             keeper: keeper.clone(),
             // A storage that cannot be opened has ended the start before this.
             storage: Storage::of(config).ok().flatten(),
+            boxes: Boxes::of(config).ok().flatten(),
             has_other_hosts: config.member.is_some(),
             owner: owner.clone(),
             flights: Arc::new(InFlight::new(IN_FLIGHT_MAX)),
@@ -97,8 +104,11 @@ impl Services {
         });
     }
 
-    /// Removes the switches of users who were removed at these times.
-    pub(crate) fn forget(self: &Arc<Self>, users: BTreeMap<String, u64>) {
+    /// Removes the switches of removed users, and sets the lamps of their mailboxes.
+    pub(crate) fn forget(self: &Arc<Self>, Removed { users, lamps }: Removed) {
+        if !lamps.is_empty() {
+            tokio::spawn(self.clone().set_lamps(lamps));
+        }
         if users.is_empty() {
             return;
         }
@@ -111,6 +121,24 @@ impl Services {
                 services.warn(&why);
             }
         });
+    }
+
+    async fn set_lamps(self: Arc<Self>, mut users: BTreeSet<String>) {
+        let Some(boxes) = &self.boxes else { return };
+        for _ in 0..LAMP_TRIES {
+            for user in std::mem::take(&mut users) {
+                let Address { name, tenant: domain, .. } = Address::of_user(&user);
+                let address = applications::ring::Address { name, domain };
+                if boxes.show(&address, &self.owner).await.is_err() {
+                    users.insert(user);
+                }
+            }
+            if users.is_empty() {
+                return;
+            }
+            tokio::time::sleep(LAMP_PAUSE).await;
+        }
+        tracing::warn!(boxes = users.len(), "the MWI of detached voicemail boxes was not set");
     }
 
     fn warn(&self, why: &Failure) {

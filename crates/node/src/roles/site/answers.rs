@@ -46,6 +46,7 @@ impl Site {
             }
             Ask::Call(key) => self.call(now, key),
             Ask::Registrations { cursor, limit } => self.registrations(now, cursor, limit),
+            Ask::Phones(users) => self.phones_of(now, &users),
             Ask::Resources(listing) => {
                 resources::list(&self.config, &self.tier()?.replica, listing)
             }

@@ -2,7 +2,7 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use admin_api::{RegisteredPhone, RegistrationsReply};
+use admin_api::{OfficePhone, OfficePhones, RegisteredPhone, RegistrationsReply};
 use applications::registrar::Registrar;
 use call::Call;
 use call::registrations::{Registered, listed};
@@ -21,6 +21,39 @@ impl Site {
             engine.keep_file = Some(file);
         }
         self.host.restore(records);
+    }
+
+    /// The phones of these users. The copies of another site's records count too.
+    pub(super) fn phones_of(&self, now: Instant, users: &[String]) -> Answer {
+        let Ok(tier) = self.tier() else { return Body::json(&OfficePhones::default()) };
+        let replica = &tier.replica;
+        let secret = node_config::cores::secret(&self.config);
+        let other_sites = self.config.sites.as_ref().map_or(0, |sites| sites.peer.len());
+        let complete = replica.map().partitions.len() <= 1 && other_sites <= 1;
+        let mut reply = OfficePhones { complete, ..OfficePhones::default() };
+        for user in users {
+            let (name, domain) = user.rsplit_once('@').unwrap_or_default();
+            // The registrar writes an address of record with its domain first.
+            let record = format!("{domain}@{name}");
+            let key = secret.call_key(&[b"session", b"registrar", record.as_bytes()]);
+            let Some(story) = replica.get(now, key) else { continue };
+            if story.summary.is_spilled {
+                reply.complete = false;
+                continue;
+            }
+            let before = u128::from_be_bytes(key.0).checked_sub(1);
+            let mut records = replica.copy(now, before.map(|it| CallKey(it.to_be_bytes())), 1);
+            records.retain(|record| record.header.key == key);
+            for phone in records.iter().filter_map(|record| phones(record, now)).flatten() {
+                reply.registered.push(OfficePhone {
+                    user: user.clone(),
+                    agent: phone.agent,
+                    transport: phone.transport.unwrap_or_else(|| "udp".into()),
+                    address: phone.source.unwrap_or(phone.contact),
+                });
+            }
+        }
+        Body::json(&reply)
     }
 
     /// The phones in the next `limit` records, of whatever kind those are.
