@@ -1,6 +1,6 @@
 // Asks the admin API at the page's own address. The token is kept until the tab is closed.
 
-/** @import { Overview, Process, Role } from "./types.js" */
+/** @import { Fields, Mistake, Overview, Process, Role } from "./types.js" */
 import { reason } from "./dom.js";
 
 const TOKEN = "rehome-token";
@@ -8,17 +8,20 @@ const TOKEN = "rehome-token";
 const WAIT_MS = 10_000;
 /** A sound may have megabytes, and travel over a mobile line. */
 const SOUND_WAIT_MS = 120_000;
+/** An edge passes on 16 MiB at most, so a recording is fetched in parts. */
+const PART_BYTES = 8 << 20;
 
 /** An answer that is no success; status 0 if none came. */
 export class Refused extends Error {
   /**
    * @param {number} status
    * @param {string} message
-   * @param {{ path: string, field: string, what: string, remedy: string }[]} [mistakes] Of objects.
+   * @param {Fields & { mistakes?: Mistake[] }} [body]
    */
-  constructor(status, message, mistakes = []) {
+  constructor(status, message, body = {}) {
     super(message);
-    this.mistakes = mistakes;
+    this.body = body;
+    this.mistakes = body.mistakes ?? [];
     this.status = status;
   }
 }
@@ -58,8 +61,22 @@ export async function write(path, method, body) {
 }
 
 /** @param {string} path */
-export const fetchSound = async (path) =>
-  (await send(path, "GET", undefined, SOUND_WAIT_MS)).blob();
+export const route = (path) => `/v1/tenants/${escaped(path)}`;
+
+/** @param {string} path */
+export const escaped = (path) => path.split("/").map(encodeURIComponent).join("/");
+
+/** @param {string} path */
+export async function fetchSound(path) {
+  const get = async (query = "") =>
+    (await send(path + query, "GET", undefined, SOUND_WAIT_MS)).blob();
+  if (!/^\/v1\/(recordings|tenants\/[^/]+\/files)\//.test(path)) return get();
+  const parts = [];
+  do {
+    parts.push(await get(`?offset=${parts.length * PART_BYTES}&length=${PART_BYTES}`));
+  } while (parts.at(-1)?.size === PART_BYTES);
+  return new Blob(parts, { type: "audio/wav" });
+}
 
 /** @type {(path: string, method: string, body: unknown, waitMs: number) => Promise<Response>} */
 async function send(path, method, body, waitMs) {
@@ -84,7 +101,7 @@ async function send(path, method, body, waitMs) {
   if (response.ok) return response;
   const said = await response.json().catch(() => null);
   const message = said?.error ?? `The answer has status ${response.status}.`;
-  throw new Refused(response.status, message, said?.mistakes);
+  throw new Refused(response.status, message, said ?? {});
 }
 
 const ROLES = ["look", "operate", "administer"];

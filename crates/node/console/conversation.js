@@ -1,6 +1,7 @@
 // One conversation: its way through menus and queues, who hung up, and the sound of each party.
 
-import { ask } from "./api.js";
+import { ask, escaped, route } from "./api.js";
+import { listen } from "./customer/sounds.js";
 import { badge, card, count, h, note, problems, reason, span, table } from "./dom.js";
 
 /** @typedef {{ to: string, via: string, status: number, reason: string }} Tried */
@@ -45,6 +46,21 @@ export function outcome({ state, reason, duration_ms, codec }) {
   return [badge(/failed|refused/.test(state) ? "alarm" : "", state), facts.join(", ")];
 }
 
+/**
+ * A step of a call, with a player in place of the name of a recording.
+ * @type {(text: string, tenant: string | null) => string | HTMLElement}
+ */
+export function withPlayer(text, tenant) {
+  const name = text.match(/^recording (\S+\.wav)$/)?.[1];
+  if (!name) return text;
+  const path = async () => {
+    if (tenant) return route(`${tenant}/files/recordings/${name}`);
+    const { domain } = await ask("/v1/tenants/-/phones");
+    return `/v1/recordings/recordings/${domain}/${escaped(name)}`;
+  };
+  return h("span", {}, "recorded ", listen(path));
+}
+
 /** @type {(value: number | null, unit: string) => string} */
 const measured = (value, unit) => (value === null ? "–" : `${value} ${unit}`);
 
@@ -82,7 +98,7 @@ function cards(attempt) {
   const rows = steps.map(({ at_ms, text, site }) => [
     new Date(at_ms).toLocaleTimeString(),
     `${((at_ms - began_ms) / 1000).toFixed(1)} s`,
-    text,
+    withPlayer(text, tenant),
     site,
   ]);
   const facts = [new Date(began_ms).toLocaleString(), tenant, `id ${attempt.conversation}`];
@@ -90,7 +106,11 @@ function cards(attempt) {
     card(
       `${from} → ${to.split("@")[0]}`,
       h("p", {}, outcome(attempt)),
-      h("p", { class: "sentence" }, attempt.way.join(" → ")),
+      h(
+        "p",
+        { class: "sentence" },
+        attempt.way.filter((it) => !it.startsWith("recording ")).join(" → "),
+      ),
       sound_faults.map((fault) => h("p", { class: "strip alarm sentence" }, fault)),
       note(facts.filter(Boolean).join(" · ")),
     ),

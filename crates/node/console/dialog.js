@@ -3,6 +3,9 @@
 /** @import { Child } from "./dom.js" */
 import { button, form, h, reason } from "./dom.js";
 
+/** A line with warnings stays for as long as it takes to read. */
+const LETTER_MS = 80;
+
 let fading = 0;
 
 /** @param {string} text */
@@ -10,7 +13,7 @@ export function say(text) {
   const line = document.getElementById("said");
   line?.replaceChildren(text);
   clearTimeout(fading);
-  fading = setTimeout(() => line?.replaceChildren(), 6000);
+  fading = setTimeout(() => line?.replaceChildren(), Math.max(6000, text.length * LETTER_MS));
 }
 
 /**
@@ -53,4 +56,21 @@ export function confirm(title, content, verb, act) {
   // A second press of Enter must not give the order unread.
   if (!dialog.querySelector("input, select")) cancel.focus();
   return dialog;
+}
+
+/** @type {(title: string, content: Child[], verb: string) => Promise<boolean>} */
+export const agree = (title, content, verb) =>
+  new Promise((resolve) => {
+    const dialog = confirm(title, content, verb, async () => {
+      resolve(true);
+      return "";
+    });
+    dialog.addEventListener("close", () => resolve(false));
+  });
+
+/** @type {(title: string, content: Child[]) => Promise<unknown>} Shows what cannot be cancelled. */
+export function inform(title, content) {
+  const dialog = confirm(title, content, "Done", async () => "");
+  dialog.querySelector("footer button")?.remove();
+  return new Promise((resolve) => dialog.addEventListener("close", resolve));
 }

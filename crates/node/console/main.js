@@ -4,22 +4,25 @@
 import { ask, forgetToken, hasToken, isRefusal, setToken, signOut } from "./api.js";
 import { calls } from "./calls.js";
 import { remember } from "./charts.js";
+import { customerConsole, offices, ofOwnOffice } from "./customer/main.js";
 import { button, card, field, form, h, note, part, reason, show, span } from "./dom.js";
 import { machines } from "./machines.js";
-import { offices } from "./offices.js";
 import { overview } from "./overview.js";
-import { routes } from "./routes.js";
 import { story } from "./story.js";
 import { trunks } from "./trunks.js";
-import { users } from "./users.js";
 
 const EVERY_MS = 1000;
 /** Numbers that are older than this are marked, even while a request is still open. */
 const STALE_MS = 5000;
+const OF_OFFICES = {
+  offices,
+  users: ofOwnOffice("users"),
+  routes: ofOwnOffice("routes"),
+  trunks,
+  tokens: ofOwnOffice("tokens"),
+};
 /** @type {Map<string, Page>} */
-const PAGES = new Map(
-  Object.entries({ overview, calls, offices, users, routes, trunks, machines }),
-);
+const PAGES = new Map(Object.entries({ overview, calls, ...OF_OFFICES, machines }));
 
 /** @type {Overview | undefined} */
 let latest;
@@ -29,12 +32,14 @@ let trouble = "";
 let update;
 
 function open() {
-  const [wanted = "", argument = ""] = location.hash.slice(1).split("/");
+  const [wanted = "", ...rest] = location.hash.slice(1).split("/");
+  const argument = rest.join("/");
   const name = PAGES.has(wanted) ? wanted : "overview";
   const links = [...PAGES.keys()].map((it) =>
     h("a", { href: `#${it}`, "aria-current": it === name && "page" }, it),
   );
   show(part("nav"), links);
+  document.body.classList.toggle("customer", name in OF_OFFICES);
   const root = h("div", { class: "stack" });
   part("#page").replaceChildren(root);
   const isStory = name === "calls" && /^[0-9a-f]{32}$/.test(argument);
@@ -108,7 +113,6 @@ for (;;) {
   try {
     const { tenant } = latest ? { tenant: null } : await ask("/v1/token");
     if (tenant) {
-      const { customerConsole } = await import("./customer/main.js");
       clearInterval(framing);
       customerConsole(tenant);
       break;

@@ -2,8 +2,8 @@
 
 /** @import { Attempt, History } from "./conversation.js" */
 import { ask } from "./api.js";
-import { conversation, outcome, score } from "./conversation.js";
-import { badge, card, counted, form, h, note, problems, reason, table } from "./dom.js";
+import { outcome, score, withPlayer } from "./conversation.js";
+import { badge, card, counted, h, note, problems, reason, table } from "./dom.js";
 
 const COLUMNS = ["Began", "From", "To", "Outcome", "Way", "Sound"];
 /** People remember the time of a call only roughly. */
@@ -11,14 +11,21 @@ const AROUND_MS = 30 * 60_000;
 /** A queue may call dozens of phones. The conversation's own page has them all. */
 const TRIED_SHOWN = 3;
 
+/**
+ * @typedef {object} Scope Whose calls are searched, and how they are shown.
+ * @property {string} page The page's part of the URL.
+ * @property {string | null} [tenant] Null for the operator's own office, and absent for all.
+ * @property {(attempt: Attempt) => Attempt} [worded]
+ */
+
 /** @param {Attempt} attempt */
-function wayOf({ way = [], tried }) {
+function wayOf({ way = [], tried, tenant }) {
   const sent = tried.slice(-TRIED_SHOWN).map((it) => {
     const via = it.via && ` via ${it.via}`;
     return `${it.to.split("@")[0]}${via}: ${it.status || ""} ${it.reason}`;
   });
   const lines = way.length > 0 ? way : sent;
-  return lines.length > 0 ? lines.map((line) => h("div", {}, line)) : "–";
+  return lines.length > 0 ? lines.map((line) => h("div", {}, withPlayer(line, tenant))) : "–";
 }
 
 /** @param {Attempt} attempt */
@@ -33,12 +40,15 @@ function soundOf({ sound = [], sound_faults = [] }) {
   return badges.length > 0 ? badges : "–";
 }
 
-/** @param {Attempt} attempt */
-function cells(attempt) {
+/**
+ * @param {Attempt} attempt
+ * @param {string} page
+ */
+function cells(attempt, page) {
   const { began_ms, from, to, source, earlier_refusals } = attempt;
   const began = new Date(began_ms).toLocaleString();
   return [
-    attempt.conversation ? h("a", { href: `#calls/c-${attempt.conversation}` }, began) : began,
+    attempt.conversation ? h("a", { href: `${page}/c-${attempt.conversation}` }, began) : began,
     h("div", {}, from, source && note(source)),
     to.split("@")[0] || "–",
     [
@@ -51,10 +61,11 @@ function cells(attempt) {
   ];
 }
 
-/** @type {(number: string, around: string) => Promise<HTMLElement>} */
-async function found(number, around) {
+/** @type {(number: string, around: string, scope: Scope) => Promise<HTMLElement>} */
+async function found(number, around, { page, tenant, worded }) {
   const query = new URLSearchParams({ limit: "50" });
   let title = "Recent calls";
+  if (tenant) query.set("tenant", tenant);
   if (number) query.set("number", number);
   if (around) {
     const at = new Date(around);
@@ -65,10 +76,12 @@ async function found(number, around) {
   try {
     /** @type {History} */
     const { attempts, is_cut, missing } = await ask(`/v1/history?${query}`);
+    const own = attempts.filter((it) => tenant !== null || !it.tenant);
+    const rows = own.map((it) => cells(worded?.(it) ?? it, page));
     return card(
       title,
       problems(missing.map((why) => `Left out is ${why}.`)),
-      table(COLUMNS, attempts.map(cells), "No such call is known."),
+      table(COLUMNS, rows, "No such call is known."),
       is_cut && note("Older ones are left out. Search for a number, or give a time."),
     );
   } catch (error) {
@@ -81,8 +94,9 @@ async function found(number, around) {
  * a conversation leads to it.
  * @param {string} argument What follows `#calls/`.
  * @param {string} hint
+ * @param {Scope} scope
  */
-export function finder(argument, hint) {
+export function finder(argument, hint, scope = { page: "#calls" }) {
   const given = new URLSearchParams(argument.startsWith("q-") ? argument.slice(2) : "");
   const number = h("input", { type: "search", placeholder: hint, "aria-label": hint });
   const around = h("input", { type: "datetime-local" });
@@ -92,26 +106,12 @@ export function finder(argument, hint) {
   const search = () => {
     const wanted = { number: number.value.trim(), around: around.value };
     const query = wanted.number || wanted.around ? `/q-${new URLSearchParams(wanted)}` : "";
-    history.replaceState(null, "", `#calls${query}`);
+    history.replaceState(null, "", scope.page + query);
     // Each search has its own element, so a late answer cannot replace a newer one.
     const place = h("div", {});
     results.replaceChildren(place);
-    found(wanted.number, wanted.around).then((it) => place.append(it));
+    found(wanted.number, wanted.around, scope).then((it) => place.append(it));
   };
   const fields = [number, h("label", { class: "beside" }, h("span", {}, "Around"), around)];
   return { number, around, fields, results, search };
-}
-
-/**
- * The page of calls for a customer.
- * @type {(root: HTMLElement, argument: string) => void}
- */
-export function conversations(root, argument) {
-  if (argument.startsWith("c-")) {
-    conversation(root, argument.slice(2));
-    return;
-  }
-  const { fields, results, search } = finder(argument, "Number or user");
-  root.append(form("search", search, fields, h("button", {}, "Search")), results);
-  search();
 }

@@ -1,9 +1,11 @@
 // Trunks as they are configured, and trunks and next hops as each engine sees them.
 
-/** @import { Overview, Page, Trunks } from "./types.js" */
-import { absent, ask, askAll, may, processes } from "./api.js";
-import { badge, button, card, h, note, problems, show, span, table } from "./dom.js";
-import { edit, remove } from "./trunk-editor.js";
+/** @import { OfficeObject, Overview, Page } from "./types.js" */
+import { absent, ask, processes } from "./api.js";
+import { sourceOf } from "./customer/lists.js";
+import { ofOwnOffice } from "./customer/main.js";
+import { OWN } from "./customer/office.js";
+import { badge, card, h, problems, reason, show, span, table } from "./dom.js";
 import { trunkFigures } from "./trunk-figures.js";
 
 /** @type {Record<string, string>} */
@@ -19,48 +21,18 @@ const LEVELS = {
 /** @param {string} state */
 const judged = (state) => badge(LEVELS[state] ?? "", state.replace("_", " "));
 
-/** @param {Overview} overview */
-export const engines = (overview) => processes(overview).filter((it) => it.status?.engine);
-
-/** @type {(now: () => Overview, done: () => void) => Promise<HTMLElement[]>} */
-async function accounts(now, done) {
-  const { answers, errors } = await askAll(
-    engines(now()),
-    (it) => /** @type {Promise<Trunks>} */ (ask(`${it.prefix}/v1/trunks`)),
-  );
-  const replies = answers.map((it) => it.answer);
-  const readOnly = may(now(), "administer")
-    ? replies.find((it) => it.read_only)?.read_only
-    : "changes need a token with the role administer";
-  const mayChange = replies.length > 0 && !readOnly;
-  const context = () => ({ overview: now(), engines: engines(now()), done });
-  const names = [...new Set(replies.flatMap((it) => it.trunks.map(({ name }) => name)))];
-  const rows = names.map((name) => {
-    const entries = replies.map((it) => it.trunks.find((trunk) => trunk.name === name));
-    const trunk = entries.find(Boolean) ?? null;
-    const differs = new Set(entries.map((it) => JSON.stringify(it))).size > 1;
-    return [
-      [h("b", {}, name), " ", differs && badge("warning", "differs between engines")],
-      ...["domain", "user", "number"].map((key) => String(trunk?.settings[key] ?? "–")),
-      mayChange &&
-        h(
-          "div",
-          { class: "buttons" },
-          button("Change", () => edit(context(), trunk, names)),
-          button("Remove", () => remove(context(), name)),
-        ),
-    ];
-  });
-  const add = button("Add a trunk", () => edit(context(), null, names), "primary");
-  return [
-    ...problems(errors),
-    card(
-      "Trunks",
-      table(["Trunk", "Carrier", "Account", "Main number", ""], rows, "There is no trunk."),
-      readOnly && note(`Read only: ${readOnly}.`),
-      mayChange && h("div", {}, add),
-    ),
-  ];
+async function ofCustomers() {
+  /** @type {{ in_force?: OfficeObject[] }} */
+  const { in_force = [] } = await ask("/v1/trunks");
+  const rows = [];
+  for (const { path, fields, source } of in_force) {
+    const [domain, , name] = path.split("/");
+    if (domain === OWN) continue;
+    const link = h("a", { href: `#offices/${domain}/trunks` }, name);
+    rows.push([link, domain, String(fields.domain ?? "–"), sourceOf(source)]);
+  }
+  if (rows.length === 0) return null;
+  return card("Trunks of customers", table(["Trunk", "Customer", "Carrier", "Source"], rows));
 }
 
 /** @param {Overview} overview */
@@ -103,23 +75,16 @@ function states(overview) {
 
 /** @type {Page} */
 export function trunks(root) {
-  /** @type {Overview} */
-  let latest;
-  let [asked, known] = [0, "?"];
-  const list = h("div", { class: "stack" }, note("Asking…"));
+  const updateOwn = ofOwnOffice("trunks")(root, "");
+  const others = h("div", { class: "stack" });
   const live = h("div", { class: "stack" });
-  const reload = async () => {
-    const mine = ++asked;
-    const made = await accounts(() => latest, reload);
-    if (mine === asked) list.replaceChildren(...made);
-  };
-  root.append(list, trunkFigures(), live);
+  root.append(others, trunkFigures(), live);
+  ofCustomers().then(
+    (it) => show(others, it),
+    (error) => show(others, problems([reason(error)])),
+  );
   return (overview) => {
-    latest = overview;
+    updateOwn(overview);
     show(live, states(overview));
-    // An engine that is back may have missed a change.
-    const answering = String(engines(overview).map((it) => it.address));
-    if (answering !== known) reload();
-    known = answering;
   };
 }

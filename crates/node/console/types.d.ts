@@ -154,7 +154,6 @@ export interface Process {
     view: { partition: number; role: string } | null;
     process?: { resident_bytes: number } | null;
     engine?: object | null;
-    directory: unknown[];
     trunks: Trunk[];
     relays: { name: string; control: string; state: string; for_ms: number }[];
     next_hops: { group: string; hop: string; state: string; for_ms: number }[];
@@ -167,24 +166,6 @@ export interface Trunk {
   expires_in_s: number | null;
   problem: string | null;
   addresses: string[];
-}
-
-export interface TrunkEntry {
-  name: string;
-  has_password: boolean;
-  settings: Record<string, unknown>;
-}
-
-export interface Trunks {
-  trunks: TrunkEntry[];
-  read_only: string | null;
-}
-
-export interface TrunkChange {
-  file: string;
-  changes: { key: string; before: string | null; after: string | null }[];
-  warnings: string[];
-  written: boolean;
 }
 
 export interface CallLine {
@@ -229,64 +210,35 @@ export interface Phone {
   key: string;
 }
 
-export interface Settings {
-  dial: string[];
-  calls_max: number | null;
-  calls_per_minute: number | null;
-  forward: string[];
-  ring: string | null;
-  ring_s: number | null;
-  relay: string | null;
-  numbers?: string[];
-  login?: string;
-  outside_minutes_per_day?: number | null;
-  email?: string;
-  record?: boolean;
-  locked?: boolean;
-}
-
 export interface User {
   user: string;
-  has_password: boolean;
   forward_all?: string | null;
-  settings: Settings;
+  settings: Fields;
 }
 
 export interface Users {
   users: User[];
   total: number;
   mistakes: string[];
-  read_only: string | null;
 }
 
 /** A page is made when it is opened, and is then told each new overview. */
 export type Page = (root: HTMLElement, argument: string) => (overview: Overview) => void;
 
-export interface DialPlan {
-  routes: Record<string, unknown>[];
-  next_hop: unknown;
-}
-
-export interface DialPlanReply {
-  plan: DialPlan;
-  tenants: string[];
-  read_only: string | null;
+export interface Mistake {
+  path: string;
+  field: string;
+  what: string;
+  remedy: string;
 }
 
 export type Fields = Record<string, unknown>;
 
 export interface Schema {
-  title?: string;
   description?: string;
   type?: string;
   enum?: string[];
-  anyOf?: Schema[];
-  items?: Schema;
   properties?: Record<string, Schema>;
-  required?: string[];
-  default?: unknown;
-  minimum?: number;
-  maximum?: number;
   writeOnly?: boolean;
 }
 
@@ -310,7 +262,7 @@ export interface ObjectsPage {
 
 export interface ObjectsChanged {
   objects: OfficeObject[];
-  replicated: boolean | null;
+  tokens?: Record<string, string>;
   warnings: string[];
 }
 

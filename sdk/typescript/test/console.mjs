@@ -158,12 +158,26 @@ async function maintenance() {
   }
 }
 
+const type = (label, text) => dialog.getByLabel(label, { exact: true }).last().fill(text);
+
+async function saveUnusedTrunk() {
+  await press(dialog, "Save");
+  await see(dialog, "no call goes there");
+  await press(dialog, "Save anyway");
+  await dialog.first().waitFor({ state: "detached" });
+}
+
+async function remove(name) {
+  await press(region(name), "Remove");
+  await confirm("Remove");
+  await region(name).waitFor({ state: "detached" });
+}
+
 async function users() {
   await go("users");
   const add = async (name) => {
     await press(page, "Add a user");
-    await dialog.getByLabel("Name").fill(name);
-    await dialog.getByLabel("Password").fill("first");
+    await type("Name or extension", name);
   };
   for (const name of ["ann", "bob"]) {
     await add(name);
@@ -173,94 +187,67 @@ async function users() {
   await press(dialog, "Save");
   await see(dialog, "ann exists already.");
   await press(dialog, "Cancel");
-  await press(rows("ann@"), "Change");
-  await dialog.getByLabel("Seconds of ringing").fill("99999");
+  await press(region("User ann"), "Change");
+  await dialog.getByText("More settings").click();
+  await type("Seconds to ring", "99999");
   await press(dialog, "Save");
   await see(dialog.getByRole("alert"), "ring_s");
-  await dialog.getByLabel("Seconds of ringing").fill("9");
-  await dialog.getByLabel("Forward to").fill("+4930123, carol");
-  await dialog.getByLabel("Password").fill("second");
+  await type("Seconds to ring", "9");
+  for (const target of ["+4930123", "carol"]) {
+    await press(dialog, "Add a destination");
+    await dialog.getByLabel("Destination").last().selectOption("outside number");
+    await type("Outside number", target);
+  }
+  await type("Password of the phone", "second");
   await confirm("Save");
-  await see(rows("ann@"), "+4930123, carol");
-  await press(rows("bob@"), "Disconnect");
+  await see(region("User ann"), "No answer → Number +4930123");
+  await press(region("User bob"), "Disconnect");
   await confirm("End");
-  await press(rows("bob@"), "Remove");
-  await confirm("Remove");
-  await rows("bob@").waitFor({ state: "detached" });
+  await remove("User bob");
 }
 
 async function trunks() {
   await go("trunks");
-  const named = (name) => page.getByRole("dialog", { name });
-  const [form, preview] = [named(/Add a trunk|Change trunk/), named(/(Save|Remove) trunk/)];
-  const row = (card, text) => region(card).getByRole("row").filter({ hasText: text });
+  const running = (name) => region("Registrations").getByRole("row").filter({ hasText: name });
   const add = async (name, domain) => {
     await press(page, "Add a trunk");
-    await form.getByLabel("Name").fill(name);
-    await form.getByLabel("Domain of").fill(domain);
-  };
-  const save = async (verb = "Save") => {
-    await press(preview, verb);
-    await preview.waitFor({ state: "detached" });
-    await form.waitFor({ state: "detached" });
+    await type("Name", name);
+    await type("Domain of the carrier", domain);
   };
   await add("carrier", "sip:127.0.8.1");
-  await form.getByLabel("Account", { exact: true }).fill("acme");
-  await form.getByLabel("Password").fill("for the carrier");
-  await press(form, "Preview");
-  await see(form.getByRole("alert"), /site\d.toml:\d+: `sip:127.0.8.1` is no host/);
-  await shoot("trunk-form");
-  await form.getByLabel("Domain of").fill("127.0.8.1:5060");
-  await press(form, "Preview");
-  await see(preview, /^password–a new one$/);
-  await see(preview, "no route sends calls through this trunk");
-  await shoot("trunk-preview");
-  await save();
+  await type("Account", "acme");
+  await type("Password", "for the carrier");
+  await press(dialog, "Save");
+  await see(dialog.getByRole("alert"), /site\d.toml:\d+: `sip:127.0.8.1` is no host/);
+  await type("Domain of the carrier", "127.0.8.1:5060");
+  await saveUnusedTrunk();
   // Both engines run it, without a restart.
-  await row("Registrations", "carrier").nth(1).waitFor();
+  await running("carrier").nth(1).waitFor();
 
-  await press(row("Trunks", "carrier"), "Change");
-  assert.equal(await form.getByLabel("Password").inputValue(), "");
-  await form.getByText("More settings").click();
-  await form.getByLabel("Numbers of users").fill("ann = +4930124");
-  await form.getByLabel("Main number").fill("+4930120");
-  await shoot("trunk-more");
-  await press(form, "Preview");
-  await see(preview, /^number–"\+4930120"$/);
-  await save();
-  await see(row("Trunks", "carrier"), "+4930120");
+  await press(region("Trunk carrier"), "Change");
+  await dialog.getByText("Rare fields").click();
+  await type("numbers", '{"ann": "+4930124"}');
+  await type("Main number", "+4930120");
+  await confirm("Save");
+  await see(region("Trunk carrier"), "+4930120");
 
   await add("spare", "127.0.8.2:5060");
-  await press(form, "Preview");
-  await save();
-  await row("Registrations", "spare").nth(1).waitFor();
-  await shoot("trunks");
-  await press(row("Trunks", "spare"), "Remove");
-  await save("Remove");
-  await rows("spare").first().waitFor({ state: "detached" });
+  await confirm("Save");
+  await running("spare").nth(1).waitFor();
+  await remove("Trunk spare");
 }
 
 async function routes() {
   await go("routes");
-  const form = page.getByRole("dialog", { name: "a route" });
-  const save = async () => {
-    await press(form, "Preview");
-    await press(page.getByRole("dialog", { name: "Save dial plan" }), "Save");
-    await form.waitFor({ state: "detached" });
-  };
   await press(page, "Add a route");
-  await form.getByLabel("Number begins").fill("+44");
-  await form.getByLabel("Next hop").fill("carier");
-  await press(form, "Preview");
-  await see(form.getByRole("alert"), /site\d.toml:\d+: `carier`/);
-  await shoot("route-form");
-  await form.getByLabel("Next hop").fill("carrier");
-  await save();
-  await see(region("Routes"), "+44…");
-  await shoot("routes");
-  await press(region("Routes"), "Remove");
-  await save();
-  await region("Routes").getByText("+44…").waitFor({ state: "detached" });
+  await type("Number begins with", "+44");
+  await type("Trunk", "carier");
+  await press(dialog, "Save");
+  await see(dialog.getByRole("alert"), /site\d.toml:\d+: `carier`/);
+  await type("Trunk", "carrier");
+  await confirm("Save");
+  await see(region("Route +44"), "In the file");
+  await remove("Route +44");
 }
 
 async function aNodeShowsItsOwnSite() {
@@ -281,8 +268,8 @@ async function aTokenThatLooksIsOfferedNothing() {
   await see(region("Verdict"), "Site 2 lets no calls go home");
   assert.equal(await region("Site 2").locator("button").count(), 0);
   await go("users");
-  await see(page, "changes need a token with the role administer");
-  const orders = /Add a user|Change|Remove|Disconnect/;
+  await region("User ann").waitFor();
+  const orders = /Add a user|Change|Remove|Lock|Disconnect/;
   assert.equal(await page.getByRole("button", { name: orders }).count(), 0);
 }
 

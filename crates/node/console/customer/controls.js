@@ -87,7 +87,7 @@ export function oneOf(label, old, options) {
 }
 
 /** @type {Maker} */
-export function password(label, _old, office, user) {
+export function password(label, _old, _office, user) {
   const isNew = user.source === "new";
   const placeholder = isNew ? "" : "Stays as it is";
   const input = h("input", { ...PLAIN, class: "secret", placeholder, required: isNew });
@@ -96,8 +96,9 @@ export function password(label, _old, office, user) {
     input.value = random.map((byte) => LETTERS[byte % LETTERS.length]).join("");
   };
   if (isNew) generate();
-  const login = isNew ? "the name above" : `the name ${user.fields.login ?? user.name}`;
-  const hint = `The phone logs in at ${office.domain} with ${login} and this password. Write it down before you save: it cannot be shown again.`;
+  const hint =
+    "Write it down before you save: it cannot be shown again. The user's card then shows " +
+    "what else to enter in the phone.";
   const line = h("div", { class: "row" }, field(label, input), button("Make one up", generate));
   return { input: h("div", {}, line, h("small", {}, hint)), read: () => input.value || undefined };
 }

@@ -20,9 +20,14 @@ const NOUNS = new Map(
     switch: "Switch",
     prompt: "Greeting",
     tenant: "Office",
+    trunk: "Trunk",
+    route: "Route",
+    token: "Token",
   }),
 );
 const OFFERED = ["user", "group", "queue", "menu", "schedule", "room", "voicemail"];
+/** A customer is not shown trunks, so a destination that names one cannot be looked up. */
+const isKnown = (/** @type {string} */ kind) => NOUNS.has(kind) && kind !== "trunk";
 const OUTSIDE = "outside number";
 const KEYS = [..."1234567890*#"];
 
@@ -44,7 +49,7 @@ export function numbersOf({ kind, name, fields }) {
  * @type {(office: Office, text: string) => Thing | undefined}
  */
 export function resolve(office, text) {
-  const local = text.replace(/^(sip|tel):/, "").replace(`@${office.domain}`, "");
+  const local = text.replace(/^(sip|tel):/, "").replace(`@${office.phones.domain}`, "");
   const [kind = "", name] = local.split(":");
   if (name !== undefined && kind !== "user") return find(office, kind, name);
   const owners = office.things.filter((it) => numbersOf(it).includes(name ?? local));
@@ -55,7 +60,7 @@ export function resolve(office, text) {
 /** @type {(office: Office, text: string) => boolean} */
 export function isGone(office, text) {
   const named = text.replace(/^voicemail:/, "user:");
-  return named.includes(":") && NOUNS.has(named.split(":")[0] ?? "") && !resolve(office, named);
+  return named.includes(":") && isKnown(named.split(":")[0] ?? "") && !resolve(office, named);
 }
 
 /** @type {(office: Office, destination: unknown) => string} */
@@ -66,7 +71,7 @@ export function worded(office, destination) {
   if (thing) return titleOf(thing);
   const [kind = "", name] = text.split(":");
   if (name === undefined || kind === "tel") return `Number ${name ?? text}`;
-  if (!NOUNS.has(kind)) return `Set up by your provider (${name})`;
+  if (!isKnown(kind)) return `Set up by your provider (${name})`;
   return titleOf({ kind, name }) + (isGone(office, text) ? " (does not exist)" : "");
 }
 
@@ -86,7 +91,13 @@ function picker(label, old, office, kinds, first) {
       select.append(h("option", { value: `${kind}:${name}` }, titleOf({ kind, name })));
     }
   }
-  select.append(h("option", { value: OUTSIDE }, "An outside number …"));
+  select.append(
+    h(
+      "option",
+      { value: OUTSIDE },
+      office.operator ? "A number, or another destination …" : "An outside number …",
+    ),
+  );
   const thing = resolve(office, old);
   const isOutside = !thing && /^\+?\d+$/.test(old);
   select.value = thing ? `${thing.kind}:${thing.name}` : old;
@@ -99,9 +110,11 @@ function picker(label, old, office, kinds, first) {
   const offerNumber = () => number.toggleAttribute("disabled", select.value !== OUTSIDE);
   select.onchange = offerNumber;
   offerNumber();
+  // A URI or the name of an application keeps its dots and strokes.
+  const typed = () => (/[a-z]/i.test(number.value) ? number.value.trim() : dialled(number.value));
   return {
     input: h("div", { class: "picker" }, select, number),
-    read: () => (select.value === OUTSIDE ? dialled(number.value) : select.value) || undefined,
+    read: () => (select.value === OUTSIDE ? typed() : select.value) || undefined,
   };
 }
 

@@ -7,6 +7,7 @@ import { group, numbers, oneOf, password, text, ticked, whole, yesOrNo } from ".
 import { destination, destinationOrEnd, forwards, keys, members, resolve } from "./destinations.js";
 import { holidays, hours, timeZone } from "./hours.js";
 import { all, texts } from "./office.js";
+import { OPERATORS_FORMS } from "./provider.js";
 import { sound, wordedSound } from "./sounds.js";
 import { closingSwitch, isOn } from "./switches.js";
 import { canClose, isOpenNow } from "./ways.js";
@@ -83,12 +84,14 @@ function team({ fields }, office) {
 
 /** @type {Record<string, Form>} */
 const FORMS = {
+  ...OPERATORS_FORMS,
   user: {
     title: "Users",
     one: "a user",
     about: "A user is a person or a desk with a phone.",
     naming: ["Name or extension", "Such as anna or 12."],
     questions: [
+      ["display_name", "Full name", text("text")],
       ["password", "Password of the phone", password],
       [
         "numbers",
@@ -101,7 +104,8 @@ const FORMS = {
     ],
     more: [["ring_s", "Seconds to ring", whole("As usual")], RECORD],
     summary: ({ name, fields }, office) => [
-      fields.locked === true && badge("alarm", "Locked by your provider"),
+      fields.locked === true && badge("alarm", "Locked by the provider"),
+      line("May also dial", texts(fields.dial)),
       isOn(office, `dnd.${name}`) && badge("warning", "Does not ring"),
       line("Voicemail goes to", texts(fields.email)),
     ],
@@ -234,6 +238,8 @@ const FORMS = {
     questions: [ZONE, MUSIC, RECORD],
     summary: ({ fields }) => [
       line("Your numbers begin with", texts(fields.numbers)),
+      line("Calls show", texts(fields.number)),
+      line("Outside minutes a day:", texts(fields.outside_minutes_per_day)),
       line("Time zone", texts(fields.time_zone)),
       fields.record === true && "All calls are recorded",
     ],

@@ -79,6 +79,9 @@ export function timeZone(label, old, office, thing) {
   if (usual && thing.kind !== "tenant") {
     return oneOf(label, old, [["", `That of the office (${usual})`], ...zones]);
   }
+  // The operator's browser says nothing about where a customer is.
+  if (office.operator && thing.source !== "new")
+    return oneOf(label, old, [["", "Not set"], ...zones]);
   const own = Intl.DateTimeFormat().resolvedOptions().timeZone;
   return { ...oneOf(label, old ?? own, zones), isProposal: old === undefined };
 }

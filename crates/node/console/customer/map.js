@@ -8,7 +8,7 @@ import { isGone, numbersOf, resolve, titleOf, worded } from "./destinations.js";
 import { edit } from "./editor.js";
 import { formOf } from "./forms.js";
 import { actions, heading } from "./lists.js";
-import { fresh, texts } from "./office.js";
+import { fresh, mayChange, texts } from "./office.js";
 import { ofOffice, toggle } from "./switches.js";
 import { waysOf } from "./ways.js";
 
@@ -19,7 +19,7 @@ const PUBLIC = /^\+?\d{7,}$/;
 function box(office, thing, isRepeated) {
   const lines = isRepeated ? ["Goes on as above"] : formOf(thing.kind).summary(thing, office);
   const content = [h("b", {}, titleOf(thing)), ...lines.map((it) => it && h("small", {}, it))];
-  if (thing.source === "file") return h("div", { class: "box" }, content);
+  if (!mayChange(office, thing)) return h("div", { class: "box" }, content);
   return h("button", { type: "button", class: "box", onclick: () => edit(office, thing) }, content);
 }
 
@@ -75,7 +75,7 @@ export function map(office) {
     const start = h(
       "div",
       {},
-      button("Choose where calls go", () => edit(office, main)),
+      mayChange(office) && button("Choose where calls go", () => edit(office, main)),
     );
     outside.push(card("Calls from outside", note("No public number is set up here yet."), start));
   }

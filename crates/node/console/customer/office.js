@@ -1,19 +1,34 @@
-// Reads and writes the objects of one office with the token of its tenant.
+// Reads the things of one office, wherever they are kept.
 
-/** @import { Fields, ObjectsChanged, ObjectsPage } from "../types.js" */
-/** @import { Office, Thing } from "./types.js" */
-import { ask, Refused } from "../api.js";
-import { route } from "../object-editor.js";
+/** @import { ObjectsPage, OfficeObject, Overview, Users } from "../types.js" */
+/** @import { Office, Phones, Thing } from "./types.js" */
+import { ask, isRefusal, may, processes, route } from "../api.js";
+import { reason } from "../dom.js";
 
+/** The name of the operator's own office in a path. */
+export const OWN = "-";
 const PAGE = 1000;
 const KINDS = "user number schedule menu group queue room parking switch prompt".split(" ");
 
 /** @param {string} kind */
-const plural = (kind) => (kind === "switch" ? "switches" : `${kind}s`);
+export const plural = (kind) => (kind === "switch" ? "switches" : `${kind}s`);
 
 /** @type {(office: Office, thing: Pick<Thing, "kind" | "name">) => string} */
-export const pathOf = (office, { kind, name }) =>
-  kind === "tenant" ? office.domain : `${office.domain}/${plural(kind)}/${name}`;
+export function pathOf(office, { kind, name }) {
+  if (kind === "tenant") return office.domain;
+  const [local, domain = office.domain] = kind === "user" ? name.split("@") : [name];
+  return `${domain}/${plural(kind)}/${local}`;
+}
+
+/**
+ * The `name@domain` of a user. The name has its domain already if that is not the office's first.
+ * @type {(office: Office, name: string) => string}
+ */
+export const addressOf = ({ phones }, name) =>
+  name.includes("@") || !phones.domain ? name : `${name}@${phones.domain}`;
+
+/** @param {Office} office */
+export const tenantOf = (office) => (office.domain === OWN ? null : office.domain);
 
 /** @type {(office: Office, kind: string) => Thing[]} */
 export const all = (office, kind) => office.things.filter((it) => it.kind === kind);
@@ -31,83 +46,132 @@ export const fresh = (kind, name = "") => ({ kind, name, fields: {}, etag: null,
  */
 export const texts = (value) => [value ?? []].flat().map(String);
 
-/** @type {(domain: string, kind: string) => Promise<Thing[]>} */
-async function objects(domain, kind) {
-  const things = [];
+/** @type {(office: Office, thing?: Thing) => boolean} */
+export const mayChange = ({ operator }, thing) =>
+  operator ? may(operator, "administer") : thing?.source !== "file";
+
+/**
+ * The engines behind the edge of hand-made sites, which each have their own files. Elsewhere the
+ * list is empty, because the page's own address takes every request.
+ * @param {Overview | null} overview
+ */
+export function separateEngines(overview) {
+  if (!overview?.route || overview.deployment) return [];
+  return processes(overview).filter((it) => it.status?.engine);
+}
+
+/** @type {<T>(office: Office, path: string) => Promise<T>} */
+export const get = (office, path) =>
+  ask((separateEngines(office.operator)[0]?.prefix ?? "") + path);
+
+/** @type {(domain: string, operator: Overview | null, reload: Office["reload"]) => Office} */
+export function emptyOffice(domain, operator, reload) {
+  const phones = {
+    domain: domain === OWN ? "" : domain,
+    servers: [],
+    registered: [],
+    complete: false,
+  };
+  const contents = { settings: {}, things: [], phones, kinds: [], gaps: [] };
+  return { domain, operator, reload, search: "", ...contents };
+}
+
+/** @type {(office: Office, path: string) => Promise<OfficeObject[]>} */
+export async function allPages(office, path) {
+  const objects = [];
   let cursor = "";
   do {
-    const query = `limit=${PAGE}&cursor=${encodeURIComponent(cursor)}`;
     /** @type {ObjectsPage} */
-    const page = await ask(`${route(domain)}/${plural(kind)}?${query}`);
-    for (const { path, fields, etag, source } of page.objects) {
-      things.push({ kind, name: path.split("/").at(-1) ?? "", fields, etag, source });
-    }
+    const page = await get(office, `${path}?limit=${PAGE}&cursor=${encodeURIComponent(cursor)}`);
+    objects.push(...page.objects);
     cursor = page.next ?? "";
   } while (cursor);
+  return objects;
+}
+
+/** @type {(kind: string, object: OfficeObject) => Thing} */
+function thingOf(kind, object) {
+  const [domain = "", , name = domain] = object.path.split("/");
+  return { ...object, kind, name: kind === "user" ? `${name}@${domain}` : name };
+}
+
+/** @type {(office: Office, kind: string) => Promise<Thing[]>} */
+async function objects(office, kind) {
+  const found = await allPages(office, `${route(office.domain)}/${plural(kind)}`);
+  return found.map((object) => thingOf(kind, object));
+}
+
+/** @type {(office: Office) => Promise<Thing[]>} */
+async function routesInForce(office) {
+  const query = office.domain === OWN ? "" : `?tenant=${encodeURIComponent(office.domain)}`;
+  /** @type {{ in_force?: { route: OfficeObject, hidden_by: string | null }[] }} */
+  const { in_force } = await get(office, `/v1/dial-plan${query}`);
+  if (!in_force) throw new Error("A server of an older release has answered, without the routes.");
+  return in_force.map((it) => ({ ...thingOf("route", it.route), hiddenBy: it.hidden_by }));
+}
+
+/** @type {(office: Office, domain: string, gaps: string[]) => Promise<Thing[]>} */
+async function usersOfAllSources(office, domain, gaps) {
+  const isOwn = office.domain === OWN;
+  const tenants = new Set(
+    isOwn ? (await allPages(office, "/v1/tenants")).map((it) => it.path) : [],
+  );
+  const searches = [`@${domain}`];
+  // The operator's office can have further domains.
+  if (isOwn || office.search) searches.push(office.search);
+  /** @type {Thing[]} */
+  const things = [];
+  for (const search of searches) {
+    /** @type {Users} */
+    const page = await get(office, `/v1/users?limit=${PAGE}&search=${encodeURIComponent(search)}`);
+    gaps.push(...page.mistakes);
+    if (page.total > PAGE && search)
+      gaps.push("Not all users are read. Search to find the others.");
+    for (const { user, settings, forward_all } of page.users) {
+      const home = user.slice(user.lastIndexOf("@") + 1);
+      if (isOwn ? tenants.has(home) : home !== domain) continue;
+      things.push({ ...fresh("user", user), fields: settings, source: "users", forward_all });
+    }
+  }
   return things;
 }
 
-/** @returns {Promise<Thing[]>} */
-async function usersOfAllSources() {
-  /** @type {{ users: { user: string, settings: Fields }[] }} */
-  const { users } = await ask(`/v1/users?limit=${PAGE}`);
-  return users.map(({ user, settings }) => ({
-    ...fresh("user", user.slice(0, user.lastIndexOf("@"))),
-    fields: settings,
-    source: "users",
-  }));
-}
-
-/** @type {(domain: string) => Promise<Pick<Office, "settings" | "things">>} */
-export async function read(domain) {
-  const [tenant, users, ...lists] = await Promise.all([
-    /** @type {Promise<Thing>} */ (ask(route(domain))),
-    usersOfAllSources(),
-    ...KINDS.map((kind) => objects(domain, kind)),
-  ]);
-  const things = [{ ...tenant, kind: "tenant", name: domain }, ...lists.flat()];
-  const stored = new Set(things.filter((it) => it.kind === "user").map((it) => it.name));
-  things.push(...users.filter((user) => !stored.has(user.name)));
-  things.sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
-  return { settings: tenant.fields, things };
-}
-
-/** @param {Thing} user */
-const userRoute = (user) => `/v1/users/${encodeURIComponent(user.name)}`;
-
-/** @param {unknown} error */
-const needsUsersRoute = (error) =>
-  error instanceof Refused && error.mistakes.some((it) => it.remedy.includes("/v1/users"));
-
 /**
- * Gives a thing these fields, unless somebody has changed it meanwhile. Returns the warnings.
- * @type {(office: Office, thing: Thing, fields: Fields) => Promise<string[]>}
+ * Reads an office. A part that other pages can do without becomes one of the `gaps` if it fails.
+ * @type {(office: Office) => Promise<Partial<Office>>}
  */
-export async function save(office, thing, fields) {
-  if (thing.source !== "users") {
-    const base = { if_match: thing.etag, if_absent: thing.source === "new" };
-    const edits = [{ verb: "put", path: pathOf(office, thing), fields, ...base }];
-    try {
-      return /** @type {ObjectsChanged} */ (await ask("/v1/batch", "POST", { edits })).warnings;
-    } catch (error) {
-      if (!needsUsersRoute(error)) throw error;
-    }
+export async function read(office) {
+  /** @type {string[]} */
+  const gaps = [];
+  /** @param {unknown} error */
+  const leaveOut = (error) => {
+    gaps.push(reason(error));
+    return [];
+  };
+  const path = route(office.domain);
+  const tenant = office.domain === OWN ? null : thingOf("tenant", await get(office, path));
+  /** @type {Phones} */
+  const phones = await get(office, `${path}/phones`).catch((error) => {
+    if (!isRefusal(error, 404)) leaveOut(error);
+    return { ...office.phones, registered: [], complete: false };
+  });
+  /** @type {Thing[]} */
+  const found = await usersOfAllSources(office, phones.domain, gaps).catch(leaveOut);
+  // The kinds are read in turn, because a tenant may have only a few requests waiting.
+  for (const kind of KINDS) found.push(...(await objects(office, kind)));
+  if (tenant) found.push(tenant);
+  // A user who is an object is found twice, and the object counts.
+  const things = [...new Map(found.map((it) => [`${it.kind}/${it.name}`, it])).values()];
+  for (const thing of things) {
+    const [name = "", domain] = thing.name.split("@");
+    if (domain === phones.domain) thing.name = name;
   }
-  const { password, ...settings } = fields;
-  // This route keeps an address that is left out.
-  settings.email ??= "";
-  await ask(userRoute(thing), "PUT", { settings, password });
-  return [];
-}
-
-/**
- * Removes a thing together with the objects that belong to it.
- * @type {(office: Office, thing: Thing, belongings: Thing[]) => Promise<void>}
- */
-export async function remove(office, thing, belongings) {
-  if (thing.source === "users") await ask(userRoute(thing), "DELETE");
-  const edits = [thing, ...belongings]
-    .filter((it) => it.source === "directory")
-    .map((it) => ({ verb: "delete", path: pathOf(office, it), if_match: it.etag }));
-  if (edits.length > 0) await ask("/v1/batch", "POST", { edits });
+  things.sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
+  let { kinds } = office;
+  if (office.operator) {
+    const lists = [objects(office, "trunk"), objects(office, "token"), routesInForce(office)];
+    things.push(...(await Promise.all(lists.map((list) => list.catch(leaveOut)))).flat());
+    if (kinds.length === 0) kinds = (await ask("/v1/kinds")).kinds;
+  }
+  return { settings: tenant?.fields ?? {}, things, phones, kinds, gaps: [...new Set(gaps)] };
 }

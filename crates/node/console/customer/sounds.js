@@ -1,10 +1,9 @@
 // Plays, uploads and picks sounds.
 
 /** @import { Maker, Office } from "./types.js" */
-import { ask, fetchSound } from "../api.js";
+import { ask, fetchSound, route } from "../api.js";
 import { confirm, say } from "../dialog.js";
 import { button, choice, field, h, reason } from "../dom.js";
-import { route } from "../object-editor.js";
 import { PLAIN } from "./controls.js";
 import { all, find, pathOf, texts } from "./office.js";
 
@@ -28,13 +27,15 @@ export const nameFrom = (typed) =>
 
 /**
  * A button that turns into a player. The sound is fetched first, because a player sends no token.
- * @type {(path: string, played?: () => unknown) => HTMLElement}
+ * @type {(path: string | (() => Promise<string>), played?: () => unknown) => HTMLElement}
  */
 export function listen(path, played) {
   const play = async (/** @type {Event} */ event) => {
     // The page may have given this handler to a button that it had before.
     const offer = /** @type {Element} */ (event.currentTarget);
-    const src = URL.createObjectURL(await fetchSound(path));
+    const src = URL.createObjectURL(
+      await fetchSound(typeof path === "string" ? path : await path()),
+    );
     for (const other of document.querySelectorAll("audio")) other.pause();
     offer.replaceWith(h("audio", { controls: true, autoplay: true, src }));
     await played?.();

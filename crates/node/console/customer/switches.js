@@ -5,7 +5,8 @@ import { confirm, say } from "../dialog.js";
 import { h, reason } from "../dom.js";
 import { oneOf } from "./controls.js";
 import { destination, resolve, worded } from "./destinations.js";
-import { all, find, fresh, save, texts } from "./office.js";
+import { all, find, fresh, mayChange, texts } from "./office.js";
+import { save } from "./saving.js";
 
 /** The switch of a user is named `FEATURE.USER`. */
 const PERSONAL = /^\w+\./;
@@ -32,10 +33,11 @@ export const isOn = (office, name) => switchOf(office, name).fields.on === true;
 function askForForward(office, thing) {
   const { input, read } = destination("Send all calls to", thing.fields.to, office, thing);
   confirm("Forward all calls", [input], "Turn on", async () => {
-    await save(office, switchOf(office, thing.name), { on: true, to: read() }).finally(
-      office.reload,
-    );
-    return "All calls are forwarded.";
+    const warnings = await save(office, switchOf(office, thing.name), {
+      on: true,
+      to: read(),
+    }).finally(office.reload);
+    return ["All calls are forwarded.", ...warnings].join(" ");
   });
 }
 
@@ -47,13 +49,14 @@ export function toggle(office, name, label) {
     if (name.startsWith("forward.") && !on) return askForForward(office, thing);
     // A phone may have turned the switch since it was read, and the last word counts.
     const fields = { ...thing.fields, on: !on, until_ms: undefined };
-    await save(office, { ...thing, etag: null, source: "directory" }, fields).catch((error) =>
-      say(reason(error)),
+    await save(office, { ...thing, etag: null, source: "directory" }, fields).then(
+      (warnings) => say(warnings.join(" ")),
+      (error) => say(reason(error)),
     );
     await office.reload();
   };
   const attributes = { type: "button", role: "switch", "aria-checked": String(on), onclick };
-  return h("button", attributes, label);
+  return h("button", { ...attributes, disabled: !mayChange(office) }, label);
 }
 
 /** @type {(office: Office, user: Thing) => HTMLElement} */

@@ -1,7 +1,7 @@
-// What the pages of a customer share.
+// What the pages of an office share.
 
 import type { Child } from "../dom.js";
-import type { Fields } from "../types.js";
+import type { Fields, Kind, Overview } from "../types.js";
 
 /** An object of the office, or a user who is kept in a file or a database. */
 export interface Thing {
@@ -12,6 +12,19 @@ export interface Thing {
   /** Null for what is new, and for what is no object. */
   etag: string | null;
   source: "directory" | "file" | "users" | "new";
+  /** The names of the secret fields that are set. */
+  secrets?: string[];
+  /** The path of an earlier route that takes all calls of this one. */
+  hiddenBy?: string | null;
+  /** Where all calls of a user go, as `/v1/users` says it. */
+  forward_all?: string | null | undefined;
+}
+
+export interface Phones {
+  domain: string;
+  servers: { transport: string; address: string }[];
+  registered: { user: string; agent: string; address: string | null }[];
+  complete: boolean;
 }
 
 export interface Office {
@@ -19,6 +32,15 @@ export interface Office {
   /** The fields of the tenant. */
   settings: Fields;
   things: Thing[];
+  phones: Phones;
+  /** The latest overview if the operator is looking, and null for a customer. */
+  operator: Overview | null;
+  /** The schemas of all fields, which are read only for the operator. */
+  kinds: Kind[];
+  /** What the list of users is narrowed to. */
+  search: string;
+  /** Why parts of the office could not be read. */
+  gaps: string[];
   /** Reads the office again, and shows it. */
   reload: () => Promise<void>;
 }
@@ -43,8 +65,8 @@ export interface Form {
   /** What follows "Add". */
   one: string;
   about: string;
-  /** The label and the hint of the name. */
-  naming: [string, string];
+  /** The label and the hint of the name. A route has none: it is named after what it matches. */
+  naming?: [string, string];
   questions: Question[];
   /** Rarer questions, which are folded away. */
   more?: Question[];

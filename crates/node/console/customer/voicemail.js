@@ -4,7 +4,7 @@
 import { ask, isRefusal } from "../api.js";
 import { confirm } from "../dialog.js";
 import { badge, button, choice, h, note, problems, reason } from "../dom.js";
-import { all } from "./office.js";
+import { addressOf, all, separateEngines } from "./office.js";
 import { listen } from "./sounds.js";
 
 /** Each mailbox takes a request, so a larger office looks at one at a time. */
@@ -51,7 +51,13 @@ async function messagesOf(user) {
 
 /** @type {(root: HTMLElement, office: Office) => void} */
 export function voicemail(root, office) {
-  const users = all(office, "user").map((user) => user.name);
+  if (separateEngines(office.operator).length > 0) {
+    root.append(note("This edge passes no voicemail on. Open the console of an engine."));
+    return;
+  }
+  const users = all(office, "user").map(({ name }) =>
+    office.operator ? addressOf(office, name) : name,
+  );
   /** @type {[string, string][]} */
   const options = users.map((name) => [name, `Mailbox of ${name}`]);
   if (users.length <= BOXES_AT_ONCE_MAX) options.unshift(["", "All mailboxes"]);
@@ -61,7 +67,8 @@ export function voicemail(root, office) {
   const reload = async () => {
     const wanted = chosen.value;
     try {
-      const boxes = await Promise.all((wanted ? [wanted] : users).map(messagesOf));
+      const boxes = [];
+      for (const user of wanted ? [wanted] : users) boxes.push(await messagesOf(user));
       if (wanted !== chosen.value) return;
       const messages = boxes.flat().sort((a, b) => b.left_ms - a.left_ms);
       list.replaceChildren(...messages.map((message) => entry(message, reload)));

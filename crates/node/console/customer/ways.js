@@ -33,8 +33,11 @@ function ofMenu(office, thing) {
 }
 
 /** @type {(office: Office, user: Thing) => Way[]} */
-function ofUser(office, { name, fields }) {
-  const { on, to } = switchOf(office, `forward.${name}`).fields;
+function ofUser(office, { name, fields, forward_all }) {
+  const { on = Boolean(forward_all), to = forward_all } = switchOf(
+    office,
+    `forward.${name}`,
+  ).fields;
   const ways = texts(fields.forward).map((next, at) =>
     way(at === 0 ? "No answer" : "After that", next, on === true),
   );

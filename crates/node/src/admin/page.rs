@@ -31,15 +31,16 @@ macro_rules! files {
 const FILES: &[(&str, &str, &str)] = files! {
     "image/svg+xml": "icon.svg";
     "text/css; charset=utf-8": "console.css" "customer/customer.css";
-    "text/javascript; charset=utf-8": "customer/controls.js" "customer/destinations.js"
-        "customer/editor.js" "customer/forms.js" "customer/hours.js" "customer/lists.js"
-        "customer/main.js" "customer/map.js" "customer/office.js" "customer/sounds.js"
-        "customer/switches.js" "customer/voicemail.js" "customer/ways.js" "customer/week.js";
-    "text/javascript; charset=utf-8": "api.js" "calls.js" "charts.js" "dialog.js" "dom.js"
-        "conversation.js" "trunk-figures.js" "queues.js"
-        "end.js" "machines.js" "main.js" "orders.js" "overview.js" "story.js" "trunk-editor.js"
-        "hosts.js" "recent.js" "routes.js" "trunks.js" "users.js" "offices.js" "object-editor.js"
-        "schema-form.js";
+    "text/javascript; charset=utf-8": "customer/calls.js" "customer/changes.js"
+        "customer/controls.js" "customer/destinations.js" "customer/editor.js" "customer/forms.js"
+        "customer/hours.js" "customer/legs.js" "customer/lists.js" "customer/main.js"
+        "customer/map.js" "customer/office.js" "customer/phones.js" "customer/provider.js"
+        "customer/rare.js" "customer/saving.js" "customer/sounds.js" "customer/stopping.js"
+        "customer/switches.js" "customer/tenants.js" "customer/voicemail.js" "customer/ways.js"
+        "customer/week.js";
+    "text/javascript; charset=utf-8": "api.js" "calls.js" "charts.js" "conversation.js" "dialog.js"
+        "dom.js" "end.js" "hosts.js" "machines.js" "main.js" "orders.js" "overview.js" "queues.js"
+        "recent.js" "story.js" "trunk-figures.js" "trunks.js";
 };
 
 pub(super) fn routes<S: Clone + Send + Sync + 'static>() -> Router<S> {

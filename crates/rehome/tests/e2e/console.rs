@@ -81,6 +81,7 @@ fn only_what_the_console_needs_is_passed_on(front: &str, balancer: &Client) {
         (balancer, "GET", "/v1/sites/3/0/v1/calls", 404),
         (balancer, "POST", "/v1/sites/1/0/v1/partitions/refound", 403),
         (balancer, "GET", "/v1/sites/1/0/v1/calls/../quarantine", 403),
+        (balancer, "GET", "/v1/sites/1/0/v1/tenants/a.test/files/recordings/x", 403),
         (balancer, "GET", "/v1/sites/1/0/v1/overview", 403),
         (balancer, "GET", "/v1/sites/1/0/v1/calls/xyz", 400),
     ] {

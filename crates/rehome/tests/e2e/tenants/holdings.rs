@@ -4,11 +4,13 @@ use std::fs;
 
 use serde_json::Value;
 
-use super::objects::{wav, with_sound};
+use super::objects::wav;
+use super::provider::Party::{B100, CarrierOfB};
 use super::provider::Provider;
 use crate::harness::program::{self, assert_has, rehome};
 use crate::harness::stage::Stage;
-use crate::sdk::script::node;
+use crate::harness::wait_until;
+use crate::sdk::script::{PATIENCE, node};
 
 #[test]
 fn an_export_has_the_recordings_and_boxes_of_one_tenant_alone() {
@@ -83,11 +85,20 @@ fn the_history_has_what_came_by_file_by_the_older_routes_and_by_spreadsheet() {
 
 #[test]
 fn a_tenant_is_made_and_erased_in_the_forms_of_the_console() {
-    let (all, _relay) = with_sound("objects_forms");
-    let sound = all.stage.path("hello.wav");
+    let stage = Stage::new("objects_forms");
+    let storage = format!("[storage]\nfolder = {:?}\n", stage.path("sounds"));
+    let sound = stage.path("sounds/recordings/b.test/2027-01-01/090000-100-1.wav");
+    fs::create_dir_all(sound.with_file_name("")).expect("the folder is writable");
     fs::write(&sound, wav()).expect("the folder is writable");
+    let mut all = Provider::start_on(stage, true, &storage);
+    assert_eq!(all.ask_as(CarrierOfB, "=1+1@far.test", "INVITE sip:+494022221@b.test", ""), 486);
+    assert_eq!(all.ask(B100, "INVITE sip:+4969555555@b.test", ""), 486);
     let url = format!("http://{}", all.admin());
-    program::run(node("test/offices.mjs").args([&url, "operator"]).arg(sound)).succeeded();
+    let legs = || rehome(&["legs", "--csv", "--admin", &url, "--token", "b"]).succeeded();
+    wait_until("both legs", PATIENCE, || legs().lines().count() == 3);
+
+    let downloaded = program::run(node("test/offices.mjs").args([&url, "operator"])).succeeded();
+    assert_eq!(downloaded, legs());
 }
 
 #[test]
