@@ -61,7 +61,7 @@ def entries(text: str) -> Iterator[tuple[str, str]]:
 def commands(program: Path, words: list[str]) -> Iterator[Command]:
     # Without an environment or a terminal, the width and the colours are the same everywhere.
     text = subprocess.run(
-        ["rehome", *words, "--help"],
+        ["rehome", *words, "--help"] if words else ["rehome", "commands"],
         executable=program,
         env={},
         input="",
@@ -74,10 +74,10 @@ def commands(program: Path, words: list[str]) -> Iterator[Command]:
     options: list[tuple[str, str]] = []
     below, rest = [], []
     for block in blocks:
-        if block.startswith("Commands:"):
-            below = [name for name, _ in entries(block) if name != "help"]
-        elif block.startswith(("Arguments:", "Options:")):
+        if block.startswith(("Arguments:", "Options:", "Fields (")):
             options += [(f"`{name}`", it) for name, it in entries(block) if name != "-h, --help"]
+        elif block.startswith("Commands:") or not words:
+            below += [name for name, _ in entries(block) if name != "help"]
         else:
             rest.append(block.rstrip())
     forms = [line.strip() for line in usage.splitlines()]

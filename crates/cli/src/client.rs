@@ -62,13 +62,22 @@ impl fmt::Display for ClientError {
             Self::BadUrl(url) => {
                 write!(f, "`{url}` is no admin address; write for example http://127.0.0.1:8080")
             }
-            Self::Unreachable { host, error } => match crate::tls::remedy(error) {
-                Some(remedy) => write!(f, "TLS with {host} fails: {error}; {remedy}"),
-                None => write!(
+            Self::Unreachable { host, error } => {
+                if let Some(remedy) = crate::tls::remedy(error) {
+                    return write!(f, "TLS with {host} fails: {error}; {remedy}");
+                }
+                if let Some(folder) = Local::forbidden_folder(host) {
+                    let what = format!("you may not read {}", folder.display());
+                    write!(
+                        f,
+                        "{what}: at a host of a deployment, run this with sudo\nOtherwise, "
+                    )?;
+                }
+                write!(
                     f,
                     "no node answers at {host}: {error}; name its `admin.listen` with --admin"
-                ),
-            },
+                )
+            }
             Self::Refused { status: 401, error } => f.write_str(error),
             Self::Refused { status, error } => write!(f, "the node refused ({status}): {error}"),
             Self::Unreadable(why) => write!(f, "the node's answer cannot be read: {why}"),
@@ -182,6 +191,17 @@ impl Client {
             .exchange(method, path, body)
             .map_err(|error| ClientError::Unreachable { host: self.host.clone(), error })?;
         self.body_of_success(status, body)
+    }
+
+    /// Asks for something that may not exist.
+    pub(crate) fn get_if_found<T: DeserializeOwned>(
+        &self,
+        path: &str,
+    ) -> Result<Option<T>, ClientError> {
+        match self.get(path) {
+            Err(ClientError::Refused { status: 404, .. }) => Ok(None),
+            answer => answer.map(Some),
+        }
     }
 
     /// Asks for something that may be gone, in which case the answer is a `G`.
@@ -305,6 +325,17 @@ mod tests {
             let error = Client::new(&address, token).unwrap().text("GET", "/", "").unwrap_err();
             assert!(error.to_string().contains(words), "{error}");
         }
+    }
+
+    #[test]
+    fn an_account_that_may_not_read_the_hosts_folder_is_told_of_sudo() {
+        Local::forbid("/var/lib/rehome/host".into());
+        let told = |host: &str| {
+            let error = io::ErrorKind::ConnectionRefused.into();
+            ClientError::Unreachable { host: host.into(), error }.to_string()
+        };
+        assert!(told("127.0.0.1:8080").contains("sudo"));
+        assert!(!told("192.0.2.1:8080").contains("sudo"));
     }
 
     #[test]

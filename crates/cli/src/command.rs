@@ -6,7 +6,8 @@ pub(crate) mod cdrs;
 mod end;
 pub(crate) mod feed;
 mod mail;
-mod objects;
+mod nouns;
+pub(crate) mod objects;
 pub(crate) mod partitions;
 pub(crate) mod quarantine;
 mod registered;
@@ -34,6 +35,7 @@ use crate::print;
 use applications::ApplicationsArguments;
 use cdrs::CdrsArguments;
 use end::EndArguments;
+use nouns::{Noun, Verb};
 use partitions::PartitionsArguments;
 use quarantine::QuarantineCommand;
 pub use registered::RegisteredArguments;
@@ -63,21 +65,37 @@ pub struct Target {
 /// An operator's command.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Command {
-    /// What a node is and does.
+    /// Customers, each with its own users, numbers and routes.
+    #[command(subcommand, mut_subcommands = |verb| Noun::Tenant.describe(verb))]
+    Tenants(Verb),
+    /// Phone numbers (DIDs), and where each one rings.
+    #[command(subcommand, mut_subcommands = |verb| Noun::Number.describe(verb))]
+    Numbers(Verb),
+    /// The dial plan: which trunks carry which outside calls.
+    #[command(subcommand, mut_subcommands = |verb| Noun::Route.describe(verb))]
+    Routes(Verb),
+    /// Logins for the console and the API.
+    #[command(subcommand, mut_subcommands = |verb| Noun::Token.describe(verb))]
+    Tokens(Verb),
+    /// Moves tenants, trunks and routes out of the file, into objects.
+    #[command(after_help = "Examples:\n  rehome adopt --dry-run\n  rehome adopt")]
+    Adopt(nouns::How),
+    /// One process in detail: calls, trunk registrations, relays, replication.
     #[command(after_help = "Examples:\n  rehome status\n  \
         rehome status --admin http://10.0.0.5:8080 --json")]
     Status(Target),
-    /// All sites on one screen, with the alarm and the next command; with --json, a line a second.
-    #[command(after_help = "Examples:\n  rehome watch --admin http://127.0.9.1:8080\n  \
+    /// The health of all hosts, with alarms and what to do about them.
+    #[command(after_help = "With --json, it prints a line a second.\n\n\
+        Examples:\n  rehome watch --admin http://127.0.9.1:8080\n  \
         rehome watch --once --json")]
     Watch(WatchArguments),
-    /// Who serves which calls, where a site has several state processes.
+    /// How a large site divides its calls among its state processes.
     Partitions(PartitionsArguments),
-    /// Other sites, and the calls that are at risk; of an edge, how it judges the sites.
+    /// Which sites are up, and how many calls a failover would lose now.
     #[command(after_help = "Examples:\n  rehome sites\n  \
         rehome sites --admin http://127.0.9.1:8080 --json")]
     Sites(Target),
-    /// What is replicated between this site and others, summed over the site's processes.
+    /// Counters of the replication between this site and the others.
     #[command(after_help = "Examples:\n  rehome statistics\n  \
         rehome statistics --admin http://10.0.0.5:8080,http://10.0.0.6:8080 --json")]
     Statistics(StatisticsArguments),
@@ -85,11 +103,11 @@ pub enum Command {
     /// The program declares it, together with the subcommands that change users.
     #[command(skip)]
     Users(RegisteredArguments),
-    /// What is watched, by how many subscriptions, and how far a push is.
+    /// Subscriptions (BLF, presence, MWI), and the progress of their NOTIFYs.
     #[command(after_help = "Examples:\n  rehome resources\n  rehome resources firmware --wait\n  \
         rehome resources presence:bob@example.com --json")]
     Resources(ResourcesArguments),
-    /// Calls that go on, past ones with their way and their sound, and refused logins.
+    /// Live and past calls with route and audio quality; failed logins.
     #[command(after_help = "Examples:\n  rehome calls --limit 20\n  \
         rehome calls --number 4711\n  rehome calls --marked\n  \
         rehome calls --number 01711234567 --at 2026-11-02T14:00+01:00 --steps\n  \
@@ -119,17 +137,26 @@ pub enum Command {
         #[command(flatten)]
         target: Target,
     },
-    /// Answer ratio, duration, post-dial delay and quality of sound for each trunk.
-    #[command(after_help = "Examples:\n  rehome trunks\n  rehome trunks carrier --from 2h\n  \
-        rehome trunks --from 2026-11-01 --to 2026-12-01 --json")]
-    Trunks(trunks::TrunksArguments),
-    /// The SIP messages of a user, number or trunk as a ladder: recent ones, and then live.
+    /// SIP trunks to carriers and PBXs; by itself: ASR, ACD and MOS.
+    #[command(args_conflicts_with_subcommands = true)]
+    #[command(mut_subcommands = |verb| Noun::Trunk.describe(verb))]
+    #[command(after_help = "Examples:\n  rehome trunks list\n  rehome trunks\n  \
+        rehome trunks carrier --from 2h\n  rehome trunks --from 2026-11-01 --to 2026-12-01 --json")]
+    Trunks {
+        /// What to do in place of showing the figures.
+        #[command(subcommand)]
+        verb: Option<Verb>,
+        /// Which figures.
+        #[command(flatten)]
+        figures: trunks::TrunksArguments,
+    },
+    /// The SIP ladder of a user, number or trunk: recent, and then live.
     ///
     /// Times are in UTC. Digests, keys of SRTP and private bodies are masked.
     #[command(after_help = "Examples:\n  rehome trace alice\n  \
         rehome trace 0170123456 --last 1h --once --pcap call.pcap\n  rehome trace carrier --full")]
     Trace(TraceArguments),
-    /// The CDR of each call that has ended, once, from all sites that answer.
+    /// One record for each ended call, internal ones too. For bills, use `legs`.
     ///
     /// Ask an edge, or name the engines of all sites. Those that do not answer are named on
     /// stderr, and the exit status is then 3.
@@ -137,17 +164,18 @@ pub enum Command {
         rehome cdrs --from 2026-11-01 --to 2026-12-01 --csv > november.csv\n  \
         rehome cdrs --admin http://10.0.0.5:8080,http://10.1.0.5:8080")]
     Cdrs(CdrsArguments),
-    /// The events of calls from all sites, the oldest first; exits with 3 if some may be missing.
+    /// Call events for a CRM, the oldest first; exits with 3 if some may be missing.
     #[command(after_help = "Examples:\n  rehome events --from 10m --follow\n  \
         rehome events --types message_left --tenant example.com --json\n  \
         rehome events --follow --json --cursor-file crm.cursor")]
     Events(feed::EventsArguments),
-    /// Each leg to or from a trunk, for billing; exits with 3 if some may be missing.
-    #[command(after_help = "Examples:\n  rehome legs --from 2h\n  \
+    /// Billing records: each call leg to or from a trunk.
+    #[command(after_help = "The exit status is 3 if some may be missing.\n\n\
+        Examples:\n  rehome legs --from 2h\n  \
         rehome legs --from 2026-11-01 --to 2026-12-01 --csv > november.csv\n  \
         rehome legs --csv --plain --cursor-file billing.cursor > new.csv")]
     Legs(feed::LegsArguments),
-    /// Ends a call, a registration or a subscription, or all of a user's. Any engine takes it.
+    /// Hangs up a call, or ends a user's calls, registrations and subscriptions.
     ///
     /// Both sides of a call get a BYE, and its CDR is written. A phone that still has a valid
     /// password can register and call again, so change that first.
@@ -159,10 +187,10 @@ pub enum Command {
     /// Sends a test mail through the SMTP server that takes voicemail.
     #[command(after_help = "Examples:\n  rehome test-mail ann@example.com")]
     TestMail(mail::TestMailArguments),
-    /// Shows and changes tenants and their objects: users, menus, queues, routes, trunks and more.
+    /// IVR menus, queues, ring groups and all other objects; the history of changes.
     ///
     /// A path is DOMAIN or DOMAIN/KIND/NAME. The kinds are users, numbers, menus, schedules,
-    /// groups, queues, rooms, prompts, switches, routes and trunks.
+    /// groups, queues, rooms, prompts, switches, routes, trunks and tokens.
     /// Your own office has your own domain.
     #[command(
         subcommand,
@@ -170,33 +198,33 @@ pub enum Command {
         rehome objects put acme.example/queues/700 agents=[11,12]"
     )]
     Objects(objects::ObjectsCommand),
-    /// The applications of an engine, with versions, calls and errors; where several differ.
+    /// The running applications, with their versions, calls and errors.
     #[command(after_help = "Examples:\n  rehome applications\n  \
         rehome applications --admin http://10.0.0.5:8080,http://10.1.0.5:8080 --json")]
     Applications(ApplicationsArguments),
-    /// Tells an application an event, which may begin a call. Any engine of any site takes it.
+    /// Sends an event to an application, as for click-to-dial.
     #[command(after_help = "Examples:\n  \
         rehome tell click order-17 '{\"a\": \"sip:ann@10.0.0.7\", \"b\": \"sip:bob@10.0.0.8\"}'\n  \
         rehome tell click order-17 '{\"hang_up\": true}' --idempotency-key end-17 --json")]
     Tell(TellArguments),
-    /// Calls that broke whoever worked them, set aside to be looked at.
+    /// Calls that were set aside because processing them kept failing.
     #[command(subcommand)]
     Quarantine(QuarantineCommand),
-    /// What is kept here for other sites.
+    /// The standby copies of other sites' calls. To save your data, use `export`.
     #[command(subcommand)]
     Backup(BackupCommand),
-    /// The sending of call states to other sites: stopped, started, turned to another site.
+    /// Stops, starts or redirects the copying of calls to the standby site.
     #[command(subcommand)]
     Replication(ReplicationCommand),
-    /// Gives the calls of a living site to another, each at its next boundary; none is lost.
+    /// Moves all calls to another site without dropping any, as for maintenance.
     Evacuate(EvacuateArguments),
-    /// The way home of calls: started, paused, aborted. `rehome sites` shows how far it is.
+    /// Starts, pauses or aborts the failback of calls. `sites` shows its progress.
     #[command(subcommand)]
     Return(ReturnCommand),
-    /// The routing policy of an edge.
+    /// Which site an edge sends calls to. For the dial plan, use `routes`.
     #[command(subcommand)]
     Route(RouteCommand),
-    /// Shows the promise: two sites on this machine, one of them killed, every call checked.
+    /// Shows a failover on this machine: kills one of two sites, and checks each call.
     #[command(after_help = "Examples:\n  rehome demo\n  rehome demo --calls 1000 --keep /tmp/demo")]
     Demo(DemoArguments),
 }
@@ -207,10 +235,9 @@ pub enum BackupCommand {
     /// How many calls are kept for which site.
     #[command(after_help = "Examples:\n  rehome backup stats")]
     Stats(Target),
-    /// Wakes every call that is kept for a site. The site must be dead: its calls live here then.
+    /// Fails over by hand: takes over all calls of a dead site.
     ///
-    /// Given twice it does nothing twice. It goes on when the command ends; who stops looking stops
-    /// nothing.
+    /// Repeating the command does no harm, and interrupting it does not stop the failover.
     #[command(after_help = "Examples:\n  rehome backup activate --site 1 --wait\n  \
         rehome backup activate --site 1 --force\n  \
         rehome backup activate --site 1 --stop")]
@@ -253,10 +280,10 @@ pub enum BackupCommand {
 /// `rehome route ...`
 #[derive(Clone, Debug, Subcommand)]
 pub enum RouteCommand {
-    /// The policy in force.
+    /// Shows which site serves whose calls, and each site's share of new calls.
     #[command(after_help = "Examples:\n  rehome route show --admin http://127.0.0.1:8070")]
     Show(Target),
-    /// Changes it: calls of home 1 are served by site 2.
+    /// Sends calls to another site: with 1=2, site 2 serves the calls of site 1.
     #[command(after_help = "Examples:\n  rehome route set 1=2 --weights 1=0,2=1\n  \
         rehome route set 1=1 2=2 --weights 1=1,2=1")]
     Set {
@@ -307,6 +334,13 @@ impl Target {
     fn client(&self) -> Result<Client, ClientError> {
         let token = self.token.clone().or_else(|| std::env::var("REHOME_TOKEN").ok());
         Client::new(&self.admin, token)
+    }
+
+    /// A client that names the account of this command, for the history.
+    pub(crate) fn writer(&self) -> Result<Client, ClientError> {
+        let mut client = self.client()?;
+        client.from = std::env::var("SUDO_USER").or_else(|_| std::env::var("USER")).ok();
+        Ok(client)
     }
 
     pub(crate) fn get<T: DeserializeOwned + Serialize>(
@@ -371,7 +405,13 @@ pub(crate) fn run(command: &Command) -> Result<String, ClientError> {
         Command::Calls { key: Some(key), target, .. } => {
             target.get::<CallStory>(&format!("/v1/calls/{key}"), print::call)
         }
-        Command::Trunks(arguments) => trunks::run(arguments),
+        Command::Tenants(verb) => Noun::Tenant.run(verb),
+        Command::Numbers(verb) => Noun::Number.run(verb),
+        Command::Routes(verb) => Noun::Route.run(verb),
+        Command::Tokens(verb) => Noun::Token.run(verb),
+        Command::Trunks { verb: Some(verb), .. } => Noun::Trunk.run(verb),
+        Command::Trunks { verb: None, figures } => trunks::run(figures),
+        Command::Adopt(how) => nouns::adopt(how),
         Command::Calls { limit, number, past, target, .. } if past.is_asked() => {
             calls::run_past(past, *limit, number.as_deref(), target)
         }

@@ -14,11 +14,13 @@ mod print;
 mod progress;
 pub mod sheet;
 mod tls;
+mod users_at_server;
 pub mod users_in_force;
 
 use std::process::ExitCode;
 
 pub use client::{Client, ClientError};
+pub use command::objects::fields;
 pub use command::partitions::{MoveArguments, PartitionsArguments, PartitionsCommand};
 pub use command::quarantine::QuarantineCommand;
 pub use command::steer::{
@@ -29,7 +31,9 @@ pub use command::{
     BackupCommand, Command, DemoArguments, RegisteredArguments, RouteCommand, Target,
 };
 pub use local::Local;
+pub use print::entries;
 pub use tls::trust;
+pub use users_at_server::UsersAtServer;
 
 /// Runs an operator's command and prints its outcome.
 #[must_use]

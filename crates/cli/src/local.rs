@@ -7,6 +7,7 @@ use std::sync::OnceLock;
 use serde::{Deserialize, Serialize};
 
 static LOCAL: OnceLock<Local> = OnceLock::new();
+static FORBIDDEN: OnceLock<PathBuf> = OnceLock::new();
 
 /// How this host reaches the processes of its deployment.
 #[derive(Serialize, Deserialize)]
@@ -26,6 +27,19 @@ impl Local {
     /// Makes it the default of this process. Call it before the command line is read.
     pub fn adopt(self) {
         LOCAL.get_or_init(|| self);
+    }
+
+    /// Notes that this account may not read the folder in which a host would have its defaults.
+    pub fn forbid(folder: PathBuf) {
+        FORBIDDEN.get_or_init(|| folder);
+    }
+
+    /// The folder that could not be read, if a command has asked `host` for that reason.
+    pub(crate) fn forbidden_folder(host: &str) -> Option<&'static PathBuf> {
+        if crate::address::LOOPBACK.strip_prefix("http://") != Some(host) {
+            return None;
+        }
+        FORBIDDEN.get()
     }
 
     pub(crate) fn url() -> Option<String> {

@@ -2,6 +2,7 @@
 
 pub(crate) mod applications;
 mod connections;
+pub mod entries;
 mod health;
 pub(crate) mod history;
 mod next_hops;

@@ -50,6 +50,23 @@ impl Home {
         serde_json::from_str(&self.read(CLI).ok()?).ok()
     }
 
+    /// Gives commands those defaults, or tells them that this user may not read the folder.
+    pub fn set_defaults_of_commands(&self) {
+        if let Some(local) = self.local() {
+            local.adopt();
+        } else if let Err(error) = File::open(self.path(CLI))
+            && error.kind() == std::io::ErrorKind::PermissionDenied
+        {
+            cli::Local::forbid(self.0.clone());
+        }
+    }
+
+    /// Whether this machine is a host of a deployment, as far as this account can see.
+    #[must_use]
+    pub fn has_joined(&self) -> bool {
+        self.path(NAME).exists()
+    }
+
     /// The configuration of this host's engine, if it has one. It changes the working directory.
     pub fn config(&self, compiled: &Compiled) -> Outcome<Config> {
         self.store_of_member()?;
@@ -73,8 +90,8 @@ impl Home {
         let folder = self.0.display();
         std::fs::read_to_string(self.path(NAME)).map_err(|error| match error.kind() {
             std::io::ErrorKind::NotFound => format!(
-                "this host is of no deployment, for {folder} has none\n  remedy: run `rehome init` \
-                 or `rehome join`; for a file without [deployment], give --config"
+                "this machine belongs to no deployment: there is none in {folder}\n  remedy: run \
+                 `rehome init` or `rehome join`; at a single server, give --config"
             ),
             _ => format!("{folder}: {error}\n  remedy: run this with sudo"),
         })

@@ -1,11 +1,13 @@
 //! The command line: a process of any role, the check of its configuration, and the commands
 //! for operators.
 
+mod help;
+
 use std::io::Write as _;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use clap::{CommandFactory as _, Parser, Subcommand, ValueEnum};
+use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand, ValueEnum};
 use deployment::Home;
 use node_base::log::output::Stderr;
 use node_config::Role;
@@ -32,7 +34,7 @@ struct Arguments {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Runs a node until it is told to end (SIGTERM) or dies.
+    /// Runs a server in the foreground.
     ///
     /// After SIGTERM a lone node refuses new calls, and waits up to `limits.drain_s` for the
     /// others; a second signal ends it at once. SIGHUP reads the configuration again. Without
@@ -47,7 +49,7 @@ enum Command {
         rehome check --config site1.toml --role engine --json\n  \
         rehome check site.toml\n  rehome check site.toml --name e1 --reach")]
     Check(CheckArguments),
-    /// Changes the running processes of a file: all of them, or none.
+    /// Puts an edited configuration file in force, everywhere or nowhere.
     ///
     /// Routes, users, trunks, most limits and the certificates of listeners change at once. What
     /// needs a restart is named. The exit status is 1 if nothing was changed, and 3 if a process
@@ -57,7 +59,7 @@ enum Command {
     /// The status 3 then says that a host takes it later.
     #[command(after_help = apply::EXAMPLES)]
     Apply(cli::apply::Arguments),
-    /// Says where a number would go, and why. No call is made, and no server is asked.
+    /// Where a dialled number would go, and why, without making a call.
     #[command(after_help = explain::EXAMPLES)]
     Explain(explain::Arguments),
     /// Runs your application with a node, a relay and phones in the browser.
@@ -66,14 +68,14 @@ enum Command {
     /// each event, action and state. Configuration, logs and recordings are in .rehome-dev.
     #[command(after_help = dev::EXAMPLES)]
     Dev(dev::Arguments),
-    /// Plays calls against an application's server, kills what can die, and says what it misses.
+    /// Tests whether your application keeps its calls through crashes and failovers.
     #[command(after_help = test_application::EXAMPLES)]
     TestApplication(Box<test_application::Arguments>),
-    /// Shows who is registered: where, since when, with which phone. Subcommands keep the users.
+    /// SIP accounts, and locking stolen ones; by itself: who is registered.
     #[command(args_conflicts_with_subcommands = true)]
     #[command(after_help = "Examples:\n  rehome users\n  rehome users --user alice --json\n  \
         rehome users --admin http://10.0.0.5:8080,http://10.0.0.6:8080\n  \
-        rehome users list --config office.toml")]
+        rehome users list")]
     Users {
         #[command(subcommand)]
         command: Option<users::Command>,
@@ -90,6 +92,9 @@ enum Command {
     },
     #[command(flatten)]
     Operator(cli::Command),
+    /// Lists all commands.
+    #[command(name = "commands", after_help = "Examples:\n  rehome commands")]
+    LongHelp,
     /// Prints the script with which a shell completes commands and options.
     #[command(after_help = "Examples:\n  source <(rehome completions bash)\n  \
         rehome completions fish > ~/.config/fish/completions/rehome.fish")]
@@ -162,8 +167,10 @@ impl From<RoleArgument> for Role {
 }
 
 pub(crate) fn run(compiled: &Compiled) -> ExitCode {
-    Home::find().local().into_iter().for_each(cli::Local::adopt);
-    let Arguments { command, ca } = Arguments::parse();
+    Home::find().set_defaults_of_commands();
+    let matches = help::short(Arguments::command()).get_matches();
+    let Arguments { command, ca } =
+        Arguments::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     ca.into_iter().for_each(cli::trust);
     match command {
         Command::Serve(arguments) => serve(&arguments, compiled),
@@ -176,6 +183,7 @@ pub(crate) fn run(compiled: &Compiled) -> ExitCode {
         Command::Apply(arguments) => apply::run(&arguments, compiled),
         Command::Deployment(command) => deployment::commands::run(&command, compiled),
         Command::Child { words } => exit(deployment::service::become_child(&words)),
+        Command::LongHelp => generate(|command| help::long(command).print_help()),
         Command::Completions { shell } => generate(|mut command| {
             let mut script = Vec::new();
             clap_complete::generate(shell, &mut command, "rehome", &mut script);

@@ -1,20 +1,25 @@
 //! The commands of `rehome users`: asks for passwords and prints what was done.
 
 mod arguments;
+mod change;
 mod in_force;
 mod sheets;
+mod store;
 
 use std::io::{self, BufRead, IsTerminal, Read, Write};
 use std::process::ExitCode;
 
+use cli::{ClientError, UsersAtServer};
 use console::Term;
+use deployment::Home;
 use node_config::Config;
 use node_config::sections::applications::Compiled;
-use node_stores::users::{ForwardOfAll, Manager, Password, Written, random_password};
-use serde_json::{Map, Value, json};
+use node_stores::users::Manager;
+use serde_json::{Value, json};
 
-use arguments::Add;
 pub(crate) use arguments::Command;
+use change::Change;
+use store::Store;
 
 const PASSWORD_BYTES_MAX: usize = 256;
 
@@ -27,9 +32,11 @@ struct Report {
 
 pub(crate) fn run(command: &Command, compiled: &Compiled) -> ExitCode {
     let common = command.common();
-    let report = load(common.config.as_deref(), compiled)
-        .and_then(|config| carry_out(command, &config))
-        .unwrap_or_else(|text| Report { json: json!({ "error": text }), text, is_good: false });
+    let report = carry_out(command, compiled).unwrap_or_else(|text| Report {
+        json: json!({ "error": text }),
+        text,
+        is_good: false,
+    });
     let printed = match (common.json, report.is_good) {
         (true, _) => writeln!(io::stdout(), "{}", report.json),
         (false, true) => writeln!(io::stdout(), "{}", report.text),
@@ -46,17 +53,37 @@ pub(crate) fn load(file: Option<&std::path::Path>, compiled: &Compiled) -> Resul
                 mistakes.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n")
             })
         }
-        None => deployment::Home::find().config(compiled),
+        None => Home::find().config(compiled),
     }
 }
 
-fn carry_out(command: &Command, config: &Config) -> Result<Report, String> {
+fn carry_out(command: &Command, compiled: &Compiled) -> Result<Report, String> {
+    let common = command.common();
+    let names_server = common.admin.is_some() || common.token.is_some();
+    if common.config.is_some() || !names_server && Home::find().has_joined() {
+        return carry_out_directly(command, &load(common.config.as_deref(), compiled)?);
+    }
+    let server = UsersAtServer::new(common.admin.as_deref(), common.token.clone()).map_err(told)?;
+    carry_out_on(command, Store::Server(&server))
+}
+
+fn told(error: ClientError) -> String {
+    match error {
+        ClientError::Declined(why) => why,
+        ClientError::Unreachable { .. } | ClientError::Refused { status: 401, .. } => {
+            format!("{error}, or name its file with --config")
+        }
+        other => other.to_string(),
+    }
+}
+
+fn carry_out_directly(command: &Command, config: &Config) -> Result<Report, String> {
     // This makes the tenants that are objects known to the configuration.
     let catalog = node_stores::offices::Offices::open(config)?.catalog;
     let mut users = Manager::of(config)?;
     users.objection =
         Box::new(move |user, old, new| node_stores::users::objection(&catalog, user, old, new));
-    let mut report = carry_out_on(command, config, &mut users)?;
+    let mut report = carry_out_on(command, Store::Direct(&mut users, config))?;
     let file = config.users.as_ref().and_then(|users| users.configuration.as_ref());
     let file = file.map(|file| file.display().to_string()).unwrap_or_default();
     if config.source.process().is_some() && report.json["source"] == file {
@@ -73,19 +100,25 @@ fn carry_out(command: &Command, config: &Config) -> Result<Report, String> {
     Ok(report)
 }
 
-fn carry_out_on(command: &Command, config: &Config, users: &mut Manager) -> Result<Report, String> {
+fn carry_out_on(command: &Command, mut store: Store<'_>) -> Result<Report, String> {
+    let common = command.common();
+    let tenant = common.tenant.as_deref();
+    let change = |store, user: &str, exists| Change::of(store, common.address(user)?, exists);
     match command {
-        Command::Add(arguments) => add(arguments, users),
-        Command::Remove { user, .. } => Ok(written(&users.remove(user)?, "removed from")),
-        Command::Lock { user, .. } => lock(user, users),
-        Command::Unlock { user, generate, .. } => unlock(user, *generate, users),
-        Command::Import { file, dry_run, tenant, .. } => {
+        Command::Add(edit) => change(store, &edit.user, edit.change)?.edit(edit),
+        Command::Set(edit) => change(store, &edit.user, true)?.edit(edit),
+        Command::Remove { user, dry_run, .. } => change(store, user, true)?.remove(*dry_run),
+        Command::Lock { user, .. } => change(store, user, true)?.lock(),
+        Command::Unlock { user, generate, .. } => change(store, user, true)?.unlock(*generate),
+        Command::Import { file, dry_run, .. } => {
+            let (users, config) = store.direct()?;
             tenant.iter().try_for_each(|tenant| users.confine_to(tenant))?;
             sheets::import(file, *dry_run, config, users)
         }
-        Command::Export(_) => Ok(sheets::export(users.list()?.users().collect())),
-        Command::List(_) => list(users),
+        Command::Export(_) => Ok(sheets::export(store.list(tenant)?)),
+        Command::List(_) => list(store, tenant),
         Command::Check { user: None, .. } => {
+            let (users, config) = store.direct()?;
             let listing = users.list()?;
             let (count, mistakes) = (listing.users().len(), &listing.mistakes);
             let warnings = listing.warnings(config);
@@ -98,8 +131,9 @@ fn carry_out_on(command: &Command, config: &Config, users: &mut Manager) -> Resu
             })
         }
         Command::Check { user: Some(user), password_stdin, .. } => {
+            let (users, _) = store.direct()?;
             let password = if *password_stdin { from_stdin()? } else { ask("Password: ")? };
-            let is_good = users.has_password(user, &password)?;
+            let is_good = users.has_password(&common.address(user)?, &password)?;
             let text =
                 format!("this is {}the password of {user}", if is_good { "" } else { "not " });
             Ok(Report { text, json: json!({ "user": user, "password_fits": is_good }), is_good })
@@ -107,92 +141,14 @@ fn carry_out_on(command: &Command, config: &Config, users: &mut Manager) -> Resu
     }
 }
 
-fn list(users: &mut Manager) -> Result<Report, String> {
-    let listing = users.list()?;
-    listing.mistakes.iter().for_each(|mistake| eprintln!("warning: {mistake}"));
-    let mut all: Vec<Value> = listing.users().collect();
-    for user in &mut all {
-        let address = user["user"].as_str().unwrap_or_default();
-        if let Some(forward) = users.forward_of_all(address)? {
-            user["forward_all"] = forward.to.into();
+fn list(mut store: Store<'_>, tenant: Option<&str>) -> Result<Report, String> {
+    let mut all = store.list(tenant)?;
+    if let Store::Direct(users, _) = store {
+        for user in &mut all {
+            store::complete(user, users)?;
         }
     }
     Ok(Report { text: table(&all), json: json!({ "users": all }), is_good: true })
-}
-
-fn add(add: &Add, users: &mut Manager) -> Result<Report, String> {
-    let mut fields = json!(add.fields).as_object().cloned().unwrap_or_default();
-    fields.retain(|key, value| !value.is_null() || add.unset.contains(key));
-    let generated = add.generate.then(random_password).transpose()?;
-    let password = || match &generated {
-        Some(password) => Ok(Password::Set(password.clone())),
-        None if add.password_stdin => from_stdin().map(Password::Set),
-        None if add.no_password => Ok(Password::Remove),
-        None if add.change && !add.ask_password => Ok(Password::Keep),
-        None => match (ask("Password: ")?, ask("The same again: ")?) {
-            (first, second) if first == second => Ok(Password::Set(first)),
-            _ => Err("the two passwords differ; nothing was changed".into()),
-        },
-    };
-    let done = users.put(&add.user, add.change, fields, password)?;
-    let mut report = written(&done, if add.change { "changed in" } else { "added to" });
-    name_forward(&mut report, &done.user, users);
-    Ok(with_password(report, generated))
-}
-
-fn lock(user: &str, users: &mut Manager) -> Result<Report, String> {
-    let fields = Map::from_iter([("locked".into(), true.into())]);
-    let done = users.put(user, true, fields, || Ok(Password::Keep))?;
-    let mut report = written(&done, "locked in");
-    report.text += "\nIts registrations and the calls that it pays for end within seconds.";
-    name_forward(&mut report, &done.user, users);
-    Ok(report)
-}
-
-fn unlock(user: &str, generates: bool, users: &mut Manager) -> Result<Report, String> {
-    let fields = Map::from_iter([("locked".into(), Value::Null)]);
-    let generated = generates.then(random_password).transpose()?;
-    let password = || Ok(generated.clone().map_or(Password::Keep, Password::Set));
-    let done = users.put(user, true, fields, password)?;
-    let mut report = written(&done, "unlocked in");
-    name_forward(&mut report, &done.user, users);
-    Ok(with_password(report, generated))
-}
-
-/// Tells of a forward of all calls, because a thief may have set it with the old password.
-fn name_forward(report: &mut Report, user: &str, users: &Manager) {
-    match users.forward_of_all(user) {
-        Ok(Some(ForwardOfAll { to, switch })) => {
-            report.text += &format!("\nA forward of all its calls to {to} is on. To end it:");
-            report.text += &format!("\n  rehome objects patch {switch} on:=false");
-            report.json["forward_all"] = to.into();
-        }
-        Ok(None) => {}
-        // The change is made, and a generated password must still be shown.
-        Err(why) => eprintln!("warning: the forward of {user} cannot be read: {why}"),
-    }
-}
-
-fn with_password(mut report: Report, generated: Option<String>) -> Report {
-    if let Some(password) = generated {
-        report.text += &format!("\npassword, shown only now: {password}");
-        report.json["password"] = password.into();
-    }
-    report
-}
-
-fn written(Written { user, source, was_public, warning }: &Written, how: &str) -> Report {
-    if let Some(warning) = warning {
-        eprintln!("warning: {warning}");
-    }
-    if *was_public {
-        eprintln!(
-            "note: only its owner can read {source} now; if the server runs as another user, give \
-             the file to that user"
-        );
-    }
-    let json = json!({ "user": user, "source": source });
-    Report { text: format!("{user} was {how} {source}"), json, is_good: true }
 }
 
 fn ask(prompt: &str) -> Result<String, String> {
@@ -219,32 +175,15 @@ fn checked(line: io::Result<String>) -> Result<String, String> {
 
 /// The columns are called as the keys of the JSON.
 fn table(users: &[Value]) -> String {
-    const KEYS: &str = "user algorithms dial calls_max calls_per_minute ring ring_s forward relay";
-    if users.is_empty() {
+    const ALWAYS: &str = "dial calls_max calls_per_minute ring ring_s forward relay";
+    const IF_USED: &str =
+        "numbers login outside_minutes_per_day locked email record forward_all display_name";
+    let Some(first) = users.first() else {
         return "there is no user yet: `rehome users add` makes one".into();
-    }
-    let mut lines = vec![String::new(); 1 + users.len()];
-    let used =
-        ["numbers", "login", "outside_minutes_per_day", "locked", "email", "record", "forward_all"]
-            .into_iter()
-            .filter(|key| users.iter().any(|it| !it[key].is_null()));
-    for key in KEYS.split(' ').chain(used) {
-        let cells = std::iter::once(key.to_owned()).chain(users.iter().map(|it| cell(&it[key])));
-        let cells: Vec<String> = cells.collect();
-        let width = cells.iter().map(|cell| cell.chars().count()).max().unwrap_or(0);
-        for (line, cell) in lines.iter_mut().zip(cells) {
-            *line += &format!("{cell:<width$}  ");
-        }
-    }
-    lines.iter().map(|line| line.trim_end()).collect::<Vec<_>>().join("\n")
-}
-
-fn cell(value: &Value) -> String {
-    match value {
-        Value::String(text) => text.clone(),
-        Value::Number(number) => number.to_string(),
-        Value::Bool(true) => "yes".into(),
-        Value::Array(all) if !all.is_empty() => all.iter().map(cell).collect::<Vec<_>>().join(","),
-        _ => "-".into(),
-    }
+    };
+    // A server does not tell which hashes it has.
+    let of_password = if first["algorithms"].is_null() { "has_password" } else { "algorithms" };
+    let always: Vec<_> = ["user", of_password].into_iter().chain(ALWAYS.split(' ')).collect();
+    let if_used: Vec<_> = IF_USED.split(' ').collect();
+    cli::entries::table(users, &always, &if_used).trim_end().into()
 }

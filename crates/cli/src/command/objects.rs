@@ -1,12 +1,13 @@
 //! `rehome objects`: the verbs of `/v1/tenants` and `/v1/batch`.
 
 mod export;
-mod fields;
+pub mod fields;
 mod holidays;
-mod kinds;
+pub(super) mod kinds;
 mod sheets;
 
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use admin_api::{
     ObjectBatch, ObjectChange, ObjectChanges, ObjectEdit, ObjectSource, ObjectVerb, ObjectsChanged,
@@ -18,6 +19,9 @@ use serde_json::{Map, Value};
 
 use super::Target;
 use crate::client::{Client, ClientError};
+
+/// A sound takes long to send and to decode, and a changed file to reach all processes.
+pub(super) const CHANGE_WITHIN: Duration = Duration::from_secs(120);
 
 /// `rehome objects`
 #[derive(Clone, Debug, Subcommand)]
@@ -45,7 +49,7 @@ pub enum ObjectsCommand {
         #[command(flatten)]
         target: Target,
     },
-    /// Makes an object, or replaces its fields. Its secrets stay unless they are given.
+    /// Makes an object, or replaces it: fields that you leave out are removed, except secrets.
     #[command(after_help = "Examples:\n  rehome objects put acme.example numbers=[+49301234]\n  \
         rehome objects put acme.example/users/11 password=@secret.txt ring_s=20")]
     Put(Edit),
@@ -178,7 +182,7 @@ pub(super) fn run(command: &ObjectsCommand) -> Result<String, ClientError> {
         ObjectsCommand::Put(edit) => edit.send(ObjectVerb::Put),
         ObjectsCommand::Patch(edit) => edit.send(ObjectVerb::Patch),
         ObjectsCommand::Purge { domain, target } => {
-            target.print(&writer(target)?.delete(&format!("{}/former", route(domain)))?, outcome)
+            target.print(&target.writer()?.delete(&format!("{}/former", route(domain)))?, outcome)
         }
         ObjectsCommand::Import { path, file, how } => import(path.trim_end_matches('/'), file, how),
         ObjectsCommand::Delete(place) => place.send(ObjectVerb::Delete, None),
@@ -225,28 +229,21 @@ fn import(path: &str, file: &Path, how: &How) -> Result<String, ClientError> {
     how.send_batch(edits.map_err(|mistakes| about(file, &mistakes))?)
 }
 
-/// A client that names the account of this command, for the history.
-fn writer(target: &Target) -> Result<Client, ClientError> {
-    let mut client = target.client()?;
-    client.from = std::env::var("SUDO_USER").or_else(|_| std::env::var("USER")).ok();
-    Ok(client)
-}
-
 fn about(file: &Path, error: &impl std::fmt::Display) -> ClientError {
     ClientError::Declined(format!("{}: {error}", file.display()))
 }
 
-fn escaped(text: &str) -> String {
+pub(crate) fn escaped(text: &str) -> String {
     const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'.').remove(b'-').remove(b'_');
     utf8_percent_encode(text, RESERVED).to_string()
 }
 
-fn route(path: &str) -> String {
+pub(super) fn route(path: &str) -> String {
     format!("/v1/tenants/{}", path.split('/').map(escaped).collect::<Vec<_>>().join("/"))
 }
 
 /// All objects at `DOMAIN/KIND`, or all tenants.
-fn of_kind(client: &Client, path: &str) -> Result<Vec<OfficeObject>, ClientError> {
+pub(super) fn of_kind(client: &Client, path: &str) -> Result<Vec<OfficeObject>, ClientError> {
     let route = match path.split('/').collect::<Vec<_>>()[..] {
         [kinds::TENANTS] => "/v1/tenants".into(),
         [_, _] => route(path),
@@ -307,8 +304,7 @@ impl How {
 
     fn send(&self, method: &str, route: &str, body: &[u8]) -> Result<String, ClientError> {
         let Self { dry_run, adopt, target } = self;
-        // A sound takes long to send and to decode.
-        let client = writer(target)?.waiting(std::time::Duration::from_secs(120));
+        let client = target.writer()?.waiting(CHANGE_WITHIN);
         let answer =
             client.bytes(method, &format!("{route}?dry_run={dry_run}&adopt={adopt}"), body)?;
         let changed = serde_json::from_slice(&answer)
@@ -318,11 +314,33 @@ impl How {
 }
 
 fn outcome(changed: &ObjectsChanged) -> String {
-    let mut text: String = changed.objects.iter().map(line).collect();
-    text.extend(changed.removed.iter().map(|path| format!("{path}  (removed)\n")));
-    text.extend(changed.warnings.iter().map(|warning| format!("warning: {warning}\n")));
-    let is_idle = changed.dry_run || changed.objects.is_empty() && changed.removed.is_empty();
-    text + if is_idle { "Nothing was changed.\n" } else { "The change is in force.\n" }
+    // The line of a new object has all its fields already.
+    let details = |path: &str| {
+        let change = changed.changes.iter().find(|it| it.path == path && it.before.is_some());
+        change.map(changed_fields).unwrap_or_default()
+    };
+    let mut text = String::new();
+    for object in &changed.objects {
+        text += &line(object);
+        text += &details(&object.path);
+    }
+    for path in &changed.removed {
+        text += &format!("{path}  (removed)\n{}", details(path));
+    }
+    text + &ending(changed, changed.objects.is_empty() && changed.removed.is_empty())
+}
+
+pub(super) fn changed_fields(change: &ObjectChange) -> String {
+    let mut text = crate::entries::differences(change.before.as_ref(), change.after.as_ref());
+    text.extend(change.secrets.iter().map(|field| format!("  {field}: (not shown)\n")));
+    text
+}
+
+/// The warnings of a change, and whether it was made.
+pub(super) fn ending(changed: &ObjectsChanged, is_empty: bool) -> String {
+    let warnings: String = changed.warnings.iter().map(|it| format!("warning: {it}\n")).collect();
+    let is_idle = changed.dry_run || is_empty;
+    warnings + if is_idle { "Nothing was changed.\n" } else { "The change is in force.\n" }
 }
 
 fn line(OfficeObject { path, source, fields, secrets, .. }: &OfficeObject) -> String {

@@ -15,7 +15,7 @@ const COLUMNS: [&str; 8] =
 /// `rehome trunks`
 #[derive(Clone, Debug, Args)]
 pub struct TrunksArguments {
-    /// Shows this trunk alone, over time.
+    /// Shows the figures of this trunk alone, over time. Write `-- list` for one named `list`.
     pub name: Option<String>,
     /// Begins then: a date or time in UTC, a time with an offset, or a span before now, such as 2h.
     /// A day before the end when absent.

@@ -57,6 +57,13 @@ pub(super) fn of(layout: &Layout, file: &Value) -> String {
             edges.join(" and ")
         ));
     }
+    if file["trunk"].is_null() && file["b2bua"].is_null() {
+        parts.push(
+            "`rehome trunks add NAME domain=HOST` adds the carrier, and\n\
+             `rehome routes add default next_hop=NAME` sends outside calls to it."
+                .into(),
+        );
+    }
     parts.extend(private_edges(layout));
     parts.push("Then `rehome drill` tries all this from outside.".into());
     parts.iter().map(|part| format!("\n{part}")).collect::<Vec<_>>().join("\n")

@@ -16,11 +16,20 @@ fn trunks_that_cannot_work_are_told() {
 }
 
 #[test]
-fn the_example_of_the_page_is_a_route_a_peer_and_an_account() {
+fn a_trunk_is_a_route_a_peer_and_an_account() {
     let scratch = Scratch::new("trunk");
     let file = scratch.write("carrier.password", "\u{feff}sesame\r\n");
-    let page = include_str!("../../../../docs/guide/trunks.md");
-    let text = page.split("```").nth(1).and_then(|it| it.strip_prefix("toml")).expect("an example");
+    let text = r#"
+[[trunk]]
+name = "carrier"
+domain = "sip.carrier.example"
+transport = "tls"
+user = "acme"
+password_file = "carrier.password"
+register = true
+number = "+4930123450"
+numbers = { bob = "+4930123457" }
+"#;
     let office = r#"edition = 2027
 site = { id = 1, data_dir = "data" }
 sip = { listen = "0.0.0.0:5060", advertise = "pbx.example.com:5060" }

@@ -121,6 +121,24 @@ fn every_command_has_help_with_examples() {
     stage.say(&format!("{} commands have help with examples", COMMANDS.len()));
 }
 
+#[test]
+fn the_help_fits_one_screen_and_the_longer_one_has_each_command_with_a_manual_page() {
+    let short = rehome(&["--help"]).succeeded();
+    assert!(short.lines().count() <= 24 && short.lines().all(|line| line.len() <= 80), "{short}");
+    let stage = Stage::new("cli_all_commands");
+    let folder = stage.subfolder("man");
+    rehome(&["manual", &folder.display().to_string()]).succeeded();
+    assert!(folder.join("rehome-evacuate.1").exists());
+    let long = rehome(&["commands"]).succeeded();
+    let page = stage.read("man/rehome.1").replace('\\', "");
+    let names: Vec<_> =
+        page.lines().filter_map(|it| it.strip_prefix("rehome-")?.strip_suffix("(1)")).collect();
+    assert!(names.contains(&"evacuate"), "{page}");
+    for name in names.into_iter().filter(|name| *name != "help") {
+        assert_has(&long, &[&format!("\n  {name}  ")]);
+    }
+}
+
 /// Both sites tell the same of what went from one to two.
 fn four_have_crossed(one: &Admin, two: &Admin) {
     let kept: BackupReply = ask(two, &["backup", "stats"]);

@@ -15,6 +15,6 @@ tenant = {
 objects: Objects = {
     # While the PBX is not registered, its calls go to a mobile.
     "users/pbx": {"calls_max": 10, "forward": ["+491701234567"]},
-    "trunks/acme-pbx": {"registers_as": "pbx", "blocks": [block], "number": main_number},
+    "trunks/factory-pbx": {"registers_as": "pbx", "blocks": [block], "number": main_number},
 }
-onboard("acme.example", tenant, objects)
+onboard("factory.example", tenant, objects)

@@ -3,8 +3,8 @@
 from admin_api import Objects, onboard
 
 tenant = {
-    "numbers": ["+49305550"],
-    "number": "+493055500",
+    "numbers": ["+49306660"],
+    "number": "+493066600",
     "time_zone": "Europe/Berlin",
     "b2bua": {"next_hop": "carrier"},
 }
@@ -12,8 +12,8 @@ objects: Objects = {
     # The front desk has 11 and 12, and the dentist 13. The messages for 11 are also mailed.
     "users/11": {"email": "desk@dental.example"},
     "users/12": {},
-    "users/13": {"numbers": ["+493055503"]},
-    "numbers/+493055500": {"to": "schedule:day"},
+    "users/13": {"numbers": ["+493066603"]},
+    "numbers/+493066600": {"to": "schedule:day"},
     "schedules/day": {
         "hours": ["mon-thu 08:00-18:00", "fri 08:00-13:00"],
         "holidays": ["05-01", "10-03", "12-24..01-01"],

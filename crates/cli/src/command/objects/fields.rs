@@ -7,7 +7,14 @@ use serde_json::{Map, Value};
 use super::{holidays, kinds};
 use crate::client::ClientError;
 
-pub(super) fn read(schema: &Value, words: &[String]) -> Result<Map<String, Value>, ClientError> {
+/// How a command's help explains the words that [`read`] takes.
+pub const HELP: &str = "A list is A,B. FIELD=@FILE reads a file, and FIELD:=null removes the field";
+
+/// Reads words such as `ring_s=20`. The JSON Schema says which type each field has.
+///
+/// # Errors
+/// Says which word is unclear, and how to write it.
+pub fn read(schema: &Value, words: &[String]) -> Result<Map<String, Value>, ClientError> {
     let mut fields = Map::new();
     for word in words {
         let unclear = || {
@@ -23,6 +30,9 @@ pub(super) fn read(schema: &Value, words: &[String]) -> Result<Map<String, Value
             let text =
                 connector::text_file::read(file).map_err(|error| super::about(file, &error))?;
             only_line(&text).map_err(|remedy| super::about(file, &remedy))?.into()
+        } else if path.ends_with("next_hop") && text.contains(',') && !text.starts_with('[') {
+            // The schema allows a text too, but no single next hop has a comma.
+            text.split(',').map(str::trim).collect()
         } else {
             let value = kinds::value(kinds::field(schema, path), text);
             value.map_err(|remedy| ClientError::Declined(format!("`{path}`: {remedy}")))?

@@ -6,14 +6,14 @@ use serde_json::Value;
 
 use crate::client::{Client, ClientError};
 
-pub(super) const TENANTS: &str = "tenants";
+pub(crate) const TENANTS: &str = "tenants";
 
 pub(super) fn all(client: &Client) -> Result<Vec<ObjectKind>, ClientError> {
     Ok(client.get::<ObjectKinds>("/v1/kinds")?.kinds)
 }
 
 /// The schema of the kind that a path names. A path of one part is about tenants.
-pub(super) fn schema_of(client: &Client, path: &str) -> Result<Value, ClientError> {
+pub(crate) fn schema_of(client: &Client, path: &str) -> Result<Value, ClientError> {
     let wanted = path.split('/').nth(1).unwrap_or(TENANTS);
     let all = all(client)?;
     if let Some(kind) = all.iter().find(|kind| kind.name == wanted) {

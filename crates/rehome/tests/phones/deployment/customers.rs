@@ -19,7 +19,7 @@ use crate::office::{self, hear_each_other};
 use crate::phone::{Call, Event, Kind, Outcome, Phone};
 use crate::script;
 
-const PRACTICE: &str = "+493055500";
+const PRACTICE: &str = "+493066600";
 const SUPPORT: &str = "+494022200";
 const BEHIND_PBX: &str = "+4989777042";
 const LIT: &str = "confirmed";

@@ -59,20 +59,20 @@ fn take_picture(cloud: &Cloud<'_>) {
 
 fn three_vms(cloud: &mut Cloud<'_>) {
     cloud.stage.write("tsig.key", &cloud.stage.read("rehome.key"));
-    for heading in ["1. Prepare", "3. Start", "4. Run the drill"] {
+    for heading in ["1. Prepare", "3. Start", "4. Add the carrier", "5. Run the drill"] {
         follow(cloud, THREE_VMS, heading);
     }
-    let passwords = last_words(&follow(cloud, THREE_VMS, "5. Add two phones"), "password");
+    let passwords = last_words(&follow(cloud, THREE_VMS, "6. Add two phones"), "password");
     let mut alice = cloud.log_in(SOFTPHONE, "alice", "example.net", &passwords[0]);
     let mut bob = cloud.log_in(SOFTPHONE, "bob", "example.net", &passwords[1]);
     let call = connect(&mut alice, "bob", &mut bob);
-    follow(cloud, THREE_VMS, "6. Make a call");
+    follow(cloud, THREE_VMS, "7. Make a call");
     cloud.hosts[0].suffer(Fault::Killed);
     let_pass(HANG_UP_AFTER);
-    follow(cloud, THREE_VMS, "7. Power a off");
+    follow(cloud, THREE_VMS, "8. Power a off");
     take_picture(cloud);
     hang_up(&mut alice, &mut bob, call);
-    follow(cloud, THREE_VMS, "8. Hang up");
+    follow(cloud, THREE_VMS, "9. Hang up");
     cloud.hosts[0].recover(Fault::Killed);
     wait_until_all_is_well(cloud);
     assert_has(&cloud.hosts[2].rehome("drill --move").succeeded(), &["has left the records"]);

@@ -86,8 +86,12 @@ fn block(kind: &str, with: &str) -> &'static str {
 
 /// The commands of the page that start the hosts and drill them.
 pub(crate) fn set_up_commands() -> String {
-    let starts = ["$ sudo rehome init", "$ sudo rehome join", "$ sudo rehome drill"];
-    let is_wanted = |line: &&str| starts.iter().any(|start| line.starts_with(start));
+    commands(&["init", "join", "drill"])
+}
+
+fn commands(names: &[&str]) -> String {
+    let is_wanted =
+        |line: &&str| names.iter().any(|name| line.starts_with(&format!("$ sudo rehome {name}")));
     PAGE.split_inclusive('\n').filter(is_wanted).collect()
 }
 
@@ -197,7 +201,9 @@ impl<'a> Cloud<'a> {
 
     /// Runs the commands of the page.
     pub(crate) fn run_commands(&self) {
-        let printed = run_block(&self.hosts, &set_up_commands());
+        let mut printed = run_block(&self.hosts, &commands(&["init", "join"]));
+        printed += &super::guide::follow(self, PAGE, "4. Add the carrier");
+        printed += &run_block(&self.hosts, &commands(&["drill"]));
         self.stage.write("printed.log", &printed);
         if self.recipe == Recipe::Dns {
             let shown = block("console", "rehome init");

@@ -87,7 +87,7 @@ fn log_in(cloud: &Cloud<'_>, user: &str, printed: &str) -> Phone {
     phone
 }
 
-/// Waits until `rehome watch` shows "N of N" phones for host a, as step 6 of "Three VMs" does.
+/// Waits until `rehome watch` shows "N of N" phones for host a, as step 7 of "Three VMs" does.
 fn wait_until_phones_would_outlive_host_a(cloud: &Cloud<'_>, phones: usize) {
     let all = format!("{phones} of {phones}");
     wait_until("both sites, and the flows of each phone", 3 * SOON, || {

@@ -1,0 +1,123 @@
+//! Tries a change, makes it, and prints what it has changed.
+
+use admin_api::{ObjectBatch, ObjectChange, ObjectEdit, ObjectSource, ObjectsChanged};
+use clap::Args;
+use serde_json::{Value, json};
+
+use super::title;
+use crate::command::objects::{CHANGE_WITHIN, changed_fields, ending};
+use crate::{ClientError, Target};
+
+#[derive(Clone, Debug, Args)]
+pub struct How {
+    /// Checks and shows the change, and stores nothing.
+    #[arg(long)]
+    dry_run: bool,
+    #[command(flatten)]
+    pub(super) target: Target,
+}
+
+struct Request {
+    route: &'static str,
+    /// The parameters that follow `dry_run`.
+    query: String,
+    body: Value,
+}
+
+impl Request {
+    fn batch(edits: Vec<ObjectEdit>, generates: bool) -> Self {
+        Self {
+            route: "/v1/batch",
+            query: format!("&in_place=true&propose=true&generate={generates}"),
+            body: json!(ObjectBatch { edits }),
+        }
+    }
+
+    fn post(&self, target: &Target, is_dry_run: bool) -> Result<ObjectsChanged, ClientError> {
+        let Self { route, query, body } = self;
+        let client = target.writer()?.waiting(CHANGE_WITHIN);
+        client.post(&format!("{route}?dry_run={is_dry_run}{query}"), body)
+    }
+}
+
+pub(in crate::command) fn adopt(how: &How) -> Result<String, ClientError> {
+    let request = Request { route: "/v1/adopt", query: String::new(), body: json!({}) };
+    let trial = request.post(&how.target, true)?;
+    how.target.print(&how.after_trial(&request, trial)?, outcome)
+}
+
+impl How {
+    pub(super) fn send(&self, edit: ObjectEdit, generates: bool) -> Result<String, ClientError> {
+        self.target.print(&self.make(edit, generates)?, outcome)
+    }
+
+    /// Adds a tenant with its login. Neither release 0.4 nor a hand-made site takes a named token,
+    /// so there the tenant is added without one.
+    pub(super) fn add_with_login(
+        &self,
+        tenant: ObjectEdit,
+        login: ObjectEdit,
+    ) -> Result<String, ClientError> {
+        let both = Request::batch(vec![tenant.clone(), login], true);
+        let changed = match both.post(&self.target, true) {
+            Err(ClientError::Refused { status: 400 | 409, error }) => {
+                let mut changed = self.make(tenant, false)?;
+                changed.warnings.push(format!("the tenant gets no login: {error}"));
+                changed
+            }
+            trial => self.after_trial(&both, trial?)?,
+        };
+        self.target.print(&changed, outcome)
+    }
+
+    fn make(&self, edit: ObjectEdit, generates: bool) -> Result<ObjectsChanged, ClientError> {
+        let request = Request::batch(vec![edit], generates);
+        let trial = request.post(&self.target, true)?;
+        self.after_trial(&request, trial)
+    }
+
+    /// Makes a change that has passed its dry run. A change that bars the way back to release 0.4
+    /// says so first.
+    fn after_trial(
+        &self,
+        request: &Request,
+        trial: ObjectsChanged,
+    ) -> Result<ObjectsChanged, ClientError> {
+        if self.dry_run {
+            return Ok(trial);
+        }
+        let mut told = trial.warnings;
+        told.retain(|warning| warning.contains("release 0.4"));
+        for warning in &told {
+            eprintln!("warning: {warning}");
+        }
+        let mut changed = request.post(&self.target, false)?;
+        if !self.target.json {
+            changed.warnings.retain(|warning| !told.contains(warning));
+        }
+        Ok(changed)
+    }
+}
+
+fn outcome(changed: &ObjectsChanged) -> String {
+    let mut text = String::new();
+    for change in &changed.changes {
+        text += &headline(change, changed.dry_run);
+        text += &changed_fields(change);
+    }
+    for secret in changed.tokens.values() {
+        text += &format!("token, shown only now: {secret}\n");
+    }
+    text + &ending(changed, changed.changes.is_empty())
+}
+
+fn headline(change: &ObjectChange, is_dry_run: bool) -> String {
+    let tense = if is_dry_run { "would be" } else { "was" };
+    let verb = match (&change.before, &change.after) {
+        (None, _) => "added",
+        (_, None) => "removed",
+        (Some(_), Some(_)) => "changed",
+    };
+    let place = if change.source == ObjectSource::File { " in the file" } else { "" };
+    format!("{} {tense} {verb}{place}\n", title(&change.path))
+}
