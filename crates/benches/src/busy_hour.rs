@@ -10,7 +10,7 @@ mod kamailio;
 mod load;
 mod network;
 mod options;
-mod provider;
+pub(super) mod provider;
 mod rehome;
 mod rig;
 mod steady;

@@ -10,6 +10,7 @@ mod dictionary;
 mod feed;
 mod load;
 mod memory;
+mod neighbours;
 mod offices;
 mod overload;
 mod profile;
@@ -141,6 +142,9 @@ enum What {
     /// Changes, calls and the start with 10,000 tenants by API and with ten; fails above a bound.
     #[command(after_help = "Examples:\n  cargo xtask bench offices --json")]
     Offices(offices::Options),
+    /// A tenant's waits while another uses every limit, and a large office; fails above a bound.
+    #[command(after_help = "Examples:\n  cargo xtask bench neighbours --json")]
+    Neighbours(neighbours::Options),
     /// CPU of a turn by held calls and partitions; memory beside Kamailio; rate by engines.
     #[command(after_help = "Examples:\n  cargo xtask bench scale --json\n  \
                   cargo xtask bench scale --part calls --calls 1000,100000\n  \
@@ -178,7 +182,7 @@ fn prepare(root: &Path, what: Option<&What>) -> Result<(), String> {
     let build = || run::cargo(root, &["build", "--profile=dist", "--quiet", "-p", "rehome"], &[]);
     match what {
         _ if has_flag("--stored") => Ok(()),
-        Some(What::Instructions(_) | What::Feed(_)) => Ok(()),
+        Some(What::Instructions(_) | What::Feed(_) | What::Neighbours(_)) => Ok(()),
         // The benches down to `overload` build their own program, unless they are given one.
         Some(What::Call(_)) => install::ensure(install::BENCH),
         Some(What::Application(_) | What::Offices(_)) => install::ensure(&[install::LOAD]),
@@ -233,6 +237,7 @@ fn measure(root: &Path, Cli { what, table }: Cli) -> Result<(), String> {
         Some(What::Threads(options)) => overload::threads::run(root, &options),
         Some(What::Streams(options)) => streams::run(root, &options),
         Some(What::Offices(options)) => offices::run(root, &options),
+        Some(What::Neighbours(options)) => neighbours::run(root, &options),
         Some(What::Tenants(options)) => tenants::run(root, &options),
         Some(What::Register(options)) => register::run(root, &options),
         Some(What::Scale(options)) => scale::run(root, &options),

@@ -3,7 +3,7 @@
 //! Both servers run all the time and take turns, and the median of the rounds' ratios counts. A
 //! cost is the CPU time of the whole process, with the upkeep of its trunks meanwhile.
 
-mod carrier;
+pub(super) mod carrier;
 pub(super) mod provider;
 
 use std::path::{Path, PathBuf};
@@ -43,8 +43,8 @@ pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
     let program = options.program.clone().map_or_else(|| super::register::build(root), Ok)?;
     let kept = Folder::new("bench-offices")?;
     let carrier = carrier::start()?;
-    let mut few = Provider::start(&program, kept.below("few")?, FEW_TENANTS, &carrier)?;
-    let mut many = Provider::start(&program, kept.below("many")?, options.tenants, &carrier)?;
+    let mut few = Provider::start(&program, kept.below("few")?, FEW_TENANTS, &carrier, "")?;
+    let mut many = Provider::start(&program, kept.below("many")?, options.tenants, &carrier, "")?;
     let calls = Work::Calls { root, rate: options.rate };
     let mut missed = Vec::new();
     let mut rows = Vec::new();

@@ -10,6 +10,7 @@ mod join;
 mod next_steps;
 mod office;
 mod renew;
+mod rotate_token;
 mod start;
 
 use std::path::PathBuf;
@@ -28,7 +29,7 @@ pub use apply::{apply, check};
 /// A command for a host of a deployment. Its folder is `REHOME_HOME`, or `/var/lib/rehome/host`.
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Makes this machine the first host of a deployment, and says how the others join.
+    /// Sets up the first host of a deployment, and says how others join.
     ///
     /// The file may be that of an office, whose users and voicemail are taken over. All is kept in
     /// REHOME_HOME, or else in /var/lib/rehome/host.
@@ -43,7 +44,7 @@ pub enum Command {
         #[command(flatten)]
         first: First,
     },
-    /// Makes this machine a host of a deployment. An earlier host of that name is shut out.
+    /// Adds this machine to a deployment, replacing any earlier host of its name.
     #[command(after_help = "Examples:\n  rehome join a.example.net TOKEN")]
     Join {
         /// The host that has made the token.
@@ -54,7 +55,7 @@ pub enum Command {
         #[command(flatten)]
         start: Start,
     },
-    /// Prints the command by which a new or wiped machine joins. It holds once, for a day.
+    /// Prints the `join` command for a new or wiped machine; valid once, for a day.
     #[command(after_help = "Examples:\n  rehome invite b")]
     Invite {
         /// Its name in the deployment's file.
@@ -63,14 +64,14 @@ pub enum Command {
         #[arg(long)]
         json: bool,
     },
-    /// Whether each host has the newest users and settings. The exit status is 1 if one has not.
+    /// Whether each host has the newest users and settings; exits with 1 if not.
     #[command(after_help = "Examples:\n  rehome hosts\n  rehome hosts --json")]
     Hosts {
         /// Prints one JSON object.
         #[arg(long)]
         json: bool,
     },
-    /// Proves with test calls that the backup would work. A failure is an alarm.
+    /// Proves with test calls that a failover would work. A failure is an alarm.
     #[command(after_help = "Examples:\n  rehome drill\n  rehome drill --json")]
     Drill {
         /// Also moves the address or the DNS records to the other host and back. A moved address
@@ -81,14 +82,14 @@ pub enum Command {
         #[arg(long)]
         json: bool,
     },
-    /// Has the hosts run a folder as the next version of an application.
+    /// Uploads a folder to all hosts as the next version of an application.
     ///
     /// The version takes over once it answers, also in mid-call. The exit status is 1 if it was
     /// rolled back, and 3 if a host takes it later. `rehome hosting allow` comes first.
     #[command(after_help = "Examples:\n  rehome deploy greeting --number 600\n  \
         rehome deploy . --name shop --memory 512 -- node dist/main.js")]
     Deploy(deploy::Arguments),
-    /// The versions of hosted applications, and which one each host runs. Subcommands keep them.
+    /// Shows and manages the versions of the applications that the hosts run.
     #[command(after_help = "Examples:\n  rehome hosting\n  rehome hosting log greeting")]
     Hosting {
         /// What to do instead.
@@ -98,7 +99,7 @@ pub enum Command {
         #[arg(long, global = true)]
         json: bool,
     },
-    /// Gives all hosts a renewed certificate, in place of the listeners' that have its names.
+    /// Installs a renewed TLS certificate at all hosts, wherever its names are served.
     #[command(after_help = "Examples:\n  certbot renew --deploy-hook 'rehome renew'\n  \
         rehome renew /etc/letsencrypt/live/example.net")]
     Renew {
@@ -108,7 +109,16 @@ pub enum Command {
         #[arg(long)]
         json: bool,
     },
-    /// Saves the deployment's file, the files that travel with it, and the users.
+    /// Gives this host a new admin.token and look.token, and revokes the old ones at all hosts.
+    ///
+    /// All hosts must run. Nothing is restarted, and named tokens stay as they are.
+    #[command(after_help = "Examples:\n  rehome rotate-token")]
+    RotateToken {
+        /// Prints one JSON object.
+        #[arg(long)]
+        json: bool,
+    },
+    /// Makes a backup of the configuration, its files, the users and all objects.
     #[command(after_help = "Examples:\n  rehome export office.json")]
     Export {
         /// Where to. It has passwords and keys, so only its owner can read it.
@@ -117,7 +127,7 @@ pub enum Command {
         #[arg(long)]
         json: bool,
     },
-    /// Brings an export back: into the running deployment, or else as `init` does.
+    /// Restores a backup into the running deployment, or as a new first host.
     #[command(after_help = "Examples:\n  rehome restore office.json")]
     Restore {
         /// What `rehome export` has written.
@@ -192,6 +202,7 @@ pub fn run(command: &Command, compiled: &Compiled) -> ExitCode {
         Command::Renew { folder, json } => {
             print(renew::renew(home, folder.clone(), compiled), *json)
         }
+        Command::RotateToken { json } => print(rotate_token::rotate(home), *json),
         Command::Export { file, json } => print(export::export(home, file), *json),
         Command::Restore { file, hosts, first } => {
             print(export::restore(home, file, hosts.as_deref(), first, compiled), first.start.json)

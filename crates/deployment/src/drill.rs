@@ -20,7 +20,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::entries::{Drilled, Kind as _, State};
-use crate::home::{self, Home};
+use crate::home::Home;
 use crate::layout::{Host, Layout, SITES};
 use crate::link::{DrillCall, Link, Request};
 use crate::{About as _, Outcome, identity, now_s, within};
@@ -74,8 +74,8 @@ pub(crate) fn schedule(home: Home) {
 
 /// Tells `progress` each check when it is done, and leaves the failures in the directory.
 pub(crate) fn run(home: &Home, moves: bool, progress: &dyn Fn(&Check)) -> Outcome<Vec<Check>> {
-    let (store, turn) = (home.store()?, home.open(home::TOKEN)?);
-    turn.lock().about("another drill")?;
+    let store = home.store()?;
+    let _turn = crate::own_token::lock(home)?;
     let settings = store.settings()?;
     let file: &Value = &toml::from_str(&settings.text).unwrap_or_default();
     let layout = &Layout::here(home, &settings)?;

@@ -129,7 +129,7 @@ mod tests {
         let folder = test_support::scratch::Scratch::new("older-hosts");
         let store = Store::open(folder.path()).unwrap();
         for name in ["new", "old", "silent"] {
-            Member { ca: String::new(), token: String::new() }.put(&store, name).unwrap();
+            Member::default().put(&store, name).unwrap();
         }
         State { newest_edition: NEWEST, ..State::default() }.put(&store, "new").unwrap();
         store.write(vec![("state/old".into(), Some(r#"{"runs":"1"}"#.into()))]).unwrap();
@@ -144,7 +144,7 @@ mod tests {
     fn a_key_of_the_hosts_is_refused_while_one_of_them_could_not_read_it() {
         let folder = test_support::scratch::Scratch::new("newer-keys");
         let store = Store::open(folder.path()).unwrap();
-        Member { ca: String::new(), token: String::new() }.put(&store, "a").unwrap();
+        Member::default().put(&store, "a").unwrap();
         let file = |top: &str, at_a: &str| {
             let mut proposal = Proposal::default();
             proposal.settings.text =

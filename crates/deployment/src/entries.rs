@@ -38,12 +38,27 @@ pub(crate) trait Kind: Serialize + DeserializeOwned {
 }
 
 /// A host that has joined, by its name. It holds nothing secret.
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Member {
     /// The certificate of its CA, in PEM.
     pub(crate) ca: String,
     /// The digest of its admin token.
     pub(crate) token: String,
+    /// The digest of its next or its last token, which counts too while the token is changed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) second_token: Option<String>,
+}
+
+impl Member {
+    /// The digests of the tokens that count.
+    pub(crate) fn digests(&self) -> impl Iterator<Item = &String> {
+        std::iter::once(&self.token).chain(&self.second_token)
+    }
+
+    pub(crate) fn has_token(&self, token: &str) -> bool {
+        let given = node_config::source::applied::digest(token);
+        self.digests().any(|digest| *digest == given)
+    }
 }
 
 impl Kind for Member {

@@ -51,7 +51,7 @@ pub(crate) fn make(home: &Home) -> Outcome<Member> {
         home.write(CA, authority(&key).self_signed(&key).about(CA)?.pem())?;
         home.write(TOKEN, random()?)?;
     }
-    Ok(Member { ca: home.read(CA)?, token: digest(&home.read(TOKEN)?) })
+    Ok(Member { ca: home.read(CA)?, token: digest(&home.read(TOKEN)?), second_token: None })
 }
 
 /// Makes a new certificate if the present one is old, or lacks a name. Says whether it has.

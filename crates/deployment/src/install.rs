@@ -52,10 +52,8 @@ impl Installed {
 pub(crate) fn trust(home: &Home, store: &Store) -> Outcome<bool> {
     let members = Member::all(store)?;
     home.write(home::CAS, members.values().map(|it| it.ca.as_str()).collect::<String>())?;
-    home.write(
-        TOKEN_DIGESTS,
-        members.values().map(|it| it.token.clone() + "\n").collect::<String>(),
-    )?;
+    let digests = members.values().flat_map(Member::digests);
+    home.write(TOKEN_DIGESTS, digests.map(|digest| format!("{digest}\n")).collect::<String>())?;
     // An upgraded host whose disk is full must go on without these files. Each call tries again.
     if let Err(why) = share_look_tokens(home, store, &members) {
         tracing::debug!(why, "the tokens for monitoring cannot be written");
@@ -66,11 +64,11 @@ pub(crate) fn trust(home: &Home, store: &Store) -> Outcome<bool> {
 /// Has each host's token for monitoring count at all hosts.
 fn share_look_tokens(home: &Home, store: &Store, members: &BTreeMap<String, Member>) -> Outcome {
     let admin_token = home.read(home::TOKEN)?;
-    let look_token = digest(&format!("look {admin_token}"));
+    let look_token = crate::own_token::for_looking(&admin_token);
     home.write(home::LOOK_TOKEN, &look_token)?;
     LookToken(digest(&look_token)).put(store, &digest(&admin_token))?;
     let all = LookToken::all(store)?;
-    let valid = members.values().filter_map(|member| all.get(&member.token));
+    let valid = members.values().flat_map(Member::digests).filter_map(|digest| all.get(digest));
     let lines: String = valid.map(|LookToken(digest)| format!("{digest}\n")).collect();
     home.write(LOOK_DIGESTS, lines).map(drop)
 }

@@ -24,6 +24,7 @@ mod link;
 mod merging;
 mod nat;
 mod ng;
+mod own_token;
 mod preview;
 mod proposal;
 mod records;

@@ -29,6 +29,8 @@ use crate::{About as _, Outcome, identity};
 pub(crate) const STRANGER_BYTES_MAX: u32 = 8 << 10;
 /// The refusal that a replaced host gets.
 pub(crate) const RETIRED: &str = "this host was replaced or removed";
+/// The refusal of a token that is no host's.
+pub(crate) const UNKNOWN: &str = "it has not heard yet that this host has joined";
 const CONNECT_WITHIN: Duration = Duration::from_secs(2);
 const SILENCE_MAX: Duration = Duration::from_secs(5);
 

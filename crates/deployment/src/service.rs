@@ -24,6 +24,7 @@ use nix::sys::signal::{SigSet, Signal};
 use nix::sys::signalfd::{SfdFlags, SignalFd};
 use node_base::manager::Manager;
 use node_config::sections::applications::Compiled;
+use node_config::source::applied::digest;
 use node_stores::directory::{LOOK_EVERY, Settings, Store};
 
 use crate::entries::{Kind as _, Member, Retired, Secret, State};
@@ -31,7 +32,7 @@ use crate::home::{self, Home};
 use crate::hosting::gateway::Gateway;
 use crate::hosting::runner;
 use crate::install::{self, Installed};
-use crate::{About as _, Outcome, drill, identity, link};
+use crate::{About as _, Outcome, drill, identity, link, own_token};
 pub use child::become_child;
 use peers::Peers;
 use supervisor::{Freshness, Supervisor};
@@ -55,6 +56,8 @@ struct Service<'a> {
     state: State,
     /// Why the newest settings are not installed.
     refusal: Option<String>,
+    /// The token of this host, as the probes and the commands have it.
+    token: String,
 }
 
 /// Runs until SIGTERM or SIGINT.
@@ -103,6 +106,7 @@ fn keep_files(home: &Home, name: &str, compiled: &Compiled, supervisor: &Supervi
     if let Err(error) = write_pid(home) {
         tracing::warn!(%error, "{PID} cannot be written");
     }
+    put_token_back(home, &store);
     let last = serde_json::from_str(&home.read(install::INSTALLED)?).about(install::INSTALLED)?;
     let installed = install_from(
         home,
@@ -113,6 +117,7 @@ fn keep_files(home: &Home, name: &str, compiled: &Compiled, supervisor: &Supervi
     .or_else(|_| install_from(home, &store, &last, compiled))?;
     let gateway = Gateway::start(home)?;
     server::start(home, &installed, supervisor.unstored.clone(), gateway.clone())?;
+    let token = home.read(home::TOKEN)?;
     supervisor.reload(&installed)?;
     let peers = Peers::default();
     peers.follow(home, &installed);
@@ -124,13 +129,13 @@ fn keep_files(home: &Home, name: &str, compiled: &Compiled, supervisor: &Supervi
 
     let (state, refusal) = Default::default();
     let mut service =
-        Service { home, compiled, store, peers, installed, supervisor, state, refusal };
-    let (token, mut position) = (identity::make(home)?.token, None);
+        Service { home, compiled, store, peers, installed, supervisor, state, refusal, token };
+    let mut position = None;
     let (mut follow_at, mut review_at) = (Instant::now(), Instant::now());
     loop {
         let (now, end) = (Instant::now(), service.store.end().ok());
         if std::mem::replace(&mut position, end) != end || now >= follow_at {
-            if let Ok(Some(_)) = Retired::get(&service.store, &token) {
+            if let Ok(Some(_)) = Retired::get(&service.store, &digest(&service.token)) {
                 let remedy = format!("to use it again, delete {} and join", home.0.display());
                 return Err(format!("{}: {remedy}", link::RETIRED));
             }
@@ -144,6 +149,13 @@ fn keep_files(home: &Home, name: &str, compiled: &Compiled, supervisor: &Supervi
             review_at = Instant::now() + if reviewed.is_ok() { REVIEW_EVERY } else { RETRY_EVERY };
         }
         std::thread::sleep(LOOK_EVERY);
+    }
+}
+
+/// A full disk must not stop a start. [`own_token::problem`] tells of a token that stays wrong.
+fn put_token_back(home: &Home, store: &Store) {
+    if let Err(why) = own_token::put_back(home, store) {
+        tracing::debug!(why, "the token of this host cannot be put back");
     }
 }
 
@@ -174,6 +186,7 @@ fn forget_old_files(store: &Store, edition: &str, states: &BTreeMap<String, Stat
 impl Service<'_> {
     /// Brings the files up to the directory, and has the processes read them.
     fn follow(&mut self) -> Outcome {
+        self.follow_token()?;
         let Installed { host, layout, .. } = &*self.installed;
         identity::renew(self.home, host, layout.both_ips(host), SystemTime::now())?;
         if install::trust(self.home, &self.store)? {
@@ -188,6 +201,23 @@ impl Service<'_> {
             self.installed = installed;
             tracing::info!("the deployment's file has changed");
         }
+        Ok(())
+    }
+
+    /// Gives a new token to the probes and the commands. The processes follow its file themselves.
+    fn follow_token(&mut self) -> Outcome {
+        put_token_back(self.home, &self.store);
+        let Ok(token) = own_token::valid(self.home, &self.store) else { return Ok(()) };
+        if token == self.token {
+            return Ok(());
+        }
+        self.supervisor.reload(&self.installed)?;
+        if let Some(mut local) = own_token::defaults_of_commands(self.home) {
+            local.token.clone_from(&token);
+            self.home.write(home::CLI, serde_json::json!(local).to_string())?;
+        }
+        self.token = token;
+        tracing::info!("the token of this host has changed");
         Ok(())
     }
 
@@ -242,6 +272,7 @@ impl Service<'_> {
         let mut problems: Vec<_> = self.refusal.iter().cloned().chain(overruled).collect();
         problems.extend(supervisor.problems(installed));
         problems.extend(installed.missing_mover());
+        problems.extend(own_token::problem(home, store));
         problems
             .iter()
             .filter(|it| !state.problems.contains(it))

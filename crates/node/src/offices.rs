@@ -22,7 +22,7 @@ use tokio::sync::{Notify, mpsc, oneshot};
 use crate::admin::Refusal;
 use crate::event::Event;
 pub(crate) use turns::REFUSED_BUSY;
-use turns::Turns;
+pub(crate) use turns::Turns;
 
 /// An answer waits so long for another host to store its change.
 pub(crate) const REPLICATED_WITHIN: Duration = Duration::from_secs(2);

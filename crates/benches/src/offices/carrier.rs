@@ -9,13 +9,13 @@ use xtask::ports;
 const COPIED: [&str; 8] =
     ["Via:", "From:", "To:", "Contact:", "Call-ID:", "CSeq:", "Expires:", "Content-"];
 
-pub(super) struct Carrier {
+pub(crate) struct Carrier {
     pub(super) port: u16,
     registers: AtomicU32,
 }
 
 /// Starts a thread that lasts as long as the bench.
-pub(super) fn start() -> Result<Arc<Carrier>, String> {
+pub(crate) fn start() -> Result<Arc<Carrier>, String> {
     let port = ports::port()?;
     let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, port));
     let socket = socket.map_err(|error| format!("the carrier's port: {error}"))?;

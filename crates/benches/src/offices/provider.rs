@@ -36,11 +36,11 @@ pub(super) enum Work<'a> {
     Tenant,
 }
 
-pub(super) struct Provider {
-    server: Server,
+pub(crate) struct Provider {
+    pub(crate) server: Server,
     folder: PathBuf,
-    sip: SocketAddr,
-    admin: SocketAddr,
+    pub(crate) sip: SocketAddr,
+    pub(crate) admin: SocketAddr,
     tenants: u32,
     /// Counts calls and changes, so that each meets another tenant and writes another value.
     turn: u32,
@@ -52,11 +52,12 @@ pub(super) struct Provider {
 
 impl Provider {
     /// Makes the tenants by the API, starts the server again, and waits for its trunks to register.
-    pub(super) fn start(
+    pub(crate) fn start(
         program: &Path,
         folder: PathBuf,
         tenants: u32,
         carrier: &Carrier,
+        more_settings: &str,
     ) -> Result<Self, String> {
         let sip = ports::address()?;
         let admin = ports::address()?;
@@ -66,7 +67,7 @@ impl Provider {
              sip = {{ listen = '{sip}', advertise = '{sip}' }}\nregistrar.domains = ['own.test']\n\
              users = {{ home_prefixes = ['+49'], calls_max = 1000, calls_per_minute = 10000 }}\n"
         );
-        let file = write(&folder, "site.toml", &text)?;
+        let file = write(&folder, "site.toml", &(text + more_settings))?;
         let serve = || {
             let mut command = Command::new(program);
             command.current_dir(&folder).args(["serve", "--config"]).arg(&file);
@@ -200,15 +201,27 @@ fn request(admin: SocketAddr, line: &str, body: &str) -> Result<(), String> {
 
 /// The body of the answer to a request of the operator.
 pub(crate) fn exchange(admin: SocketAddr, line: &str, body: &[u8]) -> Result<String, String> {
+    exchange_as(TOKEN, admin, line, body)
+}
+
+/// The body of the answer to a request with this token.
+pub(crate) fn exchange_as(
+    token: &str,
+    admin: SocketAddr,
+    line: &str,
+    body: &[u8],
+) -> Result<String, String> {
     let head = format!(
-        "{line} HTTP/1.0\r\nHost: {admin}\r\nAuthorization: Bearer {TOKEN}\r\n\
+        "{line} HTTP/1.0\r\nHost: {admin}\r\nAuthorization: Bearer {token}\r\n\
          Content-Type: application/json\r\nContent-Length: {}\r\n\r\n",
         body.len()
     );
     let mut answer = String::new();
     let exchanged = TcpStream::connect(admin).and_then(|mut stream| {
         stream.set_read_timeout(Some(PATIENCE))?;
-        stream.write_all(&[head.as_bytes(), body].concat())?;
+        stream.set_nodelay(true)?;
+        stream.write_all(head.as_bytes())?;
+        stream.write_all(body)?;
         stream.read_to_string(&mut answer)
     });
     exchanged.map_err(|error| format!("{line}: {error}"))?;

@@ -54,7 +54,13 @@ impl Peers {
         let question = Question::Step(step);
         hosts.iter().find_map(|host| {
             let mut link = self.kept(host).or_else(|| self.open(host).ok())?;
-            let answer: Option<Answer> = question.ask(&mut link).ok()?;
+            let mut asked: Outcome<Option<Answer>> = question.ask(&mut link);
+            // A kept link may have the token from before `rehome rotate-token`.
+            if asked.as_ref().is_err_and(|why| why == crate::link::UNKNOWN) {
+                link = self.open(host).ok()?;
+                asked = question.ask(&mut link);
+            }
+            let answer = asked.ok()?;
             lock(&self.idle).push(Idle { host: host.clone(), since: Instant::now(), link });
             answer
         })

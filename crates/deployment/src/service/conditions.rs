@@ -133,7 +133,7 @@ mod tests {
         let folder = test_support::scratch::Scratch::new("just-joined");
         let (store, absent) = (Store::open(folder.path()).unwrap(), link::not_joined("w"));
         assert!(still_holds(&store, "w", &absent));
-        Member { ca: String::new(), token: String::new() }.put(&store, "w").unwrap();
+        Member::default().put(&store, "w").unwrap();
         assert!(!still_holds(&store, "w", &absent));
         assert!(still_holds(&store, "w", "connection refused"));
     }

@@ -11,7 +11,7 @@ use crate::home::Home;
 use crate::install::Installed;
 use crate::layout::{Host, Layout};
 use crate::link::{self, Link};
-use crate::{Outcome, identity};
+use crate::{Outcome, identity, own_token};
 
 /// A host is asked so often without a change, and after a failure.
 const HEARTBEAT: Duration = Duration::from_secs(1);
@@ -64,6 +64,9 @@ impl Peers {
         let other = layout.host(name)?;
         let is_backup = layout.host(&home.name()?).is_ok_and(|own| backs_up(other, own));
         while link::is_pinned(&store, name, &link.pin) {
+            if let Ok(token) = own_token::valid(home, &store) {
+                link.token = token;
+            }
             let exchanged = link.exchange(&store);
             if exchanged.as_ref().is_err_and(|why| why == link::RETIRED) {
                 Retired(home.name()?).put(&store, &identity::make(home)?.token)?;

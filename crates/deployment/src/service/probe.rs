@@ -1,10 +1,12 @@
 //! Asks a program of this host how it does, each in its own protocol. A probe reads no disk.
 
+use std::collections::BTreeMap;
 use std::io::{self, BufRead as _, BufReader, ErrorKind, Write as _};
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use admin_api::{Announce, BgpOrder, BgpReply, BgpSession};
 use cli::ClientError;
@@ -39,20 +41,28 @@ pub(super) enum Probe {
 /// The admin server of a process, which answers from the loop that carries SIP.
 #[derive(Clone)]
 pub(super) struct Admin {
-    ip: IpAddr,
-    client: cli::Client,
+    address: SocketAddr,
+    clients: Clients,
 }
+
+/// The newest client of each admin server, since the host's token may change while a process runs.
+pub(super) type Clients = Arc<Mutex<BTreeMap<SocketAddr, cli::Client>>>;
 
 impl Probe {
     /// The programs that a host is to run, each with its probe.
-    pub(super) fn all(home: &Home, installed: &Installed) -> Outcome<Vec<(Program, Self)>> {
+    pub(super) fn all(
+        home: &Home,
+        installed: &Installed,
+        clients: &Clients,
+    ) -> Outcome<Vec<(Program, Self)>> {
         let Installed { layout, host, .. } = installed;
         let mut all = Vec::new();
         let mut edge = None;
         for process in layout.processes_of(host) {
             let program = Program::named(process.name).expect("each process is a program");
             let client = home.client(process.admin)?.waiting(PROBE_WITHIN);
-            let admin = Admin { ip: process.admin.ip(), client };
+            clients.lock().unwrap_or_else(PoisonError::into_inner).insert(process.admin, client);
+            let admin = Admin { address: process.admin, clients: clients.clone() };
             // At a further host, the tap takes the order to drain in place of an edge.
             if matches!(program, Program::Edge | Program::Tap) {
                 edge = Some(admin.clone());
@@ -90,8 +100,8 @@ impl Probe {
                 Ok(Answer::Unready(format!("the host lacks {ip}")))
             }
             // The address of a VPN goes with its link, and the process behind it is not to blame.
-            Self::Edge { admin, .. } | Self::Process(admin) if !is_local(admin.ip) => {
-                Ok(Answer::Unknown(format!("{} cannot be used", admin.ip)))
+            Self::Edge { admin, .. } | Self::Process(admin) if !is_local(admin.address.ip()) => {
+                Ok(Answer::Unknown(format!("{} cannot be used", admin.address.ip())))
             }
             Self::Edge { admin, .. } => admin.ask_edge(bgp).or_else(failure),
             Self::Process(admin) => admin.ask("/v1/health").or_else(failure),
@@ -128,14 +138,18 @@ impl Probe {
 }
 
 impl Admin {
+    fn client(&self) -> cli::Client {
+        self.clients.lock().unwrap_or_else(PoisonError::into_inner)[&self.address].clone()
+    }
+
     fn ask(&self, path: &str) -> Result<Answer, ClientError> {
-        self.client.text("GET", path, "").map(|_| Answer::Ready)
+        self.client().text("GET", path, "").map(|_| Answer::Ready)
     }
 
     /// Returns whether the edge has another relay for the calls.
     fn ask_to_drain(&self) -> bool {
         let order = json!(BgpOrder { drain: true, ..BgpOrder::default() }).to_string();
-        let Ok(reply) = self.client.text("PUT", "/v1/bgp", &order) else { return false };
+        let Ok(reply) = self.client().text("PUT", "/v1/bgp", &order) else { return false };
         serde_json::from_str::<BgpReply>(&reply).is_ok_and(|reply| reply.can_drain)
     }
 
@@ -146,7 +160,7 @@ impl Admin {
             None => BgpSession::Unknown,
         };
         let order = json!(BgpOrder { session, ..BgpOrder::default() }).to_string();
-        let reply = match self.client.text("PUT", "/v1/bgp", &order) {
+        let reply = match self.client().text("PUT", "/v1/bgp", &order) {
             // The edge is of an older release if it has restarted after a downgrade.
             Err(ClientError::Refused { .. }) => return self.ask("/v1/ready"),
             reply => serde_json::from_str::<BgpReply>(&reply?).unwrap_or_default(),

@@ -117,8 +117,8 @@ fn answer(
         Request::Source => invitation(home, store, token).map(|_| json!(source)),
         Request::Join(member) => admit(home, store, token, source, member).map(|()| Value::Null),
         _ if Retired::get(store, &digest(token))?.is_some() => Err(link::RETIRED.into()),
-        _ if Member::all(store)?.values().all(|it| it.token != digest(token)) => {
-            Err("it has not heard yet that this host has joined".into())
+        _ if !Member::all(store)?.values().any(|member| member.has_token(token)) => {
+            Err(link::UNKNOWN.into())
         }
         Request::Sync(heard) => {
             if let Some(whole) = pages.add(heard.clone()) {
@@ -183,7 +183,7 @@ mod tests {
         store.publish(&Settings::default(), &settings, &Contents::new()).about("").unwrap();
         let invitation = Invitation { token: digest(&token), until_s: u64::MAX, used_by: None };
         invitation.put(&store, "b").unwrap();
-        let new = Member { ca: String::new(), token: "new".into() };
+        let new = Member { token: "new".into(), ..Member::default() };
         let join = |source: &str| admit(&home, &store, &token, source.parse().unwrap(), &new);
 
         assert!(join("10.3.0.1").unwrap_err().contains("not for 10.3.0.1"));

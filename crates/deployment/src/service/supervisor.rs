@@ -29,6 +29,7 @@ pub(super) struct Supervisor {
     own: PathBuf,
     /// The way to the process that has the engine.
     pub(super) unstored: Arc<Outbox>,
+    clients: probe::Clients,
     shared: Mutex<Shared>,
 }
 
@@ -75,7 +76,13 @@ impl Supervisor {
             kernel: Kernel::of_environment(),
         };
         let unstored = Arc::new(Outbox::new().about("a pair of sockets")?);
-        Ok(Self { home: home.clone(), own, unstored, shared: Mutex::new(shared) })
+        Ok(Self {
+            home: home.clone(),
+            own,
+            unstored,
+            clients: Arc::default(),
+            shared: Mutex::new(shared),
+        })
     }
 
     fn lock(&self) -> MutexGuard<'_, Shared> {
@@ -168,7 +175,7 @@ impl Supervisor {
 
     /// Starts later processes with these files. Running ones take the keys that need no restart.
     pub(super) fn reload(&self, installed: &Arc<Installed>) -> Outcome {
-        let probes = Probe::all(&self.home, installed)?;
+        let probes = Probe::all(&self.home, installed, &self.clients)?;
         let mut shared = self.lock();
         shared.planned = probes.iter().map(|(program, _)| *program).collect();
         for (program, probe) in probes {

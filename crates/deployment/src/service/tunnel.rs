@@ -151,8 +151,12 @@ fn far_relay(home: &Home, store: &Store, slot: u16) -> Outcome<Option<(String, R
 /// Carries datagrams until the connection fails. Says whether a tunnel is needed at all.
 fn connect(home: &Home, store: &Store, slot: u16, first_try: FirstTry) -> Outcome<bool> {
     let Some((name, relay)) = far_relay(home, store, slot)? else { return Ok(false) };
-    let mut link = Link::to(home, store, &name)?;
-    link.ask::<()>(&Request::Tunnel { is_http: false })?;
+    let open = || -> Outcome<Link> {
+        let mut link = Link::to(home, store, &name)?;
+        link.ask::<()>(&Request::Tunnel { is_http: false })?;
+        Ok(link)
+    };
+    let mut link = open()?;
     drop(first_try);
     let pin = link.pin.clone();
     let open_http = |local: TcpStream| {
@@ -164,21 +168,41 @@ fn connect(home: &Home, store: &Store, slot: u16, first_try: FirstTry) -> Outcom
         });
     };
     let counts = || crate::link::is_pinned(store, &name, &pin);
-    near_end(&mut link.stream, relay, &open_http, &counts).about(&name).map(|()| true)
+    let ports = NearPorts::bind(relay).about(&name)?;
+    loop {
+        let ended = near_end(&mut link.stream, &ports, &open_http, &counts);
+        if home.read(crate::home::TOKEN)? == link.token {
+            return ended.about(&name).map(|()| true);
+        }
+        // This host has a new token. The ports stay open, or the engine would give the relay up.
+        link = open()?;
+    }
+}
+
+/// The ports that stand for a far relay at this host.
+struct NearPorts {
+    sockets: [UdpSocket; 2],
+    http: TcpListener,
+}
+
+impl NearPorts {
+    fn bind(relay: Relay) -> io::Result<Self> {
+        let sockets = [UdpSocket::bind(relay.control)?, UdpSocket::bind(relay.tap)?];
+        for socket in &sockets {
+            socket.set_nonblocking(true)?;
+        }
+        Ok(Self { sockets, http: TcpListener::bind(relay.http)? })
+    }
 }
 
 fn near_end(
     stream: &mut dyn Stream,
-    relay: Relay,
+    NearPorts { sockets, http }: &NearPorts,
     open_http: &dyn Fn(TcpStream),
     counts: &dyn Fn() -> bool,
 ) -> io::Result<()> {
-    let sockets = [UdpSocket::bind(relay.control)?, UdpSocket::bind(relay.tap)?];
-    let (http, mut area, mut watch) =
-        (TcpListener::bind(relay.http)?, vec![0; 65_535], Watch::new(counts));
-    for socket in &sockets {
-        socket.set_nonblocking(true)?;
-    }
+    let mut area = vec![0; 65_535];
+    let mut watch = Watch::new(counts);
     while watch.goes_on(SILENCE_MAX) {
         let ready = stream.ready(&[sockets[0].as_fd(), sockets[1].as_fd(), http.as_fd()])?;
         if ready[0] {

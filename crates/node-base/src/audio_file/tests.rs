@@ -45,6 +45,8 @@ fn an_mp3_may_be_padded_or_joined_but_keeps_its_format() {
     let ms = |file: Vec<u8>| for_storage(file.into()).map(|wav| as_voc(&wav).unwrap().1);
     let padded = ms([&mp3(70)[..], &[0; 500]].concat()).unwrap();
     assert!(padded >= 69 * 24, "{padded} ms");
+    let cut_off = ms(mp3(71)[..70 * 960 + 500].to_vec()).unwrap();
+    assert!(cut_off >= 69 * 24, "{cut_off} ms");
     let mut tagged = mp3(71).to_vec();
     tagged[21..33].copy_from_slice(b"Xing\0\0\0\x01\0\0\0\x46");
     assert_eq!(ms(tagged.repeat(2)), Ok(140 * 24));

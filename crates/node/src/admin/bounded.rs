@@ -9,7 +9,7 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::pin::Pin;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
@@ -23,7 +23,7 @@ use hyper::service::{Service, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use node_base::log::limiter::LogLimiter;
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, Sleep, sleep, timeout};
@@ -219,23 +219,39 @@ async fn converse(
 ) {
     let wait_max = bounds.wait_max;
     let router = TowerToHyperService::new(router);
+    let may_still_send = &AtomicBool::new(false);
     let service = service_fn(move |mut request: Request<Incoming>| {
         request.extensions_mut().insert(place.clone());
         request.extensions_mut().insert(source);
-        let within = if uploads::is_upload(&request) { uploads::ARRIVES_WITHIN } else { wait_max };
+        let is_upload = uploads::is_upload(&request);
+        may_still_send.store(is_upload, Ordering::Relaxed);
+        let within = if is_upload { uploads::ARRIVES_WITHIN } else { wait_max };
         let answer = timeout(within, router.call(request));
         let late = || Refusal { status: 408, error: "the request took too long".into() };
         async move { answer.await.unwrap_or_else(|_| Ok(late().into_response())) }
     });
-    let stream = Watched { stream, idle_max: wait_max, idle: Box::pin(sleep(wait_max)) };
+    let mut stream = Watched { stream, idle_max: wait_max, idle: Box::pin(sleep(wait_max)) };
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
         .header_read_timeout(wait_max)
         .max_buf_size(HEAD_BYTES_MAX)
-        .serve_connection(TokioIo::new(stream), service);
-    if connection.await.is_err_and(|error| error.is_parse_too_large()) {
-        bounds.too_large.fetch_add(1, Ordering::Relaxed);
+        .max_header_size(HEAD_BYTES_MAX)
+        .serve_connection(TokioIo::new(&mut stream), service);
+    match connection.await {
+        Ok(()) if may_still_send.load(Ordering::Relaxed) => discard_rest(stream).await,
+        Err(error) if error.is_parse_too_large() => {
+            bounds.too_large.fetch_add(1, Ordering::Relaxed);
+        }
+        Ok(()) | Err(_) => {}
     }
+}
+
+/// Reads the rest of a refused upload. Most clients send all before they read, and would get a
+/// reset in place of the refusal (RFC 9112 §9.6).
+async fn discard_rest(stream: Watched) {
+    let mut rest = stream.take(2 * uploads::BYTES_MAX as u64);
+    let mut nowhere = tokio::io::sink();
+    drop(timeout(uploads::ARRIVES_WITHIN, tokio::io::copy(&mut rest, &mut nowhere)).await);
 }
 
 /// A connection that fails when no byte has passed in either direction for a while.

@@ -106,8 +106,20 @@ async fn page(
         let begun_ms = |cdr: &admin_api::CdrLine| cdr.rest.get("begun_ms")?.as_u64();
         page.cdrs.retain(|cdr| begun_ms(cdr).unwrap_or(cdr.ended_ms) >= since_ms);
         page.cdrs.iter_mut().for_each(admin_api::CdrLine::honour_privacy);
+        page.cdrs.iter_mut().for_each(hide_carrier);
     }
     Ok(Json(page))
+}
+
+/// Calls each trunk `outside`, as a tenant's events do.
+fn hide_carrier(cdr: &mut admin_api::CdrLine) {
+    for (field, pointer) in [("trunk", ""), ("identity", "/peer")] {
+        if let Some(name) = cdr.rest.get_mut(field).and_then(|value| value.pointer_mut(pointer))
+            && name.is_string()
+        {
+            *name = "outside".into();
+        }
+    }
 }
 
 async fn ranks(

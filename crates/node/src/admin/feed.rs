@@ -21,6 +21,7 @@ use node_stores::events::{EventStore, Filter, Question, Viewer};
 use super::Refusal;
 use super::remote::{self, Remote};
 use super::scope::Scope;
+use super::shares::Places;
 use source::{Source, Unanswered};
 
 const NO_STORE: &str = "no events are kept here: ask an engine, or an edge whose `admin` of \
@@ -41,7 +42,7 @@ struct Stores {
     engines: BTreeMap<u16, usize>,
     /// Whether no store exists beside these.
     knows_all: bool,
-    followers: following::Followers,
+    followers: Places,
     config: Config,
 }
 
@@ -83,7 +84,7 @@ impl Feed {
             sources,
             engines,
             knows_all: is_balancer || is_alone || config.member.is_some(),
-            followers: following::Followers::default(),
+            followers: Places::new(following::WAITING_MAX),
             config: config.clone(),
         }));
         carrying::start(&feed);

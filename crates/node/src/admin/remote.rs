@@ -2,7 +2,7 @@
 //!
 //! A request names a process by its place in the configuration and never by an address, so nothing
 //! else can be reached. Only the routes that the console uses are passed on, and none of the
-//! caller's headers.
+//! caller's headers but a named token.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -21,7 +21,8 @@ use connector::http;
 use node_config::file::File;
 use tokio::time::timeout;
 
-use super::{ANSWER_WITHIN, BODY_BYTES_MAX, FILE_BODY_BYTES_MAX, Refusal};
+use super::scope::Scope;
+use super::{ANSWER_WITHIN, BODY_BYTES_MAX, FILE_BODY_BYTES_MAX, Refusal, host_token};
 
 /// Bytes of an answer of a site.
 const ANSWER_BYTES_MAX: usize = 4 << 20;
@@ -45,6 +46,10 @@ const PASSED: &[(&str, &str)] = &[
     ("GET", "trunks"),
     ("PUT", "trunks/*"),
     ("DELETE", "trunks/*"),
+    ("GET", "tenants"),
+    ("GET", "tenants/*"),
+    ("GET", "tenants/*/*"),
+    ("POST", "batch"),
     ("POST", "end"),
     ("POST", "backup/activate"),
     ("POST", "backup/activate/stop"),
@@ -113,7 +118,7 @@ impl Remote {
         fn said(error: impl Display) -> String {
             error.to_string()
         }
-        let head = http::admin_request(&self.at().to_string(), self.token.as_deref());
+        let head = host_token::request(self.at(), self.token.as_deref());
         let stream = node_tls::own::connect_admin(self.at()).await;
         let stream = stream.map_err(|it| it.get_ref().map_or_else(|| said(it.kind()), said))?;
         let answer =
@@ -131,12 +136,22 @@ pub(super) fn routes<S>(remotes: Arc<Remotes>) -> Router<S> {
 
 pub(super) fn is_passed(method: &Method, route: &str) -> bool {
     let route = match route.split_once('/') {
-        Some((first @ ("calls" | "trunks" | "users"), one)) if !one.contains('/') => {
+        Some((first @ ("calls" | "trunks" | "users" | "tenants"), one)) if !one.contains('/') => {
             format!("{first}/*")
         }
+        Some(("tenants", list)) if list.split('/').count() == 2 => "tenants/*/*".to_owned(),
         _ => route.to_owned(),
     };
     PASSED.contains(&(method.as_str(), route.as_str()))
+}
+
+/// All processes of a deployment know a named token, and the history is to show its name.
+fn named_token(request: &Request) -> Option<String> {
+    if !host_token::exists() || !matches!(request.extensions().get(), Some(Scope::Named(_))) {
+        return None;
+    }
+    let given = request.headers().get(header::AUTHORIZATION)?.to_str().ok()?;
+    given.strip_prefix("Bearer ").map(Into::into)
 }
 
 async fn pass(
@@ -149,6 +164,8 @@ async fn pass(
         status: 404,
         error: format!("`admin` in [[balancer.site]] names no process {process} of site {site}"),
     })?;
+    let token = named_token(&request).or_else(|| remote.token.clone());
+    let remote = Remote { address: remote.address, token };
     let (head, body) = request.into_parts();
     // The route is judged and sent as it was written, so both ends read the same.
     let written = head.uri.path().splitn(7, '/').nth(6).unwrap_or_default();
@@ -156,7 +173,8 @@ async fn pass(
         let error = format!("an edge does not pass this request on: ask {}", remote.at());
         return Err(Refusal { status: 403, error });
     }
-    let bytes_max = if written == "dial-plan" { FILE_BODY_BYTES_MAX } else { BODY_BYTES_MAX };
+    let is_large = matches!(written, "dial-plan" | "batch");
+    let bytes_max = if is_large { FILE_BODY_BYTES_MAX } else { BODY_BYTES_MAX };
     let body = timeout(ANSWER_WITHIN, axum::body::to_bytes(body, bytes_max)).await;
     let body = body.ok().and_then(Result::ok).ok_or_else(|| {
         Refusal::bad(format!("the body is late, or has more than {bytes_max} bytes"))

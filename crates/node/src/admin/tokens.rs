@@ -3,7 +3,6 @@
 //! `admin.token` opens every route. A token with a role opens the routes of that role (see
 //! `roles`). An application's token opens only its events and its recordings.
 
-use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -18,7 +17,7 @@ use tokio::sync::watch;
 
 use super::roles::{self, Access};
 use super::scope::Scope;
-use super::{Refusal, bounded, followed, origin, strict};
+use super::{Refusal, bounded, followed, host_token, origin, shares, strict};
 
 /// Requests without a valid token.
 pub(super) static REFUSED_TOKEN: AtomicU64 = AtomicU64::new(0);
@@ -42,12 +41,11 @@ impl Tokens {
         let lesser = config.admin.iter().flat_map(|admin| {
             [(Access::Operate, &admin.operate_token), (Access::Look, &admin.look_token)]
         });
-        let of_hosts = config.member.iter().flat_map(|member| follow_digests(&member.home));
         Self {
             operator: config.admin.as_ref().and_then(|admin| Some(admin.token.clone()?.0)),
             by_role: lesser.filter_map(|(role, token)| Some((role, token.clone()?.0))).collect(),
             config: Some(config.clone()),
-            of_hosts: of_hosts.collect(),
+            of_hosts: follow_digests(config),
         }
     }
 
@@ -85,7 +83,9 @@ impl Tokens {
         if self.operator.is_none() && own.is_none() {
             return Ok(Access::Administer);
         }
-        let valid = (self.operator.iter().map(|token| (Access::Administer, token)))
+        let operator =
+            self.operator.as_deref().map(|token| host_token::current(token).into_owned());
+        let valid = (operator.iter().map(|token| (Access::Administer, token)))
             .chain(self.by_role.iter().map(|(role, token)| (*role, token)))
             .chain(own.iter().map(|token| (needed, token)));
         let role = valid.filter(|(_, token)| is_same(token, given)).map(|(role, _)| role).max();
@@ -115,11 +115,15 @@ fn suffices(role: Access, needed: Access) -> Result<Access, Refusal> {
 }
 
 /// Keeps reading the files on a thread, because tokens are checked in the loop that carries SIP.
-fn follow_digests(home: &Path) -> Vec<(Access, watch::Receiver<String>)> {
+fn follow_digests(config: &Config) -> Vec<(Access, watch::Receiver<String>)> {
+    let Some(member) = &config.member else { return Vec::new() };
     let mut texts = Vec::new();
     for (role, name) in [(Access::Administer, TOKEN_DIGESTS), (Access::Look, LOOK_DIGESTS)] {
         let (sender, text) = watch::channel(String::new());
-        followed::follow(home.join(name), move |digests| drop(sender.send(digests)));
+        followed::follow(member.home.join(name), move |digests| drop(sender.send(digests)));
+        if role == Access::Administer {
+            host_token::follow(config, text.clone());
+        }
         texts.push((role, text));
     }
     texts
@@ -132,9 +136,12 @@ pub(super) async fn want_operator(
     next: Next,
 ) -> Result<Response, Refusal> {
     let (role, scope) = check(&tokens, &request)?;
-    request.extensions_mut().insert(scope);
+    request.extensions_mut().insert(scope.clone());
     request.extensions_mut().insert(role);
-    Ok(next.run(request).await)
+    match shares::Queue::of(&request) {
+        Some(queue) => queue.in_turn(&scope, next.run(request)).await,
+        None => Ok(next.run(request).await),
+    }
 }
 
 /// Admits the request of an operator or a tenant, and says what its token is good for.

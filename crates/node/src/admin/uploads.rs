@@ -7,9 +7,9 @@ use std::time::Duration;
 use axum::body::HttpBody as _;
 use axum::extract::Request;
 use axum::http::Method;
-use tokio::sync::{Semaphore, SemaphorePermit};
 
-use super::Refusal;
+use super::shares::{Place, Places, PlacesMax};
+use super::{Refusal, Tokens, tokens};
 
 /// Five minutes of stereo with 16 bits at 48 kHz fit into this size.
 pub(super) const BYTES_MAX: usize = 64 << 20;
@@ -19,11 +19,11 @@ pub(super) const TOO_LARGE: &str =
 pub(super) const ARRIVES_WITHIN: Duration = Duration::from_secs(120);
 /// The time for decoding a sound, and for storing it at both sites.
 pub(super) const ANSWER_WITHIN: Duration = Duration::from_secs(25);
-/// An upload of up to this size needs no place.
-const SMALL_MAX: u64 = 8 << 20;
+const SMALL_BYTES_MAX: u64 = 8 << 20;
 
-/// The places of large uploads, each of which is held in memory.
-static PLACES: Semaphore = Semaphore::const_new(4);
+/// Uploads need places, because each is held in memory.
+static LARGE: Places = Places::new(PlacesMax { operator: 4, all_tenants: 4, one_tenant: 1 });
+static SMALL: Places = Places::new(PlacesMax { operator: 128, all_tenants: 64, one_tenant: 8 });
 /// The uploads that have found no place.
 pub(super) static REFUSED: AtomicU64 = AtomicU64::new(0);
 
@@ -35,17 +35,22 @@ pub(super) fn is_upload<B>(request: &Request<B>) -> bool {
 }
 
 /// The place that a request holds until it is answered, if it needs one.
-pub(super) fn admit(request: &Request) -> Result<Option<SemaphorePermit<'static>>, Refusal> {
-    let is_small = request.body().size_hint().upper().is_some_and(|bytes| bytes <= SMALL_MAX);
-    if is_small || !is_upload(request) {
+pub(super) fn admit(tokens: &Tokens, request: &Request) -> Result<Option<Place>, Refusal> {
+    if !is_upload(request) {
         return Ok(None);
     }
-    let Ok(place) = PLACES.try_acquire() else {
+    let (_, scope) = tokens::check(tokens, request)?;
+    take_place(scope.tenant(), request.body().size_hint().upper()).map(Some)
+}
+
+fn take_place(tenant: Option<&str>, bytes: Option<u64>) -> Result<Place, Refusal> {
+    let is_small = bytes.is_some_and(|bytes| bytes <= SMALL_BYTES_MAX);
+    let places = if is_small { &SMALL } else { &LARGE };
+    places.take(tenant).ok_or_else(|| {
         REFUSED.fetch_add(1, Ordering::Relaxed);
-        let error = "other large sounds are being uploaded: try again in a minute".into();
-        return Err(Refusal { status: 503, error });
-    };
-    Ok(Some(place))
+        let error = "other sounds are being uploaded: try again in a minute".into();
+        Refusal { status: 503, error }
+    })
 }
 
 #[cfg(test)]
@@ -53,16 +58,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_fifth_large_upload_is_refused_and_a_small_one_passes() {
-        let [small, large] = [1_000, 9 << 20].map(|bytes| {
-            let head = Request::put("/v1/tenants/a.test/prompts/song/sound");
-            head.body(vec![0_u8; bytes].into()).unwrap()
-        });
-        let held = [(); 4].map(|()| admit(&large).ok().unwrap());
-        assert_eq!(admit(&large).unwrap_err().status, 503);
+    fn a_tenant_has_one_large_upload_and_all_tenants_leave_the_operator_its_places() {
+        let large = |tenant| take_place(tenant, Some(9 << 20));
+        let first = large(Some("a")).unwrap();
+        assert_eq!(large(Some("a")).unwrap_err().status, 503);
         assert_eq!(REFUSED.load(Ordering::Relaxed), 1);
-        assert!(admit(&small).is_ok());
-        drop(held);
-        assert!(admit(&large).is_ok());
+        assert!(take_place(Some("a"), Some(1_000)).is_ok());
+        let _others = ["b", "c", "d"].map(|tenant| large(Some(tenant)).unwrap());
+        assert!(large(Some("e")).is_err());
+        assert!(large(None).is_ok());
+        drop(first);
+        assert!(large(Some("e")).is_ok());
     }
 }

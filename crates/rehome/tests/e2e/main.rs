@@ -28,6 +28,7 @@ mod engine_killed;
 mod explain;
 mod flows;
 mod harness;
+mod host_token;
 mod ldap;
 mod many_sites;
 mod nat;

@@ -5,8 +5,9 @@
 //! nothing expires. The other direction needs the older program, and is in `upgrade.rs`.
 
 mod blackout;
-mod host;
+pub(crate) mod host;
 mod office;
+mod offices;
 mod parked;
 mod sites;
 

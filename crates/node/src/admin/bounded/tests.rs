@@ -70,6 +70,27 @@ async fn a_stranger_makes_room_and_an_admitted_client_does_not() {
     }
 }
 
+#[tokio::test]
+async fn a_client_that_sends_its_whole_upload_first_can_read_the_refusal() {
+    let sound = vec![0; 30 << 20];
+    let line = "PUT /v1/tenants/a.test/prompts/song/sound HTTP/1.1";
+    let head = format!("{line}\r\nContent-Length: {}\r\n\r\n", sound.len());
+    let mut client = client(server(BOUNDS).await, &head).await;
+    client.write_all(&sound).await.unwrap();
+    assert_eq!(status(&mut client).await, "404");
+}
+
+#[tokio::test]
+async fn a_head_just_above_the_bound_is_refused() {
+    static REFUSED: AtomicU64 = AtomicU64::new(0);
+    let address = server(Bounds { too_large: &REFUSED, ..BOUNDS }).await;
+    for (bytes, wanted) in [(65_000, "200"), (70_000, "431")] {
+        let head = format!("GET / HTTP/1.1\r\nFrom: {}\r\n\r\n", "x".repeat(bytes));
+        assert_eq!(status(&mut client(address, &head).await).await, wanted);
+    }
+    assert_eq!(REFUSED.load(Ordering::Relaxed), 1);
+}
+
 /// A connection on which a request of this tenant has been answered.
 async fn tenant(address: SocketAddr, name: &str) -> TcpStream {
     let mut client = client(address, &format!("GET /tenant/{name} HTTP/1.1\r\n\r\n")).await;

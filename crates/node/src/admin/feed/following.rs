@@ -2,7 +2,6 @@
 
 use std::convert::Infallible;
 use std::fmt::Write as _;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
 use admin_api::call_event::CallEvent;
@@ -16,47 +15,29 @@ use tokio::time::{Instant, sleep};
 use super::{Feed, apart};
 use crate::admin::Refusal;
 use crate::admin::scope::Scope;
+use crate::admin::shares::{Place, PlacesMax, Queue};
 
-/// Waiting readers of the operator, of all tenants together, and of one tenant. Together they
-/// leave half of the admin API's connections to others.
-const OF_OPERATOR_MAX: usize = 16;
-const OF_TENANTS_MAX: usize = 48;
-const OF_ONE_TENANT_MAX: usize = 4;
+/// The waiting readers leave half of the admin API's connections to others.
+pub(super) const WAITING_MAX: PlacesMax =
+    PlacesMax { operator: 16, all_tenants: 48, one_tenant: 4 };
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 /// A quiet stream repeats its cursor so often, which keeps its connection open.
 const BEAT_EVERY: Duration = Duration::from_secs(10);
 /// A stream ends after so long, so that its reader has to show a valid token again.
 const STREAM_FOR: Duration = Duration::from_secs(3_600);
 
-/// The place of a waiting reader, with its tenant. It is free again when this is dropped.
-pub(super) type Place = Arc<Option<String>>;
-
-#[derive(Default)]
-pub(super) struct Followers(Mutex<Vec<Weak<Option<String>>>>);
-
-impl Followers {
-    pub(super) fn admit(&self, scope: &Scope) -> Result<Place, Refusal> {
-        let mut places = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        places.retain(|place| place.strong_count() > 0);
-        let taken: Vec<Place> = places.iter().filter_map(Weak::upgrade).collect();
-        let own = taken.iter().filter(|place| place.as_deref() == scope.tenant()).count();
-        let of_tenants = taken.iter().filter(|place| place.is_some()).count();
-        let is_full = match scope.tenant() {
-            Some(_) => own >= OF_ONE_TENANT_MAX || of_tenants >= OF_TENANTS_MAX,
-            None => own >= OF_OPERATOR_MAX,
-        };
-        if is_full {
+impl Feed {
+    pub(super) fn place_to_wait(&self, scope: &Scope) -> Result<Place, Refusal> {
+        self.0.followers.take(scope.tenant()).ok_or_else(|| {
             super::REFUSED_READERS.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
             let error = "too many readers wait for events: ask without `wait_ms`".into();
-            return Err(Refusal { status: 429, error });
-        }
-        let place = Arc::new(scope.tenant().map(str::to_owned));
-        places.push(Arc::downgrade(&place));
-        Ok(place)
+            Refusal { status: 429, error }
+        })
     }
 }
 
 /// One reader's way through the feed.
+#[derive(Clone)]
 pub(super) struct Follower {
     pub(super) feed: Feed,
     pub(super) scope: Scope,
@@ -98,8 +79,7 @@ impl Follower {
     pub(super) async fn next(&mut self, wait: Duration) -> Result<Page<CallEvent>, Stop> {
         let deadline = Instant::now() + wait;
         loop {
-            let page = self.feed.page(&self.filter, self.cursor.clone(), self.limit).await?;
-            let page = page.map_err(Stop::TooLate)?;
+            let page = self.page().await?;
             // The domain may have passed to the next customer while this one waited.
             self.scope.confirm(&self.feed.0.config)?;
             self.cursor = Some(page.cursor.clone());
@@ -107,6 +87,12 @@ impl Follower {
                 return Ok(page);
             }
         }
+    }
+
+    async fn page(&self) -> Result<Page<CallEvent>, Stop> {
+        let Self { feed, scope, filter, cursor, limit } = self.clone();
+        let reading = async move { feed.page(&filter, cursor, limit).await };
+        Queue::Events.in_turn(&scope, reading).await??.map_err(Stop::TooLate)
     }
 
     async fn has_news_by(&self, cursor: &Cursor, deadline: Instant) -> bool {

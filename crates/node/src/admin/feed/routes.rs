@@ -75,7 +75,7 @@ async fn page(
 ) -> Result<Response, Stop> {
     let Query(query) = query.map_err(|error| Refusal::bad(error.body_text()))?;
     let wait = Duration::from_millis(query.wait_ms.unwrap_or(0).min(WAIT_MAX_MS));
-    let _place = if wait.is_zero() { None } else { Some(feed.0.followers.admit(&scope)?) };
+    let _place = if wait.is_zero() { None } else { Some(feed.place_to_wait(&scope)?) };
     let mut follower = feed.follower(scope, query)?;
     let page = follower.next(wait).await?;
     Ok(respond(apart(move || Body::json(&page)).await))
@@ -92,7 +92,7 @@ async fn stream(
         let cursor = id.to_str().unwrap_or_default().parse();
         query.cursor = Some(cursor.map_err(|error: NoCursor| Refusal::bad(error.to_string()))?);
     }
-    let place = feed.0.followers.admit(&scope)?;
+    let place = feed.place_to_wait(&scope)?;
     let mut follower = feed.follower(scope, query)?;
     let first = follower.next(Duration::ZERO).await?;
     let body = follower.stream(first, place).await;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use admin_api::ErrorReply;
 use axum::http::{Method, StatusCode};
 use bytes::Bytes;
-use connector::http::{self, Connection};
+use connector::http::Connection;
 use node_stores::events::{EventStore, Held, Question, StoreError};
 use serde::de::DeserializeOwned;
 use tokio::time::{Instant, timeout};
@@ -173,7 +173,7 @@ impl Source {
         path: &str,
         body: Bytes,
     ) -> io::Result<(StatusCode, Bytes)> {
-        let request = http::admin_request(&remote.at().to_string(), remote.token.as_deref())
+        let request = crate::admin::host_token::request(remote.at(), remote.token.as_deref())
             .method(Method::POST)
             .uri(path)
             .body(body.into())

@@ -1,6 +1,8 @@
 //! The sound of a prompt. It is kept in the storage under its digest, and the object names that, so
 //! a caller hears the old sound or the new one, and never a part.
 
+use std::sync::LazyLock;
+
 use admin_api::ObjectEdit;
 use axum::extract::rejection::BytesRejection;
 use axum::extract::{Extension, Path, Query, State};
@@ -10,19 +12,23 @@ use bytes::Bytes;
 use node_config::offices::Prompt;
 use node_stores::objects::Storage;
 use office::{Address, Kind};
+use tokio::sync::Semaphore;
 
 use super::changing::{How, conditional};
 use super::{Asked, Objects, Refused, address, with_etag, within_office};
 use crate::admin::scope::Scope;
+use crate::admin::shares::Queue;
 use crate::admin::{Refusal, uploads};
-use crate::offices::Keeper;
+use crate::offices::{Keeper, Turns};
 
 /// Bytes and number of the sounds of one office, with those that were replaced within a day.
 const OFFICE_BYTES_MAX: u64 = 256 << 20;
 const OFFICE_SOUNDS_MAX: usize = 500;
 
-/// Uploads are decoded one at a time, so that they take at most one core from the calls.
-static DECODING: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
+/// Two decoders bound what uploads take from the calls. An office uses one of them at a time, so
+/// its long sounds keep no other office waiting.
+static DECODERS: Semaphore = Semaphore::const_new(2);
+static DECODING: LazyLock<Turns> = LazyLock::new(Turns::default);
 
 impl Objects {
     fn prompt(&self, parts: &[String], scope: &Scope) -> Result<(Address, &Storage), Refusal> {
@@ -58,9 +64,11 @@ pub(super) async fn place(
     address: Address,
     given: Bytes,
 ) -> Result<Placed, Refusal> {
-    let turn = DECODING.lock().await;
+    let turn = DECODING.of_office(&address.tenant).await;
+    let decoder = DECODERS.acquire().await;
     let converted = tokio::task::spawn_blocking(move || {
         let _turn = turn;
+        let _decoder = decoder;
         convert(given)
     });
     let (prompt, sound) =
@@ -99,7 +107,12 @@ pub(super) async fn upload(
     })?;
     let (address, storage) = objects.prompt(&parts, &scope)?;
     let path = address.to_string();
-    let Placed { key, prompt, sound } = place(&objects.keeper, storage, address, sound).await?;
+    let placing = {
+        let keeper = objects.keeper.clone();
+        let storage = storage.clone();
+        async move { place(&keeper, &storage, address, sound).await }
+    };
+    let Placed { key, prompt, sound } = Queue::Decoding.in_turn(&scope, placing).await??;
     let fields = serde_json::json!(prompt).as_object().cloned();
     let edit = conditional(ObjectEdit { path, fields, ..ObjectEdit::default() }, &headers)?;
     // Nothing is stored for a change that would be refused.

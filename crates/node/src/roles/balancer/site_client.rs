@@ -133,7 +133,7 @@ async fn exchange<T: DeserializeOwned>(
         error.to_string()
     }
     let stream = node_tls::own::connect_admin(address).await.map_err(said)?;
-    let head = http::admin_request(&address.to_string(), token).method(method).uri(path);
+    let head = crate::admin::host_token::request(address, token).method(method).uri(path);
     let (status, body) = http::once(stream, head, body, ANSWER_BYTES_MAX).await.map_err(said)?;
     read_answer(status, &body)
 }

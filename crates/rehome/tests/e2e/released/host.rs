@@ -2,6 +2,7 @@
 //! has the entries of three hosts.
 
 use std::fs::{self, File};
+use std::path::Path;
 use std::process::Command;
 
 use serde_json::{Value, json};
@@ -14,14 +15,14 @@ use crate::harness::wall_clock::WallClock;
 use crate::harness::{program, try_wait_for, wait_until};
 
 /// Host a on the day of the recording, when its certificates were valid.
-struct Host {
+pub(super) struct Host {
     clock: WallClock,
-    stage: Stage,
+    pub(super) stage: Stage,
 }
 
 impl Host {
-    fn new(name: &'static str) -> Self {
-        let stage = recorded(RELEASE_0_3, name);
+    pub(super) fn new(release: &str, name: &'static str) -> Self {
+        let stage = recorded(release, name);
         let folder = format!("{}/", stage.folder().display());
         for file in ["a/processes.toml", "a/cli.json"] {
             stage.write(file, &stage.read(file).replace("./", &folder));
@@ -31,7 +32,7 @@ impl Host {
         Self { clock, stage }
     }
 
-    fn command(&self, arguments: &[&str]) -> Command {
+    pub(super) fn command(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new(PROGRAM);
         command.args(arguments).current_dir(self.stage.folder());
         command.env("REHOME_HOME", self.stage.path("a"));
@@ -39,18 +40,26 @@ impl Host {
         command
     }
 
-    fn assert_exports_what_the_release_did(&self) {
+    pub(super) fn assert_exports_what_the_release_did(&self) {
         program::run(&mut self.command(&["export", "again.json"])).succeeded();
         let [old, new] = ["export.json", "again.json"]
             .map(|file| serde_json::from_str::<Value>(&self.stage.read(file)).expect(file));
         for part in ["/settings/text", "/settings/files", "/contents", "/users"] {
             assert_eq!(new.pointer(part), Some(old.pointer(part).expect(part)), "{part}");
         }
+        assert_eq!(new["objects"], old["objects"]);
     }
 }
 
 /// A host's service. It gets time to end its programs, since the next test needs their addresses.
-struct Service(Owned);
+pub(crate) struct Service(Owned);
+
+impl Service {
+    pub(crate) fn start(mut serve: Command, log: &Path) -> Self {
+        let log = File::create(log).expect("the test's folder is writable");
+        Self(Owned(serve.stderr(log).spawn().expect("cargo built the program")))
+    }
+}
 
 impl Drop for Service {
     fn drop(&mut self) {
@@ -61,10 +70,8 @@ impl Drop for Service {
 
 #[test]
 fn its_host_starts_with_the_same_settings_files_and_users() {
-    let host = Host::new("released_host");
-    let log = File::create(host.stage.path("a.log")).expect("the test's folder is writable");
-    let child = host.command(&["serve"]).stderr(log).spawn().expect("cargo built the program");
-    let _service = Service(Owned(child));
+    let host = Host::new(RELEASE_0_3, "released_host");
+    let _service = Service::start(host.command(&["serve"]), &host.stage.path("a.log"));
     wait_until("the site knows al", SOON, || {
         let words = ["status", "--json", "--admin", "https://127.0.93.1:8081"];
         let told = program::run(&mut host.command(&words));
@@ -84,7 +91,7 @@ fn its_host_starts_with_the_same_settings_files_and_users() {
 
 #[test]
 fn its_export_is_restored_on_a_new_machine() {
-    let host = Host::new("released_export");
+    let host = Host::new(RELEASE_0_3, "released_export");
     fs::remove_dir_all(host.stage.path("a")).expect("it is recorded");
     let restore = ["restore", "export.json", "--host", "a", "--no-start"];
     program::run(&mut host.command(&restore)).succeeded();
@@ -93,7 +100,7 @@ fn its_export_is_restored_on_a_new_machine() {
 
 #[test]
 fn a_new_machine_keeps_and_names_the_users_that_a_merge_has_left_invalid() {
-    let host = Host::new("released_odd_export");
+    let host = Host::new(RELEASE_0_3, "released_odd_export");
     fs::remove_dir_all(host.stage.path("a")).expect("it is recorded");
     let mut export: Value = serde_json::from_str(&host.stage.read("export.json")).expect("JSON");
     let text = export["settings"]["text"].as_str().expect("it has the file");

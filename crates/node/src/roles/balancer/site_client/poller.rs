@@ -41,7 +41,7 @@ impl Poller {
                 (Connection::over(stream).await?, Instant::now())
             }
         };
-        let head = http::admin_request(&address.to_string(), self.token.as_deref()).uri(path);
+        let head = crate::admin::host_token::request(address, self.token.as_deref()).uri(path);
         let request: http::Request = head.body(Default::default()).map_err(io::Error::other)?;
         let (head, body) = connection.exchange(request, ANSWER_BYTES_MAX).await?.into_parts();
         let body = body.ok_or_else(|| io::Error::other("the answer is too long"))?;
