@@ -16,7 +16,7 @@ use crate::harness::{program, try_wait_for, wait_until};
 
 /// Host a on the day of the recording, when its certificates were valid.
 pub(super) struct Host {
-    clock: WallClock,
+    pub(super) clock: WallClock,
     pub(super) stage: Stage,
 }
 
