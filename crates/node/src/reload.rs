@@ -277,9 +277,6 @@ impl Changer {
             Ok(warnings) => warnings,
             Err(note) => return Ok(ConfigReply { mistakes: vec![note], ..ConfigReply::default() }),
         };
-        if let Some(user) = locked_out(&self.running, &config) {
-            return Ok(ConfigReply { mistakes: vec![user], ..ConfigReply::default() });
-        }
         let (differences, _) = self.compare(&config);
         let mut warnings = about(&differences, warnings);
         for what in of_offices {
@@ -297,10 +294,15 @@ impl Changer {
         Ok(ConfigReply { ticket: Some(ticket), ..reply })
     }
 
-    /// Checks a new file together with the objects, and returns the warnings.
+    /// Checks a new file together with the objects and users, and returns the warnings.
     fn judge_offices(&self, new: &Config) -> Result<Vec<String>, ConfigNote> {
         let verdict = self.keeper.lock().offices.judge_file(new);
-        verdict.map_err(|it| ConfigNote { line: it.line as u64, what: it.what, remedy: it.remedy })
+        let warnings = verdict.map_err(|it| ConfigNote {
+            line: it.line as u64,
+            what: it.what,
+            remedy: it.remedy,
+        })?;
+        locked_out(&self.running, new).map_or(Ok(warnings), Err)
     }
 
     /// The same file may be prepared again at once, so that a command that has died is repeated.

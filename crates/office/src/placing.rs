@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
+use telephone::Number;
 
 use crate::change::{check_base, edited};
 use crate::dial_plan::{self, Route, TABLE};
@@ -64,7 +65,10 @@ impl Placed {
             let Address { kind, name, .. } = &edit.address;
             let entry = model.get(*kind, name);
             let is_filed = entry.map_or(of_new_entries, |it| it.source) == Source::File;
-            if *kind == Kind::Route && (is_filed || rows.iter().any(|row| row.name == *name)) {
+            if *kind == Kind::Route
+                && entry.is_none()
+                && (is_filed || is_for_table(edit, &rows, model))
+            {
                 self.steps.push(edit_row(edit, &mut rows, model)?);
                 has_table_changed = true;
             } else if is_filed && *kind != Kind::User && file::list_of(*kind).is_some() {
@@ -91,6 +95,24 @@ impl Placed {
         }
         Ok(())
     }
+}
+
+/// Whether an edit is about a row of the table, or adds a route that has to stand behind one. As an
+/// object, a shorter prefix would take the calls of that row.
+fn is_for_table(edit: &Edit, rows: &[Route], model: &Model<'_>) -> bool {
+    if rows.iter().any(|row| row.name == edit.address.name) {
+        return true;
+    }
+    let Verb::Put(fields) = &edit.verb else { return false };
+    let Some(new) = prefix_of(fields, model) else { return false };
+    rows.iter()
+        .filter_map(|row| prefix_of(&row.fields, model))
+        .any(|narrower| new.covers(&narrower))
+}
+
+fn prefix_of(route: &Fields, model: &Model<'_>) -> Option<Number<'static>> {
+    let text = route.get("user_prefix")?.as_str()?;
+    Some(Number::prefix(text, model.plan).ok()?.into_owned())
 }
 
 /// What an edit makes of an entry that is no object.
@@ -123,7 +145,12 @@ fn edit_row(edit: &Edit, rows: &mut Vec<Route>, model: &Model<'_>) -> Result<Ste
         return Err(Mistake::new(&edit.address, "", what, "change that one").into());
     }
     let rank = dial_plan::rank(fields, model.plan);
-    let first_wider = rows.iter().position(|row| dial_plan::rank(&row.fields, model.plan) > rank);
+    let prefix = prefix_of(fields, model);
+    let is_wider = |row: &Route| match (prefix_of(&row.fields, model), &prefix) {
+        (Some(other), Some(own)) => other.covers(own),
+        _ => dial_plan::rank(&row.fields, model.plan) > rank,
+    };
+    let first_wider = rows.iter().position(is_wider);
     let source = old.map_or(Source::File, |row| row.source);
     let row = Route { name: name.clone(), source, fields: fields.clone(), version: None };
     rows.insert(found.or(first_wider).unwrap_or(rows.len()), row);

@@ -145,9 +145,9 @@ fn route(index: usize, b2bua: Option<&B2bua>) -> String {
             format!("Route {}, for {when:?}, leads to {}.", index + 1, names(&route.next_hop))
         }
         (None, Some(hop)) => {
-            format!("No route matches, so `b2bua.next_hop` leads to {}.", names(hop))
+            format!("No route matches, so the default route leads to {}.", names(hop))
         }
-        (None, None) => "No route matches, and there is no `b2bua.next_hop`.".into(),
+        (None, None) => "No route matches, and there is no default route.".into(),
     }
 }
 

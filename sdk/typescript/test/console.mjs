@@ -232,7 +232,7 @@ async function trunks() {
   await see(region("Trunk carrier"), "+4930120");
 
   await add("spare", "127.0.8.2:5060");
-  await confirm("Save");
+  await saveUnusedTrunk();
   await running("spare").nth(1).waitFor();
   await remove("Trunk spare");
 }

@@ -117,7 +117,6 @@ pub(super) fn propose(
     let before = trial.check(old, compiled).unwrap_or_default();
     let refuse_harm_to_offices = || {
         let warnings = judge_offices(&store, new, &before, &after)?;
-        refuse_harm_to_users(&store, &after)?;
         refuse_early_successor(&store, old, new).map(|()| warnings)
     };
     let checked_until = store.end()?;
@@ -216,7 +215,7 @@ fn judge_offices(
     // A file in force that fails the check may be repaired by any other.
     let present = proposal::add_offices(if old.is_empty() { new } else { old }, offices);
     let Some((present, file)) = present.zip(proposal::engine(new)) else { return Ok(Vec::new()) };
-    let verdict = judge_file(&present, &present.with_file(file), &store.release_0_4()?);
+    let verdict = judge_file(&present, &present.with_file(file), store);
     let mut warnings = verdict.about(&proposal.name)?;
     let of_file = proposal.warnings(new);
     warnings.retain(|warning| !of_file.iter().any(|told| warning.ends_with(told)));
@@ -245,20 +244,6 @@ fn warn_of_tenants(store: &Store, old: &Proposal, new: &Proposal, hosts: &[Insta
         eprintln!("warning: {warning}");
     }
     Ok(())
-}
-
-fn refuse_harm_to_users(store: &Store, new: &[Installed]) -> Outcome {
-    let domains = proposal::domains(proposal::engine(new).into_iter());
-    let harmed = |(user, row): (String, String)| {
-        Some((user, node_stores::users::account_of(&row, &domains).err()?))
-    };
-    match store.list(USER)?.into_iter().find_map(harmed) {
-        Some((user, why)) => Err(format!(
-            "{user} could no longer log in: {why}\n  remedy: keep [users], that domain and its \
-             numbers, or remove its users first"
-        )),
-        None => Ok(()),
-    }
 }
 
 /// `[deployment]` in one line, without the sections of the sites, which may have secrets.

@@ -134,6 +134,11 @@ impl Catalog {
             builder.check(&mut office);
             builder.warnings.extend(rights::withdraw(&mut office, stored));
         }
+        // A flaw of the file alone is for `rehome check`, and is no broken object.
+        let names_objects = self.file.open_names.iter().any(|name| name.office == stored.tenant);
+        if stored.objects.is_empty() && !names_objects {
+            builder.mistakes.clear();
+        }
         Built { office: Some(office), mistakes: builder.mistakes, warnings: builder.warnings }
     }
 
@@ -352,17 +357,16 @@ impl Builder<'_> {
             if is_whole || matches!(&*hop, NextHop::One(name) if is_usable(name)) {
                 continue;
             }
-            let what = format!(
-                "it needs the trunk `{}`, which this office cannot use",
-                lacking.join(", ")
-            );
-            let remedy = "name a trunk of this office, a shared one, or one \"host:port\"";
+            let what =
+                format!("it needs the trunk `{}`, as its own or a shared one", lacking.join(", "));
+            let remedy = "add or keep that trunk, or route to another one, or to one \"host:port\"";
             match object {
                 Some(route) => self.mistake(Kind::Route, &route, "next_hop", what, remedy),
                 None => self.mistake(Kind::Tenant, "", "b2bua", what, remedy),
             }
             *hop = hop.with_only(is_trunk).unwrap_or_else(|| NextHop::One(NOWHERE.into()));
         }
+        self.mistakes.dedup();
         office.b2bua = Some(table);
     }
 

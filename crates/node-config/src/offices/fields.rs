@@ -64,7 +64,10 @@ pub(super) fn of_silent_menu(kind: Kind) -> &'static [&'static str] {
 /// Reads fields into a type. A mistake names its field.
 pub fn typed<T: DeserializeOwned>(address: &Address, fields: Fields) -> Result<T, Mistake> {
     serde_path_to_error::deserialize(Value::from(fields)).map_err(|error| {
-        let what = error.inner().to_string();
+        let mut what = error.inner().to_string();
+        if what.starts_with("unknown field") && error.path().iter().count() == 1 {
+            what = without_keys_of_file(address.kind, &what);
+        }
         if let Some(missing) = what.strip_prefix("missing field ") {
             return Mistake::new(address, missing.trim_matches('`'), "it is missing", "add it");
         }
@@ -77,6 +80,18 @@ pub fn typed<T: DeserializeOwned>(address: &Address, fields: Fields) -> Result<T
         };
         Mistake::new(address, error.path().to_string().trim_matches('.'), what, &remedy)
     })
+}
+
+/// Takes the keys that only a file has out of a list of expected fields.
+fn without_keys_of_file(kind: Kind, message: &str) -> String {
+    let Some((unknown, expected)) = message.split_once("one of ") else { return message.into() };
+    let expected = expected.replace("password_file", "password");
+    let mut fields: Vec<_> = expected.split(", ").collect();
+    let lists = office::file::LISTS.map(|(list, _)| list);
+    for key in lists.into_iter().chain(kind.naming_key()).chain(["tenant"]) {
+        fields.retain(|field| field.trim_matches('`') != key);
+    }
+    format!("{unknown}one of {}", fields.join(", "))
 }
 
 /// The section that an object comes to; `None` if it cannot be read.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use node_base::log::redaction;
 use node_clients::failure::Failure;
 use node_config::sections::mail::Mail;
-use node_stores::users::Manager;
+use node_stores::users::{Manager, mailbox_since_ms};
 
 use super::letter::Letter;
 use super::outbox::Flags;
@@ -202,7 +202,9 @@ async fn deliver(
         return Ok(Outcome::Unwanted);
     }
     let user = format!("{name}@{domain}");
-    let Some(to) = email_of(mailer, user.clone()).await? else { return Ok(Outcome::Unwanted) };
+    let Some(to) = email_of(mailer, user.clone(), letter.left_ms).await? else {
+        return Ok(Outcome::Unwanted);
+    };
     if let Some((refused, until)) = &tries.refused_address
         && *refused == to
         && now < *until
@@ -232,9 +234,13 @@ async fn deliver(
     Ok(Outcome::Refused(format!("the mail for {user}: {why}")))
 }
 
-async fn email_of(mailer: &Mailer, user: String) -> Result<Option<String>, Failure> {
+/// The address of the user who had this name at `left_ms`; `None` if that user was removed since.
+async fn email_of(mailer: &Mailer, user: String, left_ms: u64) -> Result<Option<String>, Failure> {
     let config = mailer.config.clone();
-    let found = tokio::task::spawn_blocking(move || Manager::of(&config.current())?.find(&user));
+    let found = tokio::task::spawn_blocking(move || {
+        let entry = Manager::of(&config.current())?.find(&user)?;
+        Ok(if left_ms < mailbox_since_ms(&config, &user)? { None } else { entry })
+    });
     let found = found.await.unwrap_or_else(|error| Err(error.to_string()));
     let entry = found.map_err(|why| Failure::Silent(format!("the users cannot be read: {why}")))?;
     Ok(entry.and_then(|entry| entry["email"].as_str().map(str::to_owned)))

@@ -240,3 +240,29 @@ async fn a_self_signed_server_is_trusted_only_by_its_very_certificate() {
         assert_eq!(sent.is_ok(), is_trusted, "{sent:?}");
     }
 }
+
+#[tokio::test]
+async fn a_mail_that_waits_does_not_go_to_the_next_user_of_its_mailbox() {
+    let scratch = Scratch::new("mail_successor");
+    let server = Smtp::start(scratch.path());
+    let text = node_config::fixtures::node_text(&format!(
+        "admin = {{ listen = '127.0.0.1:8080', token = 'operator' }}\n\
+         registrar.domains = ['d.test']\nusers.file = {:?}\nstorage.folder = {:?}\n{}",
+        scratch.write("users.toml", USERS),
+        scratch.path().join("sounds"),
+        server.section()
+    ));
+    let text = text.replace("'data'", &format!("{:?}", scratch.path()));
+    let (config, _) = node_config::parse("office.toml", &text, None).unwrap();
+    node_stores::offices::Offices::open_to_serve(&config).unwrap();
+    let mailer = Mailer::open(&config).unwrap().unwrap();
+    let sound = bytes::Bytes::from_static(b"RIFF\xff\0");
+    mailer.outbox.storage.put("voicemail/ann@d.test/unknown.wav", sound).await.unwrap();
+    mailer.take(&CallEvent { at_ms: wall_time().0 - 1_000, ..without_sound() }).await;
+    assert_eq!(mailer.outbox.waiting().await.unwrap().len(), 1);
+
+    node_stores::users::Manager::of(&config).unwrap().remove("ann").unwrap();
+    scratch.write("users.toml", USERS);
+    Courier::new(mailer.clone()).round(HOUR).await;
+    assert!(server.mails().is_empty() && mailer.outbox.waiting().await.unwrap().is_empty());
+}

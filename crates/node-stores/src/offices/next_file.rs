@@ -4,10 +4,12 @@ use std::fmt;
 
 use node_config::Config;
 use node_config::offices::Catalog;
+use node_config::sections::users::domains::Domains;
 use office::{Address, Kind, Mistake, OPERATOR};
 
 use super::Offices;
-use crate::directory::Release04;
+use crate::directory::{Release04, Store, USER};
+use crate::users::account_of;
 
 /// Why the objects do not go with a file.
 #[derive(Debug)]
@@ -29,11 +31,12 @@ impl fmt::Display for Objection {
     }
 }
 
-/// Judges the step from `present` to `next`, and returns its warnings.
+/// Judges the step from `present` to `next`, and returns its warnings. A directory that cannot be
+/// read does not keep the file from changing.
 pub fn judge_file(
     present: &Catalog,
     next: &Catalog,
-    release: &Release04,
+    store: &Store,
 ) -> Result<Vec<String>, Objection> {
     if let Some(mistake) = present.newly_unresolved(next).into_iter().next() {
         return Err(Objection { line: mistake.line, what: mistake.what, remedy: mistake.remedy });
@@ -42,16 +45,41 @@ pub fn judge_file(
         let what = format!("this would break {object}: {what}");
         return Err(Objection { line: 0, what, remedy: "change that object first".into() });
     }
+    keep_users(present.file(), next.file(), store)?;
     let mut warnings: Vec<_> = present.warnings_of(next).iter().map(ToString::to_string).collect();
     if let Some((line, newer)) = newer_than_0_4(next.file())
         && newer_than_0_4(present.file()).is_none()
     {
+        let release = store.release_0_4().unwrap_or(Release04::MayReturn);
         match release.judge(&Address::new(OPERATOR, Kind::Tenant, ""), newer) {
             Ok(warning) => warnings.extend(warning.map(|warning| warning.what)),
             Err(Mistake { what, remedy, .. }) => return Err(Objection { line, what, remedy }),
         }
     }
     Ok(warnings)
+}
+
+/// Refuses a file that would lock out a user of the directory who can log in now.
+fn keep_users(present: &Config, next: &Config, store: &Store) -> Result<(), Objection> {
+    let before = domains_of(present);
+    let after = domains_of(next);
+    if before == after {
+        return Ok(());
+    }
+    for (user, row) in store.list(USER).unwrap_or_default() {
+        if let Err(why) = account_of(&row, &after)
+            && account_of(&row, &before).is_ok()
+        {
+            let what = format!("{user} could no longer log in: {why}");
+            let remedy = "keep [users], that domain and its numbers, or remove its users first";
+            return Err(Objection { line: 0, what, remedy: remedy.into() });
+        }
+    }
+    Ok(())
+}
+
+fn domains_of(file: &Config) -> Domains {
+    if file.users.is_some() { Domains::of(file) } else { Domains::default() }
 }
 
 /// The first thing among a file's offices that release 0.4 would refuse, behind its line.
@@ -71,8 +99,7 @@ impl Offices {
         // A directory that fails must not keep the file from changing.
         drop(self.catch_up());
         let Some(store) = &self.store else { return Ok(Vec::new()) };
-        let release = store.release_0_4().unwrap_or(Release04::MayReturn);
-        let warnings = judge_file(&self.catalog, &self.catalog.with_file(file), &release)?;
+        let warnings = judge_file(&self.catalog, &self.catalog.with_file(file), store)?;
         // Tenants enter the file of a deployment only by `rehome apply`, which asks the store.
         if file.member.is_none()
             && let Ok(Some(early)) = store.objection_to_own_file(self.catalog.file(), file)

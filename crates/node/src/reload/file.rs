@@ -141,7 +141,12 @@ impl ConfigFile {
         if !warnings.is_empty()
             && let Ok((_, known)) = self.check(self.source.whole().into())
         {
-            warnings.retain(|warning| known.iter().all(|old| old.what != warning.what));
+            // Several entries can have the same warning, so each known one excuses only one.
+            for old in known {
+                if let Some(place) = warnings.iter().position(|new| new.what == old.what) {
+                    warnings.remove(place);
+                }
+            }
         }
         let mut warnings: Vec<String> = warnings.into_iter().map(|it| it.what).collect();
         if new_copy.is_some() || self.source.is_applied() {

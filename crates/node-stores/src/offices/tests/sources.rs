@@ -135,3 +135,40 @@ fn what_release_0_4_cannot_use_is_refused_beside_it_and_told_of_after_it() {
         assert!(host.ask(None, edits).unwrap().warnings[0].what.contains("before going back"));
     }
 }
+
+#[test]
+fn a_file_locks_no_user_out_and_a_user_who_is_out_blocks_no_file() {
+    let mut host = Host::new("file-users");
+    host.make(json!({ "filed.test/users/11": { "numbers": ["+494011"] } }));
+    let [second, third] = ["+4941", "+4942"].map(|block| FILE.replace("+4940", block));
+    let second = config(&host.folder, &second);
+    assert!(host.offices.judge_file(&second).unwrap_err().what.contains("11@filed.test"));
+    host.offices.set_file(&second).unwrap();
+    host.offices.judge_file(&config(&host.folder, &third)).unwrap();
+}
+
+#[test]
+fn a_new_route_takes_no_calls_from_a_longer_prefix_in_a_table() {
+    let mut host = Host::new("route-placed");
+    let route = |prefix| json!({ "user_prefix": prefix, "next_hop": "carrier" });
+    host.make(
+        json!({ "a.test": { "b2bua": { "routes": [route("+1"), route("0170"), route("+")] } } }),
+    );
+    let edit = Edit {
+        address: Address::parse("a.test/routes/+49").unwrap(),
+        verb: Verb::Put(serde_json::from_value(route("+49")).unwrap()),
+        base: Base::Absent,
+    };
+    let model_of = |tenant: &str| host.offices.catalog.model(tenant);
+    let placed = office::placing::place(&[edit], model_of, office::Source::Directory).unwrap();
+    host.offices.change(&Order { edits: placed.of_objects, ..Order::default() }, false).unwrap();
+    let names = host.offices.catalog.routes("a.test").into_iter().map(|(route, _)| route.name);
+    assert_eq!(Vec::from_iter(names), ["+1", "0170", "+49", "+"]);
+}
+
+#[test]
+fn a_mistyped_field_is_answered_with_the_fields_of_an_object() {
+    let edits = json!({ "-/trunks/two": { "pasword": "x" } });
+    let (_, why) = Host::new("mistyped").refusal(None, &edits);
+    assert!(why.contains("did you mean `password`") && !why.contains("`tenant`"), "{why}");
+}
