@@ -16,9 +16,6 @@ const HINTS: [&str; 6] = [
     "rehome status",
 ];
 
-/// The admin address of a single server, which is asked when nothing names another.
-pub(crate) const LOOPBACK: &str = "http://127.0.0.1:8080";
-
 /// The default of `--admin` for a command that asks several nodes.
 pub(crate) fn all_by_default() -> &'static str {
     static NAMED: LazyLock<Option<String>> = LazyLock::new(|| {
@@ -27,7 +24,7 @@ pub(crate) fn all_by_default() -> &'static str {
             .filter(|named| !named.is_empty())
             .or_else(crate::local::Local::url)
     });
-    NAMED.as_deref().unwrap_or(LOOPBACK)
+    NAMED.as_deref().unwrap_or(crate::local::LOOPBACK)
 }
 
 /// The default of `--admin` for a command that asks one node.

@@ -17,6 +17,7 @@ pub(crate) mod steer;
 mod tell;
 mod trace;
 mod trunks;
+pub(crate) mod users_at_server;
 mod watch;
 
 use std::collections::BTreeMap;

@@ -14,7 +14,6 @@ mod print;
 mod progress;
 pub mod sheet;
 mod tls;
-mod users_at_server;
 pub mod users_in_force;
 
 use std::process::ExitCode;
@@ -27,13 +26,13 @@ pub use command::steer::{
     EvacuateArguments, ReplicationCommand, RetargetArguments, ReturnCommand, SiteArguments,
     StartArguments, SweepArguments,
 };
+pub use command::users_at_server::UsersAtServer;
 pub use command::{
     BackupCommand, Command, DemoArguments, RegisteredArguments, RouteCommand, Target,
 };
 pub use local::Local;
 pub use print::entries;
 pub use tls::trust;
-pub use users_at_server::UsersAtServer;
 
 /// Runs an operator's command and prints its outcome.
 #[must_use]

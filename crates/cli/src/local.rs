@@ -6,6 +6,9 @@ use std::sync::OnceLock;
 
 use serde::{Deserialize, Serialize};
 
+/// The admin address of a single server, which is asked when nothing names another.
+pub(crate) const LOOPBACK: &str = "http://127.0.0.1:8080";
+
 static LOCAL: OnceLock<Local> = OnceLock::new();
 static FORBIDDEN: OnceLock<PathBuf> = OnceLock::new();
 
@@ -36,7 +39,7 @@ impl Local {
 
     /// The folder that could not be read, if a command has asked `host` for that reason.
     pub(crate) fn forbidden_folder(host: &str) -> Option<&'static PathBuf> {
-        if crate::address::LOOPBACK.strip_prefix("http://") != Some(host) {
+        if LOOPBACK.strip_prefix("http://") != Some(host) {
             return None;
         }
         FORBIDDEN.get()

@@ -23,6 +23,7 @@ mod overview;
 mod page;
 mod queue_figures;
 mod recordings;
+pub(crate) mod reload;
 mod remote;
 pub(crate) mod resources;
 mod roles;

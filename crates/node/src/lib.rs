@@ -19,7 +19,6 @@ mod net;
 mod offices;
 pub mod probe;
 mod refusals;
-mod reload;
 mod roles;
 pub mod serve;
 

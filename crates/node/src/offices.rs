@@ -138,10 +138,7 @@ impl Keeper {
         let tenant = tenant.to_owned();
         blocking(move || {
             let _turn = turn;
-            let began = Instant::now();
-            let result = keeper.run_on_excerpt(&tenant, job);
-            share.charge(began, began.elapsed());
-            result
+            share.pay_for(|| keeper.run_on_excerpt(&tenant, job))
         })
         .await
     }

@@ -702,7 +702,7 @@ async fn start_admin_with(
     sender: &mpsc::Sender<Event>,
 ) -> Result<(), StartError> {
     admin::web::start(config, sender).named(|| "`web.listen` cannot be bound".into())?;
-    let (changes, file) = crate::reload::start(config, keeper.clone());
+    let (changes, file) = crate::admin::reload::start(config, keeper.clone());
     let objects =
         admin::objects::start(config, keeper.clone(), file, sender).map_err(io::Error::other);
     let changes = changes.merge(objects.named(|| "[storage] cannot be used".into())?);

@@ -118,19 +118,6 @@ impl Kind {
         }
     }
 
-    /// Names what release 0.4 could not use of an object with these fields.
-    #[must_use]
-    pub fn newer_than_0_4(self, fields: &Fields) -> Option<&'static str> {
-        match self {
-            Self::Group if fields.contains_key("confirm") => Some("a group with `confirm`"),
-            Self::Route if crate::dial_plan::is_default(fields) => {
-                Some("a default route that is an object")
-            }
-            Self::Token => Some("a named token"),
-            _ => None,
-        }
-    }
-
     /// The fields that can be written and never read.
     #[must_use]
     pub fn secrets(self) -> &'static [&'static str] {

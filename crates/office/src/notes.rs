@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::life::Life;
-use crate::{Address, Fields, Kind, Ledger, Mistake, tombstones};
+use crate::{Address, Fields, Kind, Ledger, Mistake};
 
 /// The keys of all notes begin with this.
 pub const NOTE: &str = "note/";
@@ -111,18 +111,6 @@ pub fn take_label(user: &Address, fields: &mut Fields) -> Result<(), Mistake> {
             Err(Mistake::new(user, DISPLAY_NAME, "this is no name", &remedy))
         }
     }
-}
-
-/// Why the token of a tenant may not add this user. Users of a file or a database leave no
-/// [`tombstones`], so their notes have the same bound.
-pub fn objection<L: Ledger>(ledger: &L, user: &Address) -> Result<Option<Mistake>, L::Error> {
-    let prefix = Note::Mailbox.key(ledger, &Address::new(&user.tenant, Kind::User, ""))?;
-    if Note::Mailbox.read(ledger, user)?.is_some() || ledger.under(&prefix)?.len() < tombstones::MAX
-    {
-        return tombstones::objection(ledger, [user]);
-    }
-    let what = format!("a tenant that has removed {} users gets no new name", tombstones::MAX);
-    Ok(Some(Mistake::new(user, "", what, "ask the operator")))
 }
 
 /// Divides a mailbox between the present user of a name and the former ones.

@@ -5,7 +5,8 @@
 
 use crate::ledger::OBJECT;
 use crate::life::Life;
-use crate::{Address, Ledger, Mistake, object};
+use crate::notes::Note;
+use crate::{Address, Kind, Ledger, Mistake, object};
 
 /// Removed users and objects of one tenant.
 pub const MAX: usize = 10_000;
@@ -29,4 +30,18 @@ pub fn objection<'a, L: Ledger>(
         return Ok(Some(Mistake::new(address, "", what, remedy)));
     }
     Ok(None)
+}
+
+/// Why the token of a tenant may not add this user. Users of a file or a database leave no
+/// tombstones, so their notes have the same bound.
+pub fn objection_to_user<L: Ledger>(
+    ledger: &L,
+    user: &Address,
+) -> Result<Option<Mistake>, L::Error> {
+    let prefix = Note::Mailbox.key(ledger, &Address::new(&user.tenant, Kind::User, ""))?;
+    if Note::Mailbox.read(ledger, user)?.is_some() || ledger.under(&prefix)?.len() < MAX {
+        return objection(ledger, [user]);
+    }
+    let what = format!("a tenant that has removed {} users gets no new name", MAX);
+    Ok(Some(Mistake::new(user, "", what, "ask the operator")))
 }

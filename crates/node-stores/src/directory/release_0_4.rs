@@ -1,6 +1,6 @@
 //! What is said when the operator first uses something that release 0.4 cannot hold.
 
-use office::{Address, Mistake};
+use office::{Address, Fields, Kind, Mistake};
 
 /// How release 0.4 bears on a directory.
 #[derive(Clone, Debug)]
@@ -14,6 +14,18 @@ pub enum Release04 {
 }
 
 impl Release04 {
+    /// Names what release 0.4 could not use of an object with these fields.
+    pub(crate) fn cannot_use(kind: Kind, fields: &Fields) -> Option<&'static str> {
+        match kind {
+            Kind::Group if fields.contains_key("confirm") => Some("a group with `confirm`"),
+            Kind::Route if office::dial_plan::is_default(fields) => {
+                Some("a default route that is an object")
+            }
+            Kind::Token => Some("a named token"),
+            _ => None,
+        }
+    }
+
     /// Refuses something newer that `object` would have, or gives the warning for it.
     pub fn judge(&self, object: &Address, newer: &str) -> Result<Option<Mistake>, Mistake> {
         match self {

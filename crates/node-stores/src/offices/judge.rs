@@ -93,8 +93,8 @@ impl<'a> Judge<'a> {
 
     fn check_release(&mut self, Step { address, before, after }: &Step) -> Result<(), Refusal> {
         let kind = address.kind;
-        if let Some(newer) = after.as_ref().and_then(|it| kind.newer_than_0_4(&it.fields))
-            && before.as_ref().is_none_or(|it| kind.newer_than_0_4(&it.fields).is_none())
+        if let Some(newer) = after.as_ref().and_then(|it| Release04::cannot_use(kind, &it.fields))
+            && before.as_ref().is_none_or(|it| Release04::cannot_use(kind, &it.fields).is_none())
         {
             let verdict = self.release.judge(address, newer);
             self.warnings.extend(verdict.map_err(|mistake| mistake.refusal(Cause::Conflict))?);

@@ -442,7 +442,9 @@ impl Manager {
     /// Why the token of its tenant may not add this user; see [`office::tombstones`].
     pub fn objection_to_name(&self, user: &str) -> Result<Option<office::Mistake>, String> {
         let Some(store) = &self.replicated else { return Ok(None) };
-        store.read(|log| notes::objection(log, &self.change_of(Verb::Add, user).object()))
+        store.read(|log| {
+            office::tombstones::objection_to_user(log, &self.change_of(Verb::Add, user).object())
+        })
     }
 
     /// Whether `user` has a hash, and every hash is that of this password.

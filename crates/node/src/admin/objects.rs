@@ -27,8 +27,8 @@ use serde::Deserialize;
 
 use super::scope::{self, Scope};
 use super::{Owner, PAGE, PAGE_MAX, Refusal};
+use crate::admin::reload::FileWriter;
 use crate::offices::Keeper;
-use crate::reload::FileWriter;
 
 /// A batch with its history has to fit into what another host takes as a whole.
 const BATCH_BYTES_MAX: usize = 512 << 10;

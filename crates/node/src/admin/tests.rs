@@ -101,6 +101,7 @@ async fn every_route_of_the_document_is_served() {
             "dial-plan",
             "tenants",
             "batch",
+            "adopt",
             "mail",
             "{site}",
             "/config/",

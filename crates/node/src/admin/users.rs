@@ -6,7 +6,6 @@
 mod phones;
 
 use std::sync::Arc;
-use std::time::Instant;
 
 use admin_api::{UserLine, UserOrder, UserSettings, UsersReply};
 use axum::Router;
@@ -136,12 +135,10 @@ impl Users {
             let turn = turn.await;
             let charged = move || {
                 let _turn = turn;
-                let began = Instant::now();
-                let result = work();
-                if let Some(mut share) = share {
-                    share.charge(began, began.elapsed());
+                match share {
+                    Some(mut share) => share.pay_for(work),
+                    None => work(),
                 }
-                result
             };
             tokio::task::spawn_blocking(charged).await
         });

@@ -6,6 +6,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, PoisonError};
 use std::time::{Duration, Instant};
 
+use nix::sys::resource::{UsageWho, getrusage};
+use nix::sys::time::TimeValLike as _;
 use tokio::sync::{Mutex, OwnedMutexGuard, OwnedRwLockReadGuard, OwnedRwLockWriteGuard, RwLock};
 
 use crate::admin::Refusal;
@@ -84,7 +86,25 @@ impl Turns {
     }
 }
 
+/// The processor time that this thread has used.
+fn time_of_thread() -> Duration {
+    let Ok(usage) = getrusage(UsageWho::RUSAGE_THREAD) else { return Duration::ZERO };
+    let micros = (usage.user_time() + usage.system_time()).num_microseconds();
+    Duration::from_micros(micros.unsigned_abs())
+}
+
 impl Share {
+    /// Does a job on this thread, and charges its processor time. Its waits are not charged,
+    /// because another tenant may have caused them.
+    pub(crate) fn pay_for<T>(&mut self, job: impl FnOnce() -> T) -> T {
+        let before = time_of_thread();
+        let result = job();
+        let used = time_of_thread().saturating_sub(before);
+        let now = Instant::now();
+        self.charge(now.checked_sub(used).unwrap_or(now), used);
+        result
+    }
+
     pub(crate) fn charge(&mut self, began: Instant, took: Duration) {
         let from = self.rested_at.map_or(began, |rested_at| rested_at.max(began));
         let latest = began + took + SAVED_MAX + PAUSE_MAX;

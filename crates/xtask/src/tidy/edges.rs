@@ -333,6 +333,8 @@ const CORES_MAY_NAME: &[&str] = &[
     "sha2",
     "siphasher",
     "smallvec",
+    // `office` edits the values of a configuration, and reads no file.
+    "toml",
     "tracing",
     "zstd",
 ];

@@ -7,7 +7,8 @@ use serde_json::{Value, json};
 
 use super::{Noun, OWN, name_of, office_of, routes, tenant_meant};
 use crate::command::objects::{kinds, of_kind, route};
-use crate::{Client, ClientError, Target, entries, users_at_server};
+use crate::command::users_at_server;
+use crate::{Client, ClientError, Target, entries};
 
 pub(super) fn run(
     noun: Noun,

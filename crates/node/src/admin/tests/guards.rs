@@ -72,8 +72,10 @@ async fn a_process_without_a_token_changes_no_user() {
     let (address, (owner, _events)) = (listener.local_addr().unwrap(), crate::event::channel());
     let config =
         node_config::fixtures::node_config("[registrar]\ndomains = ['a.example']\n[users]");
-    let routes =
-        console(&config, &Inside::of(&config, address, &owner, feed_in_memory()), None, &owner);
+    let offices = node_stores::offices::Offices::open(&config).unwrap();
+    let keeper = crate::offices::Keeper::start(offices, None, None, &owner);
+    let inside = Inside::of(&config, address, &owner, feed_in_memory());
+    let routes = console(&config, &inside, Some(keeper), &owner);
     start(
         listener,
         owner,

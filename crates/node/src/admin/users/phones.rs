@@ -36,7 +36,7 @@ pub(super) async fn list(
             registered: Vec::new(),
             complete: true,
         };
-        // The job waits here, so that this time counts towards a tenant's share.
+        // The job waits here, so that a tenant has one such question at a time.
         for some in names.chunks(USERS_AT_ONCE) {
             let answer = answer_to(&owner, Ask::Phones(some.to_vec()));
             let found: OfficePhones = tokio::runtime::Handle::current().block_on(answer)?.read()?;

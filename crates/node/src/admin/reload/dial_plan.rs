@@ -160,8 +160,9 @@ mod tests {
                 for plan in [&new, &none, &new] {
                     wanted[at] = plan.clone();
                     let edit = edit(whose, table_in(&text, whose), plan);
-                    text = crate::reload::file::edited(&text, &[edit], |_, _| unreachable!())
-                        .expect(&text);
+                    text =
+                        crate::admin::reload::file::edited(&text, &[edit], |_, _| unreachable!())
+                            .expect(&text);
                     assert_eq!(plans(&text), wanted, "{text}");
                 }
             }

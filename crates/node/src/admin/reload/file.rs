@@ -26,7 +26,7 @@ use office::{Address, Fields, Kind};
 use serde_json::Value;
 
 use crate::admin::Refusal;
-use crate::reload::stored::Stored;
+use crate::admin::reload::stored::Stored;
 
 /// With its line end, it fits what is read of a password file.
 const PASSWORD_BYTES_MAX: usize = 1_023;

@@ -6,7 +6,7 @@ use serde_json::json;
 use test_support::scratch::Scratch;
 
 use super::*;
-use crate::reload::trunks;
+use crate::admin::reload::trunks;
 
 const HEAD: &str = r#"# The office.
 site.id = 1
