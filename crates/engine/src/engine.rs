@@ -190,6 +190,7 @@ impl Engine {
             Input::Is(name, user) => entering::hear_directory(self, now, name, user),
             Input::Revoked(name, hashes) => terminations::on_revoked(self, now, &name, &hashes),
             Input::Locked(name) => terminations::on_locked(self, now, &name),
+            Input::Unlocked(name) => self.terminations.lift_lock(&name),
             Input::Verified(login, valid) => terminations::on_verified(self, now, &login, &valid),
             Input::Found { query, servers, is_partial } => {
                 sending::on_found(self, now, &query, servers, is_partial);

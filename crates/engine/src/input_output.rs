@@ -92,6 +92,8 @@ pub enum Input {
     /// The user has been locked. Its registrations and subscriptions end, and so do the calls that
     /// it has made or pays for.
     Locked(Name),
+    /// The user's lock has been lifted, so what the user begins from now on stays.
+    Unlocked(Name),
     /// The answer to an [`Output::Verify`]: the hashes that the user has, none after a removal.
     Verified(Box<Login>, Hashes),
     /// The answer to an [`Output::LookUp`]. Each has to get one.

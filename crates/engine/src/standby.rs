@@ -58,6 +58,7 @@ impl Standby {
             | Input::Is(..)
             | Input::Revoked(..)
             | Input::Locked(_)
+            | Input::Unlocked(_)
             | Input::Verified(..)
             | Input::Nudge(_)
             | Input::Found { .. }

@@ -90,18 +90,31 @@ impl Terminations {
         if self.is_idle() {
             return;
         }
-        let user = entry.own_name().uri().to_string();
-        let waiting = self.waiting.range_mut((user.clone(), 0)..=(user.clone(), u64::MAX));
-        let running = self.running.iter_mut().map(|pass| &mut pass.job);
+        let name = entry.own_name();
         let valid: Vec<u32> = entry.hashes.fingerprints(secret).collect();
-        for job in waiting.map(|(_, job)| job).chain(running) {
+        for job in self.jobs_of(&name) {
             if let Some(revoked) = &mut job.order.fingerprints {
                 revoked.retain(|fingerprint| !valid.contains(fingerprint));
             }
-            if job.is_of_lock && !entry.is_locked && job.order.user.as_ref() == Some(&user) {
-                job.order = Order { user: Some(user.clone()), ..Order::default() };
-            }
         }
+        if !entry.is_locked {
+            self.lift_lock(&name);
+        }
+    }
+
+    /// Lets the further passes of a lock end nothing. The user may log in at another engine.
+    pub(crate) fn lift_lock(&mut self, name: &Name) {
+        for job in self.jobs_of(name).filter(|job| job.is_of_lock) {
+            job.order = Order { user: job.order.user.take(), ..Order::default() };
+        }
+    }
+
+    fn jobs_of(&mut self, name: &Name) -> impl Iterator<Item = &mut Job> + use<'_> {
+        let user = name.uri().to_string();
+        let waiting = self.waiting.range_mut((user.clone(), 0)..=(user.clone(), u64::MAX));
+        let running = self.running.iter_mut().map(|pass| &mut pass.job);
+        let running = running.filter(move |job| job.order.user.as_ref() == Some(&user));
+        waiting.map(|(_, job)| job).chain(running)
     }
 
     /// Takes a page of a partition.

@@ -151,6 +151,7 @@ impl<E: EngineCore> EngineCore for Pool<E> {
             | Input::Groups { .. }
             | Input::Revoked(..)
             | Input::Locked(_)
+            | Input::Unlocked(_)
             | Input::Refused(_)
             | Input::Registered { .. }
             | Input::MayBeReplaced(_)

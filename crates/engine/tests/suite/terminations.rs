@@ -134,6 +134,23 @@ fn a_revocation_spares_calls_other_users_and_what_the_new_password_has_made() {
 }
 
 #[test]
+fn an_engine_that_sees_no_login_is_told_that_a_lock_is_lifted() {
+    const OTHER: u64 = ENGINE + 1;
+    for is_told in [false, true] {
+        let mut world = world();
+        world.add_engine(OTHER);
+        world.input(OTHER, Input::Locked(name("ann")));
+        world.advance(SECOND);
+        if is_told {
+            world.input(OTHER, Input::Unlocked(name("ann")));
+        }
+        begin(&mut world, ("REGISTER", "ann", 1), "new");
+        world.advance(5 * SECOND);
+        assert_eq!(end(&mut world, &all_of("ann")), [0, is_told.into(), 0]);
+    }
+}
+
+#[test]
 fn a_lock_ends_all_of_its_user_and_nothing_that_begins_after_it_is_lifted() {
     let mut world = world();
     for method in ["REGISTER", "SUBSCRIBE", "INVITE"] {

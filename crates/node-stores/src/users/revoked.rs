@@ -30,7 +30,7 @@ pub(super) struct Changes {
     held: Changed,
     /// The new users. They are told last, so that an import delays no revocation.
     added: BTreeSet<String>,
-    /// The users who have been locked.
+    /// The users who have been locked or unlocked.
     locked: BTreeSet<String>,
     /// The users who have been removed, each with the time at which that was seen.
     removed: BTreeMap<String, u64>,
@@ -67,7 +67,7 @@ impl Changes {
         self.is_blank = new.values().all(|it| it.md5.is_none() && it.sha256.is_none());
         self.unusable = unusable;
         // The first reading counts too, because a lock may have come while no engine ran.
-        for (address, account) in new.iter().filter(|(_, account)| account.locked) {
+        for (address, account) in new {
             self.note_lock(address, old.and_then(|all| all.get(address)), account);
         }
         let Some(old) = old else { return };
@@ -109,9 +109,9 @@ impl Changes {
         }
     }
 
-    /// Notes that a user is locked, if that is new.
+    /// Notes that a user is locked or unlocked, if that is new.
     pub(super) fn note_lock(&mut self, address: &str, old: Option<&Account>, new: &Account) {
-        if new.locked && !old.is_some_and(|account| account.locked) {
+        if new.locked != old.is_some_and(|account| account.locked) {
             self.locked.insert(address.into());
         }
     }
@@ -151,7 +151,7 @@ impl Directory {
         if self.sources.is_empty() { Instant::NEVER } else { self.tell_at }
     }
 
-    /// What the engine is told of the passwords that no longer hold, and of new locks.
+    /// What the engine is told of the passwords that no longer hold, and of changed locks.
     pub fn revocations(&mut self, now: Instant) -> Vec<Input> {
         self.tell_at = now + TELL_EVERY;
         let mut changed = Vec::new();
@@ -186,11 +186,12 @@ impl Directory {
         all
     }
 
-    /// The lock may be lifted by now, or stand in a source that an earlier one hides.
+    /// The user's lock as it is now, in the first source that has the user.
     fn lock_of(&self, address: String) -> Option<Input> {
         let Found::User(address, account) = self.at(address) else { return None };
         let (name, domain) = address.rsplit_once('@')?;
-        account.locked.then(|| Input::Locked(Name { name: name.into(), domain: domain.into() }))
+        let name = Name { name: name.into(), domain: domain.into() };
+        Some(if account.locked { Input::Locked(name) } else { Input::Unlocked(name) })
     }
 
     /// The hashes of a user in each source that has the user. The first ones count.

@@ -138,6 +138,7 @@ fn adds_changes_and_removes(office: &Office, directory: &mut Directory) {
     assert_eq!(user.outside_minutes_per_day, Some(90));
     office.change("u1", json!({"locked": null})).expect("the user exists");
     wait(|| ask(directory, "u1")["locked"].is_null());
+    wait(|| revoked::told(directory).contains(&"u1 is unlocked".into()));
 
     manager.remove("o'neil").expect("the user exists");
     assert!(manager.remove("o'neil").is_err());

@@ -16,6 +16,7 @@ pub(super) fn told(directory: &mut Directory) -> Vec<String> {
     let names = directory.revocations(vocab::Instant(0)).into_iter().map(|input| match input {
         engine::Input::Revoked(name, _) => name.name,
         engine::Input::Locked(name) => format!("{} is locked", name.name),
+        engine::Input::Unlocked(name) => format!("{} is unlocked", name.name),
         other => panic!("{other:?}"),
     });
     names.collect()
