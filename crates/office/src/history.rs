@@ -88,11 +88,14 @@ impl Change {
         }
     }
 
-    /// Behind a cut, no edit may bring an old password back or lift a lock, and what a tenant can
-    /// change of itself must not undo its suspension or its bounds.
+    /// Behind a cut, no edit may bring an old password back or lift a lock or a suspension, and
+    /// what a tenant can change of itself must not undo its bounds.
     fn weight(&self) -> Weight {
-        let lock = self.after.as_ref().and_then(|fields| fields.get("locked"));
-        if !self.secrets.is_empty() || lock.is_some_and(|value| value.as_bool() == Some(true)) {
+        let is_on = |fields: &Option<Fields>, field: &str| {
+            fields.as_ref().and_then(|fields| fields.get(field)) == Some(&true.into())
+        };
+        let suspends = is_on(&self.after, "suspended") && !is_on(&self.before, "suspended");
+        if !self.secrets.is_empty() || is_on(&self.after, "locked") || suspends {
             return Weight::Heavy;
         }
         let of_operator = |fields: &Option<Fields>| {

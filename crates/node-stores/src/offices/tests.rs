@@ -377,6 +377,21 @@ fn a_history_is_bounded_at_each_host_and_an_unnoted_change_overrules_nothing() {
 }
 
 #[test]
+fn behind_a_cut_a_later_edit_of_the_operator_lifts_no_suspension() {
+    let mut a = Host::with_customer("objects-suspension-a");
+    let mut b = Host::new("objects-suspension-b");
+    a.meet(&mut b);
+    a.make(json!({ "a.test": { "suspended": true } }));
+    for calls_max in 1..4 {
+        b.make(json!({ "a.test": { "calls_max": calls_max } }));
+    }
+    a.meet(&mut b);
+    for host in [a, b] {
+        assert!(host.offices.catalog.file().roster.tenant("a.test").unwrap().suspended);
+    }
+}
+
+#[test]
 fn behind_a_cut_a_tenant_cannot_undo_its_suspension() {
     let mut a = Host::with_customer("objects-suspended-a");
     let mut b = Host::new("objects-suspended-b");
