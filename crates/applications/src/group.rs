@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use interface::host::Part;
+use interface::identity::Through;
 use interface::{
     Application, Begin, CALLER, CALLS, Event, EventKind, NoSettings, Refused, Reply, Request,
     Value, Waypoint, json,
@@ -276,7 +277,12 @@ impl Ringing {
     /// `false`: the member cannot be dialled now.
     fn ring(&self, call: &mut Call, member: &str) -> Result<bool, Refused> {
         let leg = format!("{MEMBER}{member}");
-        let target = team::member_of(&self.group, member, self.needs_idle(member));
+        let group = Through {
+            name: self.group.clone(),
+            needs_idle: self.needs_idle(member),
+            stays_inside: self.confirms && !self.has_to_confirm(member),
+        };
+        let target = team::member_of(group, member);
         if self.has_to_confirm(member) {
             return team::dial(call, &leg, target, self.ring);
         }

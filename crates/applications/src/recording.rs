@@ -37,6 +37,9 @@ impl Recordings {
     /// Records the caller, who is answered, and its partner. The file's name has the `label`.
     pub(crate) fn start<S>(&self, call: &mut Call<S>, label: &str) {
         let Some(domain) = &self.domain else { return };
+        if call.has_emergency_party() {
+            return;
+        }
         let plain = label.chars().filter(|it| it.is_ascii_alphanumeric() || "+_.".contains(*it));
         let label: String = plain.take(LABEL_CHARS_MAX).collect();
         let time = Timestamp::try_from(call.now()).unwrap_or_default();

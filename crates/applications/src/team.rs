@@ -146,9 +146,9 @@ impl Team {
 }
 
 /// The target for the member with this URI, whose phone is told the name of its team.
-pub(crate) fn member_of(team: &str, uri: &str, needs_idle: bool) -> interface::Target {
+pub(crate) fn member_of(team: Through, uri: &str) -> interface::Target {
     let mut target = crate::in_office(uri);
-    target.through = Some(Box::new(Through { name: team.into(), needs_idle }));
+    target.through = Some(Box::new(team));
     target
 }
 

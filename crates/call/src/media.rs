@@ -107,12 +107,11 @@ impl Media<'_> {
         self.check_sessions();
     }
 
-    /// Whether a caller has dialled an emergency number, or a menu, a transfer or an application
-    /// has done so for it. Admission marks the latter only in the call behind the hairpin.
+    /// Whether the emergency service is a party, or a menu, a transfer or an application dials it.
+    /// The call behind the hairpin tells of the latter only with its answer.
     fn is_emergency(&self) -> bool {
-        let mut callers = self.crossing.legs.iter().filter_map(|leg| leg.identity());
         let mut ends = self.crossing.chain.members.iter().flat_map(|member| &member.ends);
-        callers.any(|it| it.is_emergency) || ends.any(|end| self.is_emergency_number(&end.uri))
+        self.crossing.has_emergency_party() || ends.any(|end| self.is_emergency_number(&end.uri))
     }
 
     fn is_emergency_number(&self, dialled: &Bytes) -> bool {

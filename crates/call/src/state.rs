@@ -9,6 +9,7 @@ pub(crate) mod chain;
 pub(crate) mod client_transaction;
 pub(crate) mod crossing;
 pub(crate) mod early;
+mod emergency;
 pub(crate) mod flow_recovery;
 pub(crate) mod journal;
 pub(crate) mod legs;

@@ -76,6 +76,14 @@ impl<S> Call<'_, S> {
         self.container.replacing(leg)
     }
 
+    /// Whether the emergency service is in this call, even if only a transfer has put it there.
+    /// Only built-in applications read it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_emergency_party(&self) -> bool {
+        self.container.has_emergency_party()
+    }
+
     /// At `Failed` after a 3xx: the URI of its first Contact. Nobody has checked whether the callee
     /// may dial that.
     #[must_use]

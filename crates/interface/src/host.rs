@@ -144,6 +144,11 @@ pub trait Container {
         None
     }
 
+    /// See [`Call::has_emergency_party`].
+    fn has_emergency_party(&self) -> bool {
+        false
+    }
+
     /// See [`Call::redirection`].
     fn redirection(&self) -> Option<String> {
         None

@@ -128,6 +128,8 @@ pub struct Through {
     pub name: String,
     /// A member who is in another call is not rung.
     pub needs_idle: bool,
+    /// The member's forwards to outside numbers are not followed.
+    pub stays_inside: bool,
 }
 
 /// What is known of the sender of a request.
@@ -155,6 +157,8 @@ pub struct Identity {
     pub is_proven: bool,
     /// It calls an emergency number.
     pub is_emergency: bool,
+    /// The emergency service is a party of the call that has dialled it. This gives no rights.
+    pub joins_emergency: bool,
     /// A carrier calls a number that an emergency call has shown within the last hour.
     pub is_call_back: bool,
     /// Applications may take it, but the routes may not dial what it asks for.
@@ -210,8 +214,10 @@ impl Identity {
                     identity.through.get_or_insert_default().name = name.replace("%20", " ")
                 }
                 ("needs-idle", _) => identity.through.get_or_insert_default().needs_idle = true,
+                ("stays-inside", _) => identity.through.get_or_insert_default().stays_inside = true,
                 ("proven", _) => identity.is_proven = true,
                 ("emergency", _) => identity.is_emergency = true,
+                ("joins-emergency", _) => identity.joins_emergency = true,
                 ("call-back", _) => identity.is_call_back = true,
                 ("barred", _) => identity.is_barred = true,
                 ("entered", _) => identity.has_entered = true,
@@ -248,8 +254,10 @@ impl Identity {
             ("first-dialled=", self.first_dialled.as_deref()),
             ("through=", through.as_deref()),
             ("needs-idle", self.through.as_ref().is_some_and(|it| it.needs_idle).then_some("")),
+            ("stays-inside", self.through.as_ref().is_some_and(|it| it.stays_inside).then_some("")),
             ("proven", self.is_proven.then_some("")),
             ("emergency", self.is_emergency.then_some("")),
+            ("joins-emergency", self.joins_emergency.then_some("")),
             ("call-back", self.is_call_back.then_some("")),
             ("barred", self.is_barred.then_some("")),
             ("entered", self.has_entered.then_some("")),

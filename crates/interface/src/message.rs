@@ -36,10 +36,10 @@ pub struct Request {
     /// not one that the application dials, or retargets to another number.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub barred: bool,
-    /// See [`identity::Through::needs_idle`]. Only built-in applications read it.
+    /// The group or queue that has dialled the callee. Only built-in applications read it.
     #[doc(hidden)]
     #[serde(skip)]
-    pub needs_idle: bool,
+    pub through: Option<identity::Through>,
     /// Name and value of each header line, in their order.
     pub headers: Vec<(String, String)>,
     /// The body.
@@ -109,7 +109,7 @@ impl From<&sip_message::Request> for Request {
             caller: caller.unwrap_or_default(),
             emergency: identity.is_emergency,
             barred: identity.is_barred,
-            needs_idle: identity.through.is_some_and(|through| through.needs_idle),
+            through: identity.through,
             replaces_at: identity.replaces_at,
             tenant: identity.tenant,
             ims: Ims::read(words).map(Box::new),

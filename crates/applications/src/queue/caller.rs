@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use interface::identity::Through;
 use interface::{Begin, CALLER, CALLS, Event, Refused, Verb, Waypoint, json};
 use office::destination::Destination;
 use office::switch::LOGIN;
@@ -206,7 +207,9 @@ impl Caller {
         let available = self.available(all, queue);
         let time = Duration::from_secs(queue.ring_s.into());
         for agent in ring.unwrap_or_else(|| self.choose(call, queue, &busy)) {
-            let target = team::member_of(&self.number, &self.uri(&agent), true);
+            let queue =
+                Through { name: self.number.clone(), needs_idle: true, stays_inside: false };
+            let target = team::member_of(queue, &self.uri(&agent));
             if !available.contains(&agent) || !team::ring(call, &leg_of(&agent), target, time)? {
                 self.report_soon(call)?;
             }

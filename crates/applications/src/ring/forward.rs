@@ -106,6 +106,8 @@ impl Turn<'_, '_> {
             return self.pass_on();
         } else if is_barred {
             return self.missed(Miss::Barred);
+        } else if self.hunt.stays_inside {
+            return self.missed(Miss::Unreachable);
         }
         let time = self.ring_time();
         if local.is_some() {

@@ -45,6 +45,9 @@ pub struct Hunt {
     /// The first user is not rung while in another call.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) needs_idle: bool,
+    /// No forward leaves the office, because nobody there would be asked to press 1.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) stays_inside: bool,
     /// The call is only for the phone with which its user has made an emergency call.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) is_call_back: bool,
@@ -124,7 +127,8 @@ impl Hunt {
             is_message: request.method == "MESSAGE",
             is_sips: request.uri.get(..5).is_some_and(|it| it.eq_ignore_ascii_case("sips:")),
             is_from_user: request.caller.proven && !is_referred,
-            needs_idle: request.needs_idle,
+            needs_idle: request.through.as_ref().is_some_and(|it| it.needs_idle),
+            stays_inside: request.through.as_ref().is_some_and(|it| it.stays_inside),
             wants_person: crate::wants_person(request),
             caller: if is_brought_back { None } else { mark(&request.caller.uri) },
             contact: NameAddr::parse(&contact.into()).ok().and_then(|it| mark(&it.uri.to_string())),

@@ -54,7 +54,8 @@ message! {
         signing_key: u32 = 72 as UnlessDefault,
         tenant: String = 73,
         journal: Journal = 74 as UnlessDefault,
-        newer: Bytes = 75 as Rest,
+        joins_emergency: bool = 75,
+        newer: Bytes = 76 as Rest,
     }
 }
 

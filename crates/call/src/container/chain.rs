@@ -90,6 +90,7 @@ pub(crate) fn run(step: &mut Stepper<'_>) {
         }
     }
     chain.all.aim_verbs(&mut chain.step.call.crossing.sound);
+    chain.all.stop_recordings_in_emergency(&mut chain.step.call.crossing);
     let Chain { step, mut all, .. } = chain;
     for member in &mut all.members {
         // An older engine ends a proxied call without a word to its application.

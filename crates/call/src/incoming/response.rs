@@ -105,6 +105,7 @@ impl Stepper<'_> {
         let client_tx = &self.call.local.client_txs[index];
         if is_2xx_to_invite {
             self.call.crossing.note_party(client_tx.leg, &response.headers, &mut self.news);
+            self.call.crossing.note_emergency_party(client_tx.leg, &response.headers);
         }
         if client_tx.cancel == Cancel::Wanted {
             self.cancel(index, None);

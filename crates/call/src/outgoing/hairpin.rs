@@ -29,8 +29,9 @@ pub(super) fn prepare(
     (dialog.at, dialog.routes) = (Some(HAIRPIN), Vec::new());
     request.headers.remove(&HeaderName::Route);
     let tenant = Some(crossing.tenant.clone()).filter(|it| !it.is_empty());
+    let joins_emergency = crossing.has_emergency_party();
     if let Some(identity) = dials_as {
-        Identity { tenant, ..*identity }.write(&mut request.headers);
+        Identity { tenant, joins_emergency, ..*identity }.write(&mut request.headers);
     } else if Identity::of(&request.headers).is_none() {
         request.uri = through_hairpin(&request.headers)?;
         request.headers.remove(&HeaderName::Replaces);
@@ -38,7 +39,8 @@ pub(super) fn prepare(
         let dialled_by = Some(REPLACES.into());
         // A phone that follows a REFER ends the call in which it was counted.
         let is_counted = crossing.legs.iter().all(Leg::is_hairpin);
-        Identity { tenant, dialled_by, is_counted, is_barred: true, ..Identity::default() }
+        let nobody = Identity { is_barred: true, ..Identity::default() };
+        Identity { tenant, dialled_by, is_counted, joins_emergency, ..nobody }
             .write(&mut request.headers);
     }
     Some(())

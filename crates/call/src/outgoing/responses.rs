@@ -98,6 +98,9 @@ impl Stepper<'_> {
                 self.env.setting,
             );
             header_rules::apply(&leg.edits, &mut response.headers);
+            if status.is_success() {
+                self.call.crossing.tell_of_emergency_party(leg, &mut response.headers);
+            }
         }
         let (leg, fork, is_initial) = (server_tx.leg, server_tx.fork, server_tx.is_initial);
         let peer = server_tx.peer();

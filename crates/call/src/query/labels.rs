@@ -47,11 +47,10 @@ impl Call {
         used.into_iter().map(Edges::label).collect()
     }
 
-    /// Whether a caller has dialled an emergency number, or a trunk leg leads to one.
+    /// Whether the emergency service is a party of the call.
     #[must_use]
     pub fn moves_first(&self) -> bool {
-        let mut outside = self.crossing.legs.iter().filter_map(|leg| leg.paid.as_ref());
-        self.is_emergency() || outside.any(|paid| paid.is_emergency)
+        self.crossing.has_emergency_party()
     }
 
     /// The edge through which the peer of a leg is reached.

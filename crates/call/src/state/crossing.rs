@@ -55,6 +55,8 @@ pub(crate) struct Crossing {
     /// The domain of its tenant; empty if it is the operator's.
     pub(crate) tenant: String,
     pub(crate) journal: Journal,
+    /// A record beyond a hairpin has answered with the emergency service as its party.
+    pub(crate) joins_emergency: bool,
     /// Fields of a newer version, here and in the parts of the call: written again as they came.
     pub(crate) newer: Bytes,
 }
@@ -77,6 +79,7 @@ impl Crossing {
             signing_key: 0,
             tenant: String::new(),
             journal: Journal::default(),
+            joins_emergency: false,
             newer: Bytes::new(),
         }
     }

@@ -168,7 +168,10 @@ pub(crate) fn on_told(step: &mut Stepper<'_>, told: &Told) {
 fn end_calls(step: &mut Stepper<'_>, order: &Order) -> u64 {
     let (written, why) = (step.accounts.len(), EndReason::Ended);
     let noted = step.call.crossing.journal.fresh.len();
+    // A leg that the user pays for still ends below, or dialling 112 would protect a thief's call.
+    let is_emergency = order.user.is_some() && step.call.crossing.has_emergency_party();
     let is_spared = |leg: &Leg| match (leg.side, &leg.cdr) {
+        (Side::Uas, _) if is_emergency => true,
         (Side::Uas, Some(cdr)) => order.spares_caller(cdr.identity.stored(), cdr.origin),
         (Side::Uas, None) => order.spares_caller(b"", None),
         (Side::Uac, _) => false,

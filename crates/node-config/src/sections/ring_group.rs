@@ -30,7 +30,7 @@ pub struct Section {
     /// Who rings: 1 to 12 users or outside numbers. A user's mailbox does not answer.
     pub(super) members: Vec<String>,
     /// A member with a public number has to press 1, so that no mobile's mailbox takes the call.
-    /// This needs a relay.
+    /// Users' forwards to outside numbers are skipped. This needs a relay.
     #[serde(default)]
     confirm: bool,
     /// The members ring at once, or one at a time: from the top of the list, or by who has been

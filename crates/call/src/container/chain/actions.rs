@@ -87,6 +87,10 @@ impl Container for Hearing<'_, '_, '_> {
         step.call.replacing(*self.chain.all.phones(self.at, leg).first()?, step.env.setting)
     }
 
+    fn has_emergency_party(&self) -> bool {
+        self.chain.step.call.crossing.has_emergency_party()
+    }
+
     fn redirection(&self) -> Option<String> {
         Some(String::from_utf8_lossy(self.chain.step.redirection.as_ref()?).into())
     }

@@ -303,6 +303,22 @@ impl Applications {
         }
     }
 
+    /// Ends the office's recordings of a conversation that the emergency service has joined.
+    pub(super) fn stop_recordings_in_emergency(&self, crossing: &mut Crossing) {
+        let has_verbs = crossing.sound.as_ref().is_some_and(|sound| !sound.doings.is_empty());
+        if !has_verbs || !crossing.has_emergency_party() {
+            return;
+        }
+        for doing in crossing.sound.iter_mut().flat_map(|sound| &mut sound.doings) {
+            if doing.kind == Kind::Record
+                && doing.is_stereo
+                && self.position(doing.member).is_some_and(|at| self.members[at].is_built_in())
+            {
+                doing.is_stopped = true;
+            }
+        }
+    }
+
     pub(super) fn on_sound(
         &mut self,
         member: u64,

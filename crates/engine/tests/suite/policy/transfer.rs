@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
+use admission::{Bounds, Hashes, Name, User};
 use applications::transfer::Transfer;
+use call::termination::Order;
 use call::trunk::CallerProfile;
 use interface::host::Deployed;
 use sip_message::{Method, Request};
@@ -152,6 +154,42 @@ fn the_target_of_an_early_transfer_rings_on_at_the_transferors_cost() {
     let outside = office.world.accounts.iter().map(|it| &it.0).filter(|it| !it.trunk.is_empty());
     let payers: Vec<_> = outside.map(|it| it.payer.clone()).collect();
     assert_eq!(payers, ["sip:ann@a.test"]);
+}
+
+#[test]
+fn locking_a_transferor_ends_what_she_has_put_through_unless_that_is_an_emergency_call() {
+    for (target, is_ended) in [(OUTSIDE, true), ("sip:112@a.test", false)] {
+        let mut office = office();
+        let hashes = Hashes::of("ann", "a.test", "secret");
+        // Only the calls of a user with bounds can be found by that user.
+        let bounds = Bounds { calls_max: Some(4), ..Bounds::default() };
+        let name = Name { name: "ann".into(), domain: "a.test".into() };
+        let user = User { name: "ann".into(), domain: "a.test".into(), hashes, ..User::default() };
+        office.world.users.insert(name, User { bounds, ..user }.into());
+
+        let mut caller = End::calling(PBX, "sip:ann@a.test");
+        let (mut ann, _) = office.talk(&mut caller, ANN, "Allow: INVITE, ACK, BYE\n");
+        let mut consulting = End::calling(ANN, target);
+        office.talk(&mut consulting, CARRIER, "");
+        // Replaces alone finds the target, whose Contact need not be the number that was dialled.
+        let replaces = format!(
+            "{}%3Bto-tag%3D{}%3Bfrom-tag%3Dcaller",
+            consulting.call_id,
+            tag_of(&consulting.to)
+        );
+        office.ask(&mut ann, "REFER", &format!("Refer-To: <{OUTSIDE}?Replaces={replaces}>\n"));
+        let moving = office.request_at(CARRIER).expect("the target is moved");
+        office.answer(CARRIER, &moving, 200, "");
+        office.world.advance(Duration::from_millis(100));
+        office.ask(&mut ann, "BYE", "");
+        office.world.take(CARRIER);
+
+        let lock = Order { user: Some("sip:ann@a.test".into()), calls: true, ..Order::default() };
+        office.world.input(2, engine::Input::Told(Box::new(lock.told(99, None))));
+        office.world.advance(Duration::from_secs(1));
+        let last = office.request_at(CARRIER);
+        assert_eq!(last.is_some_and(|it| it.method == Method::Bye), is_ended, "{target}");
+    }
 }
 
 #[test]

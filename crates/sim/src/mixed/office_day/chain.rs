@@ -94,6 +94,9 @@ fn places_of(verb: &str, is_last: bool) -> Vec<&'static str> {
     if verb == "attended" {
         places.extend(["own-mailbox", "bank", "far-bank"]);
     }
+    if is_last && ["blind", "attended"].contains(&verb) {
+        places.push("emergency");
+    }
     if is_last && ["half", "blind"].contains(&verb) {
         places.extend(["late-voicemail", "late-mobile"]);
     }

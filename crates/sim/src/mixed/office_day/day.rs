@@ -170,6 +170,7 @@ impl Day {
                 lamp.is_lit() == Some(is_busy || slot == Some(lamp.name))
             }),
             Step::IsRecorded(party) => self.heard_by(now, party)?.is_recorded,
+            Step::IsUnrecorded(party) => !self.heard_by(now, party)?.is_recorded,
             Step::RestartRelays => {
                 for relay in 0..2 {
                     let during = now..now + Duration::from_millis(500);

@@ -46,6 +46,8 @@ pub(super) const PHONES: [Party; 12] =
 pub(super) const CARRIER: usize = PHONES.len();
 pub(super) const WATCHER: usize = CARRIER + 1;
 pub(super) const BANK: &str = "900";
+/// The mobile answers for the emergency service.
+pub(super) const EMERGENCY: &str = "112";
 /// The slot whose calls wait, and the one whose calls are soon recalled.
 pub(super) const SLOTS: [&str; 2] = ["71", "81"];
 
@@ -121,6 +123,7 @@ pub(super) fn configure(setup: &mut Setup, seat: Seat, chain: &Chain) {
     setup.recordings.voicemail = Some("*97".into());
     setup.carrier = vec![seat.phone(CARRIER)];
     setup.named_routes.push(("+".into(), "carrier".into()));
+    setup.named_routes.push((EMERGENCY.into(), "carrier".into()));
     add_static(setup, "carrier", seat.phone(CARRIER));
     // All parties of an actor share one IP address, by which a phone would pass for the trunk.
     setup.trunks[0].carrier = Arc::new(Account(Ipv4Addr::UNSPECIFIED.into()));
@@ -217,7 +220,9 @@ fn groups() -> Groups {
     };
     let mut duty = Group { numbers: vec!["601".into()], ..desk.clone() };
     duty.members.push(uri(MOBILE));
-    let confirmed = Group { confirms: true, numbers: vec!["602".into()], ..duty.clone() };
+    let mut confirmed = Group { confirms: true, numbers: vec!["602".into()], ..duty.clone() };
+    // This user forwards to the mobile, which must not get a second call without the question.
+    confirmed.members.push(uri("16"));
     // This group puts a hairpin between the bank and its caller.
     let bank = Group { numbers: vec!["603".into()], members: vec![uri(BANK)], ..desk.clone() };
     let groups = [("desk", desk), ("duty", duty), ("confirmed", confirmed), ("bank", bank)];

@@ -3,8 +3,8 @@
 use super::Chain;
 use super::chain::Action;
 use super::office::{
-    ABSENT, AGENTS, BANK, CUSTOMER, DEPUTY, MEMBERS, MOBILE, PLAIN, PROBER, Party, SLOTS, TWINS,
-    is_phone, key_for,
+    ABSENT, AGENTS, BANK, CUSTOMER, DEPUTY, EMERGENCY, MEMBERS, MOBILE, PLAIN, PROBER, Party,
+    SLOTS, TWINS, is_phone, key_for,
 };
 
 /// What a party does with its newest call.
@@ -48,6 +48,7 @@ pub(super) enum Step {
     /// The lamps of the users with calls are lit, and that of this slot.
     Lamps(Option<&'static str>),
     IsRecorded(Party),
+    IsUnrecorded(Party),
     RestartRelays,
     Pass(u64),
 }
@@ -85,7 +86,7 @@ impl Script {
         };
         for action in &chain.actions {
             script.add(*action);
-            script.settle();
+            script.settle(action.place == "emergency");
         }
         script
     }
@@ -151,6 +152,7 @@ impl Script {
             _ if name.contains("group") && !is_member => place("600", MEMBERS.into()),
             _ if name.contains("queue") => place("700", free(&AGENTS)),
             "mobile" => place(MOBILE, vec![MOBILE]),
+            "emergency" => place(EMERGENCY, vec![MOBILE]),
             "forward" => place("16", vec![MOBILE]),
             "late-voicemail" | "late-mobile" if self.host != Some(DEPUTY) => {
                 place(DEPUTY, vec![DEPUTY])
@@ -333,16 +335,24 @@ impl Script {
     }
 
     /// What has to be true after each action that leaves the guest with a host.
-    fn settle(&mut self) {
+    fn settle(&mut self, is_emergency: bool) {
         let guest = self.guest;
         let Some(host) = self.host else { return };
-        self.hosts.push(host);
+        // The history may name the emergency service by its number or by the mobile's Contact.
+        if !is_emergency {
+            self.hosts.push(host);
+        }
         self.steps.extend([Step::Talk(guest, host), Step::Only(vec![guest, host])]);
-        self.steps.push(Step::Lamps(None));
+        // A phone that dials the emergency number itself lights no lamp.
+        if !is_emergency || !is_phone(guest) {
+            self.steps.push(Step::Lamps(None));
+        }
         if is_phone(host) {
             self.steps.push(Step::Shows(host, guest));
         }
-        if self.is_recorded {
+        if is_emergency {
+            self.steps.extend([Step::Pass(2), Step::IsUnrecorded(guest), Step::IsUnrecorded(host)]);
+        } else if self.is_recorded {
             self.steps.push(Step::IsRecorded(guest));
         }
         let mut busy = vec![guest, host, PROBER];
