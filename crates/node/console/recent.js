@@ -24,7 +24,9 @@ function wayOf({ way = [], tried, tenant }) {
     const via = it.via && ` via ${it.via}`;
     return `${it.to.split("@")[0]}${via}: ${it.status || ""} ${it.reason}`;
   });
-  const lines = way.length > 0 ? way : sent;
+  // A recording and a switch do not say where the call went.
+  const namesPlace = way.some((line) => !/^(recording|switch) /.test(line));
+  const lines = namesPlace ? way : [...way, ...sent];
   return lines.length > 0 ? lines.map((line) => h("div", {}, withPlayer(line, tenant))) : "–";
 }
 

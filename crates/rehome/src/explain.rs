@@ -145,7 +145,7 @@ fn route(index: usize, b2bua: Option<&B2bua>) -> String {
             format!("Route {}, for {when:?}, leads to {}.", index + 1, names(&route.next_hop))
         }
         (None, Some(hop)) => {
-            format!("No route matches, so the default route leads to {}.", names(hop))
+            format!("The default route leads to {}.", names(hop))
         }
         (None, None) => "No route matches, and there is no default route.".into(),
     }

@@ -73,7 +73,7 @@ async function anObjectBacksUpTheCarrierOfTheFile() {
   await dialog.getByLabel("All customers may use it").check();
   await look("trunk-form");
   await confirm("Save");
-  await see(region("Trunk spare"), "An object");
+  await see(region("Trunk spare"), "All customers may use it");
   await see(region("Trunk shared"), "In the file");
   await look("trunks");
 
@@ -184,6 +184,18 @@ async function aCustomerComes() {
   return token;
 }
 
+async function theNewCustomerIsWarnedAndRobbed() {
+  await api("tenants/form.test/users/11", "PUT", { numbers: ["+497114441"] });
+  await api("tenants/form.test/switches/forward.11", "PUT", { on: true, to: "+491719990000" });
+  await go("Numbers");
+  await see(page, "Calls show this number, but it is not set up here.");
+  await go("Users");
+  await press(region("User 11"), "Lock");
+  await confirm("Lock");
+  await see(page, "the lock ends the forward");
+  assert((await read("users/11@form.test")).settings.locked);
+}
+
 /** @param {string} token */
 async function theCustomerGoes(token) {
   assert.equal((await api("token", "GET", undefined, token)).status, 200);
@@ -249,7 +261,9 @@ try {
   await aColleagueGetsAPhoneAndAToken();
   await anEditOfTheFileKeepsTheOtherFields();
   await aThiefIsLocked();
-  await theCustomerGoes(await aCustomerComes());
+  const token = await aCustomerComes();
+  await theNewCustomerIsWarnedAndRobbed();
+  await theCustomerGoes(token);
   await press(page, "Sign out");
   await signIn("b");
   await aCustomerLooksAtCalls();

@@ -80,12 +80,17 @@ impl Noun {
     }
 
     pub(super) fn run(self, verb: &Verb) -> Result<String, ClientError> {
-        match verb {
-            Verb::List { tenant, target } => list::run(self, tenant.as_deref(), target),
-            Verb::Add { entry, fields } => self.add(entry, fields),
-            Verb::Set { entry, fields } => self.edit(entry, ObjectVerb::Patch, fields),
-            Verb::Remove(entry) => self.edit(entry, ObjectVerb::Delete, &[]),
+        let (entry, text) = match verb {
+            Verb::List { tenant, target } => return list::run(self, tenant.as_deref(), target),
+            Verb::Add { entry, fields } => (entry, self.add(entry, fields)?),
+            Verb::Set { entry, fields } => (entry, self.edit(entry, ObjectVerb::Patch, fields)?),
+            Verb::Remove(entry) => (entry, self.edit(entry, ObjectVerb::Delete, &[])?),
+        };
+        let is_own = entry.tenant.as_deref().is_none_or(|tenant| tenant == OWN);
+        if self == Self::Route && is_own && !entry.how.target.json {
+            return Ok(text + routes::note_on_tenants(&entry.how.target.client()?));
         }
+        Ok(text)
     }
 
     fn add(self, entry: &Entry, words: &[String]) -> Result<String, ClientError> {

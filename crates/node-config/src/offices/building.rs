@@ -359,7 +359,8 @@ impl Builder<'_> {
             }
             let what =
                 format!("it needs the trunk `{}`, as its own or a shared one", lacking.join(", "));
-            let remedy = "add or keep that trunk, or route to another one, or to one \"host:port\"";
+            let remedy =
+                "add, share or keep that trunk, or route to another one or one \"host:port\"";
             match object {
                 Some(route) => self.mistake(Kind::Route, &route, "next_hop", what, remedy),
                 None => self.mistake(Kind::Tenant, "", "b2bua", what, remedy),

@@ -1,6 +1,8 @@
 //! The routes of an office as they are listed, and what a new tenant gets of the operator's.
 
 use applications::b2bua::{Match, Table};
+use std::collections::BTreeSet;
+
 use office::dial_plan::{self, Route, TABLE};
 use office::{Fields, Kind, OPERATOR};
 use serde_json::{Value, json};
@@ -29,31 +31,52 @@ impl Catalog {
         all
     }
 
-    /// Adds the routes and bounds that a new tenant lacks. A null declines one.
-    pub fn propose(&self, tenant: &mut Fields) {
+    /// Adds the routes and bounds that a new tenant lacks. A null declines one. Returns a warning
+    /// for each trunk of the operator's routes that the tenant does not get.
+    pub fn propose(&self, tenant: &mut Fields) -> Vec<String> {
         tenant.entry("outside_minutes_per_day").or_insert(PROPOSED_MINUTES.into());
         tenant.entry("storage_bytes_max").or_insert(PROPOSED_BYTES.into());
         let routes = self.shared_routes();
-        if !routes.is_empty() && !tenant.contains_key(TABLE) {
-            tenant.extend(dial_plan::patch_for(&routes));
+        if routes.is_empty() || tenant.contains_key(TABLE) {
+            return Vec::new();
         }
+        tenant.extend(dial_plan::patch_for(&routes));
+        let mut warnings = Vec::new();
+        for trunk in self.unshared_trunks_in_use() {
+            warnings
+                .push(format!("the tenant does not get the trunk {trunk}, which is not shared"));
+        }
+        warnings
+    }
+
+    fn unshared_trunks_in_use(&self) -> BTreeSet<String> {
+        let model = self.model(OPERATOR);
+        let mut unshared = BTreeSet::new();
+        for route in model.routes() {
+            for name in route.fields.get("next_hop").map(dial_plan::names_in).unwrap_or_default() {
+                if model.get(Kind::Trunk, name).is_some_and(|trunk| !is_shared(trunk.fields)) {
+                    unshared.insert(name.to_owned());
+                }
+            }
+        }
+        unshared
     }
 
     /// The operator's routes with only their shared trunks, or else one route over all of those.
     fn shared_routes(&self) -> Vec<Route> {
         let model = self.model(OPERATOR);
         let mut shared = model.of_kind(Kind::Trunk);
-        shared.retain(|_, trunk| trunk.fields.get("shared") == Some(&Value::Bool(true)));
-        let is_shared = |hop: &Value| {
+        shared.retain(|_, trunk| is_shared(trunk.fields));
+        let names_shared = |hop: &Value| {
             dial_plan::names_in(hop).first().is_some_and(|name| shared.contains_key(name))
         };
         let mut routes = Vec::new();
         for (mut route, hidden_by) in self.routes(OPERATOR) {
             let Some(next_hop) = route.fields.get_mut("next_hop") else { continue };
             if let Some(list) = next_hop.as_array_mut() {
-                list.retain(is_shared);
+                list.retain(names_shared);
             }
-            if hidden_by.is_none() && is_shared(next_hop) {
+            if hidden_by.is_none() && names_shared(next_hop) {
                 routes.push(route);
             }
         }
@@ -68,6 +91,10 @@ impl Catalog {
         }
         routes
     }
+}
+
+fn is_shared(trunk: &Fields) -> bool {
+    trunk.get("shared") == Some(&Value::Bool(true))
 }
 
 fn condition(route: &Fields) -> Option<Match> {

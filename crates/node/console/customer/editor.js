@@ -52,6 +52,11 @@ export function inPlainWords(error, office, thing) {
     const place = other && path !== pathOf(office, thing) ? titleOf(other) : (label ?? field);
     // A remedy that names a section of the file is of no use to a customer.
     if (!office.operator && /\[[a-z_.]+\]/.test(remedy)) return NOT_OFFERED;
+    const blocks = texts(office.settings.numbers);
+    // A number without its country code would have been completed if it were the office's.
+    if (what.includes("no country code") && thing.kind !== "tenant" && blocks.length > 0) {
+      return `${place}: this office's numbers begin with ${blocks.join(" or ")}.`;
+    }
     const advice = field === "password" && thing.kind === "user" ? "press “Make one up”" : remedy;
     const refused = what.match(/`.+`/)?.[0] ?? "this";
     const why =

@@ -101,7 +101,7 @@ export function legsCard(domain) {
     go.disabled = false;
   };
   const about = note(
-    "One row for each call through a carrier. The month and all times are in UTC.",
+    "One row for each attempt through a carrier. The month and all times are in UTC.",
   );
   return card("Calls for the bill", about, form("search", submit, month, go), outcome);
 }

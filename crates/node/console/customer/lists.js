@@ -63,14 +63,13 @@ function entry(office, thing, title) {
   const isUser = thing.kind === "user";
   // Switches are objects of the office's first domain, and hand-made sites have no objects.
   const hasSwitches = !thing.name.includes("@") && separateEngines(office.operator).length < 2;
-  const tellsSource = thing.source === "file" || ["trunk", "route"].includes(thing.kind);
   const lines = [
     ...(isUser ? registrations(office, thing) : []),
     numbers.length > 0 && `Reached at ${numbers.join(", ")}`,
     ...formOf(thing.kind).summary(thing, office),
     ...waysOf(office, thing).map(({ when, to }) => `${when} → ${worded(office, to)}`),
     usage(office, thing),
-    office.operator && tellsSource && sourceOf(thing.source),
+    office.operator && thing.source === "file" && sourceOf(thing.source),
   ];
   return h(
     "section",

@@ -65,19 +65,31 @@ const drawings = (office, isWanted) =>
     return numbers.length > 0 ? [drawing(office, numbers, thing)] : [];
   });
 
+/**
+ * The card of a number that leads nowhere yet.
+ * @type {(office: Office, number: string | undefined, title: string, text: string) => HTMLElement}
+ */
+function unset(office, number, title, text) {
+  const choose = () => edit(office, fresh("number", number));
+  const start = h("div", {}, mayChange(office) && button("Choose where calls go", choose));
+  return card(title, note(text), start);
+}
+
 /** @param {Office} office */
 export function map(office) {
   const switches = ofOffice(office).map(({ name }) => toggle(office, name, name));
   const outside = drawings(office, (number) => PUBLIC.test(number));
   const inside = drawings(office, (number, { kind }) => !PUBLIC.test(number) && kind !== "user");
+  const [main] = texts(office.settings.number);
   if (outside.length === 0) {
-    const main = fresh("number", texts(office.settings.number ?? office.settings.numbers)[0]);
-    const start = h(
-      "div",
-      {},
-      mayChange(office) && button("Choose where calls go", () => edit(office, main)),
+    const first = main ?? texts(office.settings.numbers)[0];
+    outside.push(
+      unset(office, first, "Calls from outside", "No public number is set up here yet."),
     );
-    outside.push(card("Calls from outside", note("No public number is set up here yet."), start));
+  } else if (main && !office.things.some((thing) => numbersOf(thing).includes(main))) {
+    outside.unshift(
+      unset(office, main, main, "Calls show this number, but it is not set up here."),
+    );
   }
   return [
     heading(office, "number"),

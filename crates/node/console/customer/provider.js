@@ -165,12 +165,12 @@ export const OPERATORS_FORMS = {
     naming: ["Name", "Such as carrier."],
     questions: [
       ["domain", "Domain of the carrier", text("text"), "Or its address, perhaps with a port."],
+      ["shared", "All customers may use it", yesOrNo],
       ["user", "Account", text("text")],
       ["password", "Password", secret],
       ["register", "Register at the carrier", yesOrNo],
       ["format", "The carrier writes numbers as", FORMATS],
       ["number", "Main number", text("tel")],
-      ["shared", "All customers may use it", yesOrNo],
     ],
     more: [
       [
@@ -217,7 +217,7 @@ export const OPERATORS_FORMS = {
     one: "a token",
     about:
       "A token is the login of one person or portal, whose name the history shows. Removing " +
-      "it revokes it at once. Your own office's tokens open all offices.",
+      "it revokes it at once. A customer's token opens only that office; your own open all.",
     naming: ["Name", "Such as anna or billing."],
     questions: [["role", "Role", (label, old) => oneOf(label, old, [...ROLES])]],
     summary: ({ fields }) => [ROLES.get(String(fields.role ?? "administer"))],

@@ -5,7 +5,7 @@
 import { absent, ask, askAll, isRefusal, Refused, write } from "../api.js";
 import { agree, inform } from "../dialog.js";
 import { h, note, problems } from "../dom.js";
-import { addressOf, get, pathOf, separateEngines } from "./office.js";
+import { addressOf, get, OWN, pathOf, separateEngines } from "./office.js";
 
 /**
  * `/v1/users` keeps these settings if they are left out, and removes them for these values.
@@ -65,8 +65,9 @@ export async function commit(office, edits, flags) {
   }
   const { warnings, tokens = {} } = await batch(office, edits, flags);
   for (const [path, secret] of Object.entries(tokens)) {
-    const advice = note("Copy it now: it cannot be shown again. It opens the console and the API.");
-    await inform(`The token ${path.split("/").at(-1)}`, [h("pre", {}, secret), advice]);
+    const advice = note(`Copy it now: it cannot be shown again. It logs in at ${location.origin}.`);
+    const owner = office.domain === OWN ? "" : ` of ${office.domain}`;
+    await inform(`The token ${path.split("/").at(-1)}${owner}`, [h("pre", {}, secret), advice]);
   }
   return warnings.filter((warning) => !known.includes(warning));
 }
@@ -141,8 +142,11 @@ export async function save(office, thing, fields) {
     return saveUser(office, thing, fields);
   }
   const flags = thing.kind === "token" && thing.source === "new" ? ["generate"] : [];
+  const edits = [editOf(office, thing, fields)];
   try {
-    return await commit(office, [editOf(office, thing, fields)], flags);
+    // A thief goes on calling while a second question waits for its answer.
+    if (fields.locked && !thing.fields.locked) return (await batch(office, edits, flags)).warnings;
+    return await commit(office, edits, flags);
   } catch (error) {
     if (isUser && needsUsersRoute(error)) return saveUser(office, thing, fields);
     throw error;

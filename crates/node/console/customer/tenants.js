@@ -33,8 +33,11 @@ function wordedPlan({ routes = [], next_hop }) {
   return `Send calls ${lines.join("; ")}`;
 }
 
-/** @type {(office: Office, proposal: OfficeObject, firstStep: HTMLDialogElement) => void} */
-function offer(office, proposal, firstStep) {
+/**
+ * @type {(office: Office, proposal: OfficeObject, warnings: string[],
+ *   firstStep: HTMLDialogElement) => void}
+ */
+function offer(office, proposal, warnings, firstStep) {
   const tenant = { ...proposal, kind: "tenant", name: office.domain };
   const shares = questionnaire(office, tenant, CUSTOMER_SHARES);
   const plan = proposal.fields.b2bua;
@@ -44,6 +47,7 @@ function offer(office, proposal, firstStep) {
   const wantsLogin = h("input", { type: "checkbox", checked: hasObjects });
   const content = [
     ...(plan ? [ticked(wordedPlan(plan), wantsRoute)] : problems([NO_ROUTE])),
+    ...problems(warnings.filter((warning) => warning.includes("not shared"))),
     ...shares.inputs,
     hasObjects && ticked("Make a login for the customer", wantsLogin),
   ];
@@ -53,10 +57,10 @@ function offer(office, proposal, firstStep) {
     const edits = [creation(office, fields)];
     if (wantsLogin.checked)
       edits.push({ verb: "put", path: `${office.domain}/tokens/admin`, fields: {} });
-    const warnings = await commit(office, edits, ["generate"]);
+    const told = await commit(office, edits, ["generate"]);
     firstStep.close();
     location.assign(`#offices/${office.domain}/users`);
-    return [`${office.domain} is added.`, ...warnings].join(" ");
+    return [`${office.domain} is added.`, ...told].join(" ");
   });
 }
 
@@ -71,7 +75,7 @@ function add(own) {
     const office = { ...own, domain: domain.value.toLowerCase() };
     try {
       const trial = await batch(office, [creation(office, basics.read())], ["propose", "dry_run"]);
-      for (const proposal of trial.objects) offer(office, proposal, dialog);
+      for (const proposal of trial.objects) offer(office, proposal, trial.warnings, dialog);
       return null;
     } catch (error) {
       throw inPlainWords(error, office, fresh("tenant", office.domain));

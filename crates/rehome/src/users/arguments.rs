@@ -150,7 +150,7 @@ pub(crate) struct Common {
     /// Asks the server at this admin address. Outside a deployment: REHOME_ADMIN, or this machine.
     #[arg(long, value_name = "URL", conflicts_with = "config")]
     pub(super) admin: Option<String>,
-    /// The node's token; REHOME_TOKEN when absent.
+    /// Asks the server with this token. With --admin, or outside a deployment: REHOME_TOKEN.
     #[arg(long, conflicts_with = "config")]
     pub(super) token: Option<String>,
     /// Prints one JSON object.

@@ -22,7 +22,7 @@ const TENANTS: Help = Help {
     name: ("DOMAIN", "The customer's SIP domain, which needs no DNS records"),
     list: ("Lists the tenants", &["", "--json"]),
     add: (
-        "Adds a tenant with your shared routes, caps on minutes and storage, and a login",
+        "Adds a tenant with a copy of your shared routes, caps on minutes and storage, and a login",
         &["acme.example display_name=Acme numbers=+49305550 number=+493055500"],
     ),
     set: (

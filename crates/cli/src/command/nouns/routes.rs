@@ -1,6 +1,6 @@
 //! Names a route by what it matches: `default`, a prefix such as `+49`, or a domain.
 
-use admin_api::{DialPlanReply, OfficeObject, RouteInForce};
+use admin_api::{DialPlanReply, ObjectsPage, OfficeObject, RouteInForce};
 
 use super::name_of;
 use crate::command::objects::escaped;
@@ -13,6 +13,15 @@ const DEFAULT: &str = "default";
 pub(super) fn of(client: &Client, office: &str) -> Result<Vec<RouteInForce>, ClientError> {
     let reply: DialPlanReply = client.get(&format!("/v1/dial-plan?tenant={}", escaped(office)))?;
     Ok(reply.in_force)
+}
+
+/// The line that follows a change of the operator's routes, of which tenants have only copies.
+pub(super) fn note_on_tenants(client: &Client) -> &'static str {
+    match client.get::<ObjectsPage>("/v1/tenants?limit=1") {
+        Ok(page) if page.objects.is_empty() => "",
+        // The change is made, so a failure here must not look like its own.
+        Ok(_) | Err(_) => "Tenants keep their own routes: change those with --tenant.\n",
+    }
 }
 
 /// What a route matches.

@@ -21,7 +21,10 @@ pub fn read(schema: &Value, words: &[String]) -> Result<Map<String, Value>, Clie
             let field = word.split([':', '=']).next().unwrap_or_default();
             ClientError::Declined(format!("write `{field}` once, as {field}=TEXT or {field}:=JSON"))
         };
-        let (path, text) = word.split_once('=').ok_or_else(unclear)?;
+        let Some((path, text)) = word.split_once('=') else {
+            let what = format!("`{word}` is not FIELD=VALUE: see --help for the fields");
+            return Err(ClientError::Declined(what + ". A list is A,B without a space"));
+        };
         let value = if path.ends_with(':') {
             text.parse().map_err(|_| unclear())?
         } else if let Some(file) = word.strip_prefix("holidays=@") {

@@ -95,10 +95,10 @@ fn a_new_tenant_is_proposed_only_the_shared_trunks_of_the_operators_routes() {
     let mut host = Host::with_customer("proposal");
     let proposed = |host: &Host| {
         let mut fields = office::Fields::new();
-        host.offices.catalog.propose(&mut fields);
-        json!([fields["b2bua"]["next_hop"], fields["b2bua"]["routes"]])
+        let warnings = host.offices.catalog.propose(&mut fields);
+        json!([fields["b2bua"]["next_hop"], fields["b2bua"]["routes"], warnings])
     };
-    assert_eq!(proposed(&host), json!([["carrier", "second"], null]));
+    assert_eq!(proposed(&host), json!([["carrier", "second"], null, []]));
     let mobile = json!({ "user_prefix": "017", "next_hop": "carrier" });
     host.make(json!({
         "-/trunks/own": { "domain": "private.test" },
@@ -106,7 +106,8 @@ fn a_new_tenant_is_proposed_only_the_shared_trunks_of_the_operators_routes() {
         "-/routes/abroad": { "user_prefix": "+1", "next_hop": "own" },
         "-/routes/mobile": mobile,
     }));
-    assert_eq!(proposed(&host), json!([["second"], [mobile]]));
+    let warning = "the tenant does not get the trunk own, which is not shared";
+    assert_eq!(proposed(&host), json!([["second"], [mobile], [warning]]));
 }
 
 #[test]

@@ -185,6 +185,7 @@ fn carry_out(
     scope: &Scope,
 ) -> Result<Outcome, Refused> {
     order.author.at_ms = node_base::clock::wall_time().0;
+    let mut of_proposals = Vec::new();
     for Edit { address, verb, .. } in &mut order.edits {
         *address = offices.canonical(address.clone());
         if how.propose
@@ -192,7 +193,7 @@ fn carry_out(
             && !offices.has(&address.tenant)
             && let Verb::Put(fields) = verb
         {
-            offices.catalog.propose(fields);
+            of_proposals.extend(offices.catalog.propose(fields));
         }
     }
     let tokens = if how.generate { generate_tokens(&mut order)? } else { BTreeMap::new() };
@@ -215,6 +216,7 @@ fn carry_out(
     changed.steps.append(&mut of_rows);
     let mut reply = reply::of(&order, &changed.steps, Source::Directory, scope);
     reply.warnings.extend(changed.warnings.iter().map(ToString::to_string));
+    reply.warnings.append(&mut of_proposals);
     reply.tokens = tokens;
     if !order.is_dry_run {
         let edits = order.edits.len();

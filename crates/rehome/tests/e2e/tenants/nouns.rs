@@ -56,7 +56,11 @@ fn trunks_and_routes_are_changed_where_they_are_kept() {
 
     prints(&all, "routes add default next_hop=shared,spare", &["route default was added"]);
     refuses(&all, "routes add mobile next_hop=spare", "which calls");
-    prints(&all, "routes add +44 next_hop=spare", &["user_prefix: +44"]);
+    prints(
+        &all,
+        "routes add +44 next_hop=spare",
+        &["user_prefix: +44", "Tenants keep their own routes"],
+    );
     all.make("put -/routes/mob user_prefix=+4917 next_hop=spare");
     refuses(&all, "routes add +4917 next_hop=shared", "exists already");
     prints(&all, "routes set +4917 next_hop=shared", &["route mob", "spare -> shared"]);
