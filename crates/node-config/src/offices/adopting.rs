@@ -32,9 +32,8 @@ impl Catalog {
         }
         let mut with_filed_users = BTreeSet::new();
         for file in self.file.users.iter().flat_map(|users| users.files()) {
-            for user in file.read(&Domains::of(&self.file)).unwrap_or_default().keys() {
-                with_filed_users.extend(user.rsplit('@').next().map(String::from));
-            }
+            let users = file.read(&Domains::of(&self.file)).unwrap_or_default();
+            with_filed_users.extend(users.keys().map(|user| Address::of_user(user).tenant));
         }
         let routes = self.routes(OPERATOR).into_iter();
         let hidden = routes.filter(|(_, by)| by.is_some()).map(|(route, _)| route.name).collect();
