@@ -56,7 +56,8 @@ impl Stepper<'_> {
                 if self.call.local.open_invite_from(id).is_some() {
                     self.leave(id, why);
                 } else {
-                    self.ended_at_last(id, why, cause);
+                    self.note_end(id, why);
+                    self.say_bye(id, cause);
                 }
             }
         }
@@ -68,11 +69,6 @@ impl Stepper<'_> {
         leg.state = LegState::Leaving;
         leg.timer = None;
         self.note_end(id, why);
-    }
-
-    fn ended_at_last(&mut self, id: u16, why: EndReason, cause: Option<&Request>) {
-        self.note_end(id, why);
-        self.say_bye(id, cause);
     }
 
     /// Sends a BYE and forgets the leg: "The UAC MUST consider the session terminated … once the
