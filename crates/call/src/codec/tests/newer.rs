@@ -32,7 +32,7 @@ const ASKING: Level = Level { name: "asking", last: 74, inner: &[] };
 /// The transactions of a call that rings and crosses: its own level is written anew.
 const EARLY: Level = Level { name: "", last: 8, inner: &[(2, &SERVING), (3, &ASKING)] };
 const CROSSING: Level =
-    Level { name: "call", last: 74, inner: &[(4, &LEG), (5, &APPLICATION), (6, &EARLY)] };
+    Level { name: "call", last: 75, inner: &[(4, &LEG), (5, &APPLICATION), (6, &EARLY)] };
 const LOCAL: Level = Level { name: "local", last: 9, inner: &[(2, &SERVING), (3, &ASKING)] };
 
 /// Each field of a message: its number, how it is written, and its bytes, the key included; of a
