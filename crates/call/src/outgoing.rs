@@ -174,6 +174,9 @@ fn edit(call: &Call, leg: u16, outgoing: &mut Outgoing, is_in_dialog: bool, sett
     if is_in_dialog || leg.trunk.is_empty() {
         header_rules::apply(&leg.edits, &mut outgoing.request.headers);
     }
+    if is_in_dialog && outgoing.request.method == Method::Invite {
+        call.crossing.tell_of_emergency_party(leg, &mut outgoing.request.headers);
+    }
 }
 
 /// The part that a request has in offer and answer. `chosen` is the place of its route.

@@ -142,6 +142,7 @@ impl Stepper<'_> {
             return self.refuse(request, source, Answer::new(StatusCode::BAD_REQUEST));
         };
         note_request(self.call, &self.env, request, (id, fork));
+        self.call.crossing.note_emergency_party(id, &request.headers);
         if only_names_party(self.call, id, request, &mut self.news) {
             return self.respond(server_tx, Answer::new(StatusCode::OK));
         }

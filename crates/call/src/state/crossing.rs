@@ -55,7 +55,7 @@ pub(crate) struct Crossing {
     /// The domain of its tenant; empty if it is the operator's.
     pub(crate) tenant: String,
     pub(crate) journal: Journal,
-    /// A record beyond a hairpin has answered with the emergency service as its party.
+    /// A record beyond a hairpin has told that the emergency service is its party.
     pub(crate) joins_emergency: bool,
     /// Fields of a newer version, here and in the parts of the call: written again as they came.
     pub(crate) newer: Bytes,

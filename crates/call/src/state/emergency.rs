@@ -1,7 +1,7 @@
 //! Whether the emergency service is a party of a call, also after a transfer (decision 75).
 //!
-//! A transferred call has several records. Each tells the next one through the hairpin, in its
-//! INVITE and in its 2xx. Deliberately absent: the rights of an emergency caller, which stay with
+//! A transferred call has several records. Each tells the next one through the hairpin, in each
+//! INVITE and 2xx. Deliberately absent: the rights of an emergency caller, which stay with
 //! whoever has dialled the number.
 
 use interface::identity::Identity;
@@ -16,7 +16,7 @@ impl Crossing {
         self.joins_emergency || self.legs.iter().any(Leg::is_in_emergency_call)
     }
 
-    /// Reads the 2xx that a leg has got.
+    /// Reads a 2xx or a later request that a leg has got.
     pub(crate) fn note_emergency_party(&mut self, leg: u16, headers: &Headers) {
         if self.leg(leg).is_some_and(Leg::is_hairpin)
             && let Some(identity) = Identity::of(headers)
@@ -25,7 +25,7 @@ impl Crossing {
         }
     }
 
-    /// Marks a 2xx that is sent on a leg.
+    /// Marks a 2xx or a re-INVITE that is sent on a leg.
     pub(crate) fn tell_of_emergency_party(&self, leg: &Leg, headers: &mut Headers) {
         if leg.is_hairpin() && self.has_emergency_party() {
             Identity { joins_emergency: true, ..Identity::default() }.write(headers);
