@@ -367,7 +367,7 @@ fn d42_parked_queued_and_transferred_calls_of_the_last_release_outlive_the_upgra
 
         let group = "objects put desk.example/groups/duty members=[202,203] confirm=true";
         replace(&mut world, 1, &new);
-        assert_has(&world.hosts[1].rehome(group).err, &["release 0.4", "upgraded"]);
+        assert_has(&world.hosts[1].rehome(group).err, &["release 0.4", "upgrade all hosts"]);
         replace(&mut world, 2, &new);
         replace(&mut world, 0, &new);
         world.hosts[1].rehome(group).succeeded();
