@@ -1,8 +1,8 @@
 //! The routes of an office as they are listed, and what a new tenant gets of the operator's.
 
-use applications::b2bua::{Match, Table};
 use std::collections::BTreeSet;
 
+use applications::b2bua::{Match, Table};
 use office::dial_plan::{self, Route, TABLE};
 use office::{Fields, Kind, OPERATOR};
 use serde_json::{Value, json};
