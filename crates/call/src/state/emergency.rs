@@ -6,6 +6,7 @@
 
 use interface::identity::Identity;
 use sip_message::Headers;
+use vocab::Instant;
 
 use super::crossing::Crossing;
 use crate::dialog::leg::Leg;
@@ -29,6 +30,21 @@ impl Crossing {
     pub(crate) fn tell_of_emergency_party(&self, leg: &Leg, headers: &mut Headers) {
         if leg.is_hairpin() && self.has_emergency_party() {
             Identity { joins_emergency: true, ..Identity::default() }.write(headers);
+        }
+    }
+
+    /// Lets a call that was transferred to the emergency service outlast its longest duration.
+    /// A record with an ordinary outside leg keeps its limit, or a thief could lift it in this way.
+    pub(crate) fn lift_limits_for_emergency(&mut self, now: Instant) {
+        let is_due = |leg: &Leg| leg.cut_off_at().is_some_and(|at| at <= now);
+        let is_ordinary = |leg: &Leg| leg.paid.as_ref().is_some_and(|paid| !paid.is_emergency);
+        if !self.legs.iter().any(is_due) || self.legs.iter().any(is_ordinary) {
+            return;
+        }
+        if self.has_emergency_party() {
+            for leg in &mut self.legs {
+                leg.duration_max_s = 0;
+            }
         }
     }
 }

@@ -48,7 +48,7 @@ impl Call {
     /// Sends each party a BYE. `None` for an emergency call, which wakes and goes on if it can.
     pub fn hang_up_lost(&mut self, now: Instant, setting: &Setting) -> Option<Step> {
         let mut bills = self.crossing.journal.entries.iter().filter_map(|it| it.bill.as_ref());
-        if self.is_emergency() || bills.any(|bill| bill.is_emergency) {
+        if self.crossing.has_emergency_party() || bills.any(|bill| bill.is_emergency) {
             return None;
         }
         let mut step = self.end_lost(now, setting);

@@ -255,6 +255,7 @@ pub(crate) fn fire(step: &mut Stepper<'_>) {
     let (now, written) = (step.env.now, step.accounts.len());
     let noted = step.call.crossing.journal.fresh.len();
     let is_due = |at: Option<Instant>| at.is_some_and(|at| at <= now);
+    step.call.crossing.lift_limits_for_emergency(now);
     let legs = step.call.crossing.legs.iter().filter(|leg| is_due(leg.cut_off_at()));
     for leg in legs.map(|leg| leg.id).collect::<Vec<_>>() {
         step.end_pair(leg, EndReason::Expired);

@@ -156,6 +156,40 @@ fn the_target_of_an_early_transfer_rings_on_at_the_transferors_cost() {
     assert_eq!(payers, ["sip:ann@a.test"]);
 }
 
+/// Ann gets a call, consults the target, connects the two and hangs up.
+fn put_through(office: &mut Office, target: &str) {
+    let mut caller = End::calling(PBX, "sip:ann@a.test");
+    let (mut ann, _) = office.talk(&mut caller, ANN, "Allow: INVITE, ACK, BYE\n");
+    let mut consulting = End::calling(ANN, target);
+    office.talk(&mut consulting, CARRIER, "");
+    // Replaces alone finds the target, whose Contact need not be the number that was dialled.
+    let replaces =
+        format!("{}%3Bto-tag%3D{}%3Bfrom-tag%3Dcaller", consulting.call_id, tag_of(&consulting.to));
+    office.ask(&mut ann, "REFER", &format!("Refer-To: <{OUTSIDE}?Replaces={replaces}>\n"));
+    let moving = office.request_at(CARRIER).expect("the target is moved");
+    office.answer(CARRIER, &moving, 200, "");
+    office.world.advance(Duration::from_millis(100));
+    office.ask(&mut ann, "BYE", "");
+    office.world.take(CARRIER);
+}
+
+#[test]
+fn a_call_that_was_put_through_to_the_emergency_service_has_no_longest_duration() {
+    for (target, is_ended) in [(OUTSIDE, true), ("sip:112@a.test", false)] {
+        let mut office = office();
+        office.world.config.setting.limits.duration_max_s = 5;
+        for engine in [1, 2] {
+            let config = Box::new(office.world.config.clone());
+            office.world.input(engine, engine::Input::Changed(config));
+        }
+        put_through(&mut office, target);
+
+        office.world.advance(Duration::from_secs(6));
+        let last = office.request_at(CARRIER);
+        assert_eq!(last.is_some_and(|it| it.method == Method::Bye), is_ended, "{target}");
+    }
+}
+
 #[test]
 fn locking_a_transferor_ends_what_she_has_put_through_unless_that_is_an_emergency_call() {
     for (target, is_ended) in [(OUTSIDE, true), ("sip:112@a.test", false)] {
@@ -167,22 +201,7 @@ fn locking_a_transferor_ends_what_she_has_put_through_unless_that_is_an_emergenc
         let user = User { name: "ann".into(), domain: "a.test".into(), hashes, ..User::default() };
         office.world.users.insert(name, User { bounds, ..user }.into());
 
-        let mut caller = End::calling(PBX, "sip:ann@a.test");
-        let (mut ann, _) = office.talk(&mut caller, ANN, "Allow: INVITE, ACK, BYE\n");
-        let mut consulting = End::calling(ANN, target);
-        office.talk(&mut consulting, CARRIER, "");
-        // Replaces alone finds the target, whose Contact need not be the number that was dialled.
-        let replaces = format!(
-            "{}%3Bto-tag%3D{}%3Bfrom-tag%3Dcaller",
-            consulting.call_id,
-            tag_of(&consulting.to)
-        );
-        office.ask(&mut ann, "REFER", &format!("Refer-To: <{OUTSIDE}?Replaces={replaces}>\n"));
-        let moving = office.request_at(CARRIER).expect("the target is moved");
-        office.answer(CARRIER, &moving, 200, "");
-        office.world.advance(Duration::from_millis(100));
-        office.ask(&mut ann, "BYE", "");
-        office.world.take(CARRIER);
+        put_through(&mut office, target);
 
         let lock = Order { user: Some("sip:ann@a.test".into()), calls: true, ..Order::default() };
         office.world.input(2, engine::Input::Told(Box::new(lock.told(99, None))));
