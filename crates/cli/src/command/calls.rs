@@ -7,7 +7,7 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Serialize;
 
 use super::Target;
-use super::cdrs::moment;
+use super::cdrs::{moment, refuse_unknown_tenant};
 use crate::client::ClientError;
 use crate::print;
 
@@ -79,11 +79,18 @@ pub(super) fn run_past(
 ) -> Result<String, ClientError> {
     let sought = number.map(number_query).unwrap_or_default();
     let path = format!("/v1/history?limit={limit}{sought}{}", past.query());
-    let recent: HistoryReply = target.client()?.get(&path)?;
+    let client = target.client()?;
+    let recent: HistoryReply = client.get(&path)?;
     // An older node passes over these options, and lists all its calls as if they matched.
     if !recent.has_conversations {
         let why = "this node is of an older version, which keeps no conversations";
         return Err(ClientError::Declined(why.into()));
+    }
+    if let Some(tenant) = &past.tenant
+        && recent.attempts.is_empty()
+        && let Err(unknown) = refuse_unknown_tenant(&client, tenant)
+    {
+        return Err(ClientError::Declined(unknown.to_string()));
     }
     let found = Found { held: CallsReply::default(), recent };
     if past.steps {

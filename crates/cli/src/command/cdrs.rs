@@ -215,7 +215,7 @@ pub(super) fn refuse_unknown_tenant(client: &Client, tenant: &str) -> io::Result
         client.text("GET", &format!("/v1/tenants/{tenant}"), "")
         && error.starts_with("there is no tenant")
     {
-        return Err(io::Error::other(format!("{error}: `rehome objects list` shows the tenants")));
+        return Err(io::Error::other(format!("{error}: `rehome tenants list` shows them")));
     }
     Ok(())
 }

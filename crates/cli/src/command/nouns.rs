@@ -140,6 +140,7 @@ impl Noun {
         }
         if self == Self::Number {
             text += "\nA user's number is changed by `rehome users set USER numbers=...`.";
+            text += "\nThat of a menu or a group is changed by `rehome objects patch`.";
         }
         ClientError::Declined(text)
     }

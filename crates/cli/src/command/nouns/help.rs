@@ -47,10 +47,7 @@ const TENANTS: Help = Help {
 
 const NUMBERS: Help = Help {
     name: ("NUMBER", "A public number with +, or an extension"),
-    list: (
-        "Lists the numbers that were added here, and those of users",
-        &["", "--tenant acme.example"],
-    ),
+    list: ("Lists the numbers, and where each rings", &["", "--tenant acme.example"]),
     add: (
         "Sends the calls for a number to a destination",
         &["+493055509 to=user:11 --tenant acme.example"],

@@ -63,6 +63,9 @@ fn rows(noun: Noun, tenant: Option<&str>, client: &Client) -> Result<Vec<Value>,
         }
     }
     if noun == Noun::Number {
+        for office in &offices {
+            rows.extend(numbers_of_objects(client, office)?);
+        }
         rows.extend(numbers_of_users(client, &offices)?);
         rows.sort_by_cached_key(|row| (row["tenant"].to_string(), row["number"].to_string()));
     }
@@ -103,6 +106,28 @@ fn row_of_route(RouteInForce { route, hidden_by }: &RouteInForce) -> Value {
         row["hidden_by"] = name_of(earlier).into();
     }
     row
+}
+
+/// The numbers that menus, groups and the like have by themselves.
+fn numbers_of_objects(client: &Client, office: &str) -> Result<Vec<Value>, ClientError> {
+    let tenant = if office == OWN { None } else { Some(office) };
+    let mut rows = Vec::new();
+    for kind in ["menu", "schedule", "group", "queue", "room"] {
+        for mut object in of_kind(client, &format!("{office}/{kind}s"))? {
+            let name = name_of(&object.path);
+            let numbers = match object.fields.remove("number") {
+                Some(Value::Array(numbers)) => numbers,
+                Some(number) => vec![number],
+                None if matches!(kind, "queue" | "room") => vec![name.into()],
+                None => Vec::new(),
+            };
+            let to = format!("{kind}:{name}");
+            for number in numbers {
+                rows.push(json!({ "number": number, "tenant": tenant, "to": to }));
+            }
+        }
+    }
+    Ok(rows)
 }
 
 fn numbers_of_users(client: &Client, offices: &[String]) -> Result<Vec<Value>, ClientError> {
