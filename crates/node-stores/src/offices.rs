@@ -187,7 +187,8 @@ fn take_news(
     catalog: &mut Catalog,
     position: &mut u64,
 ) -> rusqlite::Result<bool> {
-    let news = office::News::about(log, *position, |tenant| catalog.covers(tenant))?;
+    let is_wanted = |tenant: &str| catalog.covers(tenant);
+    let news = office::News::about(log, *position, catalog.stored(), is_wanted)?;
     let has_news = !news.offices.is_empty() || !news.users.is_empty();
     catalog.take(news.offices);
     catalog.take_users(&news.users);

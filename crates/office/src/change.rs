@@ -404,7 +404,7 @@ impl Proposal {
         let place = (address.kind, address.name.clone());
         match &step.after {
             _ if address.kind == Kind::User => {}
-            Some(object) => drop(objects.insert(place, object.clone())),
+            Some(object) => drop(objects.insert(place, object.clone().into())),
             None if step.is_erasure() => objects.clear(),
             None => drop(objects.remove(&place)),
         }

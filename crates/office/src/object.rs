@@ -1,6 +1,7 @@
 //! Reads objects and whole offices from a ledger.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use directory::Entry;
 use interface::call_back::EmergencyCall;
@@ -138,8 +139,8 @@ impl Object {
 
 /// Secrets are left out, because whoever reads a version could try guesses against it.
 fn digest(entry: &Entry, shown: Option<Fields>) -> String {
-    let text = json!([entry.generation, entry.heavy_ms, entry.time_ms, shown]).to_string();
-    format!("{:016x}", SipHasher13::new().hash(text.as_bytes()))
+    let text = serde_json::to_vec(&(entry.generation, entry.heavy_ms, entry.time_ms, shown));
+    format!("{:016x}", SipHasher13::new().hash(&text.expect("fields are JSON")))
 }
 
 /// The version of an entry, which may be a tombstone.
@@ -161,8 +162,8 @@ pub struct Office {
     pub tenant: String,
     /// Which of the customers with that domain it is.
     pub life: Life,
-    /// The objects by kind and name.
-    pub objects: BTreeMap<(Kind, String), Object>,
+    /// The objects by kind and name. The next state of the office shares those that stay.
+    pub objects: BTreeMap<(Kind, String), Arc<Object>>,
     /// The emergency calls that await their call-back, of which the newest is the first.
     pub emergency_calls: Vec<EmergencyCall>,
 }
@@ -171,18 +172,41 @@ impl Office {
     /// Reads an office, which may be empty. Kinds of a newer release are left out.
     pub fn read<L: Ledger>(ledger: &L, tenant: &str) -> Result<Self, L::Error> {
         let life = Life::read(ledger, tenant)?;
-        let prefix = format!("{OBJECT}{tenant}/{}/", life.number);
-        let named = |entry: &Entry| {
-            let (word, name) = entry.key.strip_prefix(&prefix)?.split_once('/')?;
-            let kind = Kind::of_word(word)?;
-            Some(((kind, name.to_owned()), Object::of(kind, entry)?))
-        };
-        let objects = ledger.under(&prefix)?.iter().filter_map(named).collect();
-        let mut office = Self { tenant: tenant.into(), life, objects, ..Self::default() };
-        if office.get(Kind::Switch, call_back::EMERGENCY).is_some_and(Object::is_on) {
-            office.emergency_calls = call_back::read(ledger, tenant)?;
+        let empty = Self { tenant: tenant.into(), life, ..Self::default() };
+        let entries = ledger.under(&empty.prefix())?;
+        empty.with_entries(ledger, &entries)
+    }
+
+    /// The office after these entries have changed. Its other objects are not read again, because
+    /// all tenants wait for this.
+    fn after<L: Ledger>(&self, ledger: &L, changed: &[Entry]) -> Result<Self, L::Error> {
+        if Life::read(ledger, &self.tenant)? != self.life {
+            return Self::read(ledger, &self.tenant);
         }
-        Ok(office)
+        self.clone().with_entries(ledger, changed)
+    }
+
+    fn prefix(&self) -> String {
+        format!("{OBJECT}{}/{}/", self.tenant, self.life.number)
+    }
+
+    fn with_entries<L: Ledger>(mut self, ledger: &L, entries: &[Entry]) -> Result<Self, L::Error> {
+        let prefix = self.prefix();
+        for entry in entries {
+            let Some(path) = entry.key.strip_prefix(&prefix) else { continue };
+            let Some((word, name)) = path.split_once('/') else { continue };
+            let Some(kind) = Kind::of_word(word) else { continue };
+            let place = (kind, name.to_owned());
+            match Object::of(kind, entry) {
+                Some(object) => self.objects.insert(place, Arc::new(object)),
+                None => self.objects.remove(&place),
+            };
+        }
+        self.emergency_calls.clear();
+        if self.get(Kind::Switch, call_back::EMERGENCY).is_some_and(Object::is_on) {
+            self.emergency_calls = call_back::read(ledger, &self.tenant)?;
+        }
+        Ok(self)
     }
 
     /// Reads every office that has objects or has had an earlier life.
@@ -199,13 +223,14 @@ impl Office {
     /// One of its objects.
     #[must_use]
     pub fn get(&self, kind: Kind, name: &str) -> Option<&Object> {
-        self.objects.get(&(kind, name.to_owned()))
+        self.objects.get(&(kind, name.to_owned())).map(Arc::as_ref)
     }
 
     /// Its objects of one kind, each behind its name.
     pub fn of_kind(&self, kind: Kind) -> impl Iterator<Item = (&String, &Object)> {
         let from = self.objects.range((kind, String::new())..);
-        from.take_while(move |((its, _), _)| *its == kind).map(|((_, name), object)| (name, object))
+        let of_kind = from.take_while(move |((its, _), _)| *its == kind);
+        of_kind.map(|((_, name), object)| (name, object.as_ref()))
     }
 
     /// The size of its objects as they are stored.
@@ -233,34 +258,35 @@ pub struct News {
 }
 
 impl News {
-    /// Reads what has changed behind `position`.
-    pub fn behind<L: Ledger>(ledger: &L, position: u64) -> Result<Self, L::Error> {
-        Self::about(ledger, position, |_| true)
-    }
-
     /// Reads what has changed behind `position` in the offices and domains that are wanted.
+    /// `known` has offices as they were at that position.
     pub fn about<L: Ledger>(
         ledger: &L,
         position: u64,
+        known: &BTreeMap<String, Arc<Office>>,
         is_wanted: impl Fn(&str) -> bool,
     ) -> Result<Self, L::Error> {
         let mut news = Self { position, ..Self::default() };
-        let mut tenants = BTreeSet::new();
+        let mut changed: BTreeMap<String, Vec<Entry>> = BTreeMap::new();
         loop {
             let page = ledger.after(news.position)?;
             let Some((last, _)) = page.last() else { break };
             news.position = *last;
             for (_, entry) in page {
-                if let Some((tenant, _)) = owner(&entry.key, &[OBJECT, life::ENDED]) {
-                    tenants.insert(tenant.to_owned());
+                if let Some((tenant, _)) = owner(&entry.key, &[OBJECT, life::ENDED])
+                    && is_wanted(tenant)
+                {
+                    changed.entry(tenant.to_owned()).or_default().push(entry);
                 } else if domain_of_user(&entry.key).is_some_and(&is_wanted) {
                     news.users.push((entry.key, entry.value));
                 }
             }
         }
-        tenants.retain(|tenant| is_wanted(tenant));
-        for tenant in tenants {
-            news.offices.push(Office::read(ledger, &tenant)?);
+        for (tenant, entries) in changed {
+            news.offices.push(match known.get(&tenant) {
+                Some(office) => office.after(ledger, &entries)?,
+                None => Office::read(ledger, &tenant)?,
+            });
         }
         Ok(news)
     }

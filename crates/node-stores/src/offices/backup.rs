@@ -2,6 +2,7 @@
 //! into a deployment. It has their secrets, and not their history.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use node_base::clock::wall_time;
 use office::history::{self, Author};
@@ -47,8 +48,11 @@ impl Backup {
     /// The backup of these offices.
     pub fn of(offices: impl IntoIterator<Item = Office>) -> Self {
         let saved = |Office { tenant, life, objects, .. }| {
-            let objects = objects.into_iter().map(|((kind, name), object)| (kind, name, object));
-            (tenant, Saved { life, objects: objects.collect(), ..Saved::default() })
+            let mut saved = Saved { life, ..Saved::default() };
+            for ((kind, name), object) in objects {
+                saved.objects.push((kind, name, Arc::unwrap_or_clone(object)));
+            }
+            (tenant, saved)
         };
         let has_content = |office: &Office| office.life.number > 0 || !office.objects.is_empty();
         Self(offices.into_iter().filter(has_content).map(saved).collect())
@@ -102,7 +106,7 @@ impl Backup {
                 .objects
                 .iter()
                 .cloned()
-                .map(|(kind, name, it)| ((kind, name), it))
+                .map(|(kind, name, it)| ((kind, name), Arc::new(it)))
                 .collect(),
             ..Office::default()
         };

@@ -2,6 +2,7 @@
 //! may come later, and from a source that Rehome does not write.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use node_config::sections::users::account;
 use office::destination::{self, Destination};
@@ -116,7 +117,7 @@ fn objects_after(
         && steps.iter().any(|step| removes_user(step))
     {
         for ((kind, name), object) in store.read(|log| Office::read(log, office))?.objects {
-            objects.insert(Address::new(office, kind, &name), object);
+            objects.insert(Address::new(office, kind, &name), Arc::unwrap_or_clone(object));
         }
     }
     for step in steps {

@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
+use std::sync::Arc;
 
 use directory::{Entry, Message, Pages};
 use office::history::{self, Author};
@@ -117,18 +118,21 @@ struct Host {
     disk: Disk,
     clock_ahead_ms: u64,
     claims: Claims,
+    /// The offices as the news up to `position` have told them.
+    offices: BTreeMap<String, Arc<Office>>,
     position: u64,
 }
 
 impl Host {
     fn follow(&mut self, takes_claims: bool) {
         let Ok(office::News { offices, position, .. }) =
-            office::News::behind(&self.disk, self.position);
+            office::News::about(&self.disk, self.position, &self.offices, |_| true);
         self.position = position;
-        if takes_claims {
-            for office in offices {
+        for office in offices {
+            if takes_claims {
                 self.claims.set(&office.tenant, office.claims());
             }
+            self.offices.insert(office.tenant.clone(), Arc::new(office));
         }
     }
 
@@ -225,6 +229,7 @@ impl World {
             0..2 => {
                 self.ends.retain(|(one, other), _| *one != here && *other != here);
                 self.hosts[here].claims = Claims::default();
+                self.hosts[here].offices.clear();
                 self.hosts[here].position = 0;
                 self.hosts[here].follow(true);
             }
@@ -328,6 +333,12 @@ impl World {
         let Ok(own) = Office::read(&host.disk, office::OPERATOR);
         if own.of_kind(Kind::Room).count() != own.of_kind(Kind::Route).count() {
             return Err(format!("host {to} has half of a batch"));
+        }
+        for (tenant, known) in &host.offices {
+            let Ok(stored) = Office::read(&host.disk, tenant);
+            if stored != **known {
+                return Err(format!("host {to} runs other objects of {tenant} than it stores"));
+            }
         }
         let Ok(users) = Object::users(&host.disk, FILED);
         if users.values().any(|user| user.fields["life"] != host.life(FILED)) {

@@ -178,9 +178,7 @@ impl Drawn {
             };
         let mut stored = office::Office { tenant: TENANT.into(), ..Default::default() };
         if let Some(Value::Object(fields)) = self.object.clone() {
-            stored
-                .objects
-                .insert((Kind::Tenant, String::new()), Object { fields, ..Object::default() });
+            stored.objects.insert((Kind::Tenant, String::new()), Object::with(fields).into());
         }
         let mut own = office::Office { tenant: office::OPERATOR.into(), ..Default::default() };
         let office = if self.domain == TENANT { &mut stored } else { &mut own };
@@ -188,7 +186,7 @@ impl Drawn {
         let objects = &mut office.objects;
         let mut add = |kind, name: &str, fields: &Value| {
             let fields = fields.as_object().unwrap().clone();
-            objects.insert((kind, name.to_owned()), Object { fields, ..Object::default() });
+            objects.insert((kind, name.to_owned()), Object::with(fields).into());
         };
         self.objects.iter().for_each(|(kind, name, fields)| add(*kind, name, fields));
         self.switches.iter().for_each(|(name, fields)| add(Kind::Switch, name, fields));
