@@ -312,6 +312,12 @@ impl Engine {
         self.config.setting.update(|it| it.lost_relays = lost.to_vec());
     }
 
+    /// What the steps of its calls are told, with the settings of all tenants.
+    #[must_use]
+    pub fn setting(&self) -> &call::Setting {
+        &self.config.setting
+    }
+
     fn set_tenants(&mut self, tenants: Vec<crate::Tenant>) {
         for tenant in tenants {
             let domain = tenant.domain.clone();

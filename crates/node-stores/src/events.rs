@@ -35,7 +35,7 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use call::Events;
@@ -58,7 +58,7 @@ const WAITING_MAX: u64 = 131_072;
 const QUESTIONS_MAX: usize = 256;
 const DAY_MS: u64 = 86_400_000;
 
-type Asked = (Question, oneshot::Sender<Result<Bytes, StoreError>>);
+type Asked = (Question, oneshot::Sender<Result<(Bytes, Duration), StoreError>>);
 
 /// Where a store is, and what it keeps.
 pub struct Settings {
@@ -134,7 +134,9 @@ impl EventStore {
         std::thread::Builder::new().name("events reader".into()).spawn(move || {
             for (question, answer) in asked {
                 if !answer.is_closed() {
-                    drop(answer.send(reading.read(|database| question.answer(database))));
+                    let began = Instant::now();
+                    let bytes = reading.read(|database| question.answer(database));
+                    drop(answer.send(bytes.map(|bytes| (bytes, began.elapsed()))));
                 }
             }
         })?;
@@ -191,6 +193,12 @@ impl EventStore {
 
     /// Answers a question, in the form that [`Question`] names for it.
     pub async fn ask(&self, question: Question) -> Result<Bytes, StoreError> {
+        let (bytes, _) = self.ask_timed(question).await?;
+        Ok(bytes)
+    }
+
+    /// Does the same, and tells for how long the question has kept other readers waiting.
+    pub async fn ask_timed(&self, question: Question) -> Result<(Bytes, Duration), StoreError> {
         if matches!(question, Question::Search { .. }) {
             // Somebody who has just hung up expects to find that call.
             self.flush(Duration::from_millis(500)).await;

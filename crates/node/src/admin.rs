@@ -316,6 +316,11 @@ async fn ask(owner: &Owner, ask: Ask) -> Response {
     respond(answer_to(owner, ask).await)
 }
 
+/// Prints and frees a reply that may have megabytes, away from the thread that carries SIP.
+async fn large_json(body: impl Serialize + Send + 'static) -> Result<Response, Refusal> {
+    crate::offices::blocking(move || Json(body).into_response()).await
+}
+
 fn respond(answer: Answer) -> Response {
     match answer {
         Ok(body) => Response::builder()

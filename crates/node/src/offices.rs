@@ -26,6 +26,8 @@ pub(crate) use turns::Turns;
 
 /// An answer waits so long for another host to store its change.
 pub(crate) const REPLICATED_WITHIN: Duration = Duration::from_secs(2);
+/// So many threads build what other hosts have changed, so that no tenant waits for one other.
+const BUILDERS_MAX: usize = 2;
 const LOOK_FOR_COPY_EVERY: Duration = Duration::from_millis(20);
 /// The warning of a change for which [`Keeper::await_second_host`] has waited in vain.
 pub(crate) const NOT_REPLICATED: &str =
@@ -74,14 +76,14 @@ impl Keeper {
             let owner = owner.clone();
             std::thread::spawn(move || {
                 let log = LogLimiter::default();
-                let mut builder: Option<std::thread::JoinHandle<()>> = None;
+                let mut builders: Vec<std::thread::JoinHandle<()>> = Vec::new();
                 while !owner.is_closed() {
                     std::thread::sleep(LOOK_EVERY);
                     let large = follower.lock().follow(&log);
-                    if !large.is_empty() && builder.as_ref().is_none_or(|it| it.is_finished()) {
+                    builders.retain(|builder| !builder.is_finished());
+                    if !large.is_empty() && builders.len() < BUILDERS_MAX {
                         let keeper = follower.clone();
-                        let build = move || large.iter().for_each(|it| keeper.build_if_large(it));
-                        builder = Some(std::thread::spawn(build));
+                        builders.push(std::thread::spawn(move || keeper.build_idle(&large)));
                     }
                 }
             });
@@ -155,6 +157,16 @@ impl Keeper {
         result
     }
 
+    /// Builds those of these large tenants that have no job. A job ends with the build of its
+    /// tenant, and a second build beside it would take a second processor.
+    fn build_idle(&self, tenants: &[String]) {
+        for tenant in tenants {
+            if let Some(_turn) = self.turns.of_idle_office(tenant) {
+                self.build_if_large(tenant);
+            }
+        }
+    }
+
     /// Puts a tenant in force that was too large to be built under the lock.
     fn build_if_large(&self, tenant: &str) {
         let mut kept = self.lock();
@@ -186,7 +198,7 @@ impl Keeper {
     }
 }
 
-async fn blocking<T: Send + 'static>(
+pub(crate) async fn blocking<T: Send + 'static>(
     job: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, Refusal> {
     let done = tokio::task::spawn_blocking(job).await;

@@ -13,6 +13,7 @@ use axum::Router;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Json, Query, State};
 use axum::http::{Method, StatusCode};
+use axum::response::Response;
 use axum::routing::{get, post};
 use bytes::Bytes;
 use futures_util::future::join_all;
@@ -80,7 +81,7 @@ async fn page(
     axum::Extension(scope): axum::Extension<super::scope::Scope>,
     State(sources): State<Arc<Sources>>,
     query: Result<Query<CdrQuery>, QueryRejection>,
-) -> Result<Json<CdrsReply>, Refusal> {
+) -> Result<Response, Refusal> {
     let Query(mut query) = query.map_err(|error| Refusal::bad(error.body_text()))?;
     query.tenant = scope.tenant().or(query.tenant.as_deref()).map(str::to_ascii_lowercase);
     if query.cursor.is_some() && query.after().is_none() {
@@ -108,7 +109,7 @@ async fn page(
         page.cdrs.iter_mut().for_each(admin_api::CdrLine::honour_privacy);
         page.cdrs.iter_mut().for_each(hide_carrier);
     }
-    Ok(Json(page))
+    super::large_json(page).await
 }
 
 /// Calls each trunk `outside`, as a tenant's events do.

@@ -117,8 +117,7 @@ async fn pass(
     let answer_within = if is_upload { uploads::ANSWER_WITHIN } else { ANSWER_WITHIN };
     let (head, body) = request.into_parts();
     let body = if is_upload {
-        let sound = axum::body::to_bytes(body, uploads::BYTES_MAX).await;
-        sound.map_err(|_| Refusal { status: 413, error: uploads::TOO_LARGE.into() })?
+        uploads::receive(body).await?
     } else {
         let bytes_max = if is_unchecked { call::REPLY_BYTES_MAX } else { BODY_BYTES_MAX };
         axum::body::to_bytes(body, bytes_max).await.map_err(|error| Refusal {

@@ -9,8 +9,9 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use admin_api::feed::Search;
 use admin_api::{Attempt, ErrorReply, HistoryReply, SipLine};
-use axum::extract::{Json, Query, State};
+use axum::extract::{Query, State};
 use axum::http::{Method, StatusCode, Uri};
+use axum::response::Response;
 use axum::routing::get;
 use axum::{Extension, Router};
 use bytes::Bytes;
@@ -208,7 +209,7 @@ async fn answer(
     Extension(scope): Extension<Scope>,
     State(sources): State<Arc<Sources>>,
     uri: Uri,
-) -> Result<Json<HistoryReply>, Refusal> {
+) -> Result<Response, Refusal> {
     let wanted = Wanted::read(&uri)?;
     let mut reply = if uri.path() != TRACE && !wanted.local {
         sources.list(&scope, &wanted, &uri).await?
@@ -224,7 +225,7 @@ async fn answer(
     reply.attempts.sort_by_key(|it| std::cmp::Reverse(it.began_ms));
     reply.is_cut |= reply.attempts.len() > limit;
     reply.attempts.truncate(limit);
-    Ok(Json(reply))
+    super::large_json(reply).await
 }
 
 /// Test calls would crowd the real ones out of the list. A stranger can claim the name of a test

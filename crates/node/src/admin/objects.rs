@@ -11,7 +11,7 @@ mod switches;
 
 use std::sync::Arc;
 
-use admin_api::{ObjectChanges, ObjectMistake, ObjectsPage, ObjectsRefused};
+use admin_api::{ObjectMistake, ObjectsPage, ObjectsRefused};
 use axum::Router;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{DefaultBodyLimit, Extension, Json, Path, Query, State};
@@ -26,7 +26,7 @@ use office::{Address, Cause, Kind};
 use serde::Deserialize;
 
 use super::scope::{self, Scope};
-use super::{Owner, PAGE, PAGE_MAX, Refusal};
+use super::{Owner, PAGE, PAGE_MAX, Refusal, large_json};
 use crate::admin::reload::FileWriter;
 use crate::offices::Keeper;
 
@@ -78,10 +78,7 @@ where
         .route("/v1/tenants/{tenant}/files/{*name}", get(files::fetch).delete(files::delete))
         .route("/v1/tenants/{tenant}/{kind}", get(list))
         .route("/v1/tenants/{tenant}/{kind}/{name}", object)
-        .route(
-            "/v1/tenants/{tenant}/{kind}/{name}/sound",
-            sound.layer(DefaultBodyLimit::max(super::uploads::BYTES_MAX)),
-        )
+        .route("/v1/tenants/{tenant}/{kind}/{name}/sound", sound)
         .route("/v1/adopt", post(in_place::adopt))
         .route("/v1/batch", post(changing::batch).layer(DefaultBodyLimit::max(BATCH_BYTES_MAX)));
     let has_other_hosts = config.member.is_some();
@@ -252,14 +249,14 @@ async fn list(
     Extension(scope): Extension<Scope>,
     Path((tenant, kind)): Path<(String, String)>,
     page: Asked<Page>,
-) -> Result<Json<ObjectsPage>, Refused> {
+) -> Result<Response, Refused> {
     let Query(page) = page?;
     let any = address(&format!("{tenant}/{kind}/any"), &scope)?;
     let after = Address { name: page.cursor.clone().unwrap_or_default(), ..any };
     let listed = objects.within(&tenant, &scope, move |offices| {
         offices.list(&within_office(offices, after)?, page.limit()).map_err(unreadable)
     });
-    Ok(Json(listed.await??))
+    Ok(large_json(listed.await??).await?)
 }
 
 async fn one(
@@ -287,7 +284,7 @@ async fn changes(
     Extension(scope): Extension<Scope>,
     Path(tenant): Path<String>,
     page: Asked<Page>,
-) -> Result<Json<ObjectChanges>, Refused> {
+) -> Result<Response, Refused> {
     let Query(page) = page?;
     let address = address(&tenant, &scope)?;
     let only = page.path.as_ref().map(|path| self::address(path, &scope)).transpose()?;
@@ -312,5 +309,5 @@ async fn changes(
     for change in &mut history.changes {
         reply::hide_routes(&scope, change.before.iter_mut().chain(&mut change.after));
     }
-    Ok(Json(history))
+    Ok(large_json(history).await?)
 }

@@ -3,14 +3,25 @@
 //! A tenant has one job at a time in each [`Queue`], so another client waits for at most one job of
 //! that tenant. What is held for as long as the client likes has [`Places`] instead.
 
+use std::cell::Cell;
 use std::sync::{Arc, LazyLock, Mutex, PoisonError, Weak};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use axum::extract::Request;
 
 use super::Refusal;
 use super::scope::Scope;
 use crate::offices::Turns;
+
+tokio::task_local! {
+    /// How long stores have worked for the tenant's job that this task does.
+    static WORK: Cell<Duration>;
+}
+
+/// Charges the work of a store to the tenant whose job this is, if it is a tenant's.
+pub(super) fn note_work(took: Duration) {
+    let _is_of_operator = WORK.try_with(|work| work.set(work.get().saturating_add(took)));
+}
 
 /// Something that works for all tenants, on one job or on a few at a time.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -59,15 +70,14 @@ impl Queue {
         static TURNS: LazyLock<[Turns; 4]> = LazyLock::new(Default::default);
         let mut share = TURNS[self as usize].share_of(tenant).await?;
         // A store goes on with the job of a client that has hung up, so the turn goes on too.
-        let task = tokio::spawn(async move {
+        let task = tokio::spawn(WORK.scope(Cell::default(), async move {
             let began = Instant::now();
             let result = job.await;
-            // A read is not charged, because most of its time may be the way to the other site.
-            if self == Self::Decoding {
-                share.charge(began, began.elapsed());
-            }
+            // Most of the time of a read may be the way to the other site, which costs nothing.
+            let took = if self == Self::Decoding { began.elapsed() } else { WORK.with(Cell::get) };
+            share.charge(began, took);
             result
-        });
+        }));
         task.await.map_err(|error| Refusal { status: 500, error: error.to_string() })
     }
 }
@@ -117,6 +127,15 @@ mod tests {
     use tokio::sync::oneshot;
 
     use super::*;
+
+    #[tokio::test]
+    async fn a_tenant_rests_after_it_has_used_up_its_share_of_a_store() {
+        let costly = async { note_work(Duration::from_secs(60)) };
+        Queue::Events.in_turn_of("costly.test", costly).await.unwrap();
+        let next = Queue::Events.in_turn_of("costly.test", async {});
+        assert!(tokio::time::timeout(Duration::from_millis(50), next).await.is_err());
+        assert!(Queue::Events.in_turn_of("modest.test", async {}).await.is_ok());
+    }
 
     #[tokio::test]
     async fn a_job_holds_up_only_its_own_tenant_even_after_its_client_has_left() {

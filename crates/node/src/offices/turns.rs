@@ -53,13 +53,19 @@ impl Turns {
     }
 
     pub(crate) async fn of_office(&self, tenant: &str) -> Turn {
-        let queue = {
-            let mut offices = self.offices.lock().unwrap_or_else(PoisonError::into_inner);
-            offices.retain(|_, queue| Arc::strong_count(queue) > 1);
-            offices.entry(tenant.into()).or_default().clone()
-        };
-        let _office = queue.lock_owned().await;
+        let _office = self.queue_of(tenant).lock_owned().await;
         Turn { _office, _file: self.file.clone().read_owned().await }
+    }
+
+    /// Holds the jobs of an office up until the guard is dropped; `None` if one is under way.
+    pub(crate) fn of_idle_office(&self, tenant: &str) -> Option<OwnedMutexGuard<()>> {
+        self.queue_of(tenant).try_lock_owned().ok()
+    }
+
+    fn queue_of(&self, tenant: &str) -> Arc<Mutex<()>> {
+        let mut offices = self.offices.lock().unwrap_or_else(PoisonError::into_inner);
+        offices.retain(|_, queue| Arc::strong_count(queue) > 1);
+        offices.entry(tenant.into()).or_default().clone()
     }
 
     /// Waits until a tenant may have its next job done. The operator's jobs for that tenant, and
@@ -131,6 +137,18 @@ mod tests {
             now += Duration::from_millis(each_ms);
         }
         (now - start).as_millis()
+    }
+
+    #[tokio::test]
+    async fn an_office_is_idle_only_between_its_jobs() {
+        let turns = Turns::default();
+        let job = turns.of_office("a.test").await;
+        assert!(turns.of_idle_office("a.test").is_none());
+        assert!(turns.of_idle_office("b.test").is_some());
+        drop(job);
+        let build = turns.of_idle_office("a.test");
+        assert!(build.is_some());
+        assert!(turns.of_idle_office("a.test").is_none());
     }
 
     #[test]

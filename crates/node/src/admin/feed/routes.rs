@@ -13,7 +13,7 @@ use bytes::Bytes;
 use node_stores::events::{EventStore, Filter, StoreError};
 
 use super::following::{Follower, Stop};
-use super::source::{BYTES_MAX, CHUNKS_ROUTE, QUESTION_ROUTE};
+use super::source::{BYTES_MAX, CHUNKS_ROUTE, QUESTION_ROUTE, TOOK_US};
 use super::{Feed, NO_STORE, apart};
 use crate::admin::scope::Scope;
 use crate::admin::{Body, PAGE_MAX, Refusal, respond};
@@ -106,9 +106,10 @@ async fn stream(
 }
 
 /// Unknown fields are ignored here, because the process that asks may be of a later release.
-async fn question(State(feed): State<Feed>, body: Bytes) -> Result<Bytes, Refusal> {
+async fn question(State(feed): State<Feed>, body: Bytes) -> Result<Response, Refusal> {
     let question = serde_json::from_slice(&body).map_err(|it| Refusal::bad(it.to_string()))?;
-    feed.own()?.ask(question).await.map_err(refusal)
+    let (bytes, took) = feed.own()?.ask_timed(question).await.map_err(refusal)?;
+    Ok(([(TOOK_US, took.as_micros().to_string())], bytes).into_response())
 }
 
 async fn chunks(

@@ -14,9 +14,12 @@ use serde::de::DeserializeOwned;
 use tokio::time::{Instant, timeout};
 
 use crate::admin::remote::{Remote, WANTS_TOKEN};
+use crate::admin::shares;
 
 pub(super) const QUESTION_ROUTE: &str = "/v1/event-store/question";
 pub(super) const CHUNKS_ROUTE: &str = "/v1/event-store/chunks";
+/// The header in which a store tells how long it has worked on an answer. Release 0.4 sends none.
+pub(super) const TOOK_US: &str = "rehome-took-us";
 pub(super) const BYTES_MAX: usize = 32 << 20;
 const ANSWER_WITHIN: Duration = Duration::from_secs(4);
 /// Readers skip a store whose last look has failed after so long, or it would delay each page.
@@ -113,9 +116,12 @@ impl Source {
 
     pub(super) async fn bytes(&self, question: &Question) -> Result<Bytes, Unanswered> {
         match &self.way {
-            Way::Own(store) => Ok(timeout(ANSWER_WITHIN, store.ask(question.clone()))
-                .await
-                .map_err(|_| late())??),
+            Way::Own(store) => {
+                let answer = timeout(ANSWER_WITHIN, store.ask_timed(question.clone())).await;
+                let (bytes, took) = answer.map_err(|_| late())??;
+                shares::note_work(took);
+                Ok(bytes)
+            }
             Way::Remote(remote) => {
                 let body = serde_json::json!(question).to_string();
                 self.post(remote, QUESTION_ROUTE, body.into()).await
@@ -180,6 +186,8 @@ impl Source {
             .map_err(io::Error::other)?;
         let (head, body) = connection.exchange(request, BYTES_MAX).await?.into_parts();
         let body = body.ok_or_else(|| io::Error::other("its answer is too large: ask for less"))?;
+        let took_us = head.headers.get(TOOK_US).and_then(|value| value.to_str().ok()?.parse().ok());
+        shares::note_work(Duration::from_micros(took_us.unwrap_or(0)));
         let idle = &mut self.state().idle;
         if idle.len() < IDLE_MAX && head.status == StatusCode::OK {
             idle.push(connection);

@@ -16,7 +16,7 @@ use serde::Deserialize;
 
 use super::{Asked, Objects, Refused, address, if_match, in_place, reply, unreadable, with_etag};
 use crate::admin::scope::{self, Scope};
-use crate::admin::{Given, Refusal, given};
+use crate::admin::{Given, Refusal, given, large_json};
 use crate::offices::NOT_REPLICATED;
 
 /// A mistyped `dry_run` must not make the change.
@@ -71,7 +71,7 @@ pub(super) async fn batch(
     how: Asked<How>,
     headers: HeaderMap,
     body: Given,
-) -> Result<Json<ObjectsChanged>, Refused> {
+) -> Result<Response, Refused> {
     let Query(how) = how?;
     if body.as_ref().is_err_and(|rejection| rejection.status() == 413) {
         return Err(Refusal::bad("a batch has at most 512 KiB: make several".into()).into());
@@ -82,7 +82,8 @@ pub(super) async fn batch(
             Refusal::bad(format!("a batch has at most {EDITS_MAX} edits: make several")).into()
         );
     }
-    objects.change(edits, how, &scope, &headers).await.map(Json)
+    let changed = objects.change(edits, how, &scope, &headers).await?;
+    Ok(large_json(changed).await?)
 }
 
 /// The query of an order that has no dry run, so that nobody believes to have made one.

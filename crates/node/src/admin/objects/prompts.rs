@@ -4,7 +4,7 @@
 use std::sync::LazyLock;
 
 use admin_api::ObjectEdit;
-use axum::extract::rejection::BytesRejection;
+use axum::body::Body;
 use axum::extract::{Extension, Path, Query, State};
 use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
@@ -98,13 +98,10 @@ pub(super) async fn upload(
     Path(parts): Path<Vec<String>>,
     how: Asked<How>,
     headers: HeaderMap,
-    sound: Result<Bytes, BytesRejection>,
+    body: Body,
 ) -> Result<Response, Refused> {
     let Query(how) = how?;
-    let sound = sound.map_err(|rejection| Refusal {
-        status: rejection.status().as_u16(),
-        error: uploads::TOO_LARGE.into(),
-    })?;
+    let sound = uploads::receive(body).await?;
     let (address, storage) = objects.prompt(&parts, &scope)?;
     let path = address.to_string();
     let placing = {

@@ -4,6 +4,7 @@
 
 mod clocked;
 mod mailbox;
+mod replaced;
 mod threaded;
 
 use std::io;

@@ -7,6 +7,8 @@ use engine::{Engine, Input};
 use node_base::clock::wall_time;
 use vocab::Instant;
 
+use super::replaced;
+
 const TELL_EVERY: Duration = Duration::from_secs(1);
 
 pub(crate) struct Clocked {
@@ -24,6 +26,8 @@ impl Clocked {
             self.tell_at = now + TELL_EVERY;
             self.engine.handle_input(now, Input::Clock(wall_time()));
         }
+        let replaced = replaced::applications(&self.engine, &input);
         self.engine.handle_input(now, input);
+        replaced::free_apart(replaced);
     }
 }
