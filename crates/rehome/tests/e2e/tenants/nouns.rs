@@ -86,7 +86,7 @@ fn a_new_tenant_has_routes_bounds_and_a_login_that_can_be_revoked() {
     let own = format!("numbers list --token {token}");
     prints(&all, &own, &["to +497113330 c.test user:11 +497113331 c.test user:11"]);
     prints(&all, "numbers list", &["+493011111 a.test user:100"]);
-    all.make("put c.test/groups/desk members=11 number=600,+497113332");
+    all.make("put c.test/groups/desk members=11 number=[600,+497113332]");
     all.make("put c.test/groups/night members=11 number=601");
     let of_objects =
         ["+497113332 c.test group:desk", "600 c.test group:desk", "601 c.test group:night"];
