@@ -191,14 +191,9 @@ impl EventStore {
         receiver.await.unwrap_or(Err(StoreError::Busy))
     }
 
-    /// Answers a question, in the form that [`Question`] names for it.
-    pub async fn ask(&self, question: Question) -> Result<Bytes, StoreError> {
-        let (bytes, _) = self.ask_timed(question).await?;
-        Ok(bytes)
-    }
-
-    /// Does the same, and tells for how long the question has kept other readers waiting.
-    pub async fn ask_timed(&self, question: Question) -> Result<(Bytes, Duration), StoreError> {
+    /// Answers a question, in the form that [`Question`] names for it. It also returns how long
+    /// the store has worked on the answer, which counts towards a tenant's share.
+    pub async fn ask(&self, question: Question) -> Result<(Bytes, Duration), StoreError> {
         if matches!(question, Question::Search { .. }) {
             // Somebody who has just hung up expects to find that call.
             self.flush(Duration::from_millis(500)).await;

@@ -26,7 +26,8 @@ pub(crate) use turns::Turns;
 
 /// An answer waits so long for another host to store its change.
 pub(crate) const REPLICATED_WITHIN: Duration = Duration::from_secs(2);
-/// So many threads build what other hosts have changed, so that no tenant waits for one other.
+/// The most threads that build large tenants which another host has changed. With only one, a slow
+/// build would delay the changes of all other large tenants.
 const BUILDERS_MAX: usize = 2;
 const LOOK_FOR_COPY_EVERY: Duration = Duration::from_millis(20);
 /// The warning of a change for which [`Keeper::await_second_host`] has waited in vain.

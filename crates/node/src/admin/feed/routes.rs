@@ -108,7 +108,7 @@ async fn stream(
 /// Unknown fields are ignored here, because the process that asks may be of a later release.
 async fn question(State(feed): State<Feed>, body: Bytes) -> Result<Response, Refusal> {
     let question = serde_json::from_slice(&body).map_err(|it| Refusal::bad(it.to_string()))?;
-    let (bytes, took) = feed.own()?.ask_timed(question).await.map_err(refusal)?;
+    let (bytes, took) = feed.own()?.ask(question).await.map_err(refusal)?;
     Ok(([(TOOK_US, took.as_micros().to_string())], bytes).into_response())
 }
 

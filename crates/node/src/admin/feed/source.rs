@@ -117,7 +117,7 @@ impl Source {
     pub(super) async fn bytes(&self, question: &Question) -> Result<Bytes, Unanswered> {
         match &self.way {
             Way::Own(store) => {
-                let answer = timeout(ANSWER_WITHIN, store.ask_timed(question.clone())).await;
+                let answer = timeout(ANSWER_WITHIN, store.ask(question.clone())).await;
                 let (bytes, took) = answer.map_err(|_| late())??;
                 shares::note_work(took);
                 Ok(bytes)
