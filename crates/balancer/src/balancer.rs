@@ -41,6 +41,7 @@ use crate::planted::Planted;
 use crate::policy::Policy;
 use crate::probe;
 use crate::regions::{Region, of_request};
+use crate::resends::{Resends, is_urgent};
 use crate::stats::{Drops, Stats};
 use crate::stream_frame::StreamFrame;
 use crate::timers::Timers;
@@ -233,6 +234,7 @@ pub struct Balancer {
     postponed: Vec<Message>,
     waiting: Waiting,
     byes: Byes,
+    resends: Resends,
     not_sip: Window,
     judge: Judge,
     judge_at: Instant,
@@ -304,6 +306,7 @@ impl Balancer {
             postponed: Vec::new(),
             waiting: Waiting::default(),
             byes: Byes::default(),
+            resends: Resends::default(),
             not_sip: Window { opened_at: now, count: 0 },
             judge: Judge::new(
                 now,
@@ -438,6 +441,8 @@ impl Balancer {
             probes: self.probes,
             rerouted: self.rerouted,
             byes_undated: self.byes.forgotten,
+            resent: self.resends.sent,
+            not_resent: self.resends.skipped,
             detoured: self.detoured,
             pinned: self.pinned,
             takeovers: self.judge.takeovers(),
@@ -476,6 +481,7 @@ impl Balancer {
         let scan = Scan::of(&bytes);
         let token = scan.token(&self.config.secret);
         self.consulted.note_sip(now, source, &bytes, &scan, token);
+        self.resends.note_received(source.addr, &scan);
         if token.as_ref().is_some_and(crate::fitness::is_of_edge) {
             return self.repeat_no_more(now, source, &bytes);
         }
@@ -660,15 +666,29 @@ impl Balancer {
             self.drops.no_engine += 1;
             return;
         };
+        let is_doubled = self.consulted.is_behind_loss(addr) && is_urgent(&bytes);
         let frame = EdgeFrame::inbound(source, offered_by, bytes);
         let encode = if is_repeated { EdgeFrame::encode_repeated } else { EdgeFrame::encode };
         let bytes = encode(&frame, &self.config.secret);
+        if is_doubled {
+            self.outputs.push_back(Output::ToEngine { addr, bytes: bytes.clone() });
+        }
         self.outputs.push_back(Output::ToEngine { addr, bytes });
     }
 
     fn send_outside(&mut self, to: SocketAddr, bytes: Bytes) {
         self.outside_out += 1;
         self.outputs.push_back(Output::ToOutside { to, bytes });
+    }
+
+    fn send_for_site(&mut self, now: Instant, to: SocketAddr, bytes: Bytes) {
+        let bytes = self.config.own_name.as_ref().map(|it| it.apply(&bytes)).unwrap_or(bytes);
+        if self.edge.wants(&bytes) {
+            return self.send_by_edge(now, to.into(), bytes);
+        }
+        self.consulted.note_sent(now, to, &bytes);
+        self.resends.note_sent(now, to, &bytes);
+        self.send_outside(to, bytes);
     }
 
     fn take_frame(&mut self, now: Instant, from: SocketAddr, bytes: &Bytes) {
@@ -720,15 +740,7 @@ impl Balancer {
             }
             EdgeFrame::Outbound { to, bytes } => {
                 self.engines.note_from(from);
-                let bytes =
-                    self.config.own_name.as_ref().map(|it| it.apply(&bytes)).unwrap_or(bytes);
-                match self.edge.wants(&bytes) {
-                    true => self.send_by_edge(now, to.into(), bytes),
-                    false => {
-                        self.consulted.note_sent(now, to, &bytes);
-                        self.send_outside(to, bytes);
-                    }
-                }
+                self.send_for_site(now, to, bytes);
             }
             EdgeFrame::Stream(frame) => {
                 self.engines.note_from(from);

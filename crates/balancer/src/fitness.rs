@@ -303,6 +303,10 @@ impl Fitness {
         &self.config
     }
 
+    pub(crate) fn times(&self) -> &Times {
+        &self.times
+    }
+
     pub(crate) fn is_due(&self, now: Instant) -> bool {
         now >= self.tick_at
     }

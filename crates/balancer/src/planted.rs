@@ -20,4 +20,6 @@ pub enum Planted {
     EdgeWithoutLine,
     /// An engine that cannot commit counts as healthy.
     StuckEngineServes,
+    /// The edges send nothing again on a path that loses packets.
+    NoResend,
 }

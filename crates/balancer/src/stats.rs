@@ -33,6 +33,10 @@ pub struct Stats {
     pub rerouted: u64,
     /// BYEs that a site missed, and whose time of arrival there was no room to remember.
     pub byes_undated: u64,
+    /// Datagrams that were sent again early, because their path loses packets.
+    pub resent: u64,
+    /// Datagrams on such a path for whose copies there was no room.
+    pub not_resent: u64,
     /// Messages that went to another site than the policy names, as that one cannot be reached.
     pub detoured: u64,
     /// INVITEs and CANCELs that stayed with a silent site, as it has got their call.

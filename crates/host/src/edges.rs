@@ -364,10 +364,19 @@ impl Edges {
         } else {
             EdgeFrame::Outbound { to: to.addr, bytes }
         };
-        if let Some(holder) = self.holder_for(now, to) {
-            return Some((holder, frame.encode(&self.secret)));
-        }
-        self.address(now, to, self.fitter_edge(now, to), &frame)
+        Some((self.edge_for(now, to)?, frame.encode(&self.secret)))
+    }
+
+    fn edge_for(&self, now: Instant, to: Peer) -> Option<SocketAddr> {
+        self.holder_for(now, to).or_else(|| self.choose(now, to, self.fitter_edge(now, to)))
+    }
+
+    /// Whether the way to the edge of a peer may pass a link that loses packets.
+    pub(crate) fn is_behind_loss(&self, now: Instant, here: SiteId, peer: Peer) -> bool {
+        let Some(advice) = self.believed(now) else { return false };
+        // In a site of several hosts, even the near edge is behind its own link.
+        advice.is_link_lossy
+            && (advice.lossy_edge == Some(here) || self.edge_for(now, peer) != self.near)
     }
 
     /// Gives an offered message back.
@@ -382,22 +391,18 @@ impl Edges {
             true => EdgeFrame::Stream(StreamFrame::Bounce(source.into(), to, bytes)),
             false => EdgeFrame::Bounce { source: source.addr, to, bytes },
         };
-        self.address(now, source, None, &frame)
+        Some((self.choose(now, source, None)?, frame.encode(&self.secret)))
     }
 
     /// Tells the edge of a connection that a message need not be repeated.
     #[must_use]
     pub fn taken(&self, now: Instant, source: Peer, mark: Mark) -> Option<(SocketAddr, Bytes)> {
-        self.address(now, source, None, &EdgeFrame::Stream(StreamFrame::Taken(source.into(), mark)))
+        let frame = EdgeFrame::Stream(StreamFrame::Taken(source.into(), mark));
+        Some((self.choose(now, source, None)?, frame.encode(&self.secret)))
     }
 
-    fn address(
-        &self,
-        now: Instant,
-        peer: Peer,
-        fitter: Option<SocketAddr>,
-        frame: &EdgeFrame,
-    ) -> Option<(SocketAddr, Bytes)> {
+    /// The fitter edge, or else the peer's own or the near one, unless that is silent.
+    fn choose(&self, now: Instant, peer: Peer, fitter: Option<SocketAddr>) -> Option<SocketAddr> {
         let is_in_touch = |seen: &EdgeSeen| is_within(seen.in_touch_at, self.timeout, now);
         // An edge that pings and gets no pong may get no SIP either.
         let has_choice = self.all.iter().any(is_in_touch);
@@ -414,7 +419,7 @@ impl Edges {
             0 => self.all.get(spread % self.all.len().max(1)),
             _ => self.all.iter().filter(heard).nth(spread % alive),
         })?;
-        Some((chosen.address, frame.encode(&self.secret)))
+        Some(chosen.address)
     }
 }
 

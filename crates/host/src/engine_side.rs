@@ -10,7 +10,7 @@ use engine::Engine;
 use site_gate::GateInput;
 use tier_protocol::frame::TierFrame;
 use tier_protocol::{Condition, Doubt, Fenced, GateMessage, Reply, SiteState};
-use vocab::{EngineId, Instant, SiteId};
+use vocab::{EngineId, Instant, Peer, SiteId};
 
 use crate::LOG;
 use crate::config::{EngineConfig, SiteConfig};
@@ -311,13 +311,31 @@ impl<E: EngineCore> EngineSide<E> {
             }
             engine::Output::Transmit { to, name, bytes } => {
                 if !self.send_by_detour(now, (to, &name, &bytes), pending) {
-                    return Some(Output::Engine(engine::Output::Transmit { to, name, bytes }));
+                    return Some(self.transmit(now, to, name, bytes, pending));
                 }
             }
             engine::Output::WakeAt(at, _) => (self.wake_at, self.is_busy) = (at, false),
             output => return Some(Output::Engine(output)),
         }
         None
+    }
+
+    /// The output for a SIP message. An urgent one leaves twice if its edge is behind a lossy link.
+    fn transmit(
+        &self,
+        now: Instant,
+        to: Peer,
+        name: Option<Bytes>,
+        bytes: Bytes,
+        pending: &mut Pending,
+    ) -> Output {
+        let edges = self.edges.as_ref();
+        let is_behind_loss = edges.is_some_and(|it| it.is_behind_loss(now, self.here, to));
+        if is_behind_loss && balancer::is_urgent(&bytes) {
+            let copy = engine::Output::Transmit { to, name: name.clone(), bytes: bytes.clone() };
+            pending.say(Output::Engine(copy));
+        }
+        Output::Engine(engine::Output::Transmit { to, name, bytes })
     }
 
     /// Of a link that this engine dialled.

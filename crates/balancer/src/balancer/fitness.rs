@@ -26,6 +26,8 @@ pub(super) struct Consulted {
     responses: Vec<(Instant, SocketAddr, Bytes)>,
     /// The public address of this host. SIP from there, as of a drill, has passed no router.
     own_ip: Option<IpAddr>,
+    /// The private address of this host, while its link loses packets.
+    lossy_link_at: Option<IpAddr>,
     /// What the pings pass on to the sites.
     pub(super) advice: Advice,
     /// The other edge reaches a site that can serve.
@@ -97,6 +99,11 @@ impl Consulted {
         }
     }
 
+    /// Whether the way to an engine passes a link that loses packets.
+    pub(super) fn is_behind_loss(&self, engine: SocketAddr) -> bool {
+        self.lossy_link_at.is_some_and(|own| own != engine.ip())
+    }
+
     /// Nothing is noted outside a deployment, where no consultation would take it.
     fn is_party(&self, address: SocketAddr) -> bool {
         self.own_ip.is_some_and(|own| own != address.ip())
@@ -139,7 +146,21 @@ impl Balancer {
         for (party, request) in fitness.take_requests() {
             self.send_outside(party, request);
         }
+        self.make_up_for_loss(now, fitness);
         self.drain_edge(now);
+    }
+
+    /// Notes which paths lose packets, and sends the copies that are due on them.
+    fn make_up_for_loss(&mut self, now: Instant, fitness: &Fitness) {
+        if self.planted == Some(Planted::NoResend) {
+            return;
+        }
+        let private_ip = fitness.config().own().private.ip();
+        self.consulted.lossy_link_at = fitness.has_lossy_link().then_some(private_ip);
+        self.resends.lossy = fitness.lossy_paths();
+        for (party, copy) in self.resends.take_due(now, fitness.times().tick) {
+            self.send_outside(party, copy);
+        }
     }
 
     /// Closes the connections that a cut link parts from their calls, so that the phones connect

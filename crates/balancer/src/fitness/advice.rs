@@ -11,6 +11,8 @@ use super::{EDGES, Fitness, Path, Times, Verdict, lags, peer_of};
 
 /// The advice names so many trunks that a host is cut from, so that a ping fits one packet.
 const CUT_TRUNKS_MAX: usize = 32;
+/// Within this time, the sites' pings have found each closed second flow, and have opened it anew.
+const FLOWS_REOPEN_WITHIN: Duration = Duration::from_mins(1);
 
 message! {
     /// The advice about all hosts with an edge or a relay. It is empty outside a deployment.
@@ -150,16 +152,18 @@ impl Fitness {
                 || self.starves_alone(peer_of(self.config.me)),
             starved_site: self.starved_site(),
             valid_for: self.times.down,
-            is_link_lossy: self.link_loss_percent() >= LOSSY_PERCENT,
+            is_link_lossy: self.link_loss_percent() >= LOSSY_PERCENT
+                || self.loss_percent(self.config.me, Path::Private) >= Some(LOSSY_PERCENT),
             lossy_edge: self.lossy_edge(),
         }
     }
 
     fn lossy_edge(&self) -> Option<SiteId> {
         for edge in EDGES {
-            let own_loss = self.loss_percent(edge, Path::Private)?;
-            let peer_loss = self.loss_percent(peer_of(edge), Path::Private)?;
-            if own_loss > CLEAN_PERCENT && peer_loss <= CLEAN_PERCENT {
+            // An edge that reaches nobody has no loss.
+            let own_loss = self.loss_percent(edge, Path::Private);
+            let peer_loss = self.loss_percent(peer_of(edge), Path::Private);
+            if own_loss > Some(CLEAN_PERCENT) && peer_loss <= Some(CLEAN_PERCENT) {
                 return Some(self.config.members[edge].site);
             }
         }
@@ -193,8 +197,15 @@ impl Fitness {
             relay_proof: self.relay_proof(edge),
             cut_trunks: self.cut_trunks(edge),
             is_left: !self.config.shares_address
-                && (self.has_lost_parties(edge) || self.is_relieved_of_loss(edge)),
+                && (self.has_lost_parties(edge) || self.is_left_for_loss(edge)),
         })
+    }
+
+    /// Whether phones are to leave an edge whose line loses packets. They stay while their flows
+    /// to the other edge may be closed, since no message at all would reach them there.
+    fn is_left_for_loss(&self, edge: usize) -> bool {
+        let unpinged_at = self.lines[peer_of(edge)].unpinged_at;
+        self.is_relieved_of_loss(edge) && !self.is_within(unpinged_at, FLOWS_REOPEN_WITHIN)
     }
 
     pub(super) fn cut_trunks(&self, member: usize) -> Vec<SocketAddr> {

@@ -42,6 +42,8 @@ pub(super) struct Line {
     pub(super) proven_again_at: Instant,
     /// The newest proof, which outlasts a restart of the other host.
     pub(super) proven_at: Option<Instant>,
+    /// When the sites last could not ping phones through this edge, whose NATs may have closed.
+    pub(super) unpinged_at: Option<Instant>,
 }
 
 impl Fitness {
@@ -71,8 +73,21 @@ impl Fitness {
         }
         for edge in EDGES {
             self.lines[edge].state = self.next_state(edge);
+            if self.loses_pings(edge) {
+                self.lines[edge].unpinged_at = Some(self.own.at);
+            }
         }
         self.own.parts.knows_lines = self.lines.iter().all(|line| line.proven_at.is_some());
+    }
+
+    /// Whether the sites' pings of phones fail at an edge, on its line or on the link. Without a
+    /// witness, the loss of a line may be that of the other one.
+    fn loses_pings(&self, edge: usize) -> bool {
+        let linked_at = self.exchange(edge, peer_of(edge), Path::Private);
+        let has_witness = self.witnesses().any(|witness| self.heard(witness).is_some());
+        self.lines[edge].state == State::Down
+            || linked_at.is_some() && !self.is_within(linked_at, self.times.settled)
+            || has_witness && self.loss_percent(edge, Path::Public) >= Some(LOSSY_PERCENT)
     }
 
     fn next_state(&self, edge: usize) -> State {

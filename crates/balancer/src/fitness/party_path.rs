@@ -84,6 +84,10 @@ pub(super) struct PartyPath {
     /// When the first request left that has had no answer.
     unanswered_since: Option<Instant>,
     loss: u8,
+    /// When an answer last lowered `loss`, and whether the next one may. Answers count at the pace
+    /// of probes, or those of a hundred phones would hide each gap.
+    credited_at: Instant,
+    has_credit: bool,
     /// The gaps that began before this time are in `loss` already, or do not count.
     counted_until: Instant,
     /// When an answer was last overdue.
@@ -107,7 +111,10 @@ impl PartyPath {
     pub(super) fn note_answer(&mut self, at: Instant) {
         self.answered_at = Some(at);
         self.unanswered_since = None;
-        self.loss = self.loss.saturating_sub(1);
+        if std::mem::take(&mut self.has_credit) {
+            self.credited_at = at;
+            self.loss = self.loss.saturating_sub(1);
+        }
     }
 
     /// Takes a time in which a party has missed probes. A single gap, however long and however many
@@ -175,6 +182,7 @@ impl PartyPath {
         probation: Duration,
         has_line: bool,
     ) {
+        self.has_credit = now.since(self.credited_at) >= times.tick;
         let is_overdue = self.answered_at.is_some()
             && self.unanswered_since.is_some_and(|since| now.since(since) >= times.hiccup);
         if is_overdue || self.state == PathState::Cut && self.answered_at.is_none() {
@@ -199,11 +207,13 @@ impl PartyPath {
             && peer.is_some_and(|it| it.is_clean)
             && peer_answered_at > Some(self.changed_at);
         let is_over = now.since(self.changed_at) >= times.settled;
+        // The probes go on for a moment after a gap, so that they measure the next one whole.
+        let has_calmed = self.is_clean(now, times.down) && (self.loss == 0 || is_over);
         let next = match self.state {
             PathState::Works if is_overdue => PathState::Suspect,
             PathState::Suspect if has_line && peer_works && (fails || is_lossy) => PathState::Cut,
             PathState::Suspect if is_overdue && is_over && !is_outdone => PathState::Silent,
-            PathState::Suspect if !is_overdue && (self.loss == 0 || is_over) => PathState::Works,
+            PathState::Suspect if has_calmed => PathState::Works,
             PathState::Silent if !is_overdue => PathState::Works,
             PathState::Silent if is_outdone && peer_works => PathState::Suspect,
             PathState::Cut if self.is_clean(now, probation) => PathState::Works,
@@ -282,5 +292,46 @@ impl PartyPath {
             is_of_operator: false,
             is_introduced: false,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// When a path that is down for 0.6 s of each second is cut, if so many phones answer in each
+    /// tick of the rest.
+    fn stutter_is_proven_after(answers: u32) -> Option<Duration> {
+        let times = Times::default();
+        let probation = Duration::from_secs(30);
+        let phone = SocketAddr::from(([198, 18, 0, 1], 5060));
+        let start = Instant(1 << 50);
+        let mut own = PartyPath::default();
+        let mut peer = PartyPath::default();
+        own.note_answer(start);
+        for tick in 0..100 {
+            let now = start + times.tick * tick;
+            peer.note_answer(now);
+            own.note_peer(now, peer.report(now, phone, now, probation));
+            own.judge(now, &times, probation, true);
+            if own.state == PathState::Cut {
+                return Some(now.since(start));
+            }
+            own.note_request(now);
+            if tick % 10 == 6 {
+                own.note_gap(now - times.late..now, 2);
+            }
+            if tick % 10 >= 6 {
+                (0..answers).for_each(|_| own.note_answer(now));
+            }
+        }
+        None
+    }
+
+    #[test]
+    fn the_answers_of_many_phones_hide_no_stutter() {
+        let with_one = stutter_is_proven_after(1);
+        assert!(with_one.is_some_and(|it| it < Duration::from_secs(3)), "{with_one:?}");
+        assert_eq!(stutter_is_proven_after(100), with_one);
     }
 }

@@ -7,11 +7,12 @@ use bytes::Bytes;
 use edge::scan::{Kind, Scan};
 use vocab::Instant;
 
-use super::line::State;
+use super::line::{LOSSY_PERCENT, State};
 use super::options::{self, Sender};
 use super::parties::Seen;
 use super::party_path::PathState;
 use super::{Fitness, Output, Path, peer_of};
+use crate::resends::LossyPaths;
 
 /// The requests of an edge.
 #[derive(Debug, Default)]
@@ -70,6 +71,23 @@ impl Fitness {
     /// The requests that are to leave from the SIP socket now.
     pub(crate) fn take_requests(&mut self) -> Vec<(SocketAddr, Bytes)> {
         std::mem::take(&mut self.probing.outbox)
+    }
+
+    /// The parties to which this edge's datagrams may be lost. Two lost beacons are proof enough,
+    /// because a needless retransmission does no harm.
+    pub(crate) fn lossy_paths(&self) -> LossyPaths {
+        let has_lossy_line = self.loss_percent(self.config.me, Path::Public) > Some(0);
+        if has_lossy_line || self.parties.to_phones.state == PathState::Cut {
+            return LossyPaths::All;
+        }
+        let trunks: Vec<SocketAddr> = self.parties.cut_trunks(true).collect();
+        if trunks.is_empty() { LossyPaths::None } else { LossyPaths::Trunks(trunks) }
+    }
+
+    /// Whether this edge's datagrams to the engines of other hosts may be lost, by the same proof.
+    pub(crate) fn has_lossy_link(&self) -> bool {
+        self.loss_percent(self.config.me, Path::Private) > Some(0)
+            || self.link_loss_percent() >= LOSSY_PERCENT
     }
 
     /// Judges the paths to the parties, and sends the probes that are due.

@@ -50,7 +50,11 @@ pub(super) fn of(judge: &Judge, now: Instant, site: SiteId) -> Option<Advice> {
     let (number, by) = (site.0, served_by.0);
     match standing {
         Standing::Dead if judge.is_served_elsewhere(site) => Some(Advice {
-            what: format!("site {number} serves the other edge: mend the link between the hosts"),
+            // The verdict on the other host follows a moment after this one on its site.
+            what: format!(
+                "site {number} was last serving the other edge: unless that host is down, \
+                 mend the link between the hosts"
+            ),
             steps: Vec::new(),
         }),
         Standing::Dead if served_by == site => Some(fail_over(judge, now, site)),

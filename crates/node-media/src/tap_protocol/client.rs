@@ -73,7 +73,8 @@ impl Client {
         let replied = timeout(within, self.exchange(id, &bytes)).await.map_err(io::Error::from);
         replied.flatten().map_err(|error| {
             Failure::Silent(format!(
-                "the tap at {} does not answer ({error}): start it, with the same `site.secret`",
+                "the tap does not answer ({error}) at {}, which in a deployment may be a tunnel \
+                 to another host: check that it runs, with the same `site.secret`",
                 self.address
             ))
         })

@@ -521,7 +521,7 @@ pub(crate) fn of_balancer(
     let map = &mut status.counters;
     counters!(map, "balancer", stats, outside_in, repeated, outside_out);
     counters!(map, "balancer", stats, offered, bounced, refused, probes, rerouted, byes_undated);
-    counters!(map, "balancer", stats, detoured, pinned, takeovers);
+    counters!(map, "balancer", stats, resent, not_resent, detoured, pinned, takeovers);
     counters!(
         map,
         "balancer",

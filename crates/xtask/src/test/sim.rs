@@ -46,6 +46,9 @@ const SHORT: &[&str] = &[
     "--world hosts --scenario large/b.disk.hangs@0+40,a.link.lossy@3.2+35 --from 0",
     "--world hosts --scenario large/b.relay.dies@0+40,d.engine.hangs@0.3+35 --from 0",
     "--world hosts --scenario large/b.host.cut@0+40,c.host.dies@0+35 --from 0",
+    // SIP passes a lossy link, and phones stay at a lossy edge while the other one is new to them.
+    "--world hosts --scenario plain/a.site.dies@0+40,b.link.lossy@0.3+35 --from 0",
+    "--world hosts --scenario dns/a.line.lossy@0+40,b.host.dies@0.3+35 --from 0",
 ];
 /// A line without `--from` draws seeds that no run has had. The hosts have fixed seeds, because
 /// their known faults are listed by seed.

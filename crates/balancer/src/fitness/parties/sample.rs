@@ -106,7 +106,9 @@ impl Parties {
         let newest = path.answered_at.map_or(path.probed_at, |at| at.max(path.probed_at));
         let is_quiet = now.since(newest) >= times.late;
         let has_rested = now.since(next.turn_at) >= 2 * times.settled;
-        if !(is_needed || is_quiet && has_rested) {
+        // A phone is evidence only once it has answered, so a new one is asked at once.
+        let is_new = next.answered_at.is_none() && next.misses == 0;
+        if !(is_needed || is_new || is_quiet && has_rested) {
             return Vec::new();
         }
         next.turn_at = now;

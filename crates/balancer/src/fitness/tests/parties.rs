@@ -183,6 +183,29 @@ fn an_edge_that_its_phones_do_not_reach_leaves_the_dns_for_as_long_as_that_lasts
 }
 
 #[test]
+fn phones_leave_a_lossy_line_only_for_an_edge_that_has_kept_their_flows_open() {
+    let absences: [fn(&mut Hosts); 4] = [
+        |hosts| hosts.stopped = vec![B],
+        |hosts| hosts.cut(B, Path::Public),
+        |hosts| hosts.cut(B, Path::Private),
+        |hosts| hosts.lossy = vec![B],
+    ];
+    for (case, absence) in absences.into_iter().enumerate() {
+        let mut hosts = Hosts::with_parties(|_| ());
+        absence(&mut hosts);
+        hosts.pass(30_000);
+        hosts.stopped.clear();
+        hosts.cuts.clear();
+        hosts.lossy = vec![A];
+        hosts.pass(30_000);
+        assert_eq!(hosts.relays(A), [RelayProof::Fails, RelayProof::Carries], "case {case}");
+        assert!(!hosts.advice(A, A).is_left, "case {case}");
+        hosts.pass(45_000);
+        assert!(hosts.advice(A, A).is_left, "case {case}");
+    }
+}
+
+#[test]
 fn an_edge_whose_phones_are_off_stays_while_another_phone_answers_its_peer() {
     for follows_via in [true, false] {
         let mut hosts = Hosts::with_parties(|_| ());

@@ -30,6 +30,8 @@ fn a_balancer_tells_why_it_dropped() {
         probes: 0,
         rerouted: 0,
         byes_undated: 0,
+        resent: 0,
+        not_resent: 0,
         detoured: 0,
         pinned: 0,
         takeovers: 0,

@@ -1,6 +1,6 @@
 //! Drives the two edges, as `node` does: each is a [`Balancer`] from its expanded file.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -9,6 +9,7 @@ use balancer::{Balancer, Input, Output, Policy};
 use edge::{SocketEvent, SocketOrder};
 use node_config::cores;
 use node_config::sections::balancer::Balancer as Section;
+use sip_message::Bytes;
 use supervision::{Answer, Bgp};
 use vocab::Connection;
 
@@ -26,6 +27,8 @@ const ASK_EVERY: Duration = Duration::from_millis(500);
 const ASK_NEXT_AFTER: Duration = Duration::from_millis(250);
 /// An edge misses the hung relay of its host after this time.
 pub(super) const RELAY_SILENCE_MAX: Duration = Duration::from_secs(1);
+/// An edge sends none but the newest of the sites' datagrams again.
+const SPOKEN_MAX: usize = 64;
 
 #[derive(Default)]
 pub(super) struct Edges {
@@ -45,6 +48,8 @@ struct Edge {
     ask_peer_at: Duration,
     beacons: Beacons,
     relay_heard_at: Duration,
+    /// The last datagrams of the sites, each with its site, which is the speaker of its copies too.
+    spoken: VecDeque<(Bytes, usize)>,
     /// What the trace has last said of the edge.
     told: (Announce, Option<Shortfall>, Verdict),
 }
@@ -76,6 +81,7 @@ impl Edges {
             ask_peer_at: net.now,
             beacons: Beacons::start(net, unit),
             relay_heard_at: net.now,
+            spoken: VecDeque::new(),
             told: (Announce::Nothing, None, Verdict::Together),
         });
     }
@@ -186,6 +192,7 @@ impl Edge {
                     net.send(unit, Datagram { from: inner, to: addr, bytes, speaker: None });
                 }
                 Output::ToOutside { to, bytes } => {
+                    let speaker = self.speaker_of(&bytes, speaker);
                     net.send(unit, Datagram { from: listen, to, bytes, speaker })
                 }
                 Output::Refuse { to, bytes } => {
@@ -206,6 +213,15 @@ impl Edge {
                 Output::WakeAt(at, _) => return net.wake_at(unit, at.min(self.beacons.wake_at)),
             }
         }
+    }
+
+    fn speaker_of(&mut self, datagram: &Bytes, speaker: Option<usize>) -> Option<usize> {
+        let Some(site) = speaker else {
+            return self.spoken.iter().find(|(bytes, _)| bytes == datagram).map(|(_, site)| *site);
+        };
+        self.spoken.truncate(SPOKEN_MAX - 1);
+        self.spoken.push_front((datagram.clone(), site));
+        speaker
     }
 
     /// Probes the relay of this host. Its tap runs in the edge's own process.

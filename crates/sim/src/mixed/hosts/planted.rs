@@ -30,5 +30,10 @@ impl Bug {
             found_by: "large/a.link.cut",
             planted: Planted::StuckEngineServes,
         },
+        Self {
+            name: "no-resend",
+            found_by: "listener/a.line.lossy@0+40,b.host.cut@0.3+35",
+            planted: Planted::NoResend,
+        },
     ];
 }
