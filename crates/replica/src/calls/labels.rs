@@ -67,6 +67,8 @@ pub(crate) struct Labels {
     owed: BTreeMap<CallKey, Rank>,
     waiting: BTreeSet<(Rank, CallKey)>,
     pacer: Pacer,
+    /// When the lease of the last nudge ends. Until then, calls may be changing their relay.
+    moves_until: Instant,
 }
 
 impl Labels {
@@ -82,6 +84,7 @@ impl Labels {
             owed: BTreeMap::new(),
             waiting: BTreeSet::new(),
             pacer: Pacer::new(NUDGES_PER_S),
+            moves_until: Instant::default(),
         }
     }
 
@@ -244,7 +247,13 @@ impl Labels {
             return None;
         }
         self.waiting.remove(&(rank, key));
+        self.moves_until = cx.now + cx.config.pace.lock_lease;
         Some(key)
+    }
+
+    /// Whether calls have just been nudged, and may be silent until they have moved.
+    pub(crate) fn are_calls_moving(&self, now: Instant) -> bool {
+        now < self.moves_until
     }
 }
 

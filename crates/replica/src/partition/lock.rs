@@ -173,14 +173,16 @@ impl Partition {
         }
     }
 
-    /// Takes the engines that have missed a ping. Their nudged calls go to another engine at once,
-    /// because a call whose relay has died would be silent for the rest of the lease.
+    /// Takes the engines that have missed a ping. After a nudge, they lose their locks at once,
+    /// because a call whose relay has died would be silent for the rest of the lease. That holds
+    /// for locks of any cause, since a move takes several turns, some of them in other records.
     pub(crate) fn pass_over(&mut self, engines: Vec<EngineId>) {
         self.cx.timely_engines = self.calls.engines_len().saturating_sub(engines.len());
-        if !engines.is_empty() && self.cx.timely_engines > 0 && self.cx.leads() {
+        let is_urgent = !engines.is_empty() && self.calls.labels().are_calls_moving(self.cx.now);
+        if is_urgent && self.cx.timely_engines > 0 && self.cx.leads() {
             for key in self.calls.locked() {
                 let Some(lock) = self.calls.get(key).and_then(Call::lock) else { continue };
-                if lock.cause == Cause::Nudged && !lock.has_put && engines.contains(&lock.engine) {
+                if engines.contains(&lock.engine) {
                     self.end_lock(key, Ending::Unreached);
                 }
             }

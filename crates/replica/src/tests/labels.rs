@@ -123,6 +123,30 @@ fn a_nudge_waits_for_a_lock_outlives_an_engine_and_delays_no_deadline() {
 }
 
 #[test]
+fn an_engine_that_misses_a_ping_loses_its_locks_only_while_calls_move() {
+    let mut bench = Bench::new();
+    put(&mut bench, key(1), BOUNDARY, &[relay()]);
+    bench.input(Input::EngineUp { engine: B });
+    bench.lock(A, key(1));
+    assert_eq!(bench.ask(B, key(1), false), []);
+    assert!(grants(bench.input(Input::Overdue(vec![A]))).is_empty());
+
+    assert_eq!(nudged(&mut bench, nudge(B)), []);
+    let granted = grants(bench.input(Input::Overdue(vec![A])));
+    assert_eq!((granted[0].engine, granted[0].key), (B, key(1)));
+    let replies = bench.unlock(B, key(1), granted[0].token);
+    let [Reply::Granted { cause: Cause::Nudged, token, .. }] = replies[..] else {
+        panic!("{replies:?}");
+    };
+    bench.unlock(B, key(1), token);
+
+    bench.pass(ms(10_000));
+    bench.lock(A, key(1));
+    assert_eq!(bench.ask(B, key(1), false), []);
+    assert!(grants(bench.input(Input::Overdue(vec![A]))).is_empty());
+}
+
+#[test]
 fn a_joiner_that_comes_to_lead_counts_and_nudges_a_spilled_call() {
     let (mut tier, joiner) = (Tier::new(), ReplicaId(3));
     tier.begin(key(1), |record| record.header.labels = [alice(), relay()].into());
