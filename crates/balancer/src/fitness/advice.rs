@@ -204,8 +204,12 @@ impl Fitness {
     /// Whether phones are to leave an edge whose line loses packets. They stay while their flows
     /// to the other edge may be closed, since no message at all would reach them there.
     fn is_left_for_loss(&self, edge: usize) -> bool {
-        let unpinged_at = self.lines[peer_of(edge)].unpinged_at;
-        self.is_relieved_of_loss(edge) && !self.is_within(unpinged_at, FLOWS_REOPEN_WITHIN)
+        self.is_relieved_of_loss(edge) && self.has_open_flows(peer_of(edge))
+    }
+
+    /// Whether pings have kept the phones' NATs open towards an edge.
+    pub(super) fn has_open_flows(&self, edge: usize) -> bool {
+        !self.is_within(self.lines[edge].unpinged_at, FLOWS_REOPEN_WITHIN)
     }
 
     pub(super) fn cut_trunks(&self, member: usize) -> Vec<SocketAddr> {

@@ -151,9 +151,19 @@ impl Fitness {
             && !self.can_be_relieved(self.config.me)
     }
 
+    /// Whether phones that still answer, if badly, would fare worse at the peer's own address:
+    /// their calls have no copies there, or their NATs may not admit that edge.
+    fn must_keep_phones(&self) -> bool {
+        let me = self.config.me;
+        let is_move_safe = self.can_be_relieved(me) && self.has_open_flows(peer_of(me));
+        !self.config.shares_address
+            && !is_move_safe
+            && self.is_within(self.parties.to_phones.answered_at, self.times.lasting)
+    }
+
     /// Whether this host is to serve nobody. One trunk never decides that: a tenant may own it.
     fn is_cut_from_parties(&self) -> bool {
-        if self.must_keep_address() {
+        if self.must_keep_address() || self.must_keep_phones() {
             return false;
         }
         if self.parties.to_phones.state == PathState::Cut {

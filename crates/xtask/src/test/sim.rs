@@ -49,6 +49,9 @@ const SHORT: &[&str] = &[
     // SIP passes a lossy link, and phones stay at a lossy edge while the other one is new to them.
     "--world hosts --scenario plain/a.site.dies@0+40,b.link.lossy@0.3+35 --from 0",
     "--world hosts --scenario dns/a.line.lossy@0+40,b.host.dies@0.3+35 --from 0",
+    "--world hosts --scenario dns/b.link.cut@0+40,a.line.lossy@6+35 --from 0",
+    // An engine hangs while it holds a call that has to leave its relay.
+    "--world hosts --scenario large/b.relay.dies@0+40,a.engine.hangs@0+35 --from 0",
 ];
 /// A line without `--from` draws seeds that no run has had. The hosts have fixed seeds, because
 /// their known faults are listed by seed.

@@ -206,6 +206,32 @@ fn phones_leave_a_lossy_line_only_for_an_edge_that_has_kept_their_flows_open() {
 }
 
 #[test]
+fn a_short_gap_drives_no_phone_across_a_cut_link_or_to_an_edge_that_was_away() {
+    let faults: [fn(&mut Hosts); 2] = [
+        |hosts| {
+            hosts.cut(B, Path::Private);
+            hosts.traffic[A].reached = vec![SiteId(1)];
+            hosts.traffic[B].reached = vec![SiteId(2)];
+        },
+        |hosts| hosts.stopped = vec![B],
+    ];
+    for (case, fault) in faults.into_iter().enumerate() {
+        let mut hosts = Hosts::with_parties(|_| ());
+        fault(&mut hosts);
+        hosts.pass(10_000);
+        hosts.stopped.clear();
+        hosts.pass(4_000);
+        hosts.parties[PHONE].reaches[A] = false;
+        hosts.pass(6_000);
+        assert_eq!(hosts.cores[A].yields(), None, "case {case}");
+        assert!(!hosts.advice(A, A).is_left, "case {case}");
+        hosts.pass(6_000);
+        assert_eq!(hosts.cores[A].yields(), Some(Shortfall::NoSip), "case {case}");
+        assert!(hosts.advice(A, A).is_left, "case {case}");
+    }
+}
+
+#[test]
 fn an_edge_whose_phones_are_off_stays_while_another_phone_answers_its_peer() {
     for follows_via in [true, false] {
         let mut hosts = Hosts::with_parties(|_| ());
