@@ -3,6 +3,7 @@
 //! A NAT admits only an edge to which the phone has sent something. So the first edge sends a
 //! *probe*: an OPTIONS whose Via leads the answer to the other edge (RFC 3261 §18.2.2). That edge
 //! then pings the source of the answer, and the flow counts when the phone answers there too.
+//! While that edge is lost, probes take the place of its pings, so that the NAT stays open to it.
 //!
 //! **Deviation** from §18.2.1: the probe has `received` already, because linphone ignores `maddr`.
 
@@ -15,8 +16,9 @@ use super::keep_alive;
 use crate::io::input_output::Effect;
 use crate::io::outbox::Outbox;
 use crate::message::destination::Destination;
-use crate::message::fields::is_flow_gone;
+use crate::message::fields::{MAGIC, is_flow_gone};
 use crate::message::flow::{edge_of, is_woken_by_push};
+use crate::setting::edges::FixedEdge;
 use crate::setting::{Env, Setting};
 use crate::state::binding::{Binding, SecondFlow};
 use crate::state::servlet::ApplicationState;
@@ -100,21 +102,26 @@ fn ask(kept: &mut Binding, env: &Env<'_>) -> Option<Effect> {
     ]);
     let mut request = keep_alive::ping(kept, salt, unique, env)?;
     let second = kept.second.as_mut()?;
-    let has_other_edge = setting.edges.other_than(first.flow?.edge).is_some();
+    let other_edge = setting.edges.other_than(first.flow?.edge);
     let is_replaced =
         second.peer.and_then(edge_of).is_some_and(|it| setting.edges.get(it.edge).is_none());
     if is_replaced || second.awaited.is_some() && misses >= MISSES_MAX {
         second.peer = None;
         second.is_proven = false;
     }
-    if !has_other_edge {
-        // The NAT may close meanwhile, so the flow has to prove itself when its edge is back.
+    let Some(other_edge) = other_edge else {
+        // The NAT may close all the same, so the flow has to prove itself when its edge is back.
         second.misses = MISSES_MAX / 2;
         second.due_at = Some(now + pings.every);
-        return None;
-    }
+        let lost_edge = setting.edges.get(second.peer?.flow?.edge)?;
+        // An edge drops an answer without a token. With one, it would wake the record's copy.
+        let branch = format!("{MAGIC}{unique:016x}");
+        lead_answer_away(&mut request, first, lost_edge, &branch, setting)?;
+        return Some(Effect::printed(Destination::Peer(first), request.print()));
+    };
     if second.peer.is_none() {
-        lead_answer_away(&mut request, first, setting)?;
+        let branch = request.headers.top_branch().ok()??.escape_ascii().to_string();
+        lead_answer_away(&mut request, first, other_edge, &branch, setting)?;
     }
     second.awaited = Some(keep_alive::ordinal_of(unique));
     second.misses = misses.saturating_add(1);
@@ -122,16 +129,21 @@ fn ask(kept: &mut Binding, env: &Env<'_>) -> Option<Effect> {
     Some(Effect::printed(Destination::Peer(second.peer.unwrap_or(first)), request.print()))
 }
 
-/// Makes a probe of a ping. `None` if this phone gets no probes.
-fn lead_answer_away(ping: &mut Request, phone: Peer, setting: &Setting) -> Option<()> {
+/// Makes a probe of a ping, to be answered at the edge `to`. `None` if this phone gets no probes.
+fn lead_answer_away(
+    ping: &mut Request,
+    phone: Peer,
+    to: &FixedEdge,
+    branch: &str,
+    setting: &Setting,
+) -> Option<()> {
     if !setting.phones.second_flow || phone.transport.is_stream() {
         return None;
     }
     let edge = phone.flow?.edge;
     // A phone overwrites `received` unless the Via names the very address of the sender.
     let sender = setting.edges.get(edge)?.public_for(phone.addr)?;
-    let other = setting.edges.other_than(edge)?.public_for(phone.addr)?.ip();
-    let branch = ping.headers.top_branch().ok()??.escape_ascii().to_string();
+    let other = to.public_for(phone.addr)?.ip();
     let via = format!(
         "SIP/2.0/UDP {sender};branch={branch};maddr={};received={other}{}",
         Host::Ip(other),

@@ -6,8 +6,7 @@ use servlet::Phone;
 use sip_message::StatusCode;
 
 use super::*;
-use crate::message::fields::{MAGIC, kept_request};
-use crate::setting::edges::FixedEdge;
+use crate::message::fields::kept_request;
 use crate::setting::phones::KeepAlive;
 use crate::state::binding::Rest;
 use crate::state::crossing::Crossing;
@@ -152,6 +151,23 @@ fn a_phone_whose_edge_is_lost_stays_registered_for_a_day_by_its_answers() {
         user.answer(&ping, to);
     }
     assert_eq!(user.now.since(Instant(0)).as_secs() / 60, 25 * 60);
+}
+
+#[test]
+fn a_phone_keeps_its_nat_open_towards_a_lost_edge_and_is_pinged_there_after_its_return() {
+    let mut user = User::with_both_flows();
+    user.setting.edges.lost = vec![inner(2)];
+    for _ in 0..10 {
+        let (to, probe) = user.after(20).unwrap();
+        let via = probe.headers.get(&HeaderName::Via).unwrap();
+        assert_eq!(to, phone_at(1));
+        assert!(via.ends_with(b";maddr=192.0.2.2;received=192.0.2.2;as-written"));
+        let branch = probe.headers.top_branch().unwrap().unwrap();
+        assert!(user.setting.secret.read(&branch[MAGIC.len()..]).is_none());
+    }
+    user.setting.edges.lost.clear();
+    assert_eq!(user.after(20).unwrap().0, phone_at(2));
+    assert_eq!(user.phone().second_peer(), Some(phone_at(2)));
 }
 
 #[test]
