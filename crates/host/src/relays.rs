@@ -225,6 +225,10 @@ impl Watched {
         self.takes_calls() && self.proof != RelayProof::Fails && !self.is_dead()
     }
 
+    fn suits(&self, order: &Order) -> bool {
+        self.is_usable() && self.shunned_until.is_none() && !order.avoids.contains(&self.relay.name)
+    }
+
     fn is_dead(&self) -> bool {
         matches!(self.found, Found::Silent | Found::Closed)
     }
@@ -354,12 +358,14 @@ impl Relays {
 
     /// Whether a new session for the parties of an order would find a relay without any fault.
     fn has_better(&self, order: &Order) -> bool {
-        self.all.iter().any(|other| {
-            other.choice < RelayChoice::Last
-                && other.is_usable()
-                && other.shunned_until.is_none()
-                && !order.avoids.contains(&other.relay.name)
-        })
+        self.all.iter().any(|other| other.choice < RelayChoice::Last && other.suits(order))
+    }
+
+    /// Whether a relay would carry the sound of an order's parties. One on probation counts,
+    /// because they hear nothing at a relay that they avoid.
+    fn has_audible(&self, order: &Order) -> bool {
+        self.has_better(order)
+            || self.all.iter().any(|other| other.proof == RelayProof::Carries && other.suits(order))
     }
 
     fn has_usable(&self) -> bool {
@@ -396,7 +402,10 @@ impl Relays {
         let needs_tap = matches!(order.task, Task::Digits { .. } | Task::Record { .. });
         let has_lost_tap = watched.tap_lost_at.is_some_and(|at| at <= now);
         let is_avoided = order.task == Task::Check && order.avoids.contains(&watched.relay.name);
-        if (is_avoided || needs_tap && has_lost_tap) && self.has_better(order) {
+        if is_avoided && self.has_audible(order) {
+            return true;
+        }
+        if needs_tap && has_lost_tap && self.has_better(order) {
             return true;
         }
         if watched.proof != RelayProof::Carries || order.relay.is_empty() {

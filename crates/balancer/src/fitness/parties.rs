@@ -296,6 +296,10 @@ impl Parties {
         for path in self.paths_mut() {
             path.judge(now, times, probation, has_line);
         }
+        // A host that serves no phones takes no trunk either, which would then have no host.
+        if self.cut_trunks(false).next().is_some() {
+            self.to_phones.end_probation(now, times);
+        }
         let mut probed = self.phones_to_probe(now, times);
         for Trunk { party, path, delay_steps, follow_at, .. } in self.trunks.values_mut() {
             if self.is_standby && party.pinged_at > party.asked_at {

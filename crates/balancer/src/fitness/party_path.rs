@@ -158,6 +158,13 @@ impl PartyPath {
         }
     }
 
+    /// Ends the probation of a path that has been getting its answers again.
+    pub(super) fn end_probation(&mut self, now: Instant, times: &Times) {
+        if self.state == PathState::Cut && self.is_clean(now, times.settled) {
+            self.enter(now, PathState::Works);
+        }
+    }
+
     /// Whether the peer edge has said that its own path is cut, and has not taken that back.
     pub(super) fn is_cut_at_peer(&self) -> bool {
         self.of_peer.is_some_and(|(report, _)| report.state == PathState::Cut)

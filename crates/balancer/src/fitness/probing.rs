@@ -108,6 +108,10 @@ impl Fitness {
         if self.lines[me].state == State::Down || bears_loss {
             self.parties.blame_line(now);
         }
+        // Phones that have had to bear a fault here must not leave once it is over.
+        if self.must_keep_phones() {
+            self.parties.to_phones.end_probation(now, &self.times);
+        }
         let beacon_at = self.arrival(peer_of(me), me, Path::Public);
         if self.is_within(beacon_at, self.times.down)
             && !self.is_within(beacon_at, self.times.hiccup)

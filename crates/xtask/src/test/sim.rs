@@ -50,6 +50,10 @@ const SHORT: &[&str] = &[
     "--world hosts --scenario plain/a.site.dies@0+40,b.link.lossy@0.3+35 --from 0",
     "--world hosts --scenario dns/a.line.lossy@0+40,b.host.dies@0.3+35 --from 0",
     "--world hosts --scenario dns/b.link.cut@0+40,a.line.lossy@6+35 --from 0",
+    // A host that has only just recovered has to take over.
+    "--world hosts --scenario dns/b.link.cut@0+40,a.host.dies@46+30 --from 0",
+    "--world hosts --scenario dns/b.phones.cut@0+15,a.carrier.cut@25+35 --from 0",
+    "--world hosts --scenario dns/b.line.cut@0+15,a.carrier.cut@25+35 --from 0",
     // An engine hangs while it holds a call that has to leave its relay.
     "--world hosts --scenario large/b.relay.dies@0+40,a.engine.hangs@0+35 --from 0",
 ];

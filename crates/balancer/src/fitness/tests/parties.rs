@@ -132,6 +132,23 @@ fn a_probation_ends_when_the_other_host_loses_the_trunk() {
 }
 
 #[test]
+fn a_host_that_has_its_phones_back_takes_a_trunk_that_the_other_host_loses() {
+    for (recovered, other) in [(A, B), (B, A)] {
+        let mut hosts = Hosts::with_parties(|_| ());
+        hosts.parties[PHONE].reaches[recovered] = false;
+        hosts.pass(20_000);
+        hosts.parties[PHONE].reaches[recovered] = true;
+        hosts.pass(6_000);
+        assert!(hosts.advice(other, recovered).is_left);
+        hosts.parties[TRUNK].reaches[other] = false;
+        hosts.pass(4_000);
+        assert!(hosts.cut_from_trunk()[other]);
+        assert!(!hosts.advice(other, recovered).is_left);
+        assert_eq!(hosts.relays(other), [RelayProof::Carries; 2]);
+    }
+}
+
+#[test]
 fn a_cut_trunk_is_remembered_when_its_host_restarts() {
     let mut hosts = Hosts::with_parties(|_| ());
     hosts.parties[TRUNK].reaches[B] = false;
@@ -228,6 +245,23 @@ fn a_short_gap_drives_no_phone_across_a_cut_link_or_to_an_edge_that_was_away() {
         hosts.pass(6_000);
         assert_eq!(hosts.cores[A].yields(), Some(Shortfall::NoSip), "case {case}");
         assert!(hosts.advice(A, A).is_left, "case {case}");
+    }
+}
+
+#[test]
+fn phones_that_had_to_stay_during_a_gap_do_not_leave_after_it() {
+    let mut hosts = Hosts::with_parties(|_| ());
+    hosts.stopped = vec![B];
+    hosts.pass(10_000);
+    hosts.stopped.clear();
+    hosts.pass(40_000);
+    hosts.parties[PHONE].reaches[A] = false;
+    hosts.pass(5_000);
+    assert_eq!(hosts.cores[A].parties.to_phones.state, party_path::PathState::Cut);
+    hosts.parties[PHONE].reaches[A] = true;
+    for _ in 0..40 {
+        hosts.pass(1_000);
+        assert!(!hosts.advice(A, A).is_left);
     }
 }
 
