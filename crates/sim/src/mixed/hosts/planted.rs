@@ -32,7 +32,7 @@ impl Bug {
         },
         Self {
             name: "no-resend",
-            found_by: "listener/a.line.lossy@0+40,b.host.cut@0.3+35",
+            found_by: "plain/a.line.lossy@0+40,b.host.dies@8+2",
             planted: Planted::NoResend,
         },
     ];
