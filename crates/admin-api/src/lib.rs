@@ -71,7 +71,7 @@ pub use numbers::{Census, Need, Process, Takeover};
 pub use objects::{
     ObjectBatch, ObjectChange, ObjectChanges, ObjectEdit, ObjectKind, ObjectKinds, ObjectMistake,
     ObjectSource, ObjectVerb, ObjectsChanged, ObjectsPage, ObjectsRefused, OfficeObject,
-    TenantFile, TenantFiles, TokenHolder,
+    TenantFile, TenantFiles, TokenHolder, UndoOrder, UndoPermit, UndoReply,
 };
 pub use overview::{Finding, Level, Overview, ProcessOverview, SiteNumbers, SiteOverview, Work};
 pub use partitions::{
@@ -152,6 +152,7 @@ pub const ROUTES: &[(&str, &str)] = &[
     ("put", "/v1/tenants/{tenant}/prompts/{name}/sound"),
     ("post", "/v1/batch"),
     ("post", "/v1/adopt"),
+    ("post", "/v1/undo"),
     ("get", "/v1/dial-plan"),
     ("put", "/v1/dial-plan"),
     ("get", "/v1/calls"),

@@ -152,6 +152,47 @@ pub struct ObjectChange {
     pub overruled: bool,
 }
 
+/// An order to take changes back. Without `change` and `since_ms`, it means the last one.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UndoOrder {
+    /// `TENANT`, `TENANT/KINDS` or `TENANT/KINDS/NAME`. No other object is changed.
+    pub path: String,
+    /// The `etag` of a change in the history, which is taken back with the rest of its batch.
+    pub change: Option<String>,
+    /// All changes from this time on are taken back, in ms since 1970.
+    pub since_ms: Option<u64>,
+    /// What may come back beyond the usual.
+    #[serde(default)]
+    pub also: Vec<UndoPermit>,
+    /// The `plan` of a dry run. The undo is refused if it would now do anything else.
+    pub plan: Option<String>,
+}
+
+/// What an undo does only if it is told to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum UndoPermit {
+    /// It lifts locks and suspensions.
+    Locks,
+}
+
+/// An undo that is in force at this host, or that has passed a dry run.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UndoReply {
+    /// The fields before and after the undo, of each object that it changes.
+    pub changes: Vec<ObjectChange>,
+    /// What stays as it is, each with the reason.
+    pub left: Vec<String>,
+    /// What works, and should be known.
+    pub warnings: Vec<String>,
+    /// A digest of these changes.
+    pub plan: String,
+    /// Nothing was stored.
+    pub dry_run: bool,
+    /// Whether a second host has stored it; null at a lone node, and in a dry run.
+    pub replicated: Option<bool>,
+}
+
 /// The kinds of objects.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ObjectKinds {

@@ -271,6 +271,8 @@ fn the_schemas_of_objects_have_the_fields_of_the_types() {
     check("ObjectBatch", &ObjectBatch::default());
     check("ObjectEdit", &ObjectEdit::default());
     check("ObjectsChanged", &ObjectsChanged::default());
+    check("UndoOrder", &UndoOrder::default());
+    check("UndoReply", &UndoReply::default());
     check("ObjectsRefused", &ObjectsRefused::default());
     check("ObjectMistake", &ObjectMistake::default());
     check("ObjectChanges", &ObjectChanges::default());

@@ -17,6 +17,7 @@ pub(crate) mod steer;
 mod tell;
 mod trace;
 mod trunks;
+pub mod undo;
 pub(crate) mod users_at_server;
 mod watch;
 
@@ -81,6 +82,13 @@ pub enum Command {
     /// Moves tenants, trunks and routes out of the file, into objects.
     #[command(after_help = "Examples:\n  rehome adopt --dry-run\n  rehome adopt")]
     Adopt(nouns::How),
+    /// Takes back the last change of an office or an object, an earlier one, or all since a time.
+    ///
+    /// It shows what it would change, and asks. It revives no token, and erases no tenant.
+    #[command(after_help = "Examples:\n  rehome undo acme.example\n  \
+        rehome undo acme.example/menus/main --change 5be1c09a7d3f2e46\n  \
+        rehome undo acme.example --since 2h --dry-run")]
+    Undo(undo::UndoArguments),
     /// One process in detail: calls, trunk registrations, relays, replication.
     #[command(after_help = "Examples:\n  rehome status\n  \
         rehome status --admin http://10.0.0.5:8080 --json")]
@@ -413,6 +421,7 @@ pub(crate) fn run(command: &Command) -> Result<String, ClientError> {
         Command::Trunks { verb: Some(verb), .. } => Noun::Trunk.run(verb),
         Command::Trunks { verb: None, figures } => trunks::run(figures),
         Command::Adopt(how) => nouns::adopt(how),
+        Command::Undo(arguments) => undo::run(arguments),
         Command::Calls { limit, number, past, target, .. } if past.is_asked() => {
             calls::run_past(past, *limit, number.as_deref(), target)
         }

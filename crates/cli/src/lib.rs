@@ -26,6 +26,7 @@ pub use command::steer::{
     EvacuateArguments, ReplicationCommand, RetargetArguments, ReturnCommand, SiteArguments,
     StartArguments, SweepArguments,
 };
+pub use command::undo;
 pub use command::users_at_server::UsersAtServer;
 pub use command::{
     BackupCommand, Command, DemoArguments, RegisteredArguments, RouteCommand, Target,

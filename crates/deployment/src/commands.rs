@@ -10,6 +10,7 @@ mod join;
 mod next_steps;
 mod office;
 mod renew;
+mod restore;
 mod rotate_token;
 mod start;
 
@@ -128,17 +129,11 @@ pub enum Command {
         json: bool,
     },
     /// Restores a backup into the running deployment, or as a new first host.
-    #[command(after_help = "Examples:\n  rehome restore office.json")]
-    Restore {
-        /// What `rehome export` has written.
-        file: PathBuf,
-        /// A file whose `[deployment]` replaces that of the export, for machines at new addresses.
-        #[arg(long, value_name = "FILE")]
-        hosts: Option<PathBuf>,
-        /// How this host begins, if it is of no deployment yet.
-        #[command(flatten)]
-        first: First,
-    },
+    ///
+    /// A running deployment keeps its newer objects, its locks and its tokens.
+    #[command(after_help = "Examples:\n  rehome restore office.json --dry-run\n  \
+        rehome restore office.json\n  rehome restore office.json --only acme.example/menus/main")]
+    Restore(restore::Arguments),
 }
 
 /// The options of a first host.
@@ -204,8 +199,8 @@ pub fn run(command: &Command, compiled: &Compiled) -> ExitCode {
         }
         Command::RotateToken { json } => print(rotate_token::rotate(home), *json),
         Command::Export { file, json } => print(export::export(home, file), *json),
-        Command::Restore { file, hosts, first } => {
-            print(export::restore(home, file, hosts.as_deref(), first, compiled), first.start.json)
+        Command::Restore(arguments) => {
+            print(restore::restore(home, arguments, compiled), arguments.first.start.json)
         }
     }
 }

@@ -1,7 +1,7 @@
 //! A deployment's file on its way into the directory: read with its files, and checked as each
 //! host would check it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
@@ -10,21 +10,22 @@ use node_config::offices::Catalog;
 use node_config::sections::applications::Compiled;
 use node_config::sections::users::domains::Domains;
 use node_stores::directory::{Contents, Settings, Store};
+use office::{Edit, Kind, Office, Verb};
 
 use crate::expand::{DERIVED, SECRET, bird};
-use crate::home::{CAS, Home};
+use crate::home::{CAS, FILES, Home};
 use crate::install::{self, Installed};
 use crate::layout::{Layout, mistake, names, port};
 use crate::{About as _, Outcome, attachments, identity, told};
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Proposal {
     /// What messages call the file.
     pub(crate) name: String,
     pub(crate) settings: Settings,
     pub(crate) contents: Contents,
-    /// The objects of an export that come with the file, which may name them.
-    pub(crate) restored: node_stores::offices::Backup,
+    /// The edits that bring objects of an export back with the file, which may name them.
+    pub(crate) restored: Vec<Edit>,
 }
 
 /// A home that exists only for checks.
@@ -41,6 +42,23 @@ impl Trial {
         trial.0.write(CAS, identity::make(&trial.0)?.ca)?;
         trial.0.write(SECRET, secret)?;
         Ok(trial)
+    }
+
+    /// Lets this process act as an engine of the last check would at a real host: it finds that
+    /// file's attachments, and has the host's directory and certificate.
+    pub(crate) fn act_as_engine(&self, hosts: &[Installed], home: &Home) -> Outcome<Config> {
+        let config = engine(hosts).ok_or("no host of this file works on calls")?;
+        let mut tls = config.tls.clone();
+        if let Some(tls) = &mut tls {
+            for file in [&mut tls.cert_file, &mut tls.key_file, &mut tls.ca_file] {
+                if let Ok(name) = file.strip_prefix(&self.0.0) {
+                    *file = home.path(name);
+                }
+            }
+        }
+        node_tls::own::adopt(tls.as_ref()).about("the certificate of this host")?;
+        std::env::set_current_dir(self.0.path(FILES)).about("the working directory")?;
+        Ok(config.clone().with_directory_in(&home.0))
     }
 
     /// What each host would run.
@@ -84,7 +102,7 @@ pub(crate) fn engine(hosts: &[Installed]) -> Option<&Config> {
 }
 
 /// Makes the tenants that are objects known to that configuration.
-pub(crate) fn add_offices(hosts: &[Installed], offices: Vec<office::Office>) -> Option<Catalog> {
+pub(crate) fn add_offices(hosts: &[Installed], offices: Vec<Office>) -> Option<Catalog> {
     engine(hosts).map(|config| Catalog::new(config, offices))
 }
 
@@ -125,6 +143,25 @@ impl Proposal {
             }
         }
         Ok(Self { name, settings, contents, ..Self::default() })
+    }
+
+    /// The offices that the file will meet.
+    pub(crate) fn offices(&self, store: &Store) -> Outcome<Vec<Office>> {
+        let mut all = BTreeMap::new();
+        for office in store.offices()? {
+            all.insert(office.tenant.clone(), office);
+        }
+        for Edit { address, verb, .. } in &self.restored {
+            if address.kind != Kind::User
+                && let Verb::Return(comeback) = verb
+            {
+                let empty = Office { tenant: address.tenant.clone(), ..Office::default() };
+                let office = all.entry(address.tenant.clone()).or_insert(empty);
+                let place = (address.kind, address.name.clone());
+                office.objects.insert(place, comeback.object.clone().into());
+            }
+        }
+        Ok(all.into_values().collect())
     }
 
     pub(crate) fn warnings(&self, hosts: &[Installed]) -> BTreeSet<String> {

@@ -1,66 +1,115 @@
 //! The time by which the age of events, CDRs and sounds is judged.
 //!
-//! What was deleted does not come back when the clock is put right. So the wall clock is believed
-//! only while it keeps step with the monotonic one, or when nobody has corrected it for long.
+//! What was deleted does not come back when the clock is put right. So this time follows the wall
+//! clock only at the pace at which time passes while the process runs, and it outlives restarts. A
+//! wall clock that is ahead thus deletes early by no more than the time for which it has been so.
 
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// A host may boot with any time, and learn the right one later.
 const SETTLES_WITHIN: Duration = Duration::from_secs(3_600);
-/// A smaller jump costs little, since everything is kept for at least a day.
-const JUMP_MAX: Duration = Duration::from_secs(3_600);
-/// A jump that has stood for so long was a correction.
-const DOUBTED_FOR: Duration = Duration::from_secs(7 * 86_400);
+/// The time catches up at this pace with a wall clock that is ahead, as after a host was off.
+const PACE: u32 = 2;
+/// A restart loses at most so much of the time that has passed.
+const SAVED_EVERY: Duration = Duration::from_secs(600);
+/// A clock that is before 2026 has not been set, so the time that it has counted says nothing.
+const EARLIEST: Duration = Duration::from_secs(1_767_225_600);
 
 /// Follows the wall clock, but not its jumps into the future.
 #[derive(Debug, Default)]
 pub struct ExpiryClock {
-    believed: Option<Reading>,
-}
-
-#[derive(Debug)]
-struct Reading {
-    wall: Duration,
+    /// `None` if the process has no folder.
+    file: Option<PathBuf>,
+    /// The time since 1970 that has surely come.
+    reached: Duration,
+    /// The uptime at the last reading.
     uptime: Duration,
+    /// What the file says.
+    saved: Duration,
 }
 
 impl ExpiryClock {
+    /// A clock that is kept under this name in a folder. It waits for the disk, as `read` may.
+    pub fn open(folder: Option<&Path>, name: &str) -> Self {
+        let file = folder.map(|folder| folder.join(format!("{name}.clock")));
+        let text = file.iter().find_map(|file| std::fs::read_to_string(file).ok());
+        let saved_ms = text.and_then(|text| text.trim().parse().ok()).unwrap_or(0);
+        let saved = Duration::from_millis(saved_ms);
+        Self { file, reached: saved, uptime: Duration::ZERO, saved }
+    }
+
     /// The time that has surely come, in ms since 1970. It is 0 while the host's clock may settle.
     pub fn read(&mut self, wall_ms: u64, uptime: Duration) -> u64 {
-        if uptime < SETTLES_WITHIN {
+        let wall = Duration::from_millis(wall_ms);
+        let passed = uptime.saturating_sub(self.uptime);
+        self.uptime = uptime;
+        if self.reached >= EARLIEST {
+            self.reached = self.reached.max(wall.min(self.reached + PACE * passed));
+        } else if uptime >= SETTLES_WITHIN {
+            self.reached = wall;
+        } else {
             return 0;
         }
-        let wall = Duration::from_millis(wall_ms);
-        if let Some(believed) = &self.believed {
-            let passed = uptime.saturating_sub(believed.uptime);
-            let expected = believed.wall + passed;
-            if wall > expected + JUMP_MAX && passed < DOUBTED_FOR {
-                return expected.as_millis() as u64;
-            }
+        self.save();
+        self.reached.min(wall).as_millis() as u64
+    }
+
+    fn save(&mut self) {
+        let Some(file) = &self.file else { return };
+        if self.reached < self.saved + SAVED_EVERY {
+            return;
         }
-        self.believed = Some(Reading { wall, uptime });
-        wall_ms
+        self.saved = self.reached;
+        // An earlier time in the file only makes the next start delete later.
+        drop(node_base::files::atomic::write(file, format!("{}\n", self.reached.as_millis())));
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use test_support::scratch::Scratch;
+
     use super::*;
 
     const HOUR_MS: u64 = 3_600_000;
+    /// An hour in 2027, from which the hours below count.
+    const START: u64 = 500_000;
+    const YEAR: u64 = 8_760;
+
+    fn hour(clock: &mut ExpiryClock, wall: u64, uptime: u64) -> Option<u64> {
+        let read = clock.read((START + wall) * HOUR_MS, Duration::from_millis(uptime * HOUR_MS));
+        (read / HOUR_MS).checked_sub(START)
+    }
 
     #[test]
-    fn a_jump_ahead_is_believed_only_after_a_week() {
-        let mut clock = ExpiryClock::default();
-        let mut hour = |wall: u64, uptime: u64| {
-            clock.read(wall * HOUR_MS, Duration::from_millis(uptime * HOUR_MS)) / HOUR_MS
-        };
-        assert_eq!(hour(9_000, 0), 0, "the host has booted with a wrong time");
-        assert_eq!(hour(101, 1), 101);
-        assert_eq!(hour(9_002, 2), 102);
-        assert_eq!(hour(50, 3), 50, "a jump back is followed at once");
-        assert_eq!(hour(9_170, 170), 217);
-        assert_eq!(hour(9_171, 171), 9_171);
-        assert_eq!(hour(9_172, 172), 9_172);
+    fn a_clock_that_is_ahead_gains_only_the_time_for_which_it_is_wrong() {
+        let clock = &mut ExpiryClock::default();
+        assert_eq!(hour(clock, YEAR, 0), None, "the host has booted with a wrong time");
+        assert_eq!(hour(clock, 101, 1), Some(101));
+        assert_eq!(hour(clock, YEAR, 2), Some(103));
+        assert_eq!(hour(clock, YEAR, 202), Some(503), "no jump is believed in the end");
+        assert_eq!(hour(clock, 303, 203), Some(303), "a jump back is followed at once");
+        assert_eq!(hour(clock, 600, 500), Some(600));
+    }
+
+    #[test]
+    fn a_restart_does_not_make_a_wrong_clock_true_and_a_long_rest_is_caught_up_with() {
+        let folder = Scratch::new("expiry-restart");
+        let boot = || ExpiryClock::open(Some(folder.path()), "test");
+        assert_eq!(hour(&mut boot(), 10, 1), Some(10));
+        assert_eq!(hour(&mut boot(), YEAR, 2), Some(14));
+        let rested = &mut boot();
+        assert_eq!(hour(rested, 62, 0), Some(14));
+        assert_eq!(hour(rested, 110, 48), Some(110));
+        folder.write("test.clock", "\0\0\0");
+        assert_eq!(hour(&mut boot(), YEAR, 0), None);
+    }
+
+    #[test]
+    fn a_clock_that_was_not_set_holds_nothing_up_once_it_is() {
+        let clock = &mut ExpiryClock::default();
+        assert_eq!(clock.read(2 * HOUR_MS, SETTLES_WITHIN), 2 * HOUR_MS);
+        assert_eq!(hour(clock, 5, 2), Some(5));
     }
 }

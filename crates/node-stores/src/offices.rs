@@ -9,8 +9,12 @@ pub mod holdings;
 mod judge;
 mod listing;
 mod next_file;
+mod old_sounds;
 pub mod retention;
 mod switches;
+mod undoing;
+
+use std::fmt;
 
 use directory::Log as _;
 use node_config::Config;
@@ -19,7 +23,7 @@ use office::{Mistake, Office, Refusal, Step};
 
 use crate::directory::offices::{LONE, folder};
 use crate::directory::{Store, Tables};
-pub use backup::Backup;
+pub use backup::{Backup, Restore};
 pub use listing::{shown, told};
 pub use next_file::{Objection, judge_file};
 
@@ -37,6 +41,18 @@ pub enum ChangeError {
     Closed(String),
     /// The directory cannot be read or written.
     Store(String),
+}
+
+impl fmt::Display for ChangeError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Refused(refusal) => {
+                let lines: Vec<_> = refusal.mistakes.iter().map(ToString::to_string).collect();
+                f.write_str(&lines.join("\n"))
+            }
+            Self::Closed(why) | Self::Store(why) => f.write_str(why),
+        }
+    }
 }
 
 /// An order that was carried out, or that has passed a dry run.

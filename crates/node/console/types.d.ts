@@ -271,8 +271,16 @@ export interface ObjectChange {
   at_ms: number;
   by: string;
   source: "directory" | "file";
+  etag: string;
   before: Fields | null;
   after: Fields | null;
   secrets: string[];
   overruled: boolean;
+}
+
+export interface UndoReply {
+  changes: ObjectChange[];
+  left: string[];
+  warnings: string[];
+  plan: string;
 }

@@ -599,7 +599,7 @@ fn engine_shell(
     )
     .named(|| "the thread of the engine cannot be started".into())?;
     let cdrs = config.accounting.as_ref().map(|accounting| {
-        let opened = CdrFiles::open(accounting);
+        let opened = CdrFiles::open(accounting, config.site.data_dir.as_deref());
         opened.named(|| format!("accounting.file {}", accounting.file.display()))
     });
     let names = Names::new(sender.clone(), node_config::cores::family(sip), &sip.dns_servers)

@@ -30,6 +30,18 @@ pub enum Verb {
     Patch(Fields),
     /// The object is removed. A tenant is erased with all that it has.
     Delete,
+    /// The object is as it once was. Only a plan of [`undo`](crate::undo) has this.
+    Return(Comeback),
+}
+
+/// An earlier state of an object.
+#[derive(Clone, Debug)]
+pub struct Comeback {
+    /// Its fields with the secrets, and who has chosen its destinations.
+    pub object: Object,
+    /// The time from which the sounds of a user or a tenant are its own. `None` lets it come as a
+    /// newcomer does, because it was erased or somebody else has had its name.
+    pub owns_since_ms: Option<u64>,
 }
 
 /// What the writer has seen of an object (RFC 9110 §13.1).
@@ -54,6 +66,17 @@ pub struct Edit {
     pub verb: Verb,
     /// What the edit was made from.
     pub base: Base,
+}
+
+impl Edit {
+    /// See [`Comeback::owns_since_ms`]. Any other edit has none.
+    #[must_use]
+    pub fn owns_since_ms(&self) -> Option<u64> {
+        match &self.verb {
+            Verb::Return(comeback) => comeback.owns_since_ms,
+            Verb::Put(_) | Verb::Patch(_) | Verb::Delete => None,
+        }
+    }
 }
 
 /// Edits that count together or not at all.
@@ -186,7 +209,7 @@ pub fn prepare<L: Ledger>(
     if let Err(refusal) = proposal.check_claims(claims).and_then(|()| judge.check(&proposal)) {
         return Ok(Err(refusal));
     }
-    let arrivals = proposal.new_tenants(judge);
+    let arrivals = proposal.new_tenants(judge, order);
     for (address, fields) in &arrivals {
         if let Some(mistake) = succession::objection(ledger, &address.tenant, fields)? {
             return Ok(Err(mistake.refusal(Cause::Conflict)));
@@ -198,7 +221,9 @@ pub fn prepare<L: Ledger>(
             return Ok(Err(mistake.refusal(Cause::NamesUsedUp)));
         }
     }
-    Ok(Ok(Prepared { steps: proposal.steps, arrivals }))
+    let comebacks = order.edits.iter().filter(|edit| edit.owns_since_ms().is_some());
+    let comebacks = comebacks.map(|edit| edit.address.clone()).collect();
+    Ok(Ok(Prepared { steps: proposal.steps, arrivals, comebacks }))
 }
 
 /// An order that has passed its checks.
@@ -208,6 +233,8 @@ pub struct Prepared {
     pub steps: Vec<Step>,
     /// The new tenants, each with its fields.
     arrivals: Vec<(Address, Fields)>,
+    /// The objects that are what they once were, and no newcomers.
+    comebacks: BTreeSet<Address>,
 }
 
 impl Prepared {
@@ -224,7 +251,9 @@ impl Prepared {
             if step.is_erasure() {
                 erase(ledger, author, &step.address.tenant)?;
             } else if step.before != step.after {
-                let version = history::write(ledger, author, &step.address, step.after.as_ref())?;
+                let is_own = self.comebacks.contains(&step.address);
+                let written = (&step.address, step.after.as_ref());
+                let version = history::write_step(ledger, author, written, is_own)?;
                 if let Some(after) = &mut step.after {
                     after.version = version;
                 }
@@ -268,7 +297,7 @@ fn step(
             fields.entry(TABLE).or_insert(routes.clone());
         }
         judge.complete(address, old.as_ref(), &mut fields)?;
-        after = Some(successor(address, before.as_ref(), fields, order));
+        after = Some(successor(edit, before.as_ref(), fields, order));
     }
     let step = Step { address: address.clone(), before, after };
     if order.scope.is_some() {
@@ -323,6 +352,7 @@ pub(crate) fn edited(edit: &Edit, old: Option<&Fields>) -> Result<Option<Fields>
             return Err(mistake.refusal(Cause::Conflict));
         }
         Verb::Delete => return Ok(None),
+        Verb::Return(comeback) => fields.clone_from(&comeback.object.fields),
     }
     if serde_json::json!(fields).to_string().len() > OBJECT_BYTES_MAX {
         return Err(
@@ -353,7 +383,8 @@ pub(crate) fn patch(fields: &mut Fields, changes: &Fields) {
 
 /// An object that is written as it was keeps its version: a needless entry could overrule a real
 /// change at another host.
-fn successor(address: &Address, before: Option<&Object>, fields: Fields, order: &Order) -> Object {
+fn successor(edit: &Edit, before: Option<&Object>, fields: Fields, order: &Order) -> Object {
+    let address = &edit.address;
     if let Some(same) = before.filter(|object| object.fields == fields) {
         return same.clone();
     }
@@ -366,7 +397,9 @@ fn successor(address: &Address, before: Option<&Object>, fields: Fields, order: 
     let mut object = Object { fields, claims, bytes, ..Object::default() };
     // Each call through a forward is checked against the rights of its user.
     if address.kind != Kind::Switch {
-        object.chosen_by_tenant = chosen_by_tenant(before, &object.fields, order.scope.is_some());
+        // An undo must not turn a tenant's destination into one of the operator's.
+        let known = if let Verb::Return(it) = &edit.verb { Some(&it.object) } else { before };
+        object.chosen_by_tenant = chosen_by_tenant(known, &object.fields, order.scope.is_some());
     }
     object
 }
@@ -455,12 +488,13 @@ impl Proposal {
         Ok(())
     }
 
-    /// The tenants that neither the directory nor the file has yet.
-    fn new_tenants(&self, judge: &impl Judge) -> Vec<(Address, Fields)> {
+    /// The tenants that neither the directory nor the file has yet, and that go on with no life.
+    fn new_tenants(&self, judge: &impl Judge, order: &Order) -> Vec<(Address, Fields)> {
         let mut tenants = Vec::new();
-        for Step { address, before, after } in &self.steps {
+        for (Step { address, before, after }, edit) in self.steps.iter().zip(&order.edits) {
             if address.kind == Kind::Tenant
                 && before.is_none()
+                && edit.owns_since_ms().is_none()
                 && let Some(tenant) = after
                 && judge.inherited(address) == Ok(None)
             {

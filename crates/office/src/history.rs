@@ -30,7 +30,7 @@ pub struct Author {
     pub at_ms: u64,
 }
 
-/// One change of one object. It holds no secret.
+/// One change of one object. Its public fields hold no secret.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Change {
     /// The object.
@@ -50,6 +50,34 @@ pub struct Change {
     /// A concurrent change has won against it.
     #[serde(default)]
     pub is_overruled: bool,
+    /// What an undo needs beside `before`. Release 0.4 notes none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    replaced: Option<Replaced>,
+    /// The change has brought a removed object back, and has made no other one of its name.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_comeback: bool,
+}
+
+/// What the earlier object had beside its shown fields.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+struct Replaced {
+    /// The secrets of a removed object, unless that is a token. A replaced secret is never kept.
+    #[serde(skip_serializing_if = "Fields::is_empty")]
+    secrets: Fields,
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    chosen_by_tenant: BTreeSet<String>,
+}
+
+impl Replaced {
+    fn of(kind: Kind, old: &Object, is_removed: bool) -> Self {
+        let mut secrets = Fields::new();
+        if is_removed && kind != Kind::Token {
+            secrets.clone_from(&old.fields);
+            secrets.retain(|field, _| kind.secrets().contains(&field.as_str()));
+        }
+        Self { secrets, chosen_by_tenant: old.chosen_by_tenant.clone() }
+    }
 }
 
 /// The times are those of the entries, which rise from a version to the next whatever clocks say.
@@ -85,6 +113,8 @@ impl Change {
             after: after.map(|fields| kind.shown(fields)),
             secrets,
             is_overruled: false,
+            replaced: None,
+            is_comeback: false,
         }
     }
 
@@ -115,6 +145,27 @@ impl Change {
     pub fn is_outside(&self) -> bool {
         self.lineage.is_none()
     }
+
+    /// A removal and the comeback after it, as one edit of an object that has stayed.
+    pub(crate) fn across(removal: &Self, comeback: &Self) -> Self {
+        Self { after: comeback.after.clone(), secrets: Vec::new(), ..removal.clone() }
+    }
+
+    /// When the version was made that this change has replaced.
+    pub(crate) fn replaced_ms(&self) -> Option<u64> {
+        let (_, time_ms) = self.lineage.as_ref()?.parent.as_ref()?;
+        Some(*time_ms)
+    }
+
+    /// The secrets of the object that this change has removed, as far as they are kept.
+    pub(crate) fn removed_secrets(&self) -> Fields {
+        self.replaced.as_ref().map(|replaced| replaced.secrets.clone()).unwrap_or_default()
+    }
+
+    /// [`Object::chosen_by_tenant`] of the earlier object, if that was noted.
+    pub(crate) fn chosen_by_tenant_before(&self) -> Option<&BTreeSet<String>> {
+        Some(&self.replaced.as_ref()?.chosen_by_tenant)
+    }
 }
 
 /// Stores or removes an object without a check, notes the change, and returns the new version.
@@ -123,6 +174,16 @@ pub fn write<L: Ledger>(
     author: &Author,
     address: &Address,
     new: Option<&Object>,
+) -> Result<String, L::Error> {
+    write_step(ledger, author, (address, new), false)
+}
+
+/// The same. With `is_own`, an object that is absent now is the one that had its name last.
+pub(crate) fn write_step<L: Ledger>(
+    ledger: &mut L,
+    author: &Author,
+    (address, new): (&Address, Option<&Object>),
+    is_own: bool,
 ) -> Result<String, L::Error> {
     let kind = address.kind;
     let life = Life::read(ledger, &address.tenant)?.number;
@@ -134,6 +195,8 @@ pub fn write<L: Ledger>(
     }
     let before = old.as_ref().map(|object| &object.fields);
     let mut change = Change::between(author, address, before, new.map(|object| &object.fields));
+    change.replaced = old.as_ref().map(|old| Replaced::of(kind, old, new.is_none()));
+    change.is_comeback = is_own && old.is_none();
     life::write_entry(
         ledger,
         author.at_ms,
@@ -234,6 +297,26 @@ pub(crate) fn has_change_by<L: Ledger>(
 ) -> Result<bool, L::Error> {
     let prefix = prefix(object, Life::read(ledger, &object.tenant)?.number);
     Ok(under(ledger, &prefix)?.iter().any(|change| change.author.by == by))
+}
+
+/// The fields that an absent object had when it was removed, if the history still tells.
+pub(crate) fn last_fields<L: Ledger>(
+    ledger: &L,
+    object: &Address,
+) -> Result<Option<Fields>, L::Error> {
+    let prefix = prefix(object, Life::read(ledger, &object.tenant)?.number);
+    let changes = under(ledger, &prefix)?;
+    let removal = changes.iter().rfind(|change| change.after.is_none() && !change.is_outside());
+    let Some(removal) = removal else { return Ok(None) };
+    let mut fields = removal.before.clone().unwrap_or_default();
+    fields.extend(removal.removed_secrets());
+    Ok(Some(fields))
+}
+
+/// The changes of a tenant's objects of one kind, object by object.
+pub fn of_kind<L: Ledger>(ledger: &L, tenant: &str, kind: Kind) -> Result<Vec<Change>, L::Error> {
+    let life = Life::read(ledger, tenant)?.number;
+    under(ledger, &format!("{HISTORY}{tenant}/{life}/{}/", kind.word()))
 }
 
 /// Whether any change of that life of a domain is kept.

@@ -34,9 +34,10 @@ pub mod succession;
 pub mod switch;
 pub mod token;
 pub mod tombstones;
+pub mod undo;
 
 pub use change::{
-    Base, EDITS_MAX, Edit, Judge, Order, Prepared, Proposal, Step, Verb, change, prepare,
+    Base, Comeback, EDITS_MAX, Edit, Judge, Order, Prepared, Proposal, Step, Verb, change, prepare,
 };
 pub use claims::{Claim, Claims};
 pub use erasure::{begin_life, erase, erase_earlier, forget_erased, merge};

@@ -38,8 +38,13 @@ impl Note {
 
     /// The key of a user's note in the present life of its domain.
     pub fn key<L: Ledger>(self, ledger: &L, user: &Address) -> Result<String, L::Error> {
-        let life = Life::read(ledger, &user.tenant)?.number;
-        Ok(format!("{NOTE}{}/{life}/{}/{}", user.tenant, self.word(), user.name))
+        Ok(self.key_in(Life::read(ledger, &user.tenant)?.number, user))
+    }
+
+    /// The key of a user's note in this life of its domain.
+    #[must_use]
+    pub fn key_in(self, life: u32, user: &Address) -> String {
+        format!("{NOTE}{}/{life}/{}/{}", user.tenant, self.word(), user.name)
     }
 
     /// The note and the user that a key names.

@@ -57,7 +57,7 @@ fn absentee<L: Ledger>(ledger: &L, domain: &str) -> Result<Option<Customer>, L::
 }
 
 /// Whether the directory has objects or users of a domain, whose life then goes on.
-fn is_inhabited<L: Ledger>(ledger: &L, domain: &str) -> Result<bool, L::Error> {
+pub(crate) fn is_inhabited<L: Ledger>(ledger: &L, domain: &str) -> Result<bool, L::Error> {
     Ok(!Office::read(ledger, domain)?.objects.is_empty() || !ledger.users_of(domain)?.is_empty())
 }
 

@@ -196,6 +196,22 @@ async function theNewCustomerIsWarnedAndRobbed() {
   assert((await read("users/11@form.test")).settings.locked);
 }
 
+async function aRemovalIsUndone() {
+  const path = "tenants/form.test/users/11";
+  await api(path, "DELETE");
+  await go("History");
+  const removal = region("Last changes").getByRole("row").filter({ hasText: "users/11" }).first();
+  await see(removal, /^removed$/);
+  await look("history");
+  await press(removal, "Undo");
+  await see(dialog, "+497114441");
+  await look("undo");
+  assert.equal((await api(path)).status, 404);
+  await confirm("Undo");
+  await see(region("Last changes"), "as an undo");
+  assert((await read(path)).fields.locked);
+}
+
 /** @param {string} token */
 async function theCustomerGoes(token) {
   assert.equal((await api("token", "GET", undefined, token)).status, 200);
@@ -263,6 +279,7 @@ try {
   await aThiefIsLocked();
   const token = await aCustomerComes();
   await theNewCustomerIsWarnedAndRobbed();
+  await aRemovalIsUndone();
   await theCustomerGoes(token);
   await press(page, "Sign out");
   await signIn("b");

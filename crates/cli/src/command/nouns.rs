@@ -13,7 +13,7 @@ use super::Target;
 use super::objects::{self, fields, kinds};
 use crate::entries::Fields;
 use crate::{Client, ClientError};
-pub(super) use change::{How, adopt};
+pub(super) use change::{How, adopt, headline};
 
 /// The operator's own office in a path.
 const OWN: &str = "-";

@@ -161,7 +161,7 @@ pub struct How {
 }
 
 /// The paths of the operator's office begin with a hyphen, as a misspelt option does.
-fn no_option(word: &str) -> Result<String, &'static str> {
+pub(super) fn no_option(word: &str) -> Result<String, &'static str> {
     if word.starts_with('-') && word.split('/').next() != Some("-") {
         return Err("there is no such option");
     }
@@ -360,7 +360,11 @@ fn story(change: &ObjectChange) -> String {
         (_, None) => "removed",
         (Some(_), Some(_)) => "changed",
     };
-    let place = if change.source == ObjectSource::File { "  (in the file)" } else { "" };
+    let place = match change.source {
+        ObjectSource::File => "  (in the file)".into(),
+        ObjectSource::Directory if change.etag.is_empty() => String::new(),
+        ObjectSource::Directory => format!("  ({})", change.etag),
+    };
     let verdict = if *overruled { "  OVERRULED" } else { "" };
     let mut text = format!("{time}  {path}  {verb} by {by}{place}{verdict}\n");
     let fields: std::collections::BTreeSet<_> =

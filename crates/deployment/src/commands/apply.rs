@@ -211,7 +211,7 @@ fn judge_offices(
     old: &[Installed],
     new: &[Installed],
 ) -> Outcome<Vec<String>> {
-    let offices = proposal.restored.over(store.offices()?);
+    let offices = proposal.offices(store)?;
     // A file in force that fails the check may be repaired by any other.
     let present = proposal::add_offices(if old.is_empty() { new } else { old }, offices);
     let Some((present, file)) = present.zip(proposal::engine(new)) else { return Ok(Vec::new()) };

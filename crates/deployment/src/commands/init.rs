@@ -65,7 +65,7 @@ pub(super) fn found(
         founded_s: now_s(),
     };
     store.note_founding()?;
-    office.objects.restore(&store, &[])?;
+    office.objects.install(&store)?;
     let rows = office.users.into_iter().map(|(user, row)| (format!("{USER}{user}"), Some(row)));
     store.write(rows.chain([secret.entry(""), member.entry(&own.name)]).collect())?;
     store

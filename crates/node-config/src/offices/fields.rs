@@ -44,7 +44,12 @@ impl Prompt {
 
     /// The prompt of this name.
     pub fn of(office: &Office, name: &str) -> Option<Self> {
-        let prompt = Self::deserialize(json!(office.get(Kind::Prompt, name)?.fields)).ok()?;
+        Self::of_fields(&office.get(Kind::Prompt, name)?.fields)
+    }
+
+    /// The prompt with these fields.
+    pub fn of_fields(fields: &Fields) -> Option<Self> {
+        let prompt = Self::deserialize(json!(fields)).ok()?;
         let digits = &prompt.sha256;
         (digits.len() == 64 && digits.bytes().all(|it| it.is_ascii_hexdigit())).then_some(prompt)
     }

@@ -18,14 +18,15 @@ const LOOK_EVERY: Duration = Duration::from_secs(60);
 const DAY_MS: u64 = 86_400_000;
 
 /// Starts a thread that deletes for as long as the process runs, if the section has a bound.
-pub fn start_retention(config: &Accounting) -> io::Result<()> {
+pub fn start_retention(config: &Accounting, data_dir: Option<&Path>) -> io::Result<()> {
     if config.keep_days.is_none() && config.bytes_max.is_none() {
         return Ok(());
     }
     let config = config.clone();
+    let data_dir = data_dir.map(Path::to_path_buf);
     let keep_trimming = move || {
         let clock = Clock::start();
-        let mut expiry = ExpiryClock::default();
+        let mut expiry = ExpiryClock::open(data_dir.as_deref(), "cdrs");
         loop {
             let now_ms = wall_time().0;
             if let Err(error) = trim(&config, now_ms, expiry.read(now_ms, clock.uptime())) {

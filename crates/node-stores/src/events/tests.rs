@@ -12,7 +12,7 @@ use super::*;
 use steps::{EPOCH, end, step};
 
 /// A whole hour, long before any clock that runs these tests.
-const START_MS: u64 = 1_440_000_000_000;
+const START_MS: u64 = 1_782_000_000_000;
 const HOUR_MS: u64 = 3_600_000;
 const MOBILE: &str = "+491712345678";
 
@@ -287,6 +287,7 @@ fn a_clock_that_is_a_year_ahead_deletes_nothing() {
     assert_eq!(store.all(), events);
     let mut booted = Store::in_folder(1, store.stop());
     booted.writer.write(wrong_ms, Duration::ZERO).unwrap();
+    booted.writer.write(wrong_ms, Duration::from_millis(DAY_MS)).unwrap();
     assert_eq!(booted.all(), events);
 }
 

@@ -80,6 +80,7 @@ struct Unwritten {
 
 impl Writer {
     pub(super) fn new(shared: Arc<Shared>) -> Self {
+        let expiry = ExpiryClock::open(shared.settings.folder.as_deref(), "events");
         // A store in memory waits for no log, and so needs to remember only a few seconds.
         let recent_max = if shared.settings.folder.is_some() { RECENT_MAX } else { AT_ONCE_MAX };
         Self {
@@ -89,7 +90,7 @@ impl Writer {
             recent: Recent::new(recent_max),
             counted: Counted::new(recent_max),
             erasures: Erasures::default(),
-            expiry: ExpiryClock::default(),
+            expiry,
             lagged_ms: wall_time().0,
             flushes: Vec::new(),
             is_behind: false,

@@ -4,13 +4,19 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use admin_api::{ObjectChange, ObjectSource, UndoReply};
+use directory::Log as _;
 use node_base::clock::wall_time;
-use office::history::{self, Author};
+use office::history::{self, Author, Change};
 use office::life::Life;
-use office::notes::{self, NOTE, Note};
-use office::{Address, Kind, OPERATOR, Object, Office};
+use office::notes::{DISPLAY_NAME, Mailbox, NOTE, Note};
+use office::undo::{self, Part, Permits, Plan};
+use office::{Address, Fields, Kind, OPERATOR, Object, Office, Order, Step};
 use serde::{Deserialize, Serialize};
 
+use super::judge::OverFile;
+use super::{ChangeError, Offices, told};
+use crate::directory::offices::by_command;
 use crate::directory::{Store, Tables};
 
 /// The offices by their tenants.
@@ -33,7 +39,7 @@ impl Store {
     }
 }
 
-impl super::Offices {
+impl Offices {
     /// The backup of these offices, with the notes of their users.
     pub fn backup(&self) -> Result<Backup, String> {
         let backup = Backup::of(self.catalog.stored().values().map(|it| Office::clone(it)));
@@ -60,41 +66,24 @@ impl Backup {
 
     /// Adds the labels of the users, and the notes that keep former users' voicemail from them.
     pub fn with_notes(mut self, store: &Store) -> Result<Self, String> {
+        let given_back = serde_json::json!(Mailbox::default());
         for (key, text) in store.list(NOTE)? {
+            if text.parse().is_ok_and(|note: serde_json::Value| note == given_back) {
+                continue;
+            }
             self.0.entry(OPERATOR.into()).or_default().notes.insert(format!("{NOTE}{key}"), text);
         }
         Ok(self)
     }
 
-    /// Writes the notes that the directory lacks. A user who comes back gets its mailbox back.
-    fn restore_notes(
-        &self,
-        log: &mut Tables<'_>,
-        now_ms: u64,
-        users: &[(String, String)],
-    ) -> rusqlite::Result<()> {
-        for (user, _) in users {
-            let user = Address::of_user(user);
-            let life = self.0.get(&user.tenant).map_or(0, |saved| saved.life.number);
-            if Life::read(log, &user.tenant)?.number == life && Object::read(log, &user)?.is_none()
-            {
-                Note::Mailbox.write(log, now_ms, &user, None)?;
-            }
-        }
-        for (key, text) in self.0.values().flat_map(|saved| &saved.notes) {
-            if let Some((note, user)) = Note::of_key(key)
-                && note.key(log, &user)? == *key
-                && (note == Note::Label || note.read(log, &user)?.is_none())
-            {
-                note.write(log, now_ms, &user, Some(text))?;
-            }
-        }
-        Ok(())
-    }
-
     /// Whether it has no office.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
+    }
+
+    /// Which of the customers with a domain it has.
+    pub fn life_of(&self, domain: &str) -> u32 {
+        self.0.get(domain).map_or(0, |saved| saved.life.number)
     }
 
     /// Its offices.
@@ -113,68 +102,145 @@ impl Backup {
         self.0.iter().map(office).collect()
     }
 
-    /// The offices `present` as they would be after [`Self::restore`].
-    pub fn over(&self, present: Vec<Office>) -> Vec<Office> {
-        let mut all: BTreeMap<_, _> =
-            present.into_iter().map(|it| (it.tenant.clone(), it)).collect();
-        for saved in self.offices() {
-            match all.get_mut(&saved.tenant) {
-                Some(office) if office.life.number > saved.life.number => {}
-                Some(office) if office.life.number == saved.life.number => {
-                    office.objects.extend(saved.objects);
-                }
-                Some(_) | None => drop(all.insert(saved.tenant.clone(), saved)),
-            }
-        }
-        all.into_values().collect()
-    }
-
-    /// Writes its objects and these rows of users, in one transaction. It leaves out the tenants
-    /// that were erased since, or whose domain has passed to another customer, and returns them.
-    pub fn restore(
-        &self,
-        store: &Store,
-        users: &[(String, String)],
-    ) -> Result<Vec<String>, String> {
-        let author = Author { by: crate::directory::offices::by_command(), at_ms: wall_time().0 };
-        let mut all = Vec::new();
-        for (tenant, saved) in &self.0 {
-            all.extend(
-                saved
-                    .objects
-                    .iter()
-                    .map(|(kind, name, it)| (Address::new(tenant, *kind, name), it.clone())),
-            );
-        }
-        for (user, row) in users {
-            let (name, domain) = user.rsplit_once('@').unwrap_or_default();
-            let mut fields: office::Fields =
-                serde_json::from_str(row).map_err(|it| format!("{user}: {it}"))?;
-            fields.remove("name");
-            fields.remove("domain");
-            all.push((
-                Address::new(domain, Kind::User, name),
-                Object { fields, ..Object::default() },
-            ));
-        }
+    /// Writes all of it into a directory that has no office yet. Nothing is checked, because a
+    /// deployment has held it.
+    pub fn install(&self, store: &Store) -> Result<(), String> {
+        let author = author();
         store.change(|log| {
             for (tenant, saved) in &self.0 {
-                if Life::read(log, tenant)?.number < saved.life.number {
-                    office::begin_life(log, author.at_ms, tenant, saved.life)?;
+                office::begin_life(log, author.at_ms, tenant, saved.life)?;
+                for (kind, name, object) in &saved.objects {
+                    history::write(log, &author, &Address::new(tenant, *kind, name), Some(object))?;
                 }
             }
-            self.restore_notes(log, author.at_ms, users)?;
-            let mut erased = std::collections::BTreeSet::new();
-            for (address, mut object) in all {
-                notes::add_label(log, &address, &mut object.fields)?;
-                let life = self.0.get(&address.tenant).map_or(0, |saved| saved.life.number);
-                if Life::read(log, &address.tenant)?.number > life {
-                    erased.insert(address.tenant);
-                } else if Object::read(log, &address)?.is_none_or(|it| it.fields != object.fields) {
-                    history::write(log, &author, &address, Some(&object))?;
-                }
+            self.write_missing_notes(log, author.at_ms)
+        })
+    }
+
+    /// Writes the notes of which the directory has no trace, as for users who are kept in a file.
+    fn write_missing_notes(&self, log: &mut Tables<'_>, now_ms: u64) -> rusqlite::Result<()> {
+        for (key, text) in self.0.values().flat_map(|saved| &saved.notes) {
+            if let Some((note, user)) = Note::of_key(key)
+                && note.key(log, &user)? == *key
+                && log.get(key)?.is_none()
+            {
+                note.write(log, now_ms, &user, Some(text))?;
             }
-            Ok(erased.into_iter().collect())
+        }
+        Ok(())
+    }
+
+    /// What it has of each domain, together with these rows of users.
+    fn with_users(
+        &self,
+        users: &[(String, String)],
+    ) -> Result<BTreeMap<String, undo::Saved>, String> {
+        let mut all = BTreeMap::new();
+        for (tenant, saved) in &self.0 {
+            let mut office = undo::Saved { life: saved.life, ..undo::Saved::default() };
+            for (kind, name, object) in &saved.objects {
+                office.objects.insert(Address::new(tenant, *kind, name), object.clone());
+            }
+            all.insert(tenant.clone(), office);
+        }
+        for (user, row) in users {
+            let address = Address::of_user(user);
+            let office = all.entry(address.tenant.clone()).or_default();
+            let note = |note: Note| {
+                self.0.get(OPERATOR)?.notes.get(&note.key_in(office.life.number, &address))
+            };
+            let label = note(Note::Label);
+            let mailbox = note(Note::Mailbox).and_then(|text| serde_json::from_str(text).ok());
+            let mut fields: Fields =
+                serde_json::from_str(row).map_err(|error| format!("{user}: {error}"))?;
+            fields.remove("name");
+            fields.remove("domain");
+            fields.extend(label.map(|label| (DISPLAY_NAME.into(), label.as_str().into())));
+            office.mailboxes.extend(mailbox.map(|mailbox| (address.clone(), mailbox)));
+            office.objects.insert(address, Object::with(fields));
+        }
+        Ok(all)
+    }
+}
+
+fn author() -> Author {
+    Author { by: format!("{}, from a backup", by_command()), at_ms: wall_time().0 }
+}
+
+/// The way from the present offices to those of a backup.
+pub struct Restore<'a> {
+    /// Its edits, and what it leaves as it is.
+    pub plan: Plan,
+    /// The backup, if all of it is restored.
+    whole: Option<&'a Backup>,
+}
+
+impl Offices {
+    /// Plans to bring back a backup with these rows of users, or a part of it.
+    pub fn plan_restore<'a>(
+        &self,
+        (backup, users): (&'a Backup, &[(String, String)]),
+        part: Option<Part>,
+        permits: Permits,
+    ) -> Result<Restore<'a>, String> {
+        let store = self.store.as_ref().ok_or("this process has no directory")?;
+        let saved = backup.with_users(users)?;
+        if let Some(part) = &part
+            && !saved.values().flat_map(|it| it.objects.keys()).any(|it| part.covers(it))
+        {
+            return Err("the backup has no object at this path".into());
+        }
+        let whole = part.is_none().then_some(backup);
+        let mut plan = Plan::new(part, permits);
+        store.read(|log| {
+            for (domain, office) in &saved {
+                plan.add_saved(log, domain, office, log.is_tenant_of_file(domain)?)?;
+            }
+            Ok(())
+        })?;
+        // A command has no storage to ask, and an export has no sounds.
+        for (prompt, key) in self.sounds_of(&plan) {
+            if !self.needless_sounds(&prompt.tenant, vec![key.clone()], wall_time().0)?.is_empty() {
+                plan.spare_prompt(&prompt, &key);
+            }
+        }
+        Ok(Restore { plan, whole })
+    }
+
+    /// Checks a restore as any other change, and stores it.
+    pub fn restore(
+        &mut self,
+        Restore { plan, whole }: &Restore<'_>,
+        is_dry_run: bool,
+    ) -> Result<UndoReply, ChangeError> {
+        let order = Order { edits: plan.edits.clone(), author: author(), scope: None, is_dry_run };
+        let now_ms = order.author.at_ms;
+        if let Some(store) = &self.store
+            && !is_dry_run
+        {
+            let prepared = store.change(|log| {
+                for (domain, life) in &plan.lives {
+                    office::begin_life(log, now_ms, domain, *life)?;
+                }
+                whole.map_or(Ok(()), |backup| backup.write_missing_notes(log, now_ms))
+            });
+            prepared.map_err(ChangeError::Store)?;
+        }
+        let changed = self.carry_out(&order, OverFile::Restores)?;
+        let mut changes = Vec::new();
+        for Step { address, before, after } in &changed.steps {
+            let before = before.as_ref().map(|object| &object.fields);
+            let after = after.as_ref().map(|object| &object.fields);
+            let change = told(Change::between(&order.author, address, before, after));
+            changes.push(ObjectChange { source: ObjectSource::Directory, ..change });
+        }
+        Ok(UndoReply {
+            changes,
+            left: plan.left.iter().map(ToString::to_string).collect(),
+            warnings: changed.warnings.iter().map(ToString::to_string).collect(),
+            plan: plan.id(),
+            dry_run: is_dry_run,
+            replicated: None,
         })
     }
 }

@@ -48,8 +48,17 @@ impl Offices {
         Ok(changed)
     }
 
-    fn carry_out(&mut self, order: &Order, over_file: OverFile) -> Result<Changed, ChangeError> {
-        let store = writable(&self.catalog, self.store.as_ref())?;
+    pub(super) fn carry_out(
+        &mut self,
+        order: &Order,
+        over_file: OverFile,
+    ) -> Result<Changed, ChangeError> {
+        let has_only_users = order.edits.iter().all(|edit| edit.address.kind == Kind::User);
+        let store = match &self.store {
+            // Release 0.3 reads users too, so its own exports can be restored beside it.
+            Some(store) if over_file == OverFile::Restores && has_only_users => store,
+            store => writable(&self.catalog, store.as_ref())?,
+        };
         let checker = Checker {
             order,
             over_file,
@@ -115,7 +124,7 @@ impl Checker<'_> {
             let mistake = Mistake::new(&address, "", "it has been erased meanwhile", "");
             return Ok(Err(mistake.refusal(Cause::Missing)));
         }
-        if self.over_file != OverFile::Replaces
+        if matches!(self.over_file, OverFile::Refused | OverFile::Adopts)
             && let Some(coming) = coming::catalog(log, catalog, self.order)?
             && let Err(refusal) = self.check_with(log, &coming)?
         {

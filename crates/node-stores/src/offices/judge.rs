@@ -4,7 +4,9 @@ use std::cell::OnceCell;
 use std::collections::BTreeSet;
 
 use node_config::offices::Catalog;
-use office::{Address, Cause, Fields, Kind, Mistake, OPERATOR, Order, Proposal, Refusal, Step};
+use office::{
+    Address, Cause, Edit, Fields, Kind, Mistake, OPERATOR, Order, Proposal, Refusal, Step,
+};
 use serde_json::Value;
 
 use crate::directory::Release04;
@@ -22,11 +24,14 @@ pub(super) enum OverFile {
     Adopts,
     /// The entry is about to leave the file, and the catalog lacks it already.
     Replaces,
+    /// As with `Adopts`, but the catalog has the file that a backup brings.
+    Restores,
 }
 
 pub(super) struct Judge<'a> {
     catalog: &'a Catalog,
     release: &'a Release04,
+    edits: &'a [Edit],
     is_by_tenant: bool,
     over_file: OverFile,
     /// The addresses of the users of the tenant that gives the order, once they are needed.
@@ -39,7 +44,7 @@ impl<'a> Judge<'a> {
     pub(super) fn new(
         catalog: &'a Catalog,
         release: &'a Release04,
-        order: &Order,
+        order: &'a Order,
         over_file: OverFile,
     ) -> Self {
         let is_by_tenant = order.scope.is_some();
@@ -47,6 +52,7 @@ impl<'a> Judge<'a> {
         Self {
             catalog,
             release,
+            edits: &order.edits,
             is_by_tenant,
             over_file,
             colleagues,
@@ -86,6 +92,7 @@ impl<'a> Judge<'a> {
             && let Ok(mut users) = Manager::of(self.catalog.file())
         {
             self.aftermath = Aftermath::of(&mut users, steps);
+            self.aftermath.give_back(self.edits);
             self.warnings.append(&mut self.aftermath.warnings);
             self.warnings.extend(missing::warnings(&mut users, steps));
         }
@@ -120,7 +127,7 @@ impl office::Judge for Judge<'_> {
             Kind::Tenant if address.tenant == OPERATOR => {
                 "change your own routes with `rehome routes`, and all else with `rehome apply`"
             }
-            _ if self.over_file == OverFile::Adopts => return Ok(Some(fields.clone())),
+            _ if self.over_file != OverFile::Refused => return Ok(Some(fields.clone())),
             _ => "change it there, or add `adopt` to make an object that counts in its place",
         };
         Err(Mistake::new(address, "", "it is an entry of the file", remedy)

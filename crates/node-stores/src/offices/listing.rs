@@ -46,7 +46,7 @@ impl Offices {
         address
     }
 
-    fn own_domains(&self) -> impl Iterator<Item = String> {
+    pub(super) fn own_domains(&self) -> impl Iterator<Item = String> {
         let domains = self.catalog.file().registrar.iter().flat_map(|it| &it.domains);
         domains.map(|domain| domain.to_ascii_lowercase())
     }

@@ -61,7 +61,7 @@ impl Rules {
     }
 }
 
-fn is_older(made_ms: Option<u64>, days: u16, now_ms: u64) -> bool {
+pub(super) fn is_older(made_ms: Option<u64>, days: u16, now_ms: u64) -> bool {
     made_ms.is_some_and(|it| it.saturating_add(u64::from(days) * DAY_MS) < now_ms)
 }
 
@@ -69,6 +69,8 @@ fn is_older(made_ms: Option<u64>, days: u16, now_ms: u64) -> bool {
 #[derive(PartialEq, Eq)]
 pub(super) enum Verdict {
     Goes,
+    /// The object is a sound that no prompt of this office has. An undo may still need it.
+    Unused(String),
     /// The object stays, and is a part of this domain's share.
     CountsFor(String),
     Stays,
@@ -79,6 +81,8 @@ pub(super) enum Verdict {
 pub struct Swept {
     /// How many objects it has deleted.
     pub deleted: u64,
+    /// The keys of the sounds that no prompt has, by their offices. The sweep leaves them.
+    pub unused_sounds: BTreeMap<String, Vec<String>>,
     /// The owners of the mailboxes among them, whose lamps are outdated.
     pub boxes: Vec<Address>,
     /// The tenants that have used up their share.
@@ -142,7 +146,11 @@ impl Retention {
         let is_unused =
             !self.prompts.contains(&object.key) && is_older(object.stored_ms, 1, now_ms);
         let is_known = domain == OPERATOR || self.tenants.contains_key(domain);
-        Some(self.rules(domain).verdict(domain, life, is_unused && is_known))
+        let rules = self.rules(domain);
+        if is_unused && is_known && life == rules.life.number {
+            return Some(Verdict::Unused(domain.into()));
+        }
+        Some(rules.verdict(domain, life, false))
     }
 
     fn judge_recording(&self, domain: &str, object: &Object, now_ms: u64) -> Verdict {
@@ -168,6 +176,9 @@ impl Retention {
                             storage.delete(&object.key).await?;
                             swept.deleted += 1;
                             swept.boxes.extend(mailbox::owner_of(&object.key).map(|it| it.0));
+                        }
+                        Verdict::Unused(office) => {
+                            swept.unused_sounds.entry(office).or_default().push(object.key.clone());
                         }
                         Verdict::CountsFor(domain) => {
                             *used.entry(domain).or_default() += object.bytes

@@ -4,6 +4,7 @@ mod emergency;
 mod excerpts;
 mod rights;
 mod sources;
+mod undo;
 mod users;
 
 use node_base::clock::wall_time;
@@ -288,7 +289,10 @@ fn the_next_customer_with_a_domain_gets_nothing_of_the_last() {
         json!({ "a.test/users/12": {}, "a.test/menus/late": {}, "a.test": { "calls_max": 1 } }),
     );
     a.meet(&mut away);
-    assert_eq!(backup.restore(a.store(), &[]).unwrap(), ["a.test"]);
+    let permits = office::undo::Permits { erased: true, ..Default::default() };
+    let restore = a.offices.plan_restore((&backup, &[]), None, permits).unwrap();
+    let left = a.offices.restore(&restore, false).unwrap().left;
+    assert_eq!(left, ["a.test: another customer has this domain, and is left alone"]);
     for host in [&a, &away] {
         for name in ["11@a.test", "12@a.test", "menu/late", "queue/700", "+493011111"] {
             assert!(!host.disk().contains(name), "{name}");
@@ -312,7 +316,10 @@ fn the_next_customer_with_a_domain_gets_nothing_of_the_last() {
     ] {
         let object =
             crate::objects::Object { key, bytes: 1, at_risk: false, stored_ms: Some(now_ms) };
-        let goes = |days: &u64| retention.judge(&object, now_ms + days * DAY_MS) == Verdict::Goes;
+        let goes = |days: &u64| {
+            let verdict = retention.judge(&object, now_ms + days * DAY_MS);
+            matches!(verdict, Verdict::Goes | Verdict::Unused(_))
+        };
         assert_eq!((0..40_u64).find(goes), goes_after_days, "{}", object.key);
     }
 }

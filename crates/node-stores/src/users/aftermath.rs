@@ -1,5 +1,7 @@
 //! What a change of users brings with it, whichever way it comes and wherever they are kept: a
-//! removal detaches the mailbox, and a lock ends the forward of all calls.
+//! removal detaches the mailbox, an undo gives it back, and a lock ends the forward of all calls.
+
+use std::collections::BTreeMap;
 
 use directory::{Log as _, Weight};
 use node_config::sections::users::account;
@@ -7,7 +9,7 @@ use node_config::sections::users::domains::Domains;
 use office::history::{self, Author};
 use office::notes::Mailbox;
 use office::switch::{FORWARD, Switches};
-use office::{Address, Kind, Mistake, OPERATOR, Object, Step, USER};
+use office::{Address, Edit, Kind, Mistake, OPERATOR, Object, Step, USER};
 
 use super::Manager;
 use crate::directory::Tables;
@@ -17,6 +19,8 @@ use crate::directory::Tables;
 pub(crate) struct Aftermath {
     added: Vec<Address>,
     removed: Vec<Address>,
+    /// The users who are as they once were, each with the beginning of its mailbox.
+    returned: BTreeMap<Address, u64>,
     /// The switches by which the newly locked users forward all calls.
     forwards: Vec<Address>,
     pub(crate) warnings: Vec<Mistake>,
@@ -42,6 +46,16 @@ impl Aftermath {
         aftermath
     }
 
+    /// Gives their mailboxes back to the users whom these edits bring back.
+    pub(crate) fn give_back(&mut self, edits: &[Edit]) {
+        for edit in edits.iter().filter(|edit| edit.address.kind == Kind::User) {
+            if let Some(since_ms) = edit.owns_since_ms() {
+                self.returned.insert(edit.address.clone(), since_ms);
+            }
+        }
+        self.added.retain(|user| !self.returned.contains_key(user));
+    }
+
     fn plan_lock(&mut self, users: &Manager, user: &Address) {
         self.forwards.extend(forward_switch(&users.domains, user));
         if let Ok(Some(forward)) = users.forward_of_all(&name_of(user)) {
@@ -55,6 +69,12 @@ impl Aftermath {
         let now_ms = author.at_ms;
         for user in &self.removed {
             Mailbox::read(log, user)?.detached(now_ms).write(log, now_ms, user, Weight::Plain)?;
+        }
+        for (user, &since_ms) in &self.returned {
+            if Mailbox::read(log, user)?.since_ms != since_ms {
+                let mailbox = Mailbox { since_ms, earlier_ms: since_ms, awaits: None };
+                mailbox.write(log, now_ms, user, Weight::Plain)?;
+            }
         }
         for user in &self.added {
             // Release 0.4 removes a user without a note.

@@ -1,35 +1,77 @@
-// The history of an office: who has changed what.
+// The history of an office: who has changed what, and the way back.
 
-/** @import { ObjectChange } from "../types.js" */
+/** @import { ObjectChange, UndoReply } from "../types.js" */
 /** @import { Office } from "./types.js" */
-import { route } from "../api.js";
-import { badge, card, h, table } from "../dom.js";
-import { get } from "./office.js";
+import { ask, route } from "../api.js";
+import { confirm, inform, say } from "../dialog.js";
+import { badge, button, card, h, note, problems, reason, table } from "../dom.js";
+import { get, mayChange } from "./office.js";
 
 const CHANGES = 50;
 
 /** @param {ObjectChange} change */
-function told({ path, at_ms, by, source, before, after, secrets, overruled }) {
+const objectOf = ({ path }) => path.split("/").slice(1).join("/") || "settings";
+
+/** @param {ObjectChange} change */
+function details({ source, before, after, secrets, overruled }) {
   const lines = secrets.map((name) => `${name}: not shown`);
   for (const name of Object.keys({ ...before, ...after })) {
     const old = JSON.stringify(before?.[name]) ?? "–";
     const now = JSON.stringify(after?.[name]) ?? "–";
     if (old !== now) lines.push(`${name}: ${old} → ${now}`);
   }
-  const what = [
+  return [
     overruled && badge("warning", "overruled"),
     !before && badge("", "made"),
     !after && badge("", "removed"),
     source === "file" && badge("", "in the file"),
     ...lines.map((line) => h("div", {}, line)),
   ];
-  const object = path.split("/").slice(1).join("/") || "settings";
-  return [new Date(at_ms).toLocaleString(), by, object, what];
+}
+
+/**
+ * Shows what an undo would do, and then has exactly that done.
+ * @type {(office: Office, title: string, order: object) => Promise<unknown>}
+ */
+async function undo(office, title, order) {
+  /** @type {UndoReply} */
+  const trial = await ask("/v1/undo?dry_run=true", "POST", order);
+  const notes = problems([...trial.left, ...trial.warnings]);
+  if (trial.changes.length === 0) return inform(title, [note("Nothing would change."), ...notes]);
+  const rows = trial.changes.map((change) => [objectOf(change), details(change)]);
+  return confirm(title, [table(["Object", "Would be"], rows), ...notes], "Undo", async () => {
+    /** @type {UndoReply} */
+    const done = await ask("/v1/undo", "POST", { ...order, plan: trial.plan });
+    office.reload();
+    return ["Undone.", ...done.warnings.filter((it) => !trial.warnings.includes(it))].join(" ");
+  });
+}
+
+/** @type {(office: Office, change: ObjectChange) => HTMLElement[]} */
+function waysBack(office, change) {
+  if (!mayChange(office) || change.source === "file" || change.overruled) return [];
+  /** @type {(title: string, order: object) => () => unknown} */
+  const offer = (title, order) => () =>
+    undo(office, title, order).catch((error) => say(reason(error)));
+  // Only an undo that names a switch turns it.
+  const path = change.path.split("/")[1] === "switches" ? change.path : office.domain;
+  const later = { path: office.domain, since_ms: change.at_ms };
+  return [
+    button("Undo", offer("Undo this change", { path, change: change.etag })),
+    button("Undo all since", offer("Undo this change and all later ones", later)),
+  ];
 }
 
 /** @param {Office} office */
 export async function lastChanges(office) {
   /** @type {{ changes: ObjectChange[] }} */
   const { changes } = await get(office, `${route(office.domain)}/changes?limit=${CHANGES}`);
-  return card("Last changes", table(["When", "Who", "Object", "What"], changes.map(told)));
+  const rows = changes.map((change) => [
+    new Date(change.at_ms).toLocaleString(),
+    change.by,
+    objectOf(change),
+    details(change),
+    waysBack(office, change),
+  ]);
+  return card("Last changes", table(["When", "Who", "Object", "What", ""], rows));
 }

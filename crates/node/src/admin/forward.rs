@@ -127,8 +127,8 @@ async fn pass(
     };
     let (mut refused, mut silent) = (None, Vec::new());
     // Another host may not know yet why this one refuses a change of objects.
-    let is_final =
-        ["/v1/tenants", "/v1/batch", "/v1/adopt"].iter().any(|it| head.uri.path().starts_with(it));
+    let of_objects = ["/v1/tenants", "/v1/batch", "/v1/adopt", "/v1/undo"];
+    let is_final = of_objects.iter().any(|it| head.uri.path().starts_with(it));
     for remote in candidates {
         let Ok(Ok(stream)) = timeout(CONNECT_WITHIN, connect_admin(remote.at())).await else {
             silent.push(remote.at());

@@ -1,4 +1,4 @@
-//! `/v1/tenants` and `/v1/batch`: one API for the objects of all kinds (decision 58).
+//! `/v1/tenants`, `/v1/batch` and `/v1/undo`: one API for the objects of all kinds (decision 58).
 
 mod changing;
 mod files;
@@ -8,6 +8,7 @@ mod reply;
 pub(crate) mod services;
 mod sweeping;
 mod switches;
+mod undoing;
 
 use std::sync::Arc;
 
@@ -19,6 +20,7 @@ use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{delete, get, post};
 use node_config::Config;
+use node_stores::expiry::ExpiryClock;
 use node_stores::objects::Storage;
 use node_stores::offices::{ChangeError, Offices};
 use office::history::Change;
@@ -60,9 +62,10 @@ where
     }
     let storage = Storage::of(config)?;
     if let Some(storage) = storage.clone() {
+        let expiry = ExpiryClock::open(config.site.data_dir.as_deref(), "sounds");
         tokio::spawn(sweeping::run(
             keeper.clone(),
-            storage,
+            (storage, expiry),
             super::Boxes::of(config)?,
             owner.clone(),
         ));
@@ -80,6 +83,7 @@ where
         .route("/v1/tenants/{tenant}/{kind}/{name}", object)
         .route("/v1/tenants/{tenant}/{kind}/{name}/sound", sound)
         .route("/v1/adopt", post(in_place::adopt))
+        .route("/v1/undo", post(undoing::undo))
         .route("/v1/batch", post(changing::batch).layer(DefaultBodyLimit::max(BATCH_BYTES_MAX)));
     let has_other_hosts = config.member.is_some();
     Ok(routes.with_state(Objects {

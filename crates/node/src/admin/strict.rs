@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::Refusal;
 
 /// The routes whose orders have a query, and check it themselves or pass it on.
-const WITH_QUERY: [&str; 7] = [
+const WITH_QUERY: [&str; 8] = [
     "/v1/adopt",
     "/v1/batch",
     "/v1/tenants/",
@@ -17,6 +17,7 @@ const WITH_QUERY: [&str; 7] = [
     "/v1/resources/",
     "/v1/sites/",
     "/v1/trunks/",
+    "/v1/undo",
 ];
 
 /// A body of JSON, or why it is none.

@@ -102,6 +102,7 @@ async fn every_route_of_the_document_is_served() {
             "tenants",
             "batch",
             "adopt",
+            "undo",
             "mail",
             "{site}",
             "/config/",

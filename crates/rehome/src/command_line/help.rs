@@ -35,7 +35,7 @@ const GROUPS: [Group; 6] = [
         common: "",
         rare: "dev test-application deploy hosting applications tell",
     },
-    Group { title: "Other", common: "", rare: "objects adopt commands completions" },
+    Group { title: "Other", common: "", rare: "objects undo adopt commands completions" },
 ];
 
 /// Gives the program the help that fits one screen.

@@ -12,6 +12,7 @@ mod objects;
 mod pbx;
 mod provider;
 mod switches;
+mod undo;
 mod users;
 mod waiting;
 

@@ -111,7 +111,7 @@ fn outcome(changed: &ObjectsChanged) -> String {
     text + &ending(changed, changed.changes.is_empty())
 }
 
-fn headline(change: &ObjectChange, is_dry_run: bool) -> String {
+pub(in crate::command) fn headline(change: &ObjectChange, is_dry_run: bool) -> String {
     let tense = if is_dry_run { "would be" } else { "was" };
     let verb = match (&change.before, &change.after) {
         (None, _) => "added",

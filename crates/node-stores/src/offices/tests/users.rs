@@ -58,12 +58,14 @@ fn a_host_that_was_away_and_a_backup_know_whose_mailbox_it_is() {
     host.store().write(vec![("user/13@a.test".into(), None)]).unwrap();
     host.make(json!({ "a.test/users/11": { "display_name": "Ann" }, "a.test/users/13": {} }));
     host.meet(&mut away);
-    let restored = Host::new("users-detached-restored");
+    let mut restored = Host::new("users-detached-restored");
     let backup = host.offices.backup().unwrap();
     let rows = host.store().list(office::USER).unwrap();
-    backup.restore(restored.store(), &rows).unwrap();
     host.make(json!({ "a.test/users/14": null }));
-    backup.restore(host.store(), &rows).unwrap();
+    for Host { offices, .. } in [&mut restored, &mut host] {
+        let restore = offices.plan_restore((&backup, &rows), None, Default::default()).unwrap();
+        offices.restore(&restore, false).unwrap();
+    }
     for host in [host, away, restored] {
         let detached = [11, 12, 13, 14].map(|name| host.is_detached(&format!("{name}@a.test")));
         assert_eq!(detached, [true, true, true, false]);

@@ -240,6 +240,16 @@ impl Objects {
             scope: scope.tenant().map(Into::into),
             is_dry_run: how.dry_run,
         };
+        self.give(order, how, scope).await
+    }
+
+    /// Has an order checked and stored.
+    pub(super) async fn give(
+        &self,
+        order: Order,
+        how: How,
+        scope: &Scope,
+    ) -> Result<ObjectsChanged, Refused> {
         let only_office = order.only_office().map(String::from);
         let holder = scope.clone();
         let config = self.config.clone();

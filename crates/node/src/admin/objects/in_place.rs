@@ -56,7 +56,7 @@ impl Objects {
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(super) struct How {
-    dry_run: bool,
+    pub(super) dry_run: bool,
 }
 
 pub(super) async fn adopt(

@@ -15,13 +15,14 @@ use office::{Address, Kind};
 use tokio::sync::Semaphore;
 
 use super::changing::{How, conditional};
-use super::{Asked, Objects, Refused, address, with_etag, within_office};
+use super::{Asked, Objects, Refused, address, unreadable, with_etag, within_office};
 use crate::admin::scope::Scope;
 use crate::admin::shares::Queue;
 use crate::admin::{Refusal, uploads};
 use crate::offices::{Keeper, Turns};
 
-/// Bytes and number of the sounds of one office, with those that were replaced within a day.
+/// Bytes and number of the sounds of one office, with those that were replaced within a day. The
+/// few that are kept for an undo do not count.
 const OFFICE_BYTES_MAX: u64 = 256 << 20;
 const OFFICE_SOUNDS_MAX: usize = 500;
 
@@ -79,10 +80,12 @@ pub(super) async fn place(
             let error = "the tenant has used up its `storage_bytes_max`: delete voicemail".into();
             return Err(Refusal { status: 507, error });
         }
-        Ok((prompt.key(&offices.catalog.office(&tenant)), prompt))
+        let for_undo = offices.sounds_for_undo(&tenant, 0).map_err(unreadable)?;
+        Ok((prompt.key(&offices.catalog.office(&tenant)), prompt, for_undo))
     });
-    let (key, prompt) = placed.await??;
-    let others = storage.list_all(key.trim_end_matches(&prompt.sha256)).await?;
+    let (key, prompt, for_undo) = placed.await??;
+    let mut others = storage.list_all(key.trim_end_matches(&prompt.sha256)).await?;
+    others.retain(|object| !for_undo.contains(&object.key));
     let bytes: u64 = others.iter().map(|object| object.bytes).sum();
     if bytes + prompt.bytes > OFFICE_BYTES_MAX || others.len() >= OFFICE_SOUNDS_MAX {
         let error = "an office has at most 500 prompts and 256 MiB of them: remove some, whose \

@@ -13,12 +13,20 @@ use crate::offices::Keeper;
 const PAUSE_MIN: Duration = Duration::from_secs(5);
 const PAUSE_MAX: Duration = Duration::from_secs(60);
 
-pub(super) async fn run(keeper: Keeper, storage: Storage, boxes: Option<Boxes>, owner: Owner) {
+pub(super) async fn run(
+    keeper: Keeper,
+    (storage, mut expiry): (Storage, ExpiryClock),
+    boxes: Option<Boxes>,
+    owner: Owner,
+) {
     let clock = Clock::start();
-    let mut expiry = ExpiryClock::default();
     loop {
         tokio::time::sleep(PAUSE_MIN).await;
-        let expiry_ms = expiry.read(wall_time().0, clock.uptime());
+        let reading = tokio::task::spawn_blocking(move || {
+            (expiry.read(wall_time().0, clock.uptime()), expiry)
+        });
+        let Ok((expiry_ms, advanced)) = reading.await else { return };
+        expiry = advanced;
         let outcome = sweep(&keeper, &storage, boxes.as_ref(), &owner, expiry_ms).await;
         if let Err(Refusal { error, .. }) = outcome {
             let error = node_base::log::redaction::text(&error);
@@ -35,10 +43,18 @@ async fn sweep(
     owner: &Owner,
     expiry_ms: u64,
 ) -> Result<(), Refusal> {
-    let swept = match keeper.with(|offices| Retention::of(&offices.catalog)).await? {
+    let mut swept = match keeper.with(|offices| Retention::of(&offices.catalog)).await? {
         Some(retention) => retention.sweep(storage, expiry_ms).await?,
         None => Swept::default(),
     };
+    for (office, keys) in std::mem::take(&mut swept.unused_sounds) {
+        let needless =
+            keeper.with(move |offices| offices.needless_sounds(&office, keys, expiry_ms));
+        for key in needless.await?.map_err(super::unreadable)? {
+            storage.delete(&key).await?;
+            swept.deleted += 1;
+        }
+    }
     if swept.deleted > 0 {
         tracing::info!(objects = swept.deleted, "expired and erased sounds were deleted");
     }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use call::{Cdr, Events};
@@ -20,9 +21,9 @@ pub(crate) struct CdrFiles {
 }
 
 impl CdrFiles {
-    pub(crate) fn open(config: &Accounting) -> io::Result<Self> {
+    pub(crate) fn open(config: &Accounting, data_dir: Option<&Path>) -> io::Result<Self> {
         let own = CdrWriter::open(&config.file, config.rotate_bytes)?;
-        node_stores::cdr::start_retention(config)?;
+        node_stores::cdr::start_retention(config, data_dir)?;
         Ok(Self { own, copies: CdrWriter::of_copies(&config.file, config.rotate_bytes)? })
     }
 

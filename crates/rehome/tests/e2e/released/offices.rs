@@ -6,7 +6,8 @@ use serde_json::Value;
 
 use super::host::{Host, Service};
 use super::{SOON, facts};
-use crate::harness::{program, wait_until};
+use crate::harness::program::{self, assert_has};
+use crate::harness::wait_until;
 
 const RECORDING: &str = "7f95643-offices";
 
@@ -62,4 +63,43 @@ fn their_export_gives_a_new_machine_the_same_offices() {
     program::run(&mut host.command(&restore)).succeeded();
     // An export has no history, and a restore writes each object anew.
     assert_answers_as_the_release(&host, &["objects list", "explain --from carrier"], &["etag"]);
+}
+
+#[test]
+fn their_export_is_an_ordinary_change_of_the_running_host() {
+    let host = Host::new(RECORDING, "released_offices_restored");
+    host.clock.set(0.0);
+    let _service = Service::start(host.command(&["serve"]), &host.stage.path("a.log"));
+    let run = |words: &str| program::run(host.command(&[]).args(words.split(' ')));
+    wait_until("the host lists its tenants", SOON, || {
+        run("objects list").out.contains("acme.test")
+    });
+    run("objects delete acme.test/groups/sales").succeeded();
+    run("objects patch acme.test/queues/700 agents=[12]").succeeded();
+    run("objects patch acme.test suspended=true").succeeded();
+    run("users remove al").succeeded();
+
+    let only = "restore export.json --only acme.test/groups";
+    let shown = run(only);
+    assert_eq!(shown.status.code(), Some(1));
+    assert_has(&shown.printed(), &["group sales of acme.test would be added", "Add --yes"]);
+    assert_has(&run(&format!("{only} --yes")).succeeded(), &["sales of acme.test was added"]);
+    let rest = ["queue 700 of acme.test", "user al of home.test", "it stays suspended"];
+    assert_has(&run("restore export.json --dry-run").succeeded(), &rest);
+    // The other hosts of the recording do not run.
+    let restored = run("restore export.json");
+    assert_eq!(restored.status.code(), Some(3), "{}", restored.printed());
+    assert_has(&restored.out, &rest);
+    assert_has(&run("objects changes acme.test/queues/700").succeeded(), &["from a backup"]);
+    run("restore export.json --only acme.test --also locks --yes").succeeded();
+    host.assert_exports_what_the_release_did();
+
+    let file = host.stage.read("a/deployment.toml");
+    host.stage.write("new.toml", &format!("{file}suspended = true\n"));
+    assert_eq!(run("apply new.toml").status.code(), Some(3));
+    assert_has(&run("restore export.json").err, &["suspension of adopted.test", "--also locks"]);
+    let without = file.split("[[tenant]]").next().expect("a split has a first part");
+    host.stage.write("new.toml", without);
+    assert_eq!(run("apply new.toml").status.code(), Some(3));
+    assert_has(&run("restore export.json").err, &["suspension of adopted.test"]);
 }

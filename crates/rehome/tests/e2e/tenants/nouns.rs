@@ -16,7 +16,7 @@ use crate::harness::stage::Stage;
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 
-fn run(all: &Provider, line: &str) -> Ran {
+pub(super) fn run(all: &Provider, line: &str) -> Ran {
     let mut command = Command::new(PROGRAM);
     command.env("REHOME_ADMIN", all.admin().to_string()).env("REHOME_TOKEN", "operator");
     command.env("REHOME_HOME", all.stage.path("no-host")).current_dir(all.stage.folder());
@@ -25,20 +25,20 @@ fn run(all: &Provider, line: &str) -> Ran {
 
 /// Runs a command that must succeed and print these parts. The widths of columns do not count.
 #[track_caller]
-fn prints(all: &Provider, line: &str, parts: &[&str]) {
+pub(super) fn prints(all: &Provider, line: &str, parts: &[&str]) {
     let out = run(all, line).succeeded();
     assert_has(&out.split_whitespace().collect::<Vec<_>>().join(" "), parts);
 }
 
 #[track_caller]
-fn refuses(all: &Provider, line: &str, why: &str) {
+pub(super) fn refuses(all: &Provider, line: &str, why: &str) {
     let ran = run(all, line);
     assert_eq!(ran.status.code(), Some(1), "{}", ran.printed());
     assert_has(&ran.err, &[why]);
 }
 
 #[track_caller]
-fn answer(all: &Provider, line: &str) -> Value {
+pub(super) fn answer(all: &Provider, line: &str) -> Value {
     run(all, &format!("{line} --json")).succeeded().parse().expect("it prints JSON")
 }
 
