@@ -157,9 +157,13 @@ impl Change {
         Some(*time_ms)
     }
 
-    /// The secrets of the object that this change has removed, as far as they are kept.
-    pub(crate) fn removed_secrets(&self) -> Fields {
-        self.replaced.as_ref().map(|replaced| replaced.secrets.clone()).unwrap_or_default()
+    /// The fields of the object that this change has removed, with the secrets that are kept.
+    pub(crate) fn removed_fields(&self) -> Fields {
+        let mut fields = self.before.clone().unwrap_or_default();
+        if let Some(replaced) = &self.replaced {
+            fields.extend(replaced.secrets.clone());
+        }
+        fields
     }
 
     /// [`Object::chosen_by_tenant`] of the earlier object, if that was noted.
@@ -299,18 +303,14 @@ pub(crate) fn has_change_by<L: Ledger>(
     Ok(under(ledger, &prefix)?.iter().any(|change| change.author.by == by))
 }
 
-/// The fields that an absent object had when it was removed, if the history still tells.
-pub(crate) fn last_fields<L: Ledger>(
+/// The last removal of an object, if the history still has it.
+pub(crate) fn last_removal<L: Ledger>(
     ledger: &L,
     object: &Address,
-) -> Result<Option<Fields>, L::Error> {
+) -> Result<Option<Change>, L::Error> {
     let prefix = prefix(object, Life::read(ledger, &object.tenant)?.number);
-    let changes = under(ledger, &prefix)?;
-    let removal = changes.iter().rfind(|change| change.after.is_none() && !change.is_outside());
-    let Some(removal) = removal else { return Ok(None) };
-    let mut fields = removal.before.clone().unwrap_or_default();
-    fields.extend(removal.removed_secrets());
-    Ok(Some(fields))
+    let mut changes = under(ledger, &prefix)?.into_iter();
+    Ok(changes.rfind(|change| change.after.is_none() && !change.is_outside()))
 }
 
 /// The changes of a tenant's objects of one kind, object by object.

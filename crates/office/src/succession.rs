@@ -46,6 +46,11 @@ impl Customer {
     }
 }
 
+/// Whether the tenants with these fields count as one customer.
+pub(crate) fn are_one_customer(one: &Fields, other: &Fields) -> bool {
+    Customer::of(one).is_same_as(&Customer::of(other))
+}
+
 fn key(domain: &str, life: Life) -> String {
     format!("{OBJECT}{domain}/{}/left", life.number)
 }

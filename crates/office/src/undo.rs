@@ -14,10 +14,13 @@ mod saved;
 use serde_json::{Value, json};
 use siphasher::sip::SipHasher13;
 
+use crate::dial_plan::TABLE;
+use crate::history::Change;
 use crate::life::Life;
-use crate::switch::{self, EMERGENCY};
+use crate::switch::{self, EMERGENCY, FORWARD};
 use crate::{
-    Address, Base, Comeback, Edit, Fields, Kind, Ledger, Mistake, Object, Verb, history, object,
+    Address, Base, Comeback, Edit, Fields, Kind, Ledger, Mistake, OPERATOR, Object, Verb, history,
+    object,
 };
 pub use recent::Point;
 pub use saved::Saved;
@@ -51,8 +54,10 @@ impl Part {
     /// Whether an object is within it.
     #[must_use]
     pub fn covers(&self, address: &Address) -> bool {
+        // A tenant's settings have its table of routes.
+        let has_routes = self.kind == Some(Kind::Route) && address.kind == Kind::Tenant;
         self.tenants.contains(&address.tenant)
-            && self.kind.is_none_or(|kind| kind == address.kind)
+            && (has_routes || self.kind.is_none_or(|kind| kind == address.kind))
             && self.name.as_ref().is_none_or(|name| *name == address.name)
     }
 }
@@ -141,6 +146,12 @@ impl Plan {
         self.part.as_ref().is_some_and(|part| part.kind == Some(Kind::Switch))
     }
 
+    /// Whether these are a tenant's settings, of which the plan is about the routes alone.
+    fn wants_only_routes_of(&self, address: &Address) -> bool {
+        address.kind == Kind::Tenant
+            && self.part.as_ref().is_some_and(|part| part.kind == Some(Kind::Route))
+    }
+
     /// Whether an object is nothing but a position that this plan leaves alone.
     fn ignores(&self, address: &Address) -> bool {
         if address.kind != Kind::Switch {
@@ -157,6 +168,11 @@ impl Plan {
             return Ok(());
         };
         let fields = &mut comeback.object.fields;
+        if self.wants_only_routes_of(&address) {
+            let Some(present) = &present else { return Ok(()) };
+            let earlier = std::mem::replace(fields, present.fields.clone());
+            keep(&earlier, fields, &[TABLE]);
+        }
         if present.as_ref().is_some_and(|object| object.fields == *fields) {
             return Ok(());
         }
@@ -167,15 +183,15 @@ impl Plan {
                 return Ok(());
             }
         }
-        let last = match &present {
-            Some(object) => Some(object.fields.clone()),
-            None => history::last_fields(ledger, &address)?,
-        };
-        if let Some(last) = &last {
-            self.keep_guards(&address, last, fields);
+        if let Some(present) = &present {
+            self.keep_guards(&address, &present.fields, fields);
+        } else if let Some(removal) = history::last_removal(ledger, &address)? {
+            self.keep_guards(&address, &removal.removed_fields(), fields);
+            self.tell_of_forward(ledger, &removal)?;
         } else if comeback.owns_since_ms.is_none() {
-            // An erasure has revoked the tenant's token, and has left no history.
-            self.keep_guards(&address, &Fields::new(), fields);
+            // An erasure leaves no history. It needs a suspension, and revokes the token.
+            let erased = Fields::from_iter([("suspended".into(), true.into())]);
+            self.keep_guards(&address, &erased, fields);
         }
         let base = match present {
             Some(object) if object.fields == *fields => return Ok(()),
@@ -183,6 +199,27 @@ impl Plan {
             None => Base::Absent,
         };
         self.edits.push(Edit { address, verb: Verb::Return(comeback), base });
+        Ok(())
+    }
+
+    /// Names the forward of all calls that has gone with a removed user, and does not come back.
+    fn tell_of_forward<L: Ledger>(&mut self, ledger: &L, removal: &Change) -> Result<(), L::Error> {
+        let user = &removal.object;
+        if user.kind != Kind::User {
+            return Ok(());
+        }
+        for office in [user.tenant.as_str(), OPERATOR] {
+            let switch =
+                Address::new(office, Kind::Switch, &format!("{}.{}", FORWARD.word, user.name));
+            if let Some(gone) = history::last_removal(ledger, &switch)?
+                && gone.author.at_ms >= removal.author.at_ms
+                && is_true(&gone.removed_fields(), "on")
+                && Object::read(ledger, &switch)?.is_none()
+            {
+                self.leave(&switch, "", "this forward stays off", "name its path to bring it back");
+                break;
+            }
+        }
         Ok(())
     }
 

@@ -17,9 +17,11 @@ use serde_json::{Value, json};
 use super::export::Export;
 use super::office::Office;
 use super::{First, Report, apply, init};
+use crate::entries::{Kind as _, Member};
 use crate::home::Home;
 use crate::install::Installed;
 use crate::layout::{Layout, names};
+use crate::link::Link;
 use crate::proposal::{self, Proposal, Trial};
 use crate::{About as _, Outcome, edition, users_in_force};
 
@@ -85,6 +87,9 @@ pub(super) fn restore(home: &Home, arguments: &Arguments, compiled: &Compiled) -
     let name = arguments.file.display().to_string();
     let Export { settings, contents, users, objects, .. } = Export::read(&arguments.file)?;
     let is_empty_machine = home.name().is_err();
+    if !is_empty_machine {
+        catch_up(home)?;
+    }
     let proposal = if arguments.only.is_none() {
         let settings = with_present_hosts(home, arguments, settings)?;
         Proposal { name, settings, contents, ..Proposal::default() }
@@ -129,7 +134,6 @@ impl Job<'_> {
 
     /// The present offices, with the file of the job.
     fn offices(&self) -> Outcome<Offices> {
-        self.home.store_of_member()?;
         Offices::open(&self.trial.act_as_engine(&self.hosts, self.home)?)
     }
 
@@ -194,6 +198,18 @@ impl Job<'_> {
         }
         Ok(done)
     }
+}
+
+/// Fetches the changes of the other hosts, which this one lacks if its service is stopped.
+fn catch_up(home: &Home) -> Outcome {
+    let store = home.store_of_member()?;
+    let own = home.name()?;
+    for name in Member::all(&store)?.keys().filter(|name| **name != own) {
+        if let Err(why) = Link::to(home, &store, name).and_then(|mut link| link.sync(&store)) {
+            eprintln!("warning: the latest changes of host {name} may be missing here: {why}");
+        }
+    }
+    Ok(())
 }
 
 fn report(text: String, reply: &UndoReply) -> Report {

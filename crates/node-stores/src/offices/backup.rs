@@ -188,7 +188,8 @@ impl Offices {
         if let Some(part) = &part
             && !saved.values().flat_map(|it| it.objects.keys()).any(|it| part.covers(it))
         {
-            return Err("the backup has no object at this path".into());
+            let remedy = "an entry of the file comes back only with the whole backup";
+            return Err(format!("the backup has no object at this path: {remedy}"));
         }
         let whole = part.is_none().then_some(backup);
         let mut plan = Plan::new(part, permits);

@@ -1,5 +1,6 @@
 // The history of an office: who has changed what, and the way back.
 
+/** @import { Child } from "../dom.js" */
 /** @import { ObjectChange, UndoReply } from "../types.js" */
 /** @import { Office } from "./types.js" */
 import { ask, route } from "../api.js";
@@ -47,7 +48,7 @@ async function undo(office, title, order) {
   });
 }
 
-/** @type {(office: Office, change: ObjectChange) => HTMLElement[]} */
+/** @type {(office: Office, change: ObjectChange) => Child[]} */
 function waysBack(office, change) {
   if (!mayChange(office) || change.source === "file" || change.overruled) return [];
   /** @type {(title: string, order: object) => () => unknown} */
@@ -58,6 +59,7 @@ function waysBack(office, change) {
   const later = { path: office.domain, since_ms: change.at_ms };
   return [
     button("Undo", offer("Undo this change", { path, change: change.etag })),
+    " ",
     button("Undo all since", offer("Undo this change and all later ones", later)),
   ];
 }

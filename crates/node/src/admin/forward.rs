@@ -76,7 +76,7 @@ impl Forwarder {
             Some("recordings" | "mail") => (Role::has_engine, false),
             Some("calls" | "registrations") => (Role::has_tier, false),
             Some("tenants") if route.split('/').nth(2) == Some("phones") => (Role::has_tier, false),
-            Some("dial-plan" | "tenants" | "batch" | "adopt") => (Role::has_engine, false),
+            Some("dial-plan" | "tenants" | "batch" | "adopt" | "undo") => (Role::has_engine, false),
             Some("users" | "trunks" | "end" | "applications" | "resources" | "voicemail") => {
                 (Role::has_engine, false)
             }

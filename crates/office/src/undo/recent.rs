@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::{POSITION, Plan, Wish};
+use crate::dial_plan::TABLE;
 use crate::history::{self, Author, Change};
 use crate::life::Life;
 use crate::notes::Mailbox;
@@ -74,13 +75,23 @@ impl Plan {
             Point::Since(since_ms) => return Some(Chosen::Since(*since_ms)),
             Point::Change(version) => all.iter().find(|change| change.version == *version),
             Point::Last => {
-                let counts = |change: &&Change| {
-                    !change.is_overruled && (self.turns_switches() || !only_turns(change))
-                };
-                all.iter().filter(counts).max_by_key(|change| change.author.at_ms)
+                all.iter().filter(|it| self.concerns(it)).max_by_key(|it| it.author.at_ms)
             }
         };
         Some(Chosen::Batch(change?.author.clone()))
+    }
+
+    /// Whether a change has done anything that this plan could take back.
+    fn concerns(&self, change: &Change) -> bool {
+        if change.is_overruled {
+            return false;
+        }
+        if self.wants_only_routes_of(&change.object) {
+            let before = change.before.as_ref().and_then(|fields| fields.get(TABLE));
+            let after = change.after.as_ref().and_then(|fields| fields.get(TABLE));
+            return before != after;
+        }
+        self.turns_switches() || !only_turns(change)
     }
 
     /// `changes` are all that one object has, the oldest first. `first` is the first chosen one.
@@ -138,7 +149,7 @@ impl Plan {
         let address = &change.object;
         let before = change.before.as_ref()?;
         let mut object = match (&change.after, later) {
-            (None, None) => self.removed_object(change, before)?,
+            (None, None) => self.removed_object(change)?,
             (None, Some(successor)) => {
                 self.leave(address, "", "it has been made anew since", "");
                 return Some(successor);
@@ -153,10 +164,9 @@ impl Plan {
         Some(object)
     }
 
-    fn removed_object(&mut self, change: &Change, before: &Fields) -> Option<Object> {
+    fn removed_object(&mut self, change: &Change) -> Option<Object> {
         let address = &change.object;
-        let mut fields = before.clone();
-        fields.extend(change.removed_secrets());
+        let fields = change.removed_fields();
         if change.secrets.iter().all(|field| fields.contains_key(field)) {
             return Some(Object::with(fields));
         }

@@ -35,7 +35,14 @@ impl Plan {
         let life = Life::read(ledger, domain)?.number;
         let has_ended = life > saved.life.number;
         let is_inhabited = life != saved.life.number && succession::is_inhabited(ledger, domain)?;
-        if is_inhabited || has_ended && is_in_file {
+        // A tenant that was erased and brought back may need its older backups again.
+        let is_revived = match (Object::read(ledger, &tenant)?, saved.objects.get(&tenant)) {
+            (Some(present), Some(earlier)) if has_ended => {
+                succession::are_one_customer(&present.fields, &earlier.fields)
+            }
+            _ => false,
+        };
+        if !is_revived && (is_inhabited || has_ended && is_in_file) {
             if !saved.objects.is_empty() {
                 self.leave(&tenant, "", "another customer has this domain, and is left alone", "");
             }

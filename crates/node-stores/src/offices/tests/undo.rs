@@ -278,6 +278,30 @@ fn a_user_who_has_come_back_is_no_successor() {
 }
 
 #[test]
+fn the_routes_of_a_tenant_include_its_table_and_none_of_its_other_settings() {
+    let mut host = Host::with_customer("undo-routes");
+    host.step(json!({ "a.test": { "b2bua": { "next_hop": "carrier" } } }));
+    host.step(json!({ "a.test/routes/uk": { "user_prefix": "+44", "next_hop": "second" } }));
+    host.step(json!({ "a.test": { "b2bua": { "next_hop": "second" }, "keep_days": 8 } }));
+    host.step(json!({ "a.test": { "calls_max": 3 } }));
+    let mut expected = host.all_fields("a.test");
+    expected["a.test"]["b2bua"]["next_hop"] = json!("carrier");
+    assert_eq!(host.undo("a.test/routes", &Point::Last), "");
+    assert_eq!(host.all_fields("a.test"), expected);
+}
+
+#[test]
+fn a_forward_that_has_gone_with_its_user_is_named() {
+    let mut host = Host::with_customer("undo-forward");
+    let switch = "a.test/switches/forward.11";
+    host.step(json!({ switch: { "on": true, "to": "+491719990000" } }));
+    host.step(json!({ "a.test/users/11": null, switch: null }));
+    assert_has(&host.undo("a.test", &Point::Last), switch);
+    host.undo(switch, &Point::Last);
+    assert_eq!(host.fields(switch)["on"], true);
+}
+
+#[test]
 fn a_destination_that_comes_back_stays_the_choice_of_the_tenant() {
     let mut host = Host::with_customer("undo-chosen");
     let chosen = |host: &Host| host.objects("a.test")["a.test/menus/main"].chosen_by_tenant.len();
@@ -301,15 +325,18 @@ fn an_undo_erases_no_tenant_and_a_restore_revives_one_only_if_told() {
     let mut host = Host::with_customer("undo-erased");
     host.step(json!({ "a.test": { "token_sha256": hash('1') } }));
     let export = host.export();
-    let mut before = host.all_fields("a.test");
+    let before = host.all_fields("a.test");
     assert_has(&host.undo("a.test", &Point::Since(since_ms)), "an undo erases no tenant");
     assert_eq!(host.objects("a.test").len(), 1);
     host.step(json!({ "a.test": { "suspended": true } }));
     host.make(json!({ "a.test": null }));
     assert_has(&host.restore(&export, "", LOCKS).unwrap().left.concat(), "erased since");
     assert!(host.objects("a.test").is_empty());
-    host.restore(&export, "a.test", Permits { erased: true, ..LOCKS }).unwrap();
-    before["a.test"].as_object_mut().unwrap().remove("token_sha256");
+    host.restore(&export, "a.test", Permits { erased: true, ..Permits::default() }).unwrap();
+    assert_eq!(host.fields("a.test")["suspended"], true);
+    assert_eq!(host.fields("a.test")["token_sha256"], Value::Null);
+    assert_has(&host.restore(&export, "", LOCKS).unwrap().left.concat(), "`--also erased`");
+    host.restore(&export, "a.test", ALL).unwrap();
     assert_eq!(host.all_fields("a.test"), before);
 }
 

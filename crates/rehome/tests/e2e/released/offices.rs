@@ -84,6 +84,9 @@ fn their_export_is_an_ordinary_change_of_the_running_host() {
     assert_eq!(shown.status.code(), Some(1));
     assert_has(&shown.printed(), &["group sales of acme.test would be added", "Add --yes"]);
     assert_has(&run(&format!("{only} --yes")).succeeded(), &["sales of acme.test was added"]);
+    // The commands of a host ask its edge, which passes the order on.
+    assert_has(&run("undo acme.example/groups --dry-run").err, &["there is no tenant"]);
+    assert_has(&run("undo acme.test/groups --dry-run").succeeded(), &["would be removed"]);
     let rest = ["queue 700 of acme.test", "user al of home.test", "it stays suspended"];
     assert_has(&run("restore export.json --dry-run").succeeded(), &rest);
     // The other hosts of the recording do not run.
