@@ -3,6 +3,10 @@
 //! Each store appends to one *log* of its own, and holds copies of all other logs with the same
 //! positions. A [`Cursor`] has a position for each log, so it means the same at every store.
 //!
+//! A disk may have gone back to a snapshot, and then the others have more of its log than it has. So
+//! after a start a store goes on with its log only once they have shown that it has all of that.
+//! If it has to append before, it begins a new log, and fetches the rest of the old one later.
+//!
 //! A store answers a cursor with [`read`]. A [`Reading`] puts that question to one store after the
 //! other. A store that lags is brought up to date with the same answers, by [`Span::extend`].
 //! None of these looks into an event.
@@ -91,11 +95,16 @@ pub fn read<L: Logs>(
 impl Span {
     /// Gives the next position of a store's own log.
     ///
-    /// Positions follow the clock. So the logs interleave by time, and a disk that was restored
-    /// from a snapshot gives no position twice.
+    /// Positions follow the clock, so the logs interleave by time.
     pub fn append(&mut self, now_ms: u64) -> u64 {
         self.through = (self.through + 1).max(now_ms * 1_000);
         self.through
+    }
+
+    /// Whether none of the stores that hold these cursors has more of the log.
+    #[must_use]
+    pub fn is_confirmed_by(&self, others: &[Cursor]) -> bool {
+        others.iter().all(|other| other.position(&self.log) <= self.through)
     }
 
     /// Takes a run that another store has read, and returns the events that are new here.

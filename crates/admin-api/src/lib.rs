@@ -97,7 +97,7 @@ pub use steer::{
     EvacuateOrder, Evacuation, Retarget, RetargetOrder, ReturnAction, ReturnOrder, ReturnStatus,
     SweepOrder, SweepStatus,
 };
-pub use storage::{StorageStatus, VoicemailMessage, VoicemailReply};
+pub use storage::{EventsStatus, StorageStatus, VoicemailMessage, VoicemailReply};
 pub use trunk::{TrunkState, TrunkStatus};
 pub use trunk_entry::{KeyChange, TrunkChange, TrunkEntry, TrunkOrder, TrunksReply};
 pub use trunk_figures::{TrunkFigures, TrunkFiguresReply, TrunkSeries};

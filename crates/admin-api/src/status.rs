@@ -17,7 +17,7 @@ use crate::relay::RelayStatus;
 use crate::route::Health;
 use crate::secret::SecretStatus;
 use crate::steer::{Evacuation, Retarget, ReturnStatus, SweepStatus};
-use crate::storage::StorageStatus;
+use crate::storage::{EventsStatus, StorageStatus};
 use crate::trunk::TrunkStatus;
 
 /// Answer to `GET /v1/status`. What a role does not have is zero, empty or absent.
@@ -119,6 +119,8 @@ pub struct StatusReply {
     pub queue: Option<QueueStatus>,
     /// The folder of recordings, if this process keeps one.
     pub storage: Option<StorageStatus>,
+    /// The store of events, if this process has one on a disk.
+    pub events: Option<EventsStatus>,
     /// The secret of the sites; absent from an older release.
     pub secret: Option<SecretStatus>,
     /// How long the certificate of `[tls]` or `[sites.tls]` is valid still; absent without TLS.

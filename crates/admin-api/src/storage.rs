@@ -30,6 +30,20 @@ pub struct StorageStatus {
     pub turned_away: u64,
 }
 
+/// The store of events on the disk of an engine.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct EventsStatus {
+    /// Its size.
+    pub bytes: u64,
+    /// The bound `events.bytes_max`.
+    pub bytes_max: u64,
+    /// The time from its oldest event to its newest.
+    pub held_ms: u64,
+    /// The setting `events.keep_days`.
+    pub keep_days: u64,
+}
+
 /// Answer to `GET /v1/voicemail/{user}`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]

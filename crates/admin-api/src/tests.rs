@@ -84,6 +84,7 @@ fn the_schemas_have_the_fields_of_the_types() {
     check("DirectoryStatus", &DirectoryStatus::default());
     check("QueueStatus", &QueueStatus::default());
     check("SecretStatus", &SecretStatus::default());
+    check("EventsStatus", &EventsStatus::default());
     check("StorageStatus", &StorageStatus::default());
     check("VoicemailReply", &VoicemailReply::default());
     check("VoicemailMessage", &VoicemailMessage::default());

@@ -270,9 +270,10 @@ impl Voicemail {
         let Contents { messages, greeting, leftovers } = call.state().contents_of(list);
         let has_more = list["more"] == true;
         let is_full = has_more || messages.len() >= self.messages_max;
+        let is_storage_full = list["full"] == true;
         if call.state().from.is_none() {
             listening::open(call, messages, &leftovers)?;
-        } else if is_full && !call.state().is_mailed {
+        } else if is_storage_full || (is_full && !call.state().is_mailed) {
             return self.turn_away(call);
         }
         if has_more {

@@ -18,6 +18,7 @@ mod expand;
 mod home;
 mod hosting;
 mod identity;
+mod incarnation;
 mod install;
 mod layout;
 mod link;

@@ -31,6 +31,7 @@ use crate::entries::{Kind as _, Member, Retired, Secret, State};
 use crate::home::{self, Home};
 use crate::hosting::gateway::Gateway;
 use crate::hosting::runner;
+use crate::incarnation::Incarnation;
 use crate::install::{self, Installed};
 use crate::{About as _, Outcome, drill, identity, link, own_token};
 pub use child::become_child;
@@ -107,14 +108,7 @@ fn keep_files(home: &Home, name: &str, compiled: &Compiled, supervisor: &Supervi
         tracing::warn!(%error, "{PID} cannot be written");
     }
     put_token_back(home, &store);
-    let last = serde_json::from_str(&home.read(install::INSTALLED)?).about(install::INSTALLED)?;
-    let installed = install_from(
-        home,
-        &store,
-        &rebase::settings(&store, compiled).or_else(|_| store.settings())?,
-        compiled,
-    )
-    .or_else(|_| install_from(home, &store, &last, compiled))?;
+    let installed = install_at_start(home, &store, compiled)?;
     let gateway = Gateway::start(home)?;
     server::start(home, &installed, supervisor.unstored.clone(), gateway.clone())?;
     let token = home.read(home::TOKEN)?;
@@ -122,6 +116,12 @@ fn keep_files(home: &Home, name: &str, compiled: &Compiled, supervisor: &Supervi
     let peers = Peers::default();
     peers.follow(home, &installed);
     drop(crate::within(CATCH_UP_S, || peers.all_tried()));
+    // If a full disk takes no count now, the review raises it later.
+    if let Some(incarnation) = Incarnation::of_host(home, &store, &installed)
+        && let Err(why) = incarnation.prepare(peers.has_asked_other_site(&store, &installed))
+    {
+        tracing::warn!(why, "the start count of the site cannot be checked");
+    }
     let applications = runner::start(home, gateway, &installed)?;
     drill::remove_users(&store, name);
     drill::schedule(home.clone());
@@ -157,6 +157,28 @@ fn put_token_back(home: &Home, store: &Store) {
     if let Err(why) = own_token::put_back(home, store) {
         tracing::debug!(why, "the token of this host cannot be put back");
     }
+}
+
+/// Writes the derived files anew, because any of them may be damaged. If this host refuses the
+/// newest settings, it goes on with those that it had.
+fn install_at_start(home: &Home, store: &Store, compiled: &Compiled) -> Outcome<Arc<Installed>> {
+    let newest = rebase::settings(store, compiled).or_else(|_| store.settings());
+    let newest = newest.map_err(|why| {
+        let remedy = "if this host's directory is damaged, replace the host: `rehome invite` at \
+                      another one gives the command";
+        format!("{why}\n  remedy: {remedy}")
+    })?;
+    // A full disk must not stop a start.
+    if let Err(why) = install::trust(home, store) {
+        tracing::warn!(why, "the secret and the CAs cannot be written");
+    }
+    let refusal = match install_from(home, store, &newest, compiled) {
+        Ok(installed) => return Ok(installed),
+        Err(refusal) => refusal,
+    };
+    let last = home.read(install::INSTALLED).unwrap_or_default();
+    let Ok(last) = serde_json::from_str(&last) else { return Err(refusal) };
+    install_from(home, store, &last, compiled)
 }
 
 fn install_from(
@@ -224,6 +246,12 @@ impl Service<'_> {
     /// Does the next step of a restart or a rotation, and tells the others how this host does.
     fn review(&mut self) -> Outcome {
         let Self { home, store, installed, supervisor, state, .. } = self;
+        if let Some(incarnation) = Incarnation::of_host(home, store, installed)
+            && incarnation.review()?
+        {
+            tracing::warn!("the site starts again, because an earlier start had a higher count");
+            supervisor.restart_site();
+        }
         let (away, secret, states) = (self.peers.away(), Secret::of(store)?, State::all(store)?);
         let is_settled = state.runs == installed.edition && state.secret == secret.digest();
         state.waits = None;

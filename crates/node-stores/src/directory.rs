@@ -134,6 +134,14 @@ impl Store {
         })
     }
 
+    /// Sets a key to a number. Of two such entries the higher one wins, whenever it was written.
+    pub fn raise(&self, key: &str, number: u64) -> Result<(), String> {
+        let value = Some(number.to_string());
+        self.change(|log| {
+            directory::write_from_generation(log, wall_time().0, key, value, Weight::Plain, number)
+        })
+    }
+
     /// See [`directory::offer`].
     pub fn offer(&self, heard: Option<&Message>) -> Result<Message, String> {
         self.read(|log| directory::offer(log, heard))

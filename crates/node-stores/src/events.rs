@@ -11,7 +11,7 @@
 //! | `database` | the tables, and finding chunks |
 //! | `writer`, `filing`, `sums` | the writing thread, what it stores of a chunk, and the figures |
 //! | `recent` | what the writing thread remembers, to recognise what comes twice |
-//! | `retention`, `erasure` | deleting what is old, and what is of an erased tenant |
+//! | `retention`, `thinning`, `erasure` | deleting what is old, too much, or of an erased tenant |
 //! | `question`, `view`, `search`, `reader` | reading |
 
 mod chunk;
@@ -27,16 +27,19 @@ mod retention;
 mod search;
 mod sums;
 mod terms;
+mod thinning;
 mod view;
 mod writer;
 
 use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
 use std::time::{Duration, Instant};
 
+use admin_api::EventsStatus;
+use admin_api::feed::Cursor;
 use bytes::Bytes;
 use call::Events;
 use node_base::log::limiter::LogLimiter;
@@ -67,6 +70,8 @@ pub struct Settings {
     folder: Option<PathBuf>,
     keep_ms: u64,
     bytes_max: u64,
+    /// Other stores copy its log, and its process can ask them.
+    has_peers: bool,
     /// Gives the domains that have had an earlier tenant.
     lives: Box<dyn Fn() -> BTreeMap<String, Life> + Send + Sync>,
 }
@@ -84,6 +89,9 @@ struct Shared {
     writing: Mutex<Option<Database>>,
     /// A second connection to a file, so that a slow disk holds up no reader.
     reading: Mutex<Option<Database>>,
+    /// Other stores may have more of the own log, if the disk has gone back before this start.
+    is_log_in_doubt: AtomicBool,
+    status: Mutex<Option<EventsStatus>>,
     counts: Counts,
     failure_log: LogLimiter,
 }
@@ -96,6 +104,8 @@ struct Counts {
     dropped: AtomicU64,
     failures: AtomicU64,
     deleted_early: AtomicU64,
+    thinned: AtomicU64,
+    logs_refused: AtomicU64,
 }
 
 impl Settings {
@@ -108,6 +118,8 @@ impl Settings {
         let section = config.events.clone().unwrap_or_default();
         let folder = config.folder_of_events();
         let roster = config.roster.clone();
+        let processes = config.member.iter().flat_map(|member| &member.processes);
+        let engines = processes.filter(|process| process.role.has_engine()).count();
         Some(Self {
             site: config.site.id,
             keep_ms: section.keep_days.map_or(90, |days| u64::from(days.get())) * DAY_MS,
@@ -116,6 +128,7 @@ impl Settings {
             } else {
                 8 << 20
             }),
+            has_peers: folder.is_some() && engines > 1,
             folder,
             lives: Box::new(move || roster.later_lives()),
         })
@@ -191,6 +204,19 @@ impl EventStore {
         receiver.await.unwrap_or(Err(StoreError::Busy))
     }
 
+    /// Takes [`Held::cursor`] of all other stores, so that this one can go on with its log.
+    pub fn confirm(&self, others: Vec<Cursor>) {
+        if self.shared.is_log_in_doubt.load(Ordering::Relaxed) {
+            drop(self.jobs.send(Job::Confirm(others)));
+        }
+    }
+
+    /// How full the store is; `None` in memory, and before it is open.
+    #[must_use]
+    pub fn status(&self) -> Option<EventsStatus> {
+        *locked(&self.shared.status)
+    }
+
     /// Answers a question, in the form that [`Question`] names for it. It also returns how long
     /// the store has worked on the answer, which counts towards a tenant's share.
     pub async fn ask(&self, question: Question) -> Result<(Bytes, Duration), StoreError> {
@@ -228,6 +254,8 @@ impl EventStore {
             ("feed_dropped", &counts.dropped),
             ("feed_failures", &counts.failures),
             ("feed_deleted_early", &counts.deleted_early),
+            ("feed_thinned", &counts.thinned),
+            ("feed_logs_refused", &counts.logs_refused),
         ] {
             counters.insert(name.into(), count.load(Ordering::Relaxed));
         }
@@ -237,6 +265,8 @@ impl EventStore {
 impl Shared {
     fn new(settings: Settings) -> Self {
         Self {
+            is_log_in_doubt: AtomicBool::new(settings.has_peers),
+            status: Mutex::default(),
             settings,
             writing: Mutex::default(),
             reading: Mutex::default(),

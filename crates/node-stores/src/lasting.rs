@@ -47,14 +47,28 @@ impl LastingFile {
 /// To be called before a start is counted. If an older release has run since the file was kept, the
 /// file has missed ends, and is set aside.
 pub fn note_start(data_dir: &Path) -> io::Result<()> {
-    let (marker, counted) = (data_dir.join(KEPT_AT), crate::start_count::last(data_dir));
-    let kept_at = fs::read_to_string(&marker).ok().and_then(|it| it.trim().parse::<u64>().ok());
+    let counted = crate::start_count::last(data_dir);
+    let kept_at = kept_at(data_dir);
     if kept_at.is_some_and(|it| it < counted) {
         set_aside(&data_dir.join(NAME), "outdated")?;
         tracing::warn!(file = NAME, "the file has missed a start of the site, and is set aside");
     }
     let next = counted.saturating_add(1).max(kept_at.unwrap_or(0));
-    node_base::files::atomic::write(&marker, format!("{next}\n"))
+    node_base::files::atomic::write(&data_dir.join(KEPT_AT), format!("{next}\n"))
+}
+
+/// To be called before the start count leaps to `floor`, if no start is leapt over. Otherwise the
+/// file is set aside at the next start.
+pub fn note_leap(data_dir: &Path, floor: u64) -> io::Result<()> {
+    let up_to_date = crate::start_count::last(data_dir)..floor;
+    if !kept_at(data_dir).is_some_and(|count| up_to_date.contains(&count)) {
+        return Ok(());
+    }
+    node_base::files::atomic::write(&data_dir.join(KEPT_AT), format!("{floor}\n"))
+}
+
+fn kept_at(data_dir: &Path) -> Option<u64> {
+    fs::read_to_string(data_dir.join(KEPT_AT)).ok()?.trim().parse().ok()
 }
 
 fn set_aside(path: &Path, why: &str) -> io::Result<()> {

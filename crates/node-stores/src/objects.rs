@@ -13,6 +13,7 @@ mod body;
 mod channel;
 mod folder;
 mod legacy;
+mod marks;
 mod object;
 mod remote;
 mod s3;
@@ -34,7 +35,7 @@ use node_config::Config;
 use node_config::sections::storage::Section;
 
 use channel::{Answer, Credentials, Request};
-pub use object::{OBJECT_BYTES_MAX, Object, Page};
+pub use object::{OBJECT_BYTES_MAX, Object, Page, RECORDINGS, RECORDINGS_PERCENT_MAX};
 use remote::Remote;
 use s3::S3;
 pub use source::Source;

@@ -17,6 +17,8 @@ use siphasher::sip::SipHasher13;
 
 /// In the order in which they are written: neither is ever ahead of a number that was used.
 const FILES: [&str; 2] = ["start.copy", "start"];
+/// How much of the count stands for no start, because [`raise`] has leapt over it.
+const SKIPPED: &str = "start.skipped";
 /// The mark of the queue: a folder that has it has seen a start.
 const SIGN_OF_A_START: &str = "queue.mark";
 
@@ -41,9 +43,30 @@ enum Found {
 }
 
 /// The count of the last start; 0 if none is known.
-pub(crate) fn last(data_dir: &Path) -> u64 {
+#[must_use]
+pub fn last(data_dir: &Path) -> u64 {
     let count = |name| parse(&fs::read(data_dir.join(name)).ok()?);
     FILES.into_iter().filter_map(count).max().unwrap_or(0)
+}
+
+/// By how much the count exceeds the number of starts.
+#[must_use]
+pub fn skipped(data_dir: &Path) -> u64 {
+    fs::read(data_dir.join(SKIPPED)).ok().and_then(|text| parse(&text)).unwrap_or(0)
+}
+
+/// Has the next start count above `floor`.
+pub fn raise(data_dir: &Path, floor: u64) -> io::Result<()> {
+    let before = last(data_dir);
+    if floor <= before {
+        return Ok(());
+    }
+    make_folder(data_dir)?;
+    let starts = before.saturating_sub(skipped(data_dir));
+    for name in FILES {
+        atomic::write(&data_dir.join(name), text_of(name, floor))?;
+    }
+    atomic::write(&data_dir.join(SKIPPED), format!("{}\n", floor - starts))
 }
 
 /// Counts this start and returns the new number, from 1.

@@ -478,6 +478,7 @@ async fn serve_site(config: Config, life: Life) -> Result<(), StartError> {
     let host = host::Config { site: node_config::cores::site(&config), start, engine, tier };
     let (host, links) = (Host::new(clock.now(), host), OpenLinks::new(links, site_links));
     let mut site = Site::new(config, clock, start, host, (shell, stores, links));
+    site.skipped_starts = disk.as_ref().map_or(0, |disk| disk.skipped_starts);
     site.begin().named(|| "the queue cannot be opened".into())?;
     if let Some(path) = site.config.keep_file() {
         let opened = RegistrationFile::open(&path, node_config::cores::secret(&site.config));
@@ -623,6 +624,7 @@ struct Disk {
     /// Held for as long as the process lives.
     lock: File,
     start: u64,
+    skipped_starts: u64,
 }
 
 impl Disk {
@@ -632,7 +634,7 @@ impl Disk {
         lasting::note_start(data_dir).named(|| named("the start is not counted"))?;
         let start = node_stores::start_count::count(data_dir)
             .named(|| named("the start is not counted"))?;
-        Ok(Self { lock, start })
+        Ok(Self { lock, start, skipped_starts: node_stores::start_count::skipped(data_dir) })
     }
 }
 

@@ -73,7 +73,7 @@ struct Cli {
     /// deliveries of batches, and `all` is all of them but those of the mixed world: `flapping`,
     /// `steady`, `blackout`, `every-message` and `office-day`. The world `hosts` has the lists
     /// `singles`, `flaps`, `twins`, `reboots`, `stops`, `pairs`, `rented-singles`, `rented-pairs`,
-    /// `grown-singles`, `paths`, `no-witness` and `known`, and names such as
+    /// `grown-singles`, `paths`, `no-witness`, `going-back` and `known`, and names such as
     /// `plain/a.line.cut@0+40`.
     #[arg(long, value_name = "NAME")]
     scenario: Option<String>,

@@ -6,6 +6,7 @@
 
 mod drain;
 pub mod hosted;
+pub mod incarnation;
 mod life;
 mod supervisor;
 

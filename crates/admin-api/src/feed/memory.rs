@@ -9,6 +9,8 @@ use super::{ADOPTED_AFTER_MS, Cursor, Logs, Run, Span, read};
 #[derive(Clone, Debug)]
 pub struct MemoryLogs<E> {
     own: String,
+    /// The log that the process begins if it has to append before `own` is confirmed.
+    next: Option<String>,
     logs: BTreeMap<String, (Span, Vec<(u64, E)>)>,
     /// The copies that wait for the log of their origin, and when each came.
     copies: VecDeque<(u64, E)>,
@@ -18,11 +20,29 @@ impl<E: Clone + PartialEq> MemoryLogs<E> {
     /// An empty store. Each disk that a site has ever had needs its own number.
     #[must_use]
     pub fn new(site: u16, disk: u64) -> Self {
-        Self { own: format!("{site}-{disk:x}"), logs: BTreeMap::new(), copies: VecDeque::new() }
+        let own = format!("{site}-{disk:x}");
+        Self { own, next: None, logs: BTreeMap::new(), copies: VecDeque::new() }
+    }
+
+    /// Notes a start of the process. Each start needs a number that no disk of the site has.
+    pub fn reopen(&mut self, site: u16, number: u64) {
+        self.next = Some(format!("{site}-{number:x}"));
+    }
+
+    /// Takes what all other stores hold.
+    pub fn confirm(&mut self, others: &[Cursor]) {
+        let unwritten = Span { log: self.own.clone(), ..Span::default() };
+        let span = self.logs.get(&self.own).map_or(&unwritten, |(span, _)| span);
+        if span.is_confirmed_by(others) {
+            self.next = None;
+        }
     }
 
     /// Appends an event of this process.
     pub fn append(&mut self, now_ms: u64, event: E) {
+        if let Some(next) = self.next.take() {
+            self.own = next;
+        }
         let (span, events) = self.log(&self.own.clone());
         events.push((span.append(now_ms), event));
     }
@@ -34,7 +54,8 @@ impl<E: Clone + PartialEq> MemoryLogs<E> {
 
     /// Appends the copies that no log has brought in time.
     pub fn adopt(&mut self, now_ms: u64) {
-        let is_due = |(came_ms, _): &mut (u64, E)| *came_ms + ADOPTED_AFTER_MS <= now_ms;
+        // The clock may have been set back since.
+        let is_due = |(came_ms, _): &mut (u64, E)| came_ms.abs_diff(now_ms) >= ADOPTED_AFTER_MS;
         while let Some((_, copy)) = self.copies.pop_front_if(is_due) {
             let mut held = self.logs.values().flat_map(|(_, events)| events.iter().rev());
             if !held.any(|(_, event)| *event == copy) {

@@ -47,6 +47,18 @@ fn a_reader_that_changes_hosts_gets_each_event_once() {
 }
 
 #[test]
+fn a_store_from_a_snapshot_gets_the_rest_of_its_log_after_an_event_of_its_own() {
+    let mut b = Store::new(2, 1);
+    carry(&filled(1, 1..6), &mut b, 9);
+    let mut a = filled(1, 1..3);
+    a.reopen(1, 2);
+    a.confirm(&[b.held()]);
+    a.append(9, 9);
+    carry(&b, &mut a, 9);
+    assert_eq!(page(&[&a], None, 9).expect("a page").events, [1, 2, 3, 4, 5, 9]);
+}
+
+#[test]
 fn only_the_copies_that_their_log_has_not_brought_are_adopted() {
     let mut b = Store::new(2, 1);
     b.keep_copy(1, 1);

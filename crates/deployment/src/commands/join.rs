@@ -8,8 +8,9 @@ use node_stores::directory::Store;
 use serde_json::json;
 
 use super::{Report, Start, start};
-use crate::entries::{Invitation, Kind as _, Retired, Secret};
+use crate::entries::{Invitation, Kind as _, Retired};
 use crate::home::{Home, TOKEN};
+use crate::incarnation::Incarnation;
 use crate::layout::{Host, Layout, port, without_brackets};
 use crate::link::{self, Link, Request};
 use crate::nat::{self, is_local};
@@ -72,9 +73,8 @@ pub(super) fn join(
     eprintln!("fetching users and settings ...");
     link.sync(&store)?;
     if Retired::all(&store)?.values().any(|Retired(earlier)| *earlier == name) {
-        // Epochs begin at the start count, which must not fall. It rises by one a second at most.
-        let count = now_s().saturating_sub(Secret::of(&store)?.founded_s) + 1_000;
-        home.write("site/start", format!("{count}\n"))?;
+        let site = Layout::of(&store.settings()?)?.host(&name)?.site;
+        Incarnation::new(home, &store, site).take_over()?;
     }
     let text = start::begin(home, store, &name, how, compiled)?;
     Ok(Report { text, json: json!({ "host": name }), status: 0 })

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use node_stores::directory::LOOK_EVERY;
+use node_stores::directory::{LOOK_EVERY, Store};
 
-use crate::entries::{Kind as _, Retired};
+use crate::entries::{Kind as _, Member, Retired};
 use crate::home::Home;
 use crate::install::Installed;
 use crate::layout::{Host, Layout};
@@ -87,6 +87,19 @@ impl Peers {
 
     pub(super) fn all_tried(&self) -> Outcome {
         self.results().values().all(Option::is_some).then_some(()).ok_or_else(String::new)
+    }
+
+    /// Whether the directory has all that the other site knows, or no such site has joined.
+    pub(super) fn has_asked_other_site(&self, store: &Store, installed: &Installed) -> bool {
+        let results = self.results().clone();
+        let mut has_other_site = false;
+        for other in installed.layout.hosts().filter(|other| backs_up(other, &installed.host)) {
+            if let Some(Some(Ok(()))) = results.get(&other.name) {
+                return true;
+            }
+            has_other_site |= Member::get(store, &other.name) != Ok(None);
+        }
+        !has_other_site
     }
 
     /// The hosts that cannot be reached, and why.

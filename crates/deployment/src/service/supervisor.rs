@@ -225,6 +225,10 @@ impl Supervisor {
         shared.want();
     }
 
+    pub(super) fn restart_site(&self) {
+        self.lock().give(Input::Restart([Program::Site].into()));
+    }
+
     pub(super) fn problems(&self, installed: &Installed) -> Vec<String> {
         let router = installed.host.bgp.as_ref().map(|bgp| bgp.router.to_string());
         let router = router.unwrap_or_default();

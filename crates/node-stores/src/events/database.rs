@@ -22,8 +22,10 @@ const FILE: &str = "events.sqlite";
 /// of two, all rows of a log would share one slot, and merging would take twice as long.
 const LOGS_MAX: i64 = 2_039;
 pub(super) const POSITION_MAX: u64 = (1 << 52) - 1;
-/// The number of the store's own log.
-pub(super) const OWN: i64 = 0;
+/// The number of the log that a store has begun with. Its name stands for the store.
+pub(super) const FIRST: i64 = 0;
+/// A start begins no further log while so many have events, because each cursor names them all.
+const FILLED_LOGS_MAX: usize = 100;
 /// A chunk is timely if all its events have happened so near to its position.
 pub(super) const TIMELY_MS: u64 = 30_000;
 /// Rows that are looked up at a time.
@@ -49,7 +51,9 @@ const TABLES: &str = "
     CREATE TABLE IF NOT EXISTS copies (id INTEGER PRIMARY KEY, came_ms, prints, body);
     CREATE TABLE IF NOT EXISTS sums (width_ms, start_ms, sort, tenant, name, sums,
         PRIMARY KEY (width_ms, start_ms, sort, tenant, name)) WITHOUT ROWID;
-    CREATE TABLE IF NOT EXISTS readers (name PRIMARY KEY, place);";
+    CREATE TABLE IF NOT EXISTS readers (name PRIMARY KEY, place);
+    CREATE TABLE IF NOT EXISTS own_logs (number INTEGER PRIMARY KEY);
+    CREATE TABLE IF NOT EXISTS thinned (number INTEGER PRIMARY KEY, id);";
 
 /// A store in memory is small, so it deletes as fast as it stores. With the defaults of FTS5, which
 /// are 4 segments and 10 % of deleted rows, it would rewrite its index all the time.
@@ -107,10 +111,8 @@ impl Database {
         if settings.folder.is_none() {
             sql.execute_batch(MERGE_LATER)?;
         }
-        let random = generate::<[u8; 8]>(&SystemRandom::new());
-        let random = random.map_err(|_| StoreError::Failed("there is no randomness".into()))?;
-        let log = format!("{}-{:x}", settings.site, u64::from_be_bytes(random.expose()) >> 16);
-        sql.execute("INSERT OR IGNORE INTO logs VALUES (?, ?, 0, 0)", (OWN, log))?;
+        let log = name_of_new_log(settings.site)?;
+        sql.execute("INSERT OR IGNORE INTO logs VALUES (?, ?, 0, 0)", (FIRST, log))?;
         sql.execute_batch("COMMIT")?;
         Ok(Self { sql, is_durable: lock.is_some(), _lock: lock })
     }
@@ -136,7 +138,7 @@ impl Database {
         Ok(self.sql.prepare_cached(sql)?.execute(values)?)
     }
 
-    /// Each log with its number, the own one first.
+    /// Each log with its number, beginning with [`FIRST`].
     pub(super) fn logs(&self) -> Result<Vec<(i64, Span)>, StoreError> {
         let mut select = self.sql.prepare_cached("SELECT * FROM logs ORDER BY number")?;
         let logs = select.query_map([], |row| {
@@ -154,6 +156,27 @@ impl Database {
         Ok(self.logs()?.into_iter().map(|(_, span)| span).collect())
     }
 
+    /// The log to which this store appends.
+    pub(super) fn own_log(&self) -> Result<(i64, Span), StoreError> {
+        let mut select = self.sql.prepare_cached("SELECT max(number) FROM own_logs")?;
+        let own = select.query_row([], |row| row.get::<_, Option<i64>>(0))?.unwrap_or(FIRST);
+        let found = self.logs()?.into_iter().find(|(number, _)| *number == own);
+        found.ok_or_else(|| StoreError::Damaged("it lacks its own log".into()))
+    }
+
+    /// Appends to a new log from now on. Says `false` if there are too many logs for that.
+    pub(super) fn begin_log(&self, site: u16) -> Result<bool, StoreError> {
+        let spans = self.spans()?;
+        let filled = spans.iter().filter(|span| span.after < span.through).count();
+        if filled >= FILLED_LOGS_MAX || spans.len() as i64 >= LOGS_MAX / 2 {
+            return Ok(false);
+        }
+        let (number, span) = self.log(&name_of_new_log(site)?)?;
+        self.save_log(number, &span)?;
+        self.execute("INSERT INTO own_logs VALUES (?)", [number])?;
+        Ok(true)
+    }
+
     /// A log by its name. One that is new here gets the next number.
     pub(super) fn log(&self, name: &str) -> Result<(i64, Span), StoreError> {
         let logs = self.logs()?;
@@ -169,6 +192,19 @@ impl Database {
         let sql = "INSERT INTO logs VALUES (?1, ?2, ?3, ?4)
             ON CONFLICT (number) DO UPDATE SET deleted = ?3, through = ?4";
         self.execute(sql, (number, &span.log, signed(span.after), signed(span.through))).map(drop)
+    }
+
+    /// Notes that the log of this row has lost its lesser events up to there.
+    pub(super) fn note_thinned(&self, row: i64) -> Result<(), StoreError> {
+        let sql = "INSERT INTO thinned VALUES (?1, ?2)
+            ON CONFLICT (number) DO UPDATE SET id = max(id, ?2)";
+        self.execute(sql, [log_of(row), row]).map(drop)
+    }
+
+    /// The last thinned row of each log that has one.
+    pub(super) fn thinned(&self) -> Result<Vec<i64>, StoreError> {
+        let mut select = self.sql.prepare_cached("SELECT id FROM thinned")?;
+        Ok(select.query_map([], |row| row.get(0))?.collect::<Result<_, _>>()?)
     }
 
     /// The chunks of a part of a log.
@@ -303,6 +339,12 @@ impl Database {
         let values = (all.join(" AND "), rows.start(), rows.end(), scan.log, from_ms, to_ms);
         Ok(select.query_map(values, |row| row.get(0))?.collect::<Result<_, _>>()?)
     }
+}
+
+fn name_of_new_log(site: u16) -> Result<String, StoreError> {
+    let random = generate::<[u8; 8]>(&SystemRandom::new());
+    let random = random.map_err(|_| StoreError::Failed("there is no randomness".into()))?;
+    Ok(format!("{site}-{:x}", u64::from_be_bytes(random.expose()) >> 16))
 }
 
 /// Keeps a damaged file for the operator, in place of the one that was damaged before.

@@ -8,7 +8,7 @@ use admin_api::feed::{Run, figures};
 
 use super::StoreError;
 use super::chunk::{self, Chunk};
-use super::database::{Database, OWN, Scan, TIMELY_MS, log_of, position_of, row_of};
+use super::database::{Database, Scan, TIMELY_MS, log_of, position_of, row_of};
 use super::item::Item;
 use super::recent::Counted;
 use super::sums::Sums;
@@ -47,14 +47,14 @@ impl<'a> Filing<'a> {
         if items.is_empty() {
             return Ok(());
         }
-        let (_, mut span) = self.database.logs()?.swap_remove(0);
+        let (own, mut span) = self.database.own_log()?;
         for some in chunk::divide(items) {
             for _ in 0..chunk::count(some) {
                 span.append(now_ms);
             }
-            self.file(row_of(span.through, OWN), &chunk::pack(some)?, some)?;
+            self.file(row_of(span.through, own), &chunk::pack(some)?, some)?;
         }
-        self.database.save_log(OWN, &span)
+        self.database.save_log(own, &span)
     }
 
     /// Takes a run of chunks from another store.
@@ -64,7 +64,11 @@ impl<'a> Filing<'a> {
             // The damage is the other store's, so this one must not be set aside for it.
             let chunk = Chunk::inflate(position, body)
                 .map_err(|_| StoreError::Failed("another store sends a damaged chunk".into()))?;
-            self.file(row_of(position, log), body, &chunk.decode())?;
+            let row = row_of(position, log);
+            if chunk.items.first().is_some_and(|(_, item)| item.is_gap()) {
+                self.database.note_thinned(row)?;
+            }
+            self.file(row, body, &chunk.decode())?;
         }
         self.database.save_log(log, &span)
     }

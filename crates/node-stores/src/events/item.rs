@@ -4,7 +4,8 @@
 //! JSON serves for what no step can say, such as the remnants of an erased tenant.
 //!
 //! A step begins with the byte 1, its length (4 bytes), the number of its events (2) and its epoch
-//! (10). A line of JSON ends with a newline.
+//! (10). A *gap* is a step with nothing behind those, which keeps the positions of deleted events.
+//! A line of JSON ends with a newline.
 
 use admin_api::call_event::CallEvent;
 use admin_api::feed::type_of;
@@ -66,6 +67,14 @@ impl Item {
         Self::new(Stored(line.into()), Content::Event(event.into()))
     }
 
+    pub(super) fn gap(count: u16) -> Self {
+        let mut bytes = vec![0; EVENTS_AT];
+        bytes[0] = STEP;
+        bytes[LENGTH_AT..COUNT_AT].copy_from_slice(&(EVENTS_AT as u32).to_be_bytes());
+        bytes[COUNT_AT..EPOCH_AT].copy_from_slice(&count.to_be_bytes());
+        Self::new(Stored(bytes.into()), Content::Unknown)
+    }
+
     pub(super) fn of_stored(stored: Stored) -> Self {
         let content = stored.content();
         Self::new(stored, content)
@@ -98,6 +107,10 @@ impl Stored {
 
     fn is_step(&self) -> bool {
         self.0[0] == STEP
+    }
+
+    pub(super) fn is_gap(&self) -> bool {
+        self.is_step() && self.0.len() == EVENTS_AT
     }
 
     /// The number of its events, each of which has a position in the log.

@@ -37,7 +37,7 @@ pub enum Question {
 /// What a store holds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Held {
-    /// Its own log.
+    /// Its first log, whose name stands for the store.
     pub log: String,
     /// The end of each of its logs.
     pub cursor: Cursor,

@@ -1,22 +1,39 @@
 //! Deletes the oldest chunks, by their age and by the size of the store.
 
+use admin_api::EventsStatus;
+
 use super::database::{Database, Scan, log_of, position_of, row_at, signed};
-use super::{Settings, StoreError, sums};
+use super::{DAY_MS, Settings, StoreError, sums, thinning};
 
 /// Chunks that are deleted in one transaction, behind which new events have to wait.
 const AT_ONCE_MAX: usize = 1_024;
 
-/// Deletes some chunks, and says how many of them had to go before their time.
+/// What one round has done.
+pub(super) struct Trimmed {
+    /// The chunks that had to go before their time, and those that have kept their trunk legs.
+    pub(super) deleted_early: u64,
+    pub(super) thinned: u64,
+    pub(super) status: EventsStatus,
+}
+
+/// Deletes or thins some chunks.
 pub(super) fn trim(
     database: &Database,
     settings: &Settings,
     now_ms: u64,
-) -> Result<u64, StoreError> {
+) -> Result<Trimmed, StoreError> {
     let page_bytes = pragma(database, "page_size")?;
     let pages_max = settings.bytes_max / page_bytes;
     let pages = pragma(database, "page_count")?;
     let used = pages - pragma(database, "freelist_count")?;
     let mut excess = used.saturating_sub(pages_max) * page_bytes;
+    let mut thinned = 0;
+    if excess > 0 && database.is_durable {
+        thinned = thinning::thin(database, excess, now_ms)?;
+    }
+    if thinned > 0 {
+        excess = 0;
+    }
     let kept_from = row_at(now_ms.saturating_sub(settings.keep_ms));
     let mut scan = Scan::of([]);
     if excess == 0 {
@@ -47,7 +64,20 @@ pub(super) fn trim(
         let mut vacuum = database.sql.prepare("PRAGMA incremental_vacuum(1024)")?;
         vacuum.query_map([], |_| Ok(()))?.collect::<Result<(), _>>()?;
     }
-    Ok(early)
+    let status = EventsStatus {
+        bytes: used * page_bytes,
+        bytes_max: settings.bytes_max,
+        held_ms: held_ms(database)?,
+        keep_days: settings.keep_ms / DAY_MS,
+    };
+    Ok(Trimmed { deleted_early: early, thinned, status })
+}
+
+/// The time from the oldest chunk to the newest.
+fn held_ms(database: &Database) -> Result<u64, StoreError> {
+    let sql = "SELECT (SELECT max(id) FROM chunks) - (SELECT min(id) FROM chunks)";
+    let rows: Option<i64> = database.sql.prepare_cached(sql)?.query_row([], |row| row.get(0))?;
+    Ok(position_of(rows.unwrap_or(0)) / 1_000)
 }
 
 fn pragma(database: &Database, name: &str) -> Result<u64, StoreError> {

@@ -1,6 +1,8 @@
 //! Stores whose writers are stepped by hand, in virtual time.
 
+mod going_back;
 mod steps;
+mod thinned;
 
 use admin_api::call_event::{Admitted, CallEvent, Ended, Happened, TrunkLeg};
 use admin_api::feed::{self, Cursor, Figures, FiguresQuery, Page, Reading, Search, TooLate};
@@ -29,6 +31,7 @@ fn settings(site: u16, scratch: &Scratch) -> Settings {
         folder: Some(scratch.path().into()),
         keep_ms: 30 * DAY_MS,
         bytes_max: 256 << 10,
+        has_peers: false,
         lives: Box::new(BTreeMap::new),
     }
 }
@@ -355,7 +358,7 @@ fn events_beyond_the_bound_are_dropped_while_the_disk_hangs() {
 
 #[test]
 fn the_rows_of_one_log_differ_in_the_bits_that_the_index_hashes() {
-    let slots = (0..128).map(|position| database::row_of(position, database::OWN) % 128);
+    let slots = (0..128).map(|position| database::row_of(position, database::FIRST) % 128);
     assert_eq!(slots.collect::<std::collections::BTreeSet<_>>().len(), 128);
     let last = database::row_of(u64::MAX, 7);
     assert_eq!(database::position_of(last), database::POSITION_MAX);

@@ -6,7 +6,7 @@ use admin_api::call_event::{CallEvent, Happened};
 use admin_api::feed::{Logs, Span, show_to_tenant};
 use serde::{Deserialize, Serialize};
 
-use super::database::{Database, log_of, row_of};
+use super::database::{Database, log_of, position_of, row_of};
 use super::terms::Term;
 use super::{DAY_MS, StoreError};
 
@@ -141,12 +141,18 @@ impl Logs for Filtered<'_> {
     type Error = StoreError;
 
     fn spans(&self) -> Result<Vec<Span>, StoreError> {
-        let mut spans = self.database.spans()?;
-        for span in &mut spans {
+        let wants_only_legs = self.filter.types == ["trunk_leg"];
+        let thinned = if wants_only_legs { Vec::new() } else { self.database.thinned()? };
+        let mut spans = Vec::new();
+        for (number, mut span) in self.database.logs()? {
+            if let Some(row) = thinned.iter().find(|row| log_of(**row) == number) {
+                span.after = span.after.max(position_of(*row));
+            }
             // A reader does not miss the deleted events that it would not have got.
             if span.after / 1_000 < self.earliest_ms() {
                 span.after = 0;
             }
+            spans.push(span);
         }
         Ok(spans)
     }

@@ -9,7 +9,7 @@ use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
-use admin_api::feed::ADOPTED_AFTER_MS;
+use admin_api::feed::{ADOPTED_AFTER_MS, Cursor};
 use bytes::{Bytes, BytesMut};
 use call::Events;
 use node_base::clock::{Clock, wall_time};
@@ -44,6 +44,8 @@ pub(super) enum Job {
         chunks: Bytes,
         done: oneshot::Sender<Result<(), StoreError>>,
     },
+    /// What all other stores hold.
+    Confirm(Vec<Cursor>),
     /// Its sender is dropped after the next try to write.
     Flush(oneshot::Sender<()>),
 }
@@ -154,6 +156,14 @@ impl Writer {
                 drop(done.send(self.extend(now_ms, &log, &chunks)));
                 self.shared.counts.waiting.fetch_sub(weight_of(&chunks), Ordering::Relaxed);
             }
+            Job::Confirm(others) => {
+                // A failure has been counted, and the next look at the others brings the job again.
+                if let Ok((_, own)) = self.shared.write(Database::own_log)
+                    && own.is_confirmed_by(&others)
+                {
+                    self.shared.is_log_in_doubt.store(false, Ordering::Relaxed);
+                }
+            }
             Job::Flush(tried) => self.flushes.push(tried),
         }
     }
@@ -200,21 +210,29 @@ impl Writer {
         }
         self.counted.set_time(now_ms, uptime);
         let expiry_ms = self.expiry.read(now_ms, uptime);
-        let (filed, adopted, deleted_early) = shared.write(|database| {
-            let deleted_early = retention::trim(database, &shared.settings, expiry_ms)?;
+        let (filed, adopted, trimmed) = shared.write(|database| {
+            let trimmed = retention::trim(database, &shared.settings, expiry_ms)?;
             let adopted = self.take_due_copies(database, now_ms)?;
+            if !adopted.is_empty() || !self.unwritten.own.is_empty() {
+                self.leave_doubtful_log(database)?;
+            }
             keep_aside(database, now_ms, &self.unwritten.copies)?;
             let mut filing = Filing::new(database, &mut self.counted)?;
             filing.append(now_ms, &adopted)?;
             filing.append(now_ms, &self.unwritten.own)?;
-            Ok((filing.finish()?, adopted, deleted_early))
+            Ok((filing.finish()?, adopted, trimmed))
         })?;
         self.note(filed);
         let written = std::mem::take(&mut self.unwritten);
+        if !adopted.is_empty() || !written.own.is_empty() {
+            shared.is_log_in_doubt.store(false, Ordering::Relaxed);
+        }
         shared.counts.waiting.fetch_sub(written.steps, Ordering::Relaxed);
         shared.counts.adopted.fetch_add(chunk::count(&adopted), Ordering::Relaxed);
         if shared.settings.folder.is_some() {
-            shared.counts.deleted_early.fetch_add(deleted_early, Ordering::Relaxed);
+            shared.counts.deleted_early.fetch_add(trimmed.deleted_early, Ordering::Relaxed);
+            shared.counts.thinned.fetch_add(trimmed.thinned, Ordering::Relaxed);
+            *locked(&shared.status) = Some(trimmed.status);
         }
         for listener in written.listeners {
             // Nobody listens while the process ends.
@@ -222,6 +240,15 @@ impl Writer {
         }
         self.is_behind |= adopted.len() >= AT_ONCE_MAX;
         self.erase()
+    }
+
+    /// An append would leap over whatever other stores have of the log, and never fetch that.
+    fn leave_doubtful_log(&self, database: &Database) -> Result<(), StoreError> {
+        let Shared { settings, counts, is_log_in_doubt, .. } = &*self.shared;
+        if is_log_in_doubt.load(Ordering::Relaxed) && !database.begin_log(settings.site)? {
+            counts.logs_refused.fetch_add(1, Ordering::Relaxed);
+        }
+        Ok(())
     }
 
     fn note(&mut self, filed: Filed) {

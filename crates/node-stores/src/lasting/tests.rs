@@ -80,6 +80,21 @@ fn a_file_that_an_older_release_left_alone_is_not_read() {
 }
 
 #[test]
+fn a_file_outlasts_a_leap_of_the_start_count_only_if_it_is_told_of_that() {
+    let folder = Scratch::in_memory("lasting-leap");
+    let path = folder.write(NAME, "");
+    note_start(folder.path()).unwrap();
+    start_count::count(folder.path()).unwrap();
+    note_leap(folder.path(), 1_000).unwrap();
+    start_count::raise(folder.path(), 1_000).unwrap();
+    note_start(folder.path()).unwrap();
+    assert!(path.exists());
+    start_count::raise(folder.path(), 2_000).unwrap();
+    note_start(folder.path()).unwrap();
+    assert!(!path.exists());
+}
+
+#[test]
 fn the_end_of_a_call_gives_the_room_of_its_record_back() {
     const CALLS: u8 = 250;
     const AT_ONCE: u8 = 10;

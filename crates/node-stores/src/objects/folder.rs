@@ -16,6 +16,7 @@ use node_base::files::atomic::Draft;
 use serde::{Deserialize, Serialize};
 
 use super::body::Body;
+use super::marks::{Mark, Marks};
 use super::object::{OBJECT_BYTES_MAX, Object, PAGE_MAX, Page, check_key};
 
 const DELETED: &str = ".deleted";
@@ -44,6 +45,12 @@ struct Index {
     /// The keys whose versions the mirror is not known to have.
     at_risk: BTreeSet<String>,
     bytes: u64,
+    /// The time of the newest version that the folder has had.
+    newest_ms: u64,
+    /// The marks as the disk has them.
+    marks: Marks,
+    /// The mirror's mark, until the disk has it.
+    heard: Option<Mark>,
 }
 
 impl Folder {
@@ -56,7 +63,8 @@ impl Folder {
             ),
             TryLockError::Error(error) => error,
         })?;
-        let folder = Self { root: root.into(), has_mirror, index: Mutex::default(), _lock: lock };
+        let index = Mutex::new(Index { marks: Marks::read(root)?, ..Index::default() });
+        let folder = Self { root: root.into(), has_mirror, index, _lock: lock };
         folder.scan(root, "", false)?;
         folder.scan(&root.join(DELETED), "", true)?;
         Ok(folder)
@@ -108,6 +116,49 @@ impl Folder {
             Some(before) if before.is_deleted != version.is_deleted => self.remove(key, before),
             Some(_) | None => Ok(()),
         }
+    }
+
+    /// Writes a change that the mirror lacks, which the own mark must not pass.
+    pub(super) fn change(&self, key: &str, version: Version, content: &Body) -> io::Result<()> {
+        let mut marks = self.marks();
+        marks.own.before_ms = marks.own.before_ms.min(version.ms);
+        self.store_marks(marks)?;
+        self.write(key, version, content)
+    }
+
+    pub(super) fn marks(&self) -> Marks {
+        self.index().marks
+    }
+
+    /// Whether the mirror is known to have all that the own mark stands for.
+    pub(super) fn is_mark_confirmed(&self) -> bool {
+        let index = self.index();
+        index.confirmed_before_ms() >= index.marks.own.before_ms
+    }
+
+    /// Notes that this folder has had all that a mark of its mirror stands for.
+    pub(super) fn note_mark(&self, mark: Mark) {
+        self.index().heard = Some(mark);
+    }
+
+    /// Stores how far both folders have come.
+    pub(super) fn advance_marks(&self, now_ms: u64) -> io::Result<()> {
+        let index = self.index();
+        let mut marks = index.marks;
+        // A version from a wrong clock must not take the mark into the future, where it would rest.
+        let reached_ms = index.confirmed_before_ms().min(index.newest_ms + 1).min(now_ms);
+        marks.own.before_ms = marks.own.before_ms.max(reached_ms);
+        marks.of_mirror = index.heard.unwrap_or(marks.of_mirror);
+        drop(index);
+        self.store_marks(marks)
+    }
+
+    fn store_marks(&self, marks: Marks) -> io::Result<()> {
+        if marks != self.marks() {
+            marks.write(&self.root)?;
+            self.index().marks = marks;
+        }
+        Ok(())
     }
 
     /// A deletion is read as its version without content.
@@ -169,7 +220,8 @@ impl Folder {
                 at_risk: index.at_risk.contains(key),
                 stored_ms: Some(version.ms),
             });
-        Page { objects: found.by_ref().take(PAGE_MAX).collect(), has_more: found.next().is_some() }
+        let objects = found.by_ref().take(PAGE_MAX).collect();
+        Page { objects, has_more: found.next().is_some(), is_full: false }
     }
 
     /// A page of the versions that the mirror is not known to have.
@@ -233,6 +285,7 @@ impl Folder {
         let before = index.remove(key);
         index.versions.insert(key.into(), version);
         index.bytes += version.bytes;
+        index.newest_ms = index.newest_ms.max(version.ms);
         index.deleted.extend(version.is_deleted.then(|| key.into()));
         index.at_risk.extend(self.has_mirror.then(|| key.into()));
         before
@@ -248,6 +301,11 @@ impl Folder {
 }
 
 impl Index {
+    /// The time of the oldest version that is at risk.
+    fn confirmed_before_ms(&self) -> u64 {
+        self.at_risk.iter().map(|key| self.versions[key].ms).min().unwrap_or(u64::MAX)
+    }
+
     fn remove(&mut self, key: &str) -> Option<Version> {
         self.deleted.remove(key);
         self.at_risk.remove(key);

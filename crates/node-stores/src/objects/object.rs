@@ -7,6 +7,10 @@ use serde::{Deserialize, Serialize};
 pub const OBJECT_BYTES_MAX: usize = 128 << 20;
 /// Bytes of a key, which must fit into the name of one file.
 const KEY_BYTES_MAX: usize = 255;
+/// The keys of recordings begin with this.
+pub const RECORDINGS: &str = "recordings/";
+/// Recordings may fill so much of a folder's bounds. The rest is kept for voicemail and prompts.
+pub const RECORDINGS_PERCENT_MAX: u64 = 95;
 /// Objects on a page.
 pub(super) const PAGE_MAX: usize = 1_000;
 
@@ -29,6 +33,9 @@ pub struct Object {
 pub struct Page {
     pub(crate) objects: Vec<Object>,
     pub(crate) has_more: bool,
+    /// The storage has no room for a message. The folder of release 0.4 does not say.
+    #[serde(default)]
+    pub(crate) is_full: bool,
 }
 
 /// A key that passes is a path below any folder, and none of the folder's own hidden files.

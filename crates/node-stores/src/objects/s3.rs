@@ -101,7 +101,7 @@ impl S3 {
             }));
             token = part.next_continuation_token;
             if token.is_none() || objects.len() >= PAGE_MAX {
-                return Ok(Page { objects, has_more: token.is_some() });
+                return Ok(Page { objects, has_more: token.is_some(), is_full: false });
             }
             if began.elapsed() > TRANSFER_WITHIN {
                 break;

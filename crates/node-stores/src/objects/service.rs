@@ -61,11 +61,16 @@ fn listed(prefix: &str, page: &Page) -> Value {
         let name = key.strip_prefix(prefix);
         json!({ "name": name, "bytes": bytes, "at_risk": at_risk })
     };
-    let mut bytes = r#"{"objects":[],"more":false}"#.len();
+    let mut bytes = r#"{"objects":[],"more":false,"full":true}"#.len();
     let fits = |line: &Value| {
         bytes += line.to_string().len() + 1;
         bytes <= REPLY_BYTES_MAX
     };
     let objects: Vec<Value> = page.objects.iter().map(line).take_while(fits).collect();
-    json!({ "more": page.has_more || objects.len() < page.objects.len(), "objects": objects })
+    let has_more = page.has_more || objects.len() < page.objects.len();
+    let mut reply = json!({ "more": has_more, "objects": objects });
+    if page.is_full {
+        reply["full"] = true.into();
+    }
+    reply
 }

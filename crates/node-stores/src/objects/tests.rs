@@ -162,6 +162,95 @@ async fn both_folders_have_a_put_and_each_catches_up_with_what_it_missed() {
     agreed([&start(&sections[0]).await, &two], 3).await;
 }
 
+/// Copies a folder as a snapshot of its disk would.
+fn copy_folder(scratch: &Scratch, from: &str, to: &str) {
+    drop(fs::remove_dir_all(scratch.path().join(to)));
+    let mut copy = std::process::Command::new("cp");
+    assert!(copy.args(["-a", from, to]).current_dir(scratch.path()).status().unwrap().success());
+}
+
+/// Waits until each folder has stored that the other has had all its versions so far.
+async fn marked(both: [&Storage; 2], key: &str) {
+    let ms = volume(both[0]).folder.version(key).unwrap().ms;
+    let has_passed = |storage: &&Storage| {
+        let marks = volume(storage).folder.marks();
+        marks.own.before_ms.min(marks.of_mirror.before_ms) > ms
+    };
+    until("the marks", || both.iter().all(has_passed).then_some(())).await;
+}
+
+#[tokio::test]
+async fn a_folder_from_a_snapshot_brings_nothing_deleted_back_and_loses_nothing_new() {
+    let scratch = Scratch::in_memory("storage-snapshot");
+    let sections = pair(&scratch, 43);
+    let one = start(&sections[0]).await;
+    let two = start(&sections[1]).await;
+    for key in ["box/kept", "box/deleted"] {
+        one.put(key, "old".into()).await.unwrap();
+    }
+    marked([&one, &two], "box/deleted").await;
+    stop(two).await;
+    one.put("box/never-copied", "old".into()).await.unwrap();
+    stop(one).await;
+    copy_folder(&scratch, "0", "snapshot");
+    fs::remove_file(scratch.path().join("0/box/never-copied")).unwrap();
+
+    let one = start(&sections[0]).await;
+    let two = start(&sections[1]).await;
+    two.put("box/later", "new".into()).await.unwrap();
+    two.delete("box/deleted").await.unwrap();
+    agreed([&one, &two], 2).await;
+    marked([&one, &two], "box/deleted").await;
+    volume(&two).folder.forget_deletions(u64::MAX).unwrap();
+    assert_eq!(volume(&two).status().deletions, 0);
+    stop(one).await;
+    stop(two).await;
+
+    copy_folder(&scratch, "snapshot", "0");
+    let one = start(&sections[0]).await;
+    one.put("box/alone", "new".into()).await.unwrap();
+    let two = start(&sections[1]).await;
+    agreed([&one, &two], 4).await;
+    for storage in [&one, &two] {
+        let objects = storage.list_all("").await.unwrap();
+        let keys: Vec<_> = objects.iter().map(|object| object.key.as_str()).collect();
+        assert_eq!(keys, ["box/alone", "box/kept", "box/later", "box/never-copied"]);
+    }
+}
+
+#[tokio::test]
+async fn a_file_that_one_disk_has_lost_is_not_taken_for_deleted() {
+    let scratch = Scratch::in_memory("storage-lost");
+    let sections = pair(&scratch, 44);
+    let one = start(&sections[0]).await;
+    let two = start(&sections[1]).await;
+    one.put("box/lost", "old".into()).await.unwrap();
+    marked([&one, &two], "box/lost").await;
+    stop(one).await;
+    stop(two).await;
+    fs::remove_dir_all(scratch.path().join("1/box")).unwrap();
+    let one = start(&sections[0]).await;
+    let two = start(&sections[1]).await;
+    agreed([&one, &two], 1).await;
+}
+
+#[tokio::test]
+async fn recordings_give_way_to_voicemail_and_a_list_says_when_no_message_fits() {
+    let scratch = Scratch::in_memory("storage-reserve");
+    let [mut section, _] = pair(&scratch, 45);
+    section.bytes_max = NonZeroU64::new(1_000);
+    let storage = start(&section).await;
+    let is_full = async || ask(&storage, json!({ "list": "box/" })).await.unwrap()["full"] == true;
+    storage.put("recordings/1", vec![0; 950].into()).await.unwrap();
+    let refused = storage.put("recordings/2", vec![0; 1].into()).await;
+    assert!(matches!(refused, Err(Failure::Rejected(_))), "{refused:?}");
+    assert!(!is_full().await);
+    storage.put("box/message", vec![0; 40].into()).await.unwrap();
+    assert!(is_full().await);
+    storage.delete("recordings/1").await.unwrap();
+    assert!(!is_full().await);
+}
+
 #[tokio::test]
 async fn more_than_a_page_is_compared_and_listed() {
     let scratch = Scratch::in_memory("storage-pages");

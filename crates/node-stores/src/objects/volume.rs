@@ -20,9 +20,9 @@ use node_config::sections::storage::Section;
 use tokio::task::JoinSet;
 
 use super::body::{Body, OpenFile};
-use super::channel::{self, Answer, Credentials, Request};
+use super::channel::{self, Answer, Credentials, Offer, Request};
 use super::folder::{Folder, Version};
-use super::object::{PAGE_MAX, check_key};
+use super::object::{PAGE_MAX, Page, RECORDINGS, RECORDINGS_PERCENT_MAX, check_key};
 use super::source::{self, PART_BYTES, Reader, Source};
 
 const OFFER_EVERY: Duration = Duration::from_secs(1);
@@ -34,6 +34,9 @@ const FAILS_FOR: Duration = Duration::from_secs(3);
 const COPY_WITHIN: Duration = Duration::from_secs(3);
 /// A deletion that the mirror has is remembered for this long, since a copy may still be under way.
 const DELETIONS_FOR_MS: u64 = 3_600_000;
+/// A message of two minutes takes so much while its pieces are joined.
+const MESSAGE_BYTES: u64 = 4 << 20;
+const MESSAGE_OBJECTS: u64 = 64;
 
 pub(super) struct Volume {
     pub(super) folder: Arc<Folder>,
@@ -49,6 +52,7 @@ pub(super) struct Volume {
     state: Mutex<State>,
     failed_log: LogLimiter,
     away_log: LogLimiter,
+    past_log: LogLimiter,
 }
 
 #[derive(Default)]
@@ -84,6 +88,7 @@ impl Volume {
             state: Mutex::default(),
             failed_log: LogLimiter::default(),
             away_log: LogLimiter::default(),
+            past_log: LogLimiter::default(),
         });
         volume.state().tasks.spawn(tend(Arc::downgrade(&volume)));
         Ok(volume)
@@ -96,7 +101,11 @@ impl Volume {
         content: Option<&dyn Source>,
     ) -> Result<(), Failure> {
         check_key(key)?;
-        let (name, bytes_max, objects_max) = (key.to_owned(), self.bytes_max, self.objects_max);
+        let name = key.to_owned();
+        let spared_percent =
+            if key.starts_with(RECORDINGS) { 100 - RECORDINGS_PERCENT_MAX } else { 0 };
+        let bytes_max = self.bytes_max - self.bytes_max / 100 * spared_percent;
+        let objects_max = self.objects_max - self.objects_max / 100 * spared_percent;
         let kilobytes = content.map_or(0, |content| content.length() as u64 / 1_000);
         // A change that has waited for the disk must not undo what was ordered meanwhile.
         let ordered_ms = wall_time().0;
@@ -118,7 +127,7 @@ impl Volume {
             }
             // A change wins over what it replaces, whatever the clock of the other site said.
             let ms = ordered_ms.max(before.map_or(0, |before| before.ms + 1));
-            folder.write(&name, Version { ms, is_deleted, bytes }, &content)
+            folder.change(&name, Version { ms, is_deleted, bytes }, &content)
         })
         .await?;
         if self.has_good_mirror() {
@@ -203,10 +212,46 @@ impl Volume {
         channel::ask(self.mirror?, &self.secret, request, content).await.ok()
     }
 
+    pub(super) fn list(&self, prefix: &str, after: &str) -> Page {
+        let has = self.folder.status();
+        // Low bounds are for short messages.
+        let lacks_bytes = has.bytes + MESSAGE_BYTES.min(self.bytes_max / 50) >= self.bytes_max;
+        let objects = has.objects.max(has.deletions) + MESSAGE_OBJECTS.min(self.objects_max / 50);
+        let is_full = lacks_bytes || objects >= self.objects_max;
+        Page { is_full, ..self.folder.list(prefix, after) }
+    }
+
     /// Answers an offer of the mirror.
-    pub(super) fn wanted(&self, versions: &[(String, Version)]) -> Answer {
-        let wanted = versions.iter().map(|(key, its)| self.folder.version(key) < Some(*its));
-        Answer::Wanted { wanted: wanted.collect(), life: self.life }
+    pub(super) async fn wanted(&self, offer: &Offer) -> Result<Answer, Failure> {
+        let marks = self.folder.marks();
+        let mut wanted = Vec::new();
+        for (key, version) in &offer.versions {
+            let is_unknown = !version.is_deleted && self.folder.version(key).is_none();
+            if is_unknown && marks.is_from_the_past(offer.mark, *version) {
+                self.delete_again(key, *version).await?;
+            }
+            wanted.push(self.folder.version(key) < Some(*version));
+        }
+        if offer.confirmed_by == Some(self.life) {
+            self.folder.note_mark(offer.mark);
+        }
+        Ok(Answer::Wanted { wanted, life: self.life })
+    }
+
+    /// Brings a forgotten deletion back, which then reaches the mirror like any change.
+    async fn delete_again(&self, key: &str, version: Version) -> Result<(), Failure> {
+        check_key(key)?;
+        if let Some(left_out) = self.past_log.admit() {
+            tracing::warn!(key, left_out, "the mirror has gone back, and has a deleted file again");
+        }
+        let key = key.to_owned();
+        let ms = wall_time().0.max(version.ms.saturating_add(1));
+        let deletion = Version { ms, is_deleted: true, bytes: 0 };
+        self.on_disk(move |folder| match folder.version(&key) {
+            Some(_) => Ok(()),
+            None => folder.change(&key, deletion, &Body::Small(Bytes::new())),
+        })
+        .await
     }
 
     /// Takes a copy from the mirror, whose bounds it has passed.
@@ -262,8 +307,12 @@ impl Volume {
     /// and whether to go on at once. A copy that fails ends the page, and waits for the next pass.
     async fn offer(&self, after: &str) -> (String, bool) {
         let versions = self.folder.at_risk(after);
-        let answer =
-            self.ask_mirror(&Request::Offer { versions: versions.clone() }, &Bytes::new()).await;
+        let mark = self.folder.marks().own;
+        // Looking costs a pass over all that is at risk, which is much while the mirror is away.
+        let is_confirmed = versions.len() < PAGE_MAX && self.folder.is_mark_confirmed();
+        let confirmed_by = is_confirmed.then(|| self.state().mirror_life);
+        let offer = Offer { versions: versions.clone(), mark, confirmed_by };
+        let answer = self.ask_mirror(&Request::Offer(offer), &Bytes::new()).await;
         let Ok(Answer::Wanted { wanted, life }) = answer else { return (after.into(), false) };
         if std::mem::replace(&mut self.state().mirror_life, life) != life {
             self.folder.doubt_all();
@@ -341,9 +390,15 @@ async fn tend(volume: Weak<Volume>) {
         let has_more;
         (after, has_more) = volume.offer(&after).await;
         if !has_more {
-            let before = wall_time().0.saturating_sub(DELETIONS_FOR_MS);
+            let now_ms = wall_time().0;
+            let has_good_mirror = volume.has_good_mirror();
+            let upkeep = volume.on_disk(move |folder| {
+                // Forgetting comes first, because it makes room on a full disk.
+                folder.forget_deletions(now_ms.saturating_sub(DELETIONS_FOR_MS))?;
+                if has_good_mirror { folder.advance_marks(now_ms) } else { Ok(()) }
+            });
             // A failure has been logged, and the next round tries again.
-            drop(volume.on_disk(move |folder| folder.forget_deletions(before)).await);
+            drop(upkeep.await);
             drop(volume);
             tokio::time::sleep(OFFER_EVERY).await;
         }

@@ -11,10 +11,8 @@ use applications::voicemail::mailbox;
 use node_clients::failure::Failure;
 use office::life::Life;
 
-use crate::objects::{Object, Storage};
+use crate::objects::{Object, RECORDINGS, Storage};
 
-/// The names of recordings begin with this.
-pub const RECORDINGS: &str = "recordings/";
 const VOICEMAIL: &str = "voicemail/";
 
 /// What one tenant has in the storage, without its prompts.

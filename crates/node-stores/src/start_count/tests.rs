@@ -17,6 +17,17 @@ fn each_start_counts_one() {
 }
 
 #[test]
+fn a_raised_count_never_falls_and_still_tells_the_number_of_starts() {
+    let scratch = Scratch::new("start_count_raised");
+    count(scratch.path()).unwrap();
+    for (floor, next, starts) in [(1_000, 1_001, 2), (7, 1_002, 3), (5_000, 5_001, 4)] {
+        raise(scratch.path(), floor).unwrap();
+        assert_eq!(count(scratch.path()).unwrap(), next);
+        assert_eq!(next - skipped(scratch.path()), starts);
+    }
+}
+
+#[test]
 fn one_process_at_a_time() {
     let scratch = Scratch::new("start_lock");
     let held = lock(scratch.path()).unwrap();

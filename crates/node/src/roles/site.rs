@@ -161,6 +161,8 @@ pub(crate) struct Site {
     pub(crate) config: Config,
     pub(crate) clock: Clock,
     pub(crate) start: u64,
+    /// By how much `start` exceeds the number of starts.
+    pub(crate) skipped_starts: u64,
     pub(crate) engine: Option<EngineShell>,
     pub(crate) host: Host<KeptEngine>,
     pub(crate) stores: Option<Stores>,
@@ -197,6 +199,7 @@ impl Site {
             config,
             clock,
             start,
+            skipped_starts: 0,
             engine,
             host,
             stores,

@@ -46,7 +46,7 @@ pub(crate) fn of_site(site: &Site, now: Instant) -> StatusReply {
         role: site.config.role.as_str().into(),
         version: env!("CARGO_PKG_VERSION").into(),
         site: site.config.site.id,
-        start: site.start,
+        start: site.start.saturating_sub(site.skipped_starts),
         counters: node_media::tap::counters::all(),
         uptime_ms: ms(site.clock.uptime()),
         process: node_base::usage::status(),
@@ -67,6 +67,7 @@ pub(crate) fn of_site(site: &Site, now: Instant) -> StatusReply {
         status.directory = shell.responders.directory.status();
         status.broken_objects = site.config.roster.mistakes(10);
         status.short_shares = site.config.roster.short_shares(10);
+        status.events = shell.events.as_ref().and_then(|store| store.status());
         status.emergency_routes = Some(site.config.roster.emergency_routes(10));
         status.emergency_numbers_taken = shell.responders.directory.emergency_numbers_taken();
         shell.responders.directory.count(&mut status.counters);

@@ -16,7 +16,7 @@ pub(super) const RECORDS_SAVED: &str = "lasting records that were saved";
 /// Pages are short, so that a few records are read in several steps.
 const PAGE: usize = 3;
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Disk {
     rows: BTreeMap<CallKey, (Duration, Saved)>,
     holders: Vec<Holder>,

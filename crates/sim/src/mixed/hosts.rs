@@ -7,15 +7,16 @@
 //! |---|---|
 //! | `plan`, `office` | expand the file, and add a trunk and a tenant as objects |
 //! | `scenario`, `catalogue`, `damage` | name, list and hold the faults |
-//! | `world`, `net`, `links`, `flows`, `routers`, `stores` | are machines, networks and disks |
+//! | `world`, `net`, `links`, `flows`, `routers` | are machines and networks |
+//! | `stores`, `starts` | are disks, and their snapshots |
 //! | `services`, `edges`, `witness`, `tap`, `beacons`, `sites`, `relays` | drive the cores |
 //! | `workload`, `calls`, `detour`, `sound` | are the calls, and what their parties do and hear |
 //! | `parties`, `phones`, `carriers`, `street` | join those parties to the networks |
 //! | `books`, `feed` | are the carrier's books, and the biller who compares the feed with them |
 //! | `judge` | says which complaint no server could have avoided |
 //!
-//! Deliberately absent: encryption, RTP packets, voicemail, trunks that register, wrong clocks
-//! and changes of the file or the objects.
+//! Deliberately absent: encryption, RTP packets, voicemail, trunks that register, and changes of
+//! the file or the objects.
 
 mod beacons;
 mod books;
@@ -42,6 +43,7 @@ mod scenario;
 mod services;
 mod sites;
 mod sound;
+mod starts;
 mod stores;
 mod street;
 mod tap;

@@ -161,6 +161,7 @@ fn effects(cause: C, level: Level) -> Effects {
         // Both sites keep the same files, and sweep them by the same shares.
         C::StorageShort => Effects { anywhere: &[&[C::StorageShort]], ..none },
         C::ShareShort => Effects { anywhere: &[&[C::ShareShort]], ..none },
+        C::EventsShort => Effects { anywhere: &[&[C::EventsShort]], ..none },
         C::ProbeNeverWorked => Effects { anywhere: &[&[C::ProbeNeverWorked]], ..none },
         _ => none,
     }

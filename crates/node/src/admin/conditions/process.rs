@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use admin_api::{HopState, NextHop, StatusReply, TrunkState};
+use node_stores::objects::RECORDINGS_PERCENT_MAX;
 use node_stores::offices::retention::SHORT_PERCENT;
 
 use super::{Condition as C, Found, alarm_if};
@@ -11,10 +12,13 @@ const DAY_S: u64 = 86_400;
 const USERS_AGE_MS: u64 = 60_000;
 /// A short storage is an alarm when this much of it is used.
 const STORAGE_ALARM_PERCENT: u64 = 90;
+/// A month's bill is fetched some days after its end, and needs trunk legs of so many days.
+const BILLED_WITHIN_DAYS: u64 = 40;
 
 pub(super) fn look(found: &mut Found, status: &StatusReply) {
     stores(found, status);
     room_in_storage(found, status);
+    room_for_events(found, status);
     carriers(found, status);
     relays(found, status);
     silent_calls(found, status);
@@ -144,8 +148,9 @@ fn room_in_storage(found: &mut Found, status: &StatusReply) {
             continue;
         }
         let detail = format!(
-            "{percent} % of `storage.{key}` is used. At 100 %, new voicemail and recordings are \
-             lost. Raise that bound, set `storage.keep_days`, or delete recordings."
+            "{percent} % of `storage.{key}` is used. New recordings are refused from \
+             {RECORDINGS_PERCENT_MAX} %, and voicemail at 100 %. Raise that bound, set \
+             `storage.keep_days`, or delete recordings."
         );
         let level = alarm_if(percent >= STORAGE_ALARM_PERCENT);
         found.say(
@@ -155,6 +160,27 @@ fn room_in_storage(found: &mut Found, status: &StatusReply) {
             detail,
         );
     }
+}
+
+/// Tells of a store that fills before its events expire.
+fn room_for_events(found: &mut Found, status: &StatusReply) {
+    let Some(events) = status.events else { return };
+    let percent = events.bytes.saturating_mul(100) / events.bytes_max.max(1);
+    if percent < SHORT_PERCENT {
+        return;
+    }
+    let days_that_fit = events.held_ms.saturating_mul(100) / percent / (DAY_S * 1_000);
+    if days_that_fit >= events.keep_days {
+        return;
+    }
+    let detail = format!(
+        "{percent} % of `events.bytes_max` is used, which holds about {days_that_fit} of the {} \
+         days to keep. At 100 %, the oldest events are deleted, and trunk legs last. Raise that \
+         bound, or lower `events.keep_days` and export the legs in time.",
+        events.keep_days
+    );
+    let level = alarm_if(percent >= STORAGE_ALARM_PERCENT && days_that_fit < BILLED_WITHIN_DAYS);
+    found.say(C::EventsShort, level, "is short of room for events and trunk legs", detail);
 }
 
 fn emergency_calls(found: &mut Found, status: &StatusReply) {

@@ -73,6 +73,23 @@ fn storage_that_runs_short_is_a_warning_and_then_an_alarm() {
 }
 
 #[test]
+fn events_warn_if_their_store_fills_before_they_expire() {
+    for (bytes, held_days, expected) in [
+        (79, 10, ""),
+        (85, 90, ""),
+        (80, 10, "EventsShort"),
+        (100, 60, "EventsShort"),
+        (90, 10, "EventsShort!"),
+    ] {
+        let held_ms: u64 = held_days * 86_400_000;
+        let events =
+            json!({ "bytes": bytes, "bytes_max": 100, "held_ms": held_ms, "keep_days": 90 });
+        let status = status(json!({ "events": events }));
+        assert_eq!(raised(|found| process::look(found, &status)), expected, "{bytes} {held_days}");
+    }
+}
+
+#[test]
 fn calls_that_stay_silent_are_an_alarm() {
     for (calls, expected) in [(0, ""), (1, "SilentCalls!")] {
         let status = status(json!({ "relays": [{ "state": "alive", "silent_calls": calls }] }));

@@ -29,7 +29,9 @@ async fn watch(feed: Feed, index: usize) {
     let failure_log = LogLimiter::default();
     loop {
         let mut pause = LOOK_EVERY;
-        match target.look().await {
+        let look = target.look().await;
+        confirm_own_log(&feed);
+        match look {
             Ok(held) if held.is_durable => {
                 let ahead = ahead_of(&feed, &held);
                 target.compare(&held, ahead.iter().map(|(_, held)| held.clone()).collect());
@@ -45,6 +47,17 @@ async fn watch(feed: Feed, index: usize) {
         }
         tokio::time::sleep(pause).await;
     }
+}
+
+/// Tells the store of this process what the others hold, if all of them have said that.
+fn confirm_own_log(feed: &Feed) {
+    let Some(own) = &feed.0.own else { return };
+    let mut others = Vec::new();
+    for source in feed.0.sources.iter().filter(|source| !source.is_own()) {
+        let Some(held) = source.held() else { return };
+        others.push(held.cursor);
+    }
+    own.confirm(others);
 }
 
 /// The stores that hold something which this one lacks.

@@ -4,8 +4,9 @@ use admin_api::TenantFiles;
 use axum::extract::{Extension, Json, Path, Query, State};
 use axum::http::{StatusCode, header};
 use axum::response::IntoResponse;
+use node_stores::objects::RECORDINGS;
 use node_stores::objects::Storage;
-use node_stores::offices::holdings::{Holdings, RECORDINGS};
+use node_stores::offices::holdings::Holdings;
 use office::life::Life;
 use serde::Deserialize;
 

@@ -114,7 +114,7 @@ impl Site {
             at_risk: status.at_risk,
             protection: status.protection,
             led_by: match told.led_by.is_empty() {
-                true => vec![status.start],
+                true => vec![self.start],
                 false => told.led_by,
             },
             ..told

@@ -20,7 +20,7 @@ pub(super) struct Beacons {
 
 impl Beacons {
     pub(super) fn start(net: &mut Net, unit: Unit) -> Self {
-        let config = cores::fitness(net.plan.config(unit), net.wall_ms());
+        let config = cores::fitness(net.plan.config(unit), net.wall_ms(unit.host));
         let config = config.expect("the expansion configures beacons");
         let own = config.own().clone();
         net.bind(unit, own.public);

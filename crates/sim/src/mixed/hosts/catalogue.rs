@@ -44,11 +44,14 @@ pub enum List {
     Paths,
     /// Each lasting fault of a part or a path of those deployments, while the witness is away.
     NoWitness,
+    /// A disk goes back or a clock is wrong, in those deployments. Then a host dies, to show that
+    /// its calls have a copy.
+    GoingBack,
 }
 
 impl List {
     /// Each list with its name on the command line.
-    pub const ALL: [(Self, &str); 11] = [
+    pub const ALL: [(Self, &str); 12] = [
         (Self::Singles, "singles"),
         (Self::Flaps, "flaps"),
         (Self::Twins, "twins"),
@@ -60,6 +63,7 @@ impl List {
         (Self::GrownSingles, "grown-singles"),
         (Self::Paths, "paths"),
         (Self::NoWitness, "no-witness"),
+        (Self::GoingBack, "going-back"),
     ];
 
     /// The scenarios. Each pair has another order or offset in each of 16 successive seeds.
@@ -69,7 +73,7 @@ impl List {
         let is_rented = matches!(self, Self::RentedSingles | Self::RentedPairs);
         let is_listed = |shape: &Shape| match self {
             Self::Stops => true,
-            Self::Paths | Self::NoWitness => {
+            Self::Paths | Self::NoWitness | Self::GoingBack => {
                 matches!(shape, Shape::Listener | Shape::Dns | Shape::Floating)
             }
             Self::GrownSingles => *shape == Shape::Grown,
@@ -86,6 +90,7 @@ impl List {
                 }
                 Self::Paths => Fault::of_paths(shape).into_iter().flat_map(on_path).collect(),
                 Self::NoWitness => without_witness(&[faults, Fault::of_paths(shape)].concat()),
+                Self::GoingBack => Fault::of_time(shape).into_iter().flat_map(going_back).collect(),
                 Self::Flaps => faults.iter().flat_map(|fault| flapping(*fault)).collect(),
                 Self::Twins => twins(&faults),
                 Self::Pairs | Self::RentedPairs => pairs(&faults, seed),
@@ -117,6 +122,32 @@ fn without_witness(faults: &[Fault]) -> Vec<Vec<Episode>> {
             all.push(
                 [Fault::WITNESS_AWAY, *fault].map(|it| it.during(Duration::ZERO, LONG)).into(),
             );
+        }
+    }
+    all
+}
+
+fn going_back(fault: Fault) -> Vec<Vec<Episode>> {
+    let at = Duration::from_secs;
+    let host = fault.unit.host;
+    let death = |host| Fault { unit: Part::Host.at(host), harm: Harm::Dies };
+    let mut all = Vec::from(alone(fault).map(|episode| vec![episode]));
+    if fault.harm != Harm::Reverts {
+        for dying in 0..2 {
+            all.push(vec![fault.during(at(0), LONG), death(dying).during(at(10), at(10))]);
+        }
+        return all;
+    }
+    // The snapshot lacks two starts of the site.
+    let crash = Fault { unit: Part::Site.at(host), harm: Harm::Dies };
+    let mut story = vec![crash.during(at(0), at(0)), crash.during(at(15), at(0))];
+    story.push(fault.during(at(30), HICCUP));
+    // The host starts among the others, or alone with a right clock or with a wrong one.
+    let cut = Fault { unit: Part::Link.at(host), harm: Harm::Cut }.during(at(30), at(50));
+    let late = Fault { harm: Harm::Behind, ..fault }.during(at(30), at(50));
+    for more in [&[][..], &[cut], &[cut, late]] {
+        for dying in 0..2 {
+            all.push([&story, more, &[death(dying).during(at(130), at(10))]].concat());
         }
     }
     all

@@ -17,6 +17,7 @@ use super::beacons::Beacons;
 use super::flows::Flows;
 use super::net::{Activation, Mail, Net, TO_PHONE};
 use super::plan::{Part, Unit};
+use super::planted::Mend;
 use super::scenario::FAULTS_FROM;
 use crate::mixed::fronts::ORDER_WITHIN;
 use crate::mixed::net::Datagram;
@@ -63,8 +64,8 @@ impl Edges {
         setting.edge.listeners = config.listener.iter().map(|it| it.advertised()).collect();
         let now = net.clock(unit);
         let mut balancer = Balancer::new(now, setting);
-        if let Some(bug) = net.bug {
-            balancer.plant(bug.planted);
+        if let Some(Mend::OfEdges(planted)) = net.bug.map(|bug| bug.mend) {
+            balancer.plant(planted);
         }
         if let Some(policy) = self.kept[unit.host].clone() {
             balancer.handle_input(now, Input::SetPolicy(policy));

@@ -3,7 +3,7 @@
 //!
 //! Deliberately absent: all events but those of trunk legs, and retention.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use admin_api::call_event::{CallEvent, Happened, TrunkLeg};
@@ -12,17 +12,21 @@ use call::Events;
 use vocab::Epoch;
 
 use super::net::Net;
-use super::plan::Part;
+use super::plan::{HOSTS, Part};
+use super::planted::Mend;
+use crate::mixed::{Complaint, Rule};
 
 const ROUND: Duration = Duration::from_secs(1);
 /// Pages are short, so that the reader changes its host in the middle of a log.
 const PAGE: usize = 3;
 const CARRIED: usize = 500;
 
+pub(super) type Logs = MemoryLogs<CallEvent>;
+
 #[derive(Default)]
 pub(super) struct Feed {
-    /// The store of each host that has had an event.
-    stores: BTreeMap<usize, MemoryLogs<CallEvent>>,
+    /// The store of each host whose engine has run.
+    pub(super) stores: BTreeMap<usize, Logs>,
     round_at: Duration,
     /// The edge that the biller has asked last.
     edge: usize,
@@ -32,14 +36,22 @@ pub(super) struct Feed {
 }
 
 impl Feed {
+    /// The engine of a host starts.
+    pub(super) fn reopen(&mut self, net: &Net, host: usize) {
+        let site = net.plan.hosts[host].site;
+        let store = self.stores.entry(host).or_insert_with(|| Logs::new(site, host as u64));
+        if !net.lacks(Mend::NewLog) {
+            store.reopen(site, (net.now.as_millis() as u64 + 1) << 8 | host as u64);
+        }
+    }
+
     pub(super) fn store(&mut self, net: &Net, host: usize, is_copy: bool, all: &[(Events, Epoch)]) {
-        let empty = || MemoryLogs::new(net.plan.hosts[host].site, host as u64);
-        let store = self.stores.entry(host).or_insert_with(empty);
+        let Some(store) = self.stores.get_mut(&host) else { return };
         let ending = all.iter().filter(|(events, _)| events.ends().next().is_some());
         for event in ending.flat_map(|(events, epoch)| host::events::read(events, *epoch)) {
             match event.what {
-                Happened::TrunkLeg(_) if is_copy => store.keep_copy(net.wall_ms(), event),
-                Happened::TrunkLeg(_) => store.append(net.wall_ms(), event),
+                Happened::TrunkLeg(_) if is_copy => store.keep_copy(net.wall_ms(host), event),
+                Happened::TrunkLeg(_) => store.append(net.wall_ms(host), event),
                 _ => {}
             }
         }
@@ -50,7 +62,7 @@ impl Feed {
             return;
         }
         self.round_at = net.now + ROUND;
-        self.adopt(net, net.wall_ms());
+        self.adopt(net, 0);
         self.edge = 1 - self.edge;
         if net.runs(Part::Edge.at(self.edge)) {
             self.read_page(net);
@@ -58,21 +70,39 @@ impl Feed {
         }
     }
 
-    /// Reads the feed to its end, and returns what the biller then has.
-    pub(super) fn finish(mut self, net: &mut Net) -> Vec<TrunkLeg> {
-        self.adopt(net, net.wall_ms() + ADOPTED_AFTER_MS);
+    /// Reads the feed to its end, and returns what the biller then has, and what a store lacks.
+    pub(super) fn finish(mut self, net: &mut Net) -> (Vec<TrunkLeg>, Vec<Complaint>) {
+        self.adopt(net, ADOPTED_AFTER_MS);
         while self.read_page(net) {}
+        self.carry(net);
+        let holes = self.holes(net);
         let legs = self.read.into_values().filter_map(|event| match event.what {
             Happened::TrunkLeg(leg) => Some(*leg),
             _ => None,
         });
-        legs.collect()
+        (legs.collect(), holes)
     }
 
-    fn adopt(&mut self, net: &Net, now_ms: u64) {
+    /// Each store must have what the biller has read, because it may be the last one left.
+    fn holes(&self, net: &Net) -> Vec<Complaint> {
+        let mut holes = Vec::new();
+        for (host, store) in self.stores.iter().filter(|(host, _)| self.reaches(net, **host)) {
+            let runs = store.read(&Cursor::default(), CARRIED);
+            let events = runs.iter().flat_map(|run| &run.events);
+            let ids: BTreeSet<_> = events.map(|(_, event)| &event.id).collect();
+            let missing = self.read.keys().filter(|id| !ids.contains(id)).count();
+            if missing > 0 {
+                let what = format!("the store of {} lacks trunk legs; {missing}", HOSTS[*host]);
+                holes.push(Complaint { at: net.now, rule: Rule::WrongBill, what });
+            }
+        }
+        holes
+    }
+
+    fn adopt(&mut self, net: &Net, ahead_ms: u64) {
         for (host, store) in &mut self.stores {
             if works(net, *host) {
-                store.adopt(now_ms);
+                store.adopt(net.wall_ms(*host) + ahead_ms);
             }
         }
     }
@@ -89,6 +119,10 @@ impl Feed {
                 let runs = self.stores[from].read(&self.stores[to].held(), CARRIED);
                 self.stores.get_mut(to).expect("it was listed").extend(runs);
             }
+        }
+        if hosts.len() == self.stores.len() {
+            let held: Vec<Cursor> = self.stores.values().map(Logs::held).collect();
+            self.stores.values_mut().for_each(|store| store.confirm(&held));
         }
     }
 

@@ -14,7 +14,8 @@ use super::Bug;
 use super::damage::{ALL_LOST, Damage, Direction};
 use super::links::Segment;
 use super::parties::Far;
-use super::plan::{Part, Plan, Shape, Unit};
+use super::plan::{HOSTS, Part, Plan, Shape, Unit};
+use super::planted::Mend;
 use super::scenario::{Fault, Harm};
 use crate::mixed::Report;
 use crate::mixed::layout::EDGE;
@@ -70,6 +71,8 @@ pub(super) enum Event {
     Start(Unit),
     Begin(Fault),
     End(Fault),
+    /// The disk of this host is saved, to be brought back later.
+    Snapshot(usize),
     /// The witness dies for good.
     LoseWitness,
     /// Services, routers, stores and the judge look around.
@@ -93,6 +96,7 @@ pub(super) struct Net {
     pub(super) damage: Damage,
     /// The hosts that starve stand still at this moment.
     pub(super) is_in_stall: bool,
+    pub(super) clock_errors_ms: [i64; HOSTS.len()],
     pub(super) bug: Option<Bug>,
     pub(super) report: Report,
     pub(super) trace: Trace,
@@ -122,6 +126,7 @@ impl Net {
             plan,
             damage: Damage::default(),
             is_in_stall: false,
+            clock_errors_ms: [0; HOSTS.len()],
             bug,
             report: Report::default(),
             trace: Trace::new(shown.is_some()),
@@ -260,8 +265,19 @@ impl Net {
         time
     }
 
-    pub(super) fn wall_ms(&self) -> u64 {
-        EPOCH_MS + self.now.as_millis() as u64
+    /// Whether the bug of this run has taken a mend out.
+    pub(super) fn lacks(&self, mend: Mend) -> bool {
+        self.bug.is_some_and(|bug| bug.mend == mend)
+    }
+
+    /// What the wall clock of a host shows.
+    pub(super) fn wall_ms(&self, host: usize) -> u64 {
+        (EPOCH_MS + self.now.as_millis() as u64).saturating_add_signed(self.clock_errors_ms[host])
+    }
+
+    /// The age of the deployment by that clock.
+    pub(super) fn age_s(&self, host: usize) -> u64 {
+        self.wall_ms(host).saturating_sub(EPOCH_MS) / 1_000
     }
 
     /// What the clock of a process shows. No two lives of any processes count from one moment.

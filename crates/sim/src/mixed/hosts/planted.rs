@@ -2,14 +2,24 @@
 
 use balancer::Planted;
 
-/// A mend that is taken out of both edges.
+/// What a bug takes out.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Mend {
+    OfEdges(Planted),
+    /// The services compare the start count with the directory.
+    StartCount,
+    /// A store of events begins a new log if the others have not confirmed its old one.
+    NewLog,
+}
+
+/// A mend that is taken out of all hosts.
 #[derive(Clone, Copy, Debug)]
 pub struct Bug {
     /// The name on the command line.
     pub name: &'static str,
     /// A scenario that passes with the mend, and fails without it.
     pub found_by: &'static str,
-    pub(super) planted: Planted,
+    pub(super) mend: Mend,
 }
 
 impl Bug {
@@ -18,22 +28,32 @@ impl Bug {
         Self {
             name: "relay-without-line",
             found_by: "listener/b.line.cut",
-            planted: Planted::RelayWithoutLine,
+            mend: Mend::OfEdges(Planted::RelayWithoutLine),
         },
         Self {
             name: "edge-without-line",
             found_by: "listener/a.line.cut",
-            planted: Planted::EdgeWithoutLine,
+            mend: Mend::OfEdges(Planted::EdgeWithoutLine),
         },
         Self {
             name: "stuck-engine-serves",
             found_by: "large/a.link.cut",
-            planted: Planted::StuckEngineServes,
+            mend: Mend::OfEdges(Planted::StuckEngineServes),
         },
         Self {
             name: "no-resend",
             found_by: "plain/a.line.lossy@0+40,b.host.dies@8+2",
-            planted: Planted::NoResend,
+            mend: Mend::OfEdges(Planted::NoResend),
+        },
+        Self {
+            name: "start-count-trusted",
+            found_by: "dns/a.site.dies@0+0,a.site.dies@15+0,a.host.reverts@30+2,a.host.dies@130+10",
+            mend: Mend::StartCount,
+        },
+        Self {
+            name: "own-log-trusted",
+            found_by: "dns/a.host.reverts@30+2,a.link.cut@30+50",
+            mend: Mend::NewLog,
         },
     ];
 }

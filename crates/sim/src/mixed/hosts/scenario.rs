@@ -44,6 +44,11 @@ pub(super) enum Harm {
     Starves,
     /// The witness has died before the calls began, which the judge does not count as a fault.
     Away,
+    /// A host loses its power, and its disk goes back to what it was before the first fault.
+    Reverts,
+    /// The wall clock of a host is an hour ahead or behind, which the judge counts as no fault.
+    Ahead,
+    Behind,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -98,6 +103,9 @@ impl Harm {
             Self::Full => "full",
             Self::Starves => "starves",
             Self::Away => "away",
+            Self::Reverts => "reverts",
+            Self::Ahead => "ahead",
+            Self::Behind => "behind",
         }
     }
 }
@@ -165,6 +173,21 @@ impl Fault {
         relays.map(|it| Self { unit: Part::Service.at(it.host), harm: Harm::Stops }).collect()
     }
 
+    /// The snapshots and wrong clocks of the two hosts with an edge. The simulated etcd has no
+    /// disk of its own, so a large site has none of these.
+    pub(super) fn of_time(shape: Shape) -> Vec<Self> {
+        let mut all = Vec::new();
+        if shape == Shape::Large {
+            return all;
+        }
+        for host in 0..2 {
+            for harm in [Harm::Reverts, Harm::Ahead, Harm::Behind] {
+                all.push(Self { unit: Part::Host.at(host), harm });
+            }
+        }
+        all
+    }
+
     pub(super) fn during(self, after: Duration, lasts: Duration) -> Episode {
         Episode { fault: self, after, lasts }
     }
@@ -213,6 +236,7 @@ impl FromStr for Scenario {
         let mut faults = Fault::all(shape);
         faults.extend(Fault::stops(shape));
         faults.extend(Fault::of_paths(shape));
+        faults.extend(Fault::of_time(shape));
         faults.push(Fault::WITNESS_AWAY);
         let episodes = episodes.split_terminator(',').map(|text| Episode::parse(text, &faults));
         Ok(Self { shape, episodes: episodes.collect::<Result<_, _>>()? })

@@ -82,6 +82,12 @@ impl Service {
         }
     }
 
+    pub(super) fn restart_site(&mut self, net: &Net) {
+        if let Some(supervisor) = &mut self.supervisor {
+            supervisor.handle_input(net.clock(self.unit), Input::Restart([Program::Site].into()));
+        }
+    }
+
     pub(super) fn note_drain(&mut self, net: &Net, progress: Progress) {
         if let Some(supervisor) = &mut self.supervisor {
             supervisor.handle_input(net.clock(self.unit), Input::Drained(progress));
@@ -147,7 +153,8 @@ impl Service {
 
     fn systemd(&self, net: &Net) -> Option<Order> {
         let machine = Part::Host.at(self.unit.host);
-        let is_off = net.damage.has(machine, Harm::Dies) || net.damage.has(machine, Harm::Hangs);
+        let stops = [Harm::Dies, Harm::Hangs, Harm::Reverts];
+        let is_off = stops.into_iter().any(|harm| net.damage.has(machine, harm));
         if is_off || net.damage.has(self.unit, Harm::Stops) || net.now < self.systemd_acts_at {
             None
         } else if net.exists(self.unit) {

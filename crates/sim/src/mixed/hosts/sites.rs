@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
+use std::time::Duration;
 
 use engine::Engine;
 use host::{Host, Input, Output, QueueOrder};
@@ -59,10 +60,14 @@ impl Sites {
 
     pub(super) fn start(&mut self, net: &mut Net, unit: Unit) {
         let config = net.plan.config(unit);
-        let start = if config.role.has_tier() { net.life(unit) } else { 0 };
+        let stores = &mut self.around.stores;
+        let start = if config.role.has_tier() { stores.starts.count(unit.host) } else { 0 };
+        if config.role.has_engine() {
+            stores.feed.reopen(net, unit.host);
+        }
         let tier = config.role.has_tier().then(|| {
             let mut gate = cores::gate(config, start);
-            gate.boot = net.wall_ms();
+            gate.boot = net.wall_ms(unit.host);
             gate.schemas = self.schemas[unit.host].clone().into_iter().collect();
             let among = config.coordination.is_some().then(|| ReplicaId(unique_id(net, unit)));
             host::TierConfig { replica: cores::replica(config, start, among), gate }
@@ -72,7 +77,10 @@ impl Sites {
         let now = net.clock(unit);
         let mut host =
             Host::new(now, host::Config { site: cores::site(config), start, engine, tier });
-        host.handle_input(now, Input::Engine(engine::Input::Clock(WallTime(net.wall_ms()))));
+        host.handle_input(
+            now,
+            Input::Engine(engine::Input::Clock(WallTime(net.wall_ms(unit.host)))),
+        );
         if config.role.has_engine() {
             watch_trunks(&mut host, now, config);
         }
@@ -93,6 +101,14 @@ impl Sites {
         }
         self.around.links.bury(net, unit);
         self.around.stores.bury(net.now, unit);
+    }
+
+    /// Has the engine of a host read its wall clock again, as the program does each second.
+    pub(super) fn tell_time(&self, net: &mut Net, host: usize) {
+        for unit in self.processes.keys().filter(|unit| unit.host == host) {
+            let time = engine::Input::Clock(WallTime(net.wall_ms(host)));
+            net.give_site(Duration::ZERO, *unit, Input::Engine(time));
+        }
     }
 
     pub(super) fn tick(&mut self, net: &mut Net) {

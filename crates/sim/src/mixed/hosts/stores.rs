@@ -11,12 +11,14 @@ use call::{Cdr, Events};
 use host::{Input, QueueNews, QueueOrder};
 use replica::{DiskAsk, DiskMessage, StoreAsk, StoreMessage};
 use site_gate::QueuedBatch;
+use supervision::incarnation::Raise;
 use vocab::{CallKey, Epoch, SiteId};
 
-use super::feed::Feed;
+use super::feed::{Feed, Logs};
 use super::net::Net;
 use super::plan::{HOSTS, Part, Unit};
 use super::scenario::Harm;
+use super::starts::{Counts, Starts};
 use crate::coordination::{Coordination, PATIENCE};
 use crate::mixed::disk::{Disk, TAKES};
 use crate::mixed::sites::{SYNC, obey_queue};
@@ -45,17 +47,28 @@ struct Job {
     work: Work,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Queue {
     batches: BTreeMap<u64, (Duration, QueuedBatch)>,
     /// The process that has opened the queue last. The rows have its numbers.
     owner: Option<Unit>,
 }
 
+/// The disk of a host that is a whole site, as it once was.
+#[derive(Clone)]
+struct Snapshot {
+    counts: Counts,
+    lasting: Disk,
+    queue: Queue,
+    events: Option<Logs>,
+}
+
 pub(super) struct Stores {
     /// The lines of all hosts' accounting files, as `rehome cdrs` gathers them.
     pub(super) cdrs: Vec<(Cdr, Epoch)>,
     pub(super) feed: Feed,
+    pub(super) starts: Starts,
+    snapshots: BTreeMap<usize, Snapshot>,
     /// The lost calls of which each site has a CDR.
     lost: [BTreeSet<CallKey>; 2],
     lasting: [Disk; HOSTS.len()],
@@ -73,6 +86,8 @@ impl Stores {
         Self {
             cdrs: Vec::new(),
             feed: Feed::default(),
+            starts: Starts::default(),
+            snapshots: BTreeMap::new(),
             lost: Default::default(),
             lasting: Default::default(),
             queues: Default::default(),
@@ -94,6 +109,40 @@ impl Stores {
         self.waiting.retain(|job| job.by != process);
         if process.part == Part::Site {
             self.lasting[process.host].end_write(now);
+        }
+    }
+
+    pub(super) fn take_snapshot(&mut self, net: &Net, host: usize) {
+        let mut lasting = self.lasting[host].clone();
+        lasting.end_write(net.now);
+        let snapshot = Snapshot {
+            counts: self.starts.0[host],
+            lasting,
+            queue: self.queues[net.plan.site_of(host)].clone(),
+            events: self.feed.stores.get(&host).cloned(),
+        };
+        self.snapshots.insert(host, snapshot);
+    }
+
+    /// Sets the disk of a host that is off back to its snapshot.
+    pub(super) fn revert(&mut self, net: &Net, host: usize) {
+        let Snapshot { counts, lasting, queue, events } = self.snapshots[&host].clone();
+        self.starts.0[host] = counts;
+        self.lasting[host] = lasting;
+        self.queues[net.plan.site_of(host)] = queue;
+        self.feed.stores.remove(&host);
+        self.feed.stores.extend(events.map(|logs| (host, logs)));
+    }
+
+    /// Does what the service of a host does to its disk before it starts the site.
+    pub(super) fn prepare_start(&mut self, net: &mut Net, host: usize) {
+        match self.starts.prepare(net, host) {
+            Some(Raise::Behind(_)) => {
+                net.report.count("disks that were found to be behind");
+                self.lasting[host] = Disk::default();
+            }
+            Some(Raise::Provisional(_)) => net.report.count("provisional start counts"),
+            None => {}
         }
     }
 

@@ -24,7 +24,8 @@ impl Witness {
         let now = net.clock(unit);
         net.bind(unit, section.listen);
         net.wake_at(unit, now);
-        let core = balancer::Witness::new(now, cores::witness(config, section, net.wall_ms()));
+        let core =
+            balancer::Witness::new(now, cores::witness(config, section, net.wall_ms(unit.host)));
         Self { unit, listen: section.listen, core, beacons: Beacons::start(net, unit) }
     }
 

@@ -29,6 +29,9 @@ const STALL_EVERY_MS: u128 = 2_000;
 const STALL_MS: u128 = 1_200;
 /// The run goes on for so long after its last call, so that the bills are written.
 const BILLED_WITHIN: Duration = Duration::from_secs(1);
+/// A disk goes back to this time, at which the first calls stand.
+const SNAPSHOT_AT: Duration = Duration::from_secs(10);
+const CLOCK_ERROR_MS: i64 = 3_600_000;
 
 /// A call that is not over so long after the last fault never will be.
 const OVER_WITHIN: Duration = Duration::from_mins(10);
@@ -55,6 +58,9 @@ impl World {
             if episode.fault == Fault::WITNESS_AWAY {
                 net.at(OPENING, Event::LoseWitness);
                 continue;
+            }
+            if episode.fault.harm == Harm::Reverts {
+                net.at(SNAPSHOT_AT, Event::Snapshot(episode.fault.unit.host));
             }
             net.at(episode.begins_at(), Event::Begin(episode.fault));
             net.at(episode.ends_at(), Event::End(episode.fault));
@@ -93,6 +99,7 @@ impl World {
                 Event::Start(process) => self.start(process),
                 Event::Begin(fault) => self.begin(fault),
                 Event::End(fault) => self.end(fault),
+                Event::Snapshot(host) => self.sites.around.stores.take_snapshot(&self.net, host),
                 Event::LoseWitness => self.lose_witness(),
                 Event::Tick => {
                     self.tick();
@@ -103,9 +110,10 @@ impl World {
             }
         }
         let stores = self.sites.around.stores;
-        let legs = stores.feed.finish(&mut self.net);
+        let (legs, holes) = stores.feed.finish(&mut self.net);
         self.phones.audit(&mut self.net, legs);
         let mut complaints = self.phones.finish(&mut self.net, &stores.cdrs);
+        complaints.extend(holes);
         complaints.extend(self.provider.complaints);
         let Net { mut report, trace, now, .. } = self.net;
         report.lasted = now;
@@ -134,6 +142,11 @@ impl World {
     }
 
     fn supervise(&mut self, host: usize) {
+        let starts = &mut self.sites.around.stores.starts;
+        if self.net.runs(Part::Service.at(host)) && starts.review(&self.net, host) {
+            self.net.report.count("sites that started again with a higher count");
+            self.services[host].restart_site(&self.net);
+        }
         let Self { net, edges, routers, services, .. } = self;
         let orders = services[host].tick(net, |probe| match probe.program {
             Program::Edge => edges.probe(net, host, probe.bgp),
@@ -187,8 +200,16 @@ impl World {
         let Fault { unit, harm } = fault;
         self.net.note(format_args!("FAULT begins: {fault}"));
         self.net.report.count("faults");
-        self.net.damage.begin(fault);
         match harm {
+            Harm::Ahead => return self.set_clock(unit.host, CLOCK_ERROR_MS),
+            Harm::Behind => return self.set_clock(unit.host, -CLOCK_ERROR_MS),
+            _ => self.net.damage.begin(fault),
+        }
+        match harm {
+            Harm::Reverts => {
+                self.kill(Part::Service.at(unit.host));
+                self.sites.around.stores.revert(&self.net, unit.host);
+            }
             Harm::Dies if unit.part == Part::Host => self.kill(Part::Service.at(unit.host)),
             Harm::Dies => self.kill(unit),
             Harm::Hangs => self.net.processes[unit.index()].is_hung = true,
@@ -201,6 +222,8 @@ impl World {
             | Harm::Lossy
             | Harm::Starves
             | Harm::Away
+            | Harm::Ahead
+            | Harm::Behind
             | Harm::Full => {}
         }
         self.phones.judge.note_fault(&self.net, fault);
@@ -209,11 +232,19 @@ impl World {
 
     fn end(&mut self, fault: Fault) {
         self.net.note(format_args!("FAULT ends: {fault}"));
+        if matches!(fault.harm, Harm::Ahead | Harm::Behind) {
+            return self.set_clock(fault.unit.host, 0);
+        }
         self.net.damage.end(fault);
         if fault.harm == Harm::Hangs && !self.net.damage.has(fault.unit, Harm::Hangs) {
             self.net.processes[fault.unit.index()].is_hung = false;
         }
         self.resume();
+    }
+
+    fn set_clock(&mut self, host: usize, error_ms: i64) {
+        self.net.clock_errors_ms[host] = error_ms;
+        self.sites.tell_time(&mut self.net, host);
     }
 
     /// Gives the processes that run again what has waited for them.
@@ -245,7 +276,10 @@ impl World {
         net.processes[process.index()] =
             Process { life: net.life(process) + 1, exists: true, ..Process::default() };
         match process.part {
-            Part::Service => self.services[process.host].start(net),
+            Part::Service => {
+                self.sites.around.stores.prepare_start(net, process.host);
+                self.services[process.host].start(net);
+            }
             Part::Edge => self.edges.start(net, process),
             Part::Tap => drop(self.taps.insert(process.host, Tap::start(net, process))),
             Part::Witness => self.witness = Some(Witness::start(net, process)),
