@@ -18,6 +18,8 @@ pub struct Overview {
     pub ca_file: Option<String>,
     /// Its wall clock, in milliseconds since 1970.
     pub now_ms: u64,
+    /// When `rehome save` last ran, in seconds since 1970; absent before that.
+    pub backed_up_at_s: Option<u64>,
     /// The worst level of the findings.
     pub level: Level,
     /// The worst finding, or that all is well.

@@ -11,7 +11,7 @@ pub mod demo;
 mod local;
 mod pcap;
 mod print;
-mod progress;
+pub mod progress;
 pub mod sheet;
 mod tls;
 pub mod users_in_force;

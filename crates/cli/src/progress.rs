@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use indicatif::{ProgressBar, ProgressStyle};
 
 /// The steps of a command as they go by.
-pub(crate) struct Progress {
+pub struct Progress {
     started_at: Instant,
     /// None where nobody watches.
     bar: Option<ProgressBar>,
@@ -17,8 +17,16 @@ pub(crate) struct Progress {
     noted: String,
 }
 
+impl Default for Progress {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
 impl Progress {
-    pub(crate) fn new() -> Self {
+    /// Starts the clock.
+    #[must_use]
+    pub fn new() -> Self {
         let bar = std::io::stderr().is_terminal().then(|| {
             let style =
                 ProgressStyle::with_template("{prefix:>7} {spinner} {msg} {bar:24} {pos}/{len}")
@@ -31,7 +39,7 @@ impl Progress {
     }
 
     /// Begins a step; the one before must be done.
-    pub(crate) fn begin(&mut self, text: impl Into<String>) {
+    pub fn begin(&mut self, text: impl Into<String>) {
         self.text = text.into();
         self.noted = String::new();
         match &self.bar {
@@ -46,7 +54,7 @@ impl Progress {
     }
 
     /// Says how far the step has come.
-    pub(crate) fn count(&self, done: usize, total: usize) {
+    pub fn count(&self, done: usize, total: usize) {
         if let Some(bar) = &self.bar {
             bar.set_prefix(self.clock());
             bar.set_length(total as u64);
@@ -55,7 +63,7 @@ impl Progress {
     }
 
     /// Says where the step is; the same thing twice in a row is said once.
-    pub(crate) fn note(&mut self, text: impl Into<String>) {
+    pub fn note(&mut self, text: impl Into<String>) {
         let text = text.into();
         if text == self.noted {
             return;
@@ -68,7 +76,7 @@ impl Progress {
     }
 
     /// Ends a step, with what came of it.
-    pub(crate) fn done(&mut self, result: impl AsRef<str>) {
+    pub fn done(&mut self, result: impl AsRef<str>) {
         let clock = self.clock();
         let (text, result) = (std::mem::take(&mut self.text), result.as_ref());
         match &self.bar {
@@ -78,7 +86,8 @@ impl Progress {
     }
 
     /// Seconds since the command began.
-    pub(crate) fn seconds(&self) -> f64 {
+    #[must_use]
+    pub fn seconds(&self) -> f64 {
         (self.started_at.elapsed().as_secs_f64() * 10.0).round() / 10.0
     }
 

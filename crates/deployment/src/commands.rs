@@ -12,6 +12,7 @@ mod office;
 mod renew;
 mod restore;
 mod rotate_token;
+mod save;
 mod start;
 
 use std::path::PathBuf;
@@ -119,7 +120,15 @@ pub enum Command {
         #[arg(long)]
         json: bool,
     },
-    /// Makes a backup of the configuration, its files, the users and all objects.
+    /// Makes a backup of everything, as one tar archive, while calls go on.
+    ///
+    /// It has the settings, users, objects and their history, hosted applications, prompts,
+    /// voicemail, recordings, events and CDRs. Only its owner can read it. The exit status is 3 if
+    /// another host may have had something that it lacks.
+    #[command(after_help = "Examples:\n  rehome save /var/backups/rehome.tar\n  \
+        rehome save rehome.tar --config /etc/rehome/rehome.toml")]
+    Save(save::Arguments),
+    /// Writes only the configuration, its files, the users and all objects, as JSON.
     #[command(after_help = "Examples:\n  rehome export office.json")]
     Export {
         /// Where to. It has passwords and keys, so only its owner can read it.
@@ -128,11 +137,12 @@ pub enum Command {
         #[arg(long)]
         json: bool,
     },
-    /// Restores a backup into the running deployment, or as a new first host.
+    /// Restores a backup onto an empty machine, or into the running deployment.
     ///
-    /// A running deployment keeps its newer objects, its locks and its tokens.
-    #[command(after_help = "Examples:\n  rehome restore office.json --dry-run\n  \
-        rehome restore office.json\n  rehome restore office.json --only acme.example/menus/main")]
+    /// A running deployment gets settings, users, objects and prompts back. It keeps its newer
+    /// objects, its locks and its tokens.
+    #[command(after_help = "Examples:\n  rehome restore rehome.tar --dry-run\n  \
+        rehome restore rehome.tar\n  rehome restore rehome.tar --only acme.example/menus/main")]
     Restore(restore::Arguments),
 }
 
@@ -198,6 +208,7 @@ pub fn run(command: &Command, compiled: &Compiled) -> ExitCode {
             print(renew::renew(home, folder.clone(), compiled), *json)
         }
         Command::RotateToken { json } => print(rotate_token::rotate(home), *json),
+        Command::Save(arguments) => print(save::save(home, arguments, compiled), arguments.json),
         Command::Export { file, json } => print(export::export(home, file), *json),
         Command::Restore(arguments) => {
             print(restore::restore(home, arguments, compiled), arguments.first.start.json)

@@ -179,3 +179,13 @@ pub(crate) struct Drilled {
 impl Kind for Drilled {
     const PREFIX: &str = "drill";
 }
+
+/// The last backup. There is one entry, without a name.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct BackedUp {
+    pub(crate) at_s: u64,
+}
+
+impl Kind for BackedUp {
+    const PREFIX: &str = "backup";
+}

@@ -314,8 +314,7 @@ impl<'a> Expansion<'a> {
     fn storage(&self, has_folder: bool) -> Value {
         let mut both = self.all_at(self.layout.edges(), port::STORAGE);
         both.rotate_left(usize::from(self.host.site == 2));
-        let folder =
-            json!({ "folder": self.home.path("recordings"), "listen": both[0], "mirror": both[1] });
+        let folder = json!({ "folder": self.home.path(crate::home::RECORDINGS), "listen": both[0], "mirror": both[1] });
         self.unless_set("/storage/s3", if has_folder { folder } else { json!({ "servers": both }) })
     }
 

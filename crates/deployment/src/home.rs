@@ -25,6 +25,8 @@ pub(crate) const WORKING_COPY: &str = "deployment.toml";
 pub(crate) const PROCESSES: &str = "processes.toml";
 /// Their working directory, with the files that the deployment's file names.
 pub(crate) const FILES: &str = "files";
+/// The folder of the storage.
+pub(crate) const RECORDINGS: &str = "recordings";
 pub(crate) const TOKEN: &str = "admin.token";
 /// A token for monitoring, which may only read.
 pub(crate) const LOOK_TOKEN: &str = "look.token";

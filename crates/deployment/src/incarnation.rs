@@ -13,6 +13,9 @@ use crate::home::Home;
 use crate::install::Installed;
 use crate::{About as _, Outcome, now_s};
 
+/// The key of a site's count in the directory is this and the site's number.
+pub(crate) const PREFIX: &str = "incarnation/";
+
 /// The start count of one site.
 pub(crate) struct Incarnation<'a> {
     store: &'a Store,
@@ -22,7 +25,7 @@ pub(crate) struct Incarnation<'a> {
 
 impl<'a> Incarnation<'a> {
     pub(crate) fn new(home: &Home, store: &'a Store, site: u16) -> Self {
-        Self { store, key: format!("incarnation/{site}"), folder: home.path(Program::Site.name()) }
+        Self { store, key: format!("{PREFIX}{site}"), folder: home.path(Program::Site.name()) }
     }
 
     /// `None` unless this host is a whole site.

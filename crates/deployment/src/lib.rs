@@ -9,6 +9,7 @@
 //! The *service* of a host writes the files of that host's processes, and runs them. No SIP message
 //! passes it, so it blocks on plain threads. Every error is a text for the operator.
 
+mod archive;
 mod attachments;
 pub mod commands;
 mod drill;

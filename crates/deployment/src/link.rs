@@ -147,6 +147,19 @@ pub(crate) fn not_joined(name: &str) -> String {
     format!("it has not joined: `rehome invite {name}` gives the command")
 }
 
+/// Fetches the changes of the other hosts, which this one lacks if its service is stopped. Returns
+/// a sentence for each host that does not answer.
+pub(crate) fn catch_up(home: &Home, store: &Store) -> Outcome<Vec<String>> {
+    let own = home.name()?;
+    let mut doubts = Vec::new();
+    for name in Member::all(store)?.keys().filter(|name| **name != own) {
+        if let Err(why) = Link::to(home, store, name).and_then(|mut link| link.sync(store)) {
+            doubts.push(format!("the latest changes of host {name} may be missing here: {why}"));
+        }
+    }
+    Ok(doubts)
+}
+
 /// The client's end.
 pub(crate) struct Link {
     pub(crate) stream: StreamOwned<ClientConnection, TcpStream>,

@@ -44,6 +44,10 @@ impl Trial {
         Ok(trial)
     }
 
+    pub(crate) fn home(&self) -> &Home {
+        &self.0
+    }
+
     /// Lets this process act as an engine of the last check would at a real host: it finds that
     /// file's attachments, and has the host's directory and certificate.
     pub(crate) fn act_as_engine(&self, hosts: &[Installed], home: &Home) -> Outcome<Config> {

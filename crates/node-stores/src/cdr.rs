@@ -43,6 +43,22 @@ const AGAIN_AFTER: Duration = Duration::from_secs(1);
 /// risks nothing, and leaves the disk to the syncs that calls wait for.
 const COPIES_PAUSE: Duration = Duration::from_millis(50);
 
+/// The files of CDRs that belong to the file `own`: that one, its copies, and the rotated ones.
+pub fn files_of(own: &Path) -> io::Result<Vec<PathBuf>> {
+    let name = own.file_name().unwrap_or_default().to_string_lossy();
+    let mut files = Vec::new();
+    for entry in own.parent().unwrap_or(own).read_dir()? {
+        let path = entry?.path();
+        let other = path.file_name().unwrap_or_default().to_string_lossy();
+        let Some(rest) = other.strip_prefix(&*name) else { continue };
+        let rest = rest.strip_prefix(COPIES).unwrap_or(rest);
+        if rest.is_empty() || rest.strip_prefix('.').is_some_and(|ms| ms.parse::<u64>().is_ok()) {
+            files.push(path);
+        }
+    }
+    Ok(files)
+}
+
 /// What has become of the lines; told to the metrics.
 #[derive(Debug, Default)]
 pub struct Counts {

@@ -19,6 +19,7 @@ use node_base::clock::wall_time;
 use rusqlite::{Connection, OptionalExtension as _, Row, TransactionBehavior};
 
 pub use office::USER;
+pub use offices::folder;
 pub use release_0_4::Release04;
 pub use revisions::Revision;
 pub use settings::{Contents, PublishError, Settings};
@@ -140,6 +141,30 @@ impl Store {
         self.change(|log| {
             directory::write_from_generation(log, wall_time().0, key, value, Weight::Plain, number)
         })
+    }
+
+    /// Fills an empty directory with the wanted entries of another one, as they are. The settings
+    /// stay behind, because they have to be published anew.
+    pub fn copy_from(&self, other: &Self, is_wanted: impl Fn(&str) -> bool) -> Result<(), String> {
+        let is_of_settings = |key: &str| {
+            key == settings::SETTINGS
+                || key.starts_with(settings::CONTENT)
+                || key.starts_with(revisions::REVISION)
+        };
+        let mut after = 0;
+        loop {
+            let page = other.read(|log| log.after(after))?;
+            let Some((last, _)) = page.last() else { return Ok(()) };
+            after = *last;
+            self.change(|log| {
+                for (position, entry) in &page {
+                    if is_wanted(&entry.key) && !is_of_settings(&entry.key) {
+                        log.put(*position, entry)?;
+                    }
+                }
+                Ok(())
+            })?;
+        }
     }
 
     /// See [`directory::offer`].

@@ -13,8 +13,10 @@
 //! | `recent` | what the writing thread remembers, to recognise what comes twice |
 //! | `retention`, `thinning`, `erasure` | deleting what is old, too much, or of an erased tenant |
 //! | `question`, `view`, `search`, `reader` | reading |
+//! | `copy` | backups |
 
 mod chunk;
+pub mod copy;
 mod database;
 mod erasure;
 mod error;

@@ -19,6 +19,6 @@ pub mod registration_file;
 pub mod rewriting;
 pub mod route_file;
 pub mod schema_file;
-mod sqlite;
+pub mod sqlite;
 pub mod start_count;
 pub mod users;

@@ -25,6 +25,7 @@ pub mod tls;
 mod volume;
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
@@ -91,6 +92,12 @@ impl Storage {
         let secret =
             Credentials { keyring: config.keyring(), requires_tls: config.site.require_encryption };
         Self::open(section, secret).map(Some)
+    }
+
+    /// The storage of the processes that listen at these addresses, for a command.
+    pub fn at(config: &Config, servers: Vec<SocketAddr>) -> Result<Self, String> {
+        let secret = Credentials { keyring: config.keyring(), requires_tls: true };
+        Self::open(&Section { servers, ..Section::default() }, secret)
     }
 
     fn open(section: &Section, secret: Credentials) -> Result<Self, String> {

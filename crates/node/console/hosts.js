@@ -78,6 +78,12 @@ function lastDrill({ now_ms, findings }, { drilled_at_s }) {
   return `The last drill ${outcome} ${span(Math.max(0, now_ms - drilled_at_s * 1000))} ago.`;
 }
 
+/** @param {Overview} overview */
+export function lastBackup({ now_ms, backed_up_at_s }) {
+  if (!backed_up_at_s) return note(withCode("There is no backup yet: `rehome save` makes one."));
+  return note(`The last backup was made ${span(Math.max(0, now_ms - backed_up_at_s * 1000))} ago.`);
+}
+
 /** @type {(overview: Overview, deployment: Deployment) => HTMLElement} */
 export function hostsTable(overview, deployment) {
   const rows = deployment.hosts.map((host) => [
@@ -93,5 +99,6 @@ export function hostsTable(overview, deployment) {
     table(["Name", "State", "Role", "Address", "Public address", "Certificate lasts"], rows),
     deployment.address && note(`The address ${deployment.address} moves between the edges.`),
     note(withCode(lastDrill(overview, deployment))),
+    lastBackup(overview),
   );
 }

@@ -2,7 +2,7 @@
 
 /** @import { Overview, Page, Process, Replica, Site } from "./types.js" */
 import { badge, card, count, h, note, show, span, table } from "./dom.js";
-import { hostsTable } from "./hosts.js";
+import { hostsTable, lastBackup } from "./hosts.js";
 
 const PROCESS_COLUMNS = ["Admin address", "State", "Role", "Up for", "Memory", "Version"];
 
@@ -104,7 +104,8 @@ function edgeCard({ balancers, route }) {
 export const machines = (root) => (overview) => {
   const { balancers, sites, deployment } = overview;
   const processes = [balancers.length > 0 && edgeCard(overview), ...sites.map(siteCard)];
-  if (!deployment) return show(root, processes);
+  const isAlone = balancers.length === 0 && Object.keys(sites[0]?.sites?.peers ?? {}).length === 0;
+  if (!deployment) return show(root, processes, isAlone && lastBackup(overview));
   const folded = [h("summary", {}, "Processes"), h("div", { class: "stack" }, processes)];
   show(root, hostsTable(overview, deployment), h("details", {}, folded));
 };

@@ -10,6 +10,7 @@ export interface Overview {
   token_role: Role | null;
   ca_file: string | null;
   now_ms: number;
+  backed_up_at_s: number | null;
   level: Level;
   headline: string;
   findings: Finding[];

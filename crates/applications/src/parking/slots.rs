@@ -50,6 +50,10 @@ impl Slots {
             _ => {}
         }
         self.0.retain(|_, lease| lease.until_ms > now);
+        // The clock may have been set back.
+        for lease in self.0.values_mut() {
+            lease.until_ms = lease.until_ms.min(now + LEASE_MS);
+        }
         match self.0.values().map(|lease| lease.until_ms).min() {
             Some(at) => call.timer("due", Duration::from_millis(at - now)),
             None => call.cancel_timer("due"),

@@ -34,6 +34,8 @@ pub(super) struct Line {
     offered: Option<(String, u32, Vec<String>)>,
     settled_ms: u64,
     questions: u32,
+    /// The time of the last event, by which the line notices that the clock was set back.
+    seen_ms: u64,
 }
 
 /// The call, since when it waits, the sequence of its report, the end of its lease, and its agent.
@@ -43,6 +45,7 @@ struct Entry(String, u64, u32, u64, Option<String>);
 impl Line {
     pub(super) fn on_event(&mut self, call: &mut Call, event: Event) -> Result<(), Refused> {
         let now = now_ms(call);
+        self.follow_clock(now);
         match event {
             Event::Told(body) => {
                 Report::deserialize(body).into_iter().for_each(|it| self.note(call, it))
@@ -73,6 +76,19 @@ impl Line {
         match self.deadlines().filter(|at| *at > now).min() {
             Some(at) => call.timer("due", Duration::from_millis(at - now)),
             None => call.cancel_timer("due"),
+        }
+    }
+
+    /// Moves the deadlines back with the clock, or agents would rest until that has caught up.
+    fn follow_clock(&mut self, now: u64) {
+        let back_ms = self.seen_ms.saturating_sub(now);
+        self.seen_ms = now;
+        let leases = self.callers.iter_mut().map(|Entry(.., lease, _)| lease);
+        let agents = self.team.iter_mut().flat_map(|team| &mut team.members);
+        let misses = agents.filter_map(|agent| agent.missed_ms.as_mut());
+        let rests = self.resting.values_mut();
+        for at in leases.chain(misses).chain(rests).chain([&mut self.settled_ms]) {
+            *at = at.saturating_sub(back_ms);
         }
     }
 

@@ -3,7 +3,7 @@
 use std::io::{self, Read as _};
 use std::path::Path;
 
-use node_stores::directory::{Contents, Settings, USER};
+use node_stores::directory::{Contents, Settings, Store, USER};
 use node_stores::offices::Backup;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -29,10 +29,23 @@ pub(super) struct Export {
 }
 
 impl Export {
+    pub(super) fn of(store: &Store) -> Outcome<Self> {
+        let Proposal { settings, contents, .. } = Proposal::in_force(store)?;
+        let mut users = Vec::new();
+        for (user, row) in store.list(USER)? {
+            if !user.starts_with(drill::NAME) {
+                users.push(serde_json::from_str(&row).about(user)?);
+            }
+        }
+        let objects = Backup::of(store.offices()?).with_notes(store)?;
+        Ok(Self { rehome_export: FORMAT, settings, contents, users, objects })
+    }
+
     pub(super) fn read(file: &Path) -> Outcome<Self> {
         let name = file.display();
         let text = read_export(file).about(&name)?;
-        let read = serde_json::from_str(&text).about(format!("{name} is no export of Rehome"))?;
+        let read = serde_json::from_str(&text)
+            .about(format!("{name} is no export of Rehome, and no backup"))?;
         match read {
             Self { rehome_export: FORMAT, .. } => Ok(read),
             Self { .. } => Err(format!("{name} is of a newer release of Rehome")),
@@ -41,23 +54,12 @@ impl Export {
 }
 
 pub(super) fn export(home: &Home, file: &Path) -> Outcome<Report> {
-    let store = home.store()?;
-    let Proposal { settings, contents, .. } = Proposal::in_force(&store)?;
-    let users = store.list(USER)?.into_iter().filter(|(user, _)| !user.starts_with(drill::NAME));
-    let users: Vec<_> =
-        users.map(|(user, row)| serde_json::from_str(&row).about(user)).collect::<Outcome<_>>()?;
-    let (count, files, name) = (users.len(), settings.files.len(), file.display());
+    let export = Export::of(&home.store()?)?;
+    let (count, files, name) = (export.users.len(), export.settings.files.len(), file.display());
     if file.symlink_metadata().is_ok_and(|it| !it.is_file()) {
         return Err(format!("{name} is no plain file: name one"));
     }
-    let objects = Backup::of(store.offices()?).with_notes(&store)?;
-    let all = serde_json::to_vec_pretty(&Export {
-        rehome_export: FORMAT,
-        settings,
-        contents,
-        users,
-        objects,
-    });
+    let all = serde_json::to_vec_pretty(&export);
     node_base::files::atomic::write(file, all.about(&name)?).about(&name)?;
     let text = format!("{name} has the deployment's file, {files} other files and {count} users.");
     Ok(Report { text, json: json!({ "file": file, "files": files, "users": count }), status: 0 })

@@ -9,8 +9,9 @@ use serde_json::json;
 
 use super::office::{Office, copy_recordings};
 use super::{First, Report, join, next_steps, start};
+use crate::archive::Places;
 use crate::entries::{Kind as _, Secret};
-use crate::home::{Home, WORKING_COPY};
+use crate::home::{Home, RECORDINGS, WORKING_COPY};
 use crate::layout::{Host, Layout};
 use crate::nat::{self, is_local};
 use crate::proposal::{Proposal, Trial};
@@ -45,7 +46,7 @@ pub(super) fn found(
 ) -> Outcome<Report> {
     let layout = Layout::of(&proposal.settings)?;
     let own = own_host(home, &layout, first.host.as_deref())?;
-    if office.recordings.is_some() && !layout.has_edge(own) {
+    if (office.recordings.is_some() || office.saved.is_some()) && !layout.has_edge(own) {
         return Err(format!(
             "{} keeps no voicemail: run this at the first host of a site",
             own.name
@@ -64,15 +65,24 @@ pub(super) fn found(
         retired: 0,
         founded_s: now_s(),
     };
+    let mut entries = vec![secret.entry(""), member.entry(&own.name)];
+    if let Some(saved) = &office.saved {
+        saved.fill(&store)?;
+    } else {
+        office.objects.install(&store)?;
+        let rows = office.users.into_iter();
+        entries.extend(rows.map(|(user, row)| (format!("{USER}{user}"), Some(row))));
+    }
     store.note_founding()?;
-    office.objects.install(&store)?;
-    let rows = office.users.into_iter().map(|(user, row)| (format!("{USER}{user}"), Some(row)));
-    store.write(rows.chain([secret.entry(""), member.entry(&own.name)]).collect())?;
+    store.write(entries)?;
     store
         .publish(&Settings::default(), &proposal.settings, &proposal.contents)
         .about(&proposal.name)?;
-    let copy = |from: &Path| copy_recordings(from, &home.path("recordings")).about(from.display());
-    let recordings = office.recordings.as_deref().map_or(Ok(0), copy)?;
+    let copy = |from: &Path| copy_recordings(from, &home.path(RECORDINGS)).about(from.display());
+    let mut recordings = office.recordings.as_deref().map_or(Ok(0), copy)?;
+    if let Some(saved) = &office.saved {
+        recordings = saved.unpack(&places_of(home, proposal, own, compiled)?)?.stored_files;
+    }
 
     let (mut joins, mut lines) = (json!({}), String::new());
     for other in layout.hosts().filter(|other| other.name != own.name) {
@@ -98,6 +108,14 @@ pub(super) fn found(
         "host": own.name, "file": file, "users": users, "recordings": recordings, "join": joins,
     });
     Ok(Report { text, json, status: 0 })
+}
+
+/// Where a host will have its stores.
+fn places_of(home: &Home, proposal: &Proposal, own: &Host, compiled: &Compiled) -> Outcome<Places> {
+    let hosts = Trial::new()?.check(proposal, compiled)?;
+    let engine = crate::proposal::engine(&hosts).ok_or("no host of this file works on calls")?;
+    let places = Places::of_host(home, &engine.clone().with_directory_in(&home.0));
+    Ok(Places { site: own.site, ..places })
 }
 
 fn own_host<'a>(home: &Home, layout: &'a Layout, named: Option<&str>) -> Outcome<&'a Host> {

@@ -24,6 +24,8 @@ pub(super) struct Office {
     pub(super) users: Vec<(String, String)>,
     pub(super) objects: Backup,
     pub(super) recordings: Option<PathBuf>,
+    /// An archive that has all of the above, and more.
+    pub(super) saved: Option<super::restore::Saved>,
 }
 
 impl Office {

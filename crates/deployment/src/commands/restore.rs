@@ -1,36 +1,39 @@
-//! `rehome restore`. An empty machine takes an export as it is. A running deployment takes it as an
+//! `rehome restore`. An empty machine takes a backup as it is. A running deployment takes it as an
 //! ordinary change, which is checked and enters the history (decision 76).
 
 mod file_guards;
+mod saved;
+mod server;
 
 use std::path::PathBuf;
 
 use admin_api::UndoReply;
 use clap::{Args, ValueEnum};
+use cli::progress::Progress;
 use node_config::sections::applications::Compiled;
 use node_config::sections::users::account;
 use node_stores::directory::Settings;
 use node_stores::offices::{Backup, Offices, Restore};
-use office::undo::Permits;
+use office::undo::{Part, Permits};
 use serde_json::{Value, json};
 
 use super::export::Export;
 use super::office::Office;
 use super::{First, Report, apply, init};
-use crate::entries::{Kind as _, Member};
+use crate::archive::Archive;
 use crate::home::Home;
 use crate::install::Installed;
 use crate::layout::{Layout, names};
-use crate::link::Link;
 use crate::proposal::{self, Proposal, Trial};
-use crate::{About as _, Outcome, edition, users_in_force};
+use crate::{About as _, Outcome, edition, link, users_in_force};
+pub(super) use saved::Saved;
 
 const WAIT_S: u64 = 20;
 
 /// The arguments of `rehome restore`.
 #[derive(Debug, Args)]
 pub struct Arguments {
-    /// What `rehome export` has written.
+    /// What `rehome save` or `rehome export` has written.
     file: PathBuf,
     /// A file whose `[deployment]` replaces that of the export, for machines at new addresses.
     #[arg(long, value_name = "FILE")]
@@ -81,14 +84,37 @@ struct Job<'a> {
     hosts: Vec<Installed>,
     objects: Backup,
     users: Vec<Value>,
+    /// The archive that the export was taken from, if any.
+    saved: Option<Saved>,
 }
 
 pub(super) fn restore(home: &Home, arguments: &Arguments, compiled: &Compiled) -> Outcome<Report> {
     let name = arguments.file.display().to_string();
-    let Export { settings, contents, users, objects, .. } = Export::read(&arguments.file)?;
     let is_empty_machine = home.name().is_err();
+    let mut saved = None;
+    if Archive::is_one(&arguments.file) {
+        let mut progress = Progress::new();
+        let archive = Archive::open(&arguments.file, &mut progress)?;
+        if let Some(config) = &archive.head.config {
+            if !is_empty_machine || arguments.only.is_some() || arguments.hosts.is_some() {
+                return Err(format!(
+                    "{name} is of a single server, and comes back only as a whole, onto an empty \
+                     machine. `rehome init` then makes a deployment of it"
+                ));
+            }
+            drop(progress);
+            return server::restore(&archive, config, arguments.dry_run);
+        }
+        saved = Some(Saved::open(archive, &progress)?);
+    }
+    let Export { settings, contents, users, objects, .. } = match &saved {
+        Some(saved) => saved.export()?,
+        None => Export::read(&arguments.file)?,
+    };
     if !is_empty_machine {
-        catch_up(home)?;
+        for doubt in link::catch_up(home, &home.store_of_member()?)? {
+            eprintln!("warning: {doubt}");
+        }
     }
     let proposal = if arguments.only.is_none() {
         let settings = with_present_hosts(home, arguments, settings)?;
@@ -102,7 +128,7 @@ pub(super) fn restore(home: &Home, arguments: &Arguments, compiled: &Compiled) -
     };
     let trial = Trial::new()?;
     let hosts = trial.check(&proposal, compiled)?;
-    let job = Job { home, arguments, compiled, proposal, trial, hosts, objects, users };
+    let job = Job { home, arguments, compiled, proposal, trial, hosts, objects, users, saved };
     match &arguments.only {
         _ if is_empty_machine => job.found_deployment(),
         Some(path) => job.restore_part(path),
@@ -112,8 +138,7 @@ pub(super) fn restore(home: &Home, arguments: &Arguments, compiled: &Compiled) -
 
 impl Job<'_> {
     fn found_deployment(self) -> Outcome<Report> {
-        let Self { home, arguments, compiled, proposal, trial: _trial, hosts, objects, users } =
-            self;
+        let Self { home, arguments, compiled, proposal, hosts, objects, users, saved, .. } = self;
         proposal::add_offices(&hosts, objects.offices());
         let Users { rows: users, unusable } = Users::read(&users, &hosts)?;
         // The deployment has held these users, so none of them may keep it from coming back.
@@ -128,8 +153,29 @@ impl Job<'_> {
             let json = json!({ "outcome": "dry_run", "users": count, "warnings": warnings });
             return Ok(Report { text, json, status: 0 });
         }
-        let office = Office { users, objects, ..Office::default() };
-        init::found(home, (&proposal, office), &warnings, &arguments.first, compiled)
+        let advice = saved.as_ref().map(Saved::advice).transpose()?;
+        let office = Office { users, objects, saved, ..Office::default() };
+        let mut report =
+            init::found(home, (&proposal, office), &warnings, &arguments.first, compiled)?;
+        if let Some(advice) = advice {
+            report.text = format!("{}\n{advice}", report.text.trim_end());
+            report.json["advice"] = advice.into();
+        }
+        Ok(report)
+    }
+
+    fn plan(
+        &self,
+        offices: &Offices,
+        users: &[(String, String)],
+        part: Option<Part>,
+    ) -> Outcome<Restore<'_>> {
+        let permits = self.arguments.permits();
+        if self.saved.as_ref().is_some_and(Saved::has_sounds) {
+            offices.plan_restore_with_sounds((&self.objects, users), part, permits)
+        } else {
+            offices.plan_restore((&self.objects, users), part, permits)
+        }
     }
 
     /// The present offices, with the file of the job.
@@ -141,10 +187,10 @@ impl Job<'_> {
         let mut offices = self.offices()?;
         let part = offices.part(path).ok_or("write DOMAIN, DOMAIN/KIND or DOMAIN/KIND/NAME")?;
         let users = Users::read(&self.users, &self.hosts)?.rows;
-        let permits = self.arguments.permits();
-        let restore = offices.plan_restore((&self.objects, &users), Some(part), permits)?;
+        let restore = self.plan(&offices, &users, Some(part))?;
         let trial = offices.restore(&restore, true).map_err(|error| error.to_string())?;
         if self.arguments.dry_run || trial.changes.is_empty() {
+            self.put_sounds(&offices)?;
             return Ok(report(cli::undo::outcome(&trial), &trial));
         }
         if self.arguments.yes {
@@ -168,7 +214,7 @@ impl Job<'_> {
         let texts = (old.settings.text.as_str(), self.proposal.settings.text.as_str());
         file_guards::check(texts, (&offices, &self.objects), permits)?;
         let users = Users::read(&self.users, &self.hosts)?.rows;
-        let restore = offices.plan_restore((&self.objects, &users), None, permits)?;
+        let restore = self.plan(&offices, &users, None)?;
         let mut reply = offices.restore(&restore, true).map_err(|error| {
             format!("{error}\nNothing was changed. With --only, you can restore a part.")
         })?;
@@ -191,6 +237,7 @@ impl Job<'_> {
 
     fn store(&self, offices: &mut Offices, restore: &Restore<'_>) -> Outcome<UndoReply> {
         let mut done = offices.restore(restore, false).map_err(|error| error.to_string())?;
+        self.put_sounds(offices)?;
         if !done.changes.is_empty() {
             for (host, why) in users_in_force::await_users(&self.home.0)? {
                 done.warnings.push(format!("host {host} may not have the change yet: {why}"));
@@ -198,18 +245,15 @@ impl Job<'_> {
         }
         Ok(done)
     }
-}
 
-/// Fetches the changes of the other hosts, which this one lacks if its service is stopped.
-fn catch_up(home: &Home) -> Outcome {
-    let store = home.store_of_member()?;
-    let own = home.name()?;
-    for name in Member::all(&store)?.keys().filter(|name| **name != own) {
-        if let Err(why) = Link::to(home, &store, name).and_then(|mut link| link.sync(&store)) {
-            eprintln!("warning: the latest changes of host {name} may be missing here: {why}");
-        }
+    fn put_sounds(&self, offices: &Offices) -> Outcome {
+        let Some(saved) = self.saved.as_ref().filter(|_| !self.arguments.dry_run) else {
+            return Ok(());
+        };
+        saved.put_sounds(self.home, offices, self.compiled).map_err(|why| {
+            format!("the objects are restored, but not all sounds: {why}\n  remedy: run this again")
+        })
     }
-    Ok(())
 }
 
 fn report(text: String, reply: &UndoReply) -> Report {

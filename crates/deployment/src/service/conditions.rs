@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use admin_api::{DeploymentOverview, Finding, HostOverview, Level};
-use node_config::sections::member::{CONDITIONS, HOSTS};
+use node_config::sections::member::{CONDITIONS, HOSTS, LAST_BACKUP};
 use node_stores::directory::Store;
 
-use crate::entries::{Crash, Drilled, Kind as _, Member, State};
+use crate::entries::{BackedUp, Crash, Drilled, Kind as _, Member, State};
 use crate::home::Home;
 use crate::hosting::overview::Overview;
 use crate::install::Installed;
@@ -47,6 +47,9 @@ pub(super) fn write(
         hosts: hosts(store, own)?,
         faults: Vec::new(),
     };
+    if let Some(BackedUp { at_s }) = BackedUp::get(store, "")? {
+        home.write(LAST_BACKUP, at_s.to_string())?;
+    }
     home.write(HOSTS, serde_json::json!(deployment).to_string())?;
     home.write(CONDITIONS, serde_json::json!(all).to_string()).map(drop)
 }

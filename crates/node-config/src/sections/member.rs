@@ -17,6 +17,8 @@ pub const LOOK_DIGESTS: &str = "look-digests";
 pub const CONDITIONS: &str = "conditions.json";
 /// In the home: the hosts of the deployment, as JSON.
 pub const HOSTS: &str = "hosts.json";
+/// In the home, or in `data_dir` of a single server: when `rehome save` last ran, in seconds.
+pub const LAST_BACKUP: &str = "last-backup";
 /// In the home: the settings that the host's files were last written from, as JSON.
 pub const INSTALLED: &str = "installed.json";
 /// In the site file, this stands between the operator's text and what the service derives from it.

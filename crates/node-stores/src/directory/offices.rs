@@ -10,7 +10,8 @@ use super::FILE;
 pub(crate) const LONE: &str = "office";
 
 /// The folder of the directory, if this process has one.
-pub(crate) fn folder(config: &Config) -> Option<PathBuf> {
+#[must_use]
+pub fn folder(config: &Config) -> Option<PathBuf> {
     if let Some(member) = &config.member {
         return Some(member.home.clone());
     }

@@ -15,7 +15,7 @@ use super::filed::Filed;
 use super::settings::{self, CONTENT};
 use super::{Settings, Store, Tables};
 
-const REVISION: &str = "revision/";
+pub(super) const REVISION: &str = "revision/";
 /// While a host is away, only so many revisions are kept.
 const KEPT_MAX: usize = 200;
 

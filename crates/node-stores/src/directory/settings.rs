@@ -12,7 +12,7 @@ use serde_json::Value;
 use super::filed::Filed;
 use super::{Store, Tables, revisions};
 
-const SETTINGS: &str = "settings";
+pub(super) const SETTINGS: &str = "settings";
 /// The key of a file's content is this and its digest.
 pub(super) const CONTENT: &str = "content/";
 const HISTORY_MAX: usize = 100;

@@ -16,7 +16,7 @@ use super::chunk::Chunk;
 use super::terms::{self, Term};
 use super::{Settings, StoreError};
 
-const FILE: &str = "events.sqlite";
+pub(super) const FILE: &str = "events.sqlite";
 /// The row of a chunk is its position times this, plus the number of its log. Rows are thus in the
 /// order of time. It is a prime because FTS5 hashes deleted rows by their lowest bits: with a power
 /// of two, all rows of a log would share one slot, and merging would take twice as long.
@@ -115,6 +115,11 @@ impl Database {
         sql.execute("INSERT OR IGNORE INTO logs VALUES (?, ?, 0, 0)", (FIRST, log))?;
         sql.execute_batch("COMMIT")?;
         Ok(Self { sql, is_durable: lock.is_some(), _lock: lock })
+    }
+
+    /// The store of another process.
+    pub(super) fn of_reader(sql: Connection) -> Self {
+        Self { sql, is_durable: true, _lock: None }
     }
 
     /// A second connection; `None` in memory.

@@ -162,13 +162,18 @@ impl<'a> Filing<'a> {
 
 /// Gives a stored chunk other items. The figures stay as they are.
 pub(super) fn replace(database: &Database, row: i64, items: &[Item]) -> Result<(), StoreError> {
+    database.remove(row)?;
+    put_back(database, row, items)
+}
+
+/// The same for a chunk that has been removed.
+pub(super) fn put_back(database: &Database, row: i64, items: &[Item]) -> Result<(), StoreError> {
     let mut ids = Vec::new();
     for (_, event) in items.iter().flat_map(|item| item.content.countable()) {
         if figures::of(&event).is_some() {
             ids.push(Term::id(&event.id));
         }
     }
-    database.remove(row)?;
     insert(database, row, &chunk::pack(items)?, items, ids)
 }
 

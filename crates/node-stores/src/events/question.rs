@@ -74,7 +74,7 @@ impl Question {
     }
 }
 
-fn chunks(database: &Database, cursor: &Cursor) -> Result<Vec<u8>, StoreError> {
+pub(super) fn chunks(database: &Database, cursor: &Cursor) -> Result<Vec<u8>, StoreError> {
     let mut limit = LIMIT_MAX;
     loop {
         let bytes = chunk::encode(feed::read(&Chunks(database), cursor, limit)?)?;

@@ -29,7 +29,7 @@ pub(super) fn trim(
     let mut excess = used.saturating_sub(pages_max) * page_bytes;
     let mut thinned = 0;
     if excess > 0 && database.is_durable {
-        thinned = thinning::thin(database, excess, now_ms)?;
+        thinned = thinning::thin(database, now_ms)?;
     }
     if thinned > 0 {
         excess = 0;

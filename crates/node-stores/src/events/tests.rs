@@ -50,6 +50,12 @@ impl Store {
         Self { writer: Writer::new(shared.clone()), shared, lives, scratch }
     }
 
+    fn with_bound(site: u16, name: &str, bytes_max: u64) -> Self {
+        let scratch = Scratch::in_memory(&format!("events-{name}-{site}"));
+        let shared = Arc::new(Shared::new(Settings { bytes_max, ..settings(site, &scratch) }));
+        Self { writer: Writer::new(shared.clone()), shared, lives: Arc::default(), scratch }
+    }
+
     fn stop(self) -> Scratch {
         self.scratch
     }

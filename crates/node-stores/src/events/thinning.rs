@@ -6,41 +6,37 @@
 use admin_api::call_event::Happened;
 use admin_api::feed::figures;
 
-use super::chunk::Chunk;
-use super::database::{Database, Scan, position_of, row_at};
+use super::database::{Database, Scan, row_at};
 use super::item::{Content, Item};
 use super::{DAY_MS, StoreError, filing};
 
 /// Chunks that are thinned in one transaction, behind which new events have to wait.
-const AT_ONCE_MAX: u64 = 256;
+const AT_ONCE: usize = 256;
 /// Younger events stay whole, because mails and the search for a fault need them.
 const WHOLE_FOR_MS: u64 = DAY_MS;
 
-/// Frees about so many bytes, and says how many chunks it has thinned; 0 if none is left for that.
-pub(super) fn thin(database: &Database, bytes: u64, now_ms: u64) -> Result<u64, StoreError> {
+/// Thins the oldest whole chunks, and says how many; 0 if none is old enough.
+pub(super) fn thin(database: &Database, now_ms: u64) -> Result<u64, StoreError> {
     let first = database.thinned()?.into_iter().max().map_or(0, |row| row + 1);
     let mut scan = Scan::of([]);
     scan.rows = first..=row_at(now_ms.saturating_sub(WHOLE_FOR_MS));
-    let mut freed = 0;
-    let mut chunks = 0;
-    while freed < bytes
-        && chunks < AT_ONCE_MAX
+    let mut chunks = Vec::new();
+    while chunks.len() < AT_ONCE
         && let Some(row) = database.next(&mut scan)?
     {
-        let body = database.body(row)?;
-        let items = thinned(Chunk::inflate(position_of(row), &body)?.decode());
-        let mut left = 0;
-        if items.iter().all(|item| item.stored.is_gap()) {
-            database.remove(row)?;
-        } else {
-            filing::replace(database, row, &items)?;
-            left = database.body(row)?.len();
-        }
-        database.note_thinned(row)?;
-        freed += body.len().saturating_sub(left) as u64;
-        chunks += 1;
+        chunks.push((row, thinned(database.chunk(row)?.decode())));
     }
-    Ok(chunks)
+    // SQLite gives no page free that keeps some rows. So all go first, and the rest is packed anew.
+    for (row, _) in &chunks {
+        database.remove(*row)?;
+        database.note_thinned(*row)?;
+    }
+    for (row, items) in &chunks {
+        if !items.iter().all(|item| item.stored.is_gap()) {
+            filing::put_back(database, *row, items)?;
+        }
+    }
+    Ok(chunks.len() as u64)
 }
 
 fn thinned(items: Vec<Item>) -> Vec<Item> {

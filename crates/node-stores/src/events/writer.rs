@@ -31,7 +31,7 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// A transaction takes no further steps when it has so many.
 const AT_ONCE_MAX: usize = 4_096;
 /// At least so many stored steps are remembered. One that comes again later is stored again.
-const RECENT_MAX: usize = 100_000;
+pub(super) const RECENT_MAX: usize = 100_000;
 
 pub(super) enum Job {
     Own(Events, Epoch),

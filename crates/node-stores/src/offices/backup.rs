@@ -176,8 +176,25 @@ pub struct Restore<'a> {
 }
 
 impl Offices {
-    /// Plans to bring back a backup with these rows of users, or a part of it.
+    /// Plans to bring back an export with these rows of users, or a part of it. An export has no
+    /// sounds, so a prompt goes back only if the storage has kept its sound for an undo.
     pub fn plan_restore<'a>(
+        &self,
+        saved: (&'a Backup, &[(String, String)]),
+        part: Option<Part>,
+        permits: Permits,
+    ) -> Result<Restore<'a>, String> {
+        let mut restore = self.plan_restore_with_sounds(saved, part, permits)?;
+        for (prompt, key) in self.sounds_of(&restore.plan) {
+            if !self.needless_sounds(&prompt.tenant, vec![key.clone()], wall_time().0)?.is_empty() {
+                restore.plan.spare_prompt(&prompt, &key);
+            }
+        }
+        Ok(restore)
+    }
+
+    /// The same for a backup that has the sounds of its prompts.
+    pub fn plan_restore_with_sounds<'a>(
         &self,
         (backup, users): (&'a Backup, &[(String, String)]),
         part: Option<Part>,
@@ -199,12 +216,6 @@ impl Offices {
             }
             Ok(())
         })?;
-        // A command has no storage to ask, and an export has no sounds.
-        for (prompt, key) in self.sounds_of(&plan) {
-            if !self.needless_sounds(&prompt.tenant, vec![key.clone()], wall_time().0)?.is_empty() {
-                plan.spare_prompt(&prompt, &key);
-            }
-        }
         Ok(Restore { plan, whole })
     }
 

@@ -64,6 +64,12 @@ impl Offices {
         sounds
     }
 
+    /// The keys of the sounds of all offices' prompts.
+    #[must_use]
+    pub fn all_sounds_in_use(&self) -> BTreeSet<String> {
+        self.catalog.stored().keys().flat_map(|tenant| self.sounds_in_use(tenant)).collect()
+    }
+
     fn sounds_in_use(&self, tenant: &str) -> BTreeSet<String> {
         let office = self.catalog.office(tenant);
         let prompts =

@@ -109,6 +109,7 @@ async fn overview(
         token_role: Some(role.as_str().into()),
         ca_file: gatherer.ca_file.clone(),
         now_ms: node_base::clock::wall_time().0,
+        backed_up_at_s: gatherer.monitor.backed_up_at_s(),
         auto_failover: status.balancer.map(|balancer| balancer.auto_failover),
         route,
         balancers,

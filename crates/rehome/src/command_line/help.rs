@@ -23,7 +23,7 @@ const GROUPS: [Group; 6] = [
     Group {
         title: "Servers",
         common: "init serve apply watch",
-        rare: "join invite check hosts status export restore renew rotate-token test-mail",
+        rare: "join invite check hosts status save restore renew rotate-token test-mail",
     },
     Group {
         title: "Failover",
@@ -35,7 +35,7 @@ const GROUPS: [Group; 6] = [
         common: "",
         rare: "dev test-application deploy hosting applications tell",
     },
-    Group { title: "Other", common: "", rare: "objects undo adopt commands completions" },
+    Group { title: "Other", common: "", rare: "objects undo export adopt commands completions" },
 ];
 
 /// Gives the program the help that fits one screen.

@@ -50,6 +50,7 @@ mod released;
 mod resources;
 mod routing;
 mod rust_guide;
+mod save;
 mod sctp;
 mod sdk;
 mod servers;

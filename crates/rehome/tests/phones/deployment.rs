@@ -3,6 +3,7 @@
 mod bgp;
 mod changes;
 mod customers;
+mod going_back;
 mod hangs;
 mod ipv6;
 mod machine;

@@ -54,6 +54,8 @@ const SHORT: &[&str] = &[
     "--world hosts --scenario dns/b.link.cut@0+40,a.host.dies@46+30 --from 0",
     "--world hosts --scenario dns/b.phones.cut@0+15,a.carrier.cut@25+35 --from 0",
     "--world hosts --scenario dns/b.line.cut@0+15,a.carrier.cut@25+35 --from 0",
+    // A disk goes back, and a clock is wrong.
+    "--world hosts --scenario going-back --only dns/a. --from 0",
     // An engine hangs while it holds a call that has to leave its relay.
     "--world hosts --scenario large/b.relay.dies@0+40,a.engine.hangs@0+35 --from 0",
 ];
@@ -72,6 +74,7 @@ const FULL: &[&str] = &[
     "--world hosts --scenario grown-singles --from 0 --excused-max 4",
     "--world hosts --scenario paths --from 0 --excused-max 19",
     "--world hosts --scenario no-witness --from 0 --excused-max 35",
+    "--world hosts --scenario going-back --from 0 --excused-max 27",
     "--world hosts --scenario stops --from 0 --excused-max 1",
     "--world hosts --scenario flaps --from 0 --excused-max 2",
     "--world hosts --scenario twins --from 0 --excused-max 660",

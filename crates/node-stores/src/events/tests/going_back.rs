@@ -78,3 +78,29 @@ fn starts_without_the_other_store_begin_a_bounded_number_of_logs() {
     assert_eq!(store.shared.counts.logs_refused.load(Ordering::Relaxed), 1);
     assert_eq!(store.conversations().len(), 204);
 }
+
+#[test]
+fn a_backup_of_many_pages_brings_all_events_back_with_their_cursors_and_figures() {
+    let mut old = Store::with_bound(1, "saved", u64::MAX);
+    for round in 0..1_100 {
+        old.append(round, call(&format!("c{round}"), MOBILE, round..round).split_off(2));
+    }
+    let cursor = old.page(&Filter::default(), None).unwrap().cursor;
+    let scratch = Scratch::new("events-restored");
+    let mut pages = copy::Pages::open(old.scratch.path()).unwrap();
+    let mut filling = copy::Filling::open(scratch.path(), 1).unwrap();
+    while let Some(page) = pages.next_page().unwrap() {
+        filling.take(&page).unwrap();
+        assert_eq!(filling.take(&page).unwrap(), 0);
+    }
+    drop(filling);
+    let new = Store::in_folder(1, scratch);
+    let rest = new.rest(&Filter::default(), Some(cursor.clone()));
+    assert_eq!(rest.len(), 1_093);
+    assert_eq!(rest, old.rest(&Filter::default(), Some(cursor)));
+    let to_ms = START_MS + HOUR_MS;
+    let of = "trunk".into();
+    let query = FiguresQuery { of, tenant: None, from_ms: START_MS, to_ms, step_ms: HOUR_MS };
+    let figures = Question::Figures(query, 0);
+    assert_eq!(new.bytes(&figures), old.bytes(&figures));
+}

@@ -18,21 +18,15 @@ fn append_calls(store: &mut Store, numbers: std::ops::Range<u64>) {
     }
 }
 
-fn store_of(site: u16, bytes_max: u64) -> Store {
-    let scratch = Scratch::in_memory(&format!("events-thinned-{site}"));
-    let shared = Arc::new(Shared::new(Settings { bytes_max, ..settings(site, &scratch) }));
-    Store { writer: Writer::new(shared.clone()), shared, lives: Arc::default(), scratch }
-}
-
 #[test]
 fn trunk_legs_outlast_other_events_with_their_positions_and_reach_an_empty_store() {
     let all = Filter::default();
     let legs = Filter { types: vec!["trunk_leg".into()], ..Filter::default() };
-    let mut roomy = store_of(1, u64::MAX);
+    let mut roomy = Store::with_bound(1, "thinned", u64::MAX);
     append_calls(&mut roomy, 0..CALLS);
     let needed = locked(&roomy.shared.status).unwrap().bytes;
 
-    let mut full = store_of(2, needed / 100 * 85);
+    let mut full = Store::with_bound(2, "thinned", needed / 100 * 85);
     append_calls(&mut full, 0..20);
     let first_legs = full.page(&legs, None).unwrap();
     let first_events = full.page(&all, None).unwrap();
@@ -40,7 +34,7 @@ fn trunk_legs_outlast_other_events_with_their_positions_and_reach_an_empty_store
     assert!(full.shared.counts.thinned.load(Ordering::Relaxed) > 0);
     assert_eq!(full.shared.counts.deleted_early.load(Ordering::Relaxed), 0);
 
-    let mut replaced = store_of(3, u64::MAX);
+    let mut replaced = Store::with_bound(3, "thinned", u64::MAX);
     while replaced.ask::<Held>(&Question::Held).cursor != full.ask::<Held>(&Question::Held).cursor {
         replaced.fetch(&full);
     }

@@ -9,7 +9,7 @@ use admin_api::{
     DeploymentOverview, Finding, MachineStatus, MixerStatus, StatusReply, TrunkSeries,
 };
 use node_config::Config;
-use node_config::sections::member::{CONDITIONS, HOSTS};
+use node_config::sections::member::{CONDITIONS, HOSTS, LAST_BACKUP};
 use node_media::tap::Mixers;
 use tokio::task::spawn_blocking;
 
@@ -42,6 +42,7 @@ struct Seen {
     /// The hosts, as that service knows them.
     deployment: Option<DeploymentOverview>,
     disk: Option<DiskProbe>,
+    backed_up_at_s: Option<u64>,
 }
 
 impl Monitor {
@@ -83,6 +84,14 @@ impl Monitor {
                 }
             });
         }
+        let home = config.member.as_ref().map(|member| &member.home);
+        if let Some(folder) = home.or(config.site.data_dir.as_ref()) {
+            self.repeat(LOOK_EVERY, folder.join(LAST_BACKUP), |monitor, file| async move {
+                let read = spawn_blocking(|| std::fs::read_to_string(file).ok()?.parse().ok());
+                let at_s = read.await.unwrap_or_default();
+                monitor.seen().backed_up_at_s = at_s;
+            });
+        }
         // Only a balancer compares the settings of engines.
         if config.role.has_engine() && config.sip.as_ref().is_some_and(|sip| sip.edge.is_some()) {
             self.repeat(LOOK_EVERY, (), |monitor, ()| async move {
@@ -120,6 +129,10 @@ impl Monitor {
 
     fn seen(&self) -> MutexGuard<'_, Seen> {
         self.seen.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn backed_up_at_s(&self) -> Option<u64> {
+        self.seen().backed_up_at_s
     }
 
     pub(crate) fn deployment(&self) -> Option<DeploymentOverview> {

@@ -30,7 +30,7 @@ pub(crate) struct Node {
     program: PathBuf,
     config: PathBuf,
     log: PathBuf,
-    admin: SocketAddr,
+    pub(crate) admin: SocketAddr,
     host: Option<Host>,
     disk: Option<Disk>,
     clock: Option<WallClock>,

@@ -1,6 +1,7 @@
 //! Three rented machines without BGP. Each host in turn loses its power and stays off, while people
 //! hold, transfer, hang up, call and are called. Each loss prints a row of the manual's table.
 
+mod backup;
 mod bills;
 pub(super) mod cloud;
 mod growth;

@@ -7,7 +7,7 @@ use crate::harness::program::assert_has;
 use crate::harness::wait_until;
 use crate::office;
 
-const FILE: &str = "
+pub(super) const FILE: &str = "
 users = {}
 registrar.domains = ['x.test']
 deployment.hosts = [
@@ -17,7 +17,7 @@ deployment.hosts = [
 ]
 ";
 
-fn join(machine: &Machine, name: &str, inviting: &Machine) {
+pub(super) fn join(machine: &Machine, name: &str, inviting: &Machine) {
     let command = inviting.rehome(&format!("invite {name}")).succeeded();
     machine.rehome(&command.replace("rehome ", "")).succeeded();
 }

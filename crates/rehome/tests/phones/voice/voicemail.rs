@@ -33,6 +33,20 @@ fn callers_leave_messages_that_outlive_their_site() {
     office::test("voicemail", |stage| play(stage).expect("voicemail works"));
 }
 
+#[test]
+fn a_caller_is_told_that_a_full_storage_would_keep_no_message() {
+    office::test("voicemail_full", |stage| {
+        std::fs::write(stage.subfolder("recordings1").join("filler"), [0; 990]).expect("it is new");
+        let more = format!("bytes_max = 1000\n{SECTION}");
+        let _office = super::office(stage, &[("alice", ""), ("bob", "")], &more);
+        let [alice] = &mut office::phones(stage, [(Baresip, "alice", Open)]);
+        let call = alice.call("bob").expect("she dials");
+        hears(alice, FULL).expect("she is told");
+        alice.wait(Ended, call).expect("the call ends");
+        assert!(alice.ear.heard(BEEP).packets < PACKETS);
+    });
+}
+
 fn play(stage: &Stage) -> Outcome {
     let users = [("alice", ""), ("bob", "ring_s = 2"), ("carol", "")];
     let (mut office, mut relays) = super::office(stage, &users, SECTION);

@@ -80,6 +80,15 @@ proptest! {
             prop_assert_eq!(empty.all_fields(domain), hosts[1].all_fields(domain));
         }
         prop_assert_eq!(hosts[1].restore(&export, "", ALL).unwrap().changes, []);
+
+        let mut copied = Host::new("undo-equal-copied");
+        copied.store().copy_from(hosts[0].store(), |_| true).unwrap();
+        copied.offices.catch_up().unwrap();
+        for domain in DOMAINS {
+            prop_assert_eq!(copied.objects(domain), hosts[1].objects(domain));
+            let changes = |host: &Host| host.store().read(|log| history::of_tenant(log, domain));
+            prop_assert_eq!(json!(changes(&copied).unwrap()), json!(changes(&hosts[0]).unwrap()));
+        }
     }
 
     #[test]

@@ -21,7 +21,7 @@ pub(crate) const SOFTPHONE: Account = Account::Udp(Kind::Baresip);
 const LOOKS: [&str; 3] = ["rehome watch", "rehome calls", "rehome legs"];
 /// The pause between two commands of a wait, because each command starts a process.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
-const DESK_NUMBER: &str = "+493055500";
+pub(super) const DESK_NUMBER: &str = "+493055500";
 const COLLEAGUE_NUMBER: &str = "+493055501";
 
 #[test]
@@ -80,7 +80,7 @@ pub(crate) fn first_customer(cloud: &mut Cloud<'_>, other_phones: usize) {
 }
 
 /// Starts a phone of the customer, with the password that `users add` has printed.
-fn log_in(cloud: &Cloud<'_>, user: &str, printed: &str) -> Phone {
+pub(super) fn log_in(cloud: &Cloud<'_>, user: &str, printed: &str) -> Phone {
     let password = last_words(printed, "password").concat();
     let mut phone = cloud.log_in(SOFTPHONE, user, "acme.example", &password);
     phone.patience = SOON;

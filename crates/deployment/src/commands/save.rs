@@ -1,0 +1,251 @@
+//! `rehome save`: writes all that a deployment or a single server has into one archive, while calls
+//! go on. The parts are read one after the other, so each is as new as the one before.
+
+mod origin;
+
+use std::fs::{self, File};
+use std::io;
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use cli::progress::Progress;
+use node_base::files::atomic::Draft;
+use node_config::sections::applications::Compiled;
+use node_stores::events::copy::Pages;
+use serde::Serialize;
+use serde_json::json;
+
+use super::Report;
+use crate::archive::{self, Archive, Writer};
+use crate::home::Home;
+use crate::{About as _, Outcome};
+use origin::Origin;
+
+/// The exit status of a backup that may lack the newest changes of another host.
+const INCOMPLETE: u8 = 3;
+/// Recordings that still run lie in this folder of the storage. No call outlasts a restore.
+const PIECES: &str = "pieces";
+
+/// The arguments of `rehome save`.
+#[derive(Debug, Args)]
+pub struct Arguments {
+    /// The archive. An earlier one is replaced when the new one has passed its check.
+    file: PathBuf,
+    /// The configuration file of a single server.
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
+    /// Prints one JSON object.
+    #[arg(long)]
+    pub(super) json: bool,
+}
+
+#[derive(Default, Serialize)]
+struct Counts {
+    /// Voicemail, recordings and prompts.
+    stored_files: usize,
+    bytes_of_events: usize,
+    files_of_cdrs: usize,
+}
+
+struct Saving<'a> {
+    writer: Writer<'a>,
+    progress: &'a mut Progress,
+    /// Where a database is copied to, on its way into the archive.
+    scratch: PathBuf,
+    counts: Counts,
+}
+
+pub(super) fn save(home: &Home, arguments: &Arguments, compiled: &Compiled) -> Outcome<Report> {
+    let file = std::path::absolute(&arguments.file).about(arguments.file.display())?;
+    let name = file.display();
+    if file.symlink_metadata().is_ok_and(|it| !it.is_file()) {
+        return Err(format!("{name} is no plain file: name one, such as rehome.tar"));
+    }
+    let is_other = |it: fs::Metadata| it.len() > 0 && !Archive::is_one(&file);
+    if file.metadata().is_ok_and(is_other) {
+        return Err(format!("{name} exists, and is no backup: name another file"));
+    }
+    let folder =
+        File::open(file.parent().unwrap_or(&file)).about(format!("the folder of {name}"))?;
+    // Two backups must not share the draft. Some file systems have no such locks.
+    drop(folder.lock());
+    let origin = match &arguments.config {
+        Some(config) => Origin::of_server(config, compiled)?,
+        None => Origin::of_host(home, compiled)?,
+    };
+    let mut progress = Progress::new();
+    let counts = write_and_check(&origin, &file, &mut progress)?;
+    drop(progress);
+    let mut warnings = origin.doubts.clone();
+    if let Err(why) = origin.note_backup(home) {
+        warnings.push(format!("the console will not show this backup: {why}"));
+    }
+    let bytes = file.metadata().about(&name)?.len();
+    let mut text: String = warnings.iter().map(|it| format!("warning: {it}\n")).collect();
+    text += &format!(
+        "{name} is written and checked. It has {:.1} MB: the settings, the users and objects, {} \
+         stored files, {:.1} MB of events, and {} files of CDRs.",
+        bytes as f64 / 1e6,
+        counts.stored_files,
+        counts.bytes_of_events as f64 / 1e6,
+        counts.files_of_cdrs
+    );
+    for what in &origin.left_out {
+        text += &format!("\nBack up yourself: {what}");
+    }
+    let json = json!({
+        "file": file, "bytes": bytes, "saved": counts, "left_out": origin.left_out,
+        "warnings": warnings,
+    });
+    Ok(Report { text, json, status: if origin.doubts.is_empty() { 0 } else { INCOMPLETE } })
+}
+
+fn write_and_check(origin: &Origin, file: &Path, progress: &mut Progress) -> Outcome<Counts> {
+    let unchanged = |why| format!("{why}\n{} was not changed.", file.display());
+    let draft_path = file.with_added_extension("rehome-new");
+    let draft = Draft::at(draft_path.clone(), file);
+    let scratch = file.with_added_extension("rehome-database");
+    let mut counts = Counts::default();
+    let staged = draft.stage(|out| {
+        let writer = Writer::begin(out, &origin.head)?;
+        let saving =
+            Saving { writer, progress, scratch: scratch.clone(), counts: Counts::default() };
+        counts = saving.write(origin).map_err(io::Error::other)?;
+        Ok(())
+    });
+    drop(fs::remove_file(scratch));
+    let written = staged.about(file.display()).map_err(unchanged)?;
+    // The check is to read the disk, and not what the kernel remembers.
+    let advice = nix::fcntl::PosixFadviseAdvice::POSIX_FADV_DONTNEED;
+    let _advised = nix::fcntl::posix_fadvise(&written, 0, 0, advice);
+    Archive::open(&draft_path, progress).inspect_err(|_| draft.discard()).map_err(unchanged)?;
+    draft.commit().about(file.display())?;
+    Ok(counts)
+}
+
+impl Saving<'_> {
+    fn write(mut self, origin: &Origin) -> Outcome<Counts> {
+        let places = &origin.head.places;
+        self.progress.begin("saving settings, users and objects");
+        if let Some(folder) = &places.directory {
+            let file = folder.join(node_stores::directory::FILE);
+            self.add_database(Path::new(archive::DIRECTORY), &file)?;
+        }
+        if let Some(file) = &origin.users_database {
+            self.add_database(&name_of_file(file), file)?;
+        }
+        for (name, path) in &origin.files {
+            self.add_all(name, path)?;
+        }
+        if let Some(folder) = &places.storage {
+            self.add_storage(folder)?;
+        }
+        if let Some(folder) = &places.events {
+            self.add_events(folder)?;
+        }
+        if let Some(file) = &places.cdrs {
+            self.add_cdrs(file)?;
+        }
+        self.writer.finish().about("the archive")?;
+        Ok(self.counts)
+    }
+
+    fn add_database(&mut self, name: &Path, path: &Path) -> Outcome {
+        let original = path.metadata().about(path.display())?;
+        node_stores::sqlite::copy(path, &self.scratch)?;
+        let copy = File::open(&self.scratch).about(self.scratch.display())?;
+        let length = copy.metadata().about(self.scratch.display())?.len();
+        self.writer.add(name, &original, length, copy).about(path.display())
+    }
+
+    /// Adds a file, or all files of a folder.
+    fn add_all(&mut self, name: &Path, path: &Path) -> Outcome {
+        if !path.is_dir() {
+            return self.writer.add_file(name, path).map(drop).about(path.display());
+        }
+        for entry in path.read_dir().about(path.display())? {
+            let inner = entry.about(path.display())?.file_name();
+            self.add_all(&name.join(&inner), &path.join(&inner))?;
+        }
+        Ok(())
+    }
+
+    fn add_storage(&mut self, folder: &Path) -> Outcome {
+        self.progress.begin("saving voicemail, recordings and prompts");
+        let mut total = 0;
+        walk_storage(folder, Path::new(""), &mut |_| {
+            total += 1;
+            Ok(())
+        })?;
+        walk_storage(folder, Path::new(""), &mut |key| {
+            let path = folder.join(key);
+            let name = Path::new(archive::STORAGE).join(key);
+            if self.writer.add_file(&name, &path).about(path.display())? {
+                self.counts.stored_files += 1;
+            }
+            self.progress.count(self.counts.stored_files, total);
+            Ok(())
+        })
+    }
+
+    fn add_events(&mut self, folder: &Path) -> Outcome {
+        self.progress.begin("saving events and trunk legs");
+        let file = Pages::file(folder);
+        let original = file.metadata().about(file.display())?;
+        let mut pages = Pages::open(folder).about(file.display())?;
+        let mut number = 0;
+        while let Some(page) = pages.next_page().about(file.display())? {
+            number += 1;
+            let name = PathBuf::from(format!("{}{number:08}", archive::EVENTS));
+            self.writer.add(&name, &original, page.len() as u64, &page[..]).about("the events")?;
+            self.counts.bytes_of_events += page.len();
+            self.progress.count(self.counts.bytes_of_events >> 20, original.len() as usize >> 20);
+        }
+        Ok(())
+    }
+
+    fn add_cdrs(&mut self, file: &Path) -> Outcome {
+        self.progress.begin("saving CDRs");
+        for path in node_stores::cdr::files_of(file).about(file.display())? {
+            let name = Path::new(archive::CDRS).join(path.file_name().unwrap_or_default());
+            if self.writer.add_file(&name, &path).about(path.display())? {
+                self.counts.files_of_cdrs += 1;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The name under which a single server's archive has the file with this absolute path.
+fn name_of_file(path: &Path) -> PathBuf {
+    Path::new(archive::FILES).join(path.strip_prefix("/").unwrap_or(path))
+}
+
+/// Gives `take` the key of each stored file below `below`.
+fn walk_storage(root: &Path, below: &Path, take: &mut dyn FnMut(&Path) -> Outcome) -> Outcome {
+    let folder = root.join(below);
+    let is_top = below == Path::new("");
+    let entries = match folder.read_dir() {
+        // A folder goes with its last file.
+        Err(error) if error.kind() == io::ErrorKind::NotFound && !is_top => return Ok(()),
+        entries => entries.about(folder.display())?,
+    };
+    for entry in entries {
+        let entry = entry.about(folder.display())?;
+        let name = entry.file_name();
+        if name.as_encoded_bytes().starts_with(b".") || is_top && name == "lost+found" {
+            continue;
+        }
+        // An application may have files of its own there, whose names have other forms.
+        if below == Path::new(PIECES) && name.len() == 32 {
+            continue;
+        }
+        let kind = entry.file_type().about(folder.display())?;
+        if kind.is_dir() {
+            walk_storage(root, &below.join(name), take)?;
+        } else if kind.is_file() {
+            take(&below.join(name))?;
+        }
+    }
+    Ok(())
+}
