@@ -3,8 +3,8 @@
 //! Each store appends to one *log* of its own, and holds copies of all other logs with the same
 //! positions. A [`Cursor`] has a position for each log, so it means the same at every store.
 //!
-//! A disk may have gone back to a snapshot, and then the others have more of its log than it has. So
-//! after a start a store goes on with its log only once they have shown that it has all of that.
+//! A disk may have gone back to a snapshot, and then the others have more of its log than it has.
+//! So after a start a store goes on with its log only once they have shown that it has all of that.
 //! If it has to append before, it begins a new log, and fetches the rest of the old one later.
 //!
 //! A store answers a cursor with [`read`]. A [`Reading`] puts that question to one store after the

@@ -3,7 +3,7 @@
 //! | entry | what it has |
 //! |---|---|
 //! | `backup.json` | the [`Head`] |
-//! | `directory.sqlite` | users, objects, their history; of a deployment also settings and programs |
+//! | `directory.sqlite` | users, objects, history; of a deployment also settings and applications |
 //! | `files/PATH` | of a single server: its configuration file, and the files that this names |
 //! | `hosting.key` | the key that has sealed the hosted applications |
 //! | `storage/KEY` | voicemail, recordings and prompts |
@@ -20,7 +20,7 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-pub(crate) use reading::Archive;
+pub(crate) use reading::{Archive, Entry};
 pub(crate) use writing::Writer;
 
 const FORMAT: u32 = 1;
@@ -41,14 +41,22 @@ pub(crate) struct Head {
     pub(crate) made_at_s: u64,
     /// Where the saving machine had the parts. A single server gets them back there.
     pub(crate) places: Places,
-    /// The configuration file of a single server; `None` for a deployment.
-    pub(crate) config: Option<PathBuf>,
+    /// `None` for a deployment.
+    pub(crate) server: Option<Server>,
+}
+
+/// The files of a single server that a restore puts in the place of others.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Server {
+    pub(crate) config: PathBuf,
+    /// The file or the database of its users.
+    pub(crate) users: Vec<PathBuf>,
 }
 
 impl Head {
-    pub(crate) fn now(places: Places, config: Option<PathBuf>) -> Self {
+    pub(crate) fn now(places: Places, server: Option<Server>) -> Self {
         let release = env!("CARGO_PKG_VERSION").into();
-        Self { rehome_backup: FORMAT, release, made_at_s: crate::now_s(), places, config }
+        Self { rehome_backup: FORMAT, release, made_at_s: crate::now_s(), places, server }
     }
 }
 

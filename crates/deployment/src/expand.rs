@@ -314,7 +314,8 @@ impl<'a> Expansion<'a> {
     fn storage(&self, has_folder: bool) -> Value {
         let mut both = self.all_at(self.layout.edges(), port::STORAGE);
         both.rotate_left(usize::from(self.host.site == 2));
-        let folder = json!({ "folder": self.home.path(crate::home::RECORDINGS), "listen": both[0], "mirror": both[1] });
+        let path = self.home.path(crate::home::RECORDINGS);
+        let folder = json!({ "folder": path, "listen": both[0], "mirror": both[1] });
         self.unless_set("/storage/s3", if has_folder { folder } else { json!({ "servers": both }) })
     }
 

@@ -36,7 +36,7 @@ impl<'a> Incarnation<'a> {
 
     /// Begins above the host that this one replaces, whose release may have published nothing.
     pub(crate) fn take_over(&self) -> Outcome {
-        self.raise(self.evidence()?.safe_count())
+        self.raise_and_drop_records(self.evidence()?.safe_count())
     }
 
     /// Prepares the disk for the site's start. `has_asked` says that the other site has answered.
@@ -44,9 +44,9 @@ impl<'a> Incarnation<'a> {
         match self.evidence()?.before_start(has_asked) {
             Some(Raise::Behind(count)) => {
                 tracing::warn!("this disk lacks the last starts of its site, which catches up");
-                self.raise(count)
+                self.raise_and_drop_records(count)
             }
-            Some(Raise::Provisional(count)) => self.leap(count),
+            Some(Raise::Provisional(count)) => self.raise_and_keep_records(count),
             None => Ok(()),
         }
     }
@@ -55,11 +55,11 @@ impl<'a> Incarnation<'a> {
     pub(crate) fn review(&self) -> Outcome<bool> {
         let evidence = self.evidence()?;
         if let Some(count) = evidence.while_running() {
-            self.leap(count)?;
+            self.raise_and_keep_records(count)?;
             return Ok(true);
         }
         if evidence.published < evidence.on_disk {
-            self.store.raise(&self.key, evidence.on_disk)?;
+            self.store.write_highest(&self.key, evidence.on_disk)?;
         }
         Ok(false)
     }
@@ -74,12 +74,13 @@ impl<'a> Incarnation<'a> {
     }
 
     /// Raises the count, and keeps the lasting records, which may be the only ones.
-    fn leap(&self, count: u64) -> Outcome {
+    fn raise_and_keep_records(&self, count: u64) -> Outcome {
         lasting::note_leap(&self.folder, count).about(self.folder.display())?;
-        self.raise(count)
+        start_count::raise(&self.folder, count).about(self.folder.display())
     }
 
-    fn raise(&self, count: u64) -> Outcome {
+    /// Raises the count. The site then sets its lasting records aside, which have missed starts.
+    fn raise_and_drop_records(&self, count: u64) -> Outcome {
         start_count::raise(&self.folder, count).about(self.folder.display())
     }
 }

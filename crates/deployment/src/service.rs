@@ -243,15 +243,20 @@ impl Service<'_> {
         Ok(())
     }
 
-    /// Does the next step of a restart or a rotation, and tells the others how this host does.
-    fn review(&mut self) -> Outcome {
-        let Self { home, store, installed, supervisor, state, .. } = self;
-        if let Some(incarnation) = Incarnation::of_host(home, store, installed)
+    fn review_start_count(&self) -> Outcome {
+        if let Some(incarnation) = Incarnation::of_host(self.home, &self.store, &self.installed)
             && incarnation.review()?
         {
             tracing::warn!("the site starts again, because an earlier start had a higher count");
-            supervisor.restart_site();
+            self.supervisor.restart_site();
         }
+        Ok(())
+    }
+
+    /// Does the next step of a restart or a rotation, and tells the others how this host does.
+    fn review(&mut self) -> Outcome {
+        self.review_start_count()?;
+        let Self { home, store, installed, supervisor, state, .. } = self;
         let (away, secret, states) = (self.peers.away(), Secret::of(store)?, State::all(store)?);
         let is_settled = state.runs == installed.edition && state.secret == secret.digest();
         state.waits = None;

@@ -13,10 +13,9 @@ use host::pieces::{
 };
 use node_base::clock::wall_time;
 use node_clients::failure::Failure;
-use node_stores::objects::{Source, Storage};
+use node_stores::objects::{PIECES, Source, Storage, is_piece};
 use tokio::sync::Semaphore;
 
-const FOLDER: &str = "pieces/";
 const READS_AT_ONCE: usize = 4;
 /// Pieces that nobody has joined are deleted at this age, which no recording reaches.
 const LEFT_FOR_MS: u64 = 6 * MS_MAX;
@@ -35,7 +34,7 @@ pub(crate) fn new_take(number: u16) -> String {
 
 /// Where a prompt lies on its way to a tap. If it is left there, it is swept like a piece.
 pub(crate) fn key_of_prompt(id: &str) -> String {
-    format!("{FOLDER}{id}/{}-prompt", new_take(0))
+    format!("{PIECES}{id}/{}-prompt", new_take(0))
 }
 
 /// The header of a WAV file with so many bytes of 16-bit samples at 8 kHz.
@@ -79,7 +78,7 @@ impl Pieces {
         Self {
             storage,
             key: key.into(),
-            prefix: format!("{FOLDER}{}/", hex(&digest.as_ref()[..16])),
+            prefix: format!("{PIECES}{}/", hex(&digest.as_ref()[..16])),
             channels: if verb.is_some_and(|verb| verb.is_stereo) { 2 } else { 1 },
         }
     }
@@ -203,10 +202,8 @@ impl Source for Joined<'_> {
 pub(crate) async fn sweep(storage: Storage) {
     let began_ms = |key: &str| key.rsplit_once('/')?.1.split('-').nth(1)?.parse::<u64>().ok();
     loop {
-        for object in storage.list_all(FOLDER).await.unwrap_or_default() {
-            // An application may have objects of its own here, whose names have other forms.
-            let is_piece = object.key.split('/').nth(1).is_some_and(|name| name.len() == 32);
-            if is_piece
+        for object in storage.list_all(PIECES).await.unwrap_or_default() {
+            if is_piece(&object.key)
                 && began_ms(&object.key)
                     .is_some_and(|ms| wall_time().0.saturating_sub(ms) > LEFT_FOR_MS)
             {

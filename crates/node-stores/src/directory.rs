@@ -136,7 +136,7 @@ impl Store {
     }
 
     /// Sets a key to a number. Of two such entries the higher one wins, whenever it was written.
-    pub fn raise(&self, key: &str, number: u64) -> Result<(), String> {
+    pub fn write_highest(&self, key: &str, number: u64) -> Result<(), String> {
         let value = Some(number.to_string());
         self.change(|log| {
             directory::write_from_generation(log, wall_time().0, key, value, Weight::Plain, number)
@@ -156,14 +156,13 @@ impl Store {
             let page = other.read(|log| log.after(after))?;
             let Some((last, _)) = page.last() else { return Ok(()) };
             after = *last;
-            self.change(|log| {
-                for (position, entry) in &page {
-                    if is_wanted(&entry.key) && !is_of_settings(&entry.key) {
-                        log.put(*position, entry)?;
-                    }
+            let mut message = Message::default();
+            for (_, entry) in page {
+                if is_wanted(&entry.key) && !is_of_settings(&entry.key) {
+                    message.entries.push(entry);
                 }
-                Ok(())
-            })?;
+            }
+            self.change(|log| directory::merge(log, wall_time().0, &message))?;
         }
     }
 

@@ -12,8 +12,8 @@
 mod body;
 mod channel;
 mod folder;
+mod forgotten;
 mod legacy;
-mod marks;
 mod object;
 mod remote;
 mod s3;
@@ -36,7 +36,9 @@ use node_config::Config;
 use node_config::sections::storage::Section;
 
 use channel::{Answer, Credentials, Request};
-pub use object::{OBJECT_BYTES_MAX, Object, Page, RECORDINGS, RECORDINGS_PERCENT_MAX};
+pub use object::{
+    OBJECT_BYTES_MAX, Object, PIECES, Page, RECORDINGS, RECORDINGS_PERCENT_MAX, is_piece,
+};
 use remote::Remote;
 use s3::S3;
 pub use source::Source;

@@ -8,7 +8,7 @@ use test_support::scratch::Scratch;
 
 use super::*;
 
-const LONG_NAME: &str = "storage/voicemail/a-name-that-is-longer-than-the-hundred-bytes-of-a-header@\
+const LONG_NAME: &str = "storage/voicemail/a-name-longer-than-the-hundred-bytes-of-a-header@\
                          a-tenant.example/1800000000000-0123456789ab-+4930123456.wav";
 
 fn written(scratch: &Scratch) -> PathBuf {

@@ -54,27 +54,8 @@ pub(super) fn found(
     }
     let member =
         identity::make(home).map_err(|why| format!("{why}\n  remedy: run this with sudo"))?;
-    // An earlier attempt may have left the users of another file.
-    ["", "-wal", "-shm"]
-        .iter()
-        .for_each(|end| drop(std::fs::remove_file(home.path(format!("{FILE}{end}")))));
-    let (store, users) = (Store::open(&home.0)?, office.users.len());
-    let secret = Secret {
-        lines: vec![identity::random()?],
-        is_second_new: false,
-        retired: 0,
-        founded_s: now_s(),
-    };
-    let mut entries = vec![secret.entry(""), member.entry(&own.name)];
-    if let Some(saved) = &office.saved {
-        saved.fill(&store)?;
-    } else {
-        office.objects.install(&store)?;
-        let rows = office.users.into_iter();
-        entries.extend(rows.map(|(user, row)| (format!("{USER}{user}"), Some(row))));
-    }
-    store.note_founding()?;
-    store.write(entries)?;
+    let store = new_directory(home, &office, member.entry(&own.name))?;
+    let users = office.users.len();
     store
         .publish(&Settings::default(), &proposal.settings, &proposal.contents)
         .about(&proposal.name)?;
@@ -108,6 +89,33 @@ pub(super) fn found(
         "host": own.name, "file": file, "users": users, "recordings": recordings, "join": joins,
     });
     Ok(Report { text, json, status: 0 })
+}
+
+/// Makes the directory with all but the settings. `member` is the entry of the first host.
+fn new_directory(home: &Home, office: &Office, member: (String, Option<String>)) -> Outcome<Store> {
+    // An earlier attempt may have left the users of another file.
+    for end in ["", "-wal", "-shm"] {
+        drop(std::fs::remove_file(home.path(format!("{FILE}{end}"))));
+    }
+    let store = Store::open(&home.0)?;
+    let secret = Secret {
+        lines: vec![identity::random()?],
+        is_second_new: false,
+        retired: 0,
+        founded_s: now_s(),
+    };
+    let mut entries = vec![secret.entry(""), member];
+    if let Some(saved) = &office.saved {
+        saved.fill(&store)?;
+    } else {
+        office.objects.install(&store)?;
+        for (user, row) in &office.users {
+            entries.push((format!("{USER}{user}"), Some(row.clone())));
+        }
+    }
+    store.note_founding()?;
+    store.write(entries)?;
+    Ok(store)
 }
 
 /// Where a host will have its stores.

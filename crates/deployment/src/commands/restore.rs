@@ -95,7 +95,7 @@ pub(super) fn restore(home: &Home, arguments: &Arguments, compiled: &Compiled) -
     if Archive::is_one(&arguments.file) {
         let mut progress = Progress::new();
         let archive = Archive::open(&arguments.file, &mut progress)?;
-        if let Some(config) = &archive.head.config {
+        if let Some(files) = &archive.head.server {
             if !is_empty_machine || arguments.only.is_some() || arguments.hosts.is_some() {
                 return Err(format!(
                     "{name} is of a single server, and comes back only as a whole, onto an empty \
@@ -103,7 +103,7 @@ pub(super) fn restore(home: &Home, arguments: &Arguments, compiled: &Compiled) -
                 ));
             }
             drop(progress);
-            return server::restore(&archive, config, arguments.dry_run);
+            return server::restore(&archive, files, arguments.dry_run);
         }
         saved = Some(Saved::open(archive, &progress)?);
     }

@@ -12,6 +12,7 @@ use cli::progress::Progress;
 use node_base::files::atomic::Draft;
 use node_config::sections::applications::Compiled;
 use node_stores::events::copy::Pages;
+use node_stores::objects::is_piece;
 use serde::Serialize;
 use serde_json::json;
 
@@ -23,8 +24,6 @@ use origin::Origin;
 
 /// The exit status of a backup that may lack the newest changes of another host.
 const INCOMPLETE: u8 = 3;
-/// Recordings that still run lie in this folder of the storage. No call outlasts a restore.
-const PIECES: &str = "pieces";
 
 /// The arguments of `rehome save`.
 #[derive(Debug, Args)]
@@ -221,7 +220,8 @@ fn name_of_file(path: &Path) -> PathBuf {
     Path::new(archive::FILES).join(path.strip_prefix("/").unwrap_or(path))
 }
 
-/// Gives `take` the key of each stored file below `below`.
+/// Gives `take` the key of each stored file below `below`. No call outlasts a restore, so the
+/// pieces of recordings that still run are left out.
 fn walk_storage(root: &Path, below: &Path, take: &mut dyn FnMut(&Path) -> Outcome) -> Outcome {
     let folder = root.join(below);
     let is_top = below == Path::new("");
@@ -236,15 +236,12 @@ fn walk_storage(root: &Path, below: &Path, take: &mut dyn FnMut(&Path) -> Outcom
         if name.as_encoded_bytes().starts_with(b".") || is_top && name == "lost+found" {
             continue;
         }
-        // An application may have files of its own there, whose names have other forms.
-        if below == Path::new(PIECES) && name.len() == 32 {
-            continue;
-        }
         let kind = entry.file_type().about(folder.display())?;
+        let key = below.join(name);
         if kind.is_dir() {
-            walk_storage(root, &below.join(name), take)?;
-        } else if kind.is_file() {
-            take(&below.join(name))?;
+            walk_storage(root, &key, take)?;
+        } else if kind.is_file() && !is_piece(&key.to_string_lossy()) {
+            take(&key)?;
         }
     }
     Ok(())

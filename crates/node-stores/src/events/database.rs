@@ -199,6 +199,15 @@ impl Database {
         self.execute(sql, (number, &span.log, signed(span.after), signed(span.through))).map(drop)
     }
 
+    /// When the oldest and the newest chunk were stored.
+    pub(super) fn stored_ms(&self) -> Result<RangeInclusive<u64>, StoreError> {
+        let sql = "SELECT (SELECT min(id) FROM chunks), (SELECT max(id) FROM chunks)";
+        let rows: (Option<i64>, Option<i64>) =
+            self.sql.prepare_cached(sql)?.query_row([], |row| row.try_into())?;
+        let ms = |row: Option<i64>| position_of(row.unwrap_or(0)) / 1_000;
+        Ok(ms(rows.0)..=ms(rows.1))
+    }
+
     /// Notes that the log of this row has lost its lesser events up to there.
     pub(super) fn note_thinned(&self, row: i64) -> Result<(), StoreError> {
         let sql = "INSERT INTO thinned VALUES (?1, ?2)

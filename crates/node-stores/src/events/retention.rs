@@ -29,7 +29,7 @@ pub(super) fn trim(
     let mut excess = used.saturating_sub(pages_max) * page_bytes;
     let mut thinned = 0;
     if excess > 0 && database.is_durable {
-        thinned = thinning::thin(database, now_ms)?;
+        thinned = thinning::thin(database)?;
     }
     if thinned > 0 {
         excess = 0;
@@ -64,20 +64,14 @@ pub(super) fn trim(
         let mut vacuum = database.sql.prepare("PRAGMA incremental_vacuum(1024)")?;
         vacuum.query_map([], |_| Ok(()))?.collect::<Result<(), _>>()?;
     }
+    let stored_ms = database.stored_ms()?;
     let status = EventsStatus {
         bytes: used * page_bytes,
         bytes_max: settings.bytes_max,
-        held_ms: held_ms(database)?,
+        held_ms: stored_ms.end() - stored_ms.start(),
         keep_days: settings.keep_ms / DAY_MS,
     };
     Ok(Trimmed { deleted_early: early, thinned, status })
-}
-
-/// The time from the oldest chunk to the newest.
-fn held_ms(database: &Database) -> Result<u64, StoreError> {
-    let sql = "SELECT (SELECT max(id) FROM chunks) - (SELECT min(id) FROM chunks)";
-    let rows: Option<i64> = database.sql.prepare_cached(sql)?.query_row([], |row| row.get(0))?;
-    Ok(position_of(rows.unwrap_or(0)) / 1_000)
 }
 
 fn pragma(database: &Database, name: &str) -> Result<u64, StoreError> {

@@ -10,20 +10,26 @@ use super::database::{Database, Scan, row_at};
 use super::item::{Content, Item};
 use super::{DAY_MS, StoreError, filing};
 
-/// Chunks that are thinned in one transaction, behind which new events have to wait.
+/// Chunks that are thinned in one transaction, behind which new events have to wait. Fewer would
+/// free no page.
 const AT_ONCE: usize = 256;
 /// Younger events stay whole, because mails and the search for a fault need them.
 const WHOLE_FOR_MS: u64 = DAY_MS;
 
-/// Thins the oldest whole chunks, and says how many; 0 if none is old enough.
-pub(super) fn thin(database: &Database, now_ms: u64) -> Result<u64, StoreError> {
+/// Thins the oldest whole chunks, and says how many; 0 if too few are old enough. Their age counts
+/// from the newest chunk, so no clock has a say.
+pub(super) fn thin(database: &Database) -> Result<u64, StoreError> {
     let first = database.thinned()?.into_iter().max().map_or(0, |row| row + 1);
+    let newest_ms = *database.stored_ms()?.end();
     let mut scan = Scan::of([]);
-    scan.rows = first..=row_at(now_ms.saturating_sub(WHOLE_FOR_MS));
+    scan.rows = first..=row_at(newest_ms.saturating_sub(WHOLE_FOR_MS));
+    let mut rows = Vec::new();
+    while rows.len() < AT_ONCE {
+        let Some(row) = database.next(&mut scan)? else { return Ok(0) };
+        rows.push(row);
+    }
     let mut chunks = Vec::new();
-    while chunks.len() < AT_ONCE
-        && let Some(row) = database.next(&mut scan)?
-    {
+    for row in rows {
         chunks.push((row, thinned(database.chunk(row)?.decode())));
     }
     // SQLite gives no page free that keeps some rows. So all go first, and the rest is packed anew.

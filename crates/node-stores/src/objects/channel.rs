@@ -19,7 +19,6 @@ use tokio_rustls::TlsStream;
 
 use super::folder::Version;
 use super::legacy::Legacy;
-use super::marks::Mark;
 use super::object::{OBJECT_BYTES_MAX, Page};
 use super::source::{Reader, Source};
 use super::tls;
@@ -57,23 +56,13 @@ pub(super) enum Request {
         #[serde(default)]
         is_passed_on: bool,
     },
-    Offer(Offer),
+    Offer {
+        versions: Vec<(String, Version)>,
+    },
     Copy {
         key: String,
         version: Version,
     },
-}
-
-/// Versions that the mirror is not known to have. Release 0.4 sends and reads no marks.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Offer {
-    pub(super) versions: Vec<(String, Version)>,
-    /// The mark of the sender's folder.
-    #[serde(default)]
-    pub(super) mark: Mark,
-    /// The life of the mirror that has confirmed all that this mark stands for, if one has.
-    #[serde(default)]
-    pub(super) confirmed_by: Option<[u8; 16]>,
 }
 
 impl Request {
@@ -85,7 +74,7 @@ impl Request {
             | Self::Get { is_passed_on, .. }
             | Self::List { is_passed_on, .. }
             | Self::Delete { is_passed_on, .. } => std::mem::replace(is_passed_on, true),
-            Self::Offer(_) | Self::Copy { .. } => true,
+            Self::Offer { .. } | Self::Copy { .. } => true,
         };
         (!is_of_mirror).then_some(request)
     }

@@ -1,7 +1,8 @@
 //! Objects as plain files below a folder, with an index in memory that is read at the start.
 //!
 //! The time at which a file was modified is the version of its object. A deletion leaves an empty
-//! file in `.deleted`, so that a mirror that missed it does not bring the object back.
+//! file in `.deleted`, so that a mirror that missed it does not bring the object back. Later only a
+//! hash of its key is [kept](super::forgotten).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, TryLockError};
@@ -16,8 +17,8 @@ use node_base::files::atomic::Draft;
 use serde::{Deserialize, Serialize};
 
 use super::body::Body;
-use super::marks::{Mark, Marks};
-use super::object::{OBJECT_BYTES_MAX, Object, PAGE_MAX, Page, check_key};
+use super::forgotten::{self, Forgotten};
+use super::object::{OBJECT_BYTES_MAX, Object, PAGE_MAX, Page, check_key, is_piece};
 
 const DELETED: &str = ".deleted";
 
@@ -34,6 +35,7 @@ pub(super) struct Folder {
     root: PathBuf,
     has_mirror: bool,
     index: Mutex<Index>,
+    files_of_forgotten: forgotten::Files,
     _lock: File,
 }
 
@@ -45,16 +47,11 @@ struct Index {
     /// The keys whose versions the mirror is not known to have.
     at_risk: BTreeSet<String>,
     bytes: u64,
-    /// The time of the newest version that the folder has had.
-    newest_ms: u64,
-    /// The marks as the disk has them.
-    marks: Marks,
-    /// The mirror's mark, until the disk has it.
-    heard: Option<Mark>,
+    forgotten: Forgotten,
 }
 
 impl Folder {
-    pub(super) fn open(root: &Path, has_mirror: bool) -> io::Result<Self> {
+    pub(super) fn open(root: &Path, has_mirror: bool, objects_max: u64) -> io::Result<Self> {
         node_base::files::private::create_folder(&root.join(DELETED))?;
         let lock = node_base::files::private::create(&root.join(".lock"))?;
         lock.try_lock().map_err(|error| match error {
@@ -63,8 +60,9 @@ impl Folder {
             ),
             TryLockError::Error(error) => error,
         })?;
-        let index = Mutex::new(Index { marks: Marks::read(root)?, ..Index::default() });
-        let folder = Self { root: root.into(), has_mirror, index, _lock: lock };
+        let files_of_forgotten = forgotten::Files::new(root, objects_max);
+        let index = Mutex::new(Index { forgotten: files_of_forgotten.read()?, ..Index::default() });
+        let folder = Self { root: root.into(), has_mirror, index, files_of_forgotten, _lock: lock };
         folder.scan(root, "", false)?;
         folder.scan(&root.join(DELETED), "", true)?;
         Ok(folder)
@@ -118,49 +116,6 @@ impl Folder {
         }
     }
 
-    /// Writes a change that the mirror lacks, which the own mark must not pass.
-    pub(super) fn change(&self, key: &str, version: Version, content: &Body) -> io::Result<()> {
-        let mut marks = self.marks();
-        marks.own.before_ms = marks.own.before_ms.min(version.ms);
-        self.store_marks(marks)?;
-        self.write(key, version, content)
-    }
-
-    pub(super) fn marks(&self) -> Marks {
-        self.index().marks
-    }
-
-    /// Whether the mirror is known to have all that the own mark stands for.
-    pub(super) fn is_mark_confirmed(&self) -> bool {
-        let index = self.index();
-        index.confirmed_before_ms() >= index.marks.own.before_ms
-    }
-
-    /// Notes that this folder has had all that a mark of its mirror stands for.
-    pub(super) fn note_mark(&self, mark: Mark) {
-        self.index().heard = Some(mark);
-    }
-
-    /// Stores how far both folders have come.
-    pub(super) fn advance_marks(&self, now_ms: u64) -> io::Result<()> {
-        let index = self.index();
-        let mut marks = index.marks;
-        // A version from a wrong clock must not take the mark into the future, where it would rest.
-        let reached_ms = index.confirmed_before_ms().min(index.newest_ms + 1).min(now_ms);
-        marks.own.before_ms = marks.own.before_ms.max(reached_ms);
-        marks.of_mirror = index.heard.unwrap_or(marks.of_mirror);
-        drop(index);
-        self.store_marks(marks)
-    }
-
-    fn store_marks(&self, marks: Marks) -> io::Result<()> {
-        if marks != self.marks() {
-            marks.write(&self.root)?;
-            self.index().marks = marks;
-        }
-        Ok(())
-    }
-
     /// A deletion is read as its version without content.
     pub(super) fn read(&self, key: &str) -> io::Result<Option<(Version, Body)>> {
         let Some(version) = self.version(key) else { return Ok(None) };
@@ -197,6 +152,13 @@ impl Folder {
             let old = known.filter(|key| index.versions[*key].ms < ms).take(PAGE_MAX);
             old.map(|key| (key.clone(), index.versions[key])).collect()
         };
+        // Pieces are many, and one that comes back is swept.
+        let lasting = old.iter().filter(|(key, _)| self.has_mirror && !is_piece(key));
+        let records: Vec<_> = lasting.map(|(key, it)| (forgotten::hash(key), it.ms)).collect();
+        if !records.is_empty() {
+            let has_begun_file = self.files_of_forgotten.append(&records)?;
+            self.index().forgotten.add(&records, has_begun_file);
+        }
         for (key, version) in old {
             self.remove(&key, version)?;
             self.forget(&key);
@@ -206,6 +168,13 @@ impl Folder {
 
     pub(super) fn version(&self, key: &str) -> Option<Version> {
         self.index().versions.get(key).copied()
+    }
+
+    /// The last deletion of a key that has no version any more.
+    pub(super) fn forgotten_deletion(&self, key: &str) -> Option<Version> {
+        let index = self.index();
+        let ms = index.forgotten.deleted_ms(key).filter(|_| !index.versions.contains_key(key))?;
+        Some(Version { ms, is_deleted: true, bytes: 0 })
     }
 
     pub(super) fn list(&self, prefix: &str, after: &str) -> Page {
@@ -285,7 +254,6 @@ impl Folder {
         let before = index.remove(key);
         index.versions.insert(key.into(), version);
         index.bytes += version.bytes;
-        index.newest_ms = index.newest_ms.max(version.ms);
         index.deleted.extend(version.is_deleted.then(|| key.into()));
         index.at_risk.extend(self.has_mirror.then(|| key.into()));
         before
@@ -301,11 +269,6 @@ impl Folder {
 }
 
 impl Index {
-    /// The time of the oldest version that is at risk.
-    fn confirmed_before_ms(&self) -> u64 {
-        self.at_risk.iter().map(|key| self.versions[key].ms).min().unwrap_or(u64::MAX)
-    }
-
     fn remove(&mut self, key: &str) -> Option<Version> {
         self.deleted.remove(key);
         self.at_risk.remove(key);

@@ -9,6 +9,8 @@ pub const OBJECT_BYTES_MAX: usize = 128 << 20;
 const KEY_BYTES_MAX: usize = 255;
 /// The keys of recordings begin with this.
 pub const RECORDINGS: &str = "recordings/";
+/// The pieces of a recording that still runs lie in a folder below this one.
+pub const PIECES: &str = "pieces/";
 /// Recordings may fill so much of a folder's bounds. The rest is kept for voicemail and prompts.
 pub const RECORDINGS_PERCENT_MAX: u64 = 95;
 /// Objects on a page.
@@ -36,6 +38,14 @@ pub struct Page {
     /// The storage has no room for a message. The folder of release 0.4 does not say.
     #[serde(default)]
     pub(crate) is_full: bool,
+}
+
+/// Whether a key is that of a piece. An application may have objects of its own below [`PIECES`],
+/// but those are not in a folder that is named by 32 digits of a digest.
+#[must_use]
+pub fn is_piece(key: &str) -> bool {
+    let folder = key.strip_prefix(PIECES).and_then(|rest| rest.split_once('/'));
+    folder.is_some_and(|(name, _)| name.len() == 32)
 }
 
 /// A key that passes is a path below any folder, and none of the folder's own hidden files.

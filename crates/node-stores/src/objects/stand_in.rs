@@ -60,7 +60,7 @@ async fn answer_here(
         Request::Put { key, .. } => volume.change(key, Some(content)).await.map(done)?,
         Request::Delete { key, .. } => volume.change(key, None).await.map(done)?,
         Request::List { prefix, after, .. } => Answer::Page(volume.list(prefix, after)),
-        Request::Offer(offer) => volume.wanted(offer).await?,
+        Request::Offer { versions } => volume.wanted(versions).await?,
         Request::Copy { key, version } => {
             volume.take(key.clone(), *version, content).await.map(done)?
         }

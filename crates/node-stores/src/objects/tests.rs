@@ -169,16 +169,6 @@ fn copy_folder(scratch: &Scratch, from: &str, to: &str) {
     assert!(copy.args(["-a", from, to]).current_dir(scratch.path()).status().unwrap().success());
 }
 
-/// Waits until each folder has stored that the other has had all its versions so far.
-async fn marked(both: [&Storage; 2], key: &str) {
-    let ms = volume(both[0]).folder.version(key).unwrap().ms;
-    let has_passed = |storage: &&Storage| {
-        let marks = volume(storage).folder.marks();
-        marks.own.before_ms.min(marks.of_mirror.before_ms) > ms
-    };
-    until("the marks", || both.iter().all(has_passed).then_some(())).await;
-}
-
 #[tokio::test]
 async fn a_folder_from_a_snapshot_brings_nothing_deleted_back_and_loses_nothing_new() {
     let scratch = Scratch::in_memory("storage-snapshot");
@@ -188,7 +178,6 @@ async fn a_folder_from_a_snapshot_brings_nothing_deleted_back_and_loses_nothing_
     for key in ["box/kept", "box/deleted"] {
         one.put(key, "old".into()).await.unwrap();
     }
-    marked([&one, &two], "box/deleted").await;
     stop(two).await;
     one.put("box/never-copied", "old".into()).await.unwrap();
     stop(one).await;
@@ -200,7 +189,6 @@ async fn a_folder_from_a_snapshot_brings_nothing_deleted_back_and_loses_nothing_
     two.put("box/later", "new".into()).await.unwrap();
     two.delete("box/deleted").await.unwrap();
     agreed([&one, &two], 2).await;
-    marked([&one, &two], "box/deleted").await;
     volume(&two).folder.forget_deletions(u64::MAX).unwrap();
     assert_eq!(volume(&two).status().deletions, 0);
     stop(one).await;
@@ -219,19 +207,26 @@ async fn a_folder_from_a_snapshot_brings_nothing_deleted_back_and_loses_nothing_
 }
 
 #[tokio::test]
-async fn a_file_that_one_disk_has_lost_is_not_taken_for_deleted() {
+async fn a_lost_file_and_a_key_that_is_used_again_are_not_taken_for_deleted() {
     let scratch = Scratch::in_memory("storage-lost");
     let sections = pair(&scratch, 44);
     let one = start(&sections[0]).await;
     let two = start(&sections[1]).await;
     one.put("box/lost", "old".into()).await.unwrap();
-    marked([&one, &two], "box/lost").await;
     stop(one).await;
     stop(two).await;
     fs::remove_dir_all(scratch.path().join("1/box")).unwrap();
     let one = start(&sections[0]).await;
     let two = start(&sections[1]).await;
     agreed([&one, &two], 1).await;
+
+    // A key is used again after its deletion was forgotten, while the mirror is away.
+    two.delete("box/lost").await.unwrap();
+    agreed([&one, &two], 0).await;
+    [&one, &two].iter().for_each(|it| volume(it).folder.forget_deletions(u64::MAX).unwrap());
+    stop(two).await;
+    one.put("box/lost", "new".into()).await.unwrap();
+    agreed([&one, &start(&sections[1]).await], 1).await;
 }
 
 #[tokio::test]

@@ -20,7 +20,7 @@ use node_config::sections::storage::Section;
 use tokio::task::JoinSet;
 
 use super::body::{Body, OpenFile};
-use super::channel::{self, Answer, Credentials, Offer, Request};
+use super::channel::{self, Answer, Credentials, Request};
 use super::folder::{Folder, Version};
 use super::object::{PAGE_MAX, Page, RECORDINGS, RECORDINGS_PERCENT_MAX, check_key};
 use super::source::{self, PART_BYTES, Reader, Source};
@@ -77,7 +77,7 @@ impl Volume {
         secret: Credentials,
     ) -> io::Result<Arc<Self>> {
         let volume = Arc::new(Self {
-            folder: Arc::new(Folder::open(path, section.mirror.is_some())?),
+            folder: Arc::new(Folder::open(path, section.mirror.is_some(), section.objects_max())?),
             disk: Arc::default(),
             passing_lane: Arc::default(),
             mirror: section.mirror,
@@ -126,8 +126,9 @@ impl Volume {
                 return Err(io::Error::new(ErrorKind::QuotaExceeded, why));
             }
             // A change wins over what it replaces, whatever the clock of the other site said.
-            let ms = ordered_ms.max(before.map_or(0, |before| before.ms + 1));
-            folder.change(&name, Version { ms, is_deleted, bytes }, &content)
+            let replaced = before.or_else(|| folder.forgotten_deletion(&name));
+            let ms = ordered_ms.max(replaced.map_or(0, |replaced| replaced.ms + 1));
+            folder.write(&name, Version { ms, is_deleted, bytes }, &content)
         })
         .await?;
         if self.has_good_mirror() {
@@ -222,34 +223,27 @@ impl Volume {
     }
 
     /// Answers an offer of the mirror.
-    pub(super) async fn wanted(&self, offer: &Offer) -> Result<Answer, Failure> {
-        let marks = self.folder.marks();
+    pub(super) async fn wanted(&self, versions: &[(String, Version)]) -> Result<Answer, Failure> {
         let mut wanted = Vec::new();
-        for (key, version) in &offer.versions {
-            let is_unknown = !version.is_deleted && self.folder.version(key).is_none();
-            if is_unknown && marks.is_from_the_past(offer.mark, *version) {
-                self.delete_again(key, *version).await?;
+        for (key, version) in versions {
+            if !version.is_deleted && self.folder.forgotten_deletion(key) > Some(*version) {
+                self.delete_again(key).await?;
             }
             wanted.push(self.folder.version(key) < Some(*version));
-        }
-        if offer.confirmed_by == Some(self.life) {
-            self.folder.note_mark(offer.mark);
         }
         Ok(Answer::Wanted { wanted, life: self.life })
     }
 
     /// Brings a forgotten deletion back, which then reaches the mirror like any change.
-    async fn delete_again(&self, key: &str, version: Version) -> Result<(), Failure> {
+    async fn delete_again(&self, key: &str) -> Result<(), Failure> {
         check_key(key)?;
         if let Some(left_out) = self.past_log.admit() {
-            tracing::warn!(key, left_out, "the mirror has gone back, and has a deleted file again");
+            tracing::warn!(left_out, "the mirror has a deleted file again, which is deleted anew");
         }
         let key = key.to_owned();
-        let ms = wall_time().0.max(version.ms.saturating_add(1));
-        let deletion = Version { ms, is_deleted: true, bytes: 0 };
-        self.on_disk(move |folder| match folder.version(&key) {
-            Some(_) => Ok(()),
-            None => folder.change(&key, deletion, &Body::Small(Bytes::new())),
+        self.on_disk(move |folder| match folder.forgotten_deletion(&key) {
+            Some(deletion) => folder.write(&key, deletion, &Body::Small(Bytes::new())),
+            None => Ok(()),
         })
         .await
     }
@@ -307,12 +301,8 @@ impl Volume {
     /// and whether to go on at once. A copy that fails ends the page, and waits for the next pass.
     async fn offer(&self, after: &str) -> (String, bool) {
         let versions = self.folder.at_risk(after);
-        let mark = self.folder.marks().own;
-        // Looking costs a pass over all that is at risk, which is much while the mirror is away.
-        let is_confirmed = versions.len() < PAGE_MAX && self.folder.is_mark_confirmed();
-        let confirmed_by = is_confirmed.then(|| self.state().mirror_life);
-        let offer = Offer { versions: versions.clone(), mark, confirmed_by };
-        let answer = self.ask_mirror(&Request::Offer(offer), &Bytes::new()).await;
+        let answer =
+            self.ask_mirror(&Request::Offer { versions: versions.clone() }, &Bytes::new()).await;
         let Ok(Answer::Wanted { wanted, life }) = answer else { return (after.into(), false) };
         if std::mem::replace(&mut self.state().mirror_life, life) != life {
             self.folder.doubt_all();
@@ -390,15 +380,9 @@ async fn tend(volume: Weak<Volume>) {
         let has_more;
         (after, has_more) = volume.offer(&after).await;
         if !has_more {
-            let now_ms = wall_time().0;
-            let has_good_mirror = volume.has_good_mirror();
-            let upkeep = volume.on_disk(move |folder| {
-                // Forgetting comes first, because it makes room on a full disk.
-                folder.forget_deletions(now_ms.saturating_sub(DELETIONS_FOR_MS))?;
-                if has_good_mirror { folder.advance_marks(now_ms) } else { Ok(()) }
-            });
+            let before = wall_time().0.saturating_sub(DELETIONS_FOR_MS);
             // A failure has been logged, and the next round tries again.
-            drop(upkeep.await);
+            drop(volume.on_disk(move |folder| folder.forget_deletions(before)).await);
             drop(volume);
             tokio::time::sleep(OFFER_EVERY).await;
         }

@@ -27,7 +27,7 @@ fn start(stage: &Stage) -> Node {
         "edition = 2027
         country = 'DE'
         site = {{ id = 1, data_dir = '{folder}/data' }}
-        sip = {{ listen = '{sip}' }}
+        sip = {{ listen = '{sip}', advertise = '{sip}' }}
         admin = {{ listen = '{admin}', token_file = '{folder}/admin.token' }}
         registrar = {{ domains = ['x.test'] }}
         users = {{ url = 'sqlite:{folder}/users.sqlite' }}
@@ -65,6 +65,9 @@ fn a_single_server_comes_back_with_its_files_users_objects_and_messages() {
     let changes = ask(&stage, &node, "objects changes c.test --json").succeeded();
     let config = stage.read("server.toml");
     assert_has(&rehome(&stage, "save server.toml --config server.toml").err, &["is no backup"]);
+    let folder = format!("{}/", stage.folder().display());
+    stage.write("moved.toml", &config.replace(&format!("sqlite:{folder}"), "sqlite:elsewhere/"));
+    assert_has(&rehome(&stage, "save rehome.tar --config moved.toml").err, &["in which it runs"]);
     rehome(&stage, "save rehome.tar --config server.toml").succeeded();
     wait_until("the age of the backup", SOON, || {
         let seen = ask(&stage, &node, "watch --once --json").out;
@@ -82,6 +85,7 @@ fn a_single_server_comes_back_with_its_files_users_objects_and_messages() {
         }
     }
     stage.write("server.toml", "# of the package");
+    stage.write("users.sqlite", "those of a first try");
     assert_has(&rehome(&stage, "restore rehome.tar --dry-run").succeeded(), &["admin.token"]);
     assert!(!stage.path("admin.token").exists());
     rehome(&stage, "restore rehome.tar").succeeded();

@@ -40,8 +40,6 @@ const PROMPTS: &str = "tenants/";
 pub(in crate::commands) struct Saved {
     pub(super) archive: Archive,
     directory: Store,
-    /// The temporary folder of `directory`.
-    _folder: Trial,
 }
 
 /// What [`unpack_stores`] has brought back.
@@ -60,7 +58,8 @@ impl Saved {
         archive.for_each(archive::DIRECTORY, progress, |_, entry| {
             entry.unpack(&file).map(drop).about(file.display())
         })?;
-        Ok(Self { archive, directory: Store::open(&folder.home().0)?, _folder: folder })
+        // The folder goes now, so that no interrupt leaves the secrets there. Open files live on.
+        Ok(Self { archive, directory: Store::open(&folder.home().0)? })
     }
 
     pub(super) fn export(&self) -> Outcome<Export> {

@@ -12,7 +12,7 @@ use node_stores::events::{Held, Question};
 use serde_json::Value;
 
 use super::name_of_file;
-use crate::archive::{self, Head, Places};
+use crate::archive::{self, Head, Places, Server};
 use crate::entries::{BackedUp, Kind as _, Member};
 use crate::home::Home;
 use crate::hosting::seal;
@@ -89,33 +89,30 @@ impl Origin {
                 .into());
         }
         let folder = std::env::current_dir().about("the working directory")?;
-        let mut places = Places::of(&config, &folder);
-        for path in [&places.data_dir, &places.storage].into_iter().flatten() {
-            let remedy = "start the server once, and run this in the folder in which it runs";
-            path.metadata()
-                .map_err(|it| format!("{}: {it}\n  remedy: {remedy}", path.display()))?;
-        }
-        places.events.take_if(|folder| !Pages::file(folder).exists());
         let whole = |path: &Path| without_dots(&folder.join(path));
-        let own = whole(file);
-        let mut files = BTreeMap::from([(name_of_file(&own), own.clone())]);
         let users = config.users.as_ref();
-        let users_file = users.and_then(|users| users.file.as_deref());
-        let users_text = users_file.and_then(|file| std::fs::read_to_string(file).ok());
-        let mut named = Vec::from_iter(users_file.map(whole));
+        let users_file = users.and_then(|users| users.file.clone());
+        let url = users.and_then(|users| users.url.as_ref()?.strip_prefix("sqlite:"));
+        let users_database = url.map(PathBuf::from);
+        let users_text = users_file.as_ref().and_then(|file| std::fs::read_to_string(file).ok());
+        let mut named = Vec::from_iter(users_file.clone());
         for text in [text].into_iter().chain(users_text) {
-            let values: Value =
-                toml::from_str(text.trim_start_matches('\u{feff}')).unwrap_or_default();
+            let values = toml::from_str(text.trim_start_matches('\u{feff}')).unwrap_or_default();
             let all =
                 attachments::named(&values).into_iter().filter(|(key, _)| *key != "keep_file");
-            named.extend(all.map(|(_, path)| whole(Path::new(path))));
+            named.extend(all.map(|(_, path)| PathBuf::from(path)));
         }
-        files.extend(named.into_iter().map(|path| (name_of_file(&path), path)));
-        let url = users.and_then(|users| users.url.as_ref()?.strip_prefix("sqlite:"));
+        must_find_all(&config, named.iter().chain(&users_database))?;
+        let mut places = Places::of(&config, &folder);
+        places.events.take_if(|folder| !Pages::file(folder).exists());
+        let own = whole(file);
+        let all = named.iter().map(|path| whole(path)).chain([own.clone()]);
+        let files = all.map(|path| (name_of_file(&path), path)).collect();
+        let users = users_file.iter().chain(&users_database).map(|path| whole(path)).collect();
         Ok(Self {
-            head: Head::now(places, Some(own)),
+            head: Head::now(places, Some(Server { config: own, users })),
             files,
-            users_database: url.map(|path| whole(Path::new(path))).filter(|path| path.exists()),
+            users_database: users_database.map(|path| whole(&path)).filter(|path| path.exists()),
             left_out: kept_by_others(&config),
             doubts: Vec::new(),
         })
@@ -124,7 +121,7 @@ impl Origin {
     /// Tells the console when the backup was made.
     pub(super) fn note_backup(&self, home: &Home) -> Outcome {
         let at_s = self.head.made_at_s;
-        if self.head.config.is_none() {
+        if self.head.server.is_none() {
             return BackedUp { at_s }.put(&home.store()?, "");
         }
         let Some(data_dir) = &self.head.places.data_dir else { return Ok(()) };
@@ -132,6 +129,24 @@ impl Origin {
         let written = node_base::files::atomic::write_keeping_owner(&file, &at_s.to_string());
         written.map(drop).about(file.display())
     }
+}
+
+/// A relative path leads to nothing if the server runs in another folder than this command. The
+/// backup would then lack users or bills without a word.
+fn must_find_all<'a>(config: &Config, files: impl Iterator<Item = &'a PathBuf>) -> Outcome {
+    let written = Places::of(config, Path::new(""));
+    let mut needed =
+        Vec::from_iter([written.data_dir.clone(), written.storage].into_iter().flatten());
+    // A relative `data_dir` that exists proves the folder. The server may not have needed the rest.
+    if written.data_dir.is_none_or(|folder| folder.is_absolute()) {
+        let others = files.cloned().chain(written.events).chain(written.cdrs);
+        needed.extend(others.filter(|path| path.is_relative()));
+    }
+    for path in needed {
+        let remedy = "start the server once, and run this in the folder in which it runs";
+        path.metadata().map_err(|it| format!("{}: {it}\n  remedy: {remedy}", path.display()))?;
+    }
+    Ok(())
 }
 
 /// An archive takes no path with `..` in it.

@@ -3,6 +3,7 @@
 use std::fs;
 use std::process::Command;
 
+use node_stores::directory::Store;
 use serde_json::Value;
 
 use super::SOON;
@@ -24,16 +25,18 @@ fn start(stage: &Stage) -> [Machine; 3] {
     [a, b, w]
 }
 
-fn ask_site(at: &Machine, command: &str, address: &str) -> Value {
-    let said = at.rehome(&format!("{command} --json --admin https://{address}:8081"));
+fn status_of_site_1(a: &Machine) -> Value {
+    let said = a.rehome("status --json --admin https://127.0.1.1:8081");
     serde_json::from_str(&said.out).unwrap_or_default()
 }
 
-/// Waits until site 2 hears a start of site 1 above `count`, and returns that.
+/// Waits until host b hears of a start of site 1 above `count`, and returns that.
 fn start_heard_above(b: &Machine, count: u64) -> u64 {
+    let directory = Store::open(&b.home).expect("a host has one");
     let mut heard = 0;
     wait_until("a higher start count of site 1", SOON, || {
-        heard = ask_site(b, "status", "127.0.2.1")["peers"]["1"]["start"].as_u64().unwrap_or(0);
+        let entry = directory.get("incarnation/1").expect("it can be read");
+        heard = entry.map_or(0, |text| text.parse().expect("it is a number"));
         heard > count
     });
     heard
@@ -64,7 +67,7 @@ fn a_host_from_a_snapshot_with_damaged_files_starts_above_its_earlier_starts() {
             }
             a.recover(Fault::Killed);
             wait_until("the second start of this disk", SOON, || {
-                ask_site(&a, "status", "127.0.1.1")["start"] == 2
+                status_of_site_1(&a)["start"] == 2
             });
             if is_alone {
                 b.recover(Fault::Killed);
@@ -102,7 +105,7 @@ fn a_prompt_whose_sound_has_left_the_storage_comes_back_from_a_backup() {
         upload(&a, 2);
 
         w.rehome("restore rehome.tar --only c.test/prompts/hello --yes").succeeded();
-        b.rehome("objects export c.test out").succeeded();
-        assert!(fs::read(stage.path("out/prompts/hello.wav")).is_ok_and(|sound| sound == first));
+        a.rehome("objects export c.test out").succeeded();
+        assert!(fs::read(stage.path("out/prompts/hello.wav")).expect("it has a sound") == first);
     });
 }
