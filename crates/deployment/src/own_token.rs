@@ -50,13 +50,30 @@ pub(crate) fn defaults_of_commands(home: &Home) -> Option<cli::Local> {
 pub(crate) fn put_back(home: &Home, store: &Store) -> Outcome {
     let found = home.read(TOKEN).unwrap_or_default();
     let member = member(home, store)?;
-    if !member.has_token(&found)
-        && let Some(local) = defaults_of_commands(home)
-        && member.has_token(&local.token)
-    {
+    let Some(local) = defaults_of_commands(home).filter(|_| !member.has_token(&found)) else {
+        return Ok(());
+    };
+    if member.has_token(&local.token) {
         home.write(REFUSED, found)?;
         home.write(TOKEN, local.token)?;
+    } else if local.token == found && member.ca == home.read(identity::CA)? {
+        replace_revoked(home, store, member)?;
     }
+    Ok(())
+}
+
+/// Makes a new token for a disk that has gone back to before `rehome rotate-token`. The other hosts
+/// know this one by its certificate when they call it, and fetch the new digest.
+fn replace_revoked(home: &Home, store: &Store, mut member: Member) -> Outcome {
+    let turn = home.open(identity::CA)?;
+    turn.try_lock().about("a change of the token")?;
+    let token = identity::random()?;
+    member.token = digest(&token);
+    member.second_token = None;
+    // If this breaks off, the files still have the revoked token, and it is done again.
+    member.put(store, &home.name()?)?;
+    home.write(TOKEN, token)?;
+    tracing::warn!("this disk had a token that was revoked since, so {TOKEN} is new");
     Ok(())
 }
 

@@ -45,18 +45,27 @@ const COPIES_PAUSE: Duration = Duration::from_millis(50);
 
 /// The files of CDRs that belong to the file `own`: that one, its copies, and the rotated ones.
 pub fn files_of(own: &Path) -> io::Result<Vec<PathBuf>> {
-    let name = own.file_name().unwrap_or_default().to_string_lossy();
     let mut files = Vec::new();
     for entry in own.parent().unwrap_or(own).read_dir()? {
         let path = entry?.path();
-        let other = path.file_name().unwrap_or_default().to_string_lossy();
-        let Some(rest) = other.strip_prefix(&*name) else { continue };
-        let rest = rest.strip_prefix(COPIES).unwrap_or(rest);
-        if rest.is_empty() || rest.strip_prefix('.').is_some_and(|ms| ms.parse::<u64>().is_ok()) {
+        if is_current(&path, own) || is_rotated(&path, own) {
             files.push(path);
         }
     }
     Ok(files)
+}
+
+fn is_current(path: &Path, own: &Path) -> bool {
+    let path = path.as_os_str().as_encoded_bytes();
+    let rest = path.strip_prefix(own.as_os_str().as_encoded_bytes());
+    rest.is_some_and(|rest| rest.is_empty() || rest == COPIES.as_bytes())
+}
+
+/// Whether a file is what `own` or its copies once were.
+#[must_use]
+pub fn is_rotated(path: &Path, own: &Path) -> bool {
+    let moment = path.extension().and_then(|it| it.to_str()?.parse::<u64>().ok());
+    moment.is_some() && is_current(&path.with_extension(""), own)
 }
 
 /// What has become of the lines; told to the metrics.

@@ -76,5 +76,7 @@ fn read_export(path: &Path) -> io::Result<String> {
     if file.take(EXPORT_BYTES_MAX + 1).read_to_end(&mut bytes)? as u64 > EXPORT_BYTES_MAX {
         return Err(too_large());
     }
-    connector::text_file::text(&bytes)
+    connector::text_file::text(&bytes).map_err(|_| {
+        io::Error::other("it is no backup as Rehome has written it: if it is compressed, expand it")
+    })
 }

@@ -1,6 +1,7 @@
 //! `rehome save`: writes all that a deployment or a single server has into one archive, while calls
 //! go on. The parts are read one after the other, so each is as new as the one before.
 
+mod cdrs;
 mod origin;
 
 use std::fs::{self, File};
@@ -43,13 +44,16 @@ struct Counts {
     /// Voicemail, recordings and prompts.
     stored_files: usize,
     bytes_of_events: usize,
-    files_of_cdrs: usize,
+    bytes_of_cdrs: u64,
+    /// Why CDRs of another host may be missing.
+    #[serde(skip)]
+    doubt: Option<String>,
 }
 
 struct Saving<'a> {
     writer: Writer<'a>,
     progress: &'a mut Progress,
-    /// Where a database is copied to, on its way into the archive.
+    /// Where a database or CDRs wait until their length is known.
     scratch: PathBuf,
     counts: Counts,
 }
@@ -57,7 +61,7 @@ struct Saving<'a> {
 pub(super) fn save(home: &Home, arguments: &Arguments, compiled: &Compiled) -> Outcome<Report> {
     let file = std::path::absolute(&arguments.file).about(arguments.file.display())?;
     let name = file.display();
-    if file.symlink_metadata().is_ok_and(|it| !it.is_file()) {
+    if arguments.file == Path::new("-") || file.symlink_metadata().is_ok_and(|it| !it.is_file()) {
         return Err(format!("{name} is no plain file: name one, such as rehome.tar"));
     }
     let is_other = |it: fs::Metadata| it.len() > 0 && !Archive::is_one(&file);
@@ -76,6 +80,8 @@ pub(super) fn save(home: &Home, arguments: &Arguments, compiled: &Compiled) -> O
     let counts = write_and_check(&origin, &file, &mut progress)?;
     drop(progress);
     let mut warnings = origin.doubts.clone();
+    warnings.extend(counts.doubt.clone());
+    let status = if warnings.is_empty() { 0 } else { INCOMPLETE };
     if let Err(why) = origin.note_backup(home) {
         warnings.push(format!("the console will not show this backup: {why}"));
     }
@@ -83,11 +89,11 @@ pub(super) fn save(home: &Home, arguments: &Arguments, compiled: &Compiled) -> O
     let mut text: String = warnings.iter().map(|it| format!("warning: {it}\n")).collect();
     text += &format!(
         "{name} is written and checked. It has {:.1} MB: the settings, the users and objects, {} \
-         stored files, {:.1} MB of events, and {} files of CDRs.",
+         stored files, {:.1} MB of events, and {:.1} MB of CDRs.",
         bytes as f64 / 1e6,
         counts.stored_files,
         counts.bytes_of_events as f64 / 1e6,
-        counts.files_of_cdrs
+        counts.bytes_of_cdrs as f64 / 1e6
     );
     for what in &origin.left_out {
         text += &format!("\nBack up yourself: {what}");
@@ -96,7 +102,7 @@ pub(super) fn save(home: &Home, arguments: &Arguments, compiled: &Compiled) -> O
         "file": file, "bytes": bytes, "saved": counts, "left_out": origin.left_out,
         "warnings": warnings,
     });
-    Ok(Report { text, json, status: if origin.doubts.is_empty() { 0 } else { INCOMPLETE } })
+    Ok(Report { text, json, status })
 }
 
 fn write_and_check(origin: &Origin, file: &Path, progress: &mut Progress) -> Outcome<Counts> {
@@ -143,7 +149,7 @@ impl Saving<'_> {
             self.add_events(folder)?;
         }
         if let Some(file) = &places.cdrs {
-            self.add_cdrs(file)?;
+            self.add_cdrs(file, origin)?;
         }
         self.writer.finish().about("the archive")?;
         Ok(self.counts)
@@ -171,12 +177,12 @@ impl Saving<'_> {
 
     fn add_storage(&mut self, folder: &Path) -> Outcome {
         self.progress.begin("saving voicemail, recordings and prompts");
-        let mut total = 0;
-        walk_storage(folder, Path::new(""), &mut |_| {
-            total += 1;
-            Ok(())
-        })?;
+        let total = count_stored(folder)?;
         walk_storage(folder, Path::new(""), &mut |key| {
+            // No call outlasts a restore, so nobody would join the pieces of its recording.
+            if is_piece(&key.to_string_lossy()) {
+                return Ok(());
+            }
             let path = folder.join(key);
             let name = Path::new(archive::STORAGE).join(key);
             if self.writer.add_file(&name, &path).about(path.display())? {
@@ -202,17 +208,6 @@ impl Saving<'_> {
         }
         Ok(())
     }
-
-    fn add_cdrs(&mut self, file: &Path) -> Outcome {
-        self.progress.begin("saving CDRs");
-        for path in node_stores::cdr::files_of(file).about(file.display())? {
-            let name = Path::new(archive::CDRS).join(path.file_name().unwrap_or_default());
-            if self.writer.add_file(&name, &path).about(path.display())? {
-                self.counts.files_of_cdrs += 1;
-            }
-        }
-        Ok(())
-    }
 }
 
 /// The name under which a single server's archive has the file with this absolute path.
@@ -220,8 +215,16 @@ fn name_of_file(path: &Path) -> PathBuf {
     Path::new(archive::FILES).join(path.strip_prefix("/").unwrap_or(path))
 }
 
-/// Gives `take` the key of each stored file below `below`. No call outlasts a restore, so the
-/// pieces of recordings that still run are left out.
+fn count_stored(folder: &Path) -> Outcome<usize> {
+    let mut count = 0;
+    walk_storage(folder, Path::new(""), &mut |_| {
+        count += 1;
+        Ok(())
+    })?;
+    Ok(count)
+}
+
+/// Gives `take` the key of each stored file below `below`.
 fn walk_storage(root: &Path, below: &Path, take: &mut dyn FnMut(&Path) -> Outcome) -> Outcome {
     let folder = root.join(below);
     let is_top = below == Path::new("");
@@ -240,7 +243,7 @@ fn walk_storage(root: &Path, below: &Path, take: &mut dyn FnMut(&Path) -> Outcom
         let key = below.join(name);
         if kind.is_dir() {
             walk_storage(root, &key, take)?;
-        } else if kind.is_file() && !is_piece(&key.to_string_lossy()) {
+        } else if kind.is_file() {
             take(&key)?;
         }
     }

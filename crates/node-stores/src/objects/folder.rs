@@ -47,6 +47,7 @@ struct Index {
     /// The keys whose versions the mirror is not known to have.
     at_risk: BTreeSet<String>,
     bytes: u64,
+    bytes_of_pieces: u64,
     forgotten: Forgotten,
 }
 
@@ -214,6 +215,10 @@ impl Folder {
         index.at_risk = index.versions.keys().cloned().collect();
     }
 
+    pub(super) fn bytes_of_pieces(&self) -> u64 {
+        self.index().bytes_of_pieces
+    }
+
     /// The figures of a status.
     pub(super) fn status(&self) -> StorageStatus {
         let index = self.index();
@@ -254,6 +259,9 @@ impl Folder {
         let before = index.remove(key);
         index.versions.insert(key.into(), version);
         index.bytes += version.bytes;
+        if is_piece(key) {
+            index.bytes_of_pieces += version.bytes;
+        }
         index.deleted.extend(version.is_deleted.then(|| key.into()));
         index.at_risk.extend(self.has_mirror.then(|| key.into()));
         before
@@ -272,6 +280,11 @@ impl Index {
     fn remove(&mut self, key: &str) -> Option<Version> {
         self.deleted.remove(key);
         self.at_risk.remove(key);
-        self.versions.remove(key).inspect(|version| self.bytes -= version.bytes)
+        let version = self.versions.remove(key)?;
+        self.bytes -= version.bytes;
+        if is_piece(key) {
+            self.bytes_of_pieces -= version.bytes;
+        }
+        Some(version)
     }
 }

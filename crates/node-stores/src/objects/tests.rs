@@ -240,7 +240,10 @@ async fn recordings_give_way_to_voicemail_and_a_list_says_when_no_message_fits()
     let refused = storage.put("recordings/2", vec![0; 1].into()).await;
     assert!(matches!(refused, Err(Failure::Rejected(_))), "{refused:?}");
     assert!(!is_full().await);
+    let piece = format!("pieces/{:032}/1", 0);
+    storage.put(&piece, vec![0; 40].into()).await.unwrap();
     storage.put("box/message", vec![0; 40].into()).await.unwrap();
+    storage.delete(&piece).await.unwrap();
     assert!(is_full().await);
     storage.delete("recordings/1").await.unwrap();
     assert!(!is_full().await);

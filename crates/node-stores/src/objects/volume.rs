@@ -22,7 +22,7 @@ use tokio::task::JoinSet;
 use super::body::{Body, OpenFile};
 use super::channel::{self, Answer, Credentials, Request};
 use super::folder::{Folder, Version};
-use super::object::{PAGE_MAX, Page, RECORDINGS, RECORDINGS_PERCENT_MAX, check_key};
+use super::object::{PAGE_MAX, Page, RECORDINGS, RECORDINGS_PERCENT_MAX, check_key, is_piece};
 use super::source::{self, PART_BYTES, Reader, Source};
 
 const OFFER_EVERY: Duration = Duration::from_secs(1);
@@ -34,8 +34,8 @@ const FAILS_FOR: Duration = Duration::from_secs(3);
 const COPY_WITHIN: Duration = Duration::from_secs(3);
 /// A deletion that the mirror has is remembered for this long, since a copy may still be under way.
 const DELETIONS_FOR_MS: u64 = 3_600_000;
-/// A message of two minutes takes so much while its pieces are joined.
-const MESSAGE_BYTES: u64 = 4 << 20;
+/// The longest message takes so much.
+const MESSAGE_BYTES: u64 = 10 << 20;
 const MESSAGE_OBJECTS: u64 = 64;
 
 pub(super) struct Volume {
@@ -121,7 +121,11 @@ impl Volume {
             }
             let growth = bytes.saturating_sub(before.map_or(0, |before| before.bytes));
             let is_crowded = has.objects.max(has.deletions) >= objects_max;
-            if (growth > 0 && has.bytes + growth > bytes_max) || (is_absent && is_crowded) {
+            // A message that has been spoken must not fail for its own pieces, which go next.
+            let passing = if is_piece(&name) { 0 } else { folder.bytes_of_pieces() };
+            if (growth > 0 && has.bytes.saturating_sub(passing) + growth > bytes_max)
+                || (is_absent && is_crowded)
+            {
                 let why = "delete recordings, or raise `storage.bytes_max` or `objects_max`";
                 return Err(io::Error::new(ErrorKind::QuotaExceeded, why));
             }

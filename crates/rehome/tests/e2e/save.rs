@@ -14,6 +14,8 @@ use crate::harness::wait_until;
 const SOON: Duration = Duration::from_secs(60);
 const TOKEN: &str = "the-token-of-the-operator";
 const MESSAGE: &str = "sounds/voicemail/ann@x.test/1800000000000-1-bob.wav";
+const CDR: &str = r#"{"id":"the-call","epoch":{"n":1,"site":1},"why":"bye","ended_ms":1800000000000}
+"#;
 /// Prints the most memory that a command has had, in KiB.
 const PEAK: &str = "import resource, subprocess, sys
 subprocess.run(sys.argv[1:], check=True, stdout=subprocess.DEVNULL)
@@ -60,6 +62,7 @@ fn a_single_server_comes_back_with_its_files_users_objects_and_messages() {
     let stage = Stage::new("save_server");
     write(&stage, MESSAGE, b"a message");
     write(&stage, "calls.jsonl.1800000000000", b"{}\n");
+    write(&stage, "calls.jsonl", CDR.as_bytes());
     let mut node = start(&stage);
     rehome(&stage, "users add ann --generate --config server.toml").succeeded();
     let changes = ask(&stage, &node, "objects changes c.test --json").succeeded();
@@ -85,10 +88,16 @@ fn a_single_server_comes_back_with_its_files_users_objects_and_messages() {
         }
     }
     stage.write("server.toml", "# of the package");
+    stage.write("calls.jsonl", "");
     stage.write("users.sqlite", "those of a first try");
     assert_has(&rehome(&stage, "restore rehome.tar --dry-run").succeeded(), &["admin.token"]);
     assert!(!stage.path("admin.token").exists());
-    rehome(&stage, "restore rehome.tar").succeeded();
+    write(&stage, "sounds/.restored-from", b"1");
+    assert_has(&rehome(&stage, "restore rehome.tar").err, &["another backup", "sounds away"]);
+    fs::remove_dir_all(stage.path("sounds")).expect("it was just made");
+    for _ in 0..2 {
+        rehome(&stage, "restore rehome.tar").succeeded();
+    }
     assert_eq!(stage.read("server.toml"), config);
     assert_eq!(stage.read(MESSAGE), "a message");
     assert_eq!(stage.read("calls.jsonl.1800000000000"), "{}\n");
@@ -96,6 +105,7 @@ fn a_single_server_comes_back_with_its_files_users_objects_and_messages() {
     wait_until("the history", SOON, || {
         ask(&stage, &node, "objects changes c.test --json").out == changes
     });
+    assert_has(&ask(&stage, &node, "cdrs --json").succeeded(), &["the-call"]);
     assert_has(&rehome(&stage, "users list --config server.toml").succeeded(), &["ann"]);
 }
 

@@ -1,7 +1,7 @@
 //! The archive of a deployment: its directory as an export, and the stores of a new first host.
 
 use std::collections::BTreeMap;
-use std::fs::File;
+use std::fs::{self, File};
 use std::path::Path;
 
 use cli::progress::Progress;
@@ -12,7 +12,7 @@ use node_stores::objects::Storage;
 use node_stores::offices::Offices;
 
 use super::super::export::Export;
-use crate::archive::{self, Archive, Places};
+use crate::archive::{self, Archive, Entry, Places};
 use crate::entries::{BackedUp, Drilled, Invitation, Kind, LookToken, Member, Retired};
 use crate::entries::{Secret, State};
 use crate::home::Home;
@@ -36,6 +36,8 @@ const OF_HOSTS: [&str; 10] = [
 ];
 /// The keys of the prompts' sounds begin with this, and end with the digest of their content.
 const PROMPTS: &str = "tenants/";
+/// In a folder that a restore has filled: the time of its backup.
+const RESTORED_FROM: &str = ".restored-from";
 
 pub(in crate::commands) struct Saved {
     pub(super) archive: Archive,
@@ -80,6 +82,7 @@ impl Saved {
 
     /// Brings the other stores of that host back.
     pub(in crate::commands) fn unpack(&self, places: &Places) -> Outcome<Unpacked> {
+        refuse_to_mix(&self.archive, places)?;
         unpack_stores(&self.archive, places, &mut Progress::new())
     }
 
@@ -141,6 +144,28 @@ pub(super) fn lacks(archive: &Archive) -> String {
     format!("The backup is of {made_at}. Later changes, messages and trunk legs are lost.")
 }
 
+/// A restore may be repeated, but one of another backup would keep what the first one has left.
+pub(super) fn refuse_to_mix(archive: &Archive, places: &Places) -> Outcome {
+    let mut left = Vec::new();
+    for folder in [&places.storage, &places.events].into_iter().flatten() {
+        let made_at = fs::read_to_string(folder.join(RESTORED_FROM));
+        if made_at.is_ok_and(|it| it != archive.head.made_at_s.to_string()) {
+            left.push(folder.display().to_string());
+        }
+    }
+    if left.is_empty() {
+        return Ok(());
+    }
+    Err(format!("another backup was restored here\n  remedy: move {} away", left.join(" and ")))
+}
+
+/// Makes a folder for the owner of its first entry, and notes which backup fills it.
+fn claim(folder: &Path, first: &Entry<'_>, archive: &Archive) -> Outcome {
+    let file = folder.join(RESTORED_FROM);
+    first.make_folder(folder).about(folder.display())?;
+    fs::write(&file, archive.head.made_at_s.to_string()).about(file.display())
+}
+
 /// Unpacks the storage, the events and the CDRs, and returns when the disks have them.
 pub(super) fn unpack_stores(
     archive: &Archive,
@@ -160,7 +185,11 @@ pub(super) fn unpack_stores(
     for (step, prefix, folder) in of_files {
         let Some(folder) = folder else { continue };
         progress.begin(step);
+        let mut is_first = prefix == archive::STORAGE;
         archive.for_each(prefix, progress, |name, entry| {
+            if std::mem::take(&mut is_first) {
+                claim(folder, entry, archive)?;
+            }
             let target = folder.join(name);
             match entry.unpack(&target).about(target.display())? {
                 true => unpacked.stored_files += usize::from(prefix == archive::STORAGE),
@@ -185,7 +214,7 @@ fn unpack_events(archive: &Archive, folder: &Path, site: u16, progress: &Progres
         let filling = match &mut store {
             Some(filling) => filling,
             None => {
-                entry.make_folder(folder).about(&name)?;
+                claim(folder, entry, archive)?;
                 let filling = Filling::open(folder, site).about(&name)?;
                 for file in folder.read_dir().about(&name)? {
                     entry.hand_over(&file.about(&name)?.path());

@@ -9,7 +9,7 @@ use std::path::Path;
 use cli::progress::Progress;
 use serde_json::json;
 
-use super::saved::{lacks, sync_disk_of, unpack_stores};
+use super::saved::{lacks, refuse_to_mix, sync_disk_of, unpack_stores};
 use crate::archive::{self, Archive, Entry, Server};
 use crate::commands::Report;
 use crate::{About as _, Outcome};
@@ -31,6 +31,7 @@ pub(super) fn restore(archive: &Archive, server: &Server, is_dry_run: bool) -> O
             data_dir.display()
         ));
     }
+    refuse_to_mix(archive, places)?;
     let mut progress = Progress::new();
     let mut job = Restoring { is_dry_run, lines: Vec::new() };
     // The server's own stores come first, so that their folders get its account as their owner.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::{Component, Path, PathBuf};
+use std::time::Duration;
 
 use admin_api::StatusReply;
 use node_config::Config;
@@ -11,12 +12,12 @@ use node_stores::events::copy::Pages;
 use node_stores::events::{Held, Question};
 use serde_json::Value;
 
-use super::name_of_file;
+use super::{count_stored, name_of_file};
 use crate::archive::{self, Head, Places, Server};
 use crate::entries::{BackedUp, Kind as _, Member};
 use crate::home::Home;
 use crate::hosting::seal;
-use crate::layout::{Host, Layout};
+use crate::layout::{Host, Layout, port};
 use crate::{About as _, Outcome, attachments, link, told, within};
 
 /// This host has so long to get what the others had when the backup began.
@@ -27,6 +28,8 @@ pub(super) struct Origin {
     /// Files and folders that are saved as they are, by their names in the archive.
     pub(super) files: BTreeMap<PathBuf, PathBuf>,
     pub(super) users_database: Option<PathBuf>,
+    /// The edge of a host.
+    pub(super) edge: Option<cli::Client>,
     /// What Rehome needs, and others keep.
     pub(super) left_out: Vec<String>,
     /// Why the backup may lack what another host has.
@@ -72,7 +75,9 @@ impl Origin {
         if seal::is_allowed() {
             files.insert(archive::HOSTING_KEY.into(), seal::KEY_FILE.into());
         }
-        Ok(Self { head: Head::now(places, None), files, users_database: None, left_out, doubts })
+        let edge = home.client(layout.at(own, port::ADMIN))?.waiting(Duration::from_secs(30));
+        let head = Head::now(places, None);
+        Ok(Self { head, files, users_database: None, edge: Some(edge), left_out, doubts })
     }
 
     pub(super) fn of_server(file: &Path, compiled: &Compiled) -> Outcome<Self> {
@@ -113,6 +118,7 @@ impl Origin {
             head: Head::now(places, Some(Server { config: own, users })),
             files,
             users_database: users_database.map(|path| whole(&path)).filter(|path| path.exists()),
+            edge: None,
             left_out: kept_by_others(&config),
             doubts: Vec::new(),
         })
@@ -176,12 +182,17 @@ fn kept_by_others(config: &Config) -> Vec<String> {
 /// just joined or returned may still be fetching them.
 fn await_level(home: &Home, layout: &Layout, other: &Host, places: &Places) -> Outcome {
     for process in layout.processes_of(other) {
-        if process.role.has_tier() {
+        if process.role.has_tier()
+            && let Some(folder) = &places.storage
+        {
             within(CATCHES_UP_WITHIN_S, || {
                 let status: StatusReply = home.get(process.admin, "/v1/status")?;
-                match status.storage.map_or(0, |storage| storage.at_risk) {
+                let theirs = status.storage.unwrap_or_default();
+                // It takes that host a second to notice that this one has lost files.
+                let lacking = theirs.objects.saturating_sub(count_stored(folder)? as u64);
+                match theirs.at_risk.max(lacking) {
                     0 => Ok(()),
-                    files => Err(format!("it has yet to compare {files} files with this host")),
+                    files => Err(format!("this host may lack {files} of its files")),
                 }
             })?;
         }

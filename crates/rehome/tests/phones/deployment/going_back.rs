@@ -54,8 +54,13 @@ fn a_host_from_a_snapshot_with_damaged_files_starts_above_its_earlier_starts() {
         start_heard_above(&b, 1);
         a.restart();
         let mut highest = start_heard_above(&b, 2);
+        let first_token = read(&a, "admin.token");
 
+        // The second time, site 2 is down, and the witness refuses the token of the snapshot.
         for is_alone in [false, true] {
+            if is_alone {
+                wait_until("a new token", SOON, || a.rehome("rotate-token").status.success());
+            }
             a.stop();
             fs::remove_dir_all(&a.home).expect("the test's folder is writable");
             program::run(Command::new("cp").arg("-a").arg(&snapshot).arg(&a.home)).succeeded();
@@ -73,7 +78,9 @@ fn a_host_from_a_snapshot_with_damaged_files_starts_above_its_earlier_starts() {
                 b.recover(Fault::Killed);
             }
             highest = start_heard_above(&b, highest);
-            assert_has(&read(&a, "service.log"), &["lacks the last starts"]);
+            assert!(is_alone || read(&a, "service.log").contains("lacks the last starts"));
+            wait_until("the hosts to agree", SOON, || a.rehome("hosts").status.success());
+            assert_eq!(read(&a, "admin.token") != first_token, is_alone);
         }
     });
 }

@@ -52,7 +52,7 @@ impl Bug {
         },
         Self {
             name: "own-log-trusted",
-            found_by: "dns/a.host.reverts@30+2,a.link.cut@30+50",
+            found_by: "dns/w.host.dies@0+2,a.host.reverts@30+2,b.host.dies@30+50",
             mend: Mend::NewLog,
         },
     ];

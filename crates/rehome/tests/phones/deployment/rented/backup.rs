@@ -43,6 +43,11 @@ fn phones_voicemail_and_the_bill_outlive_all_three_hosts() {
             bill.lines().count() == 3
         });
         let changes = cloud.hosts[B].rehome(CHANGES).succeeded();
+        let cdrs = cloud.hosts[B].rehome("cdrs --json").succeeded();
+        // Like a host that was replaced, the one that saves lacks the CDRs of the past.
+        for file in ["calls.jsonl", "calls.jsonl-copies"] {
+            std::fs::write(cloud.hosts[A].home.join("files").join(file), "").expect(file);
+        }
 
         follow(&cloud, PAGE, "Back up");
         wait_until("the age of the backup", SOON, || {
@@ -66,6 +71,8 @@ fn phones_voicemail_and_the_bill_outlive_all_three_hosts() {
             let legs = cloud.hosts[B].rehome(BILL);
             legs.status.success() && legs.out == bill
         });
+        assert!(cdrs.lines().count() >= 2, "{cdrs}");
+        assert_has(&cloud.hosts[B].rehome("cdrs --json").succeeded(), &[&cdrs]);
     });
 }
 
