@@ -153,8 +153,17 @@ pub async fn secure<S: Io>(host: &str, stream: S) -> io::Result<TlsStream<S>> {
     TlsConnector::from(config).connect(name, stream).await.map_err(|error| failed(&error))
 }
 
+/// Is in the text of a failure if the server's certificate has expired, or is not valid yet.
+pub const OUT_OF_TIME: &str = "the dates of a certificate do not fit a clock";
+
 fn failed(error: &io::Error) -> io::Error {
-    io::Error::other(format!("TLS fails: {error}"))
+    use rustls::CertificateError::{Expired, ExpiredContext, NotValidYet, NotValidYetContext};
+    match error.get_ref().and_then(|inner| inner.downcast_ref()) {
+        Some(rustls::Error::InvalidCertificate(
+            Expired | ExpiredContext { .. } | NotValidYet | NotValidYetContext { .. },
+        )) => io::Error::other(format!("TLS fails, as {OUT_OF_TIME}: {error}")),
+        Some(_) | None => io::Error::other(format!("TLS fails: {error}")),
+    }
 }
 
 /// The answer to the handshake was no TLS record.

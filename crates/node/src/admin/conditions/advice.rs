@@ -41,6 +41,7 @@ impl Situation<'_> {
         let suffered = fault.consequences.iter().filter(|it| is(it, &[C::CallsFail, C::NoNextHop]));
         let has_crashed = fault.consequences.iter().any(|it| is(it, &[C::Crashes]));
         let costly = if condition == C::HostFails && has_crashed { C::Crashes } else { condition };
+        let costly = super::causes::felt_as(costly, fault.cause.level);
         let mut sentences = self.cost(costly, fault.cause.level, host);
         sentences.extend(suffered.map(|it| format!("{}: {}", it.title, it.detail)));
         fault.cost = Some(sentences.join(" "));

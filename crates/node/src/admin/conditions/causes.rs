@@ -12,6 +12,7 @@ use super::Condition as C;
 /// A finding is explained only by one that stands before it here. Those not listed come last.
 const DEEPEST_FIRST: &[C] = &[
     C::HostDown,
+    C::ClockWrong,
     C::LinkDown,
     C::LineDown,
     C::DiskShort,
@@ -167,8 +168,14 @@ fn effects(cause: C, level: Level) -> Effects {
     }
 }
 
+/// A date that is so wrong that TLS fails costs what a lost link does.
+pub(super) fn felt_as(condition: C, level: Level) -> C {
+    if condition == C::ClockWrong && level == Level::Alarm { C::LinkDown } else { condition }
+}
+
 fn explains(cause: &Finding, effect: &Finding, deployment: &DeploymentOverview) -> bool {
     let Some(of_cause) = C::named(&cause.condition) else { return false };
+    let of_cause = felt_as(of_cause, cause.level);
     let Some(of_effect) = C::named(&effect.condition) else { return false };
     if of_effect == C::DrillFails {
         return FAIL_A_DRILL.contains(&of_cause);

@@ -19,15 +19,20 @@ pub(super) const LOSS_PERCENT: u8 = 5;
 /// Hosts that have all run for so long have had the time to hear each other.
 const PROBED_WITHIN_MS: u64 = 60_000;
 const BLACKOUT_TOLD_FOR_MS: u64 = 900_000;
+const DATES_DIFFER: &str = "Each host dates its own, so the clocks are more than a day apart.";
 
 pub(super) fn look(all: &[Seen]) -> Vec<Finding> {
     let mut found = Found::of_site(0);
-    let is_cut_off = is_cut_off(all);
+    let has_own_wrong_date = has_own_wrong_date(all);
+    let is_cut_off = is_cut_off(all) || has_own_wrong_date;
     for seen in all {
         found.site = seen.host.site;
         found.host = Some(seen.host.name.clone());
         found.subject = format!("Host {}", seen.host.name);
-        if seen.is_own && is_cut_off {
+        if seen.is_own && has_own_wrong_date {
+            let detail = format!("It refuses the certificates of all other hosts. {DATES_DIFFER}");
+            found.alarm(C::ClockWrong, "has a wrong date", detail);
+        } else if seen.is_own && is_cut_off {
             let detail = "It reaches no other host over it, but hears them at their public \
                 addresses. What it shows of them is incomplete.";
             found.alarm(C::LinkDown, "has lost its private link", detail);
@@ -56,6 +61,13 @@ fn is_cut_off(all: &[Seen]) -> bool {
     living >= 2 && others.iter().all(|it| it.is_silent)
 }
 
+/// Whether the host that answers differs from two or more others, and agrees with none.
+fn has_own_wrong_date(all: &[Seen]) -> bool {
+    let others: Vec<_> = all.iter().filter(|it| !it.is_own && it.host.has_joined).collect();
+    let differing = others.iter().filter(|it| it.has_other_date()).count();
+    differing >= 2 && others.iter().all(|it| it.is_silent)
+}
+
 impl Found {
     fn silence(&mut self, seen: &Seen) {
         let level = alarm_if(!seen.is_witness());
@@ -63,6 +75,9 @@ impl Found {
         let why = seen.front_error.as_deref().or(seen.site_error.as_deref()).unwrap_or_default();
         if !seen.host.has_joined {
             self.say(C::HostDown, level, "has not joined", "It is only named in the file.");
+        } else if seen.has_other_date() {
+            let detail = format!("Its certificate is refused. {DATES_DIFFER} Here, {why}.");
+            self.alarm(C::ClockWrong, "has another date than this host", detail);
         } else if seen.fitness.link == Grade::Fit {
             let detail = format!(
                 "Small packets reach {address}, but connections to it fail: {why}. A firewall, or \

@@ -81,6 +81,12 @@ impl Seen {
         self.host.public.is_some()
     }
 
+    /// Whether its certificate, which it renews by its own clock, is not valid by ours.
+    pub(super) fn has_other_date(&self) -> bool {
+        let mut errors = self.front_error.iter().chain(&self.site_error);
+        errors.any(|why| why.contains(node_tls::own::OUT_OF_TIME))
+    }
+
     pub(super) fn is_witness(&self) -> bool {
         self.host.site == 0
     }

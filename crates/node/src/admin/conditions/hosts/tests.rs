@@ -78,6 +78,16 @@ fn the_clock_that_differs_is_wrong_even_at_the_host_that_answers() {
 }
 
 #[test]
+fn a_date_that_breaks_tls_is_not_blamed_on_the_link() {
+    let refuse = |seen: &mut Seen| {
+        silence(seen, true);
+        seen.front_error = Some(format!("TLS fails, as {}", node_tls::own::OUT_OF_TIME));
+    };
+    assert_eq!(after(|all| refuse(&mut all[A])), "ClockWrong:a");
+    assert_eq!(after(|all| [A, W].iter().for_each(|it| refuse(&mut all[*it]))), "ClockWrong:b");
+}
+
+#[test]
 fn disks_and_the_loss_of_all_memory_are_told() {
     assert_eq!(after(|all| machine(&mut all[A]).disk_waits_ms = 2_000), "");
     assert_eq!(after(|all| machine(&mut all[A]).disk_waits_ms = 10_000), "DiskFails:a");
