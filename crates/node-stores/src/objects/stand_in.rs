@@ -9,6 +9,7 @@ use bytes::Bytes;
 use node_clients::failure::Failure;
 
 use super::channel::{Answer, Request};
+use super::object::is_zeroed_sound;
 use super::source::Source;
 use super::volume::Volume;
 
@@ -53,7 +54,10 @@ async fn answer_here(
 ) -> Result<(Answer, Bytes), Failure> {
     let done = |()| Answer::Done;
     let answer = match request {
-        Request::Get { key, .. } => match volume.get(key).await? {
+        Request::Get { key, is_passed_on } => match volume.get(key).await? {
+            Some(content) if !is_passed_on && is_zeroed_sound(key, &content) => {
+                return Ok((Answer::Done, volume.repair(key).await.unwrap_or(content)));
+            }
             Some(content) => return Ok((Answer::Done, content)),
             None => Answer::Absent,
         },

@@ -230,6 +230,25 @@ async fn a_lost_file_and_a_key_that_is_used_again_are_not_taken_for_deleted() {
 }
 
 #[tokio::test]
+async fn a_zeroed_message_is_replaced_by_the_mirrors() {
+    let scratch = Scratch::in_memory("storage-zeroed");
+    let sections = pair(&scratch, 46);
+    let one = start(&sections[0]).await;
+    let two = start(&sections[1]).await;
+    let sound = Bytes::from("RIFF and the rest of a sound");
+    one.put("box/1.wav", sound.clone()).await.unwrap();
+    agreed([&one, &two], 1).await;
+    let files = ["0", "1"].map(|folder| scratch.path().join(folder).join("box/1.wav"));
+    let zeros = Bytes::from(vec![0; sound.len()]);
+    fs::write(&files[0], &zeros).unwrap();
+    assert_eq!(one.get("box/1.wav").await, Ok(Some(sound.clone())));
+    assert_eq!(fs::read(&files[0]).unwrap(), sound);
+
+    files.iter().for_each(|file| fs::write(file, &zeros).unwrap());
+    assert_eq!(one.get("box/1.wav").await, Ok(Some(zeros)), "neither asks the other for ever");
+}
+
+#[tokio::test]
 async fn recordings_give_way_to_voicemail_and_a_list_says_when_no_message_fits() {
     let scratch = Scratch::in_memory("storage-reserve");
     let [mut section, _] = pair(&scratch, 45);

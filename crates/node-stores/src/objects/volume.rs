@@ -22,7 +22,9 @@ use tokio::task::JoinSet;
 use super::body::{Body, OpenFile};
 use super::channel::{self, Answer, Credentials, Request};
 use super::folder::{Folder, Version};
-use super::object::{PAGE_MAX, Page, RECORDINGS, RECORDINGS_PERCENT_MAX, check_key, is_piece};
+use super::object::{
+    PAGE_MAX, Page, RECORDINGS, RECORDINGS_PERCENT_MAX, check_key, is_piece, is_zeroed_sound,
+};
 use super::source::{self, PART_BYTES, Reader, Source};
 
 const OFFER_EVERY: Duration = Duration::from_secs(1);
@@ -167,6 +169,28 @@ impl Volume {
             },
         };
         source::whole(&body).await.map(Some)
+    }
+
+    /// Fetches the mirror's copy of a file that the disk has zeroed, and stores it in its place.
+    pub(super) async fn repair(&self, key: &str) -> Option<Bytes> {
+        let version = self.folder.version(key)?;
+        let request = Request::Get { key: key.into(), is_passed_on: true };
+        let (_, content) = self.pass_on(&request, &Bytes::new()).await?;
+        if content.len() as u64 != version.bytes || is_zeroed_sound(key, &content) {
+            return None;
+        }
+        tracing::warn!("the disk has zeroed a stored sound, which the mirror has replaced");
+        let name = key.to_owned();
+        let body = Body::Small(content.clone());
+        let written = self.on_disk(move |folder| {
+            if folder.version(&name) == Some(version) {
+                folder.write(&name, version, &body)?;
+            }
+            Ok(())
+        });
+        // A failure has been logged, and the caller has the sound all the same.
+        drop(written.await);
+        Some(content)
     }
 
     /// A deletion is forgotten after a while, so the mirror is asked about a key that is unknown.
