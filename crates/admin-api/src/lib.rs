@@ -19,6 +19,7 @@ mod directory;
 mod end;
 pub mod feed;
 mod fitness;
+mod gap;
 pub mod health;
 mod history;
 pub mod next_hop;
@@ -64,6 +65,7 @@ pub use dial_plan::{DialPlan, DialPlanReply, RouteInForce};
 pub use directory::DirectoryStatus;
 pub use end::{EndKind, EndOrder, EndReply};
 pub use fitness::{Announce, BgpOrder, BgpReply, BgpSession, Grade, HostFitness};
+pub use gap::{Gap, GapsReply};
 pub use health::{HealthState, Observation, ProbedSite, SiteHealth, Step, WitnessStatus};
 pub use history::{Attempt, HistoryReply, LegSound, SipLine, StoryStep, Tried};
 pub use next_hop::{HopState, NextHop};
@@ -71,7 +73,7 @@ pub use numbers::{Census, Need, Process, Takeover};
 pub use objects::{
     ObjectBatch, ObjectChange, ObjectChanges, ObjectEdit, ObjectKind, ObjectKinds, ObjectMistake,
     ObjectSource, ObjectVerb, ObjectsChanged, ObjectsPage, ObjectsRefused, OfficeObject,
-    TenantFile, TenantFiles, TokenHolder, UndoOrder, UndoPermit, UndoReply,
+    RestoreOrder, TenantFile, TenantFiles, TokenHolder, UndoOrder, UndoPermit, UndoReply,
 };
 pub use overview::{Finding, Level, Overview, ProcessOverview, SiteNumbers, SiteOverview, Work};
 pub use partitions::{
@@ -153,6 +155,7 @@ pub const ROUTES: &[(&str, &str)] = &[
     ("post", "/v1/batch"),
     ("post", "/v1/adopt"),
     ("post", "/v1/undo"),
+    ("post", "/v1/restore"),
     ("get", "/v1/dial-plan"),
     ("put", "/v1/dial-plan"),
     ("get", "/v1/calls"),
@@ -167,6 +170,7 @@ pub const ROUTES: &[(&str, &str)] = &[
     ("get", "/v1/events/stream"),
     ("get", "/v1/cdrs"),
     ("post", "/v1/cdrs/ranks"),
+    ("get", "/v1/gaps"),
     ("get", "/v1/registrations"),
     ("post", "/v1/end"),
     ("get", "/v1/resources"),

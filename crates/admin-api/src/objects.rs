@@ -168,6 +168,20 @@ pub struct UndoOrder {
     pub plan: Option<String>,
 }
 
+/// An order to bring an office back as a backup has it, or a part of one.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RestoreOrder {
+    /// As in an [`UndoOrder`].
+    pub path: String,
+    /// The office's line of `offices.jsonl`, which is in the archive of `rehome save`.
+    pub saved: serde_json::Value,
+    /// What may come back beyond the usual.
+    #[serde(default)]
+    pub also: Vec<UndoPermit>,
+    /// The `plan` of a dry run.
+    pub plan: Option<String>,
+}
+
 /// What an undo does only if it is told to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

@@ -273,7 +273,10 @@ fn the_schemas_of_objects_have_the_fields_of_the_types() {
     check("ObjectEdit", &ObjectEdit::default());
     check("ObjectsChanged", &ObjectsChanged::default());
     check("UndoOrder", &UndoOrder::default());
+    check("RestoreOrder", &RestoreOrder::default());
     check("UndoReply", &UndoReply::default());
+    check("GapsReply", &GapsReply::default());
+    check("Gap", &Gap::default());
     check("ObjectsRefused", &ObjectsRefused::default());
     check("ObjectMistake", &ObjectMistake::default());
     check("ObjectChanges", &ObjectChanges::default());

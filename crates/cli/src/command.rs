@@ -5,6 +5,7 @@ mod calls;
 pub(crate) mod cdrs;
 mod end;
 pub(crate) mod feed;
+mod gaps;
 mod mail;
 mod nouns;
 pub(crate) mod objects;

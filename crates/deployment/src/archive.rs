@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `backup.json` | the [`Head`] |
 //! | `directory.sqlite` | users, objects, history; of a deployment also settings and applications |
+//! | `offices.jsonl` | the users and objects again, for the console: a line for each office |
 //! | `files/PATH` | of a single server: its configuration file, and the files that this names |
 //! | `hosting.key` | the key that has sealed the hosted applications |
 //! | `storage/KEY` | voicemail, recordings and prompts |
@@ -26,6 +27,7 @@ pub(crate) use writing::Writer;
 const FORMAT: u32 = 1;
 const HEAD: &str = "backup.json";
 pub(crate) const DIRECTORY: &str = "directory.sqlite";
+pub(crate) const OFFICES: &str = "offices.jsonl";
 pub(crate) const FILES: &str = "files/";
 pub(crate) const HOSTING_KEY: &str = "hosting.key";
 pub(crate) const STORAGE: &str = "storage/";

@@ -16,6 +16,7 @@ mod drill;
 mod edition;
 mod entries;
 mod expand;
+mod gaps;
 mod home;
 mod hosting;
 mod identity;

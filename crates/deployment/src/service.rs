@@ -104,6 +104,10 @@ fn write_pid(home: &Home) -> std::io::Result<()> {
 /// Follows the directory. Returns only if the host cannot start, or is shut out.
 fn keep_files(home: &Home, name: &str, compiled: &Compiled, supervisor: &Supervisor) -> Outcome {
     let store = home.store()?;
+    if store.end()? == 0 {
+        let file = home.path(node_stores::directory::FILE);
+        return Err(format!("{} is empty{}", file.display(), node_stores::directory::REMEDY));
+    }
     if let Err(error) = write_pid(home) {
         tracing::warn!(%error, "{PID} cannot be written");
     }

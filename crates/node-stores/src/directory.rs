@@ -4,6 +4,7 @@
 //! running process. Whoever follows the changes asks for those behind a position.
 
 mod filed;
+mod gaps;
 pub(crate) mod offices;
 mod release_0_4;
 mod revisions;
@@ -18,6 +19,7 @@ use directory::{Entry, Log, Message, Weight};
 use node_base::clock::wall_time;
 use rusqlite::{Connection, OptionalExtension as _, Row, TransactionBehavior};
 
+pub use gaps::Loser;
 pub use office::USER;
 pub use offices::folder;
 pub use release_0_4::Release04;
@@ -30,6 +32,10 @@ pub const FILE: &str = "directory.sqlite";
 pub const MESSAGE_BYTES_MAX: u32 = 16 << 20;
 /// How often those who follow the file look at it.
 pub const LOOK_EVERY: Duration = Duration::from_millis(100);
+/// What follows the error of a file that has lost its content.
+pub const REMEDY: &str = "\n  remedy: every other host has a copy. Stop this host's service, move \
+    this file's folder away (it also has the CDRs), run `rehome invite NAME` at another host, and \
+    here what that prints";
 
 const PAGE_BYTES: usize = 256 << 10;
 /// A writer waits so long for another one, which may be restoring all users.
@@ -250,11 +256,7 @@ impl Store {
 fn told(path: &Path, error: &rusqlite::Error) -> String {
     use rusqlite::ErrorCode::{DatabaseCorrupt, NotADatabase};
     let remedy = match error.sqlite_error_code() {
-        Some(DatabaseCorrupt | NotADatabase) => {
-            "\n  remedy: every other host has a copy. Stop this host's service, move this file's \
-             folder away (it also has the CDRs), run `rehome invite NAME` at another host, and \
-             here what that prints"
-        }
+        Some(DatabaseCorrupt | NotADatabase) => REMEDY,
         _ => "",
     };
     format!("{}: {error}{remedy}", path.display())
@@ -298,6 +300,15 @@ impl Tables<'_> {
         let sql = "SELECT key, value FROM entries WHERE key >= ?1 AND key < ?1 || char(1114111)
             AND CASE WHEN json_valid(value) THEN instr(value -> 'forward', ':') END";
         self.0.prepare(sql)?.query_map([USER], |row| row.try_into())?.collect()
+    }
+
+    /// The domains that have objects or users.
+    pub(crate) fn domains(&self) -> rusqlite::Result<Vec<String>> {
+        let sql = "SELECT substr(key, 8, instr(substr(key, 8), '/') - 1) FROM entries
+                WHERE key GLOB 'office/*' AND value IS NOT NULL
+            UNION SELECT substr(key, instr(key, '@') + 1) FROM entries
+                WHERE key GLOB 'user/*@*' AND value IS NOT NULL";
+        self.0.prepare(sql)?.query_map([], |row| row.get(0))?.collect()
     }
 
     pub(crate) fn write(

@@ -13,7 +13,7 @@
 //! | `recent` | what the writing thread remembers, to recognise what comes twice |
 //! | `retention`, `thinning`, `erasure` | deleting what is old, too much, or of an erased tenant |
 //! | `question`, `view`, `search`, `reader` | reading |
-//! | `copy` | backups |
+//! | `copy`, `losses` | backups; the gaps that a bill has to tell of |
 
 mod chunk;
 pub mod copy;
@@ -22,6 +22,7 @@ mod erasure;
 mod error;
 mod filing;
 mod item;
+mod losses;
 mod question;
 mod reader;
 mod recent;
@@ -35,7 +36,7 @@ mod writer;
 
 use std::collections::BTreeMap;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
 use std::time::{Duration, Instant};
@@ -74,6 +75,10 @@ pub struct Settings {
     bytes_max: u64,
     /// Other stores copy its log, and its process can ask them.
     has_peers: bool,
+    /// The folder of the directory, in which losses are noted.
+    directory: Option<PathBuf>,
+    /// The process has found CDRs at its start.
+    has_had_calls: bool,
     /// Gives the domains that have had an earlier tenant.
     lives: Box<dyn Fn() -> BTreeMap<String, Life> + Send + Sync>,
 }
@@ -122,6 +127,7 @@ impl Settings {
         let roster = config.roster.clone();
         let processes = config.member.iter().flat_map(|member| &member.processes);
         let engines = processes.filter(|process| process.role.has_engine()).count();
+        let cdrs = config.accounting.as_ref().and_then(|it| it.file.metadata().ok());
         Some(Self {
             site: config.site.id,
             keep_ms: section.keep_days.map_or(90, |days| u64::from(days.get())) * DAY_MS,
@@ -132,8 +138,24 @@ impl Settings {
             }),
             has_peers: folder.is_some() && engines > 1,
             folder,
+            directory: crate::directory::folder(config),
+            has_had_calls: cdrs.is_some_and(|file| file.len() > 0),
             lives: Box::new(move || roster.later_lives()),
         })
+    }
+
+    /// Those of a store that keeps everything, and knows nothing beside its folder.
+    fn of_folder(folder: &Path, site: u16) -> Self {
+        Self {
+            site,
+            folder: Some(folder.into()),
+            keep_ms: u64::MAX,
+            bytes_max: u64::MAX,
+            has_peers: false,
+            directory: None,
+            has_had_calls: false,
+            lives: Box::new(BTreeMap::new),
+        }
     }
 }
 

@@ -11,6 +11,7 @@ mod listing;
 mod next_file;
 mod old_sounds;
 pub mod retention;
+mod saved_office;
 mod switches;
 mod undoing;
 
@@ -26,6 +27,7 @@ use crate::directory::{Store, Tables};
 pub use backup::{Backup, Restore};
 pub use listing::{shown, told};
 pub use next_file::{Objection, judge_file};
+pub use saved_office::SavedOffice;
 
 /// The author of a change of a lone node's file that did not come by the API.
 const UNKNOWN_EDITOR: &str = "an editor of the file";

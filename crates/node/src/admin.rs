@@ -12,6 +12,7 @@ pub(crate) mod end;
 pub(crate) mod feed;
 mod followed;
 mod forward;
+mod gaps;
 pub(crate) mod history;
 pub(crate) mod host_token;
 pub(crate) mod mail;
@@ -208,6 +209,7 @@ pub(crate) fn console(
         .route("/metrics", get(metrics).with_state((owner.clone(), inside.clone())))
         .merge(feed.routes())
         .merge(cdrs::routes(config, remotes.clone()))
+        .merge(gaps::routes(config))
         .merge(history::routes(owner.clone(), remotes.clone(), feed.clone()))
         .merge(queue_figures::routes(feed.clone()))
         .merge(trunk_figures::routes(feed.clone()))

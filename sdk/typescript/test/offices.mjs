@@ -1,11 +1,13 @@
 // A provider's first day in the console, for the end-to-end tests. The arguments are the URL and
-// the token of a node whose file has the tenant b.test. The script prints that tenant's CSV.
+// the token of a node whose file has the tenant b.test, the program, and that file. The script
+// prints that tenant's CSV.
 
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { launch } from "./chromium.mjs";
 
-const [url, operator] = process.argv.slice(2);
+const [url, operator, program, config] = process.argv.slice(2);
 const browser = await launch();
 const page = await browser.newPage({ viewport: { width: 390, height: 900 } });
 page.setDefaultTimeout(60_000);
@@ -212,6 +214,37 @@ async function aRemovalIsUndone() {
   assert((await read(path)).fields.locked);
 }
 
+async function aBackupBringsObjectsBack() {
+  const path = "tenants/form.test/numbers/601";
+  assert((await api(path, "PUT", { to: "user:11" })).ok);
+  const archive = `${config}.tar`;
+  execFileSync(program, ["save", archive, "--config", config]);
+  await api(path, "DELETE");
+  await api("tenants/form.test/users/11", "DELETE");
+  const card = region("Restore from a backup");
+  /** @type {(buffer: Buffer, only: string) => Promise<void>} */
+  const compare = async (buffer, only) => {
+    const file = { name: "rehome.tar", mimeType: "application/x-tar", buffer };
+    await card.getByLabel("Archive of rehome save").setInputFiles(file);
+    await card.getByLabel("Only this kind or object").fill(only);
+    await press(card, "Compare");
+  };
+  const whole = readFileSync(archive);
+  await compare(whole.subarray(0, -512), "");
+  await see(page, "is cut short");
+  await compare(whole, "users/11");
+  await see(dialog, "+497114441");
+  await look("restore");
+  await confirm("Restore");
+  await see(region("Last changes"), "from a backup");
+  assert((await read("tenants/form.test/users/11")).fields.locked);
+  assert.equal((await api(path)).status, 404);
+  await compare(whole, "");
+  await see(dialog, "numbers/601");
+  await confirm("Restore");
+  assert.equal((await read(path)).fields.to, "user:11");
+}
+
 /** @param {string} token */
 async function theCustomerGoes(token) {
   assert.equal((await api("token", "GET", undefined, token)).status, 200);
@@ -280,6 +313,7 @@ try {
   const token = await aCustomerComes();
   await theNewCustomerIsWarnedAndRobbed();
   await aRemovalIsUndone();
+  await aBackupBringsObjectsBack();
   await theCustomerGoes(token);
   await press(page, "Sign out");
   await signIn("b");

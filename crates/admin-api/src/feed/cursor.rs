@@ -39,6 +39,12 @@ impl Cursor {
         self.0.get(log).copied().unwrap_or(0)
     }
 
+    /// When the newest event that has been read was stored, in ms since 1970.
+    #[must_use]
+    pub fn newest_ms(&self) -> u64 {
+        self.0.values().max().map_or(0, |position| position / 1_000)
+    }
+
     /// Moves the position of a log, but never back.
     pub fn advance(&mut self, log: &str, position: u64) {
         if position > self.position(log) {

@@ -10,6 +10,7 @@ use jiff::tz::TimeZone;
 use jiff::{Span, Timestamp, civil};
 
 use super::Target;
+use super::gaps::{self, Listed};
 use crate::client::{Client, ClientError};
 use crate::print::{harmless_json, steers};
 use crate::sheet;
@@ -105,6 +106,7 @@ fn when_indexed(
 struct Sources {
     clients: Vec<(String, Client)>,
     missing: BTreeMap<String, String>,
+    has_gaps: bool,
 }
 
 impl Sources {
@@ -145,7 +147,7 @@ pub(crate) fn run(arguments: &CdrsArguments) -> ExitCode {
         eprintln!("no CDRs from {who}: {why}");
     }
     match listed {
-        Ok(()) if sources.missing.is_empty() => ExitCode::SUCCESS,
+        Ok(()) if sources.missing.is_empty() && !sources.has_gaps => ExitCode::SUCCESS,
         Ok(()) => ExitCode::from(INCOMPLETE),
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => ExitCode::FAILURE,
         Err(error) => {
@@ -166,7 +168,7 @@ fn list(arguments: &CdrsArguments, sources: &mut Sources, out: &mut impl Write) 
     }
     let mut query = CdrQuery { from_ms: from, to_ms: to, tenant, ..CdrQuery::default() };
     let (mut calls, mut talk_ms) = (0_u64, 0);
-    let mut has_any = false;
+    let mut first_ms = None;
     loop {
         let mut page =
             sources.page(&query).ok_or_else(|| io::Error::other("no node lists CDRs"))?;
@@ -191,14 +193,14 @@ fn list(arguments: &CdrsArguments, sources: &mut Sources, out: &mut impl Write) 
             calls += 1;
             talk_ms += duration_ms(cdr).unwrap_or(0);
         }
-        has_any |= !page.cdrs.is_empty();
+        first_ms = first_ms.or(page.cdrs.first().map(|cdr| cdr.ended_ms));
         query.cursor = page.next;
         if query.cursor.is_none() {
             break;
         }
     }
     if let Some(tenant) = &query.tenant
-        && !has_any
+        && first_ms.is_none()
         && let Some((_, client)) = sources.clients.first()
     {
         refuse_unknown_tenant(client, tenant)?;
@@ -206,7 +208,13 @@ fn list(arguments: &CdrsArguments, sources: &mut Sources, out: &mut impl Write) 
     if !json && !csv {
         writeln!(out, "calls: {calls}, seconds: {}", seconds(talk_ms))?;
     }
-    out.flush()
+    out.flush()?;
+    // Without a beginning, the list claims nothing about the time before its first line.
+    let period_ms = from.or(first_ms).unwrap_or(0)..to.unwrap_or(u64::MAX);
+    if let Some((_, client)) = sources.clients.first() {
+        sources.has_gaps = !gaps::warn(client, Listed::Cdrs, &period_ms);
+    }
+    Ok(())
 }
 
 /// A misspelt tenant must not look like one that has made no call.

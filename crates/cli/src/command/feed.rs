@@ -15,6 +15,7 @@ use serde_json::Value;
 
 use super::Target;
 use super::cdrs::{INCOMPLETE, moment, refuse_unknown_tenant};
+use super::gaps::{self, Listed};
 use crate::client::{Client, ClientError};
 use doubles::Doubles;
 use lines::Form;
@@ -144,7 +145,12 @@ impl<'a> Pages<'a> {
     }
 
     fn print(mut self, form: Form, out: &mut impl Write) -> io::Result<ExitCode> {
+        let read_until_ms = self.query.cursor.as_ref().map(Cursor::newest_ms);
         let mut page = self.next().map_err(io::Error::other)?;
+        // Without a beginning, the list claims nothing about the time before its first line.
+        let first_ms = page.events.first().and_then(|event| event["at_ms"].as_u64());
+        let from_ms = self.query.from_ms.max(read_until_ms).or(first_ms).unwrap_or(0);
+        let period_ms = from_ms..self.query.to_ms.unwrap_or(u64::MAX);
         if let Some(tenant) = &self.query.tenant
             && page.events.is_empty()
         {
@@ -176,11 +182,12 @@ impl<'a> Pages<'a> {
             });
             self.warn(silent.collect());
             if !page.more && !self.selection.follow {
+                let has_no_gap = gaps::warn(&self.clients[0], Listed::Events, &period_ms);
                 if let Some(warning) = doubles.warning() {
                     eprintln!("{warning}");
                     return Ok(INCOMPLETE.into());
                 }
-                let is_whole = page.out_of_reach.is_empty() && !self.has_skipped;
+                let is_whole = has_no_gap && page.out_of_reach.is_empty() && !self.has_skipped;
                 return Ok(if is_whole { ExitCode::SUCCESS } else { INCOMPLETE.into() });
             }
             page = self.next().map_err(io::Error::other)?;

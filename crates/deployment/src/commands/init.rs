@@ -15,7 +15,7 @@ use crate::home::{Home, RECORDINGS, WORKING_COPY};
 use crate::layout::{Host, Layout};
 use crate::nat::{self, is_local};
 use crate::proposal::{Proposal, Trial};
-use crate::{About as _, Outcome, edition, identity, now_s};
+use crate::{About as _, Outcome, edition, gaps, identity, now_s};
 
 pub(super) fn init(
     home: &Home,
@@ -63,6 +63,12 @@ pub(super) fn found(
     let mut recordings = office.recordings.as_deref().map_or(Ok(0), copy)?;
     if let Some(saved) = &office.saved {
         recordings = saved.unpack(&places_of(home, proposal, own, compiled)?)?.stored_files;
+    }
+    if let Some(made_at_s) = office.backed_up_at_s {
+        gaps::note_restore(&store, made_at_s)?;
+        for other in layout.edges().filter(|other| other.site != own.site) {
+            gaps::note_new_disk(&store, other.site)?;
+        }
     }
 
     let (mut joins, mut lines) = (json!({}), String::new());

@@ -14,7 +14,7 @@ use crate::incarnation::Incarnation;
 use crate::layout::{Host, Layout, port, without_brackets};
 use crate::link::{self, Link, Request};
 use crate::nat::{self, is_local};
-use crate::{About as _, Outcome, identity, now_s};
+use crate::{About as _, Outcome, gaps, identity, now_s};
 
 const VALID_S: u64 = 86_400;
 
@@ -73,8 +73,12 @@ pub(super) fn join(
     eprintln!("fetching users and settings ...");
     link.sync(&store)?;
     if Retired::all(&store)?.values().any(|Retired(earlier)| *earlier == name) {
-        let site = Layout::of(&store.settings()?)?.host(&name)?.site;
+        let layout = Layout::of(&store.settings()?)?;
+        let site = layout.host(&name)?.site;
         Incarnation::new(home, &store, site).take_over()?;
+        if layout.host(&name)?.works_on_calls() {
+            gaps::note_new_disk(&store, site)?;
+        }
     }
     let text = start::begin(home, store, &name, how, compiled)?;
     Ok(Report { text, json: json!({ "host": name }), status: 0 })

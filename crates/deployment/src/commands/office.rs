@@ -26,6 +26,8 @@ pub(super) struct Office {
     pub(super) recordings: Option<PathBuf>,
     /// An archive that has all of the above, and more.
     pub(super) saved: Option<super::restore::Saved>,
+    /// Of a restore, the time from which on its bills are lost.
+    pub(super) backed_up_at_s: Option<u64>,
 }
 
 impl Office {

@@ -154,7 +154,8 @@ impl Job<'_> {
             return Ok(Report { text, json, status: 0 });
         }
         let advice = saved.as_ref().map(Saved::advice).transpose()?;
-        let office = Office { users, objects, saved, ..Office::default() };
+        let backed_up_at_s = Some(saved.as_ref().map_or(0, |it| it.archive.head.made_at_s));
+        let office = Office { users, objects, saved, backed_up_at_s, ..Office::default() };
         let mut report =
             init::found(home, (&proposal, office), &warnings, &arguments.first, compiled)?;
         if let Some(advice) = advice {

@@ -5,13 +5,15 @@ mod cdrs;
 mod origin;
 
 use std::fs::{self, File};
-use std::io;
+use std::io::{self, BufWriter, Write as _};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
 use cli::progress::Progress;
 use node_base::files::atomic::Draft;
+use node_base::files::private;
 use node_config::sections::applications::Compiled;
+use node_stores::directory::Store;
 use node_stores::events::copy::Pages;
 use node_stores::objects::is_piece;
 use serde::Serialize;
@@ -77,11 +79,15 @@ pub(super) fn save(home: &Home, arguments: &Arguments, compiled: &Compiled) -> O
         None => Origin::of_host(home, compiled)?,
     };
     let mut progress = Progress::new();
-    let counts = write_and_check(&origin, &file, &mut progress)?;
+    let (draft, counts) = write_and_check(&origin, &file, &mut progress)?;
     drop(progress);
     let mut warnings = origin.doubts.clone();
     warnings.extend(counts.doubt.clone());
-    let status = if warnings.is_empty() { 0 } else { INCOMPLETE };
+    let is_complete = warnings.is_empty();
+    let status = if is_complete { 0 } else { INCOMPLETE };
+    if let Some(earlier) = put_in_place(&draft, &file, is_complete).about(&name)? {
+        warnings.push(format!("{} is kept until a backup is complete", earlier.display()));
+    }
     if let Err(why) = origin.note_backup(home) {
         warnings.push(format!("the console will not show this backup: {why}"));
     }
@@ -105,7 +111,24 @@ pub(super) fn save(home: &Home, arguments: &Arguments, compiled: &Compiled) -> O
     Ok(Report { text, json, status })
 }
 
-fn write_and_check(origin: &Origin, file: &Path, progress: &mut Progress) -> Outcome<Counts> {
+/// An incomplete backup must not destroy the last complete one. Returns where that is kept.
+fn put_in_place(draft: &Draft<'_>, file: &Path, is_complete: bool) -> io::Result<Option<PathBuf>> {
+    let earlier = file.with_added_extension("rehome-earlier");
+    if !is_complete && !earlier.exists() && Archive::is_one(file) {
+        fs::rename(file, &earlier)?;
+    }
+    draft.commit()?;
+    if is_complete && Archive::is_one(&earlier) {
+        fs::remove_file(&earlier)?;
+    }
+    Ok(earlier.exists().then_some(earlier))
+}
+
+fn write_and_check<'a>(
+    origin: &Origin,
+    file: &'a Path,
+    progress: &mut Progress,
+) -> Outcome<(Draft<'a>, Counts)> {
     let unchanged = |why| format!("{why}\n{} was not changed.", file.display());
     let draft_path = file.with_added_extension("rehome-new");
     let draft = Draft::at(draft_path.clone(), file);
@@ -124,8 +147,7 @@ fn write_and_check(origin: &Origin, file: &Path, progress: &mut Progress) -> Out
     let advice = nix::fcntl::PosixFadviseAdvice::POSIX_FADV_DONTNEED;
     let _advised = nix::fcntl::posix_fadvise(&written, 0, 0, advice);
     Archive::open(&draft_path, progress).inspect_err(|_| draft.discard()).map_err(unchanged)?;
-    draft.commit().about(file.display())?;
-    Ok(counts)
+    Ok((draft, counts))
 }
 
 impl Saving<'_> {
@@ -135,6 +157,7 @@ impl Saving<'_> {
         if let Some(folder) = &places.directory {
             let file = folder.join(node_stores::directory::FILE);
             self.add_database(Path::new(archive::DIRECTORY), &file)?;
+            self.add_offices(folder, &origin.own_domains)?;
         }
         if let Some(file) = &origin.users_database {
             self.add_database(&name_of_file(file), file)?;
@@ -161,6 +184,17 @@ impl Saving<'_> {
         let copy = File::open(&self.scratch).about(self.scratch.display())?;
         let length = copy.metadata().about(self.scratch.display())?.len();
         self.writer.add(name, &original, length, copy).about(path.display())
+    }
+
+    fn add_offices(&mut self, folder: &Path, own_domains: &[String]) -> Outcome {
+        let name = self.scratch.display();
+        let mut lines = BufWriter::new(private::create(&self.scratch).about(&name)?);
+        Store::open(folder)?.each_saved_office(own_domains, |office| {
+            serde_json::to_writer(&mut lines, office).about(&name)?;
+            writeln!(lines).about(&name)
+        })?;
+        lines.flush().about(&name)?;
+        self.writer.add_file(Path::new(archive::OFFICES), &self.scratch).map(drop).about(&name)
     }
 
     /// Adds a file, or all files of a folder.

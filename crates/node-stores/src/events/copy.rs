@@ -61,14 +61,7 @@ pub struct Filling {
 impl Filling {
     /// Makes the store of this site, if the folder has none.
     pub fn open(folder: &Path, site: u16) -> Result<Self, StoreError> {
-        let settings = Settings {
-            site,
-            folder: Some(folder.into()),
-            keep_ms: u64::MAX,
-            bytes_max: u64::MAX,
-            has_peers: false,
-            lives: Box::new(Default::default),
-        };
+        let settings = Settings::of_folder(folder, site);
         let counted = Counted::new(super::writer::RECENT_MAX);
         Ok(Self { database: Database::open(&settings)?, counted })
     }

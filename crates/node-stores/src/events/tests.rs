@@ -27,12 +27,9 @@ struct Store {
 
 fn settings(site: u16, scratch: &Scratch) -> Settings {
     Settings {
-        site,
-        folder: Some(scratch.path().into()),
         keep_ms: 30 * DAY_MS,
         bytes_max: 256 << 10,
-        has_peers: false,
-        lives: Box::new(BTreeMap::new),
+        ..Settings::of_folder(scratch.path(), site)
     }
 }
 

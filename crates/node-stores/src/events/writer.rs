@@ -21,6 +21,7 @@ use super::database::{Database, signed};
 use super::erasure::Erasures;
 use super::filing::{Filed, Filing};
 use super::item::Item;
+use super::losses::Losses;
 use super::recent::{Counted, Recent};
 use super::{Shared, StoreError, locked, retention};
 use crate::expiry::ExpiryClock;
@@ -65,6 +66,7 @@ pub(super) struct Writer {
     counted: Counted,
     erasures: Erasures,
     expiry: ExpiryClock,
+    losses: Option<Losses>,
     /// When another store last had more than it could send. The copies' logs are on their way then.
     lagged_ms: u64,
     flushes: Vec<oneshot::Sender<()>>,
@@ -85,8 +87,13 @@ impl Writer {
         let expiry = ExpiryClock::open(shared.settings.folder.as_deref(), "events");
         // A store in memory waits for no log, and so needs to remember only a few seconds.
         let recent_max = if shared.settings.folder.is_some() { RECENT_MAX } else { AT_ONCE_MAX };
+        let losses = Losses::open(&shared.settings, wall_time().0).unwrap_or_else(|error| {
+            tracing::error!(%error, "bills will not tell of the events that this process loses");
+            None
+        });
         Self {
             shared,
+            losses,
             unwritten: Unwritten::default(),
             room: BytesMut::new(),
             recent: Recent::new(recent_max),
@@ -112,6 +119,7 @@ impl Writer {
             }
             self.is_behind |= self.is_full();
             let has_failed = self.write(now_ms, clock.uptime()).is_err();
+            self.tell_losses(now_ms, has_failed);
             self.flushes.clear();
             if has_failed {
                 if Arc::strong_count(&self.shared) == 1 {
@@ -126,6 +134,15 @@ impl Writer {
                     Err(RecvTimeoutError::Disconnected) => return,
                 }
             }
+        }
+    }
+
+    fn tell_losses(&mut self, now_ms: u64, has_failed: bool) {
+        let Some(losses) = &mut self.losses else { return };
+        if !has_failed {
+            losses.note_success(now_ms, self.shared.counts.dropped.load(Ordering::Relaxed));
+        } else if self.unwritten.steps > 0 {
+            losses.note_failure(now_ms);
         }
     }
 

@@ -65,13 +65,20 @@ impl Backup {
     }
 
     /// Adds the labels of the users, and the notes that keep former users' voicemail from them.
-    pub fn with_notes(mut self, store: &Store) -> Result<Self, String> {
+    pub fn with_notes(self, store: &Store) -> Result<Self, String> {
+        self.with_notes_under(store, "")
+    }
+
+    /// The same for the notes whose domain begins with this.
+    pub(super) fn with_notes_under(mut self, store: &Store, begin: &str) -> Result<Self, String> {
         let given_back = serde_json::json!(Mailbox::default());
-        for (key, text) in store.list(NOTE)? {
+        let prefix = format!("{NOTE}{begin}");
+        for (key, text) in store.list(&prefix)? {
             if text.parse().is_ok_and(|note: serde_json::Value| note == given_back) {
                 continue;
             }
-            self.0.entry(OPERATOR.into()).or_default().notes.insert(format!("{NOTE}{key}"), text);
+            let notes = &mut self.0.entry(OPERATOR.into()).or_default().notes;
+            notes.insert(format!("{prefix}{key}"), text);
         }
         Ok(self)
     }

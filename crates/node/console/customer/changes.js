@@ -9,6 +9,10 @@ import { badge, button, card, h, note, problems, reason, table } from "../dom.js
 import { get, mayChange } from "./office.js";
 
 const CHANGES = 50;
+const WORDS = {
+  undo: { verb: "Undo", said: "Undone." },
+  restore: { verb: "Restore", said: "Restored." },
+};
 
 /** @param {ObjectChange} change */
 const objectOf = ({ path }) => path.split("/").slice(1).join("/") || "settings";
@@ -31,20 +35,24 @@ function details({ source, before, after, secrets, overruled }) {
 }
 
 /**
- * Shows what an undo would do, and then has exactly that done.
- * @type {(office: Office, title: string, order: object) => Promise<unknown>}
+ * Shows what an undo or a restore would do, and then has exactly that done.
+ * @param {Office} office
+ * @param {string} title
+ * @param {"undo" | "restore"} way
+ * @param {object} order
  */
-async function undo(office, title, order) {
+export async function goBack(office, title, way, order) {
+  const { verb, said } = WORDS[way];
   /** @type {UndoReply} */
-  const trial = await ask("/v1/undo?dry_run=true", "POST", order);
+  const trial = await ask(`/v1/${way}?dry_run=true`, "POST", order);
   const notes = problems([...trial.left, ...trial.warnings]);
   if (trial.changes.length === 0) return inform(title, [note("Nothing would change."), ...notes]);
   const rows = trial.changes.map((change) => [objectOf(change), details(change)]);
-  return confirm(title, [table(["Object", "Would be"], rows), ...notes], "Undo", async () => {
+  return confirm(title, [table(["Object", "Would be"], rows), ...notes], verb, async () => {
     /** @type {UndoReply} */
-    const done = await ask("/v1/undo", "POST", { ...order, plan: trial.plan });
+    const done = await ask(`/v1/${way}`, "POST", { ...order, plan: trial.plan });
     office.reload();
-    return ["Undone.", ...done.warnings.filter((it) => !trial.warnings.includes(it))].join(" ");
+    return [said, ...done.warnings.filter((it) => !trial.warnings.includes(it))].join(" ");
   });
 }
 
@@ -53,7 +61,7 @@ function waysBack(office, change) {
   if (!mayChange(office) || change.source === "file" || change.overruled) return [];
   /** @type {(title: string, order: object) => () => unknown} */
   const offer = (title, order) => () =>
-    undo(office, title, order).catch((error) => say(reason(error)));
+    goBack(office, title, "undo", order).catch((error) => say(reason(error)));
   // Only an undo that names a switch turns it.
   const path = change.path.split("/")[1] === "switches" ? change.path : office.domain;
   const later = { path: office.domain, since_ms: change.at_ms };

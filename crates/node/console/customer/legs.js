@@ -60,15 +60,26 @@ async function* events(query, gaps) {
   }
 }
 
+/** @type {(fromMs: number, toMs: number) => Promise<string[]>} */
+async function knownGaps(fromMs, toMs) {
+  /** @type {{ gaps: { from_ms: number, to_ms: number, lacks_events: boolean, why: string }[] }} */
+  const { gaps } = await ask("/v1/gaps");
+  const within = gaps.filter((it) => it.lacks_events && it.from_ms < toMs && fromMs < it.to_ms);
+  return within.map(({ from_ms, to_ms, why }) => {
+    const period = `from ${time(Math.max(from_ms, fromMs))} to ${time(to_ms)} UTC`;
+    return `Calls ${period} may be missing: ${why}.`;
+  });
+}
+
 /** @type {(domain: string | null, month: string) => Promise<HTMLElement[]>} */
 async function download(domain, month) {
   const start = new Date(`${month}-01T00:00Z`);
+  const endMs = Date.UTC(start.getUTCFullYear(), start.getUTCMonth() + 1);
   const query = new URLSearchParams({ types: "trunk_leg", once: "true" });
   query.set("from_ms", String(start.getTime()));
-  query.set("to_ms", String(Date.UTC(start.getUTCFullYear(), start.getUTCMonth() + 1)));
+  query.set("to_ms", String(endMs));
   if (domain && domain !== OWN) query.set("tenant", domain);
-  /** @type {Set<string>} */
-  const gaps = new Set();
+  const gaps = new Set(await knownGaps(start.getTime(), endMs));
   const ids = new Set();
   const rows = [];
   for await (const leg of events(query, gaps)) {

@@ -7,11 +7,12 @@
 import { isRefusal, signOut } from "../api.js";
 import { button, form, h, note, part, problems, reason, show } from "../dom.js";
 import { queueFigures } from "../queues.js";
+import { restoreCard } from "./backup.js";
 import { calls } from "./calls.js";
 import { lastChanges } from "./changes.js";
 import { list } from "./lists.js";
 import { map } from "./map.js";
-import { all, emptyOffice, OWN, read, tenantOf } from "./office.js";
+import { all, emptyOffice, mayChange, OWN, read, tenantOf } from "./office.js";
 import { registrationsInDetail } from "./phones.js";
 import { unnamedToken } from "./stopping.js";
 import { EMERGENCY, isOn } from "./switches.js";
@@ -72,10 +73,13 @@ function users(root, office) {
 }
 
 /** @type {View} */
-const history = (root, office) => async () => {
-  const changes = await lastChanges(office).catch((error) => problems([reason(error)]));
-  show(root, h("h1", {}, "History"), changes);
-};
+function history(root, office) {
+  const changes = h("div", { class: "stack" });
+  root.append(h("h1", {}, "History"), changes);
+  if (mayChange(office)) root.append(restoreCard(office));
+  return async () =>
+    show(changes, await lastChanges(office).catch((error) => problems([reason(error)])));
+}
 
 /** @type {[string, string, View][]} */
 const PAGES = [

@@ -76,7 +76,9 @@ impl Forwarder {
             Some("recordings" | "mail") => (Role::has_engine, false),
             Some("calls" | "registrations") => (Role::has_tier, false),
             Some("tenants") if route.split('/').nth(2) == Some("phones") => (Role::has_tier, false),
-            Some("dial-plan" | "tenants" | "batch" | "adopt" | "undo") => (Role::has_engine, false),
+            Some("dial-plan" | "tenants" | "batch" | "adopt" | "undo" | "restore") => {
+                (Role::has_engine, false)
+            }
             Some("users" | "trunks" | "end" | "applications" | "resources" | "voicemail") => {
                 (Role::has_engine, false)
             }
@@ -127,7 +129,7 @@ async fn pass(
     };
     let (mut refused, mut silent) = (None, Vec::new());
     // Another host may not know yet why this one refuses a change of objects.
-    let of_objects = ["/v1/tenants", "/v1/batch", "/v1/adopt", "/v1/undo"];
+    let of_objects = ["/v1/tenants", "/v1/batch", "/v1/adopt", "/v1/undo", "/v1/restore"];
     let is_final = of_objects.iter().any(|it| head.uri.path().starts_with(it));
     for remote in candidates {
         let Ok(Ok(stream)) = timeout(CONNECT_WITHIN, connect_admin(remote.at())).await else {

@@ -28,7 +28,7 @@ use office::{Address, Cause, Kind};
 use serde::Deserialize;
 
 use super::scope::{self, Scope};
-use super::{Owner, PAGE, PAGE_MAX, Refusal, large_json};
+use super::{FILE_BODY_BYTES_MAX, Owner, PAGE, PAGE_MAX, Refusal, large_json};
 use crate::admin::reload::FileWriter;
 use crate::offices::Keeper;
 
@@ -72,6 +72,7 @@ where
     }
     let object = get(one).put(changing::one).patch(changing::one).delete(changing::one);
     let sound = get(prompts::download).put(prompts::upload);
+    let restore = post(undoing::restore).layer(DefaultBodyLimit::max(FILE_BODY_BYTES_MAX));
     let routes = Router::new()
         .route("/v1/tenants", get(tenants))
         .route("/v1/tenants/{tenant}", object.clone())
@@ -84,6 +85,7 @@ where
         .route("/v1/tenants/{tenant}/{kind}/{name}/sound", sound)
         .route("/v1/adopt", post(in_place::adopt))
         .route("/v1/undo", post(undoing::undo))
+        .route("/v1/restore", restore)
         .route("/v1/batch", post(changing::batch).layer(DefaultBodyLimit::max(BATCH_BYTES_MAX)));
     let has_other_hosts = config.member.is_some();
     Ok(routes.with_state(Objects {

@@ -31,7 +31,8 @@ macro_rules! files {
 const FILES: &[(&str, &str, &str)] = files! {
     "image/svg+xml": "icon.svg";
     "text/css; charset=utf-8": "console.css" "customer/customer.css";
-    "text/javascript; charset=utf-8": "customer/calls.js" "customer/changes.js"
+    "text/javascript; charset=utf-8": "customer/backup.js" "customer/calls.js"
+        "customer/changes.js"
         "customer/controls.js" "customer/destinations.js" "customer/editor.js" "customer/forms.js"
         "customer/hours.js" "customer/legs.js" "customer/lists.js" "customer/main.js"
         "customer/map.js" "customer/office.js" "customer/phones.js" "customer/provider.js"

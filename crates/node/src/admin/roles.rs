@@ -16,6 +16,7 @@ const READ: &[&str] = &[
     "conferences",
     "dial-plan",
     "events",
+    "gaps",
     "history",
     "kinds",
     "openapi.json",

@@ -94,7 +94,7 @@ impl Scope {
     pub(super) fn admit_tenant(&self, path: &str) -> Result<(), Refusal> {
         match path.split('/').collect::<Vec<_>>()[..] {
             ["", "v1", "users" | "voicemail", ..] | ["", "v1", "cdrs" | "openapi.json"] => Ok(()),
-            ["", "v1", "events", ..] | ["", "v1", "history"] => Ok(()),
+            ["", "v1", "events", ..] | ["", "v1", "gaps" | "history"] => Ok(()),
             ["", "v1", "tenants", named, ..]
                 if self.tenant() == Some(&*named.to_ascii_lowercase()) =>
             {

@@ -9,12 +9,13 @@ use serde_json::Value;
 use super::Refusal;
 
 /// The routes whose orders have a query, and check it themselves or pass it on.
-const WITH_QUERY: [&str; 8] = [
+const WITH_QUERY: [&str; 9] = [
     "/v1/adopt",
     "/v1/batch",
     "/v1/tenants/",
     "/v1/dial-plan",
     "/v1/resources/",
+    "/v1/restore",
     "/v1/sites/",
     "/v1/trunks/",
     "/v1/undo",

@@ -103,6 +103,7 @@ async fn every_route_of_the_document_is_served() {
             "batch",
             "adopt",
             "undo",
+            "restore",
             "mail",
             "{site}",
             "/config/",

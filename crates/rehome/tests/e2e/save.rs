@@ -4,7 +4,7 @@ use std::fs;
 use std::process::Command;
 use std::time::Duration;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::harness::process::{Node, PROGRAM};
 use crate::harness::program::{self, Ran, assert_has};
@@ -106,18 +106,39 @@ fn a_single_server_comes_back_with_its_files_users_objects_and_messages() {
         ask(&stage, &node, "objects changes c.test --json").out == changes
     });
     assert_has(&ask(&stage, &node, "cdrs --json").succeeded(), &["the-call"]);
+    for list in ["cdrs", "legs"] {
+        let with_gap = ask(&stage, &node, &format!("{list} --from 1h"));
+        assert_eq!(with_gap.status.code(), Some(3));
+        assert_has(&with_gap.err, &["restored from a backup"]);
+    }
     assert_has(&rehome(&stage, "users list --config server.toml").succeeded(), &["ann"]);
 }
 
+/// Adds a tenant with 100 objects.
+fn add_tenant(client: &cli::Client, domain: &str) {
+    let mut edits = vec![json!({ "verb": "put", "path": domain, "fields": {} })];
+    for number in 0..100 {
+        let path = format!("{domain}/switches/{number:060}");
+        edits.push(json!({ "verb": "put", "path": path, "fields": {} }));
+    }
+    client.post::<Value>("/v1/batch", &json!({ "edits": edits })).expect("the batch is valid");
+}
+
 #[test]
-fn ten_times_the_files_take_no_more_memory_to_save() {
+fn ten_times_the_data_takes_no_more_memory_to_save() {
     let stage = Stage::new("save_memory");
-    let _node = start(&stage);
+    let node = start(&stage);
+    let client = cli::Client::new(&node.admin.to_string(), Some(TOKEN.into()));
+    let client = client.expect("it is an address").waiting(SOON);
     let peak_kib_with = |files: usize| {
         for number in 0..files {
             write(&stage, &format!("sounds/recordings/c.test/{number:0100}.wav"), &[7; 100]);
         }
         write(&stage, MESSAGE, &vec![7; files * 2_000]);
+        write(&stage, "calls.jsonl.1800000000000", CDR.repeat(files * 10).as_bytes());
+        for tenant in 0..files / 200 {
+            add_tenant(&client, &format!("t{files}-{tenant}.test"));
+        }
         let mut python = Command::new("python3");
         python.args(["-c", PEAK, PROGRAM, "save", "rehome.tar", "--config", "server.toml"]);
         let printed = program::run(python.current_dir(stage.folder())).succeeded();

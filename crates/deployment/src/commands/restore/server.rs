@@ -7,12 +7,13 @@ use std::fs;
 use std::path::Path;
 
 use cli::progress::Progress;
+use node_stores::directory::Store;
 use serde_json::json;
 
 use super::saved::{lacks, refuse_to_mix, sync_disk_of, unpack_stores};
 use crate::archive::{self, Archive, Entry, Server};
 use crate::commands::Report;
-use crate::{About as _, Outcome};
+use crate::{About as _, Outcome, gaps};
 
 struct Restoring {
     is_dry_run: bool,
@@ -57,6 +58,9 @@ pub(super) fn restore(archive: &Archive, server: &Server, is_dry_run: bool) -> O
         let json = json!({ "outcome": "dry_run", "files": lines });
         return Ok(Report { text: lines.join("\n") + "\nNothing was changed.", json, status: 0 });
     };
+    if let Some(folder) = &places.directory {
+        gaps::note_restore(&Store::open(folder)?, archive.head.made_at_s)?;
+    }
     let json = json!({ "config": server.config, "files": lines, "restored": unpacked });
     if unpacked.kept_files > 0 {
         lines.push(format!("{} stored files and CDRs exist, and stay", unpacked.kept_files));

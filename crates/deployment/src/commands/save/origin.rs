@@ -28,6 +28,8 @@ pub(super) struct Origin {
     /// Files and folders that are saved as they are, by their names in the archive.
     pub(super) files: BTreeMap<PathBuf, PathBuf>,
     pub(super) users_database: Option<PathBuf>,
+    /// The domains of the operator's own users.
+    pub(super) own_domains: Vec<String>,
     /// The edge of a host.
     pub(super) edge: Option<cli::Client>,
     /// What Rehome needs, and others keep.
@@ -77,7 +79,15 @@ impl Origin {
         }
         let edge = home.client(layout.at(own, port::ADMIN))?.waiting(Duration::from_secs(30));
         let head = Head::now(places, None);
-        Ok(Self { head, files, users_database: None, edge: Some(edge), left_out, doubts })
+        Ok(Self {
+            head,
+            files,
+            users_database: None,
+            own_domains: own_domains(&config),
+            edge: Some(edge),
+            left_out,
+            doubts,
+        })
     }
 
     pub(super) fn of_server(file: &Path, compiled: &Compiled) -> Outcome<Self> {
@@ -118,6 +128,7 @@ impl Origin {
             head: Head::now(places, Some(Server { config: own, users })),
             files,
             users_database: users_database.map(|path| whole(&path)).filter(|path| path.exists()),
+            own_domains: own_domains(&config),
             edge: None,
             left_out: kept_by_others(&config),
             doubts: Vec::new(),
@@ -165,6 +176,11 @@ fn without_dots(path: &Path) -> PathBuf {
         }
     }
     plain
+}
+
+fn own_domains(config: &Config) -> Vec<String> {
+    let domains = config.registrar.iter().flat_map(|registrar| &registrar.domains);
+    domains.map(|domain| domain.to_ascii_lowercase()).collect()
 }
 
 fn kept_by_others(config: &Config) -> Vec<String> {

@@ -97,7 +97,9 @@ fn a_tenant_is_made_and_erased_in_the_forms_of_the_console() {
     let legs = || rehome(&["legs", "--csv", "--admin", &url, "--token", "b"]).succeeded();
     wait_until("both legs", PATIENCE, || legs().lines().count() == 3);
 
-    let downloaded = program::run(node("test/offices.mjs").args([&url, "operator"])).succeeded();
+    let mut script = node("test/offices.mjs");
+    script.args([&url, "operator", crate::harness::process::PROGRAM]);
+    let downloaded = program::run(script.arg(all.stage.path("site.toml"))).succeeded();
     assert_eq!(downloaded, legs());
 }
 

@@ -103,7 +103,11 @@ fn a_prompt_whose_sound_has_left_the_storage_comes_back_from_a_backup() {
         assert_has(&w.rehome("save rehome.tar").err, &["run this at a or b"]);
         b.rehome("save rehome.tar").succeeded();
         b.stop();
-        assert_eq!(a.rehome("save alone.tar").status.code(), Some(3));
+        let whole = fs::read(stage.path("rehome.tar")).expect("it was saved");
+        for _ in 0..2 {
+            assert_eq!(a.rehome("save rehome.tar").status.code(), Some(3));
+        }
+        assert!(fs::read(stage.path("rehome.tar.rehome-earlier")).expect("it is kept") == whole);
         a.stop();
         for host in [&mut a, &mut b] {
             fs::remove_dir_all(host.home.join("recordings")).expect("it has the sound");

@@ -35,7 +35,8 @@ fn a_host_at_a_new_address_passes_the_drill_without_a_restart_of_the_others() {
         let all = [("a", 1), ("b", 2), ("w", 3), ("new", 4)];
         let [mut a, mut b, w, new] =
             all.map(|(name, number)| Machine::on_loopback(stage, name, number));
-        stage.write("d.toml", FILE);
+        let file = format!("accounting.file = 'calls.jsonl'{FILE}");
+        stage.write("d.toml", &file);
         a.rehome("init d.toml --host a").succeeded();
         join(&b, "b", &a);
         join(&w, "w", &a);
@@ -53,7 +54,7 @@ fn a_host_at_a_new_address_passes_the_drill_without_a_restart_of_the_others() {
         });
 
         a.wipe();
-        stage.write("d.toml", &FILE.replace("127.0.1.1", "127.0.4.1"));
+        stage.write("d.toml", &file.replace("127.0.1.1", "127.0.4.1"));
         assert_has(&b.rehome("apply d.toml --wait-s 60").out, &["b: serves", "w: serves"]);
         join(&new, "a", &b);
         wait_until("a drill with the new host", 3 * SOON, drill_passes);
@@ -61,10 +62,17 @@ fn a_host_at_a_new_address_passes_the_drill_without_a_restart_of_the_others() {
 
         let at_b = stored(&b, "127.0.2.1");
         wait_until("the past at the new host", SOON, || stored(&new, "127.0.4.1") >= at_b);
+        new.rehome("cdrs --from 1h").succeeded();
         b.wipe();
         let alone = new.rehome("events --json");
         assert_has(&alone.out, &Vec::from_iter(past.lines()));
         assert_has(&alone.err, &["events of site 2 may be missing"]);
+
+        join(&b, "b", &new);
+        wait_until("all events", SOON, || b.rehome("events --from 1h").status.success());
+        let short = b.rehome("cdrs --from 1h");
+        assert_eq!(short.status.code(), Some(3));
+        assert_has(&short.err, &["calls before", "site 1 has got a new disk, and site 2"]);
     });
 }
 

@@ -4,7 +4,7 @@ use super::cloud::{Cloud, Recipe};
 use super::guide::{self, DESK_NUMBER, connect, follow, hang_up};
 use super::{A, B, WITNESS};
 use crate::deployment::SOON;
-use crate::harness::program::assert_has;
+use crate::harness::program::{self, assert_has};
 use crate::harness::wait_until;
 use crate::office;
 use crate::phone::{Event, Phone};
@@ -49,6 +49,11 @@ fn phones_voicemail_and_the_bill_outlive_all_three_hosts() {
             std::fs::write(cloud.hosts[A].home.join("files").join(file), "").expect(file);
         }
 
+        // A backup knows its time in whole seconds.
+        let ended = this_second();
+        wait_until("the next second", SOON, || this_second() != ended);
+        let billed_until = this_second();
+
         follow(&cloud, PAGE, "Back up");
         wait_until("the age of the backup", SOON, || {
             cloud.json(B, "watch --once")["backed_up_at_s"].is_u64()
@@ -68,12 +73,22 @@ fn phones_voicemail_and_the_bill_outlive_all_three_hosts() {
         desk.ear.wait(outsider.tone, PACKETS).expect("the old message plays");
         assert_eq!(cloud.hosts[WITNESS].rehome(CHANGES).succeeded(), changes);
         wait_until("the old bill", SOON, || {
-            let legs = cloud.hosts[B].rehome(BILL);
+            let legs = cloud.hosts[B].rehome(&format!("{BILL} --to {billed_until}"));
             legs.status.success() && legs.out == bill
         });
+        let with_gap = cloud.hosts[B].rehome(BILL);
+        assert_eq!(with_gap.status.code(), Some(3));
+        assert_has(&with_gap.err, &["may be missing: Rehome was restored from a backup"]);
         assert!(cdrs.lines().count() >= 2, "{cdrs}");
-        assert_has(&cloud.hosts[B].rehome("cdrs --json").succeeded(), &[&cdrs]);
+        let with_gap = cloud.hosts[B].rehome("cdrs --json");
+        assert_eq!(with_gap.status.code(), Some(3));
+        assert_has(&with_gap.out, &[&cdrs]);
     });
+}
+
+fn this_second() -> String {
+    let mut date = std::process::Command::new("date");
+    program::run(date.args(["-u", "+%FT%TZ"])).succeeded().trim().into()
 }
 
 /// Calls a user whose phone is not registered, and speaks until the time is over.

@@ -1,0 +1,49 @@
+//! Tells of the gaps in a list of events or CDRs, which must not pass for a whole bill.
+
+use std::ops::Range;
+
+use admin_api::{Gap, GapsReply};
+
+use super::feed::lines::time;
+use crate::client::{Client, ClientError};
+
+/// What a command has listed.
+#[derive(Clone, Copy)]
+pub(super) enum Listed {
+    Events,
+    Cdrs,
+}
+
+/// Prints a warning for each gap within a period, and says whether the list is whole.
+pub(super) fn warn(client: &Client, listed: Listed, period_ms: &Range<u64>) -> bool {
+    let gaps = match client.get::<GapsReply>("/v1/gaps") {
+        Ok(reply) => reply.gaps,
+        // Release 0.4 lacks the route, and notes no gaps.
+        Err(ClientError::Refused { status: 403 | 404, .. }) => return true,
+        Err(error) => {
+            eprintln!("this list may have gaps: {error}");
+            return false;
+        }
+    };
+    let mut is_whole = true;
+    for gap in gaps {
+        let is_lacking = match listed {
+            Listed::Events => gap.lacks_events,
+            Listed::Cdrs => gap.lacks_cdrs,
+        };
+        if is_lacking && gap.overlaps(period_ms) {
+            eprintln!("{}", warning(&gap));
+            is_whole = false;
+        }
+    }
+    is_whole
+}
+
+fn warning(gap: &Gap) -> String {
+    let end = time(&gap.to_ms.into());
+    let period = match gap.from_ms {
+        0 => format!("before {end}"),
+        from_ms => format!("from {} to {end}", time(&from_ms.into())),
+    };
+    format!("calls {period} UTC may be missing: {}", gap.why)
+}

@@ -1,0 +1,96 @@
+//! The periods of which a site has lost events or CDRs, so that a short bill can say so.
+//!
+//! They are kept in the directory, because that outlives the stores that have the gaps. Each site
+//! has a copy of the other's events and CDRs, so a bill lacks only what all sites have lost.
+
+use std::collections::BTreeSet;
+
+use admin_api::Gap;
+
+use super::Store;
+
+const PREFIX: &str = "gap/";
+
+/// Who has lost something.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Loser {
+    /// No site has it.
+    AllSites,
+    /// Other sites may have it.
+    Site(u16),
+}
+
+impl Loser {
+    fn prefix(self) -> String {
+        match self {
+            Self::AllSites => format!("{PREFIX}all/"),
+            Self::Site(site) => format!("{PREFIX}{site}/"),
+        }
+    }
+}
+
+impl Store {
+    /// Notes a loss.
+    pub fn note_gap(&self, loser: Loser, gap: &Gap) -> Result<(), String> {
+        let key = format!("{}{}-{}", loser.prefix(), gap.to_ms, gap.from_ms);
+        self.write(vec![(key, Some(serde_json::json!(gap).to_string()))])
+    }
+
+    /// What none of these sites has, by rising end.
+    pub fn gaps(&self, sites: &BTreeSet<u16>) -> Result<Vec<Gap>, String> {
+        let mut shared: Option<Vec<Gap>> = None;
+        for site in sites {
+            let own = self.gaps_of(Loser::Site(*site))?;
+            shared = Some(match shared {
+                Some(others) => shared_by(&others, &own),
+                None => own,
+            });
+        }
+        let mut gaps = self.gaps_of(Loser::AllSites)?;
+        gaps.extend(shared.unwrap_or_default());
+        gaps.sort_by_key(|gap| (gap.to_ms, gap.from_ms));
+        gaps.dedup();
+        Ok(gaps)
+    }
+
+    fn gaps_of(&self, loser: Loser) -> Result<Vec<Gap>, String> {
+        let entries = self.list(&loser.prefix())?;
+        Ok(entries.iter().filter_map(|(_, text)| serde_json::from_str(text).ok()).collect())
+    }
+}
+
+fn shared_by(some: &[Gap], others: &[Gap]) -> Vec<Gap> {
+    let mut shared = Vec::new();
+    for gap in some {
+        shared.extend(others.iter().filter_map(|other| gap.shared_with(other)));
+    }
+    shared
+}
+
+#[cfg(test)]
+mod tests {
+    use test_support::scratch::Scratch;
+
+    use super::*;
+
+    #[test]
+    fn a_bill_lacks_only_what_all_sites_have_lost() {
+        let scratch = Scratch::in_memory("gaps");
+        let store = Store::open(scratch.path()).unwrap();
+        let note = |loser, from_ms, to_ms, lacks_events| {
+            let gap = Gap { from_ms, to_ms, lacks_events, lacks_cdrs: true, why: String::new() };
+            store.note_gap(loser, &gap).unwrap();
+        };
+        let told = |sites: &[u16]| -> Vec<_> {
+            let gaps = store.gaps(&sites.iter().copied().collect()).unwrap();
+            gaps.iter().map(|gap| (gap.from_ms, gap.to_ms, gap.lacks_events)).collect()
+        };
+        note(Loser::Site(1), 0, 20, false);
+        assert_eq!(told(&[1, 2]), []);
+        assert_eq!(told(&[1]), [(0, 20, false)]);
+        note(Loser::Site(2), 10, 30, true);
+        note(Loser::Site(2), 40, 50, true);
+        note(Loser::AllSites, 2, 5, true);
+        assert_eq!(told(&[1, 2]), [(2, 5, true), (10, 20, false)]);
+    }
+}

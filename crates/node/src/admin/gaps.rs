@@ -1,0 +1,48 @@
+//! `/v1/gaps`: the periods that bills lack. Each process of a host reads them from its directory.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use admin_api::GapsReply;
+use axum::Router;
+use axum::extract::{Json, State};
+use axum::routing::get;
+use node_config::Config;
+use node_stores::directory::{self, Store};
+
+use super::Refusal;
+
+struct Source {
+    /// `None` for a process without a directory, which knows of no gap.
+    folder: Option<PathBuf>,
+    /// The sites that keep events and CDRs. It is empty if this process does not know them all.
+    sites: BTreeSet<u16>,
+}
+
+pub(super) fn routes<S>(config: &Config) -> Router<S> {
+    let mut sites = BTreeSet::new();
+    if let Some(member) = &config.member {
+        let engines = member.processes.iter().filter(|process| process.role.has_engine());
+        sites.extend(engines.map(|process| process.site));
+        sites.extend(config.role.has_engine().then_some(member.site));
+    } else if config.stands_alone() {
+        sites.insert(config.site.id);
+    }
+    let source = Source { folder: directory::folder(config), sites };
+    Router::new().route("/v1/gaps", get(gaps)).with_state(Arc::new(source))
+}
+
+async fn gaps(State(source): State<Arc<Source>>) -> Result<Json<GapsReply>, Refusal> {
+    let read = tokio::task::spawn_blocking(move || match &source.folder {
+        Some(folder) => Store::open(folder)?.gaps(&source.sites),
+        None => Ok(Vec::new()),
+    });
+    match read.await {
+        Ok(Ok(gaps)) => Ok(Json(GapsReply { gaps })),
+        // Tenants may ask too, so the reason stays untold.
+        Ok(Err(_)) | Err(_) => {
+            Err(Refusal { status: 503, error: "the directory of this host fails".into() })
+        }
+    }
+}
