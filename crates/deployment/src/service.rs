@@ -103,7 +103,10 @@ fn write_pid(home: &Home) -> std::io::Result<()> {
 
 /// Follows the directory. Returns only if the host cannot start, or is shut out.
 fn keep_files(home: &Home, name: &str, compiled: &Compiled, supervisor: &Supervisor) -> Outcome {
-    let store = home.store()?;
+    let mut store = home.store()?;
+    if let Err(why) = store.prepare_start() {
+        tracing::warn!(why, "the directory keeps its id, although it is ahead of the clock");
+    }
     if store.end()? == 0 {
         let file = home.path(node_stores::directory::FILE);
         return Err(format!("{} is empty{}", file.display(), node_stores::directory::REMEDY));

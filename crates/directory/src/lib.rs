@@ -155,6 +155,12 @@ fn append<L: Log>(log: &mut L, now_ms: u64, entry: &Entry) -> Result<(), L::Erro
     log.put((log.end()? + 1).max(now_ms * POSITIONS_PER_MS), entry)
 }
 
+/// Whether a log needs a new id at its host's start. Positions that a wrong clock has sent ahead
+/// only count up, so after a snapshot they would be used again, and the others would skip them.
+pub fn is_ahead_of_clock<L: Log>(log: &L, now_ms: u64) -> Result<bool, L::Error> {
+    Ok(log.end()? / POSITIONS_PER_MS > now_ms)
+}
+
 /// The next message for the host from which `heard` has come last.
 pub fn offer<L: Log>(log: &L, heard: Option<&Message>) -> Result<Message, L::Error> {
     let mut message = Message { log: log.id(), end: log.end()?, ..Message::default() };

@@ -115,6 +115,16 @@ impl Store {
         self.within(TransactionBehavior::Immediate, work)
     }
 
+    /// Takes a new id if [`directory::is_ahead_of_clock`], so that the others read all of it again.
+    pub fn prepare_start(&mut self) -> Result<(), String> {
+        if self.query(|log| directory::is_ahead_of_clock(log, wall_time().0))? {
+            let id = new_id();
+            self.change(|log| log.0.execute("UPDATE own SET id = ?", [id.cast_signed()]))?;
+            self.id = id;
+        }
+        Ok(())
+    }
+
     /// The position of the last change.
     pub fn end(&self) -> Result<u64, String> {
         self.query(|log| log.end())
@@ -272,7 +282,7 @@ fn prepare(connection: &mut Connection) -> rusqlite::Result<i64> {
     if schema(connection)? == 0 {
         let first = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
         if schema(&first)? == 0 {
-            let id = RandomState::new().hash_one(wall_time().0) >> 1 | 1;
+            let id = new_id();
             let rest = format!("INSERT INTO own VALUES ({id}); PRAGMA user_version = {SCHEMA}");
             first.execute_batch(&format!("{CREATE} {rest}"))?;
         }
@@ -281,6 +291,10 @@ fn prepare(connection: &mut Connection) -> rusqlite::Result<i64> {
     // A disk that is full or read-only does without the index, and is only slower.
     drop(connection.execute_batch(BY_DOMAIN));
     schema(connection)
+}
+
+fn new_id() -> u64 {
+    RandomState::new().hash_one(wall_time().0) >> 1 | 1
 }
 
 fn number(row: &Row<'_>, column: usize) -> rusqlite::Result<u64> {

@@ -18,6 +18,7 @@ const KEYS: u64 = 12;
 const STEPS: usize = 400;
 /// Small, so that faults fall between the pages of a catch-up.
 const PAGE: usize = 2;
+const YEAR_MS: u64 = 365 * 86_400_000;
 
 /// A bug that the judge must find.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,6 +29,8 @@ pub enum Bug {
     NoGenerations,
     /// Positions count up from 1, and so are used again after a restore.
     PlainPositions,
+    /// A log that is ahead of its clock keeps its id.
+    KeptId,
 }
 
 #[derive(Clone, Default)]
@@ -83,7 +86,7 @@ impl Log for Disk {
         match self.bug {
             Some(Bug::NoGenerations) => entry.generation = 0,
             Some(Bug::PlainPositions) => position = self.end()? + 1,
-            Some(Bug::NoTombstones) | None => {}
+            Some(Bug::NoTombstones | Bug::KeptId) | None => {}
         }
         self.entries.retain(|_, it| it.key != entry.key);
         self.entries.insert(position, entry);
@@ -107,6 +110,25 @@ struct Host {
     /// The last message of each other host, which a restart forgets.
     heard: [Option<Message>; HOSTS],
     clock_ahead_ms: u64,
+    has_been_a_year_ahead: bool,
+}
+
+impl Host {
+    /// Boots with the next year once, and with the right one after that.
+    fn set_clock(&mut self) {
+        self.clock_ahead_ms %= YEAR_MS;
+        if !std::mem::replace(&mut self.has_been_a_year_ahead, true) {
+            self.clock_ahead_ms += YEAR_MS;
+        }
+    }
+
+    fn start(&mut self, now_ms: u64, rng: &mut Rng) {
+        self.heard = Default::default();
+        let Ok(is_ahead) = directory::is_ahead_of_clock(&self.disk, now_ms + self.clock_ahead_ms);
+        if is_ahead && self.disk.bug != Some(Bug::KeptId) {
+            self.disk.id = rng.next();
+        }
+    }
 }
 
 #[derive(Default)]
@@ -133,12 +155,7 @@ pub fn run(seed: u64, bug: Option<Bug>) -> Result<(), String> {
         world.step(&mut rng);
     }
     let survivors: BTreeSet<_> = world.hosts.iter().flat_map(|it| it.disk.all()).collect();
-    // The link between the first and the last host stays cut.
-    for _ in 0..4 * KEYS {
-        for (from, to) in [(0, 1), (1, 2), (2, 1), (1, 0)] {
-            world.deliver(from, to, world.offer(from, to));
-        }
-    }
+    world.settle();
     world.judge(&survivors)
 }
 
@@ -151,7 +168,7 @@ impl World {
         match action {
             0 => host.disk = Disk { id: rng.next(), bug: host.disk.bug, ..Disk::default() },
             1 => host.disk = host.backup.clone(),
-            2..4 => {}
+            2..4 => host.set_clock(),
             4..6 => host.backup = host.disk.clone(),
             6..9 => drop(self.cut.insert((here, there))),
             9..13 => drop(self.cut.remove(&(here, there))),
@@ -175,12 +192,21 @@ impl World {
             }
         }
         if action < 4 {
-            self.restart(here);
+            self.restart(here, rng);
         }
     }
 
-    fn restart(&mut self, host: usize) {
-        self.hosts[host].heard = Default::default();
+    /// Lets all hosts catch up, while the link between the first and the last one stays cut.
+    fn settle(&mut self) {
+        for _ in 0..4 * KEYS {
+            for (from, to) in [(0, 1), (1, 2), (2, 1), (1, 0)] {
+                self.deliver(from, to, self.offer(from, to));
+            }
+        }
+    }
+
+    fn restart(&mut self, host: usize, rng: &mut Rng) {
+        self.hosts[host].start(self.now_ms, rng);
         self.hosts.iter_mut().for_each(|other| other.heard[host] = None);
         self.under_way.retain(|(from, to, _)| *from != host && *to != host);
     }
@@ -230,6 +256,30 @@ mod tests {
     fn hosts_agree_and_no_change_is_undone() {
         for seed in 0..2_000 {
             assert_eq!(run(seed, None), Ok(()), "seed {seed}");
+        }
+    }
+
+    /// Only one seed in 10,000 draws this story.
+    #[test]
+    fn a_snapshot_after_a_wrong_year_hides_no_change() {
+        for bug in [None, Some(Bug::KeptId)] {
+            let mut world = World::default();
+            for (id, host) in (1..).zip(&mut world.hosts) {
+                host.disk = Disk { id, bug, ..Disk::default() };
+            }
+            let write = |world: &mut World, now_ms, key| {
+                let disk = &mut world.hosts[0].disk;
+                let Ok(()) = directory::write(disk, now_ms, key, None, Weight::Plain);
+            };
+            write(&mut world, YEAR_MS, "a year ahead");
+            let snapshot = world.hosts[0].disk.clone();
+            write(&mut world, 0, "after the snapshot");
+            world.settle();
+            world.hosts[0].disk = snapshot;
+            world.restart(0, &mut Rng::new(0));
+            write(&mut world, 0, "after the revert");
+            world.settle();
+            assert_eq!(world.judge(&BTreeSet::new()).is_ok(), bug.is_none());
         }
     }
 
