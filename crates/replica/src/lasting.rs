@@ -279,6 +279,7 @@ impl Lasting {
             && self.not_before <= cx.now
             && self.holders.is_settled()
             && self.checks.is_done()
+            && !self.lost.holds_turns(cx.now)
             && self.ends.are_told()
             && self.backfill.is_done();
     }

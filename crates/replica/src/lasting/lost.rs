@@ -3,6 +3,9 @@
 //! Such a record stays outside the partition, so it answers no message and replaces no copy. The
 //! other sites are asked for its call. If none of those that answer has it, an engine bills it.
 //! Only when every site has denied having it is the call hung up.
+//!
+//! An emergency call is resumed instead. A 481 before that would end it at one party alone, so the
+//! first messages wait for the verdict.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -24,6 +27,9 @@ const ASKS_BEFORE_BILL: u32 = 10;
 const HOME_WAITS: Duration = Duration::from_secs(1);
 /// The keeper of a copy leaves that to the home for so long.
 const BACKUP_WAITS: Duration = Duration::from_secs(8);
+/// Turns wait for a verdict until so long after the read, or after the return of a site. That is
+/// less than an engine waits.
+const TURNS_WAIT: Duration = Duration::from_secs(5);
 /// A site that stays silent is awaited for so long. No carrier keeps a call longer.
 const KEPT_FOR: Duration = Duration::from_hours(24);
 
@@ -52,6 +58,9 @@ pub(crate) enum Verdict {
 pub(crate) struct Lost {
     candidates: BTreeMap<CallKey, Candidate>,
     look_at: Instant,
+    turns_wait_until: Instant,
+    /// How many other sites were alive at the last run.
+    sites_alive: usize,
 }
 
 impl Lost {
@@ -70,6 +79,18 @@ impl Lost {
             is_denied: false,
         };
         self.candidates.insert(candidate.record.header.key, candidate);
+        self.turns_wait_until = cx.now + TURNS_WAIT;
+    }
+
+    /// Whether the turns of any call may have to wait.
+    pub(super) fn holds_turns(&self, now: Instant) -> bool {
+        now < self.turns_wait_until && !self.candidates.is_empty()
+    }
+
+    /// Whether a turn has to wait, because its call may be about to wake here.
+    pub(crate) fn holds_turn(&self, cx: &Context, key: CallKey) -> bool {
+        let Some(candidate) = self.candidates.get(&key) else { return false };
+        candidate.record.header.home() == cx.config.here && cx.now < self.turns_wait_until
     }
 
     pub(super) fn due_at(&self) -> Instant {
@@ -113,6 +134,9 @@ impl Lost {
         calls: &mut Calls,
         is_site_serving: bool,
     ) -> Vec<Verdict> {
+        if std::mem::replace(&mut self.sites_alive, cx.sites.len()) < cx.sites.len() {
+            self.turns_wait_until = cx.now + TURNS_WAIT;
+        }
         let mut verdicts = Vec::new();
         if cx.now < self.due_at() {
             return verdicts;

@@ -116,7 +116,10 @@ pub(super) fn postpones(partition: &mut Partition, engine: EngineId, command: &C
         return false;
     };
     let Partition { cx, lasting, postponed, .. } = partition;
-    if !lasting.is_unread(cx.now, key) && !lasting.checks().hurry(cx.now, key) {
+    if !lasting.is_unread(cx.now, key)
+        && !lasting.checks().hurry(cx.now, key)
+        && !lasting.lost().holds_turn(cx, key)
+    {
         return false;
     }
     if postponed.turns.len() < WAITING_MAX {

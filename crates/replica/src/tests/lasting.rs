@@ -277,6 +277,30 @@ fn a_lost_call_is_billed_at_once_and_hung_up_only_when_every_site_has_denied_it(
 }
 
 #[test]
+fn the_first_message_of_a_lost_call_waits_for_the_verdict_but_not_for_a_silent_site() {
+    for (from, has_record) in [(Some(THERE), true), (None, false)] {
+        let mut bench = with_billed_call().start(Vec::new());
+        if let Some(site) = from {
+            bench.pass(ms(20_000));
+            bench.hear_of(vec![serving(site)]);
+        }
+        assert_eq!(bench.ask(A, key(1), false), []);
+        let mut said = Vec::new();
+        for _ in 0..6 {
+            bench.site(SiteInput::Pulled { from, key: key(1), answer: PullAnswer::NoSuch });
+            said.extend(bench.pass(ms(1_000)));
+        }
+        let is_granted = said.iter().any(|output| {
+            matches!(output, Output::Reply { reply: Reply::Granted { record: Some(_), .. }, .. })
+        });
+        let is_denied = said
+            .iter()
+            .any(|output| matches!(output, Output::Reply { reply: Reply::NotHere { .. }, .. }));
+        assert_eq!((is_granted, is_denied), (has_record, !has_record), "{said:?}");
+    }
+}
+
+#[test]
 fn a_call_that_another_site_has_is_neither_billed_nor_hung_up() {
     let copy = PullAnswer::Yours(record(key(1), stamp(65_536, HERE, 1), HERE));
     for answer in [copy, PullAnswer::Lives(stamp(65_538, THERE, 2).epoch)] {

@@ -54,6 +54,8 @@ const SHORT: &[&str] = &[
     "--world hosts --scenario dns/b.link.cut@0+40,a.host.dies@46+30 --from 0",
     "--world hosts --scenario dns/b.phones.cut@0+15,a.carrier.cut@25+35 --from 0",
     "--world hosts --scenario dns/b.line.cut@0+15,a.carrier.cut@25+35 --from 0",
+    // An emergency call is hung up while all sites are down.
+    "--world hosts --scenario listener/b.site.dies@0+40,a.host.dies@8+2 --from 0",
     // A disk goes back, and a clock is wrong.
     "--world hosts --scenario going-back --only dns/a. --from 0",
     // An engine hangs while it holds a call that has to leave its relay.
