@@ -14,6 +14,7 @@
 //! | `parties`, `phones`, `carriers`, `street` | join those parties to the networks |
 //! | `books`, `feed` | are the carrier's books, and the biller who compares the feed with them |
 //! | `judge` | says which complaint no server could have avoided |
+//! | `ledger` | counts the work that calls and phones cause |
 //!
 //! Deliberately absent: encryption, RTP packets, voicemail, trunks that register, and changes of
 //! the file or the objects.
@@ -29,6 +30,7 @@ mod edges;
 mod feed;
 mod flows;
 mod judge;
+mod ledger;
 mod links;
 mod net;
 mod office;

@@ -13,6 +13,7 @@ use super::parties::{
 use super::plan::{OPERATOR_DOMAIN, Shape};
 use crate::mixed::actor::{Actor, Seat, Stage};
 use crate::mixed::faults::OPENING;
+use crate::mixed::lamp::Lamp;
 use crate::mixed::layout::DOMAIN;
 use crate::mixed::line::{Line, Manner, back_off_of};
 use crate::mixed::talk::{Course, Phase, Talk};
@@ -45,7 +46,9 @@ pub(super) struct Call {
     kind: Kind,
     pub(super) detour: Option<Detour>,
     /// The registrations. An ordinary caller has one only where it needs a second flow.
-    bindings: Vec<Binding>,
+    pub(super) bindings: Vec<Binding>,
+    /// A BLF key of the user's phone.
+    pub(super) lamp: Option<Lamp>,
     /// The callee of an outbound call at the carrier that was not the last one to be tried.
     at_other_carrier: Option<Line>,
     /// The address of the phone that uses TCP.
@@ -132,6 +135,7 @@ impl Call {
             kind,
             detour: None,
             bindings,
+            lamp: None,
             at_other_carrier,
             connected: (kind == Kind::Connected).then_some(user_at),
             is_relayed: kind.is_inbound() || kind == Kind::Emergency || is_route_relayed(number),
@@ -172,6 +176,10 @@ impl Call {
             if let Some(binding) = self.bindings.iter_mut().find(|it| it.agent.local == at) {
                 binding.hear(stage, bytes);
             }
+        } else if let Some(lamp) = &mut self.lamp
+            && (has_method(bytes, "SUBSCRIBE") || has_method(bytes, "NOTIFY"))
+        {
+            lamp.receive(stage.now, bytes);
         } else if let Some(phone) = self.talk.lines.iter().position(|it| it.agent.local == at) {
             self.talk.hear(stage, phone, bytes);
         } else if let Some(other) = &mut self.at_other_carrier {
@@ -197,6 +205,10 @@ impl Call {
             other.news.clear();
             stage.send_all(&mut other.agent);
         }
+        if let Some(lamp) = &mut self.lamp {
+            lamp.line.wake(stage.now);
+            stage.send_all(&mut lamp.line.agent);
+        }
         if self.talk.is_over() {
             self.bindings.clear();
         }
@@ -212,7 +224,8 @@ impl Call {
         let of_bindings = self.bindings.iter().filter_map(Binding::wake_at).min();
         let of_other = self.at_other_carrier.as_ref().and_then(Line::wake_at);
         let of_detour = self.detour.as_ref().and_then(|detour| detour.ends_at);
-        [self.talk.wake_at(), of_bindings, of_other, of_detour].into_iter().flatten().min()
+        let of_lamp = self.lamp.as_ref().and_then(|lamp| lamp.line.wake_at());
+        [self.talk.wake_at(), of_bindings, of_other, of_detour, of_lamp].into_iter().flatten().min()
     }
 
     /// Since when a phone has waited for something. Nothing earlier excuses a failure.

@@ -111,12 +111,7 @@ impl Shape {
 
     pub(super) fn plan(self) -> &'static Plan {
         static PLANS: [OnceLock<Plan>; 6] = [const { OnceLock::new() }; 6];
-        // An expansion changes the working directory, so no two may run at once.
-        static EXPANSION: Mutex<()> = Mutex::new(());
-        PLANS[self as usize].get_or_init(|| {
-            let _alone = EXPANSION.lock().unwrap_or_else(PoisonError::into_inner);
-            Plan::expand(self)
-        })
+        PLANS[self as usize].get_or_init(|| Plan::expand(self, ""))
     }
 
     fn file(self) -> String {
@@ -226,9 +221,13 @@ impl std::fmt::Display for Unit {
 }
 
 impl Plan {
-    fn expand(shape: Shape) -> Self {
+    /// `more` has further keys for the top of the file.
+    pub(super) fn expand(shape: Shape, more: &str) -> Self {
+        // An expansion changes the working directory, so no two may run at once.
+        static EXPANSION: Mutex<()> = Mutex::new(());
+        let _alone = EXPANSION.lock().unwrap_or_else(PoisonError::into_inner);
         let secret: String = (0..32).map(|byte| format!("{byte:02x}")).collect();
-        let hosts = deployment::preview(&shape.file(), &secret)
+        let hosts = deployment::preview(&format!("{more}{}", shape.file()), &secret)
             .unwrap_or_else(|why| panic!("the file of `{}` is refused: {why}", shape.name()));
         let mut units = Vec::new();
         for (index, host) in hosts.iter().enumerate() {

@@ -11,6 +11,7 @@ use node_config::{Config, cores};
 use sip_message::Bytes;
 use vocab::{EngineId, Instant, ReplicaId, SiteId, WallTime};
 
+use super::ledger;
 use super::links::{Links, Segment};
 use super::net::{Activation, Mail, Net};
 use super::plan::{HOSTS, Unit};
@@ -158,9 +159,11 @@ impl Process {
             let output = self.host.poll_output_seen(|input| {
                 if net.inputs_during.contains(&net.now) {
                     net.note(format_args!("{unit} takes {input:?}"));
+                    ledger::note_input(net, input);
                 }
                 author = sent_for(input).unwrap_or(site);
             });
+            ledger::note_output(net, &output);
             let Surroundings { links, stores, .. } = around;
             match output {
                 Output::Engine(output) => self.obey_engine(net, around, author, output),

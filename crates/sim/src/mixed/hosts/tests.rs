@@ -1,5 +1,6 @@
 //! A name says all of a run, the lists leave no fault out, and the judge is strict.
 
+mod ledger;
 mod races;
 
 use std::collections::BTreeSet;

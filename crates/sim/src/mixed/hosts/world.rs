@@ -7,6 +7,7 @@ use supervision::{Answer, Program, Progress, TICK};
 
 use super::calls::Call;
 use super::edges::Edges;
+use super::ledger::{self, Work};
 use super::net::{Event, Mail, Net, Process};
 use super::office;
 use super::phones::Phones;
@@ -339,6 +340,9 @@ impl World {
         let net = &mut self.net;
         if matches!(mail, Mail::Wake) {
             net.processes[process.index()].wake_at = None;
+        }
+        if matches!(process.part, Part::Site | Part::Edge) {
+            ledger::note(net, Work::WakeUps, 1);
         }
         match (process.part, &mut self.witness) {
             (Part::Edge, _) => self.edges.take(net, &mut self.phones.flows, process, mail),
