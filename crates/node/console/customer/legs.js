@@ -79,7 +79,8 @@ async function download(domain, month) {
   query.set("from_ms", String(start.getTime()));
   query.set("to_ms", String(endMs));
   if (domain && domain !== OWN) query.set("tenant", domain);
-  const gaps = new Set(await knownGaps(start.getTime(), endMs));
+  const unchecked = (/** @type {unknown} */ error) => [`It may have gaps: ${reason(error)}`];
+  const gaps = new Set(await knownGaps(start.getTime(), endMs).catch(unchecked));
   const ids = new Set();
   const rows = [];
   for await (const leg of events(query, gaps)) {
