@@ -156,7 +156,7 @@ def api_blocks() -> Iterator[str]:
         "`GET /v1/openapi.json` gives the OpenAPI document, with the fields of each type that is "
         "named here. A request that fails gets an `ErrorReply`, which says why. Each route names "
         "the lowest [role](../security.md#who-may-do-what) that opens it, which is `x-role` in "
-        "that document. The tokens of [tenants](../operating/tenants.md) and of "
+        "that document. The tokens of [tenants](../guide/tenants.md) and of "
         "[applications](../applications.md#the-way-in) open only their own routes."
     )
     for path, methods in sorted(API["paths"].items()):
