@@ -19,6 +19,7 @@ mod writing;
 
 use std::path::PathBuf;
 
+use node_stores::events;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use reading::{Archive, Entry};
@@ -41,6 +42,10 @@ pub(crate) struct Head {
     rehome_backup: u32,
     pub(crate) release: String,
     pub(crate) made_at_s: u64,
+    /// Since when the disk had taken no events, if it was full or failing.
+    pub(crate) failing_since_ms: Option<u64>,
+    /// Whether another host may have had more.
+    pub(crate) lacks_host: bool,
     /// Where the saving machine had the parts. A single server gets them back there.
     pub(crate) places: Places,
     /// `None` for a deployment.
@@ -58,7 +63,20 @@ pub(crate) struct Server {
 impl Head {
     pub(crate) fn now(places: Places, server: Option<Server>) -> Self {
         let release = env!("CARGO_PKG_VERSION").into();
-        Self { rehome_backup: FORMAT, release, made_at_s: crate::now_s(), places, server }
+        Self {
+            rehome_backup: FORMAT,
+            release,
+            made_at_s: crate::now_s(),
+            failing_since_ms: places.directory.as_deref().and_then(events::failing_since_ms),
+            lacks_host: false,
+            places,
+            server,
+        }
+    }
+
+    /// Until when it has the calls of the machine that has made it.
+    pub(crate) fn complete_until_ms(&self) -> u64 {
+        self.failing_since_ms.unwrap_or(self.made_at_s * 1_000)
     }
 }
 

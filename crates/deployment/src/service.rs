@@ -107,10 +107,6 @@ fn keep_files(home: &Home, name: &str, compiled: &Compiled, supervisor: &Supervi
     if let Err(why) = store.prepare_start() {
         tracing::warn!(why, "the directory keeps its id, although it is ahead of the clock");
     }
-    if store.end()? == 0 {
-        let file = home.path(node_stores::directory::FILE);
-        return Err(format!("{} is empty{}", file.display(), node_stores::directory::REMEDY));
-    }
     if let Err(error) = write_pid(home) {
         tracing::warn!(%error, "{PID} cannot be written");
     }

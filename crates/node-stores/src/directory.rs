@@ -33,9 +33,9 @@ pub const MESSAGE_BYTES_MAX: u32 = 16 << 20;
 /// How often those who follow the file look at it.
 pub const LOOK_EVERY: Duration = Duration::from_millis(100);
 /// What follows the error of a file that has lost its content.
-pub const REMEDY: &str = "\n  remedy: every other host has a copy. Stop this host's service, move \
-    this file's folder away (it also has the CDRs), run `rehome invite NAME` at another host, and \
-    here what that prints";
+const REMEDY: &str = "\n  remedy: every other host has a copy. Stop this host's service, move this \
+    file's folder away (it also has the CDRs), run `rehome invite NAME` at another host, and here \
+    what that prints. A single server needs `rehome restore`, or begins anew without that folder";
 
 const PAGE_BYTES: usize = 256 << 10;
 /// A writer waits so long for another one, which may be restoring all users.
@@ -71,6 +71,10 @@ impl Store {
     /// Opens the copy in `folder`, and makes it if there is none.
     pub fn open(folder: &Path) -> Result<Self, String> {
         let path = folder.join(FILE);
+        // SQLite would take such a file for a new one, and all objects would vanish unnoticed.
+        if path.metadata().is_ok_and(|file| file.len() == 0) {
+            return Err(format!("{} is empty{REMEDY}", path.display()));
+        }
         let failed = |error| told(&path, &error);
         let mut connection = crate::sqlite::open(&path).map_err(failed)?;
         if prepare(&mut connection).map_err(failed)? != SCHEMA {

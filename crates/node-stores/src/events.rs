@@ -53,6 +53,7 @@ use vocab::Epoch;
 
 use database::Database;
 pub use error::StoreError;
+pub use losses::failing_since_ms;
 pub use question::{Held, Question};
 pub use reader::Reader;
 pub use view::{Filter, Viewer};
@@ -98,6 +99,8 @@ struct Shared {
     reading: Mutex<Option<Database>>,
     /// Other stores may have more of the own log, if the disk has gone back before this start.
     is_log_in_doubt: AtomicBool,
+    /// Events wait in memory, because the disk does not take them.
+    is_failing: AtomicBool,
     status: Mutex<Option<EventsStatus>>,
     counts: Counts,
     failure_log: LogLimiter,
@@ -172,7 +175,8 @@ impl EventStore {
             for (question, answer) in asked {
                 if !answer.is_closed() {
                     let began = Instant::now();
-                    let bytes = reading.read(|database| question.answer(database));
+                    let is_failing = reading.is_failing.load(Ordering::Relaxed);
+                    let bytes = reading.read(|database| question.answer(database, is_failing));
                     drop(answer.send(bytes.map(|bytes| (bytes, began.elapsed()))));
                 }
             }
@@ -290,6 +294,7 @@ impl Shared {
     fn new(settings: Settings) -> Self {
         Self {
             is_log_in_doubt: AtomicBool::new(settings.has_peers),
+            is_failing: AtomicBool::new(false),
             status: Mutex::default(),
             settings,
             writing: Mutex::default(),

@@ -38,6 +38,7 @@ use node_config::sections::storage::Section;
 use channel::{Answer, Credentials, Request};
 pub use object::{
     OBJECT_BYTES_MAX, Object, PIECES, Page, RECORDINGS, RECORDINGS_PERCENT_MAX, is_piece,
+    is_zeroed_sound,
 };
 use remote::Remote;
 use s3::S3;

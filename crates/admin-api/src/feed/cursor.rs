@@ -39,12 +39,6 @@ impl Cursor {
         self.0.get(log).copied().unwrap_or(0)
     }
 
-    /// When the newest event that has been read was stored, in ms since 1970.
-    #[must_use]
-    pub fn newest_ms(&self) -> u64 {
-        self.0.values().max().map_or(0, |position| position / 1_000)
-    }
-
     /// Moves the position of a log, but never back.
     pub fn advance(&mut self, log: &str, position: u64) {
         if position > self.position(log) {
@@ -59,7 +53,13 @@ impl Cursor {
     /// Whether it has read all that the other cursor has.
     #[must_use]
     pub fn covers(&self, other: &Self) -> bool {
-        other.0.iter().all(|(log, position)| self.position(log) >= *position)
+        self.is_within(other, 0)
+    }
+
+    /// Whether it lacks no more of each of the other cursor's logs than its last `ms`.
+    #[must_use]
+    pub fn is_within(&self, other: &Self, ms: u64) -> bool {
+        other.0.iter().all(|(log, end)| self.position(log) >= end.saturating_sub(ms * 1_000))
     }
 
     /// The logs that it names.

@@ -10,7 +10,7 @@ use jiff::tz::TimeZone;
 use jiff::{Span, Timestamp, civil};
 
 use super::Target;
-use super::gaps::{self, Listed};
+use super::gaps::{Gaps, Listed};
 use crate::client::{Client, ClientError};
 use crate::print::{harmless_json, steers};
 use crate::sheet;
@@ -212,7 +212,7 @@ fn list(arguments: &CdrsArguments, sources: &mut Sources, out: &mut impl Write) 
     // Without a beginning, the list claims nothing about the time before its first line.
     let period_ms = from.or(first_ms).unwrap_or(0)..to.unwrap_or(u64::MAX);
     if let Some((_, client)) = sources.clients.first() {
-        sources.has_gaps = !gaps::warn(client, Listed::Cdrs, &period_ms);
+        sources.has_gaps = !Gaps { listed: Listed::Cdrs, period_ms, told_until_ms: 0 }.warn(client);
     }
     Ok(())
 }

@@ -15,13 +15,15 @@ use serde_json::Value;
 
 use super::Target;
 use super::cdrs::{INCOMPLETE, moment, refuse_unknown_tenant};
-use super::gaps::{self, Listed};
+use super::gaps::{Gaps, Listed};
 use crate::client::{Client, ClientError};
 use doubles::Doubles;
 use lines::Form;
 
 /// How long a node may hold a request of `--follow`.
 const WAIT_MS: u64 = 2_000;
+/// Begins the third line of a cursor's file, so that each gap is told once.
+const GAPS_TOLD: &str = "gaps told until ";
 const TRY_AGAIN_AFTER: Duration = Duration::from_secs(1);
 
 /// Which events are wanted, and of whom.
@@ -118,6 +120,7 @@ struct Pages<'a> {
     clients: Vec<Client>,
     query: FeedQuery,
     has_skipped: bool,
+    gaps: Gaps,
     /// What was last said on stderr, which is not repeated.
     warning: String,
 }
@@ -138,19 +141,23 @@ impl<'a> Pages<'a> {
             wait_ms: selection.follow.then_some(WAIT_MS),
             ..query
         };
-        if let Some(file) = &selection.cursor_file {
-            query.cursor = read_cursor(file, &query)?;
+        let mut gaps = Gaps { listed: Listed::Events, period_ms: 0..u64::MAX, told_until_ms: 0 };
+        if let Some(file) = &selection.cursor_file
+            && let Some((cursor, told_until_ms)) = read_cursor(file, &query)?
+        {
+            query.cursor = Some(cursor);
+            gaps.told_until_ms = told_until_ms;
         }
-        Ok(Self { selection, clients, query, has_skipped: false, warning: String::new() })
+        Ok(Self { selection, clients, query, has_skipped: false, gaps, warning: String::new() })
     }
 
     fn print(mut self, form: Form, out: &mut impl Write) -> io::Result<ExitCode> {
-        let read_until_ms = self.query.cursor.as_ref().map(Cursor::newest_ms);
+        let is_resumed = self.query.cursor.is_some();
         let mut page = self.next().map_err(io::Error::other)?;
         // Without a beginning, the list claims nothing about the time before its first line.
         let first_ms = page.events.first().and_then(|event| event["at_ms"].as_u64());
-        let from_ms = self.query.from_ms.max(read_until_ms).or(first_ms).unwrap_or(0);
-        let period_ms = from_ms..self.query.to_ms.unwrap_or(u64::MAX);
+        let from_ms = self.query.from_ms.or(first_ms.filter(|_| !is_resumed)).unwrap_or(0);
+        self.gaps.period_ms = from_ms..self.query.to_ms.unwrap_or(u64::MAX);
         if let Some(tenant) = &self.query.tenant
             && page.events.is_empty()
         {
@@ -170,10 +177,13 @@ impl<'a> Pages<'a> {
                 }
             }
             out.flush()?;
-            if let Some(file) = &self.selection.cursor_file
-                && self.query.cursor.as_ref() != Some(&page.cursor)
-            {
-                write_cursor(file, &page.cursor, &self.query)
+            let is_last = !page.more && !self.selection.follow;
+            let told_before_ms = self.gaps.told_until_ms;
+            let has_gap = is_last && !self.gaps.warn(&self.clients[0]);
+            let has_moved = self.query.cursor.as_ref() != Some(&page.cursor)
+                || self.gaps.told_until_ms != told_before_ms;
+            if let Some(file) = self.selection.cursor_file.as_ref().filter(|_| has_moved) {
+                write_cursor(file, &page.cursor, &self.query, self.gaps.told_until_ms)
                     .map_err(|error| about(file, &error))?;
             }
             self.query.cursor = Some(page.cursor);
@@ -181,13 +191,12 @@ impl<'a> Pages<'a> {
                 format!("the newest events of site {} may be missing: {}\n", it.site, it.why)
             });
             self.warn(silent.collect());
-            if !page.more && !self.selection.follow {
-                let has_no_gap = gaps::warn(&self.clients[0], Listed::Events, &period_ms);
+            if is_last {
                 if let Some(warning) = doubles.warning() {
                     eprintln!("{warning}");
                     return Ok(INCOMPLETE.into());
                 }
-                let is_whole = has_no_gap && page.out_of_reach.is_empty() && !self.has_skipped;
+                let is_whole = !has_gap && page.out_of_reach.is_empty() && !self.has_skipped;
                 return Ok(if is_whole { ExitCode::SUCCESS } else { INCOMPLETE.into() });
             }
             page = self.next().map_err(io::Error::other)?;
@@ -231,12 +240,14 @@ impl<'a> Pages<'a> {
 }
 
 /// A file that is absent has no cursor. One that is empty has lost it, which is an error.
-fn read_cursor(file: &Path, query: &FeedQuery) -> io::Result<Option<Cursor>> {
+fn read_cursor(file: &Path, query: &FeedQuery) -> io::Result<Option<(Cursor, u64)>> {
     let text = match std::fs::read_to_string(file) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         text => text.map_err(|error| about(file, &error))?,
     };
-    cursor_in(&text, query).map(Some).map_err(|error| about(file, &error))
+    let cursor = cursor_in(&text, query).map_err(|error| about(file, &error))?;
+    let told = text.lines().find_map(|line| line.trim().strip_prefix(GAPS_TOLD)?.parse().ok());
+    Ok(Some((cursor, told.unwrap_or(0))))
 }
 
 /// A cursor has passed all that its query has left out, so another query would miss events.
@@ -259,11 +270,19 @@ fn filter_of(query: &FeedQuery) -> String {
     format!("{types} of {}", query.tenant.as_deref().unwrap_or("all tenants"))
 }
 
-fn write_cursor(file: &Path, cursor: &Cursor, query: &FeedQuery) -> io::Result<()> {
+fn write_cursor(
+    file: &Path,
+    cursor: &Cursor,
+    query: &FeedQuery,
+    told_until_ms: u64,
+) -> io::Result<()> {
     let mut draft = file.as_os_str().to_owned();
     draft.push(".new");
     let mut written = std::fs::File::create(&draft)?;
     written.write_all(format!("{cursor}\n{}\n", filter_of(query)).as_bytes())?;
+    if told_until_ms > 0 {
+        writeln!(written, "{GAPS_TOLD}{told_until_ms}")?;
+    }
     written.sync_data()?;
     std::fs::rename(draft, file)
 }

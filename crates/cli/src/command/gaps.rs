@@ -14,29 +14,41 @@ pub(super) enum Listed {
     Cdrs,
 }
 
-/// Prints a warning for each gap within a period, and says whether the list is whole.
-pub(super) fn warn(client: &Client, listed: Listed, period_ms: &Range<u64>) -> bool {
-    let gaps = match client.get::<GapsReply>("/v1/gaps") {
-        Ok(reply) => reply.gaps,
-        // Release 0.4 lacks the route, and notes no gaps.
-        Err(ClientError::Refused { status: 403 | 404, .. }) => return true,
-        Err(error) => {
-            eprintln!("this list may have gaps: {error}");
-            return false;
-        }
-    };
-    let mut is_whole = true;
-    for gap in gaps {
-        let is_lacking = match listed {
-            Listed::Events => gap.lacks_events,
-            Listed::Cdrs => gap.lacks_cdrs,
+/// The gaps of which a command has to warn.
+pub(super) struct Gaps {
+    pub(super) listed: Listed,
+    pub(super) period_ms: Range<u64>,
+    /// The end of the last gap that this reader has been told of.
+    pub(super) told_until_ms: u64,
+}
+
+impl Gaps {
+    /// Prints a warning for each gap within the period, and says whether the list is whole.
+    pub(super) fn warn(&mut self, client: &Client) -> bool {
+        let gaps = match client.get::<GapsReply>("/v1/gaps") {
+            Ok(reply) => reply.gaps,
+            // Release 0.4 lacks the route, and notes no gaps.
+            Err(ClientError::Refused { status: 403 | 404, .. }) => return true,
+            Err(error) => {
+                eprintln!("this list may have gaps: {error}");
+                return false;
+            }
         };
-        if is_lacking && gap.overlaps(period_ms) {
-            eprintln!("{}", warning(&gap));
-            is_whole = false;
+        let told_until_ms = self.told_until_ms;
+        let mut is_whole = true;
+        for gap in gaps.iter().filter(|gap| gap.to_ms > told_until_ms) {
+            let is_lacking = match self.listed {
+                Listed::Events => gap.lacks_events,
+                Listed::Cdrs => gap.lacks_cdrs,
+            };
+            if is_lacking && gap.overlaps(&self.period_ms) {
+                eprintln!("{}", warning(gap));
+                is_whole = false;
+            }
+            self.told_until_ms = gap.to_ms;
         }
+        is_whole
     }
-    is_whole
 }
 
 fn warning(gap: &Gap) -> String {

@@ -64,8 +64,9 @@ pub(super) fn found(
     if let Some(saved) = &office.saved {
         recordings = saved.unpack(&places_of(home, proposal, own, compiled)?)?.stored_files;
     }
-    if let Some(made_at_s) = office.backed_up_at_s {
-        gaps::note_restore(&store, made_at_s)?;
+    if office.is_restored {
+        let head = office.saved.as_ref().map(|saved| &saved.archive.head);
+        gaps::note_restore(&store, head, &layout.edges().map(|host| host.site).collect())?;
         for other in layout.edges().filter(|other| other.site != own.site) {
             gaps::note_new_disk(&store, other.site)?;
         }

@@ -26,8 +26,8 @@ pub(super) struct Office {
     pub(super) recordings: Option<PathBuf>,
     /// An archive that has all of the above, and more.
     pub(super) saved: Option<super::restore::Saved>,
-    /// Of a restore, the time from which on its bills are lost.
-    pub(super) backed_up_at_s: Option<u64>,
+    /// Whether it has had calls before, as an export or an archive has.
+    pub(super) is_restored: bool,
 }
 
 impl Office {

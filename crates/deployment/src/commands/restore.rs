@@ -154,8 +154,7 @@ impl Job<'_> {
             return Ok(Report { text, json, status: 0 });
         }
         let advice = saved.as_ref().map(Saved::advice).transpose()?;
-        let backed_up_at_s = Some(saved.as_ref().map_or(0, |it| it.archive.head.made_at_s));
-        let office = Office { users, objects, saved, backed_up_at_s, ..Office::default() };
+        let office = Office { users, objects, saved, is_restored: true, ..Office::default() };
         let mut report =
             init::found(home, (&proposal, office), &warnings, &arguments.first, compiled)?;
         if let Some(advice) = advice {

@@ -5,7 +5,7 @@ mod cdrs;
 mod origin;
 
 use std::fs::{self, File};
-use std::io::{self, BufWriter, Write as _};
+use std::io::{self, BufWriter, Read as _, Write as _};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
@@ -15,7 +15,7 @@ use node_base::files::private;
 use node_config::sections::applications::Compiled;
 use node_stores::directory::Store;
 use node_stores::events::copy::Pages;
-use node_stores::objects::is_piece;
+use node_stores::objects::{is_piece, is_zeroed_sound};
 use serde::Serialize;
 use serde_json::json;
 
@@ -25,7 +25,7 @@ use crate::home::Home;
 use crate::{About as _, Outcome};
 use origin::Origin;
 
-/// The exit status of a backup that may lack the newest changes of another host.
+/// The exit status of a backup that may lack something.
 const INCOMPLETE: u8 = 3;
 
 /// The arguments of `rehome save`.
@@ -47,6 +47,9 @@ struct Counts {
     stored_files: usize,
     bytes_of_events: usize,
     bytes_of_cdrs: u64,
+    zeroed_files: usize,
+    #[serde(skip)]
+    first_zeroed: Option<String>,
     /// Why CDRs of another host may be missing.
     #[serde(skip)]
     doubt: Option<String>,
@@ -83,6 +86,13 @@ pub(super) fn save(home: &Home, arguments: &Arguments, compiled: &Compiled) -> O
     drop(progress);
     let mut warnings = origin.doubts.clone();
     warnings.extend(counts.doubt.clone());
+    if origin.head.failing_since_ms.is_some() {
+        warnings.push("the newest calls are missing, because this disk is full or fails".into());
+    }
+    if let Some(first) = &counts.first_zeroed {
+        let count = counts.zeroed_files;
+        warnings.push(format!("{count} sounds have only zeros, such as {first}: delete them"));
+    }
     let is_complete = warnings.is_empty();
     let status = if is_complete { 0 } else { INCOMPLETE };
     if let Some(earlier) = put_in_place(&draft, &file, is_complete).about(&name)? {
@@ -166,7 +176,7 @@ impl Saving<'_> {
             self.add_all(name, path)?;
         }
         if let Some(folder) = &places.storage {
-            self.add_storage(folder)?;
+            self.add_storage(folder, origin)?;
         }
         if let Some(folder) = &places.events {
             self.add_events(folder)?;
@@ -209,15 +219,23 @@ impl Saving<'_> {
         Ok(())
     }
 
-    fn add_storage(&mut self, folder: &Path) -> Outcome {
+    fn add_storage(&mut self, folder: &Path, origin: &Origin) -> Outcome {
         self.progress.begin("saving voicemail, recordings and prompts");
         let total = count_stored(folder)?;
         walk_storage(folder, Path::new(""), &mut |key| {
             // No call outlasts a restore, so nobody would join the pieces of its recording.
-            if is_piece(&key.to_string_lossy()) {
+            let text = key.to_string_lossy();
+            if is_piece(&text) {
                 return Ok(());
             }
             let path = folder.join(key);
+            if is_zeroed(&text, &path) {
+                origin.repair(&text);
+                if is_zeroed(&text, &path) {
+                    self.counts.zeroed_files += 1;
+                    self.counts.first_zeroed.get_or_insert(path.display().to_string());
+                }
+            }
             let name = Path::new(archive::STORAGE).join(key);
             if self.writer.add_file(&name, &path).about(path.display())? {
                 self.counts.stored_files += 1;
@@ -247,6 +265,12 @@ impl Saving<'_> {
 /// The name under which a single server's archive has the file with this absolute path.
 fn name_of_file(path: &Path) -> PathBuf {
     Path::new(archive::FILES).join(path.strip_prefix("/").unwrap_or(path))
+}
+
+fn is_zeroed(key: &str, path: &Path) -> bool {
+    let mut head = Vec::new();
+    let read = File::open(path).and_then(|file| file.take(64).read_to_end(&mut head));
+    read.is_ok() && is_zeroed_sound(key, &head)
 }
 
 fn count_stored(folder: &Path) -> Outcome<usize> {

@@ -10,6 +10,8 @@ use admin_api::Gap;
 use super::Store;
 
 const PREFIX: &str = "gap/";
+/// The key of the time since which a site has events that no other one has.
+const UNSHARED: &str = "unshared/";
 
 /// Who has lost something.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,6 +55,35 @@ impl Store {
         Ok(gaps)
     }
 
+    /// Turns what all these sites have lost into gaps of their own, and forgets the other losses.
+    /// That is for a store which has been filled with all that any of the sites had.
+    pub fn settle_gaps(&self, sites: &BTreeSet<u16>) -> Result<(), String> {
+        for gap in self.gaps(sites)? {
+            self.note_gap(Loser::AllSites, &gap)?;
+        }
+        let mut removals = Vec::new();
+        for site in sites {
+            let prefix = Loser::Site(*site).prefix();
+            removals.extend(
+                self.list(&prefix)?.into_iter().map(|(key, _)| (prefix.clone() + &key, None)),
+            );
+        }
+        self.write(removals)
+    }
+
+    /// Since when a site has been making events and CDRs that no other site has.
+    pub fn unshared_since_ms(&self, site: u16) -> Result<Option<u64>, String> {
+        Ok(self.get(&format!("{UNSHARED}{site}"))?.and_then(|text| text.parse().ok()))
+    }
+
+    /// Sets that time unless it is set, or removes it.
+    pub fn note_unshared(&self, site: u16, since_ms: Option<u64>) -> Result<(), String> {
+        if self.unshared_since_ms(site)?.is_some() == since_ms.is_some() {
+            return Ok(());
+        }
+        self.write(vec![(format!("{UNSHARED}{site}"), since_ms.map(|ms| ms.to_string()))])
+    }
+
     fn gaps_of(&self, loser: Loser) -> Result<Vec<Gap>, String> {
         let entries = self.list(&loser.prefix())?;
         Ok(entries.iter().filter_map(|(_, text)| serde_json::from_str(text).ok()).collect())
@@ -92,5 +123,18 @@ mod tests {
         note(Loser::Site(2), 40, 50, true);
         note(Loser::AllSites, 2, 5, true);
         assert_eq!(told(&[1, 2]), [(2, 5, true), (10, 20, false)]);
+
+        store.settle_gaps(&[1, 2].into()).unwrap();
+        note(Loser::Site(2), 0, 60, false);
+        assert_eq!(told(&[1, 2]), [(2, 5, true), (10, 20, false)]);
+    }
+
+    #[test]
+    fn an_empty_file_is_no_new_directory() {
+        let scratch = Scratch::in_memory("directory-empty");
+        scratch.write(super::super::FILE, "");
+        for _ in 0..2 {
+            assert!(Store::open(scratch.path()).is_err_and(|why| why.contains("is empty")));
+        }
     }
 }

@@ -33,6 +33,13 @@ pub(super) struct Losses {
     dropped: u64,
 }
 
+/// Since when events wait for the disk of the process whose directory is in this folder.
+#[must_use]
+pub fn failing_since_ms(folder: &Path) -> Option<u64> {
+    let bytes = std::fs::read(folder.join(MARK)).ok()?.try_into().ok()?;
+    Some(u64::from_be_bytes(bytes)).filter(|ms| *ms > 0)
+}
+
 impl Losses {
     /// Runs before the store is opened. `None` if the process has no directory.
     pub(super) fn open(settings: &Settings, now_ms: u64) -> io::Result<Option<Self>> {
@@ -48,10 +55,8 @@ impl Losses {
             }
             node_base::files::atomic::write(&path, 0_u64.to_be_bytes())?;
         }
-        let mark = File::options().read(true).write(true).open(path)?;
-        let mut bytes = [0; 8];
-        mark.read_at(&mut bytes, 0)?;
-        let failing_since_ms = u64::from_be_bytes(bytes);
+        let mark = File::options().write(true).open(path)?;
+        let failing_since_ms = failing_since_ms(folder).unwrap_or(0);
         Ok(Some(Self {
             folder: folder.clone(),
             site: settings.site,

@@ -44,16 +44,24 @@ pub struct Held {
     /// Whether it is on a disk. A store in memory has a new log at each start, which no other
     /// store copies, or cursors would grow without end.
     pub is_durable: bool,
+    /// Whether it lacks events that wait for its disk. Release 0.4 does not tell.
+    #[serde(default)]
+    pub is_failing: bool,
 }
 
 impl Question {
-    pub(super) fn answer(&self, database: &Database) -> Result<Bytes, StoreError> {
+    pub(super) fn answer(
+        &self,
+        database: &Database,
+        is_failing: bool,
+    ) -> Result<Bytes, StoreError> {
         let bytes = match self {
             Self::Held => {
                 let spans = database.spans()?;
                 let log = spans[0].log.clone();
                 let cursor = Cursor::through(&spans);
-                serde_json::to_vec(&Held { log, cursor, is_durable: database.is_durable })?
+                let is_durable = database.is_durable;
+                serde_json::to_vec(&Held { log, cursor, is_durable, is_failing })?
             }
             Self::Chunks(cursor) => chunks(database, cursor)?,
             Self::Events(filter, cursor, limit) => {

@@ -64,7 +64,7 @@ impl Store {
     }
 
     fn bytes(&self, question: &Question) -> Bytes {
-        self.shared.read(|database| question.answer(database)).unwrap()
+        self.shared.read(|database| question.answer(database, false)).unwrap()
     }
 
     fn ask<T: DeserializeOwned>(&self, question: &Question) -> T {

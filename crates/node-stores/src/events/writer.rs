@@ -138,10 +138,12 @@ impl Writer {
     }
 
     fn tell_losses(&mut self, now_ms: u64, has_failed: bool) {
+        let is_failing = has_failed && self.unwritten.steps > 0;
+        self.shared.is_failing.store(is_failing, Ordering::Relaxed);
         let Some(losses) = &mut self.losses else { return };
         if !has_failed {
             losses.note_success(now_ms, self.shared.counts.dropped.load(Ordering::Relaxed));
-        } else if self.unwritten.steps > 0 {
+        } else if is_failing {
             losses.note_failure(now_ms);
         }
     }

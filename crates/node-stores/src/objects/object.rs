@@ -64,6 +64,8 @@ pub(super) fn check_key(key: &str) -> Result<(), Failure> {
 }
 
 /// Whether a sound has zeros in the place of its header, as a file system can leave after a crash.
-pub(super) fn is_zeroed_sound(key: &str, content: &[u8]) -> bool {
-    key.rsplit_once('.').is_some_and(|(_, end)| end == "wav") && content.starts_with(&[0; 12])
+#[must_use]
+pub fn is_zeroed_sound(key: &str, content: &[u8]) -> bool {
+    let is_sound = key.rsplit_once('.').is_some_and(|(_, end)| end == "wav");
+    is_sound && content.iter().take(12).all(|byte| *byte == 0)
 }

@@ -240,7 +240,13 @@ async fn a_zeroed_message_is_replaced_by_the_mirrors() {
     agreed([&one, &two], 1).await;
     let files = ["0", "1"].map(|folder| scratch.path().join(folder).join("box/1.wav"));
     let zeros = Bytes::from(vec![0; sound.len()]);
+    stop(one).await;
     fs::write(&files[0], &zeros).unwrap();
+    let later = std::time::SystemTime::now() + Duration::from_secs(1);
+    fs::File::open(&files[0]).unwrap().set_modified(later).unwrap();
+    let one = start(&sections[0]).await;
+    agreed([&one, &two], 1).await;
+    assert_eq!(fs::read(&files[1]).unwrap(), sound);
     assert_eq!(one.get("box/1.wav").await, Ok(Some(sound.clone())));
     assert_eq!(fs::read(&files[0]).unwrap(), sound);
 

@@ -176,15 +176,16 @@ impl Volume {
         let version = self.folder.version(key)?;
         let request = Request::Get { key: key.into(), is_passed_on: true };
         let (_, content) = self.pass_on(&request, &Bytes::new()).await?;
-        if content.len() as u64 != version.bytes || is_zeroed_sound(key, &content) {
+        if is_zeroed_sound(key, &content) {
             return None;
         }
         tracing::warn!("the disk has zeroed a stored sound, which the mirror has replaced");
         let name = key.to_owned();
         let body = Body::Small(content.clone());
+        let repaired = Version { bytes: content.len() as u64, ..version };
         let written = self.on_disk(move |folder| {
             if folder.version(&name) == Some(version) {
-                folder.write(&name, version, &body)?;
+                folder.write(&name, repaired, &body)?;
             }
             Ok(())
         });
@@ -285,8 +286,12 @@ impl Volume {
     ) -> Result<(), Failure> {
         check_key(&key)?;
         let content = self.gather(content).await?;
+        let is_zeroed = !version.is_deleted && is_zeroed_sound(&key, &content.read_at(0).await?);
         self.on_disk(move |folder| {
-            if folder.version(&key) < Some(version) {
+            let present = folder.version(&key);
+            // Whatever has zeroed the mirror's file may have given it a new time.
+            let would_spoil = is_zeroed && present.is_some_and(|it| !it.is_deleted);
+            if present < Some(version) && !would_spoil {
                 folder.write(&key, version, &content)?;
             }
             folder.confirm(&key, version);

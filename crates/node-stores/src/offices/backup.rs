@@ -212,7 +212,7 @@ impl Offices {
         if let Some(part) = &part
             && !saved.values().flat_map(|it| it.objects.keys()).any(|it| part.covers(it))
         {
-            let remedy = "an entry of the file comes back only with the whole backup";
+            let remedy = "check its spelling. Entries of the file come back only with all of it";
             return Err(format!("the backup has no object at this path: {remedy}"));
         }
         let whole = part.is_none().then_some(backup);

@@ -10,8 +10,12 @@ import { get, mayChange } from "./office.js";
 
 const CHANGES = 50;
 const WORDS = {
-  undo: { verb: "Undo", said: "Undone." },
-  restore: { verb: "Restore", said: "Restored." },
+  undo: { verb: "Undo", said: "Undone.", more: "The command `rehome undo` takes --also." },
+  restore: {
+    verb: "Restore",
+    said: "Restored.",
+    more: "At a host, `rehome restore --only` takes --also, and brings sounds back too.",
+  },
 };
 
 /** @param {ObjectChange} change */
@@ -42,10 +46,11 @@ function details({ source, before, after, secrets, overruled }) {
  * @param {object} order
  */
 export async function goBack(office, title, way, order) {
-  const { verb, said } = WORDS[way];
+  const { verb, said, more } = WORDS[way];
   /** @type {UndoReply} */
   const trial = await ask(`/v1/${way}?dry_run=true`, "POST", order);
   const notes = problems([...trial.left, ...trial.warnings]);
+  if (trial.left.length > 0) notes.push(note(more));
   if (trial.changes.length === 0) return inform(title, [note("Nothing would change."), ...notes]);
   const rows = trial.changes.map((change) => [objectOf(change), details(change)]);
   return confirm(title, [table(["Object", "Would be"], rows), ...notes], verb, async () => {

@@ -7,6 +7,7 @@ mod carrying;
 mod following;
 mod routes;
 mod source;
+mod unshared;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -161,6 +162,9 @@ impl Feed {
             let question = Question::Events(filter.clone(), cursor.clone(), limit);
             let answer = source.ask(&question).await;
             reading.take(tally.note(source, answer).unwrap_or_default());
+            if source.held().is_some_and(|held| held.is_failing) {
+                reading.miss(source.site, "its disk is full or fails".into());
+            }
         }
         for (site, why) in tally.missing(&self.0.engines)? {
             reading.miss(site, why);

@@ -111,7 +111,19 @@ fn a_single_server_comes_back_with_its_files_users_objects_and_messages() {
         assert_eq!(with_gap.status.code(), Some(3));
         assert_has(&with_gap.err, &["restored from a backup"]);
     }
+    for status in [3, 0] {
+        assert_eq!(ask(&stage, &node, "legs --cursor-file cursor").status.code(), Some(status));
+    }
     assert_has(&rehome(&stage, "users list --config server.toml").succeeded(), &["ann"]);
+
+    node.kill();
+    write(&stage, MESSAGE, &[0; 100]);
+    write(&stage, "data/office/events.mark", &1_u64.to_be_bytes());
+    let incomplete = rehome(&stage, "save rehome.tar --config server.toml");
+    assert_eq!(incomplete.status.code(), Some(3));
+    assert_has(&incomplete.out, &["the newest calls are missing", "1 sounds have only zeros"]);
+    write(&stage, "data/office/directory.sqlite", b"");
+    assert_has(&rehome(&stage, "save rehome.tar --config server.toml").err, &["is empty"]);
 }
 
 /// Adds a tenant with 100 objects.

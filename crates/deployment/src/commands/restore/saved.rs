@@ -40,7 +40,7 @@ const PROMPTS: &str = "tenants/";
 const RESTORED_FROM: &str = ".restored-from";
 
 pub(in crate::commands) struct Saved {
-    pub(super) archive: Archive,
+    pub(in crate::commands) archive: Archive,
     directory: Store,
 }
 

@@ -59,7 +59,7 @@ pub(super) fn restore(archive: &Archive, server: &Server, is_dry_run: bool) -> O
         return Ok(Report { text: lines.join("\n") + "\nNothing was changed.", json, status: 0 });
     };
     if let Some(folder) = &places.directory {
-        gaps::note_restore(&Store::open(folder)?, archive.head.made_at_s)?;
+        gaps::note_restore(&Store::open(folder)?, Some(&archive.head), &[places.site].into())?;
     }
     let json = json!({ "config": server.config, "files": lines, "restored": unpacked });
     if unpacked.kept_files > 0 {

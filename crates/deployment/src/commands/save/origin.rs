@@ -10,6 +10,7 @@ use node_config::sections::applications::Compiled;
 use node_config::sections::member::LAST_BACKUP;
 use node_stores::events::copy::Pages;
 use node_stores::events::{Held, Question};
+use node_stores::objects::Storage;
 use serde_json::Value;
 
 use super::{count_stored, name_of_file};
@@ -32,6 +33,8 @@ pub(super) struct Origin {
     pub(super) own_domains: Vec<String>,
     /// The edge of a host.
     pub(super) edge: Option<cli::Client>,
+    /// The storage of a host, which repairs a file when that is read.
+    storage: Option<Storage>,
     /// What Rehome needs, and others keep.
     pub(super) left_out: Vec<String>,
     /// Why the backup may lack what another host has.
@@ -78,13 +81,16 @@ impl Origin {
             files.insert(archive::HOSTING_KEY.into(), seal::KEY_FILE.into());
         }
         let edge = home.client(layout.at(own, port::ADMIN))?.waiting(Duration::from_secs(30));
-        let head = Head::now(places, None);
+        let mut head = Head::now(places, None);
+        head.lacks_host = !doubts.is_empty();
+        let storage = Storage::at(&config, vec![layout.at(own, port::STORAGE)])?;
         Ok(Self {
             head,
             files,
             users_database: None,
             own_domains: own_domains(&config),
             edge: Some(edge),
+            storage: Some(storage),
             left_out,
             doubts,
         })
@@ -130,9 +136,19 @@ impl Origin {
             users_database: users_database.map(|path| whole(&path)).filter(|path| path.exists()),
             own_domains: own_domains(&config),
             edge: None,
+            storage: None,
             left_out: kept_by_others(&config),
             doubts: Vec::new(),
         })
+    }
+
+    /// Has the storage fetch a zeroed file from the other host, if it can.
+    pub(super) fn repair(&self, key: &str) {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+        if let (Some(storage), Ok(runtime)) = (&self.storage, runtime) {
+            // The caller looks at the file again.
+            drop(runtime.block_on(storage.get(key)));
+        }
     }
 
     /// Tells the console when the backup was made.
@@ -218,6 +234,9 @@ fn await_level(home: &Home, layout: &Layout, other: &Host, places: &Places) -> O
             let asked =
                 home.client(process.admin)?.post("/v1/event-store/question", &Question::Held);
             let held: Held = asked.about(process.admin)?;
+            if held.is_failing {
+                return Err("its disk takes no events".into());
+            }
             within(CATCHES_UP_WITHIN_S, || {
                 let own =
                     Pages::open(folder).and_then(|pages| pages.held()).about(folder.display())?;

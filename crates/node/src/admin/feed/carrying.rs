@@ -11,6 +11,7 @@ use node_stores::events::{Held, Question};
 
 use super::Feed;
 use super::source::{Source, Unanswered};
+use super::unshared::Unshared;
 
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 /// The same for a process that has no store for us.
@@ -27,12 +28,16 @@ async fn watch(feed: Feed, index: usize) {
     let target = &feed.0.sources[index];
     let is_filled_here = target.is_own() || feed.0.config.member.is_none();
     let failure_log = LogLimiter::default();
+    let mut unshared = Unshared::of(&feed).filter(|_| target.is_own());
     loop {
         let mut pause = LOOK_EVERY;
         let look = target.look().await;
         confirm_own_log(&feed);
         match look {
             Ok(held) if held.is_durable => {
+                if let Some(unshared) = &mut unshared {
+                    unshared.review(&feed, &held).await;
+                }
                 let ahead = ahead_of(&feed, &held);
                 target.compare(&held, ahead.iter().map(|(_, held)| held.clone()).collect());
                 if is_filled_here

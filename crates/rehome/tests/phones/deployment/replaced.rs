@@ -1,7 +1,9 @@
 //! Machines that take the place of hosts, and have other addresses.
 
+use node_stores::directory::Store;
+
 use super::SOON;
-use super::machine::Machine;
+use super::machine::{Fault, Machine};
 use super::upkeep::read;
 use crate::harness::program::assert_has;
 use crate::harness::wait_until;
@@ -33,7 +35,7 @@ fn stored(machine: &Machine, address: &str) -> usize {
 fn a_host_at_a_new_address_passes_the_drill_without_a_restart_of_the_others() {
     office::test("deployment_replaced", |stage| {
         let all = [("a", 1), ("b", 2), ("w", 3), ("new", 4)];
-        let [mut a, mut b, w, new] =
+        let [mut a, mut b, w, mut new] =
             all.map(|(name, number)| Machine::on_loopback(stage, name, number));
         let file = format!("accounting.file = 'calls.jsonl'{FILE}");
         stage.write("d.toml", &file);
@@ -70,9 +72,25 @@ fn a_host_at_a_new_address_passes_the_drill_without_a_restart_of_the_others() {
 
         join(&b, "b", &new);
         wait_until("all events", SOON, || b.rehome("events --from 1h").status.success());
+        let directory = Store::open(&w.home).expect("a host has one");
+        let is_unshared = || directory.unshared_since_ms(1).expect("it can be read").is_some();
+        wait_until("that both sites have all", SOON, || !is_unshared());
         let short = b.rehome("cdrs --from 1h");
         assert_eq!(short.status.code(), Some(3));
         assert_has(&short.err, &["calls before", "site 1 has got a new disk, and site 2"]);
+
+        // The calls that site 1 has while it is alone are lost with its disk.
+        b.stop();
+        wait_until("a call at site 1 alone", 3 * SOON, || !drill_passes() && is_unshared());
+        new.wipe();
+        b.recover(Fault::Killed);
+        wait_until("host b", SOON, || {
+            Store::open(&b.home).and_then(|it| it.unshared_since_ms(1)).is_ok_and(|it| it.is_some())
+        });
+        join(&new, "a", &b);
+        wait_until("the gap", SOON, || {
+            b.rehome("events --from 1h").err.contains("site 1 has lost a disk while it was alone")
+        });
     });
 }
 
