@@ -75,6 +75,9 @@ impl Store {
         if path.metadata().is_ok_and(|file| file.len() == 0) {
             return Err(format!("{} is empty{REMEDY}", path.display()));
         }
+        if !path.exists() && has_served(folder) {
+            return Err(format!("{} is gone{REMEDY}", path.display()));
+        }
         let failed = |error| told(&path, &error);
         let mut connection = crate::sqlite::open(&path).map_err(failed)?;
         if prepare(&mut connection).map_err(failed)? != SCHEMA {
@@ -295,6 +298,11 @@ fn prepare(connection: &mut Connection) -> rusqlite::Result<i64> {
     // A disk that is full or read-only does without the index, and is only slower.
     drop(connection.execute_batch(BY_DOMAIN));
     schema(connection)
+}
+
+/// Whether an engine has run with the directory of this folder.
+fn has_served(folder: &Path) -> bool {
+    folder.join(crate::events::MARK).exists()
 }
 
 fn new_id() -> u64 {

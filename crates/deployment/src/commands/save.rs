@@ -91,7 +91,10 @@ pub(super) fn save(home: &Home, arguments: &Arguments, compiled: &Compiled) -> O
     }
     if let Some(first) = &counts.first_zeroed {
         let count = counts.zeroed_files;
-        warnings.push(format!("{count} sounds have only zeros, such as {first}: delete them"));
+        warnings.push(format!(
+            "{count} sounds have only zeros, such as {first}. Unless another host is down that has \
+             them, delete them in the console"
+        ));
     }
     let is_complete = warnings.is_empty();
     let status = if is_complete { 0 } else { INCOMPLETE };

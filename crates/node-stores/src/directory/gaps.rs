@@ -130,11 +130,14 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_file_is_no_new_directory() {
+    fn an_empty_or_deleted_file_is_no_new_directory() {
         let scratch = Scratch::in_memory("directory-empty");
         scratch.write(super::super::FILE, "");
         for _ in 0..2 {
             assert!(Store::open(scratch.path()).is_err_and(|why| why.contains("is empty")));
         }
+        scratch.write(crate::events::MARK, "");
+        std::fs::remove_file(scratch.path().join(super::super::FILE)).unwrap();
+        assert!(Store::open(scratch.path()).is_err_and(|why| why.contains("is gone")));
     }
 }

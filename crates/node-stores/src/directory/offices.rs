@@ -16,7 +16,8 @@ pub fn folder(config: &Config) -> Option<PathBuf> {
         return Some(member.home.clone());
     }
     let own = config.site.data_dir.as_ref()?.join(LONE);
-    (config.role == Role::All && own.join(FILE).exists()).then_some(own)
+    let has_one = own.join(FILE).exists() || super::has_served(&own);
+    (config.role == Role::All && has_one).then_some(own)
 }
 
 /// What the history calls the author of a change that a command writes itself.

@@ -15,7 +15,7 @@ use super::Settings;
 use super::database::FILE;
 use crate::directory::{Loser, Store};
 
-const MARK: &str = "events.mark";
+pub(crate) const MARK: &str = "events.mark";
 /// An event has happened at most so long before the writer first fails to store it.
 const LEAD_MS: u64 = 2_000;
 
@@ -117,6 +117,7 @@ mod tests {
     use super::*;
 
     fn start(scratch: &Scratch, has_had_calls: bool, now_ms: u64) -> Losses {
+        Store::open(scratch.path()).unwrap();
         let directory = Some(scratch.path().into());
         let settings =
             Settings { directory, has_had_calls, ..Settings::of_folder(scratch.path(), 1) };
