@@ -28,6 +28,8 @@ pub use settings::{Contents, PublishError, Settings};
 
 /// The name of the file.
 pub const FILE: &str = "directory.sqlite";
+/// The file beside it in which an engine's store of events notes a failure of the disk.
+pub(crate) const EVENTS_MARK: &str = "events.mark";
 /// Bytes of one message between hosts: a page, and the largest value.
 pub const MESSAGE_BYTES_MAX: u32 = 16 << 20;
 /// How often those who follow the file look at it.
@@ -302,7 +304,7 @@ fn prepare(connection: &mut Connection) -> rusqlite::Result<i64> {
 
 /// Whether an engine has run with the directory of this folder.
 fn has_served(folder: &Path) -> bool {
-    folder.join(crate::events::MARK).exists()
+    folder.join(EVENTS_MARK).exists()
 }
 
 fn new_id() -> u64 {

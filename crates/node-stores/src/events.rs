@@ -53,7 +53,6 @@ use vocab::Epoch;
 
 use database::Database;
 pub use error::StoreError;
-pub(crate) use losses::MARK;
 pub use losses::failing_since_ms;
 pub use question::{Held, Question};
 pub use reader::Reader;

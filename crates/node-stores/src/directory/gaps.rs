@@ -136,7 +136,7 @@ mod tests {
         for _ in 0..2 {
             assert!(Store::open(scratch.path()).is_err_and(|why| why.contains("is empty")));
         }
-        scratch.write(crate::events::MARK, "");
+        scratch.write(super::super::EVENTS_MARK, "");
         std::fs::remove_file(scratch.path().join(super::super::FILE)).unwrap();
         assert!(Store::open(scratch.path()).is_err_and(|why| why.contains("is gone")));
     }

@@ -13,9 +13,8 @@ use admin_api::Gap;
 
 use super::Settings;
 use super::database::FILE;
-use crate::directory::{Loser, Store};
+use crate::directory::{EVENTS_MARK, Loser, Store};
 
-pub(crate) const MARK: &str = "events.mark";
 /// An event has happened at most so long before the writer first fails to store it.
 const LEAD_MS: u64 = 2_000;
 
@@ -36,7 +35,7 @@ pub(super) struct Losses {
 /// Since when events wait for the disk of the process whose directory is in this folder.
 #[must_use]
 pub fn failing_since_ms(folder: &Path) -> Option<u64> {
-    let bytes = std::fs::read(folder.join(MARK)).ok()?.try_into().ok()?;
+    let bytes = std::fs::read(folder.join(EVENTS_MARK)).ok()?.try_into().ok()?;
     Some(u64::from_be_bytes(bytes)).filter(|ms| *ms > 0)
 }
 
@@ -46,7 +45,7 @@ impl Losses {
         let (Some(folder), Some(events)) = (&settings.directory, &settings.folder) else {
             return Ok(None);
         };
-        let path = folder.join(MARK);
+        let path = folder.join(EVENTS_MARK);
         if !path.exists() {
             if settings.has_had_calls && !events.join(FILE).exists() {
                 let why = "Rehome kept no events yet".into();

@@ -205,6 +205,7 @@ fn no_admin_route_shows_or_changes_what_is_the_others() {
                     "voicemail",
                     "cdrs",
                     "events",
+                    "gaps",
                     "history",
                     "batch",
                     "kinds",
