@@ -81,8 +81,8 @@ const FULL: &[&str] = &[
     "--world hosts --scenario flaps --from 0 --excused-max 2",
     "--world hosts --scenario twins --from 0 --excused-max 660",
     "--world hosts --scenario reboots --from 0 --excused-max 1251",
-    "--world hosts --scenario pairs --from 0 --excused-max 7890",
-    "--world hosts --scenario rented-pairs --from 0 --excused-max 4463",
+    "--world hosts --scenario pairs --from 0 --excused-max 7884",
+    "--world hosts --scenario rented-pairs --from 0 --excused-max 4462",
     "--world hosts --seeds 500 --from 0 --excused-max 90",
     "--world hosts --scenario known",
 ];
