@@ -97,12 +97,13 @@ impl Places {
     /// Those of a process that runs in `folder`.
     pub(crate) fn of(config: &node_config::Config, folder: &std::path::Path) -> Self {
         let whole = |path: Option<PathBuf>| path.map(|path| folder.join(path));
+        let events = if config.has_events() { config.folder_of_events() } else { None };
         Self {
             site: config.site.id,
             data_dir: whole(config.site.data_dir.clone()),
             directory: whole(node_stores::directory::folder(config)),
             storage: whole(config.storage.as_ref().and_then(|storage| storage.folder.clone())),
-            events: whole(config.folder_of_events().filter(|_| config.has_events())),
+            events: whole(events),
             cdrs: whole(config.accounting.as_ref().map(|accounting| accounting.file.clone())),
         }
     }

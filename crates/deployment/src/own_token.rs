@@ -50,7 +50,10 @@ pub(crate) fn defaults_of_commands(home: &Home) -> Option<cli::Local> {
 pub(crate) fn put_back(home: &Home, store: &Store) -> Outcome {
     let found = home.read(TOKEN).unwrap_or_default();
     let member = member(home, store)?;
-    let Some(local) = defaults_of_commands(home).filter(|_| !member.has_token(&found)) else {
+    if member.has_token(&found) {
+        return Ok(());
+    }
+    let Some(local) = defaults_of_commands(home) else {
         return Ok(());
     };
     if member.has_token(&local.token) {

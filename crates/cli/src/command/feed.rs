@@ -156,7 +156,8 @@ impl<'a> Pages<'a> {
         let mut page = self.next().map_err(io::Error::other)?;
         // Without a beginning, the list claims nothing about the time before its first line.
         let first_ms = page.events.first().and_then(|event| event["at_ms"].as_u64());
-        let from_ms = self.query.from_ms.or(first_ms.filter(|_| !is_resumed)).unwrap_or(0);
+        let begin_ms = if is_resumed { None } else { first_ms };
+        let from_ms = self.query.from_ms.or(begin_ms).unwrap_or(0);
         self.gaps.period_ms = from_ms..self.query.to_ms.unwrap_or(u64::MAX);
         if let Some(tenant) = &self.query.tenant
             && page.events.is_empty()
@@ -182,7 +183,7 @@ impl<'a> Pages<'a> {
             let has_gap = is_last && !self.gaps.warn(&self.clients[0]);
             let has_moved = self.query.cursor.as_ref() != Some(&page.cursor)
                 || self.gaps.told_until_ms != told_before_ms;
-            if let Some(file) = self.selection.cursor_file.as_ref().filter(|_| has_moved) {
+            if has_moved && let Some(file) = &self.selection.cursor_file {
                 write_cursor(file, &page.cursor, &self.query, self.gaps.told_until_ms)
                     .map_err(|error| about(file, &error))?;
             }

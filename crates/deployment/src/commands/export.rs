@@ -55,7 +55,9 @@ impl Export {
 
 pub(super) fn export(home: &Home, file: &Path) -> Outcome<Report> {
     let export = Export::of(&home.store()?)?;
-    let (count, files, name) = (export.users.len(), export.settings.files.len(), file.display());
+    let count = export.users.len();
+    let files = export.settings.files.len();
+    let name = file.display();
     if file.symlink_metadata().is_ok_and(|it| !it.is_file()) {
         return Err(format!("{name} is no plain file: name one"));
     }

@@ -247,7 +247,10 @@ impl Job<'_> {
     }
 
     fn put_sounds(&self, offices: &Offices) -> Outcome {
-        let Some(saved) = self.saved.as_ref().filter(|_| !self.arguments.dry_run) else {
+        if self.arguments.dry_run {
+            return Ok(());
+        }
+        let Some(saved) = &self.saved else {
             return Ok(());
         };
         saved.put_sounds(self.home, offices, self.compiled).map_err(|why| {

@@ -42,7 +42,10 @@ pub fn failing_since_ms(folder: &Path) -> Option<u64> {
 impl Losses {
     /// Runs before the store is opened. `None` if the process has no directory.
     pub(super) fn open(settings: &Settings, now_ms: u64) -> io::Result<Option<Self>> {
-        let (Some(folder), Some(events)) = (&settings.directory, &settings.folder) else {
+        let Some(folder) = &settings.directory else {
+            return Ok(None);
+        };
+        let Some(events) = &settings.folder else {
             return Ok(None);
         };
         let path = folder.join(EVENTS_MARK);

@@ -174,7 +174,10 @@ impl Folder {
     /// The last deletion of a key that has no version any more.
     pub(super) fn forgotten_deletion(&self, key: &str) -> Option<Version> {
         let index = self.index();
-        let ms = index.forgotten.deleted_ms(key).filter(|_| !index.versions.contains_key(key))?;
+        if index.versions.contains_key(key) {
+            return None;
+        }
+        let ms = index.forgotten.deleted_ms(key)?;
         Some(Version { ms, is_deleted: true, bytes: 0 })
     }
 

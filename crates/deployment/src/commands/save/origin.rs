@@ -145,7 +145,9 @@ impl Origin {
     /// Has the storage fetch a zeroed file from the other host, if it can.
     pub(super) fn repair(&self, key: &str) {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-        if let (Some(storage), Ok(runtime)) = (&self.storage, runtime) {
+        if let Some(storage) = &self.storage
+            && let Ok(runtime) = runtime
+        {
             // The caller looks at the file again.
             drop(runtime.block_on(storage.get(key)));
         }

@@ -28,7 +28,7 @@ async fn watch(feed: Feed, index: usize) {
     let target = &feed.0.sources[index];
     let is_filled_here = target.is_own() || feed.0.config.member.is_none();
     let failure_log = LogLimiter::default();
-    let mut unshared = Unshared::of(&feed).filter(|_| target.is_own());
+    let mut unshared = if target.is_own() { Unshared::of(&feed) } else { None };
     loop {
         let mut pause = LOOK_EVERY;
         let look = target.look().await;

@@ -50,7 +50,8 @@ impl Unshared {
             return;
         }
         let since_ms = (!is_shared).then(|| wall_time().0.saturating_sub(LEAD_MS));
-        let (folder, site) = (self.folder.clone(), self.site);
+        let folder = self.folder.clone();
+        let site = self.site;
         let written = super::apart(move || Store::open(&folder)?.note_unshared(site, since_ms));
         // After a failure the next look tries again.
         self.is_noted = written.await.is_ok().then_some(!is_shared);
