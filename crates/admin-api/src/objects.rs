@@ -171,7 +171,7 @@ pub struct UndoOrder {
 /// An order to bring an office back as a backup has it, or a part of one.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RestoreOrder {
-    /// As in an [`UndoOrder`].
+    /// What to restore: `TENANT`, `TENANT/KINDS` or `TENANT/KINDS/NAME`.
     pub path: String,
     /// The office's line of `offices.jsonl`, which is in the archive of `rehome save`.
     pub saved: serde_json::Value,

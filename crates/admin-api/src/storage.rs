@@ -34,7 +34,7 @@ pub struct StorageStatus {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct EventsStatus {
-    /// Its size.
+    /// The size of the event store.
     pub bytes: u64,
     /// The bound `events.bytes_max`.
     pub bytes_max: u64,

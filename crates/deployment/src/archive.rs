@@ -94,7 +94,7 @@ pub(crate) struct Places {
 }
 
 impl Places {
-    /// Those of a process that runs in `folder`.
+    /// The places of the data of a process that runs in `folder`.
     pub(crate) fn of(config: &node_config::Config, folder: &std::path::Path) -> Self {
         let whole = |path: Option<PathBuf>| path.map(|path| folder.join(path));
         let events = if config.has_events() { config.folder_of_events() } else { None };
@@ -108,7 +108,7 @@ impl Places {
         }
     }
 
-    /// Those of a host with an edge, whose engine has this configuration.
+    /// The places of the data of a host with an edge, whose engine has this configuration.
     pub(crate) fn of_host(home: &crate::Home, engine: &node_config::Config) -> Self {
         let has_bucket = engine.storage.as_ref().is_some_and(|storage| storage.s3.is_some());
         let storage = (!has_bucket).then(|| home.path(crate::home::RECORDINGS));

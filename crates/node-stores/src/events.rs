@@ -147,7 +147,7 @@ impl Settings {
         })
     }
 
-    /// Those of a store that keeps everything, and knows nothing beside its folder.
+    /// The settings of an event store that keeps everything, and uses only its own folder.
     fn of_folder(folder: &Path, site: u16) -> Self {
         Self {
             site,

@@ -56,7 +56,7 @@ impl Store {
     }
 
     /// Turns what all these sites have lost into gaps of their own, and forgets the other losses.
-    /// That is for a store which has been filled with all that any of the sites had.
+    /// Call this once the event store holds all that any of the sites had: nothing can come back.
     pub fn settle_gaps(&self, sites: &BTreeSet<u16>) -> Result<(), String> {
         for gap in self.gaps(sites)? {
             self.note_gap(Loser::AllSites, &gap)?;

@@ -166,7 +166,7 @@ pub(super) fn replace(database: &Database, row: i64, items: &[Item]) -> Result<(
     put_back(database, row, items)
 }
 
-/// The same for a chunk that has been removed.
+/// Stores items in the row of a chunk that has been removed. The figures stay as they are.
 pub(super) fn put_back(database: &Database, row: i64, items: &[Item]) -> Result<(), StoreError> {
     let mut ids = Vec::new();
     for (_, event) in items.iter().flat_map(|item| item.content.countable()) {

@@ -37,7 +37,7 @@ pub enum Question {
 /// What a store holds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Held {
-    /// Its first log, whose name stands for the store.
+    /// The name of the store's first log, which identifies the store.
     pub log: String,
     /// The end of each of its logs.
     pub cursor: Cursor,

@@ -69,7 +69,7 @@ impl Backup {
         self.with_notes_under(store, "")
     }
 
-    /// The same for the notes whose domain begins with this.
+    /// Adds the labels and the notes about voicemail whose domain begins with `begin`.
     pub(super) fn with_notes_under(mut self, store: &Store, begin: &str) -> Result<Self, String> {
         let given_back = serde_json::json!(Mailbox::default());
         let prefix = format!("{NOTE}{begin}");
@@ -200,7 +200,7 @@ impl Offices {
         Ok(restore)
     }
 
-    /// The same for a backup that has the sounds of its prompts.
+    /// Plans the restore of a backup that comes with the sounds of its prompts.
     pub fn plan_restore_with_sounds<'a>(
         &self,
         (backup, users): (&'a Backup, &[(String, String)]),

@@ -13,7 +13,7 @@ use crate::directory::{Store, USER};
 /// The objects and the users of a tenant, or of the operator's own office.
 #[derive(Serialize, Deserialize)]
 pub struct SavedOffice {
-    /// Its domain, or [`OPERATOR`]. It is the first field, by which the console finds the line.
+    /// The office's domain, or [`OPERATOR`]. It comes first: the console finds the line by it.
     office: String,
     objects: Backup,
     /// The address and the row of each user.

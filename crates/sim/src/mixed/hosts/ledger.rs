@@ -29,7 +29,7 @@ pub(super) enum Work {
 }
 
 impl Work {
-    /// Its line in a report.
+    /// The name of the counter under which the simulator's report shows this work.
     pub(super) fn counter(self) -> &'static str {
         match self {
             Self::Turns => "work: turns",
