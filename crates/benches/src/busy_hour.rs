@@ -4,6 +4,7 @@
 //! `docs/measured.md` has the method. A goal that is missed fails nothing, but a duty that a server
 //! has not done does, because its figures would then look too good.
 
+mod device;
 mod duties;
 mod figures;
 mod kamailio;
@@ -43,6 +44,9 @@ const OPEN_FILES: u64 = 65_536;
 /// Runs the parts that are asked for, and prints a table for each.
 pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
     install::ensure(NEEDED)?;
+    if options.has_keys() {
+        install::ensure(&[install::PEER_PRESENCE])?;
+    }
     raise_open_files().map_err(|error| format!("the limit of open files: {error}"))?;
     let program = site::program(root, options.program.clone());
     let mut failed = Vec::new();
@@ -72,8 +76,7 @@ pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
             }
             Part::Mix => {
                 for &mix in &options.mix {
-                    let name = format!("mix_{}_{}_{}", mix.phones, mix.held_calls, mix.calls_per_s);
-                    report(name, steady(Work::Mix(mix)));
+                    report(mix.name(), steady(Work::Mix(mix)));
                 }
             }
             Part::Takeover => {

@@ -63,7 +63,11 @@ enum What {
     /// namespaces of its own. The hosts' files are in TMPDIR, which must be on a disk. A whole run
     /// takes about a quarter of an hour. The exit status is 1 if a server has missed a duty, and
     /// else 0, whether or not the goals are met.
+    ///
+    /// The part `mix` sizes hosts, also for desk phones with BLF keys. Its figures `whole_device_*`
+    /// count the disk operations of all three hosts, and of whatever else writes to that disk.
     #[command(after_help = "Examples:\n  sudo -E cargo xtask bench busy-hour --json\n  \
+                  sudo -E cargo xtask bench busy-hour --part mix --mix 5000:250:5:10\n  \
                   sudo -E cargo xtask bench busy-hour --part rest --phones 0,5000\n  \
                   sudo -E cargo xtask bench busy-hour --part calls --profile target/busy.perf\n  \
                   sudo -E cargo xtask bench busy-hour --part takeover --before /usr/bin/rehome")]

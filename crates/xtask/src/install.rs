@@ -123,6 +123,13 @@ pub const BENCH: &[Program] = &[
 pub const PEER: Program =
     Program { name: "kamailio", package: "kamailio", what_for: "the peer of the benches" };
 
+/// What the peer needs for phones with BLF keys.
+pub const PEER_PRESENCE: Program = Program {
+    name: "pua_dialoginfo.so",
+    package: "kamailio-presence-modules",
+    what_for: "the BLF of the peer",
+};
+
 /// What the bench of connections needs.
 pub const CONNECTIONS: &[Program] = &[
     LOAD,

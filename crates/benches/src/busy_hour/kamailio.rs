@@ -15,6 +15,8 @@ const COLUMNS: &str =
     "key_name(string) key_type(int) value_type(int) key_value(string) expires(int)\n";
 /// The port for orders in `kamailio-busy-hour.cfg`.
 const RELAY_PORT: u16 = 2223;
+/// The empty tables that Kamailio's package has for `db_text`.
+const EMPTY_TABLES: &str = "/usr/share/kamailio/dbtext/kamailio";
 
 /// The folder of each node.
 pub(super) struct Nodes([PathBuf; 2]);
@@ -26,6 +28,7 @@ impl Nodes {
         network: &Network,
         files: &Path,
         phones: u32,
+        has_keys: bool,
     ) -> Result<(Self, Vec<Server>), String> {
         let template = root.join("bench/peers/kamailio-busy-hour.cfg");
         let template = std::fs::read_to_string(&template)
@@ -36,8 +39,11 @@ impl Nodes {
             std::fs::create_dir_all(folder.join("cdrs"))
                 .map_err(|error| format!("{}: {error}", folder.display()))?;
             write_tables(folder, phones)?;
+            if has_keys {
+                copy_pua_tables(folder)?;
+            }
             servers.push(network.hosts[host].inside(|| relay(host, folder))?);
-            servers.push(network.hosts[host].inside(|| node(host, folder, &template))?);
+            servers.push(network.hosts[host].inside(|| node(host, folder, &template, has_keys))?);
             let answers = || kamcmd(&folder.join("control"), "core.uptime").is_ok();
             wait_until(&mut servers, "Kamailio answers", answers)?;
         }
@@ -63,7 +69,7 @@ impl Nodes {
         let dialogs = number("dlg.stats_active", "ongoing: ")?;
         let cdrs = count_lines(&self.0[active].join("cdrs"))
             .map_err(|error| format!("the CDRs of Kamailio: {error}"))?;
-        Ok(Books { copies: contacts + dialogs, cdrs, unprotected_puts: 0 })
+        Ok(Books { copies: contacts + dialogs, key_copies: None, cdrs, unprotected_puts: 0 })
     }
 }
 
@@ -87,6 +93,16 @@ fn write_tables(folder: &Path, phones: u32) -> Result<(), String> {
     Ok(())
 }
 
+/// The module `pua` works in memory, but does not start without its tables.
+fn copy_pua_tables(folder: &Path) -> Result<(), String> {
+    for name in ["version", "pua"] {
+        let table = Path::new(EMPTY_TABLES).join(name);
+        std::fs::copy(&table, folder.join(name))
+            .map_err(|error| format!("{}: {error}", table.display()))?;
+    }
+    Ok(())
+}
+
 /// The relay forwards in user space, as Rehome's does on a machine without the kernel module.
 fn relay(host: usize, folder: &Path) -> Result<Server, String> {
     let config = format!(
@@ -107,7 +123,7 @@ fn relay(host: usize, folder: &Path) -> Result<Server, String> {
     Ok(relay)
 }
 
-fn node(host: usize, folder: &Path, template: &str) -> Result<Server, String> {
+fn node(host: usize, folder: &Path, template: &str, has_keys: bool) -> Result<Server, String> {
     let config = template
         .replace("@OWN@", &HOSTS[host].to_string())
         .replace("@OTHER@", &HOSTS[1 - host].to_string())
@@ -116,6 +132,9 @@ fn node(host: usize, folder: &Path, template: &str) -> Result<Server, String> {
     let mut command = Command::new("kamailio");
     // Pages of its pools that it never touches are not resident.
     command.args(["-DD", "-E", "-m", "1024", "-M", "128", "-x", "tlsf", "-X", "tlsf"]);
+    if has_keys {
+        command.args(["-A", "WITH_KEYS"]);
+    }
     command.arg("-w").arg(folder).arg("-Y").arg(folder);
     command.arg("-f").arg(write(folder, "kamailio.cfg", &config)?);
     Server::start_logged(HOST_NAMES[host], command, &folder.with_extension("log"))

@@ -5,6 +5,8 @@
 
 mod agenda;
 mod calls;
+mod keys;
+mod lamps;
 mod leg;
 mod message;
 mod phones;
@@ -20,6 +22,7 @@ use std::time::{Duration, Instant};
 use super::provider::{CARRIER, HOSTS};
 use calls::Calls;
 pub(super) use calls::{Call, Plan};
+use keys::Keys;
 use message::Message;
 use phones::Phones;
 pub(super) use sound::PACKET_TIME;
@@ -29,6 +32,8 @@ use transactions::{Owner, Transactions};
 const POLL_EVERY: Duration = Duration::from_micros(400);
 /// RTP is sent and read again after so many SIP messages, so that a burst makes no gap in it.
 const MESSAGES_A_TURN: usize = 200;
+/// The time that a step of the set-up may take.
+const PATIENCE: Duration = Duration::from_secs(60);
 
 /// The thread ends when this is dropped.
 pub(super) struct Load(Arc<Mutex<Parties>>);
@@ -38,6 +43,7 @@ impl Load {
         let parties = Arc::new(Mutex::new(Parties {
             sip: Transactions::new(SocketAddrV4::new(edge, 5060))?,
             phones: Phones::default(),
+            keys: Keys::default(),
             calls: Calls::new()?,
         }));
         let shared = Arc::downgrade(&parties);
@@ -79,7 +85,16 @@ impl Load {
         what: &str,
         is_so: impl Fn(&Parties) -> bool,
     ) -> Result<(), String> {
-        if self.wait(Duration::from_secs(60), is_so) {
+        self.require_within(PATIENCE, what, is_so)
+    }
+
+    fn require_within(
+        &self,
+        patience: Duration,
+        what: &str,
+        is_so: impl Fn(&Parties) -> bool,
+    ) -> Result<(), String> {
+        if self.wait(patience, is_so) {
             return Ok(());
         }
         Err(format!("waited in vain until {what}; faults: {:?}", self.take_tally().faults))
@@ -89,11 +104,20 @@ impl Load {
         let what = "all phones are registered, and a wrong password is refused";
         self.require(what, |parties| parties.phones.have_logged_in())
     }
+
+    /// Gives each phone its BLF keys, and waits until all of them have had a NOTIFY.
+    pub(super) fn subscribe(&self, phones: u32, keys_of_phone: u32) -> Result<(), String> {
+        let last_begins_after = self.parties().keys.switch_on(phones, keys_of_phone);
+        self.require_within(last_begins_after + PATIENCE, "all keys are notified", |parties| {
+            parties.keys.lamps.are_notified()
+        })
+    }
 }
 
 pub(super) struct Parties {
     sip: Transactions,
     pub(super) phones: Phones,
+    pub(super) keys: Keys,
     pub(super) calls: Calls,
 }
 
@@ -110,6 +134,7 @@ impl Parties {
         for owner in self.sip.repeat(now) {
             match owner {
                 Owner::Phone(phone) => self.phones.fail(phone, "no answer", &mut self.sip),
+                Owner::Key(key) => self.keys.fail(key, "SUBSCRIBE got no answer", &mut self.sip),
                 Owner::Request(leg) => {
                     self.calls.fail(leg, "a request got no answer", &mut self.sip)
                 }
@@ -118,21 +143,29 @@ impl Parties {
         }
         self.phones.fire(now, &mut self.sip);
         self.calls.fire(now, &self.phones, &mut self.sip);
+        self.keys.fire(now, &mut self.sip);
+        for (user, change) in self.calls.changes.drain(..) {
+            self.keys.lamps.expect(user, change, now);
+        }
+        self.keys.lamps.check(now, &mut self.sip.tally);
         self.calls.sound.turn(now, buffer, &mut self.sip.tally);
     }
 
     fn take(&mut self, message: Message<'_>, source: SocketAddrV4, own: Ipv4Addr) {
         if let Some(status) = message.status() {
-            if message.method() == "REGISTER" {
-                self.phones.take_response(message, status, &mut self.sip);
-            } else {
-                self.calls.take_response(message, status, own, &mut self.sip);
+            match message.method() {
+                "REGISTER" => self.phones.take_response(message, status, &mut self.sip),
+                "SUBSCRIBE" => self.keys.take_response(message, status, &mut self.sip),
+                _ => self.calls.take_response(message, status, own, &mut self.sip),
             }
         } else if matches!(message.method(), "INVITE" | "ACK" | "BYE") {
             self.calls.take_request(message, source, own, &mut self.sip);
         } else {
             if message.method() == "OPTIONS" && own != CARRIER {
                 self.sip.tally.pings[usize::from(*source.ip() == HOSTS[1])] += 1;
+            }
+            if message.method() == "NOTIFY" {
+                self.keys.take_notify(message, &mut self.sip);
             }
             let response = message.response("200 OK", "", "");
             self.sip.socket.send(own, message.reply_address(source), response.as_bytes());

@@ -23,8 +23,11 @@ pub(crate) struct Options {
     #[arg(long, default_value_t = 100, value_parser = value_parser!(u32).range(1..=2000))]
     pub(super) sound_calls: u32,
     /// Sizes of the part `mix`: resting phones, calls with full RTP, and short calls a second.
+    ///
+    /// A fourth number gives each phone so many BLF keys, which watch its next colleagues. Before
+    /// the plateau, 400 keys subscribe each second.
     #[arg(long, value_delimiter = ',', default_value = "5000:250:5")]
-    #[arg(value_name = "PHONES:CALLS:RATE")]
+    #[arg(value_name = "PHONES:CALLS:RATE[:KEYS]")]
     pub(super) mix: Vec<Mix>,
     /// Phones that are registered when a host dies.
     #[arg(long, default_value_t = 20_000, value_parser = value_parser!(u32).range(100..=100_000))]
@@ -71,6 +74,13 @@ pub(crate) struct Options {
     pub(super) json: bool,
 }
 
+impl Options {
+    /// Whether any part that is asked for has phones with BLF keys.
+    pub(super) fn has_keys(&self) -> bool {
+        self.part.contains(&Part::Mix) && self.mix.iter().any(|mix| mix.keys > 0)
+    }
+}
+
 /// An even load.
 #[derive(Clone, Copy)]
 pub(super) struct Mix {
@@ -79,11 +89,22 @@ pub(super) struct Mix {
     pub(super) held_calls: u32,
     /// Calls of one second.
     pub(super) calls_per_s: u32,
+    /// The BLF keys of each phone.
+    pub(super) keys: u32,
 }
 
 impl Mix {
     /// With so many phones each user stays below the default bound of 20 calls a minute.
     pub(super) const PHONES_FOR_A_CALL_PER_S: u32 = 4;
+
+    /// The title of its table, and its key in the stored results.
+    pub(super) fn name(self) -> String {
+        let Self { phones, held_calls, calls_per_s, keys } = self;
+        if keys == 0 {
+            return format!("mix_{phones}_{held_calls}_{calls_per_s}");
+        }
+        format!("mix_{phones}_{held_calls}_{calls_per_s}_{keys}")
+    }
 }
 
 impl FromStr for Mix {
@@ -91,20 +112,33 @@ impl FromStr for Mix {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let numbers: Result<Vec<u32>, _> = text.split(':').map(str::parse).collect();
-        let Ok(&[phones, held_calls, calls_per_s]) = numbers.as_deref() else {
-            return Err("give three numbers, such as 5000:250:5");
+        let mix = match numbers.as_deref() {
+            Ok(&[phones, held_calls, calls_per_s]) => {
+                Self { phones, held_calls, calls_per_s, keys: 0 }
+            }
+            Ok(&[phones, held_calls, calls_per_s, keys]) => {
+                Self { phones, held_calls, calls_per_s, keys }
+            }
+            _ => return Err("give three or four numbers, such as 5000:250:5 or 5000:250:5:10"),
         };
+        let Self { phones, held_calls, calls_per_s, keys } = mix;
         if phones > 100_000 {
             return Err("the bench has at most 100000 phones");
         }
         if held_calls > phones || calls_per_s > phones / Self::PHONES_FOR_A_CALL_PER_S {
             return Err("give a phone for each call with RTP, and four for each call a second");
         }
-        Ok(Self { phones, held_calls, calls_per_s })
+        if keys > 100 {
+            return Err("a phone has at most 100 keys");
+        }
+        if keys > 0 && keys >= phones {
+            return Err("give more phones than keys, because each key watches another phone");
+        }
+        Ok(mix)
     }
 }
 
-#[derive(Clone, Copy, ValueEnum)]
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(super) enum Part {
     /// Phones that only refresh their registrations and answer pings.
     Rest,
@@ -112,7 +146,7 @@ pub(super) enum Part {
     Calls,
     /// Calls that go on, with 50 packets of RTP a second each way.
     Sound,
-    /// The three at once, to size hosts.
+    /// The three at once, to size hosts; `--mix` can give the phones BLF keys.
     Mix,
     /// The death of a host under phones and calls.
     Takeover,

@@ -23,9 +23,11 @@ pub(super) const PARTY_PORT: u16 = 5070;
 /// Phones refresh after nine tenths of the 25 s that they are granted.
 pub(super) const REFRESH_EVERY: Duration = Duration::from_millis(22_500);
 pub(super) const PING_EVERY: Duration = Duration::from_secs(20);
+/// The seconds that a BLF key asks for. It renews after nine tenths of what it is granted.
+pub(super) const KEY_EXPIRES_S: u32 = 3600;
 
 /// A user with one phone.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct User(pub(super) u32);
 
 impl User {

@@ -31,6 +31,7 @@ impl Deployment {
         network: &Network,
         files: &Path,
         phones: u32,
+        has_keys: bool,
     ) -> Result<(Self, Vec<Server>), String> {
         let program =
             program.canonicalize().map_err(|error| format!("{}: {error}", program.display()))?;
@@ -40,7 +41,11 @@ impl Deployment {
             ip: HOSTS[index],
         });
         let mut init = hosts[0].command();
-        init.args(["init", "--no-start", "--host", "a"]).arg(write(files, "first.toml", &file())?);
+        init.args(["init", "--no-start", "--host", "a"]).arg(write(
+            files,
+            "first.toml",
+            &file(has_keys),
+        )?);
         let begun = network.hosts[0].inside(|| Host::answer(init))?;
         let mut services = Vec::new();
         for ((host, name), namespace) in hosts.iter().zip(HOST_NAMES).zip(&network.hosts) {
@@ -109,6 +114,7 @@ impl Deployment {
         let number = |value: &Value| value.as_u64().ok_or("the status of a site lacks a counter");
         Ok(Books {
             copies: standby["calls_dormant"]["1"].as_u64().unwrap_or(0),
+            key_copies: Some(standby["subscriptions"]["dormant"]["1"].as_u64().unwrap_or(0)),
             cdrs: number(&active["counters"]["accounting_written"])?,
             unprotected_puts: number(&active["protection"]["link"]["unprotected_puts"])?,
         })
@@ -158,10 +164,11 @@ impl Drop for Watch {
     }
 }
 
-fn file() -> String {
+fn file(has_keys: bool) -> String {
+    let notifier = if has_keys { "notifier = {}\n" } else { "" };
     let [a, b, w] = HOSTS;
     format!(
-        "edition = 2027\ncountry = 'DE'\n[registrar]\ndomains = ['{DOMAIN}']\n\
+        "edition = 2027\ncountry = 'DE'\n{notifier}[registrar]\ndomains = ['{DOMAIN}']\n\
          [users]\nhome_prefixes = ['+49']\n[accounting]\nfile = 'calls.jsonl'\n\
          [b2bua]\nnext_hop = 'carrier'\n[[trunk]]\nname = 'carrier'\ndomain = 'carrier.test'\n\
          to = ['{CARRIER}:{PARTY_PORT}']\nformat = '+e164'\n\

@@ -1,4 +1,5 @@
 //! The parts with an even load: resting phones, short calls, calls with full RTP, and their mix.
+//! Only in the mix can phones have BLF keys.
 //!
 //! A server is started once and brought to its plateau. Its rounds then follow each other while the
 //! load goes on. It is asked for its books only between rounds.
@@ -9,6 +10,7 @@ use std::time::{Duration, Instant};
 use xtask::process::Server;
 
 use super::CALL_GOAL;
+use super::device::{Device, Operations};
 use super::duties::{Books, Evidence};
 use super::figures::{Comparison, Round, percentile};
 use super::kamailio::Nodes;
@@ -37,13 +39,16 @@ pub(super) enum Work {
 impl Work {
     fn mix(self) -> Mix {
         match self {
-            Self::Rest { phones } => Mix { phones, held_calls: 0, calls_per_s: 0 },
+            Self::Rest { phones } => Mix { phones, held_calls: 0, calls_per_s: 0, keys: 0 },
             Self::Calls { rate } => Mix {
                 phones: Mix::PHONES_FOR_A_CALL_PER_S * rate,
                 held_calls: 0,
                 calls_per_s: rate,
+                keys: 0,
             },
-            Self::Sound { calls } => Mix { phones: calls, held_calls: calls, calls_per_s: 0 },
+            Self::Sound { calls } => {
+                Mix { phones: calls, held_calls: calls, calls_per_s: 0, keys: 0 }
+            }
             Self::Mix(mix) => mix,
         }
     }
@@ -96,7 +101,7 @@ pub(super) fn measure(
 }
 
 fn warm_up(runs: &[Run], work: Work, plateau: Duration) -> Result<(), String> {
-    let Mix { phones, held_calls, calls_per_s } = work.mix();
+    let Mix { phones, held_calls, calls_per_s, keys } = work.mix();
     let began = Instant::now();
     for run in runs {
         let mut parties = run.rig.load.parties();
@@ -114,6 +119,9 @@ fn warm_up(runs: &[Run], work: Work, plateau: Duration) -> Result<(), String> {
     for run in runs {
         run.rig.load.require_logins()?;
         run.rig.load.require("all calls are answered", |parties| parties.calls.are_dialled())?;
+        if keys > 0 {
+            run.rig.load.subscribe(phones, keys)?;
+        }
         if calls_per_s > 0 {
             run.rig.load.parties().calls.begin(Plan {
                 count: u32::MAX,
@@ -125,7 +133,8 @@ fn warm_up(runs: &[Run], work: Work, plateau: Duration) -> Result<(), String> {
             });
         }
     }
-    eprintln!("{phones} phones have registered in {:.0?}", began.elapsed());
+    let done = if keys > 0 { "registered and subscribed" } else { "registered" };
+    eprintln!("{phones} phones have {done} in {:.0?}", began.elapsed());
     std::thread::sleep(if matches!(work, Work::Sound { .. }) { SETTLE } else { plateau });
     Ok(())
 }
@@ -168,6 +177,8 @@ struct Run {
     servers: Vec<Server>,
     hosts: Hosts,
     edge: usize,
+    /// The disk of the hosts' files, if its operations are counted.
+    device: Option<Device>,
     rig: Rig,
 }
 
@@ -182,16 +193,19 @@ impl Run {
         let edge = usize::from(options.far_edge);
         let rig = Rig::new(options, edge)?;
         eprintln!("{} starts in {}", product.name(), rig.files.display());
+        let device = counted_device(work, &rig.files);
+        let Mix { phones, keys, .. } = work.mix();
+        let has_keys = keys > 0;
         match product {
             Product::Rehome => {
                 let (hosts, servers) =
-                    Deployment::start(program, &rig.network, &rig.files, work.mix().phones)?;
-                Ok(Self { servers, hosts: Hosts::Rehome(Box::new(hosts)), edge, rig })
+                    Deployment::start(program, &rig.network, &rig.files, phones, has_keys)?;
+                Ok(Self { servers, hosts: Hosts::Rehome(Box::new(hosts)), edge, device, rig })
             }
             Product::Kamailio => {
                 let (nodes, servers) =
-                    Nodes::start(root, &rig.network, &rig.files, work.mix().phones)?;
-                Ok(Self { servers, hosts: Hosts::Kamailio(nodes), edge, rig })
+                    Nodes::start(root, &rig.network, &rig.files, phones, has_keys)?;
+                Ok(Self { servers, hosts: Hosts::Kamailio(nodes), edge, device, rig })
             }
         }
     }
@@ -203,22 +217,38 @@ impl Run {
         }
     }
 
+    fn disk_operations(&self) -> Result<Option<Operations>, String> {
+        self.device.as_ref().map(Device::operations).transpose()
+    }
+
     fn round(&self, work: Work, length: Duration) -> Result<(Round, Evidence), String> {
         let Rig { load, network, .. } = &self.rig;
         let before = self.books()?;
         std::thread::sleep(UNDISTURBED_AFTER);
         let first = Reading::of(&self.servers)?;
         let first_link_bytes = network.link_bytes()?;
+        let first_operations = self.disk_operations()?;
         load.take_tally();
         let began = Instant::now();
         std::thread::sleep(length);
         let used = Reading::of(&self.servers)?.since(&first)?;
         let link_bytes = network.link_bytes()? - first_link_bytes;
+        let last_operations = self.disk_operations()?;
         let tally = load.take_tally();
         let seconds = began.elapsed().as_secs_f64();
+        let right_lamps = load.parties().keys.lamps.count_right(Instant::now());
         let after = self.books()?;
-        let evidence = Evidence { seconds, mix: work.mix(), tally, before, after };
-        Ok((figures(work, &evidence, &used, link_bytes as f64), evidence))
+        let evidence = Evidence { seconds, mix: work.mix(), tally, right_lamps, before, after };
+        let mut round = figures(work, &evidence, &used, link_bytes as f64);
+        if let (Some(first), Some(last)) = (first_operations, last_operations) {
+            let Operations { writes, flushes } = last.since(first);
+            round.add("whole_device_writes_per_s", writes as f64 / seconds);
+            round.add("whole_device_flushes_per_s", flushes as f64 / seconds);
+        }
+        if work.mix().keys > 0 {
+            add_figures_of_keys(&mut round, &evidence);
+        }
+        Ok((round, evidence))
     }
 }
 
@@ -226,6 +256,36 @@ impl Drop for Run {
     fn drop(&mut self) {
         // A host that is asked to stop would first hand its calls over.
         self.servers.iter().for_each(Server::kill);
+    }
+}
+
+/// Only the mix counts disk operations. It never runs both servers at once, which would share them.
+fn counted_device(work: Work, files: &Path) -> Option<Device> {
+    if !matches!(work, Work::Mix(_)) {
+        return None;
+    }
+    match Device::holding(files) {
+        Ok(device) => Some(device),
+        Err(problem) => {
+            eprintln!("disk operations are not counted: {problem}");
+            None
+        }
+    }
+}
+
+fn add_figures_of_keys(round: &mut Round, evidence: &Evidence) {
+    let Evidence { seconds, tally, right_lamps, after, .. } = evidence;
+    round.add("key_notifies_per_s", tally.notifies as f64 / seconds);
+    round.add("key_renewals_per_s", tally.key_renewals as f64 / seconds);
+    round.add("lamp_changes_per_s", tally.lamp_ms.len() as f64 / seconds);
+    round.add("lamps_right", *right_lamps as f64);
+    if let Some(key_copies) = after.key_copies {
+        round.add("standby_key_copies", key_copies as f64);
+    }
+    for (name, share) in [("lamp_delay_median_ms", 0.5), ("lamp_delay_p99_ms", 0.99)] {
+        if let Some(delay) = percentile(&tally.lamp_ms, share) {
+            round.add(name, delay);
+        }
     }
 }
 

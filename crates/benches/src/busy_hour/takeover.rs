@@ -102,7 +102,9 @@ impl Scene {
         let phones = options.takeover_phones;
         let planned_calls = options.takeover_calls as usize;
         let rig = Rig::new(options, survivor)?;
-        let (deployment, services) = Deployment::start(program, &rig.network, &rig.files, phones)?;
+        let has_keys = false;
+        let (deployment, services) =
+            Deployment::start(program, &rig.network, &rig.files, phones, has_keys)?;
         rig.load.parties().phones.switch_on(phones);
         rig.load.parties().calls.begin(Plan {
             count: options.takeover_calls,

@@ -8,6 +8,7 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::time::{Duration, Instant};
 
 use super::agenda::Agenda;
+use super::lamps::Change;
 use super::leg::{Dialog, Leg};
 use super::message::{Login, Message, between};
 use super::phones::Phones;
@@ -80,6 +81,8 @@ enum Step {
 pub(crate) struct Calls {
     pub(crate) all: Vec<Call>,
     pub(crate) sound: Sound,
+    /// The beginnings and ends of calls that the lamps have not been told to expect yet.
+    pub(super) changes: Vec<(User, Change)>,
     /// What is left of the plan, and when its next call is due.
     plan: Option<(Plan, Instant)>,
     /// The index of each leg, by its address and Call-ID.
@@ -92,6 +95,7 @@ impl Calls {
         Ok(Self {
             all: Vec::new(),
             sound: Sound::new()?,
+            changes: Vec::new(),
             plan: None,
             legs: BTreeMap::new(),
             due: Agenda::default(),
@@ -141,6 +145,7 @@ impl Calls {
                         sip.tally.fault("a call had no sound through a relay");
                     }
                     call.state = State::HangingUp;
+                    self.changes.push((call.user, Change::HungUp));
                     call.legs[0].bye(sip);
                     self.sound.stop(2 * index);
                 }
@@ -178,6 +183,7 @@ impl Calls {
         self.legs.insert((caller.ip, caller.dialog.call_id.clone()), caller.index);
         let began = Instant::now();
         caller.invite("", sip);
+        self.changes.push((user, Change::Dialled));
         self.all.push(Call {
             user,
             legs,
@@ -245,7 +251,11 @@ impl Calls {
 
     pub(super) fn fail(&mut self, leg: usize, fault: &str, sip: &mut Transactions) {
         sip.tally.fault(fault);
-        self.all[leg / 2].state = State::Failed;
+        let call = &mut self.all[leg / 2];
+        if call.is_dialling() || call.is_up() {
+            self.changes.push((call.user, Change::HungUp));
+        }
+        call.state = State::Failed;
         self.sound.stop(leg);
         self.sound.stop(leg ^ 1);
     }

@@ -10,10 +10,11 @@ use super::tally::Tally;
 use crate::busy_hour::provider::PARTY_PORT;
 use crate::overload::text::{T1, T2};
 
-/// Who waits, by the index of the phone or leg.
+/// Who waits, by the index of the phone, key or leg.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Owner {
     Phone(usize),
+    Key(usize),
     Request(usize),
     /// The 200 to an INVITE, which waits for its ACK.
     Answer(usize),
