@@ -2,8 +2,12 @@
 //! keeps it. [`replica::disk`] says what the replica relies on.
 
 mod file;
+mod log;
+mod row;
 
 use std::path::{Path, PathBuf};
+use std::sync::mpsc::{Receiver, Sender, channel};
+use std::time::Duration;
 use std::{fs, io};
 
 use node_base::clock::wall_time;
@@ -13,14 +17,23 @@ use rusqlite::ErrorCode;
 use tokio::sync::mpsc;
 use vocab::TokenSecret;
 
-use file::File;
+use file::{File, FileError};
 
 const NAME: &str = "lasting.sqlite";
+const LOG: &str = "lasting.sqlite-log";
 /// Holds the newest start count of a program that keeps the file up to date.
 const KEPT_AT: &str = "lasting.start";
+/// Holds the newest start count of a program that knows the log. Release 0.4 does not.
+const LOG_KEPT_AT: &str = "lasting.log-start";
+/// A process that ends waits so long for the last fold, because the disk may hang.
+const FOLDED_WITHIN: Duration = Duration::from_secs(2);
 
 /// The way to the thread. A replica has one request open at a time, which bounds the channel.
-pub struct LastingFile(std::sync::mpsc::Sender<DiskAsk>);
+pub struct LastingFile {
+    asks: Option<Sender<DiskAsk>>,
+    /// Its sender is dropped when the thread has ended.
+    ended: Receiver<()>,
+}
 
 impl LastingFile {
     /// Starts the thread, which opens the file with the first request.
@@ -29,50 +42,77 @@ impl LastingFile {
         secret: TokenSecret,
         answers: mpsc::Sender<E>,
     ) -> io::Result<Self> {
-        let (asks, asked) = std::sync::mpsc::channel();
+        let (asks, asked) = channel();
+        let (running, ended) = channel();
         let mut keeper = Keeper::new(data_dir, secret);
         std::thread::Builder::new().name("lasting".into()).spawn(move || {
-            asked.iter().all(|ask| answers.blocking_send(keeper.answer(&ask).into()).is_ok())
+            for ask in asked {
+                if answers.blocking_send(keeper.answer(&ask).into()).is_err() {
+                    break;
+                }
+            }
+            keeper.close();
+            drop(running);
         })?;
-        Ok(Self(asks))
+        Ok(Self { asks: Some(asks), ended })
     }
 
     /// Hands a request to the thread, without waiting.
     pub fn ask(&self, ask: DiskAsk) {
-        // The thread ends only with the process.
-        drop(self.0.send(ask));
+        if let Some(asks) = &self.asks {
+            // The thread ends only with the process.
+            drop(asks.send(ask));
+        }
+    }
+}
+
+impl Drop for LastingFile {
+    /// Lets the thread fold the log, so that an older release finds everything in the tables.
+    fn drop(&mut self) {
+        self.asks = None;
+        let _ended_or_hangs = self.ended.recv_timeout(FOLDED_WITHIN);
     }
 }
 
 /// To be called before a start is counted. If an older release has run since the file was kept, the
-/// file has missed ends, and is set aside.
+/// file has missed ends, and is set aside. If that release has kept the tables, only the log goes.
 pub fn note_start(data_dir: &Path) -> io::Result<()> {
     let counted = crate::start_count::last(data_dir);
-    let kept_at = kept_at(data_dir);
-    if kept_at.is_some_and(|it| it < counted) {
+    let has_missed_a_start = |mark| kept_at(data_dir, mark).is_some_and(|it| it < counted);
+    if has_missed_a_start(KEPT_AT) {
         set_aside(&data_dir.join(NAME), "outdated")?;
         tracing::warn!(file = NAME, "the file has missed a start of the site, and is set aside");
+    } else if has_missed_a_start(LOG_KEPT_AT) {
+        match fs::remove_file(data_dir.join(LOG)) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+            Ok(()) | Err(_) => {}
+        }
     }
-    let next = counted.saturating_add(1).max(kept_at.unwrap_or(0));
-    node_base::files::atomic::write(&data_dir.join(KEPT_AT), format!("{next}\n"))
+    for mark in [KEPT_AT, LOG_KEPT_AT] {
+        let next = counted.saturating_add(1).max(kept_at(data_dir, mark).unwrap_or(0));
+        node_base::files::atomic::write(&data_dir.join(mark), format!("{next}\n"))?;
+    }
+    Ok(())
 }
 
 /// To be called before the start count leaps to `floor`, if no start is leapt over. Otherwise the
 /// file is set aside at the next start.
 pub fn note_leap(data_dir: &Path, floor: u64) -> io::Result<()> {
     let up_to_date = crate::start_count::last(data_dir)..floor;
-    if !kept_at(data_dir).is_some_and(|count| up_to_date.contains(&count)) {
-        return Ok(());
+    for mark in [KEPT_AT, LOG_KEPT_AT] {
+        if kept_at(data_dir, mark).is_some_and(|count| up_to_date.contains(&count)) {
+            node_base::files::atomic::write(&data_dir.join(mark), format!("{floor}\n"))?;
+        }
     }
-    node_base::files::atomic::write(&data_dir.join(KEPT_AT), format!("{floor}\n"))
+    Ok(())
 }
 
-fn kept_at(data_dir: &Path) -> Option<u64> {
-    fs::read_to_string(data_dir.join(KEPT_AT)).ok()?.trim().parse().ok()
+fn kept_at(data_dir: &Path, mark: &str) -> Option<u64> {
+    fs::read_to_string(data_dir.join(mark)).ok()?.trim().parse().ok()
 }
 
 fn set_aside(path: &Path, why: &str) -> io::Result<()> {
-    for suffix in ["-wal", ""] {
+    for suffix in ["-log", "-wal", ""] {
         let [from, to] = [format!("{NAME}{suffix}"), format!("{NAME}.{why}{suffix}")];
         match fs::rename(path.with_file_name(from), path.with_file_name(to)) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
@@ -101,7 +141,10 @@ impl Keeper {
             Ok(answer) => return answer,
             Err(error) => error,
         };
-        let code = error.sqlite_error_code();
+        let code = match &error {
+            FileError::Tables(error) => error.sqlite_error_code(),
+            FileError::Log(_) => None,
+        };
         let is_damaged = matches!(code, Some(ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase));
         let file = self.path.display();
         if is_damaged && set_aside(&self.path, "damaged").is_ok() {
@@ -117,7 +160,15 @@ impl Keeper {
         DiskMessage::Failed { ask }
     }
 
-    fn carry_out(&mut self, request: &DiskAsk) -> rusqlite::Result<DiskMessage> {
+    fn close(self) {
+        if let Some(mut file) = self.file
+            && let Err(error) = file.fold()
+        {
+            tracing::warn!(file = LOG, %error, "the next start will have to fold the log");
+        }
+    }
+
+    fn carry_out(&mut self, request: &DiskAsk) -> Result<DiskMessage, FileError> {
         let open = || File::open(&self.path, self.secret.clone());
         let mut file = self.file.take().map_or_else(open, Ok)?;
         let answer = file.carry_out(request, wall_time())?;

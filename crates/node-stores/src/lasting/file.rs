@@ -1,19 +1,25 @@
 //! The tables of `lasting.sqlite`. A row holds an encoded record, or the stamp of an end.
+//!
+//! Most writes go to the [`Log`], and reach the tables together with thousands of others.
 
+use std::collections::HashSet;
 use std::path::Path;
 use std::time::Duration;
+use std::{fmt, io};
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use replica::disk::Holder;
 use replica::{DiskAsk, DiskMessage, Saved};
 use rusqlite::{Connection, Result, params};
 use tier_protocol::{Record, Tombstone};
 use vocab::{CallKey, SiteId, TokenSecret, WallTime};
 
-use crate::database::row::{stamp_bytes, stamp_of};
+use super::log::{Entry, Log};
+use super::row::{Kind, Row};
+use crate::database::row::stamp_of;
 
-/// A write changes a few bytes in each of about ten pages, and the log takes whole pages. Still
-/// smaller ones would split most records. A file keeps the page size with which it was made.
+/// A fold changes a few bytes in each of many pages, and SQLite writes whole pages. Still smaller
+/// ones would split most records. A file keeps the page size with which it was made.
 const SET_UP: &str = "
     PRAGMA page_size = 2048;
     PRAGMA locking_mode = EXCLUSIVE;
@@ -37,14 +43,50 @@ const WRITE: &str = "INSERT INTO saved VALUES (?1, ?2, ?3, ?4, ?5)
 /// of its record, each end would keep a page to itself until it expires.
 const WRITE_END: &str = "INSERT OR REPLACE INTO saved VALUES (?1, ?2, ?3, ?4, ?5)";
 
+/// Why a request has failed.
+#[derive(Debug)]
+pub(super) enum FileError {
+    Tables(rusqlite::Error),
+    Log(io::Error),
+}
+
+impl fmt::Display for FileError {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Tables(error) => error.fmt(out),
+            Self::Log(error) => write!(out, "its log: {error}"),
+        }
+    }
+}
+
+impl From<rusqlite::Error> for FileError {
+    fn from(error: rusqlite::Error) -> Self {
+        Self::Tables(error)
+    }
+}
+
+impl From<io::Error> for FileError {
+    fn from(error: io::Error) -> Self {
+        Self::Log(error)
+    }
+}
+
 pub(super) struct File {
     connection: Connection,
+    log: Log,
     secret: TokenSecret,
     holders: Vec<Holder>,
 }
 
+/// What a commit does beside folding the log.
+struct Further<'a> {
+    entry: Entry,
+    begins_anew: bool,
+    holders: &'a [Holder],
+}
+
 impl File {
-    pub(super) fn open(path: &Path, secret: TokenSecret) -> Result<Self> {
+    pub(super) fn open(path: &Path, secret: TokenSecret) -> Result<Self, FileError> {
         let connection = crate::sqlite::open(path)?;
         connection.execute_batch(SET_UP)?;
         let holders = connection
@@ -54,55 +96,109 @@ impl File {
                 Ok((SiteId(row.get(0)?), number(1)?, number(2)?))
             })?
             .collect::<Result<_>>()?;
-        Ok(Self { connection, secret, holders })
+        let round = connection.pragma_query_value(None, "user_version", |row| row.get(0))?;
+        let log = Log::open(&path.with_file_name(super::LOG), secret.clone(), round)?;
+        let mut file = Self { connection, log, secret, holders };
+        // After a failed sync, the log may show an entry that the disk does not have.
+        file.fold()?;
+        Ok(file)
     }
 
-    pub(super) fn carry_out(&mut self, request: &DiskAsk, now: WallTime) -> Result<DiskMessage> {
+    pub(super) fn carry_out(
+        &mut self,
+        request: &DiskAsk,
+        now: WallTime,
+    ) -> Result<DiskMessage, FileError> {
         let now = now.0.cast_signed();
         match request {
             DiskAsk::Read { ask, after, rows_max } => {
+                self.fold()?;
                 let rows = self.read(*after, *rows_max, now)?;
                 Ok(DiskMessage::Page { ask: *ask, holders: self.holders.clone(), rows })
             }
             DiskAsk::Write { ask, begins_anew, holders, ends_for, rows } => {
-                let all = self.connection.unchecked_transaction()?;
-                if *begins_anew {
-                    all.execute("DELETE FROM saved WHERE NOT is_end", [])?;
+                let rows = rows.iter().map(Row::of).collect();
+                let entry = Entry { written_ms: now, ends_for: *ends_for, rows };
+                let has_only_rows = !begins_anew && *holders == self.holders;
+                if has_only_rows && self.log.round() != 0 && !self.log.is_to_fold(now) {
+                    self.log.append(&entry)?;
+                } else {
+                    self.commit(Some(Further { entry, begins_anew: *begins_anew, holders }))?;
+                    self.holders.clone_from(holders);
                 }
-                all.prepare_cached("DELETE FROM saved WHERE is_end AND written_ms < ?")?
-                    .execute([now - ends_for.as_millis() as i64])?;
-                rows.iter().try_for_each(|row| self.write(row, now))?;
-                if *holders != self.holders {
-                    all.execute("DELETE FROM holders", [])?;
-                    for (site, start, boot) in holders {
-                        let values = params![site.0, start.cast_signed(), boot.cast_signed()];
-                        all.execute("INSERT INTO holders VALUES (?, ?, ?)", values)?;
-                    }
-                }
-                all.commit()?;
-                self.holders.clone_from(holders);
                 Ok(DiskMessage::Written { ask: *ask })
             }
         }
     }
 
-    fn write(&self, row: &Saved, now: i64) -> Result<()> {
-        let (key, is_end, mut body) = (row.key(), matches!(row, Saved::End(_)), BytesMut::new());
-        match row {
-            Saved::Record(record) => record.encode(&mut body),
-            Saved::End(end) => body.extend_from_slice(&stamp_bytes(&end.stamp)),
-            Saved::Nothing(_) => {
-                let mut delete =
-                    self.connection.prepare_cached("DELETE FROM saved WHERE key = ?")?;
-                return delete.execute([key.0]).map(drop);
+    /// Moves all that the log has into the tables.
+    pub(super) fn fold(&mut self) -> Result<(), FileError> {
+        if self.log.places().is_empty() {
+            return Ok(());
+        }
+        self.commit(None)
+    }
+
+    /// Folds the log, and begins its next round.
+    fn commit(&mut self, further: Option<Further<'_>>) -> Result<(), FileError> {
+        let all = self.connection.unchecked_transaction()?;
+        // The entries are read from the newest on, so only the last change of each key is written.
+        let mut written = HashSet::new();
+        let mut expired_before = None;
+        for place in self.log.places().iter().rev() {
+            let Some(entry) = self.log.read(*place)? else {
+                tracing::warn!("some saved changes are damaged, and are left out");
+                continue;
+            };
+            expired_before.get_or_insert(entry.ends_expired_before());
+            for row in entry.rows.iter().rev() {
+                if written.insert(row.key) {
+                    self.write(row, entry.written_ms)?;
+                }
             }
         }
-        let mut checksum = self.checksum(key, is_end, now, &body);
+        if let Some(further) = further {
+            expired_before = Some(further.entry.ends_expired_before());
+            self.write_further(&further)?;
+        }
+        all.prepare_cached("DELETE FROM saved WHERE is_end AND written_ms < ?")?
+            .execute([expired_before])?;
+        let round = self.log.round().checked_add(1).unwrap_or(1);
+        all.pragma_update(None, "user_version", round)?;
+        all.commit()?;
+        self.log.begin_round(round);
+        Ok(())
+    }
+
+    fn write_further(&self, further: &Further<'_>) -> Result<()> {
+        if further.begins_anew {
+            self.connection.execute("DELETE FROM saved WHERE NOT is_end", [])?;
+        }
+        for row in &further.entry.rows {
+            self.write(row, further.entry.written_ms)?;
+        }
+        if further.holders != self.holders {
+            self.connection.execute("DELETE FROM holders", [])?;
+            for (site, start, boot) in further.holders {
+                let values = params![site.0, start.cast_signed(), boot.cast_signed()];
+                self.connection.execute("INSERT INTO holders VALUES (?, ?, ?)", values)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn write(&self, row: &Row, written_ms: i64) -> Result<()> {
+        if row.kind == Kind::Removal {
+            let mut delete = self.connection.prepare_cached("DELETE FROM saved WHERE key = ?")?;
+            return delete.execute([row.key.0]).map(drop);
+        }
+        let is_end = row.kind == Kind::End;
+        let mut checksum = self.checksum(row.key, is_end, written_ms, &row.body);
         // Release 0.3 would wake a billed call, which may have ended. This makes it skip the row.
-        if matches!(row, Saved::Record(record) if record.header.is_billed()) {
+        if row.kind == Kind::BilledRecord {
             checksum = !checksum;
         }
-        let values = params![key.0, is_end, now, checksum, &body[..]];
+        let values = params![row.key.0, is_end, written_ms, checksum, &row.body[..]];
         let statement = if is_end { WRITE_END } else { WRITE };
         self.connection.prepare_cached(statement)?.execute(values).map(drop)
     }

@@ -107,8 +107,115 @@ fn the_end_of_a_call_gives_the_room_of_its_record_back() {
         rows.extend(call.checked_sub(AT_ONCE).map(end));
         assert_eq!(keeper.answer(&write(false, rows)), DiskMessage::Written { ask: 2 });
     }
-    // Closing copies the log into the file.
-    drop(keeper);
+    keeper.close();
     let bytes = fs::metadata(folder.path().join(NAME)).unwrap().len();
     assert!(bytes < 500 * u64::from(CALLS), "{bytes}");
+}
+
+fn record(user: u8) -> Saved {
+    Saved::Record(registered(user))
+}
+
+/// A file whose tables have the record 0, and whose log has an entry for each of these rows.
+fn with_log(folder: &Scratch, rows: Vec<Saved>) -> File {
+    let mut file = File::open(&folder.path().join(NAME), secret()).unwrap();
+    for row in [record(0)].into_iter().chain(rows) {
+        file.carry_out(&write(false, vec![row]), WallTime(0)).unwrap();
+    }
+    file
+}
+
+fn read_anew(folder: &Scratch) -> DiskMessage {
+    let mut file = File::open(&folder.path().join(NAME), secret()).unwrap();
+    file.carry_out(&READ, WallTime(0)).unwrap()
+}
+
+/// The rows that a release without the log would find.
+fn rows_in_tables(folder: &Scratch) -> u32 {
+    let tables = rusqlite::Connection::open(folder.path().join(NAME)).unwrap();
+    tables.query_row("SELECT count(*) FROM saved", [], |row| row.get(0)).unwrap()
+}
+
+#[test]
+fn a_write_takes_one_block_and_the_last_change_of_a_key_outlives_a_crash() {
+    let folder = Scratch::in_memory("lasting-log");
+    let removal = Saved::Nothing(CallKey([0; 16]));
+    drop(with_log(&folder, vec![record(1), record(2), end(1), removal]));
+    assert_eq!(fs::metadata(folder.path().join(LOG)).unwrap().len(), 4 * 4_096);
+    assert_eq!(rows_in_tables(&folder), 1);
+    assert_eq!(read_anew(&folder), page(vec![end(1), record(2)]));
+}
+
+#[test]
+fn an_entry_of_an_earlier_round_is_not_folded_again() {
+    let folder = Scratch::in_memory("lasting-rounds");
+    let mut file = with_log(&folder, vec![record(1), record(2)]);
+    file.fold().unwrap();
+    file.carry_out(&write(false, vec![end(2)]), WallTime(0)).unwrap();
+    file.fold().unwrap();
+    drop(file);
+    assert_eq!(read_anew(&folder), page(vec![record(0), record(1), end(2)]));
+}
+
+#[test]
+fn a_damaged_or_torn_entry_costs_no_other_one() {
+    let folder = Scratch::in_memory("lasting-torn");
+    drop(with_log(&folder, (1..=4).map(record).collect()));
+    let mut log = fs::read(folder.path().join(LOG)).unwrap();
+    log[20] ^= 1;
+    log[4_096 + 8] = 0xff;
+    log.truncate(3 * 4_096 + 30);
+    folder.write(LOG, log);
+    assert_eq!(read_anew(&folder), page(vec![record(0), record(3)]));
+}
+
+#[test]
+fn a_log_means_nothing_beside_new_tables() {
+    let folder = Scratch::in_memory("lasting-new-tables");
+    drop(with_log(&folder, vec![record(1)]));
+    fs::remove_file(folder.path().join(NAME)).unwrap();
+    drop(with_log(&folder, Vec::new()));
+    assert_eq!(read_anew(&folder), page(vec![record(0)]));
+}
+
+#[test]
+fn the_log_is_bounded() {
+    let folder = Scratch::in_memory("lasting-bounded");
+    drop(with_log(&folder, (0..5_000).map(|_| record(1)).collect()));
+    assert_eq!(fs::metadata(folder.path().join(LOG)).unwrap().len(), 16 << 20);
+}
+
+#[test]
+fn a_quiet_log_is_folded_after_ten_minutes() {
+    let folder = Scratch::in_memory("lasting-old-log");
+    let mut file = with_log(&folder, vec![record(1)]);
+    file.carry_out(&write(false, vec![record(2)]), WallTime(600_000)).unwrap();
+    drop(file);
+    assert_eq!(rows_in_tables(&folder), 3);
+}
+
+#[test]
+fn a_process_that_ends_leaves_all_rows_in_the_tables() {
+    let folder = Scratch::in_memory("lasting-ends");
+    let (answers, mut answered) = mpsc::channel::<DiskMessage>(4);
+    let file = LastingFile::start(folder.path(), secret(), answers).unwrap();
+    for user in 1..=3 {
+        file.ask(write(false, vec![record(user)]));
+        assert_eq!(answered.blocking_recv(), Some(DiskMessage::Written { ask: 2 }));
+    }
+    drop(file);
+    assert_eq!(rows_in_tables(&folder), 3);
+}
+
+#[test]
+fn a_log_that_release_0_4_has_passed_over_undoes_none_of_its_changes() {
+    let folder = Scratch::in_memory("lasting-back-and-forth");
+    note_start(folder.path()).unwrap();
+    start_count::count(folder.path()).unwrap();
+    drop(with_log(&folder, vec![record(1)]));
+    // That release marks and counts its start like this.
+    folder.write(KEPT_AT, format!("{}\n", start_count::last(folder.path()) + 1));
+    start_count::count(folder.path()).unwrap();
+    note_start(folder.path()).unwrap();
+    assert_eq!(read_anew(&folder), page(vec![record(0)]));
 }
