@@ -34,6 +34,10 @@ const ROWS_AT_ONCE: usize = 64;
 const UNINDEXED_CHUNKS_MAX: i64 = 48;
 const UNINDEXED_BYTES_MAX: i64 = 32 << 10;
 
+/// A commit changes a few bytes in each of about seven pages, and SQLite writes whole pages. A file
+/// keeps the page size with which it was made.
+const SMALL_PAGES: &str = "PRAGMA page_size = 1024; PRAGMA wal_autocheckpoint = 4000;";
+
 const TABLES: &str = "
     PRAGMA auto_vacuum = INCREMENTAL;
     PRAGMA journal_mode = WAL;
@@ -107,6 +111,9 @@ impl Database {
         };
         sql.set_prepared_statement_cache_capacity(48);
         sql.busy_timeout(Duration::from_millis(500))?;
+        if settings.folder.is_some() {
+            sql.execute_batch(SMALL_PAGES)?;
+        }
         sql.execute_batch(TABLES)?;
         if settings.folder.is_none() {
             sql.execute_batch(MERGE_LATER)?;
