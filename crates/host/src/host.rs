@@ -368,6 +368,13 @@ impl<E: EngineCore> Host<E> {
         self.tier.as_ref()
     }
 
+    /// Whether the CDRs and events of this process may wait for a shared sync, because the backup
+    /// site holds them too. An engine without the site's only replica cannot know that.
+    #[must_use]
+    pub fn may_share_syncs(&self) -> bool {
+        self.tier.as_ref().is_some_and(|tier| tier.replica.is_protected())
+    }
+
     /// Replica and gate, for what is no input.
     pub fn tier_mut(&mut self) -> Option<&mut Tier> {
         self.tier.as_mut()

@@ -173,6 +173,7 @@ pub fn gate(config: &Config, start: u64) -> GateConfig {
     let start = if is_shared { 1 } else { start };
     let mut gate = site(config).lone_tier(start).gate;
     gate.is_shared = is_shared;
+    gate.applies_first = !is_shared && protection(config) != call::Protection::default();
     gate.activation = peers
         .map(|peer| {
             let mode = match peer.activation {
@@ -265,6 +266,7 @@ pub(crate) fn engine_without_tenants(
         next_hops: hops(config),
         redirects: redirects(config),
         limits,
+        is_only_engine: config.role.has_tier() && config.coordination.is_none(),
     }
 }
 

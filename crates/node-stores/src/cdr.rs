@@ -20,10 +20,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use call::Cdr;
 use node_base::clock::wall_time;
+use replica::disk::SHARED_FOR;
 use tokio::sync::oneshot;
 use vocab::Epoch;
 
@@ -39,9 +40,6 @@ const WAITING_MAX: u64 = 65_536;
 const AT_ONCE_MAX: u64 = 1_024;
 /// Between two tries on a disk that takes nothing.
 const AGAIN_AFTER: Duration = Duration::from_secs(1);
-/// The pause between two writes of copies. Their batches stay on the durable queue meanwhile, so it
-/// risks nothing, and leaves the disk to the syncs that calls wait for.
-const COPIES_PAUSE: Duration = Duration::from_millis(50);
 
 /// The files of CDRs that belong to the file `own`: that one, its copies, and the rotated ones.
 pub fn files_of(own: &Path) -> io::Result<Vec<PathBuf>> {
@@ -93,6 +91,8 @@ pub struct CdrWriter {
 struct Lines {
     text: String,
     count: u64,
+    /// Another site holds the lines too.
+    may_wait: bool,
     /// Hears when the disk has them.
     written: Option<oneshot::Sender<()>>,
 }
@@ -121,16 +121,19 @@ impl CdrWriter {
         Ok(Self { lines: Some(lines), thread: Some(thread), is_ending, counts })
     }
 
-    /// Takes the record of a call that ended, without waiting.
-    pub fn write(&self, account: &Cdr, epoch: Epoch) {
-        self.send(Lines { text: line(account, epoch), count: 1, written: None });
+    /// Takes the record of a call that ended, without waiting. One that `may_wait` shares its sync
+    /// with later ones.
+    pub fn write(&self, account: &Cdr, epoch: Epoch, may_wait: bool) {
+        let text = line(account, epoch);
+        self.send(Lines { text, count: 1, may_wait, written: None });
     }
 
-    /// The same for many. The receiver hears when the disk has them, and fails if they are dropped.
+    /// Takes the records of another site. The receiver hears when the disk has them, and fails if
+    /// they are dropped.
     pub fn write_all(&self, all: &[(Cdr, Epoch)]) -> oneshot::Receiver<()> {
         let text = all.iter().map(|(account, epoch)| line(account, *epoch)).collect();
         let (written, receiver) = oneshot::channel();
-        self.send(Lines { text, count: all.len() as u64, written: Some(written) });
+        self.send(Lines { text, count: all.len() as u64, may_wait: true, written: Some(written) });
         receiver
     }
 
@@ -178,16 +181,22 @@ impl Writer {
     }
 
     fn run(&mut self, incoming: &Receiver<Lines>) {
+        let mut shared_until = Instant::now();
         while let Ok(first) = incoming.recv() {
-            let (mut text, mut lines) = (first.text, first.count);
+            let mut text = first.text;
+            let mut lines = first.count;
+            let mut may_wait = first.may_wait;
             let mut listeners = Vec::from_iter(first.written);
-            while lines < AT_ONCE_MAX
-                && let Ok(next) = incoming.try_recv()
-            {
+            while lines < AT_ONCE_MAX {
+                let left = shared_until.saturating_duration_since(Instant::now());
+                let wait = if may_wait { left } else { Duration::ZERO };
+                let Ok(next) = incoming.recv_timeout(wait) else { break };
                 text.push_str(&next.text);
                 lines += next.count;
+                may_wait &= next.may_wait;
                 listeners.extend(next.written);
             }
+            shared_until = Instant::now() + SHARED_FOR;
             while let Err(error) = self.keep(&text) {
                 self.file = None;
                 let before = self.counts.failures.fetch_add(1, Ordering::Relaxed);
@@ -205,9 +214,6 @@ impl Writer {
             for listener in listeners {
                 // Nobody listens while the process ends.
                 let _ended = listener.send(());
-            }
-            if self.beside.is_some() && lines < AT_ONCE_MAX {
-                std::thread::sleep(COPIES_PAUSE);
             }
         }
     }

@@ -190,9 +190,10 @@ impl EventStore {
         self.shared.settings.site
     }
 
-    /// Takes the events of a step that this process has stored in this epoch.
-    pub fn append(&self, events: Events, epoch: Epoch) {
-        self.offer(1, Job::Own(events, epoch));
+    /// Takes the events of a step that this process has stored in this epoch. They `may_wait` a
+    /// little longer for their sync if the backup site holds them too.
+    pub fn append(&self, events: Events, epoch: Epoch, may_wait: bool) {
+        self.offer(1, Job::Own { events, epoch, may_wait });
     }
 
     /// Takes the events of steps that have crossed with their calls. The receiver hears

@@ -8,8 +8,11 @@
 //! Every replica keeps them, so a new primary sends what the old one has not. A follower may have
 //! stored a put that the primary refused, and an end that never happened must not be billed. So the
 //! CDRs of a put are *open* until the put is known to count.
+//!
+//! A backup site that acknowledges from its memory writes a moment later. So the CDRs that it has
+//! acknowledged last are sent again if it fails.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Bound;
 use std::time::Duration;
 
@@ -28,6 +31,10 @@ const FILL_BYTES: usize = 64 << 10;
 const BATCH_BYTES_MAX: usize = 8 << 20;
 /// A put that is still open after so long has been replaced by a repair or by another site's state.
 const OPEN_FOR: Duration = Duration::from_secs(600);
+/// A backup site that lives for so long after an acknowledgement has written its CDRs.
+const WRITTEN_WITHIN: Duration = Duration::from_millis(500);
+/// A backup site that has failed is found out within this time.
+const NOTICED_WITHIN: Duration = Duration::from_secs(10);
 
 /// Names the CDRs of one put.
 type Id = (CallKey, Stamp);
@@ -48,6 +55,8 @@ pub(crate) struct Cdrs {
     kept: BTreeMap<CallKey, Vec<Kept>>,
     waiting: BTreeSet<(Instant, Id)>,
     flights: BTreeMap<(SiteId, u64), Vec<Id>>,
+    /// The CDRs that were acknowledged last, each with the time of that.
+    maybe_unwritten: VecDeque<(Instant, PutCdrs)>,
     len: u64,
     bytes: usize,
 }
@@ -199,10 +208,32 @@ impl Cdrs {
 
     /// The site has acknowledged a batch.
     pub(crate) fn note_crossed(&mut self, cx: &mut Context, site: SiteId, batch: u64) {
+        while self.maybe_unwritten.pop_front_if(|(at, _)| *at + WRITTEN_WITHIN <= cx.now).is_some()
+        {
+        }
         let Some(puts) = self.flights.remove(&(site, batch)) else { return };
+        if cx.config.pace.awaits_backup {
+            for &(key, stamp) in &puts {
+                if let Some(kept) = self.get((key, stamp)) {
+                    self.maybe_unwritten.push_back((cx.now, kept.of(key)));
+                }
+            }
+        }
         cx.counts.cdrs_crossed += puts.len() as u64;
         puts.iter().for_each(|id| self.forget(*id));
         cx.tell_others(&PeerMessage::CdrsCrossed { site, puts });
+    }
+
+    /// A site has fallen silent or has restarted, perhaps before it wrote what it has acknowledged.
+    pub(crate) fn note_failure(&mut self, cx: &mut Context, site: SiteId) {
+        if cx.config.backup_to != Some(site) {
+            return;
+        }
+        for (acknowledged_at, put) in std::mem::take(&mut self.maybe_unwritten) {
+            if cx.now < acknowledged_at + NOTICED_WITHIN {
+                self.install(cx, &put);
+            }
+        }
     }
 
     /// Lets the CDRs wait again whose batches have ended without an acknowledgement.

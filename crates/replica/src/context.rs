@@ -185,13 +185,38 @@ impl Context {
         }
     }
 
-    /// Has a change written to the replica's disk.
+    /// Has a change written to the replica's disk. A record shares a later write while the backup
+    /// site holds all changes in memory. An end does not, because nobody would repeat it.
     pub(crate) fn save(&mut self, change: Saved) {
+        let key = change.key();
+        let is_end = !matches!(change, Saved::Record(_));
+        self.save_soon(change);
+        if !self.unsaved.is_protected() {
+            self.unsaved.hurry();
+        } else if is_end {
+            self.unsaved.hurry_end(key);
+        }
+    }
+
+    /// Has a change written at once, whoever else holds it.
+    pub(crate) fn save_now(&mut self, change: Saved) {
         self.save_soon(change);
         self.unsaved.hurry();
     }
 
-    /// The same for a change that may wait a moment, to share its write with others.
+    /// Has the end or the removal of a billed call written when its bill is on the disk.
+    pub(crate) fn save_after_bill(&mut self, end: Saved) {
+        if !self.unsaved.is_protected() {
+            return self.save_soon(end);
+        }
+        if self.config.saves != Saves::Nothing {
+            let has_room =
+                self.unsaved.note_end_of_bill(self.now, end, self.config.limits.calls_max);
+            self.counts.disk_dropped += u64::from(!has_room);
+        }
+    }
+
+    /// Has a change written that may wait a moment, to share its write with others.
     pub(crate) fn save_soon(&mut self, change: Saved) {
         if self.config.saves != Saves::Nothing {
             let has_room = self.unsaved.note(self.now, change, self.config.limits.calls_max);

@@ -11,6 +11,10 @@ use std::time::Duration;
 use tier_protocol::{Record, Tombstone};
 use vocab::{CallKey, SiteId};
 
+/// What both sites hold in memory waits until so long after the last write of its file, and shares
+/// the next sync. With that write, it is on the disk within 0.2 s.
+pub const SHARED_FOR: Duration = Duration::from_millis(180);
+
 /// What is saved of one key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Saved {

@@ -280,6 +280,9 @@ impl Homes {
             let site = status.site;
             let known = self.starts.insert(site, status.start);
             let is_empty = known.is_some_and(|start| start != status.start);
+            if is_empty {
+                outbound.cdrs_mut().note_failure(cx, site);
+            }
             if is_empty && cx.config.backup_to == Some(site) {
                 // Whatever it acknowledged before it came back is gone.
                 self.begin_bulk(calls, BulkKind::Mark, site);

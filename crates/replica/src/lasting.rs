@@ -334,6 +334,9 @@ impl Lasting {
             {
                 *row = Saved::End(Tombstone { key, stamp });
             }
+        }
+        rows.extend(cx.unsaved.take_ends_of_bills(cx.now));
+        for row in &mut rows {
             if cx.has(Planted::EndsNotSaved) && matches!(row, Saved::End(_)) {
                 *row = Saved::Nothing(row.key());
             }

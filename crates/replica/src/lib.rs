@@ -453,6 +453,13 @@ impl Replica {
         self.partition.inspect().protection(now)
     }
 
+    /// Whether the backup site acknowledges each change in time, so that both sites hold it in
+    /// memory until a shared sync.
+    #[must_use]
+    pub fn is_protected(&self) -> bool {
+        self.partition.inspect().is_protected()
+    }
+
     /// How much work the operators' orders have left.
     #[must_use]
     pub fn progress(&self) -> Progress {

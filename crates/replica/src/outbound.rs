@@ -80,6 +80,7 @@ impl Outbound {
     /// A site has fallen silent. Its open batches go again, because their records do not age while
     /// they lie in a socket. The ends that it misses are saved, in case this site dies first.
     pub(crate) fn note_silence(&mut self, cx: &mut Context, calls: &Calls, site: SiteId) {
+        self.cdrs.note_failure(cx, site);
         let Some(to) = self.sites.get_mut(&site) else { return };
         cx.counts.hints.sent_again += to.fail_flights(cx.now);
         let is_over = |key| calls.brief(key).is_none_or(|call| call.has_ended);

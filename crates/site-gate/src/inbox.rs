@@ -8,7 +8,8 @@
 //!                                                     down, lease over
 //! ```
 //! The disk only bridges the time until the replicas have a batch. So a batch that the disk does
-//! not take is offered from memory, and acknowledged when it is applied.
+//! not take is offered from memory, and acknowledged when it is applied. Where senders wait for the
+//! acknowledgement, each batch takes that way first, and the disk gets only those that wait.
 //!
 //! The node writes the disk; this file keeps the order and the state of the batches. Applying a
 //! batch twice is harmless, so a batch that was offered again is done when the first engine reports
@@ -299,12 +300,29 @@ impl Gate {
         if self.planted == Some(Planted::AcknowledgedBeforeStored) {
             self.tell_site(site, SiteMessage::BatchStored { id, partition });
         }
+        if self.config.applies_first && !self.engines.is_empty() {
+            self.inbox.release(self.now, queued.row);
+            return self.inbox.writes.put_off(self.now, queued);
+        }
+        self.write(queued);
+    }
+
+    /// Gives a batch to the disk, and says whether it has.
+    fn write(&mut self, batch: QueuedBatch) -> bool {
         // Further writes would pile up behind a stalled one, without a bound.
         if self.inbox.writes.is_stalled() && !self.engines.is_empty() {
-            return self.inbox.release(self.now, queued.row);
+            self.inbox.release(self.now, batch.row);
+            return false;
         }
-        self.inbox.writes.begin(self.now, queued.row);
-        self.out.push_back(GateOutput::QueueAppend { batch: queued });
+        self.inbox.writes.begin(self.now, batch.row);
+        self.out.push_back(GateOutput::QueueAppend { batch });
+        true
+    }
+
+    /// Makes up for a write that was put off, and says whether it has.
+    fn write_after_all(&mut self, row: u64) -> bool {
+        let Some(batch) = self.inbox.writes.take_put_off(row) else { return false };
+        self.write(batch)
     }
 
     pub(super) fn appended(&mut self, now: Instant, row: u64) {
@@ -332,7 +350,8 @@ impl Gate {
         }
         let Item { from, id, partition, is_written, .. } = *item;
         self.stats.batches_stored += 1;
-        self.stats.batches_from_memory += u64::from(!is_written);
+        let was_put_off = self.inbox.writes.take_put_off(row).is_some();
+        self.stats.batches_from_memory += u64::from(!is_written && !was_put_off);
         self.stats.senders.entry(from).or_default().stored += 1;
         if self.peers.is_linked(from) {
             self.say_as_gatekeeper(To::Site(from), Held::Stored { id, partition });
@@ -369,6 +388,9 @@ impl Gate {
     }
 
     pub(super) fn offer_batches(&mut self, now: Instant) {
+        while let Some(row) = self.inbox.writes.next_due(now) {
+            self.write_after_all(row);
+        }
         while let Some(row) = self.inbox.writes.next_overdue(now) {
             self.inbox.release(now, row);
         }
@@ -421,7 +443,9 @@ impl Gate {
     pub(super) fn batch_deferred(&mut self, now: Instant, engine: EngineId, row: u64) {
         if self.inbox.put_off(row, engine, now + self.config.retry_after) {
             self.stats.batches_again += 1;
-            self.refuse(row);
+            if !self.write_after_all(row) {
+                self.refuse(row);
+            }
         }
     }
 
@@ -439,6 +463,7 @@ impl Gate {
     }
 
     pub(super) fn batch_poison(&mut self, row: u64, superseded: Vec<Superseded>) {
+        self.write_after_all(row);
         self.acknowledge(row);
         if let Some(item) = self.dispose(row, GateOutput::QueueSetAside { row }) {
             self.stats.batches_poison += 1;

@@ -70,6 +70,9 @@ pub struct GateConfig {
     /// The site has several processes. The gate is then closed until the site map names this
     /// process as the gatekeeper, and `start` and `partitions` come from the map too.
     pub is_shared: bool,
+    /// A batch is applied first, and written to the queue only if that takes long. Senders then
+    /// wait for this site's memory and not for its disk.
+    pub applies_first: bool,
 }
 
 impl GateConfig {
@@ -98,6 +101,7 @@ impl GateConfig {
             boot: 0,
             with_keyset: true,
             is_shared: false,
+            applies_first: false,
         }
     }
 }

@@ -93,7 +93,7 @@ fn the_next_file_gets_the_mode_that_an_operator_gave_the_last_one() {
     let path = scratch.write("calls.jsonl", "{}\n");
     std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o640)).expect("it is ours");
     let cdrs = CdrWriter::open(&path, 1).expect("it opens");
-    cdrs.write(&account(1), EPOCH);
+    cdrs.write(&account(1), EPOCH, false);
     drop(cdrs);
     let files = std::fs::read_dir(scratch.path()).expect("a folder").flatten();
     let modes = files.map(|file| file.metadata().expect("a file").permissions().mode() & 0o777);
@@ -118,12 +118,28 @@ fn legs(folder: &Path) -> Vec<u64> {
 }
 
 #[test]
+fn records_that_the_backup_site_holds_share_a_sync_and_none_stays_behind() {
+    let scratch = Scratch::new("accounting-shared");
+    let cdrs = CdrWriter::open(&scratch.path().join("calls.jsonl"), 1 << 20).expect("it opens");
+    let began = std::time::Instant::now();
+    for leg in 0..200 {
+        cdrs.write(&account(leg), EPOCH, true);
+        while leg % 100 == 0 && cdrs.counts().written.load(Ordering::Relaxed) <= u64::from(leg) {
+            std::thread::yield_now();
+        }
+    }
+    assert!(began.elapsed() >= super::SHARED_FOR, "the second write has not waited");
+    drop(cdrs);
+    assert_eq!(legs(scratch.path()), (0..200).collect::<Vec<_>>());
+}
+
+#[test]
 fn every_record_is_in_one_of_the_files() {
     let scratch = Scratch::new("accounting-rotated");
     let path = scratch.path().join("calls.jsonl");
     let cdrs = CdrWriter::open(&path, 2_000).expect("it can be written");
     for leg in 0..300 {
-        cdrs.write(&account(leg), EPOCH);
+        cdrs.write(&account(leg), EPOCH, false);
         while leg % 50 == 49 && cdrs.counts().written.load(Ordering::Relaxed) <= u64::from(leg) {
             std::thread::yield_now();
         }
@@ -141,7 +157,7 @@ fn a_line_that_a_crash_cut_off_spoils_no_other() {
     let whole = line(&account(1), EPOCH);
     std::fs::write(&path, format!("{whole}{}", &whole[..40])).expect("it can be written");
     let cdrs = CdrWriter::open(&path, 1 << 20).expect("it can be written");
-    cdrs.write(&account(2), EPOCH);
+    cdrs.write(&account(2), EPOCH, false);
     drop(cdrs);
     assert_eq!(legs(scratch.path()), [1, 2]);
 }
@@ -153,7 +169,7 @@ fn what_a_disk_refuses_is_written_when_it_takes_it() {
     std::fs::create_dir(&folder).expect("it can be made");
     let path = folder.join("calls.jsonl");
     let cdrs = CdrWriter::open(&path, 1).expect("it can be written");
-    cdrs.write(&account(1), EPOCH);
+    cdrs.write(&account(1), EPOCH, false);
     let written = |cdrs: &CdrWriter| cdrs.counts().written.load(Ordering::Relaxed);
     while written(&cdrs) < 1 {
         std::thread::yield_now();
@@ -161,11 +177,11 @@ fn what_a_disk_refuses_is_written_when_it_takes_it() {
     // The next line wants a new file, and its folder is gone.
     let away = scratch.path().join("away");
     std::fs::rename(&folder, &away).expect("it can be renamed");
-    cdrs.write(&account(2), EPOCH);
+    cdrs.write(&account(2), EPOCH, false);
     while cdrs.counts().failures.load(Ordering::Relaxed) < 1 {
         std::thread::yield_now();
     }
-    cdrs.write(&account(3), EPOCH);
+    cdrs.write(&account(3), EPOCH, false);
     std::fs::rename(&away, &folder).expect("it can be renamed");
     while written(&cdrs) < 3 {
         std::thread::yield_now();
@@ -192,7 +208,7 @@ fn d18_what_was_counted_as_written_outlives_a_power_failure() {
 fn child_that_loses_power(folder: PathBuf) {
     let cdrs = CdrWriter::open(&folder.join("calls.jsonl"), 2_000).expect("it can be written");
     for leg in 0.. {
-        cdrs.write(&account(leg), EPOCH);
+        cdrs.write(&account(leg), EPOCH, false);
         while cdrs.counts().written.load(Ordering::Relaxed) <= u64::from(leg) {
             std::thread::yield_now();
         }

@@ -341,11 +341,11 @@ fn a_reader_in_the_process_skips_the_past_and_goes_on_from_its_commit() {
     let times = |reader: &mut Reader| -> Vec<u64> {
         reader.next(Duration::from_secs(60)).unwrap().iter().map(|it| it.at_ms - START_MS).collect()
     };
-    store.append(step(1, 0, vec![end()]), EPOCH);
-    store.append(step(2, now, vec![end()]), EPOCH);
+    store.append(step(1, 0, vec![end()]), EPOCH, false);
+    store.append(step(2, now, vec![end()]), EPOCH, false);
     assert_eq!(times(&mut reader), [now]);
     reader.commit().unwrap();
-    store.append(step(3, now + 1, vec![end()]), EPOCH);
+    store.append(step(3, now + 1, vec![end()]), EPOCH, false);
     assert_eq!(times(&mut reader), [now + 1]);
     assert_eq!(times(&mut store.reader("test", "ended")), [now + 1]);
 }
@@ -355,7 +355,7 @@ fn events_beyond_the_bound_are_dropped_while_the_disk_hangs() {
     let scratch = Scratch::new("events-hanging");
     let store = EventStore::start(settings(1, &scratch)).unwrap();
     let _hanging = locked(&store.shared.writing);
-    (0..WAITING_MAX + 5).for_each(|_| store.append(step(1, 0, Vec::new()), EPOCH));
+    (0..WAITING_MAX + 5).for_each(|_| store.append(step(1, 0, Vec::new()), EPOCH, false));
     assert_eq!(store.shared.counts.dropped.load(Ordering::Relaxed), 5);
 }
 

@@ -1,4 +1,5 @@
-//! The thread that writes. It gathers what has come into one transaction, ten times a second.
+//! The thread that writes. It gathers what has come into one transaction, ten times a second, or
+//! half as often while another site holds all of it.
 //!
 //! An event reaches the backup site twice: as a copy with its call, and a moment later in the log
 //! of its origin. The copy is kept aside, and joins the own log only if the log has not brought it.
@@ -13,6 +14,7 @@ use admin_api::feed::{ADOPTED_AFTER_MS, Cursor};
 use bytes::{Bytes, BytesMut};
 use call::Events;
 use node_base::clock::{Clock, wall_time};
+use replica::disk::SHARED_FOR;
 use tokio::sync::oneshot;
 use vocab::Epoch;
 
@@ -35,7 +37,11 @@ const AT_ONCE_MAX: usize = 4_096;
 pub(super) const RECENT_MAX: usize = 100_000;
 
 pub(super) enum Job {
-    Own(Events, Epoch),
+    Own {
+        events: Events,
+        epoch: Epoch,
+        may_wait: bool,
+    },
     Copies {
         steps: Vec<(Events, Epoch)>,
         written: Option<oneshot::Sender<()>>,
@@ -79,6 +85,8 @@ struct Unwritten {
     own: Vec<Item>,
     copies: Vec<Item>,
     steps: u64,
+    /// No other site is known to hold one of the steps.
+    is_only_here: bool,
     listeners: Vec<oneshot::Sender<()>>,
 }
 
@@ -111,12 +119,7 @@ impl Writer {
         loop {
             let began = Instant::now();
             let now_ms = wall_time().0;
-            while !self.is_full()
-                && began.elapsed() < WRITE_EVERY
-                && let Ok(job) = jobs.try_recv()
-            {
-                self.take(now_ms, job);
-            }
+            self.take_waiting(now_ms, jobs);
             self.is_behind |= self.is_full();
             let has_failed = self.write(now_ms, clock.uptime()).is_err();
             self.tell_losses(now_ms, has_failed);
@@ -133,8 +136,27 @@ impl Writer {
                     Err(RecvTimeoutError::Timeout) => {}
                     Err(RecvTimeoutError::Disconnected) => return,
                 }
+                self.take_waiting(wall_time().0, jobs);
+                if self.may_share_next_sync() {
+                    std::thread::sleep(SHARED_FOR.saturating_sub(began.elapsed()));
+                }
             }
         }
+    }
+
+    fn take_waiting(&mut self, now_ms: u64, jobs: &Receiver<Job>) {
+        let began = Instant::now();
+        while !self.is_full()
+            && began.elapsed() < WRITE_EVERY
+            && let Ok(job) = jobs.try_recv()
+        {
+            self.take(now_ms, job);
+        }
+    }
+
+    fn may_share_next_sync(&self) -> bool {
+        let is_durable = self.shared.settings.folder.is_some();
+        is_durable && !self.unwritten.is_only_here && !self.is_full() && self.flushes.is_empty()
     }
 
     fn tell_losses(&mut self, now_ms: u64, has_failed: bool) {
@@ -154,7 +176,8 @@ impl Writer {
 
     pub(super) fn take(&mut self, now_ms: u64, job: Job) {
         match job {
-            Job::Own(events, epoch) => {
+            Job::Own { events, epoch, may_wait } => {
+                self.unwritten.is_only_here |= !may_wait;
                 self.unwritten.steps += 1;
                 let item = Item::of_step(events, epoch, &mut self.room);
                 self.take_own(item);

@@ -426,13 +426,13 @@ impl Site {
             }
             engine::Output::Cdr { account, epoch } => {
                 if let Some(cdrs) = &shell.cdrs {
-                    cdrs.own.write(&account, epoch);
+                    cdrs.own.write(&account, epoch, host.may_share_syncs());
                 }
             }
             engine::Output::Events { events, epoch } => {
                 shell.capture.iter().for_each(|capture| capture.learn(&events, epoch));
                 if let Some(store) = &shell.events {
-                    store.append(events, epoch);
+                    store.append(events, epoch, host.may_share_syncs());
                 }
             }
             engine::Output::CdrCopies { batch, cdrs, events } => {

@@ -42,10 +42,11 @@ fn may_wait(call: &Call) -> bool {
     is_billed && (call.is_saved || call.is_dormant()) && matches!(call.row(), Row::None)
 }
 
-/// Has the row of a call replaced by its end, if it has one, and else removed.
+/// Has the row of a call replaced by its end, if it has one, and else removed. A billed call leaves
+/// no end while the backup site is up to date, because that site has removed its own row.
 pub(crate) fn remove_row(cx: &mut Context, key: CallKey, call: &Call) {
     if may_wait(call) {
-        cx.save_soon(Saved::Nothing(key));
+        cx.save_after_bill(Saved::Nothing(key));
     } else {
         cx.save(Saved::Nothing(key));
     }
@@ -57,18 +58,29 @@ impl Calls {
         let call = self.get_mut(key).filter(|call| !call.is_stub() && !call.is_hollow());
         let Some(call) = call else { return };
         let Some(record) = call.record().filter(|it| may_save(cx, &it.header)) else { return };
-        let save = if may_wait(call) { Context::save_soon } else { Context::save };
-        if !call.has_ended() {
-            let mut record = record.trimmed();
-            record.header.age = call.age(cx.now);
-            if record.header.is_billed() {
-                record.header.deadline = Some(record.header.age);
+        if call.has_ended() {
+            let end = Saved::End(Tombstone { key, stamp: record.header.stamp });
+            if call.is_saved && may_wait(call) {
+                cx.save_after_bill(end);
+            } else if call.is_saved {
+                cx.save(end);
             }
-            save(cx, Saved::Record(record));
-            call.is_saved = true;
-        } else if call.is_saved {
-            save(cx, Saved::End(Tombstone { key, stamp: record.header.stamp }));
+            return;
         }
+        let mut record = record.trimmed();
+        record.header.age = call.age(cx.now);
+        let is_billed = record.header.is_billed();
+        if is_billed {
+            record.header.deadline = Some(record.header.age);
+        }
+        if may_wait(call) {
+            cx.save_soon(Saved::Record(record));
+        } else if is_billed {
+            cx.save_now(Saved::Record(record));
+        } else {
+            cx.save(Saved::Record(record));
+        }
+        call.is_saved = true;
     }
 
     /// Has the end of any call saved of which a silent site keeps a copy. If this site dies before

@@ -194,6 +194,9 @@ impl Outbound {
         let (Some(to), waits) = (self.sites.get(&site), &mut self.waits) else { return };
         waits.site = Some(site);
         waits.judge(cx, to);
+        // A follower does not see the link, so only a replica that has none shares its syncs.
+        let is_protected = waits.unprotected.is_none() && cx.config.shared.is_none();
+        cx.unsaved.set_protected(is_protected);
         while let Some(wait) = waits.puts.front().copied()
             && let Some(reply) = waits.answer(cx, calls, to, wait)
         {

@@ -58,6 +58,10 @@ impl<'a> Inspector<'a> {
         self.0.outbound.protection(now)
     }
 
+    pub(crate) fn is_protected(&self) -> bool {
+        self.0.cx.unsaved.is_protected()
+    }
+
     /// What the partition holds, without a look at any call.
     pub(crate) fn load(&self) -> Load {
         let (calls, limits) = (&self.0.calls, &self.0.cx.config.limits);

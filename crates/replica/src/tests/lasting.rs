@@ -224,17 +224,14 @@ fn with_billed_call() -> File {
 
 #[test]
 fn an_answer_is_saved_at_once_and_later_changes_of_billed_calls_share_a_write() {
-    let billed = |record: &mut Record| {
-        record.header.hints = vec![(OF_CALLS, Hint::Steady), (RecordHeader::BILLED, Hint::Steady)];
-    };
     let (mut bench, mut file) = saved();
     for call in 2..=4 {
-        bench.turn(key(call), BOUNDARY, billed);
+        bench.turn(key(call), BOUNDARY, as_billed);
         file.serve(&mut bench);
         assert!(file.records().contains(&call));
     }
-    bench.turn(key(2), BOUNDARY, billed);
-    bench.turn(key(3), ENDED, billed);
+    bench.turn(key(2), BOUNDARY, as_billed);
+    bench.turn(key(3), ENDED, as_billed);
     bench.delete(key(3));
     assert!(bench.disk_asks.is_empty());
     bench.pass(ms(50));
@@ -244,6 +241,121 @@ fn an_answer_is_saved_at_once_and_later_changes_of_billed_calls_share_a_write() 
     bench.delete(key(1));
     file.serve(&mut bench);
     assert_eq!(file.records(), [2], "the end of a registration waits for nothing");
+}
+
+fn as_billed(record: &mut Record) {
+    record.header.hints = vec![(OF_CALLS, Hint::Steady), (RecordHeader::BILLED, Hint::Steady)];
+}
+
+/// A replica at the level `acknowledged` whose backup site is up to date. It has just saved key 1.
+fn protected() -> (Bench, File) {
+    let mut file = File::default();
+    let mut bench = Bench::with(|config| {
+        config.saves = Saves::All;
+        config.pace.awaits_backup = true;
+    });
+    bench.hear_of(vec![serving(THERE)]);
+    for _ in 0..3 {
+        pass(&mut bench, &mut file, 500);
+    }
+    bench.turn(key(1), BOUNDARY, |_| {});
+    file.serve(&mut bench);
+    assert_eq!(file.records(), [1]);
+    (bench, file)
+}
+
+/// Lets milliseconds pass in which backup site and disk answer promptly.
+fn pass(bench: &mut Bench, file: &mut File, time: u64) {
+    for _ in 0..time / 10 {
+        bench.crossed(ms(10));
+        file.serve(bench);
+    }
+}
+
+#[test]
+fn changes_share_a_write_within_200_ms_while_the_backup_site_has_them() {
+    let (mut bench, mut file) = protected();
+    bench.turn(key(2), BOUNDARY, |_| {});
+    pass(&mut bench, &mut file, 100);
+    assert_eq!(file.records(), [1]);
+    pass(&mut bench, &mut file, 90);
+    assert_eq!(file.records(), [1, 2]);
+    bench.turn(key(3), BOUNDARY, as_billed);
+    file.serve(&mut bench);
+    assert_eq!(file.records(), [1, 2, 3], "the first row of a billed call waits for nothing");
+}
+
+#[test]
+fn nothing_waits_for_a_shared_write_from_the_moment_that_a_site_is_alone() {
+    let (mut bench, mut file) = protected();
+    bench.turn(key(2), BOUNDARY, |_| {});
+    bench.alive(&[]);
+    file.serve(&mut bench);
+    assert_eq!(file.records(), [1, 2]);
+    bench.turn(key(3), BOUNDARY, |_| {});
+    file.serve(&mut bench);
+    assert_eq!(file.records(), [1, 2, 3]);
+}
+
+#[test]
+fn the_row_of_a_billed_call_outlasts_the_shared_sync_of_its_cdr() {
+    let (mut bench, mut file) = protected();
+    bench.turn(key(2), BOUNDARY, as_billed);
+    pass(&mut bench, &mut file, 500);
+    bench.turn(key(2), ENDED, as_billed);
+    pass(&mut bench, &mut file, 390);
+    assert_eq!(file.records(), [1, 2]);
+    pass(&mut bench, &mut file, 200);
+    assert!(matches!(file.rows[&key(2)], Saved::End(_)));
+    bench.delete(key(2));
+    pass(&mut bench, &mut file, 600);
+    assert!(!file.rows.contains_key(&key(2)), "the backup site has long removed its own row");
+}
+
+/// The old home may hear of the new epoch at any time, and then drops its own record. If this site
+/// restarted with the old row, each site would take the other one for the home.
+#[test]
+fn a_copy_that_wakes_in_silence_is_saved_in_its_new_epoch() {
+    let (mut bench, mut file) = saved();
+    bench.store_dormant(from_there(2, 1));
+    bench.alive(&[]);
+    let woken = bench.take_over(key(2), PutFlags { wakes_unheard: true, ..BOUNDARY });
+    file.serve(&mut bench);
+    assert!(matches!(&file.rows[&key(2)], Saved::Record(row) if row.header.stamp == woken));
+}
+
+#[test]
+fn an_end_waits_for_no_shared_write_but_a_copy_that_is_replaced_does() {
+    let (mut bench, mut file) = protected();
+    for version in 1..=2 {
+        bench.store_dormant(from_there(2, version));
+    }
+    assert!(bench.disk_asks.is_empty());
+    bench.delete(key(1));
+    file.serve(&mut bench);
+    assert_eq!(file.records(), [2]);
+    bench.store_tombstone(key(2), stamp(65_536, THERE, 3));
+    file.serve(&mut bench);
+    assert!(file.records().is_empty());
+}
+
+#[test]
+fn a_cdr_crosses_again_if_the_backup_site_fails_before_it_can_have_written_it() {
+    for (lives_for, times) in [(100, 1), (600, 0)] {
+        let (mut bench, mut file) = protected();
+        let (token, _) = bench.lock(A, key(2));
+        let record = record(key(2), next_stamp(None, token), HERE);
+        let cdrs = Some("a bill".into());
+        bench.command(A, Command::Put { view: VIEW, record, base: None, flags: ENDED, cdrs });
+        bench.unlock(A, key(2), token);
+        pass(&mut bench, &mut file, 100);
+        assert_eq!(bench.stats().cdrs, 0);
+        pass(&mut bench, &mut file, lives_for);
+        bench.turn(key(3), BOUNDARY, |_| {});
+        pass(&mut bench, &mut file, 200);
+        bench.alive(&[]);
+        assert_eq!(bench.stats().cdrs, times);
+    }
 }
 
 /// Answers for some seconds that there is no such call. Returns the ages at which it was billed.

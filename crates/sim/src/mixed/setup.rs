@@ -120,6 +120,7 @@ impl Setup {
         let engine = host::EngineConfig { core, id, name, connect: Vec::new(), edge };
         let mut tier = config.lone_tier(start);
         tier.replica.pace.awaits_backup = layout.is_acknowledged;
+        tier.gate.applies_first = layout.is_acknowledged;
         if self.saves {
             tier.replica.saves = replica::Saves::All;
         }
@@ -144,6 +145,7 @@ impl Setup {
             backup: config.backup_to,
             next_hops: self.groups.clone(),
             admission: Some(rules),
+            is_only_engine: true,
             ..joined_cores::engine_config(id, config.lone_view(start), setting)
         }
     }

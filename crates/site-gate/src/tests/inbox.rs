@@ -44,6 +44,56 @@ fn finish(bench: &mut Bench, (engine, id): (EngineId, u64)) -> Vec<GateOutput> {
     bench.engine(engine, EngineMessage::BatchDone { id, superseded: Vec::new() })
 }
 
+fn applying_first() -> Bench {
+    let mut bench = Bench::with(1, |config| config.applies_first = true);
+    bench.input(up(A));
+    bench.up(THERE);
+    bench
+}
+
+#[test]
+fn a_batch_that_is_applied_first_never_reaches_the_disk() {
+    let mut bench = applying_first();
+    let said = bench.message(THERE, batch(1));
+    assert!(appended(&said).is_empty() && to_site(&said, THERE).is_empty());
+    let said = finish(&mut bench, offered(&said)[0]);
+    assert_eq!(to_site(&said, THERE), [stored(1)]);
+    assert!(appended(&bench.pass(ms(200))).is_empty());
+    assert_eq!(bench.stats().batches_from_memory, 0, "that counter tells of a bad disk");
+}
+
+#[test]
+fn a_batch_that_its_engine_keeps_is_written_after_all_and_removed_again() {
+    for is_done_before_the_disk in [false, true] {
+        let mut bench = applying_first();
+        let (engine, row) = offered(&bench.message(THERE, batch(1)))[0];
+        assert_eq!(appended(&bench.pass(ms(100))), [row]);
+        let mut said = Vec::new();
+        if is_done_before_the_disk {
+            said.extend(finish(&mut bench, (engine, row)));
+        }
+        said.extend(bench.input(GateInput::QueueAppended { row }));
+        assert_eq!(to_site(&said, THERE), [stored(1)]);
+        said.extend(finish(&mut bench, (engine, row)));
+        assert!(said.contains(&GateOutput::QueueRemove { row }));
+    }
+}
+
+#[test]
+fn a_batch_that_its_engine_defers_or_cannot_read_is_written_at_once() {
+    let mut bench = applying_first();
+    let (_, row) = offered(&bench.message(THERE, batch(1)))[0];
+    let said = bench.engine(A, EngineMessage::BatchDeferred { id: row });
+    assert_eq!((appended(&said), to_site(&said, THERE)), (vec![row], Vec::new()));
+
+    let mut bench = applying_first();
+    let (_, row) = offered(&bench.message(THERE, batch(1)))[0];
+    let said = bench.engine(A, EngineMessage::BatchPoison { id: row, superseded: Vec::new() });
+    assert_eq!(appended(&said), [row]);
+    let said = bench.input(GateInput::QueueAppended { row });
+    assert!(said.contains(&GateOutput::QueueSetAside { row }));
+}
+
 #[test]
 fn a_batch_that_the_disk_refuses_is_acknowledged_when_it_is_applied() {
     let mut bench = Bench::linked();

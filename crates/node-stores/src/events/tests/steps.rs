@@ -79,7 +79,7 @@ fn item(step: Events) -> Item {
 
 impl Store {
     fn append_step(&mut self, step: &Events, epoch: Epoch) {
-        self.writer.take(step.at_ms, Job::Own(step.clone(), epoch));
+        self.writer.take(step.at_ms, Job::Own { events: step.clone(), epoch, may_wait: false });
         self.append(step.at_ms - START_MS, Vec::new());
     }
 
@@ -90,6 +90,10 @@ impl Store {
         let figures: Vec<Figures> = self.ask(&Question::Figures(query, 0));
         ["out_legs", "out_talk_ms"].map(|name| figures[0].sums[name])
     }
+}
+
+fn own_job(events: Events) -> Job {
+    Job::Own { events, epoch: EPOCH, may_wait: false }
 }
 
 #[test]
@@ -116,7 +120,7 @@ fn steps_are_read_and_found_at_another_store_even_if_a_page_ends_within_one() {
     for record in 0..30 {
         let step = step(record, 9, one_of_each_kind());
         events.extend(host::events::read(&step, EPOCH));
-        a.writer.take(START_MS, Job::Own(step, EPOCH));
+        a.writer.take(START_MS, own_job(step));
     }
     a.append(9, Vec::new());
     b.fetch(&a);
@@ -133,7 +137,7 @@ fn steps_are_read_and_found_at_another_store_even_if_a_page_ends_within_one() {
 fn late_steps_are_found_counted_once_and_erased_before_and_after_their_terms_join_the_index() {
     let mut store = Store::new(1, "index");
     for record in 1..=60 {
-        store.writer.take(START_MS, Job::Own(step(record, 9, vec![end()]), EPOCH));
+        store.writer.take(START_MS, own_job(step(record, 9, vec![end()])));
         store.append(HOUR_MS, Vec::new());
     }
     let early = Filter { to_ms: Some(START_MS + 10), ..Filter::default() };
@@ -207,7 +211,7 @@ fn an_erased_step_leaves_its_trunk_leg_and_the_positions_of_its_neighbours() {
     let mut other = step(1, 9, one_of_each_kind());
     other.subject.tenant = "b.test".into();
     let kept = host::events::read(&other, EPOCH);
-    store.writer.take(START_MS, Job::Own(other, EPOCH));
+    store.writer.take(START_MS, own_job(other));
     store.append_step(&step(2, 9, one_of_each_kind()), EPOCH);
     let first = store.page(&Filter::default(), None).unwrap();
     let since_ms = START_MS + 100;

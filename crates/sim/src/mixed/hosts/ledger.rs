@@ -4,7 +4,7 @@
 
 use host::{CoreInput, Output, QueueOrder};
 use replica::{DiskAsk, Saved};
-use tier_protocol::{Command, Reply};
+use tier_protocol::{Command, GateMessage, Reply};
 
 use super::net::Net;
 use crate::mixed::sites::is_for;
@@ -16,9 +16,9 @@ pub(super) enum Work {
     Turns,
     /// An engine stores or removes a record.
     Puts,
-    /// A batch reaches the backup site's queue, which syncs it.
+    /// The backup site applies a batch.
     Batches,
-    /// A replica writes lasting records, and syncs them.
+    /// A site writes lasting records or a batch, and syncs them.
     Saves,
     /// The bytes of those batches and records, without what their files add.
     Bytes,
@@ -60,16 +60,17 @@ pub(super) fn note_input(net: &mut Net, input: &CoreInput) {
             command: Command::Put { .. } | Command::Delete { .. },
             ..
         }) => note(net, Work::Puts, 1),
+        CoreInput::Engine(engine::Input::Gate(GateMessage::Batch { bytes, .. })) => {
+            note(net, Work::Batches, 1);
+            note(net, Work::Bytes, bytes.len());
+        }
         _ => {}
     }
 }
 
 pub(super) fn note_output(net: &mut Net, output: &Output) {
     match output {
-        Output::Queue(QueueOrder::Append(batch)) => {
-            note(net, Work::Batches, 1);
-            note(net, Work::Bytes, batch.bytes.len());
-        }
+        Output::Queue(QueueOrder::Append(_)) => note(net, Work::Saves, 1),
         Output::Disk(DiskAsk::Write { rows, .. }) => {
             note(net, Work::Saves, 1);
             for row in rows {

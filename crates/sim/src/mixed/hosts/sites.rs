@@ -208,6 +208,8 @@ impl Process {
         if let Some(answer) = ask_directory(&around.directory, &output) {
             return self.host.handle_input(now, Input::Engine(answer));
         }
+        let write_own =
+            if self.host.may_share_syncs() { Stores::ask_with_shared_sync } else { Stores::ask };
         match output {
             engine::Output::Transmit { to, name, bytes } => {
                 let framed = self.host.edges().and_then(|all| all.frame(now, to, name, bytes));
@@ -221,13 +223,19 @@ impl Process {
             }
             engine::Output::Cdr { account, epoch } => {
                 net.note(format_args!("{unit} bills {:?}: {:?}", account.call_id, account.why));
-                around.stores.ask(net, unit, Work::Cdrs(None, vec![(*account, epoch)], Vec::new()));
+                let work = Work::Cdrs(None, vec![(*account, epoch)], Vec::new());
+                write_own(&mut around.stores, net, unit, work);
             }
             engine::Output::Events { events, epoch } => {
-                around.stores.ask(net, unit, Work::Cdrs(None, Vec::new(), vec![(events, epoch)]));
+                let work = Work::Cdrs(None, Vec::new(), vec![(events, epoch)]);
+                write_own(&mut around.stores, net, unit, work);
             }
             engine::Output::CdrCopies { batch, cdrs, events } => {
-                around.stores.ask(net, unit, Work::Cdrs(Some(batch), cdrs, events));
+                around.stores.ask_with_shared_sync(
+                    net,
+                    unit,
+                    Work::Cdrs(Some(batch), cdrs, events),
+                );
             }
             engine::Output::Notice(notice) if !notice.text.is_empty() => {
                 net.note(format_args!("{unit} notes {notice:?}"));

@@ -30,6 +30,8 @@ const LARGE_SITE: usize = 0;
 const ELECTION: Duration = Duration::from_millis(1_500);
 /// The default of `queue.timeout_ms`.
 const NATS_PATIENCE: Duration = Duration::from_secs(2);
+/// A busy process has its shared syncs on the disk at this pace.
+const SHARED_SYNC_EVERY_MS: u64 = 200;
 
 /// What a process wants of a store.
 pub(super) enum Work {
@@ -44,6 +46,7 @@ pub(super) enum Work {
 struct Job {
     by: Unit,
     since: Duration,
+    not_before: Duration,
     work: Work,
 }
 
@@ -100,8 +103,15 @@ impl Stores {
     }
 
     pub(super) fn ask(&mut self, net: &mut Net, by: Unit, work: Work) {
-        self.waiting.push(Job { by, since: net.now, work });
+        self.waiting.push(Job { by, since: net.now, not_before: net.now, work });
         self.tick(net);
+    }
+
+    /// Takes CDRs or events that wait for a shared sync.
+    pub(super) fn ask_with_shared_sync(&mut self, net: &mut Net, by: Unit, work: Work) {
+        let syncs = net.now.as_millis() as u64 / SHARED_SYNC_EVERY_MS;
+        let not_before = Duration::from_millis((syncs + 1) * SHARED_SYNC_EVERY_MS);
+        self.waiting.push(Job { by, since: net.now, not_before, work });
     }
 
     /// Forgets what a process that has ended had not written yet.
@@ -162,7 +172,9 @@ impl Stores {
             } else {
                 net.damage.is_sound(Part::Disk.at(host))
             };
-            if can_write {
+            if net.now < job.not_before {
+                self.waiting.push(job);
+            } else if can_write {
                 self.carry_out(net, job);
             } else if let Some(input) = refusal(net, &job, is_shared) {
                 net.give_site(SYNC, job.by, input);

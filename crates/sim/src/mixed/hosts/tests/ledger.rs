@@ -37,6 +37,7 @@ const BRIEF: Range<f64> = 20.0..22.0;
 const AROUND_BRIEF: Range<f64> = 19.0..70.0;
 
 static PLAN: LazyLock<Plan> = LazyLock::new(|| Plan::expand(Shape::Dns, "notifier = {}\n"));
+static PLAN_WITHOUT_LAMPS: LazyLock<Plan> = LazyLock::new(|| Plan::expand(Shape::Dns, ""));
 
 type Counts = [i64; COLUMNS.len()];
 
@@ -46,10 +47,15 @@ struct Cast {
     call_of_user_1: Range<f64>,
     is_user_0_registered: bool,
     is_user_1_watched: bool,
+    has_notifier: bool,
 }
 
-const IDLE: Cast =
-    Cast { call_of_user_1: LATE, is_user_0_registered: false, is_user_1_watched: false };
+const IDLE: Cast = Cast {
+    call_of_user_1: LATE,
+    is_user_0_registered: false,
+    is_user_1_watched: false,
+    has_notifier: true,
+};
 
 fn in_time(seconds: &Range<f64>) -> Range<Duration> {
     Duration::from_secs_f64(seconds.start)..Duration::from_secs_f64(seconds.end)
@@ -78,7 +84,8 @@ impl Cast {
             let at = Duration::from_secs(10);
             calls[0].lamp = Some(Lamp::watch(at, "user1", "user0", user_address(0, 0)));
         }
-        let net = Net::new(rng, &PLAN, None, Some(in_time(window)));
+        let plan: &Plan = if self.has_notifier { &PLAN } else { &PLAN_WITHOUT_LAMPS };
+        let net = Net::new(rng, plan, None, Some(in_time(window)));
         let outcome = World::new(net, &scenario, calls).run();
         assert_eq!(outcome.complaints, []);
         outcome
@@ -133,6 +140,8 @@ fn agrees(work: Work, measured: i64, written: i64) -> bool {
 fn each_deed_costs_what_the_ledger_says() {
     let calling = Cast { call_of_user_1: BRIEF, ..IDLE };
     let call = calling.beyond(&IDLE, &AROUND_BRIEF);
+    let plain = Cast { has_notifier: false, ..IDLE };
+    let plain_calling = Cast { call_of_user_1: BRIEF, ..plain.clone() };
     let talking = Cast { call_of_user_1: BRIEF.start..LATE.end, ..IDLE };
     let registered = Cast { is_user_0_registered: true, ..IDLE };
     let watching = Cast { is_user_1_watched: true, ..IDLE };
@@ -142,7 +151,8 @@ fn each_deed_costs_what_the_ledger_says() {
     assert_eq!(notifies.count(), 4, "the first state, and then ringing, talking and idle");
 
     let rows = [
-        ("a call", call),
+        ("a call", plain_calling.beyond(&plain, &AROUND_BRIEF)),
+        ("a call with `[notifier]`", call),
         ("100 s of talk", talking.beyond(&IDLE, &(80.0..180.0))),
         ("a refresh", registered.beyond(&IDLE, &registered.window_at("user0 > REGISTER"))),
         ("a ping", registered.beyond(&IDLE, &registered.window_at("user0 < site 1: OPTIONS"))),

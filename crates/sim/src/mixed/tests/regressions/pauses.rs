@@ -38,7 +38,7 @@ fn a_callee_answers_during_a_pause_shortly_before_the_ring_time_ends() {
 
 #[test]
 fn a_reinvite_that_waits_for_the_relay_in_an_overdue_copy_never_leaves() {
-    let variants = every_ms(1, 10.1515, 10.1565).map(|stops_at| {
+    let variants = every_ms(1, 10.1445, 10.1565).map(|stops_at| {
         Scenario::behind(Front::Foreign)
             .with(Call { kind: Kind::Relayed { relay_dies_at: 10.0 }, ..call(7.0..60.0) })
             .paused(SITE_1, stops_at..65.0)
