@@ -33,7 +33,7 @@ use steady::Work;
 /// The file under `bench/results/`.
 pub(super) const RESULT: &str = "busy-hour.json";
 /// The rate of the calls in the table of all benches. Two cores carry it with the relays.
-pub(super) const HEADLINE_RATE: u32 = 200;
+pub(super) const HEADLINE_RATE: u32 = 100;
 /// A call may take this many times the CPU time of Kamailio's.
 pub(super) const CALL_GOAL: f64 = 1.3;
 

@@ -78,10 +78,10 @@ fn the_busy_hour_has_a_row_only_if_both_servers_did_their_duties() {
         let spread = json!({"median": value, "least": value, "most": value});
         json!({"call_cpu_us": spread, "set_up_median_ms": spread, "set_up_p99_ms": spread})
     };
-    let mut result = json!({"calls_200": {
+    let mut result = json!({"calls_100": {
         "rehome": column(7.0), "kamailio": column(5.0), "ratio": column(1.4), "missed_duties": [],
     }});
     assert_eq!(row::of_busy_hour(&result).unwrap().verdict(), "at most 1.3: not met");
-    result["calls_200"]["missed_duties"] = json!(["rehome, round 2: 0 CDRs"]);
+    result["calls_100"]["missed_duties"] = json!(["rehome, round 2: 0 CDRs"]);
     assert!(row::of_busy_hour(&result).is_none());
 }
