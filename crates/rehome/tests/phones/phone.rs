@@ -21,6 +21,9 @@ use crate::harness::{let_pass, netns};
 use crate::network::{self, EDGE, Line, PhoneHost};
 use crate::script;
 
+/// A driver that has not ended so long after its input is killed. That of baresip can hang then.
+const ENDS_WITHIN: Duration = Duration::from_secs(20);
+
 /// The host in the addresses of all users; no resolver knows it, as all goes through the edge.
 pub(crate) const DOMAIN: &str = "example.net";
 /// What a phone does not show within this time it never will; several repetitions over UDP fit.
@@ -214,6 +217,11 @@ impl Phone {
         if let Some(Running { mut child, keys, .. }) = self.running.take() {
             // The driver ends with its input, and takes the programs along that it started.
             drop(keys);
+            let began = std::time::Instant::now();
+            while matches!(child.try_wait(), Ok(None)) && began.elapsed() < ENDS_WITHIN {
+                std::thread::sleep(Duration::from_millis(10));
+            }
+            let _killed_or_ended = child.kill();
             let _ended = child.wait();
         }
     }
