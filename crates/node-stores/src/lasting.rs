@@ -75,7 +75,7 @@ impl Drop for LastingFile {
 }
 
 /// To be called before a start is counted. If an older release has run since the file was kept, the
-/// file has missed ends, and is set aside. If that release has kept the tables, only the log goes.
+/// file has missed ends, and is set aside. If that release has kept the tables, the log is emptied.
 pub fn note_start(data_dir: &Path) -> io::Result<()> {
     let counted = crate::start_count::last(data_dir);
     let has_missed_a_start = |mark| kept_at(data_dir, mark).is_some_and(|it| it < counted);
@@ -83,10 +83,7 @@ pub fn note_start(data_dir: &Path) -> io::Result<()> {
         set_aside(&data_dir.join(NAME), "outdated")?;
         tracing::warn!(file = NAME, "the file has missed a start of the site, and is set aside");
     } else if has_missed_a_start(LOG_KEPT_AT) {
-        match fs::remove_file(data_dir.join(LOG)) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-            Ok(()) | Err(_) => {}
-        }
+        node_base::files::atomic::write(&data_dir.join(LOG), "")?;
     }
     for mark in [KEPT_AT, LOG_KEPT_AT] {
         let next = counted.saturating_add(1).max(kept_at(data_dir, mark).unwrap_or(0));

@@ -98,6 +98,9 @@ impl File {
             .collect::<Result<_>>()?;
         let round = connection.pragma_query_value(None, "user_version", |row| row.get(0))?;
         let log = Log::open(&path.with_file_name(super::LOG), secret.clone(), round)?;
+        if log.was_damaged() {
+            tell_of_damaged_log();
+        }
         let mut file = Self { connection, log, secret, holders };
         // After a failed sync, the log may show an entry that the disk does not have.
         file.fold()?;
@@ -147,7 +150,7 @@ impl File {
         let mut expired_before = None;
         for place in self.log.places().iter().rev() {
             let Some(entry) = self.log.read(*place)? else {
-                tracing::warn!("some saved changes are damaged, and are left out");
+                tell_of_damaged_log();
                 continue;
             };
             expired_before.get_or_insert(entry.ends_expired_before());
@@ -240,4 +243,11 @@ impl File {
         let parts = [b"lasting", &key.0[..], &[is_end.into()], &written.to_be_bytes(), body];
         self.secret.authenticate(&parts).cast_signed()
     }
+}
+
+fn tell_of_damaged_log() {
+    tracing::error!(
+        file = super::LOG,
+        "saved changes are damaged or gone, so some restored records may be up to ten minutes old"
+    );
 }

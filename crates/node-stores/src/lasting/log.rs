@@ -4,11 +4,11 @@
 //! a write is one compressed *entry*, which usually fits into one block of the disk:
 //!
 //! ```text
-//! checksum (8) | length (4) | zstd: written_ms (8), ends_for_ms (8), rows | zeros to a block
+//! checksum (8) | round (4) | length (4) | zstd: written_ms (8), ends_for_ms (8), rows | zeros
 //! ```
 //! No write touches the block of an earlier entry, so a torn write harms only itself. The file is
-//! used again from its start after each fold. The checksum covers the number of that *round*, which
-//! the tables count in the commit of the fold, so each entry is folded once.
+//! used again from its start after each fold. The tables count these *rounds* in the commit of the
+//! fold, so each entry is folded once.
 
 use std::fs::File;
 use std::io;
@@ -22,7 +22,7 @@ use vocab::TokenSecret;
 use super::row::Row;
 
 const BLOCK: usize = 4_096;
-const HEAD: usize = 12;
+const HEAD: usize = 16;
 /// The log is folded when it has so many bytes or rows. The longer it is, the fewer pages of the
 /// tables are written for each row, but writes wait while it is folded.
 const BYTES_MAX: u64 = 16 << 20;
@@ -41,6 +41,7 @@ pub(super) struct Entry {
 #[derive(Clone, Copy)]
 pub(super) struct Place {
     offset: u64,
+    round: i32,
     length: usize,
 }
 
@@ -54,11 +55,13 @@ pub(super) struct Log {
     next_offset: u64,
     rows: usize,
     first_written_ms: Option<i64>,
+    was_damaged: bool,
 }
 
 impl Log {
     /// Opens the file, and finds the entries of this round. Round 0 has none.
     pub(super) fn open(path: &Path, secret: TokenSecret, round: i32) -> io::Result<Self> {
+        let was_removed = round != 0 && !path.exists();
         let mut options = node_base::files::private::options();
         let file = options.read(true).write(true).create(true).truncate(round == 0).open(path)?;
         // New tables count the rounds from 1 again, so the entries of older ones must stay gone.
@@ -73,6 +76,7 @@ impl Log {
             next_offset: 0,
             rows: 0,
             first_written_ms: None,
+            was_damaged: was_removed,
         };
         log.find_entries()?;
         Ok(log)
@@ -85,19 +89,28 @@ impl Log {
         while offset + BLOCK as u64 <= size {
             let mut head = [0; HEAD];
             self.file.read_exact_at(&mut head, offset)?;
-            let place = Place { offset, length: (&head[8..]).get_u32() as usize };
-            if place.end() <= size && self.read_packed(place)?.is_some() {
-                if offset != self.next_offset {
-                    tracing::warn!(offset, "some saved changes are damaged, and are left out");
-                }
+            let mut fields = &head[8..];
+            let place =
+                Place { offset, round: fields.get_i32(), length: fields.get_u32() as usize };
+            if place.end() > size || self.read_packed(place)?.is_none() {
+                // Each round begins at the first block, so that is never the rest of an old entry.
+                self.was_damaged |= offset == 0;
+                offset += BLOCK as u64;
+                continue;
+            }
+            if place.round == self.round {
+                self.was_damaged |= offset != self.next_offset;
                 self.places.push(place);
                 self.next_offset = place.end();
-                offset = place.end();
-            } else {
-                offset += BLOCK as u64;
             }
+            offset = place.end();
         }
         Ok(())
+    }
+
+    /// Whether entries were found to be missing when the file was opened.
+    pub(super) fn was_damaged(&self) -> bool {
+        self.was_damaged
     }
 
     pub(super) fn round(&self) -> i32 {
@@ -131,9 +144,10 @@ impl Log {
             row.encode(&mut plain);
         }
         let packed = self.compressor.compress(&plain)?;
-        let place = Place { offset: self.next_offset, length: packed.len() };
+        let place = Place { offset: self.next_offset, round: self.round, length: packed.len() };
         let mut blocks = Vec::new();
         blocks.put_u64(self.checksum(place, &packed));
+        blocks.put_i32(place.round);
         blocks.put_u32(u32::try_from(packed.len()).map_err(io::Error::other)?);
         blocks.put_slice(&packed);
         blocks.resize(blocks.len().next_multiple_of(BLOCK), 0);
@@ -166,7 +180,7 @@ impl Log {
 
     /// The checksum is keyed, like that of a row.
     fn checksum(&self, place: Place, packed: &[u8]) -> u64 {
-        let round = self.round.to_be_bytes();
+        let round = place.round.to_be_bytes();
         self.secret.authenticate(&[b"lasting log", &round, &place.offset.to_be_bytes(), packed])
     }
 }

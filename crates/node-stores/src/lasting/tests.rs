@@ -163,10 +163,23 @@ fn a_damaged_or_torn_entry_costs_no_other_one() {
     drop(with_log(&folder, (1..=4).map(record).collect()));
     let mut log = fs::read(folder.path().join(LOG)).unwrap();
     log[20] ^= 1;
-    log[4_096 + 8] = 0xff;
+    log[4_096 + 12] = 0xff;
     log.truncate(3 * 4_096 + 30);
     folder.write(LOG, log);
     assert_eq!(read_anew(&folder), page(vec![record(0), record(3)]));
+}
+
+#[test]
+fn a_log_that_is_garbage_or_gone_is_noticed_and_one_of_earlier_rounds_is_not() {
+    let folder = Scratch::in_memory("lasting-garbage");
+    let path = folder.path().join(LOG);
+    drop(with_log(&folder, vec![record(1), record(2)]));
+    let is_damaged = |round| log::Log::open(&path, secret(), round).unwrap().was_damaged();
+    assert!(!is_damaged(1) && !is_damaged(2));
+    folder.write(LOG, [7; 8_192]);
+    assert!(is_damaged(1));
+    fs::remove_file(&path).unwrap();
+    assert!(is_damaged(1));
 }
 
 #[test]
