@@ -46,7 +46,8 @@ use crate::{forward, receipt, sending};
 
 /// Time between two searches of the cache for calls that have gone on at other engines.
 const CACHE_PRUNE_EVERY: Duration = Duration::from_secs(10);
-/// One wake pings the phones of so many records, so that messages need not wait after a pause.
+/// The most records whose phones are pinged in one wake-up. After a pause all pings are due, and
+/// SIP messages must not wait behind them.
 const PINGED_AT_ONCE_MAX: usize = 64;
 
 /// Hears which call is about to be stepped and under which lock, and `None` when the step is over.
@@ -248,12 +249,14 @@ impl Engine {
         self.tier.out.pop_front().unwrap_or_else(|| {
             // The ring begins at its start again, which is still in the processor's cache.
             self.tier.out.clear();
-            let (at, reason) = self.turns.next_wake().min((self.lookups.wake_at(), Reason::Read));
             let entrance = self.entrance.as_ref().map_or(Instant::NEVER, Entrance::wake_at);
-            let (at, reason) = (at, reason).min((entrance, Reason::Admission));
-            let (at, reason) = (at, reason).min((self.hops.wake_at(), Reason::NextHop));
-            let (at, reason) = (at, reason).min((self.tier.unlocks.wake_at(), Reason::Store));
-            let (at, reason) = (at, reason).min((self.pinger.wake_at(), Reason::Ping));
+            let mut first = self.turns.next_wake();
+            first = first.min((self.lookups.wake_at(), Reason::Read));
+            first = first.min((entrance, Reason::Admission));
+            first = first.min((self.hops.wake_at(), Reason::NextHop));
+            first = first.min((self.tier.unlocks.wake_at(), Reason::Store));
+            first = first.min((self.pinger.wake_at(), Reason::Ping));
+            let (at, reason) = first;
             if !self.terminations.is_idle() && self.terminations.wake_at() < at {
                 return Output::WakeAt(self.terminations.wake_at(), Reason::Termination);
             }

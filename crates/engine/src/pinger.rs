@@ -21,7 +21,7 @@ const BUSY_FOR: Duration = Duration::from_millis(100);
 #[derive(Debug)]
 pub(crate) struct Handed {
     stamp: Stamp,
-    /// Its place in the agenda.
+    /// The time under which the pinger's agenda lists this record.
     wake_at: Instant,
     pub(crate) pings: SteadyPings,
     /// A turn was asked for, whose put gives the flows back to the record.
@@ -34,7 +34,8 @@ pub(crate) enum Chore {
     Turn(CallKey),
 }
 
-/// It has at most one entry for each active record, and for those that were so a lease ago.
+/// The flows that the engine pings by itself. Each active record has at most one entry, and the
+/// entry of a record that has left this site lapses with its lease.
 #[derive(Debug, Default)]
 pub(crate) struct Pinger {
     all: BTreeMap<CallKey, Box<Handed>>,

@@ -31,7 +31,7 @@ const FOLDED_WITHIN: Duration = Duration::from_secs(2);
 /// The way to the thread. A replica has one request open at a time, which bounds the channel.
 pub struct LastingFile {
     asks: Option<Sender<DiskAsk>>,
-    /// Its sender is dropped when the thread has ended.
+    /// This channel closes when the thread has folded the log and ended.
     ended: Receiver<()>,
 }
 

@@ -240,7 +240,9 @@ impl Run {
         let after = self.books()?;
         let evidence = Evidence { seconds, mix: work.mix(), tally, right_lamps, before, after };
         let mut round = figures(work, &evidence, &used, link_bytes as f64);
-        if let (Some(first), Some(last)) = (first_operations, last_operations) {
+        if let Some(first) = first_operations
+            && let Some(last) = last_operations
+        {
             let Operations { writes, flushes } = last.since(first);
             round.add("whole_device_writes_per_s", writes as f64 / seconds);
             round.add("whole_device_flushes_per_s", flushes as f64 / seconds);

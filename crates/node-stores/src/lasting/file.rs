@@ -78,7 +78,7 @@ pub(super) struct File {
     holders: Vec<Holder>,
 }
 
-/// What a commit does beside folding the log.
+/// A write that goes straight into the tables, in the commit that folds the log.
 struct Further<'a> {
     entry: Entry,
     begins_anew: bool,

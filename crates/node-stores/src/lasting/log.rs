@@ -30,7 +30,7 @@ const ROWS_MAX: usize = 65_536;
 /// A quiet log is folded after this time, because an older release reads only the tables.
 const AGE_MAX_MS: u64 = 600_000;
 
-/// One write.
+/// The rows of one write of the replica, as the log keeps them.
 pub(super) struct Entry {
     pub(super) written_ms: i64,
     pub(super) ends_for: Duration,

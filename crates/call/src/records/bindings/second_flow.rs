@@ -34,7 +34,7 @@ const AFTER_REFUSAL: Duration = Duration::from_hours(1);
 const MISSES_MAX: u8 = 4;
 /// A ping or probe counts as missed after this time.
 pub(super) const AGAIN_AFTER: Duration = Duration::from_secs(1);
-/// That time doubles with each of so many misses.
+/// The wait for an answer doubles with each missed ping, at most this many times.
 const DOUBLINGS_MAX: u8 = 9;
 
 /// What a binding knows of the other edge after a REGISTER from `sender`.

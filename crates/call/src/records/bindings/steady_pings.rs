@@ -46,10 +46,10 @@ enum Kind {
     Second { accepts_pings: bool },
 }
 
-/// What the passing of time asks for.
+/// What the engine has to do for a record whose pings are due.
 #[derive(Debug, PartialEq, Eq)]
 pub enum DuePings {
-    /// These pings are to be sent.
+    /// The engine is to send each of these pings to its phone.
     Send(Vec<(Peer, Bytes)>),
     /// The record has to decide, because a ping is unanswered or an edge is lost.
     Turn,
