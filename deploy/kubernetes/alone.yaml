@@ -49,7 +49,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: rehome
-          image: rehome:0.4.0  # where you have pushed it
+          image: rehome:0.5.0  # where you have pushed it
           args: [serve, --config, /etc/rehome/rehome.toml]
           env:
             # If [admin] has a token, put it into this secret: commands in the pod need it.

@@ -48,7 +48,7 @@ const DESCRIPTION: &str = "SIP application server whose calls survive the loss o
 
 /// What `cargo xtask package` takes.
 #[derive(clap::Args)]
-#[command(after_help = "Examples:\n  cargo xtask package\n  cargo xtask package --tag v0.4.0\n  \
+#[command(after_help = "Examples:\n  cargo xtask package\n  cargo xtask package --tag v0.5.0\n  \
     cargo xtask package --program target/release/my-server --out /tmp/package")]
 pub(crate) struct Options {
     /// Packs this program, which is built already. Without it, a release is built first.
@@ -61,7 +61,7 @@ pub(crate) struct Options {
     /// Where package and checksum go, in place of earlier ones; `target/package` without it.
     #[arg(long, value_name = "FOLDER")]
     out: Option<PathBuf>,
-    /// The release, like v0.4.0 or v0.4.0-rc1. Without it, the version names time and commit.
+    /// The release, like v0.5.0 or v0.5.0-rc1. Without it, the version names time and commit.
     #[arg(long)]
     tag: Option<String>,
     /// Whom the package names as its maintainer: `Name <address>`.
