@@ -4,7 +4,7 @@
 //! rule:
 //! 1. name it in [`Rule`] and in `RULES`, with the function that finds what it changes in a file;
 //! 2. ask [`Resolved::follows`] where the default is chosen, so that no core knows of editions;
-//! 3. give it a row in `docs/guide/upgrade.md`.
+//! 3. give it a row in `docs/operating/older-releases.md`.
 
 use crate::Resolved;
 use crate::check::{Findings, Warning};
