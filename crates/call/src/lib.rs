@@ -73,7 +73,6 @@ pub use query::named_dialog::{forget_names, is_for_a_dialog, named_call};
 pub use query::status::Watching;
 pub use query::summary::{LegSummary, Summary};
 pub use query::veto::Veto;
-pub use records::bindings::steady_pings::{DuePings, SteadyPings};
 pub use records::resource::check_part;
 pub use records::resource::resource_key;
 pub use records::{registrations, trunk};

@@ -31,9 +31,6 @@ pub struct Config {
     pub admission: Option<admission::Config>,
     /// Every bound.
     pub limits: Limits,
-    /// The site has no other engine. This one then gets the answer to each of its pings, and needs
-    /// no turn for them.
-    pub is_only_engine: bool,
 }
 
 /// What an engine is told of one tenant.

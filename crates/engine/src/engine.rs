@@ -28,7 +28,6 @@ use crate::lookups::Lookups;
 use crate::news::{self, Newsstand};
 use crate::next_hops::Hops;
 use crate::overload::{Overload, Verdict};
-use crate::pinger::{Chore, Pinger};
 use crate::planted::Planted;
 use crate::protection::Tryings;
 use crate::reader::Answer;
@@ -46,9 +45,6 @@ use crate::{forward, receipt, sending};
 
 /// Time between two searches of the cache for calls that have gone on at other engines.
 const CACHE_PRUNE_EVERY: Duration = Duration::from_secs(10);
-/// The most records whose phones are pinged in one wake-up. After a pause all pings are due, and
-/// SIP messages must not wait behind them.
-const PINGED_AT_ONCE_MAX: usize = 64;
 
 /// Hears which call is about to be stepped and under which lock, and `None` when the step is over.
 pub type OnStep = Box<dyn Fn(Option<(CallKey, vocab::LockToken)>) + Send + Sync>;
@@ -80,7 +76,6 @@ pub struct Engine {
     pub(crate) turns: Turns,
     pub(crate) tellers: Tellers,
     pub(crate) tryings: Tryings,
-    pub(crate) pinger: Pinger,
     pub(crate) terminations: Terminations,
     pub(crate) lookups: Lookups,
     pub(crate) registrations: Registrations,
@@ -120,7 +115,6 @@ impl Engine {
             turns: Turns::default(),
             tellers: Tellers::default(),
             tryings: Tryings::default(),
-            pinger: Pinger::default(),
             terminations: Terminations::default(),
             lookups: Lookups::default(),
             registrations: Registrations::new(config.limits.registrations_per_s),
@@ -249,14 +243,11 @@ impl Engine {
         self.tier.out.pop_front().unwrap_or_else(|| {
             // The ring begins at its start again, which is still in the processor's cache.
             self.tier.out.clear();
+            let (at, reason) = self.turns.next_wake().min((self.lookups.wake_at(), Reason::Read));
             let entrance = self.entrance.as_ref().map_or(Instant::NEVER, Entrance::wake_at);
-            let mut first = self.turns.next_wake();
-            first = first.min((self.lookups.wake_at(), Reason::Read));
-            first = first.min((entrance, Reason::Admission));
-            first = first.min((self.hops.wake_at(), Reason::NextHop));
-            first = first.min((self.tier.unlocks.wake_at(), Reason::Store));
-            first = first.min((self.pinger.wake_at(), Reason::Ping));
-            let (at, reason) = first;
+            let (at, reason) = (at, reason).min((entrance, Reason::Admission));
+            let (at, reason) = (at, reason).min((self.hops.wake_at(), Reason::NextHop));
+            let (at, reason) = (at, reason).min((self.tier.unlocks.wake_at(), Reason::Store));
             if !self.terminations.is_idle() && self.terminations.wake_at() < at {
                 return Output::WakeAt(self.terminations.wake_at(), Reason::Termination);
             }
@@ -416,8 +407,6 @@ impl Engine {
                 self.overload.note_taken(now, &incoming.request, &self.config);
                 return entering::enter(self, now, incoming, now);
             }
-            Ingress::For(key, arrival)
-                if self.pinger.hear(now, key, &arrival, &self.config.setting) => {}
             Ingress::For(key, mut arrival) => {
                 if let (Some(entrance), Content::Sip(message, source)) =
                     (&self.entrance, &mut arrival.content)
@@ -688,18 +677,6 @@ impl Engine {
         self.tier.send_unlocks(now);
         while let Some((key, turn)) = self.turns.take_due(now) {
             self.on_turn_wake(now, key, turn);
-        }
-        for _ in 0..PINGED_AT_ONCE_MAX {
-            let is_busy = |key| self.turns.get(key).is_some();
-            match self.pinger.next_chore(now, &self.config.setting, is_busy) {
-                None => break,
-                Some(Chore::Turn(key)) => self.ask(now, key, Turn::new(Vec::new())),
-                Some(Chore::Send(pings)) => {
-                    for (to, bytes) in pings {
-                        self.send(Destination::Peer(to), bytes);
-                    }
-                }
-            }
         }
     }
 

@@ -280,6 +280,4 @@ pub enum Reason {
     NextHop,
     /// An order to end the calls, registrations or subscriptions of a user.
     Termination,
-    /// The next ping of a phone, or the end of the wait for its answer.
-    Ping,
 }

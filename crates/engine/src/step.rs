@@ -21,7 +21,6 @@ use crate::arrival::{Arrival, Content};
 use crate::bounds::{Bounds, Hindrance};
 use crate::cache::{Cached, Lent};
 use crate::metering::{Gauge, Lack};
-use crate::pinger::Handed;
 use crate::protection::{self, Outset, Plan};
 use crate::sites::Sites;
 
@@ -67,10 +66,6 @@ pub(crate) struct Job<'a> {
     /// The record is to be put again, whatever changes.
     pub(crate) restores: bool,
     pub(crate) arrivals: &'a [Arrival],
-    /// The pings that the record's last put has handed over to the engine.
-    pub(crate) handed: Option<&'a Handed>,
-    /// The next put may hand pings over.
-    pub(crate) hands_over: bool,
     /// Where the call is encoded.
     pub(crate) room: &'a RefCell<BytesMut>,
 }
@@ -133,8 +128,6 @@ pub(crate) struct Form {
     /// The labels of the callers that came in this turn, with the identities of their INVITEs.
     pub(crate) gained: Vec<(Label, u64)>,
     pub(crate) plan: Plan,
-    /// The pings that this form leaves to the engine.
-    pub(crate) pings: Option<call::SteadyPings>,
 }
 
 impl Form {
@@ -410,7 +403,6 @@ impl Job<'_> {
             changed = changed.max(step.changed);
         };
         let (mut call, mut unreleased) = self.begin(at, &mut take)?;
-        self.take_back_pings(&mut call);
         let done = usize::from(matches!(self.start, Start::Ghost));
         let kept;
         let before = match self.start {
@@ -461,12 +453,6 @@ impl Job<'_> {
         Ok(Outcome { effects, unreleased, unsent, changed, next, ahead: left, answered })
     }
 
-    fn take_back_pings(&self, call: &mut Call) {
-        if let Some(handed) = self.handed {
-            call.take_back_pings(&handed.pings, self.setting);
-        }
-    }
-
     fn step(&self, call: &mut Call, before: Option<&Call>, input: call::Input<'_>) -> call::Step {
         call.step_since(before, self.now, input, self.setting, Some(self.gauge))
     }
@@ -478,7 +464,6 @@ impl Job<'_> {
             || !self.start.is_active()
             || self.due
             || self.restores
-            || self.handed.is_some_and(|handed| handed.is_returning)
             || resume && !self.arrivals.is_empty()
     }
 
@@ -619,7 +604,7 @@ impl Job<'_> {
     /// that is resumed.
     fn next(
         &self,
-        mut call: Box<Call>,
+        call: Box<Call>,
         (effects, unsent): (&[Effect], &[Unsent]),
         resumed: Option<&[Effect]>,
         gained: Vec<(Label, u64)>,
@@ -638,14 +623,12 @@ impl Job<'_> {
             all
         });
         let unreleased = all.as_deref().unwrap_or(effects);
-        let pings =
-            if self.hands_over { call.hand_over_pings(self.now, self.setting) } else { None };
         let form = form(call, self.now, unreleased, &mut self.room.borrow_mut());
         // What is left of a false start must not cross, or its epoch could replace the real call.
         let is_unknown =
             |it: &RecordHeader| self.sites.is_in_doubt() && !self.sites.may_be_replaced(it);
         let stays = self.start.header().is_some_and(is_unknown) && form.call.only_settles();
-        let mut form = Box::new(Form { gained, pings, boundary: form.boundary && !stays, ..form });
+        let mut form = Box::new(Form { gained, boundary: form.boundary && !stays, ..form });
         form.follow(plan, self);
         Next::Lives(form)
     }
@@ -689,8 +672,7 @@ fn form(call: Box<Call>, now: Instant, unreleased: &[Effect], room: &mut BytesMu
     let mut hints: Vec<_> = hints.map(|(number, hint)| (number, stored_hint(hint))).collect();
     hints.extend(call.keeps_alive().then_some((RecordHeader::KEEPS_ALIVE, Hint::Steady)));
     let (veto, plan) = (veto.map(stored_veto), Plan::default());
-    let mut form =
-        Form { encoded, boundary, veto, ended, hints, gained: Vec::new(), plan, pings: None, call };
+    let mut form = Form { encoded, boundary, veto, ended, hints, gained: Vec::new(), plan, call };
     if ended && form.call.only_lingers() {
         form.mark(RecordHeader::ONLY_LINGERS);
     }

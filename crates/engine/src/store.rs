@@ -27,7 +27,6 @@ impl Engine {
     pub(crate) fn store(&mut self, now: Instant, mut storing: Storing, refusals: u32) {
         let key = storing.what.key();
         storing.put_at = now;
-        self.pinger.note_put(key, storing.held.stamp());
         let has_copies = self.config.setting.accounts || self.config.setting.copies_events;
         if has_copies && (self.config.backup.is_some() || self.sites.hears_any()) {
             storing.cdrs = storing.held.pack_cdrs(now, &self.config.setting);

@@ -303,13 +303,11 @@ impl Engine {
     /// Steps the turn's messages. One that panics is dropped, and the others are stepped anew.
     fn step_messages(&mut self, now: Instant, mut turn: Turn, work: Work<'_>, is_in_doubt: bool) {
         let Work { key, grant, start, due, resume } = work;
-        let nudged = start.is_active() && grant.cause == Cause::Nudged;
-        let hands_over = self.config.is_only_engine;
+        let active = start.is_active();
+        let nudged = active && grant.cause == Cause::Nudged;
         loop {
             let news = turn.inquiry.as_ref().and_then(|inquiry| inquiry.news());
-            let handed = start.header().and_then(|header| self.pinger.get(key, header.stamp));
-            let has_work = due || nudged || resume || handed.is_some_and(|it| it.is_returning);
-            if start.is_active() && turn.arrivals.is_empty() && !has_work && news.is_none() {
+            if active && turn.arrivals.is_empty() && !due && !nudged && !resume && news.is_none() {
                 return self.unlock(key, grant.token);
             }
             let (setting, sites) = (&self.config.setting, &self.sites);
@@ -322,7 +320,7 @@ impl Engine {
             #[rustfmt::skip]
             let job = Job {
                 key, now, setting, bounds, start, due, is_in_doubt, sites, nudged, news,
-                restores, arrivals, room, gauge, handed, hands_over,
+                restores, arrivals, room, gauge,
             };
             self.on_step.iter().for_each(|tell| tell(Some((key, grant.token))));
             let worked = step::work(&job, resume, &mut self.hops);
@@ -344,11 +342,13 @@ impl Engine {
                 }
                 Err(Failure::Panicked { over: None, what }) => {
                     self.stats.panics += 1;
-                    return self.strike(turn, &work, StrikeKind::Panicked, what);
+                    self.tell_strike(key, grant, StrikeKind::Panicked, what, &[]);
+                    return self.poison(key, turn, grant);
                 }
                 Err(Failure::Undecodable { why }) => {
                     self.stats.undecodable += 1;
-                    return self.strike(turn, &work, StrikeKind::Undecodable, why);
+                    self.tell_strike(key, grant, StrikeKind::Undecodable, why, &[]);
+                    return self.poison(key, turn, grant);
                 }
                 // An engine of the other version can read it: no strike.
                 Err(Failure::UnknownSchema) => {
@@ -370,12 +370,6 @@ impl Engine {
                 }
             }
         }
-    }
-
-    /// Counts a failure of the call itself towards its quarantine, and ends the turn.
-    fn strike(&mut self, turn: Turn, work: &Work<'_>, kind: StrikeKind, why: String) {
-        self.tell_strike(work.key, work.grant, kind, why, &[]);
-        self.poison(work.key, turn, work.grant);
     }
 
     /// The call itself cannot be worked. The replica hands it out again after a pause; its messages
@@ -440,8 +434,7 @@ impl Engine {
             (Next::Over | Next::Forgotten, Some(base)) => {
                 (What::Delete { tombstone: Tombstone { key, stamp }, base }, None, Became::Ended)
             }
-            (Next::Lives(mut form), base) => {
-                self.pinger.take_over(key, stamp, form.pings.take());
+            (Next::Lives(form), base) => {
                 let became = became_of(start);
                 let is_news = changed == Changed::Crossing || form.plan.is_news;
                 self.tryings.follow(key, form.plan, &mut effects);
@@ -506,6 +499,39 @@ impl Engine {
         self.unlock(key, grant.token);
     }
 
+    /// Gives a call at rest to its former home. Nothing is sent, nothing else changes.
+    fn hand_back(
+        &mut self,
+        now: Instant,
+        key: CallKey,
+        turn: Turn,
+        grant: Grant,
+        record: &Record,
+        to: SiteId,
+    ) {
+        let at_rest = match self.sites.is_alive(to) && to != self.config.here {
+            true => step::form_at_rest(key, record, now),
+            false => None,
+        };
+        let Some(form) = at_rest else {
+            self.stats.hand_back_later += 1;
+            return self.unlock(key, grant.token);
+        };
+        let before = record.header.stamp;
+        let stamp = Stamp {
+            epoch: before.epoch.given_to(to),
+            token: grant.token,
+            version: Version(before.version.0 + 1),
+        };
+        let phase = Some(step::phase(&form.call));
+        let (record, _) = self.record(stamp, key, Some(&record.header), form);
+        let flags = PutFlags { boundary: true, phase, ..PutFlags::default() };
+        let what = What::Put { record, base: grant.base, flags };
+        let held = Held::until(stamp, Vec::new(), turn.arrivals);
+        let storing = Storing::new(held, grant.token, what, Became::HandedBack, turn.number);
+        self.store(now, storing, 0);
+    }
+
     pub(crate) fn next_stamp(&self, work: &Work<'_>) -> Stamp {
         let token = work.grant.token;
         let Some(before) = work.start.header().map(|header| header.stamp) else {
@@ -537,7 +563,7 @@ impl Engine {
         {
             form.mark(RecordHeader::BILLED);
         }
-        let Form { call, encoded, hints, gained, .. } = form;
+        let Form { call, encoded, boundary: _, veto: _, ended: _, hints, gained, plan: _ } = form;
         let mut header = RecordHeader {
             key,
             stamp,

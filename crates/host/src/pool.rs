@@ -51,9 +51,7 @@ impl<E: EngineCore> Pool<E> {
         mut make: impl FnMut(engine::Config) -> Result<E, X>,
     ) -> Result<Self, X> {
         let member = |nth| {
-            let engine = config.engine.nth(nth);
-            let is_only_engine = config.is_only_engine && count <= 1;
-            let core = make(engine::Config { engine, is_only_engine, ..config.clone() })?;
+            let core = make(engine::Config { engine: config.engine.nth(nth), ..config.clone() })?;
             Ok(Member { core, wake: (Instant(0), Reason::Idle), waited: Duration::ZERO })
         };
         Ok(Self {

@@ -57,7 +57,6 @@ pub fn engine_config(engine: EngineId, view: PartitionView, setting: Setting) ->
         admission: None,
         redirects: BTreeMap::new(),
         limits: engine::Limits::default(),
-        is_only_engine: false,
     }
 }
 

@@ -266,7 +266,6 @@ pub(crate) fn engine_without_tenants(
         next_hops: hops(config),
         redirects: redirects(config),
         limits,
-        is_only_engine: config.role.has_tier() && config.coordination.is_none(),
     }
 }
 

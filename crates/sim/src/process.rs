@@ -216,7 +216,6 @@ impl World {
             admission: None,
             redirects: BTreeMap::new(),
             limits: engine::Limits::default(),
-            is_only_engine: false,
         };
         let core = Watched { engine: Engine::new(config), commands: Vec::new() };
         let ours = EDGE.to_string().into();

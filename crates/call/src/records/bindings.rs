@@ -8,7 +8,6 @@ pub(crate) mod keep_alive;
 pub(crate) mod reg_event;
 pub(crate) mod rest;
 pub(crate) mod second_flow;
-pub(crate) mod steady_pings;
 
 use std::net::SocketAddr;
 

@@ -1,7 +1,6 @@
 //! The admission stage within an engine: what strangers cost, and what other sites make of it.
 
 mod resting;
-mod steady_pings;
 
 use std::net::SocketAddr;
 use std::time::Duration;

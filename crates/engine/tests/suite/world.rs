@@ -41,8 +41,6 @@ pub(crate) struct World {
     pub(crate) sent: Vec<(SocketAddr, Message)>,
     /// The same for connections.
     pub(crate) streamed: Vec<(call::Peer, Message)>,
-    /// The OPTIONS requests among all that, each with its time and its flow.
-    pub(crate) pings: Vec<(Instant, call::Peer, Bytes)>,
     pub(crate) taken: Vec<(call::Peer, vocab::Mark)>,
     pub(crate) messages: Vec<EngineMessage>,
     pub(crate) bounced: Vec<(SiteId, Bytes)>,
@@ -125,7 +123,6 @@ impl World {
             site: Site::new(now, Replica::new(now, replica)),
             sent: Vec::new(),
             streamed: Vec::new(),
-            pings: Vec::new(),
             taken: Vec::new(),
             messages: Vec::new(),
             bounced: Vec::new(),
@@ -161,11 +158,6 @@ impl World {
     /// Engines that are started from here on have an admission stage.
     pub(crate) fn guard(&mut self, admission: admission::Config) {
         self.config.admission = Some(admission);
-    }
-
-    /// Engines that are started from here on take themselves for the only one of the site.
-    pub(crate) fn spare_turns_for_pings(&mut self) {
-        self.config.is_only_engine = true;
     }
 
     /// Starts one more engine.
@@ -417,9 +409,6 @@ impl World {
     }
 
     fn note_sent(&mut self, to: call::Peer, bytes: &Bytes) {
-        if bytes.starts_with(b"OPTIONS ") {
-            self.pings.push((self.site.now, to, bytes.clone()));
-        }
         match parse_datagram(bytes, &sip_message::Limits::default()) {
             Ok(message) if to.transport.is_stream() => self.streamed.push((to, message)),
             Ok(message) => self.sent.push((to.addr, message)),

@@ -145,7 +145,6 @@ impl Setup {
             backup: config.backup_to,
             next_hops: self.groups.clone(),
             admission: Some(rules),
-            is_only_engine: true,
             ..joined_cores::engine_config(id, config.lone_view(start), setting)
         }
     }

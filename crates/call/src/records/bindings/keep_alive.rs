@@ -25,34 +25,13 @@ use crate::state::servlet::ApplicationState;
 /// A phone is silent after this many pings in a row without an answer.
 const UNANSWERED_MAX: u8 = 5;
 /// The pings of so long a time leave together, so that site and edge wake once for all of them.
-const TICK: Duration = Duration::from_millis(50);
+const TICK: Duration = Duration::from_millis(20);
 /// The next ping follows an unanswered one after this time, before the NAT has closed.
-pub(super) const AGAIN_AFTER: Duration = Duration::from_secs(4);
+const AGAIN_AFTER: Duration = Duration::from_secs(4);
 /// Each phone is pinged within this time after its record has come to this site.
 const SPREAD_MAX: Duration = Duration::from_secs(2);
 /// Half of this is left when the edge returns, which outlasts the pause of a phone that has failed.
 const PROLONGED_BY: Duration = Duration::from_mins(30);
-/// The ping that asks for no answer.
-pub(super) const EMPTY_LINE: Bytes = Bytes::from_static(b"\r\n\r\n");
-
-/// What a ping says about its phone.
-#[derive(Debug)]
-pub(super) struct Addressee {
-    contact: Bytes,
-    user: Bytes,
-}
-
-impl Addressee {
-    pub(super) fn of(kept: &Binding) -> Self {
-        Self { contact: kept.phone.contact.clone(), user: kept.phone.user.clone() }
-    }
-
-    /// A copy that does not keep the buffer of a whole record or message in memory.
-    pub(super) fn detached(&self) -> Self {
-        let contact = Bytes::copy_from_slice(&self.contact);
-        Self { contact, user: Bytes::copy_from_slice(&self.user) }
-    }
-}
 
 /// How this phone is pinged, if it is.
 pub(super) fn of(kept: &Binding, setting: &Setting) -> Option<KeepAlive> {
@@ -68,7 +47,7 @@ pub(super) fn of(kept: &Binding, setting: &Setting) -> Option<KeepAlive> {
 
 /// Whether a phone is pinged for a known reason. Any other one may be reachable although it ignores
 /// OPTIONS, and so never counts as silent.
-pub(super) fn needs_pings(kept: &Binding, pings: KeepAlive, setting: &Setting) -> bool {
+fn needs_pings(kept: &Binding, pings: KeepAlive, setting: &Setting) -> bool {
     pings.is_for_all
         || kept.connected.is_some()
         || kept.is_at_source
@@ -96,7 +75,7 @@ pub(crate) fn take_over(servlets: &mut [ApplicationState], env: &Env<'_>) {
 }
 
 /// When a phone that has just been heard is pinged next.
-pub(super) fn next_at(pings: KeepAlive, env: &Env<'_>) -> Instant {
+fn next_at(pings: KeepAlive, env: &Env<'_>) -> Instant {
     rest::tick_before(env.now + pings.every, TICK, env)
 }
 
@@ -157,7 +136,7 @@ pub(crate) fn fire(servlets: &mut [ApplicationState], env: &Env<'_>, effects: &m
             let pause = if is_awaited { pings.every.min(AGAIN_AFTER) } else { pings.every };
             kept.ping_at = Some(now + pause);
             let to = Destination::Peer(source);
-            let bytes = request.unwrap_or(EMPTY_LINE);
+            let bytes = request.unwrap_or(Bytes::from_static(b"\r\n\r\n"));
             effects.push(Effect::printed(to, bytes));
             replace_silent_flow(kept, env);
         }
@@ -216,12 +195,12 @@ fn prolong(kept: &mut Binding, timer: &mut Instant, env: &Env<'_>) {
     }
 }
 
-pub(super) fn cannot_register(kept: &Binding, setting: &Setting) -> bool {
+fn cannot_register(kept: &Binding, setting: &Setting) -> bool {
     kept.second.as_ref().is_some_and(|it| setting.edges.is_lost(it.registered_through))
 }
 
 /// What tells the answers of one phone from those of the record's other phones; 24 bits.
-pub(super) fn salt_of(kept: &Binding, setting: &Setting) -> u32 {
+fn salt_of(kept: &Binding, setting: &Setting) -> u32 {
     // Two flows of one phone may have the same Contact.
     let flow = kept.peer().and_then(flow::number).unwrap_or(0).swap_bytes();
     let hash = setting.secret.authenticate(&[b"ping", &kept.phone.contact]) ^ flow;
@@ -232,8 +211,7 @@ pub(super) fn salt_of(kept: &Binding, setting: &Setting) -> u32 {
 fn options(kept: &Binding, key: CallKey, now: Instant, setting: &Setting) -> Option<Bytes> {
     let unique = setting.secret.authenticate(&[&key.0, &kept.phone.contact, &now.0.to_be_bytes()])
         ^ kept.peer().and_then(flow::number).unwrap_or(0);
-    let env = Env { key, now, setting };
-    Some(ping(&Addressee::of(kept), salt_of(kept, setting), unique, &env)?.print())
+    Some(ping(kept, salt_of(kept, setting), unique, &Env { key, now, setting })?.print())
 }
 
 /// The ordinal in the branch of a [`ping`].
@@ -243,19 +221,19 @@ pub(super) fn ordinal_of(unique: u64) -> u16 {
 }
 
 /// An OPTIONS for a phone. `unique` differs from one to the next.
-pub(super) fn ping(to: &Addressee, salt: u32, unique: u64, env: &Env<'_>) -> Option<Request> {
+pub(super) fn ping(kept: &Binding, salt: u32, unique: u64, env: &Env<'_>) -> Option<Request> {
     let Setting { secret, edge, here, .. } = env.setting;
     let ordinal = ordinal_of(unique);
     let branch =
         secret.mint(&Token { key: env.key, site: *here, kind: TokenKind::Branch, salt, ordinal });
     let ours = format!("{}:{}", edge.host, edge.port);
-    let contact = Uri::parse(&to.contact).ok()?.without_headers();
+    let contact = Uri::parse(&kept.phone.contact).ok()?.without_headers();
     let mut request = Request::new(Method::Options, contact);
     let headers = &mut request.headers;
     headers.push(HeaderName::Via, format!("SIP/2.0/UDP {ours};branch={MAGIC}{branch}"));
     headers.push(HeaderName::MaxForwards, MAX_FORWARDS.to_string());
     headers.push(HeaderName::From, format!("<sip:keep-alive@{ours}>;tag={ordinal}"));
-    headers.push(HeaderName::To, [b"<", &to.user[..], b">"].concat());
+    headers.push(HeaderName::To, [b"<", &kept.phone.user[..], b">"].concat());
     headers.push(HeaderName::CallId, format!("{unique:016x}"));
     headers.push(HeaderName::CSeq, "1 OPTIONS");
     Some(request)

@@ -12,7 +12,7 @@ use std::time::Duration;
 use sip_message::{HeaderName, Host, Request, Response};
 use vocab::{Flow, Instant, Peer};
 
-use super::keep_alive::{self, Addressee};
+use super::keep_alive;
 use crate::io::input_output::Effect;
 use crate::io::outbox::Outbox;
 use crate::message::destination::Destination;
@@ -32,9 +32,7 @@ const FIRST_AFTER: Duration = Duration::from_millis(200);
 const AFTER_REFUSAL: Duration = Duration::from_hours(1);
 /// A flow is forgotten after this many pings in a row without an answer.
 const MISSES_MAX: u8 = 4;
-/// A ping or probe counts as missed after this time.
-pub(super) const AGAIN_AFTER: Duration = Duration::from_secs(1);
-/// The wait for an answer doubles with each missed ping, at most this many times.
+/// The pause after a miss begins at a second, and doubles so often.
 const DOUBLINGS_MAX: u8 = 9;
 
 /// What a binding knows of the other edge after a REGISTER from `sender`.
@@ -102,7 +100,7 @@ fn ask(kept: &mut Binding, env: &Env<'_>) -> Option<Effect> {
         &now.0.to_be_bytes(),
         &[misses],
     ]);
-    let mut request = keep_alive::ping(&Addressee::of(kept), salt, unique, env)?;
+    let mut request = keep_alive::ping(kept, salt, unique, env)?;
     let second = kept.second.as_mut()?;
     let other_edge = setting.edges.other_than(first.flow?.edge);
     let is_replaced =
@@ -127,7 +125,7 @@ fn ask(kept: &mut Binding, env: &Env<'_>) -> Option<Effect> {
     }
     second.awaited = Some(keep_alive::ordinal_of(unique));
     second.misses = misses.saturating_add(1);
-    second.due_at = Some(now + AGAIN_AFTER * (1 << misses.min(DOUBLINGS_MAX)));
+    second.due_at = Some(now + Duration::from_secs(1 << misses.min(DOUBLINGS_MAX)));
     Some(Effect::printed(Destination::Peer(second.peer.unwrap_or(first)), request.print()))
 }
 
@@ -177,7 +175,7 @@ pub(crate) fn hear(
         return None;
     }
     let second = kept.second.as_mut()?;
-    let is_refusal = is_refusal(response);
+    let is_refusal = matches!(response.status.code(), 401 | 403 | 407);
     match second.peer {
         Some(peer) if peer.flow != source.flow => return None,
         Some(_) if is_refusal && second.accepts_pings => {
@@ -209,12 +207,8 @@ pub(crate) fn hear(
     Some(())
 }
 
-pub(super) fn is_refusal(response: &Response) -> bool {
-    matches!(response.status.code(), 401 | 403 | 407)
-}
-
 /// What tells these answers from those of other phones and of the first flow; 24 bits.
-pub(super) fn salt_of(kept: &Binding, setting: &Setting) -> u32 {
+fn salt_of(kept: &Binding, setting: &Setting) -> u32 {
     let parts = [&b"second flow"[..], kept.phone.timer.as_bytes(), &kept.phone.contact];
     let [a, b, c, ..] = setting.secret.authenticate(&parts).to_be_bytes();
     u32::from_be_bytes([0, a, b, c])
