@@ -3,7 +3,8 @@
 //! The code that keeps the file promises this:
 //!
 //! - A key has one row. Requests are carried out in their order, and each is answered once.
-//! - A write is atomic, and durable when it is answered.
+//! - A write is durable when it is answered. Its rows are stored all together, and never before its
+//!   holders.
 //! - A record that is read has aged by the wall clock since it was written.
 
 use std::time::Duration;

@@ -122,16 +122,27 @@ impl File {
             DiskAsk::Write { ask, begins_anew, holders, ends_for, rows } => {
                 let rows = rows.iter().map(Row::of).collect();
                 let entry = Entry { written_ms: now, ends_for: *ends_for, rows };
-                let has_only_rows = !begins_anew && *holders == self.holders;
-                if has_only_rows && self.log.round() != 0 && !self.log.is_to_fold(now) {
-                    self.log.append(&entry)?;
-                } else {
+                if *begins_anew || self.log.round() == 0 || self.log.is_to_fold(now) {
                     self.commit(Some(Further { entry, begins_anew: *begins_anew, holders }))?;
-                    self.holders.clone_from(holders);
+                } else {
+                    self.commit_holders(holders)?;
+                    self.log.append(&entry)?;
                 }
+                self.holders.clone_from(holders);
                 Ok(DiskMessage::Written { ask: *ask })
             }
         }
+    }
+
+    /// Stores new holders without a fold. They change when a takeover begins, and a fold would then
+    /// hold up its first writes for rows that it is about to replace.
+    fn commit_holders(&self, holders: &[Holder]) -> Result<()> {
+        if holders == self.holders {
+            return Ok(());
+        }
+        let all = self.connection.unchecked_transaction()?;
+        self.write_holders(holders)?;
+        all.commit()
     }
 
     /// Moves all that the log has into the tables.
@@ -181,11 +192,16 @@ impl File {
             self.write(row, further.entry.written_ms)?;
         }
         if further.holders != self.holders {
-            self.connection.execute("DELETE FROM holders", [])?;
-            for (site, start, boot) in further.holders {
-                let values = params![site.0, start.cast_signed(), boot.cast_signed()];
-                self.connection.execute("INSERT INTO holders VALUES (?, ?, ?)", values)?;
-            }
+            self.write_holders(further.holders)?;
+        }
+        Ok(())
+    }
+
+    fn write_holders(&self, holders: &[Holder]) -> Result<()> {
+        self.connection.execute("DELETE FROM holders", [])?;
+        for (site, start, boot) in holders {
+            let values = params![site.0, start.cast_signed(), boot.cast_signed()];
+            self.connection.execute("INSERT INTO holders VALUES (?, ?, ?)", values)?;
         }
         Ok(())
     }

@@ -66,6 +66,7 @@ impl Log {
         let file = options.read(true).write(true).create(true).truncate(round == 0).open(path)?;
         // New tables count the rounds from 1 again, so the entries of older ones must stay gone.
         file.sync_all()?;
+        node_base::files::atomic::sync_folder_of(path)?;
         let compressor = zstd::bulk::Compressor::new(1)?;
         let mut log = Self {
             file,

@@ -1,5 +1,7 @@
 //! Files that age, are damaged, cannot be opened, or were left alone by an older release.
 
+mod faulty_disk;
+
 use std::time::Duration;
 
 use replica::Saved;
@@ -144,6 +146,24 @@ fn a_write_takes_one_block_and_the_last_change_of_a_key_outlives_a_crash() {
     assert_eq!(fs::metadata(folder.path().join(LOG)).unwrap().len(), 4 * 4_096);
     assert_eq!(rows_in_tables(&folder), 1);
     assert_eq!(read_anew(&folder), page(vec![end(1), record(2)]));
+}
+
+#[test]
+fn new_holders_outlive_a_crash_and_cause_no_fold() {
+    let folder = Scratch::in_memory("lasting-holders");
+    let mut file = with_log(&folder, vec![record(1)]);
+    let alone = DiskAsk::Write {
+        ask: 2,
+        begins_anew: false,
+        holders: Vec::new(),
+        ends_for: Duration::from_secs(60),
+        rows: vec![record(2)],
+    };
+    file.carry_out(&alone, WallTime(0)).unwrap();
+    drop(file);
+    assert_eq!(rows_in_tables(&folder), 1);
+    let rows = vec![record(0), record(1), record(2)];
+    assert_eq!(read_anew(&folder), DiskMessage::Page { ask: 1, holders: Vec::new(), rows });
 }
 
 #[test]
