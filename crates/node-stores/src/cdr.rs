@@ -252,7 +252,10 @@ impl Writer {
     fn begin(&self) -> io::Result<File> {
         let mut models = [&self.path].into_iter().chain(&self.beside);
         let before = models.find_map(|it| it.metadata().ok().filter(std::fs::Metadata::is_file));
-        self.turn()?;
+        // A full disk would otherwise get another empty file with each try.
+        if !self.path.metadata().is_ok_and(|file| file.is_file() && file.len() == 0) {
+            self.turn()?;
+        }
         let file = open(&self.path)?;
         if let Some(before) = before {
             // Records matter more than their mode, which some file systems cannot change.

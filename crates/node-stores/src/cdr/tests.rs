@@ -191,6 +191,30 @@ fn what_a_disk_refuses_is_written_when_it_takes_it() {
 }
 
 #[test]
+fn a_full_disk_gets_no_empty_file_for_each_try() {
+    let child = Child::doing(child_with_a_full_disk);
+    let scratch = Scratch::new("accounting-full");
+    let disk = Disk::new(&scratch.path().join("data"), &scratch.path().join("beside"));
+    child.runs_on(&disk);
+    assert_eq!(std::fs::read_dir(disk.folder()).expect("a folder").count(), 1);
+    assert_eq!(legs(disk.folder()), [1]);
+}
+
+fn child_with_a_full_disk(folder: PathBuf) {
+    let disk = Disk::of_parent();
+    let cdrs = CdrWriter::open(&folder.join("calls.jsonl"), 2_000).expect("it can be written");
+    disk.leave_room(Some(0));
+    cdrs.write(&account(1), EPOCH, false);
+    while cdrs.counts().failures.load(Ordering::Relaxed) < 2 {
+        std::thread::yield_now();
+    }
+    disk.leave_room(None);
+    while cdrs.counts().written.load(Ordering::Relaxed) < 1 {
+        std::thread::yield_now();
+    }
+}
+
+#[test]
 fn d18_what_was_counted_as_written_outlives_a_power_failure() {
     let child = Child::doing(child_that_loses_power);
     for enough in [1, 60] {
