@@ -63,6 +63,8 @@ struct Service<'a> {
 
 /// Runs until SIGTERM or SIGINT.
 pub fn run(home: &Home, compiled: &Compiled) -> Outcome {
+    // Each of the many idle threads would fill a huge page, which doubles the service's memory.
+    let _is_only_an_economy = nix::sys::prctl::set_thp_disable(true);
     let name = home.name()?;
     let lock = home.open(home::NAME)?;
     lock.try_lock().map_err(|_| format!("the service of {} runs already", home.0.display()))?;

@@ -30,6 +30,8 @@ pub fn become_child(words: &[OsString]) -> Outcome {
     let (program, arguments) = words.split_first().ok_or("no program is named")?;
     nix::sys::prctl::set_pdeathsig(Signal::SIGKILL).about("signals")?;
     SigSet::empty().thread_set_mask().about("signals")?;
+    // The service does without huge pages, but they make the programs that carry calls faster.
+    let _is_only_an_economy = nix::sys::prctl::set_thp_disable(false);
     // rtpengine needs a file for each port, and raises its limit only to a power of two.
     node_base::usage::raise_files_max().about("the limit of open files")?;
     let error = Command::new(program).args(arguments).exec();
