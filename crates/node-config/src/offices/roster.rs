@@ -16,6 +16,11 @@ use crate::sections::emergency::routes::Route;
 use crate::sections::switch::Duties;
 use crate::sections::tenant::Tenant;
 
+/// The refusal of a change by a process without a token, with its remedy.
+pub const NEEDS_TOKEN: &str = "this process takes changes only if it has `admin.token`: write a \
+    long random text into a file, name that file in `admin.token_file`, and restart the process; \
+    commands then need the same text in REHOME_TOKEN";
+
 /// A handle that all its copies share. Its lock is held for one tenant at a time, because the
 /// thread that carries SIP takes it too.
 #[derive(Clone, Default)]
@@ -233,7 +238,7 @@ impl Resolved {
         } else if self.users.is_none() || self.registrar.is_none() {
             Some("objects need [users], and [registrar] with a domain of your own")
         } else if self.admin.as_ref().is_none_or(|admin| admin.token.is_none()) {
-            Some("objects are changed only where the process has `admin.token`")
+            Some(NEEDS_TOKEN)
         } else {
             None
         }

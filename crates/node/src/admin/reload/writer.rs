@@ -6,6 +6,7 @@
 
 use admin_api::TrunkChange;
 use node_config::Config;
+use node_config::offices::NEEDS_TOKEN;
 use node_stores::directory::{Contents, PublishError};
 use office::file::Edit;
 
@@ -15,8 +16,6 @@ use super::{Changer, RESERVED_FOR, Shared, with};
 use crate::admin::Refusal;
 use crate::offices::{Keeper, NOT_REPLICATED};
 
-const READ_ONLY: &str =
-    "trunks and routes are changed here only when this process has `admin.token`";
 const NOT_IN_FORCE: &str =
     "the change is stored, but not in force at this host yet: `rehome hosts` shows when it is";
 /// How often a change is checked while others come between. Then it gets 409.
@@ -76,7 +75,7 @@ impl Changer {
 
     pub(super) fn may_change(&self) -> Result<(), Refusal> {
         if self.running.admin.as_ref().is_none_or(|admin| admin.token.is_none()) {
-            return Err(Refusal { status: 403, error: READ_ONLY.into() });
+            return Err(Refusal { status: 403, error: NEEDS_TOKEN.into() });
         }
         if self.prepared.as_ref().is_some_and(|other| other.at.elapsed() < RESERVED_FOR) {
             let error = "`rehome apply` is changing this process: try again";
