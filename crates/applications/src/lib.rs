@@ -1,4 +1,4 @@
-//! The built-in applications. They use `servlet` alone, like the application of any other author,
+//! The built-in applications. They are written like the application of any other author,
 //! and know nothing of transactions, records or sites.
 
 pub mod b2bua;

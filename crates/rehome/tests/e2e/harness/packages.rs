@@ -1,4 +1,4 @@
-//! The Debian packages of this program and of release 0.3.
+//! The Debian packages of this program and of release 0.4.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -34,18 +34,18 @@ pub(crate) fn provide_new(stage: &Stage) {
     std::fs::copy(package, stage.path("new.deb")).expect("the package is a file");
 }
 
-/// Leaves `old.deb` there, with the program, units, scripts and configuration of release 0.3.
+/// Leaves `old.deb` there, with the program, units, scripts and configuration of release 0.4.
 pub(crate) fn provide_old(stage: &Stage) {
     let package =
-        pack(&older::program(older::RELEASE_0_3), &stage.path("old"), &["--tag", "v0.3.0-rc1"]);
+        pack(&older::program(older::RELEASE_0_4), &stage.path("old"), &["--tag", "v0.4.0-rc1"]);
     let lines = r#"dpkg-deb --raw-extract "$0" x
         git -C "$1" archive "$2" deploy | tar -x
         cp deploy/systemd/* x/lib/systemd/system
         cp deploy/debian/p* x/DEBIAN
         cp deploy/debian/rehome.toml x/etc/rehome
-        rm -r x/DEBIAN/md5sums x/usr/share/rehome
+        rm x/DEBIAN/md5sums
         dpkg-deb -Znone --build x ../old.deb"#;
     let mut shell = Command::new("sh");
-    shell.args(["-ec", lines]).arg(package).arg(repository()).arg(older::RELEASE_0_3);
+    shell.args(["-ec", lines]).arg(package).arg(repository()).arg(older::RELEASE_0_4);
     output(shell.current_dir(stage.path("old")));
 }

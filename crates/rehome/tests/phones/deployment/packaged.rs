@@ -11,7 +11,7 @@ use crate::harness::program::assert_has;
 use crate::harness::{let_pass, packages};
 use crate::office::{self, hear_each_other};
 
-/// Longer than the unit's watchdog, which the last release does not feed.
+/// Longer than the unit's watchdog, which the last release has to feed under the new unit.
 const RESTARTED_AFTER: Duration = Duration::from_secs(70);
 const SILENCE_MAX: Duration = Duration::from_secs(5);
 const RESTARTS: &str = "systemctl show --value -p NRestarts rehome-host";
@@ -34,7 +34,6 @@ fn upgrade(name: &'static str, recipe: Recipe) {
         packages::provide_old(stage);
         packages::provide_new(stage);
         let mut world = World::new(stage, recipe);
-        stage.write("office.toml", &stage.read("office.toml").replace("edition = 2027", ""));
         for host in &mut world.hosts {
             host.boot(stage, "old.deb");
         }
