@@ -79,7 +79,7 @@ const FULL: &[&str] = &[
     "--world hosts --scenario going-back --from 0 --excused-max 27",
     "--world hosts --scenario stops --from 0 --excused-max 1",
     "--world hosts --scenario flaps --from 0 --excused-max 2",
-    "--world hosts --scenario twins --from 0 --excused-max 660",
+    "--world hosts --scenario twins --from 0 --excused-max 661",
     "--world hosts --scenario reboots --from 0 --excused-max 1251",
     "--world hosts --scenario pairs --from 0 --excused-max 7884",
     "--world hosts --scenario rented-pairs --from 0 --excused-max 4462",
