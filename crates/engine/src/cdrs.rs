@@ -17,6 +17,12 @@ use crate::input_output::Output;
 use crate::stats::Stats;
 use crate::tier::Tier;
 
+/// Whether an effect is a CDR, or has the end of an answered trunk leg.
+pub(crate) fn is_bill(effect: &Effect) -> bool {
+    let Effect::Events(events) = effect else { return matches!(effect, Effect::Cdr(_)) };
+    events.ends().any(|end| end.bill.is_some() && end.times.answered_ms.is_some())
+}
+
 /// A batch that is offered again after so long waits for the disk no more. Otherwise a broken disk
 /// would fill the queue, and the other site's calls would lose their protection.
 const DISK_WAIT: Duration = Duration::from_secs(4);

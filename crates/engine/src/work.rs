@@ -15,6 +15,7 @@ use crate::arrival::{Arrival, Content, Kind, Origin};
 use crate::batching;
 use crate::bounds::{self, Hindrance};
 use crate::cache::{Cached, Lent};
+use crate::cdrs;
 use crate::counting::{self, ask_for_leg};
 use crate::engine::Engine;
 use crate::entrance::is_probe;
@@ -441,6 +442,7 @@ impl Engine {
                 let flags = PutFlags {
                     crossing_unchanged: start.is_active() && !is_news,
                     unreleased: unsent,
+                    hands_out_bill: effects.iter().any(cdrs::is_bill),
                     wakes_unheard: became == Became::Activated
                         && !turn.arrivals.iter().any(Arrival::is_of_dialog),
                     ..flags_of(&form, &turn, &self.config.setting.secret)

@@ -328,15 +328,15 @@ impl Lasting {
     fn write(&mut self, cx: &mut Context, calls: &Calls) {
         let mut rows = cx.unsaved.take(cx.now, WRITE_MAX);
         for row in &mut rows {
-            self.billed.note_written(cx.now, row);
             if let Saved::Nothing(key) = *row
                 && let Some(stamp) = calls.removals().tombstone(key)
             {
                 *row = Saved::End(Tombstone { key, stamp });
             }
         }
-        rows.extend(cx.unsaved.take_ends_of_bills(cx.now));
+        rows.extend(cx.unsaved.take_withheld(cx.now));
         for row in &mut rows {
+            self.billed.note_written(cx.now, row);
             if cx.has(Planted::EndsNotSaved) && matches!(row, Saved::End(_)) {
                 *row = Saved::Nothing(row.key());
             }

@@ -154,6 +154,7 @@ const BOUNDARY: PutFlags = PutFlags {
     veto: None,
     phase: None,
     wakes_unheard: false,
+    hands_out_bill: false,
     awaits_backup: false,
     is_unrefreshed: false,
 };

@@ -10,9 +10,19 @@ use crate::disk::{SHARED_FOR, Saved};
 
 /// Changes that are not urgent wait until so long after the last write, and share the next one.
 const GATHERED_FOR: Duration = Duration::from_millis(50);
-/// The row of a billed call outlasts its call by this time, in which the CDR and the events are
-/// synced. A power failure then leaves one or the other.
+/// The row of a billed call outlasts the end of a leg by this time, in which the CDR and the events
+/// are synced. A power failure then leaves one or the other.
 const BILL_SYNCED_WITHIN: Duration = Duration::from_millis(400);
+
+/// The newest change of a billed call, which must not reach the disk before a bill does.
+#[derive(Debug)]
+struct Withheld {
+    noted_at: Instant,
+    change: Saved,
+    until: Instant,
+    /// The row on the disk has a bill that was handed out, so later changes are withheld too.
+    keeps_row: bool,
+}
 
 /// Each change has the instant as of which its record's age counts.
 #[derive(Debug, Default)]
@@ -24,17 +34,16 @@ pub(crate) struct Unsaved {
     due_at: Instant,
     /// The keys whose change is an end that waits for nothing, unless a record replaces it first.
     urgent_ends: BTreeSet<CallKey>,
-    /// The last changes of billed calls, each with the time from which it may be written.
-    ends_of_bills: BTreeMap<CallKey, (Instant, Saved)>,
-    /// When the ends of bills are next looked through.
-    ends_due_at: Instant,
+    withheld: BTreeMap<CallKey, Withheld>,
+    /// When the withheld changes are next looked through.
+    withheld_due_at: Instant,
     /// The backup site acknowledges each change in time.
     is_protected: bool,
 }
 
 impl Unsaved {
     pub(crate) fn len(&self) -> usize {
-        self.changes.len() + self.ends_of_bills.len()
+        self.changes.len() + self.withheld.len()
     }
 
     pub(crate) fn is_protected(&self) -> bool {
@@ -53,8 +62,15 @@ impl Unsaved {
     /// Notes a change, unless `max` others wait. An end has twice the room, because a record whose
     /// end is not saved would return.
     pub(crate) fn note(&mut self, now: Instant, change: Saved, max: usize) -> bool {
+        if let Some(withheld) = self.withheld.get_mut(&change.key())
+            && withheld.keeps_row
+        {
+            withheld.noted_at = now;
+            withheld.change = change;
+            return true;
+        }
         let max = if matches!(change, Saved::Record(_)) { max } else { max.saturating_mul(2) };
-        self.ends_of_bills.remove(&change.key());
+        self.withheld.remove(&change.key());
         self.urgent_ends.remove(&change.key());
         let has_room = self.len() < max || self.changes.contains_key(&change.key());
         if has_room {
@@ -66,27 +82,45 @@ impl Unsaved {
     /// Notes the end or the removal of a billed call, which is written after its bill. It is bound
     /// like any end.
     pub(crate) fn note_end_of_bill(&mut self, now: Instant, end: Saved, max: usize) -> bool {
-        if self.len() >= max.saturating_mul(2) {
+        let keeps_row = self.withheld.get(&end.key()).is_some_and(|it| it.keeps_row);
+        if !keeps_row && self.len() >= max.saturating_mul(2) {
             return self.note(now, end, max);
         }
-        let written_from = now + BILL_SYNCED_WITHIN;
-        if self.ends_of_bills.is_empty() {
-            self.ends_due_at = written_from;
-        }
-        self.ends_of_bills.insert(end.key(), (written_from, end));
+        let until = now + BILL_SYNCED_WITHIN;
+        self.withhold(Withheld { noted_at: now, change: end, until, keeps_row });
         true
     }
 
-    /// Takes the ends of the billed calls whose bills are synced.
-    pub(crate) fn take_ends_of_bills(&mut self, now: Instant) -> Vec<Saved> {
-        let mut taken = Vec::new();
-        for (key, (_, end)) in self.ends_of_bills.extract_if(.., |_, (at, _)| *at <= now) {
-            // An earlier change that did not fit into this write must not follow the end.
-            self.changes.remove(&key);
-            taken.push(end);
+    /// Withholds the change that was just noted, and all that follow it until a bill is synced. A
+    /// leg leaves the record when it ends, so only the row on the disk could bill it again.
+    pub(crate) fn keep_row_for_bill(&mut self, now: Instant, key: CallKey) {
+        let newest = match self.withheld.remove(&key) {
+            Some(withheld) => Some((withheld.noted_at, withheld.change)),
+            None => self.changes.remove(&key),
+        };
+        let Some((noted_at, change)) = newest else { return };
+        self.urgent_ends.remove(&key);
+        let until = now + BILL_SYNCED_WITHIN;
+        self.withhold(Withheld { noted_at, change, until, keeps_row: true });
+    }
+
+    fn withhold(&mut self, withheld: Withheld) {
+        if self.withheld.is_empty() {
+            self.withheld_due_at = withheld.until;
         }
-        let first_at = self.ends_of_bills.values().map(|(at, _)| *at).min();
-        self.ends_due_at = first_at.unwrap_or(now).max(now + SHARED_FOR);
+        self.withheld.insert(withheld.change.key(), withheld);
+    }
+
+    /// Takes the changes of the billed calls whose bills are synced.
+    pub(crate) fn take_withheld(&mut self, now: Instant) -> Vec<Saved> {
+        let mut taken = Vec::new();
+        for (key, withheld) in self.withheld.extract_if(.., |_, it| it.until <= now) {
+            // An earlier change that did not fit into this write must not follow this one.
+            self.changes.remove(&key);
+            taken.push(aged(withheld.change, now.since(withheld.noted_at)));
+        }
+        let first_at = self.withheld.values().map(|it| it.until).min();
+        self.withheld_due_at = first_at.unwrap_or(now).max(now + SHARED_FOR);
         taken
     }
 
@@ -107,13 +141,13 @@ impl Unsaved {
             return Instant(0);
         }
         let changes_at = if self.changes.is_empty() { Instant::NEVER } else { self.due_at };
-        if self.ends_of_bills.is_empty() { changes_at } else { changes_at.min(self.ends_due_at) }
+        if self.withheld.is_empty() { changes_at } else { changes_at.min(self.withheld_due_at) }
     }
 
     pub(crate) fn forget(&mut self, key: CallKey) {
         self.changes.remove(&key);
         self.urgent_ends.remove(&key);
-        self.ends_of_bills.remove(&key);
+        self.withheld.remove(&key);
     }
 
     /// Takes the changes for one write.
@@ -127,13 +161,8 @@ impl Unsaved {
         if keys.len() == self.changes.len() {
             self.due_at = now + if self.is_protected { SHARED_FOR } else { GATHERED_FOR };
         }
-        let aged = |(at, mut change): (Instant, Saved)| {
-            if let Saved::Record(record) = &mut change {
-                record.header.age = record.header.age.saturating_add(now.since(at));
-            }
-            change
-        };
-        keys.iter().filter_map(|key| self.changes.remove(key)).map(aged).collect()
+        let changes = keys.iter().filter_map(|key| self.changes.remove(key));
+        changes.map(|(noted_at, change)| aged(change, now.since(noted_at))).collect()
     }
 
     /// Puts back the changes of a write that failed, unless newer ones have come.
@@ -143,4 +172,11 @@ impl Unsaved {
             self.changes.entry(change.key()).or_insert((taken_at, change));
         }
     }
+}
+
+fn aged(mut change: Saved, waited: Duration) -> Saved {
+    if let Saved::Record(record) = &mut change {
+        record.header.age = record.header.age.saturating_add(waited);
+    }
+    change
 }

@@ -67,6 +67,8 @@ message! {
         /// The record is a registration, and no phone has named a contact in this turn. An older
         /// release never says so.
         pub is_unrefreshed: bool = 13,
+        /// The effects have a bill that the record no longer has. An older release never says so.
+        pub hands_out_bill: bool = 14,
     }
 }
 

@@ -95,6 +95,7 @@ impl Calls {
         }
         let at_boundary = flags.boundary && record.header.is_steady();
         let is_to_save = call.is_saved || is_lasting(&record.header);
+        let has_row_of_bill = call.is_saved && record.header.is_billed();
         call.hold(cx.now, record);
         call.standing = if is_home { Standing::Active } else { Standing::Given };
         // Where others have to hold it too, an end without `Unlock` leaves doubt in any case.
@@ -124,6 +125,9 @@ impl Calls {
         let is_same = flags.crossing_unchanged && !is_moved && !begins_again;
         if is_to_save && (!is_same || ended) {
             self.save(cx, key);
+        }
+        if flags.hands_out_bill && has_row_of_bill {
+            cx.unsaved.keep_row_for_bill(cx.now, key);
         }
         Some(Applied { is_moved, is_woken, is_same })
     }

@@ -312,6 +312,31 @@ fn the_row_of_a_billed_call_outlasts_the_shared_sync_of_its_cdr() {
     assert!(!file.rows.contains_key(&key(2)), "the backup site has long removed its own row");
 }
 
+#[test]
+fn the_row_that_has_a_leg_outlasts_the_sync_of_its_bill_whatever_follows() {
+    for is_alone in [false, true] {
+        for ends in [false, true] {
+            let (mut bench, mut file) = protected();
+            bench.turn(key(2), BOUNDARY, as_billed);
+            pass(&mut bench, &mut file, 500);
+            if is_alone {
+                bench.alive(&[]);
+            }
+            let with_leg = file.rows[&key(2)].clone();
+            bench.turn(key(2), PutFlags { hands_out_bill: true, ..BOUNDARY }, as_billed);
+            pass(&mut bench, &mut file, 20);
+            bench.turn(key(2), if ends { ENDED } else { BOUNDARY }, as_billed);
+            bench.turn(key(3), BOUNDARY, as_billed);
+            pass(&mut bench, &mut file, 370);
+            assert_eq!(file.rows[&key(2)], with_leg);
+            assert_eq!(file.records(), [1, 2, 3]);
+            pass(&mut bench, &mut file, 250);
+            assert_ne!(file.rows[&key(2)], with_leg);
+            assert_eq!(file.records().contains(&2), !ends);
+        }
+    }
+}
+
 /// The old home may hear of the new epoch at any time, and then drops its own record. If this site
 /// restarted with the old row, each site would take the other one for the home.
 #[test]
