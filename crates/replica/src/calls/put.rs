@@ -73,17 +73,7 @@ impl Calls {
         if !flags.ended && (is_fresh || !is_moved && call.record.is_some()) {
             self.labels.note_begun(cx.now, key, &record.header.labels);
         }
-        match call.record.take() {
-            // What was known of them is in a row that is void from here on.
-            Some(old) if old.header.schema == HOLLOW_SCHEMA => {}
-            // The engine may not have heard of the newest acknowledgements.
-            Some(old) => record.header.crossed = old.header.crossed,
-            None => {
-                call.known_elsewhere = !is_fresh || is_awaited;
-                call.boundary = if is_fresh { Boundary::Never } else { Boundary::Before };
-                call.activated_from = None;
-            }
-        }
+        call.take_old_record(&mut record, is_fresh, is_awaited);
         let is_woken = call.is_dormant() && is_home;
         if is_woken {
             call.activated_from = base.map(|base| base.epoch);
@@ -380,6 +370,22 @@ impl Calls {
 }
 
 impl Call {
+    /// Takes the old record out, and passes on what only this replica knows of it. Without one, the
+    /// call begins here.
+    fn take_old_record(&mut self, record: &mut Record, is_fresh: bool, is_awaited: bool) {
+        match self.record.take() {
+            // What was known of them is in a row that is void from here on.
+            Some(old) if old.header.schema == HOLLOW_SCHEMA => {}
+            // The engine may not have heard of the newest acknowledgements.
+            Some(old) => record.header.crossed = old.header.crossed,
+            None => {
+                self.known_elsewhere = !is_fresh || is_awaited;
+                self.boundary = if is_fresh { Boundary::Never } else { Boundary::Before };
+                self.activated_from = None;
+            }
+        }
+    }
+
     /// Takes a record that was put just now. A row, if there is one, is not of this record.
     fn hold(&mut self, now: Instant, record: Record) {
         self.record = Some(record);
