@@ -25,7 +25,7 @@ use nix::sys::signalfd::{SfdFlags, SignalFd};
 use node_base::manager::Manager;
 use node_config::sections::applications::Compiled;
 use node_config::source::applied::digest;
-use node_stores::directory::{LOOK_EVERY, Settings, Store};
+use node_stores::directory::{Settings, Store};
 
 use crate::entries::{Kind as _, Member, Retired, Secret, State};
 use crate::home::{self, Home};
@@ -136,6 +136,7 @@ fn keep_files(home: &Home, name: &str, compiled: &Compiled, supervisor: &Supervi
     let mut service =
         Service { home, compiled, store, peers, installed, supervisor, state, refusal, token };
     let mut position = None;
+    let mut looks = service.store.looks();
     let (mut follow_at, mut review_at) = (Instant::now(), Instant::now());
     loop {
         let (now, end) = (Instant::now(), service.store.end().ok());
@@ -153,7 +154,7 @@ fn keep_files(home: &Home, name: &str, compiled: &Compiled, supervisor: &Supervi
             let reviewed = service.review().inspect_err(|why| tracing::error!("{why}"));
             review_at = Instant::now() + if reviewed.is_ok() { REVIEW_EVERY } else { RETRY_EVERY };
         }
-        std::thread::sleep(LOOK_EVERY);
+        looks.wait_at_most(review_at.saturating_duration_since(Instant::now()));
     }
 }
 

@@ -17,6 +17,7 @@ use std::time::Duration;
 
 use directory::{Entry, Log, Message, Weight};
 use node_base::clock::wall_time;
+use node_base::files::looks::Looks;
 use rusqlite::{Connection, OptionalExtension as _, Row, TransactionBehavior};
 
 pub use gaps::Loser;
@@ -32,7 +33,7 @@ pub const FILE: &str = "directory.sqlite";
 pub(crate) const EVENTS_MARK: &str = "events.mark";
 /// Bytes of one message between hosts: a page, and the largest value.
 pub const MESSAGE_BYTES_MAX: u32 = 16 << 20;
-/// How often those who follow the file look at it.
+/// How often those who follow the file look at it while it changes.
 pub const LOOK_EVERY: Duration = Duration::from_millis(100);
 /// What follows the error of a file that has lost its content.
 const REMEDY: &str = "\n  remedy: every other host has a copy. Stop this host's service, move this \
@@ -132,6 +133,15 @@ impl Store {
             self.id = id;
         }
         Ok(())
+    }
+
+    /// The pace of a thread that follows the changes. Each of them is written to the journal first,
+    /// which stays in its place while this copy is open.
+    #[must_use]
+    pub fn looks(&self) -> Looks {
+        let mut looks = Looks::every(LOOK_EVERY);
+        looks.watch_writes(&self.path.with_file_name(format!("{FILE}-wal")));
+        looks
     }
 
     /// The position of the last change.

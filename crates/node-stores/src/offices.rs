@@ -18,6 +18,7 @@ mod undoing;
 use std::fmt;
 
 use directory::Log as _;
+use node_base::files::looks::Looks;
 use node_config::Config;
 use node_config::offices::Catalog;
 use office::{Mistake, Office, Refusal, Step};
@@ -136,6 +137,11 @@ impl Offices {
     /// Whether there is a directory to follow.
     pub fn has_directory(&self) -> bool {
         self.store.is_some()
+    }
+
+    /// The pace at which the directory is to be followed, if there is one.
+    pub fn looks(&self) -> Option<Looks> {
+        self.store.as_ref().map(Store::looks)
     }
 
     /// Takes what has been stored since the last time.

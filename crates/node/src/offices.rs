@@ -61,7 +61,7 @@ impl Keeper {
         servers: Option<Servers>,
         owner: &mpsc::Sender<Event>,
     ) -> Self {
-        let has_directory = offices.has_directory();
+        let looks = offices.looks();
         let changed = Arc::new(Notify::new());
         let kept = Kept {
             stir: node_services::stir_shaken::of_engine(offices.catalog.file()).into(),
@@ -72,17 +72,23 @@ impl Keeper {
             changed: changed.clone(),
         };
         let keeper = Self { kept: Arc::new(Mutex::new(kept)), turns: Arc::default(), changed };
-        if has_directory {
+        if let Some(mut looks) = looks {
             let follower = keeper.clone();
             let owner = owner.clone();
             std::thread::spawn(move || {
                 let log = LogLimiter::default();
                 let mut builders: Vec<std::thread::JoinHandle<()>> = Vec::new();
+                let mut has_large = false;
                 while !owner.is_closed() {
-                    std::thread::sleep(LOOK_EVERY);
+                    if has_large {
+                        std::thread::sleep(LOOK_EVERY);
+                    } else {
+                        looks.wait();
+                    }
                     let large = follower.lock().follow(&log);
                     builders.retain(|builder| !builder.is_finished());
-                    if !large.is_empty() && builders.len() < BUILDERS_MAX {
+                    has_large = !large.is_empty();
+                    if has_large && builders.len() < BUILDERS_MAX {
                         let keeper = follower.clone();
                         builders.push(std::thread::spawn(move || keeper.build_idle(&large)));
                     }

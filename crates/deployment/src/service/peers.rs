@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use node_stores::directory::{LOOK_EVERY, Store};
+use node_stores::directory::Store;
 
 use crate::entries::{Kind as _, Member, Retired};
 use crate::home::Home;
@@ -63,6 +63,7 @@ impl Peers {
         let layout = Layout::of(&store.settings()?)?;
         let other = layout.host(name)?;
         let is_backup = layout.host(&home.name()?).is_ok_and(|own| backs_up(other, own));
+        let mut looks = store.looks();
         while link::is_pinned(&store, name, &link.pin) {
             if let Ok(token) = own_token::valid(home, &store) {
                 link.token = token;
@@ -79,7 +80,7 @@ impl Peers {
             }
             let since = Instant::now();
             while since.elapsed() < HEARTBEAT && store.end()? == told {
-                std::thread::sleep(LOOK_EVERY);
+                looks.wait_at_most(HEARTBEAT.saturating_sub(since.elapsed()));
             }
         }
         Err("it has been replaced".into())

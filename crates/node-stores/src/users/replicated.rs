@@ -17,7 +17,7 @@ use super::cache::Cache;
 use super::mailboxes::Mailboxes;
 use super::rows::{self, Rows};
 use crate::directory::unstored::Inbox;
-use crate::directory::{LOOK_EVERY, Store, USER};
+use crate::directory::{Store, USER};
 
 /// What messages call this source.
 pub(super) const NAME: &str = "the directory";
@@ -77,6 +77,7 @@ pub(super) fn follow(
 ) -> Result<(Arc<Cache>, Arc<Follower>), String> {
     let store = Store::open(folder)?;
     let cache = Cache::deliberate(NAME.into());
+    let looks = store.looks();
     let position = store.end()?;
     let domains = served.borrow().clone();
     let all = read(&store, Wanted::All, &domains)?;
@@ -88,7 +89,7 @@ pub(super) fn follow(
     let reading = Mutex::new(Reading { store, position, domains, laid_over: BTreeSet::new() });
     let follower = Arc::new(Follower { cache: Arc::downgrade(&cache), served, reading, mailboxes });
     let of_thread = follower.clone();
-    super::watch::repeat(&cache, LOOK_EVERY, move |_| of_thread.catch_up(&BTreeSet::new()))?;
+    super::watch::repeat(&cache, looks, move |_| of_thread.catch_up(&BTreeSet::new()))?;
     Ok((cache, follower))
 }
 

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
 
+use node_base::files::looks::Looks;
 use node_config::Mistake;
 use node_config::sections::users::account::Accounts;
 use node_config::sections::users::domains::Domains;
@@ -32,10 +33,10 @@ const START_WAIT_MAX: Duration = Duration::from_secs(3);
 /// The domains that are served now. Tenants come and go while the threads run.
 pub(super) type Served = tokio::sync::watch::Receiver<Arc<Domains>>;
 
-/// Calls `look` again and again, for as long as somebody else holds `kept`.
+/// Calls `look` again and again, for as long as somebody else holds the cache.
 pub(super) fn repeat(
     cache: &Arc<Cache>,
-    every: Duration,
+    mut looks: Looks,
     mut look: impl FnMut(&Cache) + Send + 'static,
 ) -> Result<(), String> {
     let cache = Arc::downgrade(cache);
@@ -43,7 +44,12 @@ pub(super) fn repeat(
         while let Some(cache) = cache.upgrade() {
             let began = Instant::now();
             cache.during_look(&mut look);
-            std::thread::sleep((began.elapsed() * PAUSE_FACTOR).clamp(every, PAUSE_MAX));
+            let rest = PAUSE_MAX.min(began.elapsed() * PAUSE_FACTOR);
+            if rest > looks.pause() {
+                std::thread::sleep(rest);
+            } else {
+                looks.wait();
+            }
         }
     });
     thread.map(drop).map_err(|error| format!("no thread can be started: {error}"))
@@ -111,7 +117,7 @@ pub(super) fn file(file: UsersFile, domains: Served) -> Result<Arc<Cache>, Strin
     let mut watch = FileWatch { stamps: vec![(file.path.clone(), None)], file, domains, behind: 0 };
     let accounts = if watch.file.is_absent() { Ok(Accounts::new()) } else { watch.read() };
     cache.replace(accounts.map_err(told)?);
-    repeat(&cache, FILE_EVERY, move |cache| watch.look(cache))?;
+    repeat(&cache, Looks::every(FILE_EVERY), move |cache| watch.look(cache))?;
     Ok(cache)
 }
 
@@ -125,7 +131,7 @@ pub(super) fn moved(
     let cache = before.successor(file.path.display().to_string());
     cache.replace(accounts);
     let mut watch = FileWatch { stamps: vec![(file.path.clone(), None)], file, domains, behind: 0 };
-    repeat(&cache, FILE_EVERY, move |cache| watch.look(cache))?;
+    repeat(&cache, Looks::every(FILE_EVERY), move |cache| watch.look(cache))?;
     Ok(cache)
 }
 
@@ -141,7 +147,7 @@ pub(super) fn database(
     let (mut tried, mut last) = (Some(tried), None);
     let mut emptied = Emptied::after(last_run.as_ref().map_or(0, |(users, _)| users.len()));
     let mut due = Instant::now();
-    repeat(&cache, DATABASE_EVERY, move |cache| {
+    repeat(&cache, Looks::every(DATABASE_EVERY), move |cache| {
         let began = Instant::now();
         if domains.has_changed().is_ok_and(|has| has) {
             last = None;

@@ -7,18 +7,23 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
 use std::sync::{LazyLock, mpsc};
 
+use node_base::files::looks::Looks;
 use node_stores::directory::LOOK_EVERY;
 
 /// A file is read again after so many looks, because two quick changes can have one stamp.
 const UNREAD_LOOKS_MAX: u8 = 10;
 
 static THREAD: LazyLock<mpsc::Sender<Followed>> = LazyLock::new(|| {
-    let (sender, added) = mpsc::channel();
+    let (sender, added) = mpsc::channel::<Followed>();
     std::thread::spawn(move || {
         let mut files: Vec<Followed> = Vec::new();
+        let mut looks = Looks::every(LOOK_EVERY);
         loop {
-            std::thread::sleep(LOOK_EVERY);
-            files.extend(added.try_iter());
+            looks.wait();
+            for file in added.try_iter() {
+                looks.watch_folder(file.path.parent().unwrap_or(&file.path));
+                files.push(file);
+            }
             files.iter_mut().for_each(Followed::look);
         }
     });
