@@ -122,6 +122,9 @@ impl File {
             DiskAsk::Write { ask, begins_anew, holders, ends_for, rows } => {
                 let rows = rows.iter().map(Row::of).collect();
                 let entry = Entry { written_ms: now, ends_for: *ends_for, rows };
+                if holders.is_empty() && !self.holders.is_empty() {
+                    self.log.expect_takeover(now);
+                }
                 if *begins_anew || self.log.round() == 0 || self.log.is_to_fold(now) {
                     self.commit(Some(Further { entry, begins_anew: *begins_anew, holders }))?;
                 } else {

@@ -27,6 +27,10 @@ const HEAD: usize = 16;
 /// tables are written for each row, but writes wait while it is folded.
 const BYTES_MAX: u64 = 16 << 20;
 const ROWS_MAX: usize = 65_536;
+/// After the loss of the other site, the log may grow to so many times these bounds for so long. A
+/// takeover rewrites every row, some of them twice, and its new calls must not wait for a fold.
+const TAKEOVER_FACTOR: usize = 4;
+const TAKEOVER_MS: u64 = 60_000;
 /// A quiet log is folded after this time, because an older release reads only the tables.
 const AGE_MAX_MS: u64 = 600_000;
 
@@ -55,6 +59,7 @@ pub(super) struct Log {
     next_offset: u64,
     rows: usize,
     first_written_ms: Option<i64>,
+    takeover_began_ms: Option<i64>,
     was_damaged: bool,
 }
 
@@ -77,6 +82,7 @@ impl Log {
             next_offset: 0,
             rows: 0,
             first_written_ms: None,
+            takeover_began_ms: None,
             was_damaged: was_removed,
         };
         log.find_entries()?;
@@ -122,9 +128,22 @@ impl Log {
         &self.places
     }
 
+    /// Puts the next fold off, because a takeover may begin.
+    pub(super) fn expect_takeover(&mut self, now_ms: i64) {
+        self.takeover_began_ms = Some(now_ms);
+    }
+
     pub(super) fn is_to_fold(&self, now_ms: i64) -> bool {
+        if self.takeover_began_ms.is_some_and(|ms| ms.abs_diff(now_ms) < TAKEOVER_MS) {
+            return self.is_longer_than(TAKEOVER_FACTOR);
+        }
         let is_old = self.first_written_ms.is_some_and(|ms| ms.abs_diff(now_ms) >= AGE_MAX_MS);
-        is_old || self.next_offset >= BYTES_MAX || self.rows >= ROWS_MAX
+        is_old || self.is_longer_than(1)
+    }
+
+    fn is_longer_than(&self, times_the_bounds: usize) -> bool {
+        self.next_offset >= BYTES_MAX * times_the_bounds as u64
+            || self.rows >= ROWS_MAX * times_the_bounds
     }
 
     /// The tables have all entries, and have counted the next round.

@@ -152,14 +152,7 @@ fn a_write_takes_one_block_and_the_last_change_of_a_key_outlives_a_crash() {
 fn new_holders_outlive_a_crash_and_cause_no_fold() {
     let folder = Scratch::in_memory("lasting-holders");
     let mut file = with_log(&folder, vec![record(1)]);
-    let alone = DiskAsk::Write {
-        ask: 2,
-        begins_anew: false,
-        holders: Vec::new(),
-        ends_for: Duration::from_secs(60),
-        rows: vec![record(2)],
-    };
-    file.carry_out(&alone, WallTime(0)).unwrap();
+    write_alone(&mut file, 2, 0);
     drop(file);
     assert_eq!(rows_in_tables(&folder), 1);
     let rows = vec![record(0), record(1), record(2)];
@@ -216,6 +209,29 @@ fn the_log_is_bounded() {
     let folder = Scratch::in_memory("lasting-bounded");
     drop(with_log(&folder, (0..5_000).map(|_| record(1)).collect()));
     assert_eq!(fs::metadata(folder.path().join(LOG)).unwrap().len(), 16 << 20);
+}
+
+/// A write of a site whose holder has died.
+fn write_alone(file: &mut File, user: u8, at_ms: u64) {
+    let ends_for = Duration::from_secs(60);
+    let rows = vec![record(user)];
+    let alone = DiskAsk::Write { ask: 2, begins_anew: false, holders: Vec::new(), ends_for, rows };
+    file.carry_out(&alone, WallTime(at_ms)).unwrap();
+}
+
+#[test]
+fn a_takeover_puts_the_fold_off_for_a_minute_or_until_the_log_is_four_times_as_long() {
+    for (writes, last_at_ms, rows) in [(5_000, 59_999, 1), (5_000, 60_000, 3), (16_384, 0, 3)] {
+        let folder = Scratch::in_memory("lasting-takeover");
+        let mut file = with_log(&folder, Vec::new());
+        for _ in 0..writes {
+            write_alone(&mut file, 1, 0);
+        }
+        write_alone(&mut file, 2, last_at_ms);
+        drop(file);
+        assert_eq!(rows_in_tables(&folder), rows, "{writes} writes until {last_at_ms}");
+        assert!(fs::metadata(folder.path().join(LOG)).unwrap().len() <= 64 << 20);
+    }
 }
 
 #[test]
