@@ -206,9 +206,6 @@ impl Context {
 
     /// Has the end or the removal of a billed call written when its bill is on the disk.
     pub(crate) fn save_after_bill(&mut self, end: Saved) {
-        if !self.unsaved.is_protected() {
-            return self.save_soon(end);
-        }
         if self.config.saves != Saves::Nothing {
             let has_room =
                 self.unsaved.note_end_of_bill(self.now, end, self.config.limits.calls_max);

@@ -327,6 +327,12 @@ impl Lasting {
 
     fn write(&mut self, cx: &mut Context, calls: &Calls) {
         let mut rows = cx.unsaved.take(cx.now, WRITE_MAX);
+        let mut after_bills = cx.unsaved.take_withheld(cx.now);
+        // A removal leaves the record's end, if it has one. A billed call needs none while the
+        // backup site is up to date, because that site removes its own row.
+        if !cx.unsaved.is_protected() {
+            rows.append(&mut after_bills);
+        }
         for row in &mut rows {
             if let Saved::Nothing(key) = *row
                 && let Some(stamp) = calls.removals().tombstone(key)
@@ -334,7 +340,7 @@ impl Lasting {
                 *row = Saved::End(Tombstone { key, stamp });
             }
         }
-        rows.extend(cx.unsaved.take_withheld(cx.now));
+        rows.append(&mut after_bills);
         for row in &mut rows {
             self.billed.note_written(cx.now, row);
             if cx.has(Planted::EndsNotSaved) && matches!(row, Saved::End(_)) {

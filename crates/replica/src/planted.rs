@@ -18,6 +18,8 @@ pub enum Planted {
     SpilledBeforeStored,
     /// The disk keeps no trace of a record that has ended.
     EndsNotSaved,
+    /// The row of a billed call loses a leg before the bill of that leg is on the disk.
+    RowLeavesBeforeBill,
     /// A sweep finds copies that are older, but not those that are not there at all.
     SweepSkipsAbsent,
     /// Every record that wakes counts towards giving its silent home up, be it a trunk's

@@ -8,6 +8,7 @@ use crate::calls::saved::is_lasting;
 use crate::calls::{Calls, Spilled};
 use crate::context::Context;
 use crate::hint::Decision;
+use crate::planted::Planted;
 use crate::stats::Counts;
 use crate::values::{Applied, Line, Parts};
 
@@ -116,7 +117,7 @@ impl Calls {
         if is_to_save && (!is_same || ended) {
             self.save(cx, key);
         }
-        if flags.hands_out_bill && has_row_of_bill {
+        if flags.hands_out_bill && has_row_of_bill && !cx.has(Planted::RowLeavesBeforeBill) {
             cx.unsaved.keep_row_for_bill(cx.now, key);
         }
         Some(Applied { is_moved, is_woken, is_same })

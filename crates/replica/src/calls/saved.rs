@@ -42,13 +42,12 @@ fn may_wait(call: &Call) -> bool {
     is_billed && (call.is_saved || call.is_dormant()) && matches!(call.row(), Row::None)
 }
 
-/// Has the row of a call replaced by its end, if it has one, and else removed. A billed call leaves
-/// no end while the backup site is up to date, because that site has removed its own row.
-pub(crate) fn remove_row(cx: &mut Context, key: CallKey, call: &Call) {
+/// Has the end of a call saved, or its row removed. The row of a billed call outlasts its bill.
+pub(crate) fn save_end(cx: &mut Context, call: &Call, end: Saved) {
     if may_wait(call) {
-        cx.save_after_bill(Saved::Nothing(key));
+        cx.save_after_bill(end);
     } else {
-        cx.save(Saved::Nothing(key));
+        cx.save(end);
     }
 }
 
@@ -59,11 +58,8 @@ impl Calls {
         let Some(call) = call else { return };
         let Some(record) = call.record().filter(|it| may_save(cx, &it.header)) else { return };
         if call.has_ended() {
-            let end = Saved::End(Tombstone { key, stamp: record.header.stamp });
-            if call.is_saved && may_wait(call) {
-                cx.save_after_bill(end);
-            } else if call.is_saved {
-                cx.save(end);
+            if call.is_saved {
+                save_end(cx, call, Saved::End(Tombstone { key, stamp: record.header.stamp }));
             }
             return;
         }
@@ -86,9 +82,10 @@ impl Calls {
     /// Has the end of any call saved of which a silent site keeps a copy. If this site dies before
     /// the link is back, that copy wakes, and only this disk can tell that it is over.
     pub(crate) fn save_missed_end(&self, cx: &mut Context, end: Tombstone) {
-        let Some(header) = self.get(end.key).and_then(Call::header) else { return };
+        let Some(call) = self.get(end.key) else { return };
+        let Some(header) = call.header() else { return };
         if header.crossed.iter().any(|(site, _)| !cx.sites.contains_key(site)) {
-            cx.save(Saved::End(end));
+            save_end(cx, call, Saved::End(end));
         }
     }
 

@@ -10,6 +10,8 @@ use tier_protocol::{PutFlags, Record, Refusal, Reply, Tombstone};
 use vocab::{CallKey, EngineId, Stamp};
 
 use crate::calls::call::Call;
+use crate::calls::saved::save_end;
+use crate::disk::Saved;
 use crate::partition::Partition;
 use crate::planted::Planted;
 use crate::values::Ending;
@@ -212,7 +214,7 @@ impl Partition {
     pub(super) fn drop_record(&mut self, key: CallKey) {
         let Some(call) = self.calls.get(key) else { return };
         if call.is_saved() {
-            crate::calls::saved::remove_row(&mut self.cx, key, call);
+            save_end(&mut self.cx, call, Saved::Nothing(key));
         }
         let row = self.calls.empty(key);
         self.outbound.forget_record(key);

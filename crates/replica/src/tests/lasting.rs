@@ -234,13 +234,13 @@ fn an_answer_is_saved_at_once_and_later_changes_of_billed_calls_share_a_write() 
     bench.turn(key(3), ENDED, as_billed);
     bench.delete(key(3));
     assert!(bench.disk_asks.is_empty());
-    bench.pass(ms(50));
+    bench.pass(ms(400));
     file.serve(&mut bench);
     assert_eq!(file.records(), [1, 2, 4]);
     bench.delete(key(4));
     bench.delete(key(1));
     file.serve(&mut bench);
-    assert_eq!(file.records(), [2], "the end of a registration waits for nothing");
+    assert_eq!(file.records(), [2, 4], "the end of a registration waits for nothing");
 }
 
 fn as_billed(record: &mut Record) {
@@ -334,6 +334,24 @@ fn the_row_that_has_a_leg_outlasts_the_sync_of_its_bill_whatever_follows() {
             assert_ne!(file.rows[&key(2)], with_leg);
             assert_eq!(file.records().contains(&2), !ends);
         }
+    }
+}
+
+#[test]
+fn a_billed_call_that_a_lone_site_removes_at_once_keeps_its_row_and_then_leaves_an_end() {
+    for has_last_put in [false, true] {
+        let (mut bench, mut file) = protected();
+        bench.turn(key(2), BOUNDARY, as_billed);
+        pass(&mut bench, &mut file, 500);
+        bench.alive(&[]);
+        if has_last_put {
+            bench.turn(key(2), PutFlags { hands_out_bill: true, ..ENDED }, as_billed);
+        }
+        bench.delete(key(2));
+        pass(&mut bench, &mut file, 390);
+        assert_eq!(file.records(), [1, 2]);
+        pass(&mut bench, &mut file, 200);
+        assert!(matches!(file.rows[&key(2)], Saved::End(_)), "the silent site may have its row");
     }
 }
 

@@ -21,6 +21,8 @@ const AGREES_WITHIN: Duration = Duration::from_secs(2);
 const LOST_AT_MOST: Duration = Duration::from_secs(60);
 /// A sound disk has the record of a call so long after its answer.
 const SAVED_WITHIN: Duration = Duration::from_millis(100);
+/// A leg that has ended so shortly before a blackout may have to be billed from its record.
+const BILLED_WITHIN: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]
 struct Leg {
@@ -35,7 +37,7 @@ struct Leg {
     /// When the carrier knew that Rehome had ended the leg too.
     released_at: Option<Duration>,
     has_got_bye: bool,
-    /// When all sites lost their memory while it stood.
+    /// When all sites lost their memory while it stood, or just after its end.
     lost_at: Option<Duration>,
 }
 
@@ -117,7 +119,7 @@ impl Books {
     pub(super) fn note_blackout(&mut self, now: Duration) {
         for leg in self.legs.values_mut() {
             let is_saved = leg.confirmed_at.is_some_and(|at| at + SAVED_WITHIN <= now);
-            if is_saved && leg.released_at.is_none() {
+            if is_saved && leg.released_at.is_none_or(|at| now < at + BILLED_WITHIN) {
                 leg.lost_at.get_or_insert(now);
             }
         }

@@ -6,6 +6,7 @@ use balancer::Planted;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Mend {
     OfEdges(Planted),
+    OfReplicas(replica::Planted),
     /// The services compare the start count with the directory.
     StartCount,
     /// A store of events begins a new log if the others have not confirmed its old one.
@@ -54,6 +55,11 @@ impl Bug {
             name: "own-log-trusted",
             found_by: "dns/w.host.dies@0+2,a.host.reverts@30+2,b.host.dies@30+50",
             mend: Mend::NewLog,
+        },
+        Self {
+            name: "row-leaves-before-bill",
+            found_by: "listener/a.host.dies@0+2,b.host.dies@0+2",
+            mend: Mend::OfReplicas(replica::Planted::RowLeavesBeforeBill),
         },
     ];
 }

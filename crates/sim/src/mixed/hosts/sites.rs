@@ -15,6 +15,7 @@ use super::ledger;
 use super::links::{Links, Segment};
 use super::net::{Activation, Mail, Net};
 use super::plan::{HOSTS, Unit};
+use super::planted::Mend;
 use super::relays::Desk;
 use super::stores::{Stores, Work};
 use crate::mixed::net::Datagram;
@@ -78,6 +79,11 @@ impl Sites {
         let now = net.clock(unit);
         let mut host =
             Host::new(now, host::Config { site: cores::site(config), start, engine, tier });
+        if let Some(Mend::OfReplicas(planted)) = net.bug.map(|bug| bug.mend)
+            && let Some(tier) = host.tier_mut()
+        {
+            tier.replica.plant(planted);
+        }
         host.handle_input(
             now,
             Input::Engine(engine::Input::Clock(WallTime(net.wall_ms(unit.host)))),
@@ -208,8 +214,6 @@ impl Process {
         if let Some(answer) = ask_directory(&around.directory, &output) {
             return self.host.handle_input(now, Input::Engine(answer));
         }
-        let write_own =
-            if self.host.may_share_syncs() { Stores::ask_with_shared_sync } else { Stores::ask };
         match output {
             engine::Output::Transmit { to, name, bytes } => {
                 let framed = self.host.edges().and_then(|all| all.frame(now, to, name, bytes));
@@ -224,11 +228,19 @@ impl Process {
             engine::Output::Cdr { account, epoch } => {
                 net.note(format_args!("{unit} bills {:?}: {:?}", account.call_id, account.why));
                 let work = Work::Cdrs(None, vec![(*account, epoch)], Vec::new());
-                write_own(&mut around.stores, net, unit, work);
+                if self.host.may_share_syncs() {
+                    around.stores.ask_with_shared_sync(net, unit, work);
+                } else {
+                    around.stores.ask(net, unit, work);
+                }
             }
             engine::Output::Events { events, epoch } => {
                 let work = Work::Cdrs(None, Vec::new(), vec![(events, epoch)]);
-                write_own(&mut around.stores, net, unit, work);
+                if self.host.may_share_syncs() {
+                    around.stores.ask_with_shared_sync(net, unit, work);
+                } else {
+                    around.stores.ask_with_next_commit(net, unit, work);
+                }
             }
             engine::Output::CdrCopies { batch, cdrs, events } => {
                 around.stores.ask_with_shared_sync(

@@ -32,6 +32,8 @@ const ELECTION: Duration = Duration::from_millis(1_500);
 const NATS_PATIENCE: Duration = Duration::from_secs(2);
 /// A busy process has its shared syncs on the disk at this pace.
 const SHARED_SYNC_EVERY_MS: u64 = 200;
+/// A busy store commits events at this pace while no other site holds them.
+const COMMIT_EVERY_MS: u64 = 100;
 
 /// What a process wants of a store.
 pub(super) enum Work {
@@ -109,8 +111,17 @@ impl Stores {
 
     /// Takes CDRs or events that wait for a shared sync.
     pub(super) fn ask_with_shared_sync(&mut self, net: &mut Net, by: Unit, work: Work) {
-        let syncs = net.now.as_millis() as u64 / SHARED_SYNC_EVERY_MS;
-        let not_before = Duration::from_millis((syncs + 1) * SHARED_SYNC_EVERY_MS);
+        self.ask_at_pace(net, by, work, SHARED_SYNC_EVERY_MS);
+    }
+
+    /// Takes events that only this site holds.
+    pub(super) fn ask_with_next_commit(&mut self, net: &mut Net, by: Unit, work: Work) {
+        self.ask_at_pace(net, by, work, COMMIT_EVERY_MS);
+    }
+
+    fn ask_at_pace(&mut self, net: &Net, by: Unit, work: Work, every_ms: u64) {
+        let syncs = net.now.as_millis() as u64 / every_ms;
+        let not_before = Duration::from_millis((syncs + 1) * every_ms);
         self.waiting.push(Job { by, since: net.now, not_before, work });
     }
 
