@@ -220,7 +220,7 @@ pub enum Command {
     /// Calls that were set aside because processing them kept failing.
     #[command(subcommand)]
     Quarantine(QuarantineCommand),
-    /// The standby copies of other sites' calls. To save your data, use `export`.
+    /// The standby copies of other sites' calls. To save your data, use `save`.
     #[command(subcommand)]
     Backup(BackupCommand),
     /// Stops, starts or redirects the copying of calls to the standby site.

@@ -415,9 +415,10 @@ fn the_manual_s_examples_can_start() {
             // The tests of `site_file` check each of its parts.
             continue;
         }
-        // The files of the certificate and the secret are the reader's to make.
+        // The files of the certificate, the token and the secret are the reader's to make.
         let text = text.replace("\"sip.pem\"", &format!("{:?}", sip.cert_file));
         let text = text.replace("\"sip.key\"", &format!("{:?}", sip.key_file));
+        let text = text.replace("token_file = \"admin.token\"", &format!("token = \"{SECRET}\""));
         let (file, literal) = ("secret_file = \"secret.hex\"", format!("secret = \"{SECRET}\""));
         let makes_its_own = name.contains("examples/office");
         assert!(makes_its_own || text.contains(file), "{name} names the secret as the manual does");

@@ -179,7 +179,7 @@ fn plain_links(config: &Resolved, findings: &mut Findings<'_>) {
     let what = open.iter().map(|(_, what)| *what).collect::<Vec<_>>().join("; ");
     let what = format!(
         "these are not encrypted: {what}. Add [tls] with `cert_file`, `key_file` and `ca_file`; \
-         `docs/security.md` has the steps"
+         `docs/operating/certificates.md` has the steps"
     );
     findings.warning(path, &what);
 }

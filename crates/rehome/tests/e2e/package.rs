@@ -28,7 +28,7 @@ fn the_package_has_its_parts_and_a_closed_configuration() {
         ("zcat x/usr/share/man/man1/rehome-check.1.gz", "\\-\\-reach"),
         ("bash -ec '. x/usr/share/bash-completion/completions/rehome; complete -p'", "rehome"),
         ("cat x/usr/share/zsh/vendor-completions/_rehome", "evacuate"),
-        ("cat x/usr/share/doc/rehome/guide/install.md", "systemctl"),
+        ("cat x/usr/share/doc/rehome/guide/install.md", "apt-get"),
         ("cat x/usr/share/snmp/mibs/REHOME-MIB.txt", "rehomeAlarmRaised"),
         ("cat x/usr/share/doc/rehome/snmpd.conf", "agentXPerms"),
         ("cat x/usr/share/doc/rehome/THIRD-PARTY", "Tokio Contributors"),

@@ -1,20 +1,24 @@
 //! The guide's office, with its default settings, and the SIP stacks that people build their own
 //! clients on. Deliberately absent: sound, and a second site.
 
+use std::net::IpAddr;
 use std::process::Command;
 use std::time::Duration;
 
 use serde_json::json;
 
-use crate::harness::process::Node;
-use crate::harness::program::{self, assert_has};
+use crate::harness::process::{Node, PROGRAM};
+use crate::harness::program::{self, Ran, assert_has};
 use crate::harness::stage::Stage;
+use crate::harness::{page, wait_until};
 use crate::network::{EDGE, Line, sip_at};
 use crate::office;
 use crate::phone::{self, Event, Kind, Outcome, Phone};
 use crate::scenarios::{self, DAILY_LIFE, People};
 
 const OFFICE: &str = include_str!("../../../../docs/operating/examples/office.toml");
+const PAGE: &str = include_str!("../../../../docs/guide/office.md");
+const TOKEN: &str = "the-token-of-the-first-office-0123456789";
 /// The host of the trunk.
 const TRUNK: u8 = 20;
 const OUTSIDE: &str = "030987654";
@@ -46,7 +50,7 @@ fn sofia_sip_calls_holds_and_transfers() {
 #[test]
 fn sipsak_and_npm_sip_log_in() {
     office::test("logins", |stage| {
-        let site = start(stage, "");
+        let _site = start(stage, sip_at(TRUNK).ip(), "");
         let server = EDGE.ip().to_string();
 
         let mut sipsak = Command::new("sipsak");
@@ -58,20 +62,41 @@ fn sipsak_and_npm_sip_log_in() {
         sip.args(["bob", "change-me-bob", &server]);
         assert_eq!(program::run(&mut sip).succeeded(), "401 200\n");
 
-        let users = program::rehome_at(&site.admin(), &["users"]).succeeded();
+        let users = run("rehome users").succeeded();
         assert_has(&users, &[&format!("{server}:5071"), &format!("{server}:5070")]);
     });
 }
 
-/// Starts the office with the addresses of the test's network, and with further sections.
-fn start(stage: &Stage, more: &str) -> Node {
+/// Starts the office with the addresses of the test's network, and with further sections. Then it
+/// runs the page's commands.
+pub(crate) fn start(stage: &Stage, trunk: IpAddr, more: &str) -> Node {
+    assert!(PAGE.contains(OFFICE), "the page shows the example");
     let text = OFFICE
         .replace("127.0.0.1:5060", &EDGE.to_string())
         .replace("\"127.0.0.1\"", &format!("\"{}\"", EDGE.ip()))
-        .replace("127.0.8.1", &sip_at(TRUNK).ip().to_string())
+        .replace("\"admin.token\"", &format!("{:?}", stage.write("admin.token", TOKEN)))
         .replace("\"data/office\"", &format!("{:?}", stage.path("office")));
     let admin = "127.0.0.1:8080".parse().expect("it is an address");
-    Node::start(stage, "office", &(text + more), admin).serving()
+    let site = Node::start(stage, "office", &(text + more), admin);
+    wait_serving();
+    for step in page::steps(PAGE, "Users and a trunk") {
+        run(&step.command.replace("127.0.8.1", &trunk.to_string())).succeeded();
+    }
+    site
+}
+
+pub(crate) fn wait_serving() {
+    wait_until("the office", PATIENCE, || run("rehome status").out.contains("serving"));
+}
+
+/// Runs a command of the page. In place of a generated password, a user gets `change-me-NAME`.
+fn run(line: &str) -> Ran {
+    let mut line = line.replacen("rehome", PROGRAM, 1);
+    if let Some(adding) = line.strip_suffix("--generate") {
+        let user = adding.split(' ').nth(3).expect("the command names a user");
+        line = format!("echo change-me-{user} | {adding} --password-stdin");
+    }
+    program::run(Command::new("sh").args(["-c", &line]).env("REHOME_TOKEN", TOKEN))
 }
 
 /// Alice calls Bob, who has the `other` kind of phone, and transfers him to Carol and to the trunk.
@@ -81,7 +106,7 @@ fn play(stage: &Stage, kind: Kind, other: Kind) -> Outcome {
         "[[user]]\nname = \"carol\"\npassword = \"change-me-carol\"\n\
          [[listener]]\ntransport = \"ws\"\nlisten = \"{websocket}\"\n"
     );
-    let _site = start(stage, &more);
+    let _site = start(stage, sip_at(TRUNK).ip(), &more);
     let all = [
         (kind, "alice", 21),
         (other, "bob", 22),

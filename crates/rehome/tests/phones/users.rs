@@ -2,7 +2,6 @@
 //! and with the configuration that the guide shows.
 
 use std::fs::File;
-use std::net::SocketAddr;
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
@@ -10,6 +9,7 @@ use std::time::Duration;
 use serde_json::json;
 
 use crate::ear::Ear;
+use crate::first_office;
 use crate::harness::process::{Node, PROGRAM};
 use crate::harness::sipp::Sipp;
 use crate::harness::stage::Stage;
@@ -180,17 +180,8 @@ fn read(file: &str) -> String {
 }
 
 fn example(stage: &Stage) -> Outcome {
-    let text = read("docs/operating/examples/office.toml");
-    assert!(text.lines().count() <= 25 && read("docs/guide/office.md").contains(&text));
-    let text = text.replace("\"data/office\"", &format!("{:?}", stage.path("office")));
-    let admin = SocketAddr::from(([127, 0, 0, 1], 8080));
-    Node::start(stage, "as-it-is", &text, admin).wait_serving();
-
-    // As its first line says.
-    let (here, trunk) = (EDGE.ip().to_string(), sip_at(99).ip().to_string());
-    let text = text.replace("127.0.0.1:5060", &EDGE.to_string()).replace("127.0.8.1", &trunk);
-    let text = text.replace("\"127.0.0.1\"", &format!("{here:?}"));
-    let mut site = Node::start(stage, "office", &text, admin).serving();
+    let here = EDGE.ip().to_string();
+    let mut site = first_office::start(stage, sip_at(99).ip(), "");
     let start = |kind, user| {
         let settings = json!({ "domain": here, "password": format!("change-me-{user}") });
         office::phone(stage, (kind, user, Line::Open), &settings)
@@ -210,7 +201,7 @@ fn example(stage: &Stage) -> Outcome {
     let secret = || std::fs::read(stage.path("office/secret.hex")).expect("the start has made it");
     let before = secret();
     site.replace(Path::new(PROGRAM), "-TERM");
-    site.wait_serving();
+    first_office::wait_serving();
     assert_eq!(secret(), before);
     let theirs = outsider.call("+4930123456")?;
     let hers = alice.new_call(Incoming)?;

@@ -1,4 +1,4 @@
-//! The package in a clean Debian system, by the commands of `docs/guide/install.md`.
+//! The package in a clean Debian system, by the commands of the manual.
 //! The upgrade is from the last release.
 
 use std::fs;
@@ -10,6 +10,7 @@ use crate::harness::stage::Stage;
 use crate::harness::system::System;
 use crate::harness::{netns, packages, page, wait_for, wait_until};
 
+const PACKAGE: &str = include_str!("../../../../../docs/operating/package.md");
 const PATIENCE: Duration = Duration::from_secs(60);
 /// All that is named after Rehome, or belongs to its user.
 const TRACES: &str = "find / -xdev '(' -path /run -o -path /srv ')' -prune -o \
@@ -48,7 +49,7 @@ fn calls(system: &System, admin: &str) -> u64 {
 
 fn one_machine(stage: &Stage, system: &System) {
     system.run("ip address add 192.0.2.1/32 dev lo");
-    page::follow(system, page::INSTALL, "One machine");
+    page::follow(system, PACKAGE, "A single server under systemd");
     let main = "/proc/$(systemctl show --value -p MainPID rehome)";
     assert_eq!(system.run(&format!("stat -c %U {main}")), "rehome\n");
     system.run("rehome users add carol --generate --config /etc/rehome/rehome.toml");
