@@ -71,6 +71,8 @@ pub(super) struct Writer {
     recent: Recent,
     counted: Counted,
     erasures: Erasures,
+    /// When something was last erased that the files may still have in a copy or an old page.
+    erased_ms: Option<u64>,
     expiry: ExpiryClock,
     losses: Option<Losses>,
     /// When another store last had more than it could send. The copies' logs are on their way then.
@@ -107,6 +109,7 @@ impl Writer {
             recent: Recent::new(recent_max),
             counted: Counted::new(recent_max),
             erasures: Erasures::default(),
+            erased_ms: None,
             expiry,
             lagged_ms: wall_time().0,
             flushes: Vec::new(),
@@ -281,7 +284,8 @@ impl Writer {
             let _ended = listener.send(());
         }
         self.is_behind |= adopted.len() >= AT_ONCE_MAX;
-        self.erase()
+        self.erase(now_ms)?;
+        self.drop_old_pages()
     }
 
     /// An append would leap over whatever other stores have of the log, and never fetch that.
@@ -335,7 +339,7 @@ impl Writer {
         Ok(due)
     }
 
-    fn erase(&mut self) -> Result<(), StoreError> {
+    fn erase(&mut self, now_ms: u64) -> Result<(), StoreError> {
         self.erasures.note_lives((self.shared.settings.lives)());
         if self.erasures.is_done() {
             return Ok(());
@@ -344,10 +348,23 @@ impl Writer {
         let has_changed = self.shared.write(|database| further.go_on(database))?;
         self.is_behind |= !further.is_done();
         self.erasures = further;
-        if has_changed && let Some(database) = &*locked(&self.shared.writing) {
-            // The journal still has the pages as they were before.
-            database.sql.query_row("PRAGMA wal_checkpoint(TRUNCATE)", [], |_| Ok(()))?;
+        if has_changed {
+            self.erased_ms = Some(now_ms);
         }
+        Ok(())
+    }
+
+    /// Empties the journal after an erasure, because the files have each page as it was before.
+    /// That waits for the copies that came before the erasure, which may have the same events.
+    fn drop_old_pages(&mut self) -> Result<(), StoreError> {
+        let Some(erased_ms) = self.erased_ms else { return Ok(()) };
+        let Some(database) = &*locked(&self.shared.writing) else { return Ok(()) };
+        let has_older = "SELECT EXISTS (SELECT 1 FROM copies WHERE came_ms <= ?)";
+        if database.sql.query_row(has_older, [signed(erased_ms)], |row| row.get(0))? {
+            return Ok(());
+        }
+        database.sql.query_row("PRAGMA wal_checkpoint(TRUNCATE)", [], |_| Ok(()))?;
+        self.erased_ms = None;
         Ok(())
     }
 }

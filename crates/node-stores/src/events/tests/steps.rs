@@ -239,3 +239,34 @@ fn a_step_that_is_cut_short_is_refused_and_no_wrong_byte_in_it_causes_a_panic() 
         }
     }
 }
+
+#[test]
+fn no_file_keeps_an_erased_step_whose_copy_waited_behind_another_one() {
+    let mut home = Store::new(1, "erased-copy");
+    let mut backup = Store::new(2, "erased-copy");
+    let mut of_another = step(1, 0, vec![end()]);
+    of_another.subject.tenant = "b.test".into();
+    let of_erased = step(2, 0, vec![one_of_each_kind().remove(0)]);
+    let share = |home: &mut Store, backup: &mut Store, ms: u64, events: &Events| {
+        home.append_step(events, EPOCH);
+        backup.fetch(home);
+        backup.append(ms, Vec::new());
+    };
+    for events in [&of_another, &of_erased] {
+        backup.writer.take(0, Job::Copies { steps: vec![(events.clone(), EPOCH)], written: None });
+        backup.append(0, Vec::new());
+    }
+    let folder = backup.scratch.path().to_owned();
+    let has_trace = || {
+        let files = ["events.sqlite", "events.sqlite-wal"].map(|name| folder.join(name));
+        let bytes = files.map(|file| std::fs::read(file).unwrap()).concat();
+        bytes.windows(MOBILE.len()).any(|part| part == MOBILE.as_bytes())
+    };
+    assert!(has_trace(), "so short a text is not compressed");
+    let since_ms = START_MS + 100;
+    let life = Life { number: 1, since_ms, erased: 1, erased_ms: since_ms };
+    locked(&backup.lives).insert("a.test".into(), life);
+    share(&mut home, &mut backup, 200, &of_erased);
+    share(&mut home, &mut backup, 300, &of_another);
+    assert!(!has_trace());
+}
