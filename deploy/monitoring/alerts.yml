@@ -202,7 +202,7 @@ groups:
           description: Look at its disk.
       - alert: RehomeCdrsNotCopied
         expr: >-
-          increase(rehome_events_total{name=~"replica_cdrs_dropped|engine_cdr_copies_ignored|engine_batches_unwritten"}[10m])
+          increase(rehome_events_total{name=~"replica_cdrs_dropped|engine_cdr_copies_ignored"}[10m])
           > 0
         labels: {severity: warning}
         annotations:

@@ -76,7 +76,7 @@ const RISES: &[(C, Level, &[&str], &str, &str)] = &[
     (
         C::CdrsNotCopied,
         Level::Warning,
-        &["replica_cdrs_dropped", "engine_cdr_copies_ignored", "engine_batches_unwritten"],
+        &["replica_cdrs_dropped", "engine_cdr_copies_ignored"],
         "has given up copies of CDRs",
         "Save the CDR files of the site that made them.",
     ),
