@@ -27,11 +27,10 @@ pub mod site_file;
 pub mod source;
 mod time_zone;
 
-use std::cell::Cell;
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::path::Path;
-use std::sync::mpsc;
-use std::time::Duration;
+use std::sync::{Mutex, PoisonError, mpsc};
+use std::time::{Duration, Instant};
 
 pub use check::Warning;
 pub use checked::Config;
@@ -43,8 +42,11 @@ pub use sections::edition;
 pub use sections::office::Office;
 use source::Source;
 
-/// A name that is not found within this is left out of [`examine`], and so are all after it.
+/// A name that is not found within this is left out of [`examine`].
 const LOOK_UP_MAX: Duration = Duration::from_secs(3);
+/// All further names are then left out for so long. One change of a file is examined several times,
+/// and its client would give up if each of them waited.
+const SILENT_FOR: Duration = Duration::from_secs(30);
 
 /// What a configuration comes to, and what an operator should know of it; or its mistakes.
 pub type Checked = Result<(Config, Vec<Warning>), Vec<Mistake>>;
@@ -117,7 +119,7 @@ pub fn examine_source(source: Source) -> Checked {
 
 fn examine_leniently(source: Source) -> Checked {
     let (name, own) = (source.name(), source.clone());
-    let (config, mut warnings) = examined(parse_source(source)?, &own.lines(&name), &look_up())?;
+    let (config, mut warnings) = examined(parse_source(source)?, &own.lines(&name), &look_up)?;
     let in_force = Some(own).filter(|own| !own.is_applied()).map(source::applied::Applied::or_own);
     warnings.extend(
         in_force.and_then(Result::ok).filter(Source::is_applied).map(|it| replaced_by(&it)),
@@ -159,26 +161,26 @@ fn examined(
     findings.into_result().map(|more| (config, [warnings, more].concat()))
 }
 
-/// Asks the system for the addresses of hosts, as long as it answers.
-fn look_up() -> impl Fn(&str, u16) -> Vec<SocketAddr> {
-    let is_silent = Cell::new(false);
-    move |host, port| {
-        let literal = sections::next_hops::literal(host, port);
-        if !literal.is_empty() || is_silent.get() {
-            return literal;
-        }
-        let (found, wait) = mpsc::channel();
-        let host = host.to_owned();
-        std::thread::spawn(move || {
-            let addresses = (host.as_str(), port).to_socket_addrs();
-            // Whoever asked may have given up.
-            drop(found.send(addresses.map(Iterator::collect).unwrap_or_default()));
-        });
-        wait.recv_timeout(LOOK_UP_MAX).unwrap_or_else(|_| {
-            is_silent.set(true);
-            Vec::new()
-        })
+/// Asks the system for the addresses of a host, unless it has just failed to answer.
+fn look_up(host: &str, port: u16) -> Vec<SocketAddr> {
+    static SILENT_AT: Mutex<Option<Instant>> = Mutex::new(None);
+    let silent_at = || SILENT_AT.lock().unwrap_or_else(PoisonError::into_inner);
+    let literal = sections::next_hops::literal(host, port);
+    if !literal.is_empty() || silent_at().is_some_and(|at| at.elapsed() < SILENT_FOR) {
+        return literal;
     }
+    let (found, wait) = mpsc::channel();
+    let host = host.to_owned();
+    std::thread::spawn(move || {
+        let addresses = (host.as_str(), port).to_socket_addrs();
+        // Whoever asked may have given up.
+        drop(found.send(addresses.map(Iterator::collect).unwrap_or_default()));
+    });
+    let Ok(addresses) = wait.recv_timeout(LOOK_UP_MAX) else {
+        *silent_at() = Some(Instant::now());
+        return Vec::new();
+    };
+    addresses
 }
 
 /// Checks the text of a configuration file that is called `name` in messages.

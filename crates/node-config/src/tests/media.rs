@@ -70,7 +70,7 @@ fn check_warns_of_a_closed_mixer_and_refuses_a_sound_with_which_a_server_still_s
         mixer.local_addr().unwrap(),
     );
     let warnings = || {
-        let found = examine_text("site.toml", &text, None, &Compiled::default(), &crate::look_up());
+        let found = examine_text("site.toml", &text, None, &Compiled::default(), &crate::look_up);
         format!("{:?}", found.unwrap().1)
     };
     let said = warnings();
