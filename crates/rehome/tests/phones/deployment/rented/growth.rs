@@ -25,11 +25,14 @@ fn usage(cloud: &Cloud<'_>) -> Value {
 }
 
 fn call_through_further_host(cloud: &Cloud<'_>, pair: &mut Pair) {
+    // The site follows the advice of both edges, and each proves the relay for itself.
+    let is_fit_for = |edge: usize| {
+        let row = &cloud.json(edge, "status")["balancer"]["fitness"][3];
+        ["line", "relay", "tap"].iter().all(|part| row[part] == "fit")
+    };
     wait_until("a fit relay at c", 2 * SOON, || {
-        let row = &cloud.json(A, "status")["balancer"]["fitness"][3];
-        let is_home = cloud.json(A, "route show")["weights"]["1"] == 1;
-        is_home
-            && ["line", "relay", "tap"].iter().all(|part| row[part] == "fit")
+        (0..2).all(is_fit_for)
+            && cloud.json(A, "route show")["weights"]["1"] == 1
             && usage(cloud)["calls"] == 0
     });
     pair.prepare().expect("they talk");
