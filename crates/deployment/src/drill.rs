@@ -137,7 +137,7 @@ fn try_both_halves(
     for it in layout.edges() {
         jobs.push(patiently(format!("edge {}", it.name), move || edge(home, layout, it)));
     }
-    for it in layout.further_relays() {
+    for it in relay::hosts_to_try(home, layout) {
         jobs.push(patiently(format!("relay {}", it.name), move || relay::check(home, layout, it)));
     }
     jobs.push(("emergency routes".into(), Box::new(|| emergency::check(home, layout))));

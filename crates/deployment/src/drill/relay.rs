@@ -1,11 +1,11 @@
-//! Tries the relay of a further host, which the test calls meet only by chance: that host opens a
-//! session, and the host that is most like a phone sends RTP through it.
+//! Tries a relay that the test calls may not meet: its host opens a session, and the host that is
+//! most like a phone sends RTP through it.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::time::Duration;
 
-use admin_api::{Grade, StatusReply};
+use admin_api::{Grade, HostFitness, StatusReply};
 use node_stores::directory::Store;
 
 use crate::home::Home;
@@ -19,6 +19,30 @@ const SESSION_LASTS_S: u32 = 4;
 const PACKETS: u8 = 40;
 const PAUSE: Duration = Duration::from_millis(20);
 
+/// The further hosts, which calls meet only by chance, and the edges' hosts whose line has failed.
+/// Closed RTP ports look like such a line, and calls then avoid them.
+pub(super) fn hosts_to_try<'a>(home: &Home, layout: &'a Layout) -> Vec<&'a Host> {
+    let mut hosts: Vec<&Host> = layout.further_relays().collect();
+    if !layout.runs_relays {
+        return hosts;
+    }
+    for host in layout.edges() {
+        let has_failed =
+            |edge| row(home, layout, edge, host).is_ok_and(|it| it.line == Grade::Unfit);
+        if layout.edges().any(has_failed) {
+            hosts.push(host);
+        }
+    }
+    hosts
+}
+
+/// What an edge knows of the fitness of a host.
+fn row(home: &Home, layout: &Layout, edge: &Host, host: &Host) -> Outcome<HostFitness> {
+    let status: StatusReply = home.get(layout.at(edge, port::ADMIN), "/v1/status")?;
+    let mut rows = status.balancer.iter().flat_map(|balancer| &balancer.fitness);
+    Ok(rows.find(|row| row.name == host.name).cloned().unwrap_or_default())
+}
+
 pub(super) fn check(home: &Home, layout: &Layout, host: &Host) -> Outcome<String> {
     let far_edge = layout.edges().filter(|edge| edge.site != host.site);
     let caller = &layout.of_site(0).chain(far_edge).next().unwrap_or(host).name;
@@ -26,9 +50,7 @@ pub(super) fn check(home: &Home, layout: &Layout, host: &Host) -> Outcome<String
     let mut link = link.about(format!("host {caller} is not reached"))?;
     let seen = link.ask(&Request::DrillRelay(host.name.clone()))?;
     for edge in layout.edges() {
-        let status: StatusReply = home.get(layout.at(edge, port::ADMIN), "/v1/status")?;
-        let mut rows = status.balancer.iter().flat_map(|balancer| &balancer.fitness);
-        let row = rows.find(|row| row.name == host.name).cloned().unwrap_or_default();
+        let row = row(home, layout, edge, host)?;
         if !matches!(row.line, Grade::Fit | Grade::Suspect) {
             return Err(format!(
                 "it gets no calls until edge {} has proven its line: open UDP {} at all hosts",
