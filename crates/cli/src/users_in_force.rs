@@ -31,7 +31,12 @@ pub fn await_engine(client: Client) -> Result<(), String> {
     }
     loop {
         let waited = changed_at.elapsed();
-        let status: StatusReply = client.get("/v1/status").map_err(told)?;
+        let status = match client.get::<StatusReply>("/v1/status") {
+            Ok(status) => status,
+            // A tenant's token may not ask, and its users are objects, which are in force by now.
+            Err(ClientError::Refused { status: 403, .. }) => return Ok(()),
+            Err(error) => return Err(told(error)),
+        };
         let is_behind = |it: &&DirectoryStatus| u128::from(it.age_ms) >= waited.as_millis();
         let Some(behind) = status.directory.iter().find(is_behind) else { return Ok(()) };
         if waited >= WAIT_MAX {

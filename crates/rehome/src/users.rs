@@ -30,6 +30,19 @@ struct Report {
     is_good: bool,
 }
 
+impl Report {
+    fn warn(&mut self, command: &Command, warnings: Vec<String>) {
+        if !command.common().json {
+            for warning in &warnings {
+                eprintln!("warning: {warning}");
+            }
+        }
+        if !warnings.is_empty() {
+            self.json["warnings"] = warnings.into();
+        }
+    }
+}
+
 pub(crate) fn run(command: &Command, compiled: &Compiled) -> ExitCode {
     let common = command.common();
     let report = carry_out(command, compiled).unwrap_or_else(|text| Report {
@@ -64,7 +77,11 @@ fn carry_out(command: &Command, compiled: &Compiled) -> Result<Report, String> {
         return carry_out_directly(command, &load(common.config.as_deref(), compiled)?);
     }
     let server = UsersAtServer::new(common.admin.as_deref(), common.token.clone()).map_err(told)?;
-    carry_out_on(command, Store::Server(&server))
+    let mut report = carry_out_on(command, Store::Server(&server))?;
+    if report.is_good && command.waits() {
+        report.warn(command, in_force::wait_at(&server));
+    }
+    Ok(report)
 }
 
 fn told(error: ClientError) -> String {
@@ -89,13 +106,7 @@ fn carry_out_directly(command: &Command, config: &Config) -> Result<Report, Stri
     if config.source.process().is_some() && report.json["source"] == file {
         report.text += &format!("\nThe processes learn of it by `rehome apply {file}`.");
     } else if report.is_good && command.waits() {
-        let warnings = in_force::wait(config);
-        if !command.common().json {
-            warnings.iter().for_each(|warning| eprintln!("warning: {warning}"));
-        }
-        if !warnings.is_empty() {
-            report.json["warnings"] = warnings.into();
-        }
+        report.warn(command, in_force::wait(config));
     }
     Ok(report)
 }

@@ -25,6 +25,14 @@ impl UsersAtServer {
         Target { admin, token, json: false }.writer().map(Self)
     }
 
+    /// Returns when the server has read its users again.
+    ///
+    /// # Errors
+    /// Says why it may still serve without a change.
+    pub fn await_reading(&self) -> Result<(), String> {
+        crate::users_in_force::await_engine(self.0.clone())
+    }
+
     /// Whether the server changes no user, because it has no `admin.token`.
     ///
     /// # Errors

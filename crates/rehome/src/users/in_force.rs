@@ -1,12 +1,11 @@
 //! Waits until a change of users counts, so that a script may log a phone in at once.
 
-use cli::Client;
 use cli::users_in_force::await_engine;
+use cli::{Client, UsersAtServer};
 use node_config::Config;
 
 /// Returns a warning for each server that may still serve without the change.
 pub(super) fn wait(config: &Config) -> Vec<String> {
-    let warning = |who: &str, why: &str| format!("{who} may not have the change yet: {why}");
     let Some(member) = &config.member else {
         return Vec::from_iter(await_server(config).err().map(|why| warning("the server", &why)));
     };
@@ -16,6 +15,15 @@ pub(super) fn wait(config: &Config) -> Vec<String> {
         }
         Err(why) => vec![warning("the hosts", &why)],
     }
+}
+
+/// The same for a change that this server has written itself, into a file or a database.
+pub(super) fn wait_at(server: &UsersAtServer) -> Vec<String> {
+    Vec::from_iter(server.await_reading().err().map(|why| warning("the server", &why)))
+}
+
+fn warning(who: &str, why: &str) -> String {
+    format!("{who} may not have the change yet: {why}")
 }
 
 /// A server without `[admin]` cannot be asked.
