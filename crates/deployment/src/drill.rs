@@ -13,7 +13,7 @@ mod wire;
 
 use std::time::{Duration, Instant};
 
-use admin_api::{Finding, HopState, Overview, StatusReply, TrunkState};
+use admin_api::{Finding, HopState, HostFitness, Overview, StatusReply, TrunkState};
 use node_config::sections::users::account;
 use node_stores::directory::{Store, USER};
 use serde::Serialize;
@@ -21,7 +21,7 @@ use serde_json::{Value, json};
 
 use crate::entries::{Drilled, Kind as _, State};
 use crate::home::Home;
-use crate::layout::{Host, Layout, SITES};
+use crate::layout::{Host, Layout, SITES, port};
 use crate::link::{DrillCall, Link, Request};
 use crate::{About as _, Outcome, identity, now_s, within};
 
@@ -236,14 +236,26 @@ fn site(home: &Home, layout: &Layout, site: u16) -> Outcome<String> {
     verdict(faults, seen)
 }
 
-/// Whether an edge would act on the death of a site.
+/// Whether an edge would act on the death of a site, and could then serve all trunks.
 fn edge(home: &Home, layout: &Layout, host: &Host) -> Outcome<String> {
     let admin = layout.processes_of(host)[0].admin;
     let client = home.client(admin)?.waiting(Duration::from_secs(5));
+    // The sites do not show such a trunk, because they reach it through the other edge.
+    let cut_trunks = fitness(home, layout, host, host).unwrap_or_default().cut_trunks;
+    if !cut_trunks.is_empty() {
+        return Err(format!("only the other host gets answers from {}", cut_trunks.join(", ")));
+    }
     hearing(RECOVERY_S, || {
         let overview = client.get::<Overview>("/v1/overview");
         Ok(overview.map_err(|_| format!("no answer from {admin}"))?.findings)
     })
+}
+
+/// What an edge knows of the fitness of a host.
+fn fitness(home: &Home, layout: &Layout, edge: &Host, host: &Host) -> Outcome<HostFitness> {
+    let status: StatusReply = home.get(layout.at(edge, port::ADMIN), "/v1/status")?;
+    let mut rows = status.balancer.iter().flat_map(|balancer| &balancer.fitness);
+    Ok(rows.find(|row| row.name == host.name).cloned().unwrap_or_default())
 }
 
 /// Judges the findings of an edge. A site that has just joined or returned is recovering, and one

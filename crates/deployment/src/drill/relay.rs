@@ -5,9 +5,10 @@ use std::io;
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::time::Duration;
 
-use admin_api::{Grade, HostFitness, StatusReply};
+use admin_api::Grade;
 use node_stores::directory::Store;
 
+use super::fitness;
 use crate::home::Home;
 use crate::layout::{Host, Layout, port};
 use crate::link::{Link, Request};
@@ -28,19 +29,12 @@ pub(super) fn hosts_to_try<'a>(home: &Home, layout: &'a Layout) -> Vec<&'a Host>
     }
     for host in layout.edges() {
         let has_failed =
-            |edge| row(home, layout, edge, host).is_ok_and(|it| it.line == Grade::Unfit);
+            |edge| fitness(home, layout, edge, host).is_ok_and(|it| it.line == Grade::Unfit);
         if layout.edges().any(has_failed) {
             hosts.push(host);
         }
     }
     hosts
-}
-
-/// What an edge knows of the fitness of a host.
-fn row(home: &Home, layout: &Layout, edge: &Host, host: &Host) -> Outcome<HostFitness> {
-    let status: StatusReply = home.get(layout.at(edge, port::ADMIN), "/v1/status")?;
-    let mut rows = status.balancer.iter().flat_map(|balancer| &balancer.fitness);
-    Ok(rows.find(|row| row.name == host.name).cloned().unwrap_or_default())
 }
 
 pub(super) fn check(home: &Home, layout: &Layout, host: &Host) -> Outcome<String> {
@@ -50,7 +44,7 @@ pub(super) fn check(home: &Home, layout: &Layout, host: &Host) -> Outcome<String
     let mut link = link.about(format!("host {caller} is not reached"))?;
     let seen = link.ask(&Request::DrillRelay(host.name.clone()))?;
     for edge in layout.edges() {
-        let row = row(home, layout, edge, host)?;
+        let row = fitness(home, layout, edge, host)?;
         if !matches!(row.line, Grade::Fit | Grade::Suspect) {
             return Err(format!(
                 "it gets no calls until edge {} has proven its line: open UDP {} at all hosts",

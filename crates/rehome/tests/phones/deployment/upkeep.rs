@@ -92,7 +92,7 @@ fn a_drill_names_what_is_broken_at_the_backup() {
         for (blocked, cause) in [
             ("ip daddr 198.51.100.10 udp dport 5060", "edge b to site 1: REGISTER gets no answer"),
             ("udp dport 20000-29999", "relay b: no RTP from w passes 203.0.113.1"),
-            ("ip daddr 198.51.100.2", "site 2: 198.51.100.2:5060 of `carrier` does not answer"),
+            ("ip daddr 198.51.100.2", "edge b: only the other host gets answers from 198.51.100.2"),
             ("tcp dport 7400", "host b: it is not reached"),
             ("tcp dport 9100", "site 1: the other site does not take the call"),
             ("ip daddr 203.0.113.254", "host b: it has no BGP session with 203.0.113.254"),
