@@ -10,6 +10,7 @@ use super::cloud::{self, Account, Cloud, Recipe};
 use super::{A, B, BILL_OFF_MAX, WITNESS, bills};
 use crate::deployment::SOON;
 use crate::ear::Ear;
+use crate::harness::kamailio::Kamailio;
 use crate::harness::{let_pass, page, program, try_wait_for, wait_until};
 use crate::network::{self, CARRIER, TRUNK};
 use crate::office::{self, hear_each_other};
@@ -34,9 +35,9 @@ fn a_customer_with_two_carriers_outlives_host_a_and_gets_a_right_bill() {
 
 /// Plays "Your first customer". One call in each direction outlives host a, and one in each
 /// direction begins without host a, through the second carrier. `other_phones` counts the phones
-/// that are registered already.
-pub(crate) fn first_customer(cloud: &mut Cloud<'_>, other_phones: usize) {
-    let _spare = cloud::start_carrier(cloud.stage, "spare", TRUNK, cloud::EDGES);
+/// that are registered already. Returns the second carrier, which the hosts go on watching.
+pub(crate) fn first_customer(cloud: &mut Cloud<'_>, other_phones: usize) -> Kamailio {
+    let spare = cloud::start_carrier(cloud.stage, "spare", TRUNK, cloud::EDGES);
     let at_spare = Ear::at(TRUNK.ip());
     follow(cloud, CUSTOMER, "1. Add a second carrier");
     let mut desk = log_in(cloud, "11", &follow(cloud, CUSTOMER, "2. Add the customer"));
@@ -77,6 +78,7 @@ pub(crate) fn first_customer(cloud: &mut Cloud<'_>, other_phones: usize) {
     assert_billed(&bill, &caller.user, "carrier", &cloud.carrier);
     assert_billed(&bill, &spare_callee.user, "spare", &at_spare);
     assert_billed(&bill, &spare_caller.user, "spare", &at_spare);
+    spare
 }
 
 /// Starts a phone of the customer, with the password that `users add` has printed.
