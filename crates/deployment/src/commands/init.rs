@@ -7,7 +7,7 @@ use node_config::sections::applications::Compiled;
 use node_stores::directory::{FILE, Settings, Store, USER};
 use serde_json::json;
 
-use super::office::{Office, copy_recordings};
+use super::office::{Office, copy_events, copy_recordings};
 use super::{First, Report, join, next_steps, start};
 use crate::archive::Places;
 use crate::entries::{Kind as _, Secret};
@@ -64,6 +64,7 @@ pub(super) fn found(
     if let Some(saved) = &office.saved {
         recordings = saved.unpack(&places_of(home, proposal, own, compiled)?)?.stored_files;
     }
+    let events = take_events(home, (proposal, &office), &layout, own, compiled)?;
     if office.is_restored {
         let head = office.saved.as_ref().map(|saved| &saved.archive.head);
         gaps::note_restore(&store, head, &layout.edges().map(|host| host.site).collect())?;
@@ -82,10 +83,12 @@ pub(super) fn found(
     let started = start::begin(home, store, &own.name, &first.start, compiled)?;
     let file = home.path(WORKING_COPY);
     // Users that the file itself names stay in it, and are not counted.
-    let copied = match users + recordings {
-        0 => String::new(),
-        _ => format!("Copied: {users} users into the directory, {recordings} recordings. "),
-    };
+    let mut copied = String::new();
+    if users + recordings > 0 || events > 0 {
+        copied = format!(
+            "Copied: {users} users into the directory, {recordings} recordings, {events} events. "
+        );
+    }
     let next =
         next_steps::of(&layout, &toml::from_str(&proposal.settings.text).unwrap_or_default());
     let text = format!(
@@ -93,9 +96,30 @@ pub(super) fn found(
         file.display()
     );
     let json = json!({
-        "host": own.name, "file": file, "users": users, "recordings": recordings, "join": joins,
+        "host": own.name, "file": file, "users": users, "recordings": recordings, "events": events,
+        "join": joins,
     });
     Ok(Report { text, json, status: 0 })
+}
+
+/// Gives the first host the events of an office, so that its bills go on. Returns their number.
+fn take_events(
+    home: &Home,
+    (proposal, office): (&Proposal, &Office),
+    layout: &Layout,
+    own: &Host,
+    compiled: &Compiled,
+) -> Outcome<u64> {
+    let Some(folder) = &office.events else { return Ok(0) };
+    if !layout.has_edge(own) {
+        eprintln!(
+            "warning: {} keeps no events, so the office's trunk legs stay in {}",
+            own.name,
+            folder.display()
+        );
+        return Ok(0);
+    }
+    copy_events(folder, &places_of(home, proposal, own, compiled)?)
 }
 
 /// Makes the directory with all but the settings. `member` is the entry of the first host.

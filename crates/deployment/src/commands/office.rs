@@ -6,10 +6,12 @@ use std::path::{Path, PathBuf};
 
 use node_config::sections::applications::Compiled;
 use node_config::source::Source;
+use node_stores::events::copy::{Filling, Pages};
 use node_stores::offices::{Backup, Offices};
 use node_stores::users::Manager;
 use toml_edit::{DocumentMut, Item};
 
+use crate::archive::Places;
 use crate::expand::DERIVED;
 use crate::layout::Layout;
 use crate::{About as _, Outcome, told};
@@ -24,6 +26,8 @@ pub(super) struct Office {
     pub(super) users: Vec<(String, String)>,
     pub(super) objects: Backup,
     pub(super) recordings: Option<PathBuf>,
+    /// The folder of its events, among which are its trunk legs.
+    pub(super) events: Option<PathBuf>,
     /// An archive that has all of the above, and more.
     pub(super) saved: Option<super::restore::Saved>,
     /// Whether it has had calls before, as an export or an archive has.
@@ -69,6 +73,7 @@ impl Office {
             }
             gone.push("storage");
         }
+        office.events = config.folder_of_events().filter(|folder| Pages::file(folder).exists());
         gone.into_iter().for_each(|key| remove(&mut document, key));
         Ok(Self { text: document.to_string(), ..office })
     }
@@ -101,6 +106,20 @@ pub(super) fn copy_recordings(from: &Path, to: &Path) -> io::Result<usize> {
         if !name.as_encoded_bytes().starts_with(b".") {
             count += copy_recordings(&from.join(&name), &to.join(&name))?;
         }
+    }
+    Ok(count)
+}
+
+/// Copies events into the store of a host, from which the other hosts fetch them. Returns how many
+/// there are.
+pub(super) fn copy_events(from: &Path, to: &Places) -> Outcome<u64> {
+    let Some(folder) = &to.events else { return Ok(0) };
+    node_base::files::private::create_folder(folder).about(folder.display())?;
+    let mut pages = Pages::open(from).about(from.display())?;
+    let mut store = Filling::open(folder, to.site).about(folder.display())?;
+    let mut count = 0;
+    while let Some(page) = pages.next_page().about(from.display())? {
+        count += store.take(&page).about(folder.display())?;
     }
     Ok(count)
 }

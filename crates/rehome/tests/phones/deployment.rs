@@ -3,6 +3,7 @@
 mod bgp;
 mod changes;
 mod customers;
+mod from_office;
 mod going_back;
 mod hangs;
 mod ipv6;

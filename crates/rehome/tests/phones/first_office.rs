@@ -90,7 +90,7 @@ pub(crate) fn wait_serving() {
 }
 
 /// Runs a command of the page. In place of a generated password, a user gets `change-me-NAME`.
-fn run(line: &str) -> Ran {
+pub(crate) fn run(line: &str) -> Ran {
     let mut line = line.replacen("rehome", PROGRAM, 1);
     if let Some(adding) = line.strip_suffix("--generate") {
         let user = adding.split(' ').nth(3).expect("the command names a user");
