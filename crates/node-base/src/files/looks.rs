@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::inotify::{AddWatchFlags, InitFlags, Inotify};
 
-/// The pause between two looks while nothing changes, and how long looks are frequent after a notice.
+/// The pause between two looks while nothing changes, and how long a notice makes looks frequent.
 const QUIET: Duration = Duration::from_secs(1);
 
 /// The pauses between the looks of one thread.
@@ -74,13 +74,13 @@ impl Looks {
         self.wait_at_most(QUIET);
     }
 
-    /// The same for a thread that has other work after this time, or after one pause if that is more.
+    /// Waits likewise, but no longer than `max` or one pause, for a thread that has other work too.
     pub fn wait_at_most(&mut self, max: Duration) {
         let Notices::Of(inotify) = &self.notices else { return std::thread::sleep(self.pause) };
         if self.noticed_at.elapsed() < QUIET || max <= self.pause {
             std::thread::sleep(self.pause);
         } else {
-            // The kernel takes whole milliseconds, and a wait that ends too early costs a further look.
+            // The timeout is rounded up, because a wait that ends too early costs a further look.
             let timeout = max.min(QUIET) + Duration::from_millis(1);
             let timeout = PollTimeout::try_from(timeout).unwrap_or(PollTimeout::MAX);
             if poll(&mut [PollFd::new(inotify.as_fd(), PollFlags::POLLIN)], timeout) == Ok(0) {
