@@ -20,6 +20,8 @@ pub(crate) struct Homes {
     pub(crate) copies_lost: BTreeMap<CallKey, Instant>,
     /// Calls that a replica gave to an engine to be ended, as engines had died of them.
     pub(crate) condemned: BTreeSet<CallKey>,
+    /// The last tombstone of each call that a site was told to store.
+    pub(crate) removed: BTreeMap<CallKey, Stamp>,
     /// The first put of each whose crossing section says the same: those after it need not cross.
     firsts: BTreeMap<(CallKey, Stamp), Stamp>,
 }
@@ -33,6 +35,9 @@ impl Homes {
             let (key, stamp) = (record.header.key, record.header.stamp);
             let first = self.firsts.get(&(key, *base)).copied().unwrap_or(*base);
             self.firsts.insert((key, stamp), first);
+        }
+        if let Command::StoreTombstone { tombstone, .. } = command {
+            self.removed.insert(tombstone.key, tombstone.stamp);
         }
     }
 

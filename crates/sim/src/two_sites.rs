@@ -155,6 +155,11 @@ impl Seen<'_> {
         }
         let crossed = header.crossed.iter().find(|(at, _)| *at == other).map(|(_, stamp)| *stamp);
         let Some(crossed) = crossed.filter(|stamp| stamp.epoch == held.epoch) else { return };
+        // A call that begins again has had its copy removed by its own end, and is marked anew.
+        let was_removed = self.homes.removed.get(&key).is_some_and(|end| *end > crossed);
+        if was_removed && !story.marks.is_empty() {
+            return;
+        }
         if let Err(why) = self.is_kept_at(other, key, crossed) {
             sites.not_kept.push((self.now, site, key, crossed, why));
         }

@@ -68,8 +68,9 @@ pub(crate) struct Watch {
     pub(crate) resumed: u64,
     /// An engine heeded the gatekeeper that led since one view after one that led since a later.
     pub(crate) deposed_heeded: Vec<(Instant, EngineId, ViewNumber, ViewNumber)>,
-    /// Since which view the gatekeeper led whose message is arriving.
-    pub(crate) gate_speaks: ViewNumber,
+    /// Since which view the gatekeeper led whose message has last arrived at an engine's process.
+    /// After a pause, the engine gets such a message later.
+    pub(crate) gate_speaks: BTreeMap<EngineId, ViewNumber>,
     newest_heeded: BTreeMap<EngineId, ViewNumber>,
     stories: BTreeMap<(SiteId, CallKey), Story>,
     /// Calls of which a site was told that the home of before had ended them: it removes what woke
@@ -393,11 +394,12 @@ impl Watch {
 
     /// The message of a gate that is arriving is given to an engine.
     pub(crate) fn gate_heeded(&mut self, now: Instant, engine: EngineId) {
+        let speaks = self.gate_speaks.get(&engine).copied().unwrap_or_default();
         let newest = self.newest_heeded.entry(engine).or_default();
-        if self.gate_speaks < *newest {
-            self.deposed_heeded.push((now, engine, self.gate_speaks, *newest));
+        if speaks < *newest {
+            self.deposed_heeded.push((now, engine, speaks, *newest));
         }
-        *newest = self.gate_speaks.max(*newest);
+        *newest = speaks.max(*newest);
     }
 
     /// A replica notices that an engine is gone.

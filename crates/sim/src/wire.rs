@@ -175,7 +175,7 @@ impl World {
                 self.give(node, Input::Tier(me.name, LinkEvent::Frame(frame)));
             }
             (Message::Gate(message, led_since), node) => {
-                self.watch.gate_speaks = led_since;
+                self.watch.gate_speaks.insert(EngineId(me.process), led_since);
                 self.give(node, Input::Tier(me.name, LinkEvent::Frame(TierFrame::Gate(message))));
             }
             (Message::Site(message), node) => {
