@@ -240,7 +240,7 @@ fn site(home: &Home, layout: &Layout, site: u16) -> Outcome<String> {
 fn edge(home: &Home, layout: &Layout, host: &Host) -> Outcome<String> {
     let admin = layout.processes_of(host)[0].admin;
     let client = home.client(admin)?.waiting(Duration::from_secs(5));
-    // The sites do not show such a trunk, because they reach it through the other edge.
+    // No site reports a trunk that only this host misses: both reach it through the other edge.
     let cut_trunks = fitness(home, layout, host, host).unwrap_or_default().cut_trunks;
     if !cut_trunks.is_empty() {
         return Err(format!("only the other host gets answers from {}", cut_trunks.join(", ")));

@@ -44,8 +44,8 @@ use source::Source;
 
 /// A name that is not found within this is left out of [`examine`].
 const LOOK_UP_MAX: Duration = Duration::from_secs(3);
-/// All further names are then left out for so long. One change of a file is examined several times,
-/// and its client would give up if each of them waited.
+/// No name is looked up for so long after a look-up has timed out. One change of a file is examined
+/// several times, and the admin client would give up if each examination waited.
 const SILENT_FOR: Duration = Duration::from_secs(30);
 
 /// What a configuration comes to, and what an operator should know of it; or its mistakes.

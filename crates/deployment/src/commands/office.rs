@@ -26,7 +26,7 @@ pub(super) struct Office {
     pub(super) users: Vec<(String, String)>,
     pub(super) objects: Backup,
     pub(super) recordings: Option<PathBuf>,
-    /// The folder of its events, among which are its trunk legs.
+    /// The folder of the office's events, among which are its trunk legs.
     pub(super) events: Option<PathBuf>,
     /// An archive that has all of the above, and more.
     pub(super) saved: Option<super::restore::Saved>,

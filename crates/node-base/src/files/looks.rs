@@ -74,7 +74,7 @@ impl Looks {
         self.wait_at_most(QUIET);
     }
 
-    /// Waits likewise, but no longer than `max` or one pause, for a thread that has other work too.
+    /// Waits until the next look is due, but no longer than `max`, or one pause if that is longer.
     pub fn wait_at_most(&mut self, max: Duration) {
         let Notices::Of(inotify) = &self.notices else { return std::thread::sleep(self.pause) };
         if self.noticed_at.elapsed() < QUIET || max <= self.pause {

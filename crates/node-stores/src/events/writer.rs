@@ -354,8 +354,9 @@ impl Writer {
         Ok(())
     }
 
-    /// Empties the journal after an erasure, because the files have each page as it was before.
-    /// That waits for the copies that came before the erasure, which may have the same events.
+    /// Checkpoints SQLite's journal after an erasure, because old pages still hold its events.
+    /// The checkpoint waits until the copies from before the erasure are removed, because a copy
+    /// may hold the same events.
     fn drop_old_pages(&mut self) -> Result<(), StoreError> {
         let Some(erased_ms) = self.erased_ms else { return Ok(()) };
         let Some(database) = &*locked(&self.shared.writing) else { return Ok(()) };

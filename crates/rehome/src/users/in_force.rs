@@ -17,7 +17,8 @@ pub(super) fn wait(config: &Config) -> Vec<String> {
     }
 }
 
-/// The same for a change that this server has written itself, into a file or a database.
+/// Waits until a server has read a change of users that it has written into its own file or
+/// database. Returns a warning if the server may still serve without the change.
 pub(super) fn wait_at(server: &UsersAtServer) -> Vec<String> {
     Vec::from_iter(server.await_reading().err().map(|why| warning("the server", &why)))
 }
