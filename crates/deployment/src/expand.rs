@@ -305,6 +305,7 @@ impl<'a> Expansion<'a> {
         json!({ "member": { "fitness": {
             "host": host.name,
             "shares_address": layout.address.is_some(),
+            "moving_address": layout.address.is_some().then(|| layout.sip(host)),
             "runs_relays": layout.runs_relays,
             "probers": probers.map(prober).collect::<Vec<_>>(),
             "further": layout.further_relays().map(prober).collect::<Vec<_>>(),

@@ -636,9 +636,10 @@ pub fn fitness(config: &Config, incarnation: u64) -> Option<balancer::fitness::C
     let me = section.probers.iter().position(|prober| prober.name == section.host)?;
     let failover_after = config.site.failover_after_ms.map(Duration::from_millis);
     let pings = config.registrar.as_ref().and_then(|section| section.phones(config).keep_alive);
+    let beacons = section.probers[me].public;
     Some(balancer::fitness::Config {
         failover_after: failover_after.unwrap_or(balancer::FAILOVER_AFTER),
-        sip: sip_source(config, me, section.probers[me].public),
+        sip: section.moving_address.unwrap_or_else(|| sip_source(config, me, beacons)),
         members: section.probers.iter().map(member).collect(),
         further: section.further.iter().map(member).collect(),
         me,

@@ -40,6 +40,24 @@ fn a_host_behind_nat_binds_its_own_address_and_names_the_public_one() {
 }
 
 #[test]
+fn probes_name_the_moving_address_also_if_the_file_has_only_its_name() {
+    for (moves, at_a) in [
+        ("", "bgp = { as = 7, router = '10.9.0.1', router_as = 8 }"),
+        ("move = 'provider'", "floating = '10.1.0.9'"),
+    ] {
+        let folder = Scratch::new("named-address");
+        let home = Home(folder.path().into());
+        let mut settings = settings(&format!("address = 'sip.example.net'\n{moves}"), at_a);
+        settings.addresses.insert("sip.example.net".into(), "198.51.100.77".parse().unwrap());
+        let layout = Layout::here(&home, &settings).unwrap();
+        let expansion = Expansion::new(&home, &settings, &layout, layout.host("a").unwrap());
+        let file: Value = toml::from_str(&expansion.site_file().unwrap()).unwrap();
+        let fitness = &file["process"]["edge"]["member"]["fitness"];
+        assert_eq!(fitness["moving_address"], "198.51.100.77:5060", "{at_a}");
+    }
+}
+
+#[test]
 fn ibgp_ranks_by_local_preference_and_each_router_gets_a_session() {
     let bgp = "bgp = { as = 7, router = '10.9.0.1', router_as = 7, more_routers = ['10.9.0.2'], \
                multihop = 2, prefix_length = 24, lines = ['bfd off;'] }";

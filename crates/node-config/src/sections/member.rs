@@ -82,6 +82,8 @@ pub struct Fitness {
     pub host: String,
     /// Both edges take SIP at one address, which moves between them.
     pub shares_address: bool,
+    /// Where phones reach the address that moves. `sip.advertise` may have only its name.
+    pub moving_address: Option<SocketAddr>,
     /// The relays are those of the hosts, and have their names.
     pub runs_relays: bool,
     /// The hosts of both edges, and then the witnesses.
