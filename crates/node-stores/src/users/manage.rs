@@ -345,14 +345,16 @@ impl Manager {
     }
 
     /// The listing may lack the users who are not wanted.
-    fn read(&mut self, wanted: Wanted<'_>) -> Result<Listing, String> {
+    pub(super) fn read(&mut self, wanted: Wanted<'_>) -> Result<Listing, String> {
         let mut listing = Listing::default();
         if !self.fixed.is_empty() {
             listing.extend("[[user]]".into(), self.fixed.clone());
         }
         for file in self.section.files().filter(|file| !file.is_absent()) {
             let accounts = match wanted {
-                Wanted::OfDomain(domain) => by_domain::read(&file, domain, &self.domains),
+                Wanted::OfDomain(domain) | Wanted::Forwarding(domain) => {
+                    by_domain::read(&file, domain, &self.domains)
+                }
                 Wanted::At(user) => {
                     by_domain::read(&file, &office::Address::of_user(user).tenant, &self.domains)
                 }

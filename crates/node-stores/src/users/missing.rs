@@ -12,6 +12,7 @@ use telephone::Number;
 use super::Manager;
 use super::aftermath::office_of;
 use super::judging::{extensions_of, listed};
+use super::replicated::Wanted;
 
 /// The warnings of `/v1/users` have to fit into a header.
 const WARNINGS_MAX: usize = 10;
@@ -76,19 +77,24 @@ pub(crate) fn warnings(users: &mut Manager, steps: &[Step]) -> Vec<Mistake> {
 }
 
 fn of_office(users: &mut Manager, office: &str, steps: &[&Step]) -> Result<Vec<Mistake>, String> {
-    let objects = objects_after(users, office, steps)?;
-    let present: BTreeSet<_> = objects.iter().flat_map(|(at, it)| keys_of(at, Some(it))).collect();
-    let is_among = |keys: &BTreeSet<String>, mention: &Mention| {
-        keys_named(users, mention).iter().any(|key| keys.contains(key))
-    };
     let mut suspects: Vec<_> = steps.iter().flat_map(|step| new_mentions(step)).collect();
-    let removals = steps.iter().filter(|step| removes_user(step));
-    let gone = removals.flat_map(|step| keys_of(&step.address, step.before.as_ref())).collect();
-    for (address, object) in &objects {
-        suspects.extend(mentions(address, object).into_iter().filter(|it| is_among(&gone, it)));
+    let mut gone = BTreeSet::new();
+    for step in steps.iter().filter(|step| removes_user(step)) {
+        gone.extend(keys_of(&step.address, step.before.as_ref()));
     }
+    if !gone.is_empty() {
+        for (address, object) in &objects_with_destinations(users, office, steps)? {
+            let all = mentions(address, object).into_iter();
+            suspects.extend(all.filter(|mention| is_among(users, &gone, mention)));
+        }
+    }
+    // Most changes end here, without a look at each user.
+    if suspects.is_empty() {
+        return Ok(Vec::new());
+    }
+    let present = keys_of_all_users(users, office, steps)?;
     let mut warnings = Vec::new();
-    for mention in suspects.iter().filter(|mention| !is_among(&present, mention)) {
+    for mention in suspects.iter().filter(|mention| !is_among(users, &present, mention)) {
         let what = format!("`{}` leads to no user", mention.text);
         warnings.push(Mistake::new(
             &mention.object,
@@ -100,22 +106,52 @@ fn of_office(users: &mut Manager, office: &str, steps: &[&Step]) -> Result<Vec<M
     Ok(warnings)
 }
 
-/// The users of an office after the steps. After a removal, its other objects are needed too.
-fn objects_after(
+fn domains_of(users: &Manager, office: &str) -> Vec<String> {
+    if office != OPERATOR {
+        return vec![office.to_ascii_lowercase()];
+    }
+    users.domains.own.iter().map(|domain| domain.to_ascii_lowercase()).collect()
+}
+
+/// All that the users of an office are found by after the steps.
+fn keys_of_all_users(
+    users: &mut Manager,
+    office: &str,
+    steps: &[&Step],
+) -> Result<BTreeSet<String>, String> {
+    let changed: BTreeMap<_, _> = steps.iter().map(|step| (&step.address, &step.after)).collect();
+    let mut keys = BTreeSet::new();
+    for domain in domains_of(users, office) {
+        for (user, account, _) in users.list_of(&domain)?.accounts_of(&domain) {
+            let address = Address::of_user(user);
+            if changed.contains_key(&address) {
+                continue;
+            }
+            let names = account.numbers.iter().chain(&account.login).chain([&address.name]);
+            keys.extend(names.map(|name| account::number_key(name, &domain)));
+        }
+    }
+    for (address, after) in changed {
+        keys.extend(keys_of(address, after.as_ref()));
+    }
+    Ok(keys)
+}
+
+/// The objects of an office after the steps. Users who forward no calls may be missing.
+fn objects_with_destinations(
     users: &mut Manager,
     office: &str,
     steps: &[&Step],
 ) -> Result<BTreeMap<Address, Object>, String> {
     let mut objects = BTreeMap::new();
-    let domains = if office == OPERATOR { users.domains.own.clone() } else { vec![office.into()] };
-    for domain in domains.iter().map(|domain| domain.to_ascii_lowercase()) {
-        for (user, account, _) in users.list_of(&domain)?.accounts_of(&domain) {
-            objects.insert(Address::of_user(user), super::rows::object(account));
+    for domain in domains_of(users, office) {
+        for (user, account, _) in users.read(Wanted::Forwarding(&domain))?.accounts_of(&domain) {
+            if !account.forward.is_empty() {
+                objects.insert(Address::of_user(user), super::rows::object(account));
+            }
         }
     }
-    if let Some(store) = &users.replicated
-        && steps.iter().any(|step| removes_user(step))
-    {
+    if let Some(store) = &users.replicated {
         for ((kind, name), object) in store.read(|log| Office::read(log, office))?.objects {
             objects.insert(Address::new(office, kind, &name), Arc::unwrap_or_clone(object));
         }
@@ -135,6 +171,11 @@ fn keys_of(address: &Address, user: Option<&Object>) -> Vec<String> {
         return Vec::new();
     }
     extensions_of(address, user).iter().map(|it| account::number_key(it, &address.tenant)).collect()
+}
+
+/// Whether the user of a destination is found by one of these keys.
+fn is_among(users: &Manager, keys: &BTreeSet<String>, mention: &Mention) -> bool {
+    keys_named(users, mention).iter().any(|key| keys.contains(key))
 }
 
 /// The keys under which a call would look for the user of a destination.

@@ -36,17 +36,23 @@ pub fn account_of(row: &str, domains: &Domains) -> Result<(String, Account), Str
 pub(super) enum Wanted<'a> {
     All,
     OfDomain(&'a str),
+    /// The users of a domain whose calls are forwarded.
+    Forwarding(&'a str),
     At(&'a str),
 }
 
 pub(super) fn read(store: &Store, wanted: Wanted<'_>, domains: &Domains) -> Result<Rows, String> {
     let entries = store.read(|log| match wanted {
         Wanted::All => log.under(USER),
-        Wanted::OfDomain(domain) => log.users_of(domain),
+        Wanted::OfDomain(domain) | Wanted::Forwarding(domain) => log.users_of(domain),
         Wanted::At(address) => Ok(Vec::from_iter(log.get(&format!("{USER}{address}"))?)),
     })?;
     let mut rows = Rows::default();
     for row in entries.into_iter().filter_map(|entry| entry.value) {
+        // Parsing takes most of the time, and few users forward.
+        if matches!(wanted, Wanted::Forwarding(_)) && !row.contains("\"forward\"") {
+            continue;
+        }
         rows.push(fields(&row), domains);
     }
     Ok(rows)
