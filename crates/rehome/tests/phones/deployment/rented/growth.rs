@@ -20,8 +20,12 @@ const FURTHER: &str =
     "{ name = 'c', site = 2, address = '10.4.0.1', public = '198.18.4.1', carries = 'media' },";
 
 /// What site 1 knows of the further relay.
+fn relay(cloud: &Cloud<'_>) -> Value {
+    cloud.json(A, "status --admin https://10.1.0.1:8081")["relays"][2].clone()
+}
+
 fn usage(cloud: &Cloud<'_>) -> Value {
-    cloud.json(A, "status --admin https://10.1.0.1:8081")["relays"][2]["usage"].clone()
+    relay(cloud)["usage"].clone()
 }
 
 fn call_through_further_host(cloud: &Cloud<'_>, pair: &mut Pair) {
@@ -35,7 +39,16 @@ fn call_through_further_host(cloud: &Cloud<'_>, pair: &mut Pair) {
             && cloud.json(A, "route show")["weights"]["1"] == 1
             && usage(cloud)["calls"] == 0
     });
-    pair.prepare().expect("they talk");
+    // The advice reaches the site with a later ping, and until then calls avoid c.
+    wait_until("a call at c", SOON, || {
+        let begun = relay(cloud)["sessions"].as_u64();
+        pair.prepare().expect("they talk");
+        let is_at_c = relay(cloud)["sessions"].as_u64() > begun;
+        if !is_at_c {
+            pair.user_hangs_up().expect("the call ends");
+        }
+        is_at_c
+    });
     wait_until("sound at c", SOON, || usage(cloud)["user_packets_per_s"].as_u64() > Some(50));
 }
 
