@@ -12,7 +12,7 @@ use wire::{
 /// The schema of records that every version reads, also one that does not say what it reads. Calls
 /// of the B2BUA alone and registrations are written with it.
 pub const SCHEMA_FIRST: u32 = 1;
-/// No record has this schema. An engine that announces it can resume a record that crossed whole.
+/// The schema that an engine announces if it can resume a record that crossed whole.
 pub const SCHEMA_WHOLE: u32 = 5;
 /// Said in place of the newest schema that is read, by one who has no reason to hold any back.
 pub const SCHEMA_ANY: u32 = u32::MAX;
