@@ -205,7 +205,7 @@ pub enum Command {
     #[command(
         subcommand,
         after_help = "Examples:\n  rehome objects list\n  \
-        rehome objects put acme.example/queues/700 agents=[11,12]"
+        rehome objects put acme.example/queues/700 agents=[user:11,user:12]"
     )]
     Objects(objects::ObjectsCommand),
     /// The running applications, with their versions, calls and errors.

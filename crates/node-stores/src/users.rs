@@ -26,6 +26,7 @@ pub(crate) mod judging;
 mod ldap;
 mod mailboxes;
 mod manage;
+pub(crate) mod members;
 pub(crate) mod missing;
 mod postgres;
 mod replicated;

@@ -7,11 +7,10 @@ use node_config::offices::Catalog;
 use office::{
     Address, Cause, Edit, Fields, Kind, Mistake, OPERATOR, Order, Proposal, Refusal, Step,
 };
-use serde_json::Value;
 
 use crate::directory::Release04;
 use crate::users::aftermath::Aftermath;
-use crate::users::{Manager, judging, missing};
+use crate::users::{Manager, judging, members, missing};
 
 /// So many warnings are given about objects that an order does not edit.
 const OTHER_WARNINGS_MAX: usize = 20;
@@ -63,19 +62,14 @@ impl<'a> Judge<'a> {
 
     /// Writes a tenant's plain `11` as `user:11`, which cannot leave the office once 11 is gone.
     fn name_colleagues(&self, tenant: &str, before: Option<&Fields>, fields: &mut Fields) {
-        for field in ["members", "agents"] {
-            let known = before.and_then(|old| old.get(field)?.as_array());
-            for member in fields.get_mut(field).and_then(Value::as_array_mut).into_iter().flatten()
-            {
-                if let Some(name) = member.as_str()
-                    && !name.contains([':', '+'])
-                    && !known.is_some_and(|known| known.contains(member))
-                    && self.colleagues(tenant).contains(&format!("{name}@{tenant}"))
-                {
-                    *member = format!("user:{name}").into();
-                }
+        let known = before.map(members::plain).unwrap_or_default();
+        let mut names = BTreeSet::new();
+        for name in members::plain(fields).difference(&known) {
+            if self.colleagues(tenant).contains(&format!("{name}@{tenant}")) {
+                names.insert((*name).to_owned());
             }
         }
+        members::name_as_users(fields, &names);
     }
 
     fn colleagues(&self, tenant: &str) -> &BTreeSet<String> {

@@ -1,7 +1,8 @@
 //! What a change of users brings with it, whichever way it comes and wherever they are kept: a
 //! removal detaches the mailbox, an undo gives it back, and a lock ends the forward of all calls.
+//! A removal also keeps the user's groups and queues from dialling its extension outside.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use directory::{Log as _, Weight};
 use node_config::sections::users::account;
@@ -9,9 +10,11 @@ use node_config::sections::users::domains::Domains;
 use office::history::{self, Author};
 use office::notes::Mailbox;
 use office::switch::{FORWARD, Switches};
-use office::{Address, Edit, Kind, Mistake, OPERATOR, Object, Step, USER};
+use office::{Address, Edit, Kind, Mistake, OPERATOR, Object, Office, Step, USER};
 
 use super::Manager;
+use super::judging::extensions_of;
+use super::members::{self, Leaving};
 use crate::directory::Tables;
 
 /// What is left to be written. It is planned apart, because planning may wait for a database.
@@ -23,6 +26,7 @@ pub(crate) struct Aftermath {
     returned: BTreeMap<Address, u64>,
     /// The switches by which the newly locked users forward all calls.
     forwards: Vec<Address>,
+    leaving: Vec<Leaving>,
     pub(crate) warnings: Vec<Mistake>,
 }
 
@@ -43,7 +47,38 @@ impl Aftermath {
         // A user whom a file or a database still has, has only moved.
         let staying = users.outside_directory(&aftermath.removed);
         aftermath.removed.retain(|user| staying.account(&name_of(user)).is_none());
+        aftermath.plan_leaving(users, steps);
         aftermath
+    }
+
+    /// Finds the groups and queues that name removed users plainly, and that no step writes.
+    fn plan_leaving(&mut self, users: &Manager, steps: &[Step]) {
+        let Some(store) = &users.replicated else { return };
+        let removed = BTreeSet::from_iter(&self.removed);
+        let mut gone: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+        for Step { address, before, .. } in steps {
+            let office = office_of(&users.domains, &address.tenant);
+            // The operator's plain names mean the users of its first domain.
+            let is_meant = office != OPERATOR
+                || users.domains.first().is_some_and(|it| it.eq_ignore_ascii_case(&address.tenant));
+            if is_meant && removed.contains(address) {
+                gone.entry(office).or_default().extend(extensions_of(address, before.as_ref()));
+            }
+        }
+        let written: BTreeSet<_> = steps.iter().map(|step| &step.address).collect();
+        for (tenant, extensions) in gone {
+            // A directory that cannot be read has its own alarm.
+            let Ok(office) = store.read(|log| Office::read(log, tenant)) else { continue };
+            for ((kind, name), object) in &office.objects {
+                let plain = members::plain(&object.fields);
+                let names: BTreeSet<_> =
+                    plain.intersection(&extensions).map(|name| (*name).to_owned()).collect();
+                let object = Address::new(tenant, *kind, name);
+                if !names.is_empty() && !written.contains(&object) {
+                    self.leaving.push(Leaving { object, names });
+                }
+            }
+        }
     }
 
     /// Gives their mailboxes back to the users whom these edits bring back.
@@ -85,6 +120,9 @@ impl Aftermath {
             {
                 mailbox.detached(tombstone.time_ms).write(log, now_ms, user, Weight::Plain)?;
             }
+        }
+        for leaving in &self.leaving {
+            leaving.write(log, author)?;
         }
         self.forwards.iter().try_for_each(|switch| end_forward(log, author, switch))
     }

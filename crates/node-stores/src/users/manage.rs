@@ -560,6 +560,16 @@ impl Manager {
         self.tell_other_sites(&[self.change_of(Verb::Remove, user)]).map(|()| written)
     }
 
+    /// What [`Self::remove`] would warn of.
+    pub fn warning_of_removal(&mut self, user: &str) -> Result<Option<String>, String> {
+        let change = self.change_of(Verb::Remove, user);
+        let steps = self.steps_of(from_ref(&change))?;
+        let mut written = Written::default();
+        written.warn(missing::warnings(self, &steps).iter().map(ToString::to_string));
+        written.warn(self.emergency_names.warning_of_removal(&change.address()));
+        Ok(written.warning)
+    }
+
     fn remove_here(&mut self, user: &str) -> Result<Written, String> {
         let change = self.change_of(Verb::Remove, user);
         let was_inline = self.are_inline(from_ref(&change))?;

@@ -9,10 +9,10 @@ use office::destination::{self, Destination};
 use office::{Address, Kind, Mistake, OPERATOR, Object, Office, Step};
 use telephone::Number;
 
-use super::Manager;
 use super::aftermath::office_of;
 use super::judging::{extensions_of, listed};
 use super::replicated::Wanted;
+use super::{Manager, members};
 
 /// The warnings of `/v1/users` have to fit into a header.
 const WARNINGS_MAX: usize = 10;
@@ -95,7 +95,10 @@ fn of_office(users: &mut Manager, office: &str, steps: &[&Step]) -> Result<Vec<M
     let present = keys_of_all_users(users, office, steps)?;
     let mut warnings = Vec::new();
     for mention in suspects.iter().filter(|mention| !is_among(users, &present, mention)) {
-        let what = format!("`{}` leads to no user", mention.text);
+        let mut what = format!("`{}` leads to no user", mention.text);
+        if mention.user().is_none() && !members::are_in(mention.field) {
+            what += ", so its calls go to the routes";
+        }
         warnings.push(Mistake::new(
             &mention.object,
             mention.field,

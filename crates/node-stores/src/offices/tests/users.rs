@@ -126,6 +126,36 @@ fn a_destination_without_its_user_gets_a_warning() {
 }
 
 #[test]
+fn no_group_or_queue_dials_a_removed_user_outside() {
+    for is_by_order in [true, false] {
+        let mut host = Host::with_customer("users-members");
+        host.make(json!({
+            "a.test/users/ann": { "numbers": ["12"] },
+            "a.test/groups/all": { "members": ["11", "12", "11833", "+491701234567"] },
+            "a.test/queues/701": { "agents": ["ann", "11"] },
+            "a.test/numbers/20": { "to": "12" },
+        }));
+        let outside = "`12` leads to no user, so its calls go to the routes";
+        let foreseen = host.manager().warning_of_removal("ann@a.test").unwrap().unwrap();
+        assert!(foreseen.contains(outside), "{foreseen}");
+        let told = if is_by_order {
+            host.warned(&json!({ "a.test/users/ann": null }))
+        } else {
+            host.manager().remove("ann@a.test").unwrap().warning.unwrap()
+        };
+        assert!(told.contains(outside) && told.contains("groups/all"), "{told}");
+        let stored = |path: &str, field: &str| {
+            let address = Address::parse(path).unwrap();
+            let object = host.store().read(|log| office::Object::read(log, &address)).unwrap();
+            object.unwrap().fields[field].clone()
+        };
+        let members = json!(["11", "user:12", "11833", "+491701234567"]);
+        assert_eq!(stored("a.test/groups/all", "members"), members);
+        assert_eq!(stored("a.test/queues/701", "agents"), json!(["user:ann", "11"]));
+    }
+}
+
+#[test]
 fn only_a_new_user_cannot_be_called_by_dots() {
     let mut host = Host::with_customer("users-dots");
     assert!(host.refusal(None, &json!({ "a.test/users/..": {} })).1.contains("no URL"));
