@@ -6,7 +6,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use connector::{http, tcp};
+use connector::http::{self, Connection};
+use connector::tcp;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 use serde::Serialize;
@@ -18,6 +19,13 @@ use crate::local::Local;
 
 /// Bytes of an answer; a longer one is refused.
 const ANSWER_BYTES_MAX: usize = 64 * 1024 * 1024;
+
+struct Answer {
+    status: u16,
+    body: Vec<u8>,
+    /// The header `rehome-warning`.
+    warning: Option<String>,
+}
 
 /// Asks one node.
 #[derive(Clone, Debug)]
@@ -187,10 +195,20 @@ impl Client {
         path: &str,
         body: &[u8],
     ) -> Result<Vec<u8>, ClientError> {
-        let (status, body) = self
-            .exchange(method, path, body)
-            .map_err(|error| ClientError::Unreachable { host: self.host.clone(), error })?;
+        let Answer { status, body, .. } = self.exchange(method, path, body)?;
         self.body_of_success(status, body)
+    }
+
+    /// Makes a change whose answer has no body, and returns what the node warns of.
+    pub(crate) fn change(
+        &self,
+        method: &str,
+        path: &str,
+        body: &str,
+    ) -> Result<Option<String>, ClientError> {
+        let Answer { status, body, warning } = self.exchange(method, path, body.as_bytes())?;
+        self.body_of_success(status, body)?;
+        Ok(warning)
     }
 
     /// Asks for something that may not exist.
@@ -209,9 +227,7 @@ impl Client {
         &self,
         path: &str,
     ) -> Result<Result<T, G>, ClientError> {
-        let (status, body) = self
-            .exchange("GET", path, &[])
-            .map_err(|error| ClientError::Unreachable { host: self.host.clone(), error })?;
+        let Answer { status, body, .. } = self.exchange("GET", path, &[])?;
         if status == 410 {
             return read(&String::from_utf8_lossy(&body)).map(Err);
         }
@@ -245,7 +261,7 @@ impl Client {
     }
 
     /// The request has a thread of its own, because the caller may be inside another runtime.
-    fn exchange(&self, method: &str, path: &str, body: &[u8]) -> io::Result<(u16, Vec<u8>)> {
+    fn exchange(&self, method: &str, path: &str, body: &[u8]) -> Result<Answer, ClientError> {
         let run = || {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
             let answer = runtime.block_on(self.ask(method, path, body));
@@ -254,10 +270,11 @@ impl Client {
             answer
         };
         let ended = std::thread::scope(|scope| scope.spawn(run).join());
-        ended.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+        let answer = ended.unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+        answer.map_err(|error| ClientError::Unreachable { host: self.host.clone(), error })
     }
 
-    async fn ask(&self, method: &str, path: &str, body: &[u8]) -> io::Result<(u16, Vec<u8>)> {
+    async fn ask(&self, method: &str, path: &str, body: &[u8]) -> io::Result<Answer> {
         let mut head =
             http::admin_request(&self.host, self.token.as_deref()).method(method).uri(path);
         if let Some(key) = &self.idempotency_key {
@@ -266,20 +283,27 @@ impl Client {
         if let Some(person) = &self.from {
             head = head.header("from", person);
         }
+        let request = head.body(body.to_owned().into()).map_err(io::Error::other)?;
         let stream = timeout(self.wait, tcp::connect(&self.host)).await??;
         let answer = async {
-            let body = body.to_owned().into();
             let Some(tls) = self.tls.clone() else {
-                return http::once(stream, head, body, ANSWER_BYTES_MAX).await;
+                return Connection::over(stream).await?.exchange(request, ANSWER_BYTES_MAX).await;
             };
             let name =
                 self.host.rsplit_once(':').map_or("", |(name, _)| name).trim_matches(['[', ']']);
             let name = ServerName::try_from(name.to_owned()).map_err(io::Error::other)?;
             let stream = TlsConnector::from(tls).connect(name, stream).await?;
-            http::once(stream, head, body, ANSWER_BYTES_MAX).await
+            Connection::over(stream).await?.exchange(request, ANSWER_BYTES_MAX).await
         };
-        let (status, body) = timeout(self.wait, answer).await?.map_err(crate::tls::uncovered)?;
-        Ok((status.as_u16(), body.into()))
+        let response = timeout(self.wait, answer).await?.map_err(crate::tls::uncovered)?;
+        let (head, body) = response.into_parts();
+        let Some(body) = body else {
+            let why = format!("the answer has more than {ANSWER_BYTES_MAX} bytes");
+            return Err(io::Error::other(why));
+        };
+        let warning = head.headers.get("rehome-warning");
+        let warning = warning.map(|text| String::from_utf8_lossy(text.as_bytes()).into_owned());
+        Ok(Answer { status: head.status.as_u16(), body: body.into(), warning })
     }
 }
 

@@ -62,7 +62,8 @@ impl UsersAtServer {
         Ok(self.0.get_if_found(&route(user))?.map(flat))
     }
 
-    /// Adds a user, or changes the fields that are named. A null removes its field.
+    /// Adds a user, or changes the fields that are named. A null removes its field. Returns the
+    /// server's warning.
     ///
     /// # Errors
     /// As [`Client::get`].
@@ -71,7 +72,7 @@ impl UsersAtServer {
         user: &str,
         fields: Fields,
         password: Option<&str>,
-    ) -> Result<(), ClientError> {
+    ) -> Result<Option<String>, ClientError> {
         let old: UserLine = self.0.get_if_found(&route(user))?.unwrap_or_default();
         let mut settings = json!(old.settings);
         for (field, value) in fields {
@@ -85,15 +86,15 @@ impl UsersAtServer {
             };
         }
         let order = json!({ "settings": settings, "password": password });
-        self.0.text("PUT", &route(user), &order.to_string()).map(drop)
+        self.0.change("PUT", &route(user), &order.to_string())
     }
 
-    /// Removes a user.
+    /// Removes a user, and returns the server's warning.
     ///
     /// # Errors
     /// As [`Client::get`].
-    pub fn remove(&self, user: &str) -> Result<(), ClientError> {
-        self.0.text("DELETE", &route(user), "").map(drop)
+    pub fn remove(&self, user: &str) -> Result<Option<String>, ClientError> {
+        self.0.change("DELETE", &route(user), "")
     }
 }
 

@@ -76,7 +76,14 @@ impl<'a> Change<'a> {
 
     pub(super) fn remove(mut self, is_dry_run: bool) -> Result<Report, String> {
         if is_dry_run {
-            return self.preview("removed", None);
+            let report = self.preview("removed", None)?;
+            // A server has no dry run for users.
+            if let Store::Direct(users, _) = &mut self.store
+                && let Some(warning) = users.warning_of_removal(&self.user)?
+            {
+                eprintln!("warning: {warning}");
+            }
+            return Ok(report);
         }
         let done = self.store.remove(&self.user)?;
         Ok(self.report(&done, "removed from"))

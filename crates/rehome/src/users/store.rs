@@ -71,8 +71,8 @@ impl Store<'_> {
             Password::Remove if exists => return Err(NEEDS_FILE.into()),
             Password::Keep | Password::Remove => None,
         };
-        server.put(user, fields, password.as_deref()).map_err(told)?;
-        Ok(written_at(server, user))
+        let warning = server.put(user, fields, password.as_deref()).map_err(told)?;
+        Ok(Written { warning, ..written_at(server, user) })
     }
 
     /// Checks what [`Self::put`] checks before it asks for the password, and stops there.
@@ -91,8 +91,8 @@ impl Store<'_> {
             Self::Direct(users, _) => users.remove(user),
             Self::Server(server) => {
                 let written = written_at(server, user);
-                writable(server)?.remove(user).map_err(told)?;
-                Ok(written)
+                let warning = writable(server)?.remove(user).map_err(told)?;
+                Ok(Written { warning, ..written })
             }
         }
     }

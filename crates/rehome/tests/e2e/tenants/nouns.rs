@@ -104,6 +104,7 @@ fn a_new_tenant_has_routes_bounds_and_a_login_that_can_be_revoked() {
 #[test]
 fn users_are_changed_alike_through_the_server_and_through_its_file() {
     let all = Provider::start("nouns_users", true);
+    prints(&all, "numbers add 39 to=user:ann", &["was added"]);
     for way in ["", "--config site.toml"] {
         let users = |line: &str| format!("users {line} {way}");
         let add = users("add ann display_name=Ann numbers=21,22 --ring-s 9 --generate");
@@ -118,7 +119,9 @@ fn users_are_changed_alike_through_the_server_and_through_its_file() {
         prints(&all, &users("lock ann"), &["locked: (none) -> yes"]);
         prints(&all, &users("unlock ann"), &["locked: yes -> (removed)"]);
         assert_eq!(answer(&all, &users("list --tenant b.test"))["users"][0]["user"], "100@b.test");
-        prints(&all, &users("remove ann"), &["dial: +44 -> (removed)"]);
+        let removed = run(&all, &users("remove ann"));
+        assert_has(&removed.err, &["`user:ann` leads to no user"]);
+        assert_has(&removed.succeeded(), &["dial: +44 -> (removed)"]);
     }
 }
 
