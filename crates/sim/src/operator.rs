@@ -333,6 +333,8 @@ impl Operators<'_> {
                 tier.replica.lose_copy(key);
                 world.watch.copy_lost(tier.replica.id(), key);
             }
+            // A site that has begun the call itself has now lost those puts too.
+            world.watch.forget(site, key);
             world.homes.copies_lost.insert(key, world.now);
             world.give(Node::State(place), Input::Wake);
         }
