@@ -292,6 +292,7 @@ impl Homes {
             let was_serving = before.is_some_and(|before| before.state == SiteState::Serving);
             if status.state == SiteState::Serving && !was_serving {
                 self.doubt_stubs(cx, calls, *status);
+                self.refill.retry_missed(cx.now);
             }
             if status.wants_calls() && !before.is_some_and(SiteStatus::wants_calls) {
                 self.offer_calls(calls, site);

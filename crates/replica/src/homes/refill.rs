@@ -18,7 +18,7 @@ use crate::config::{Limits, Pace};
 use crate::pace::Pacer;
 
 /// A call is given up after this many pulls without a result, because the site that listed it has
-/// fallen silent. A SIP message of the call can still pull it later.
+/// fallen silent. It is tried again when a site serves anew, and a SIP message of it can pull it.
 const ATTEMPTS_MAX: u32 = 30;
 
 /// After this many pulls in a row without a result, a call moves to the end of the queue.
@@ -48,6 +48,8 @@ pub(super) struct Refill {
     ahead: BTreeSet<(Instant, CallKey)>,
     /// Questions without an answer, by when they were asked.
     open: BTreeSet<(Instant, CallKey)>,
+    /// The calls that were given up. Their copies run no timers, and may still sleep behind a cut.
+    missed: BTreeSet<CallKey>,
     open_max: usize,
     items_max: usize,
     retry_after: Duration,
@@ -61,6 +63,7 @@ impl Refill {
             queue: BTreeSet::new(),
             ahead: BTreeSet::new(),
             open: BTreeSet::new(),
+            missed: BTreeSet::new(),
             open_max: limits.pulls_open_max,
             items_max: limits.calls_max,
             retry_after: pace.retry_after,
@@ -82,6 +85,7 @@ impl Refill {
         self.queue.clear();
         self.ahead.clear();
         self.open.clear();
+        self.missed.clear();
     }
 
     /// Adds a call; false when there is no room.
@@ -89,12 +93,25 @@ impl Refill {
         if self.items.contains_key(&key) {
             return true;
         }
-        if self.items.len() >= self.items_max {
+        self.missed.remove(&key);
+        if self.items.len() + self.missed.len() >= self.items_max {
             return false;
         }
         self.items.insert(key, Item { attempts: 0, ask: Ask::Waits(now) });
         self.queue.insert((now, key));
         true
+    }
+
+    /// Remembers a call that [`Self::again`] has given up.
+    pub(super) fn note_missed(&mut self, key: CallKey) {
+        self.missed.insert(key);
+    }
+
+    /// Lists the missed calls again, because the site that holds them may be back.
+    pub(super) fn retry_missed(&mut self, now: Instant) {
+        for key in std::mem::take(&mut self.missed) {
+            self.add(now, key);
+        }
     }
 
     /// The next call to ask for.
@@ -114,6 +131,7 @@ impl Refill {
 
     /// Takes the call off the list. Returns whether it was on it.
     pub(super) fn done(&mut self, key: CallKey) -> bool {
+        self.missed.remove(&key);
         let Some(item) = self.items.remove(&key) else {
             return false;
         };

@@ -91,7 +91,7 @@ impl Homes {
             return;
         }
         while let Some(key) = self.refill.lost(cx.now) {
-            self.refill_again(cx, key);
+            self.refill_again(cx, calls, key);
         }
         while let Some(key) = self.refill.next(cx.now) {
             // An engine may have pulled the call and woken it meanwhile. A dormant copy is no
@@ -110,9 +110,15 @@ impl Homes {
         self.refill.done(key)
     }
 
-    pub(crate) fn refill_again(&mut self, cx: &mut Context, key: CallKey) {
-        if !self.refill.again(cx.now, key) {
-            cx.counts.refill_missed += 1;
+    /// Asks for the call again after a pull without a result, or gives it up.
+    pub(crate) fn refill_again(&mut self, cx: &mut Context, calls: &Calls, key: CallKey) {
+        if self.refill.again(cx.now, key) {
+            return;
+        }
+        cx.counts.refill_missed += 1;
+        // An older copy that is held here wakes now, and takes the place of the missed one.
+        if calls.brief(key).is_none() {
+            self.refill.note_missed(key);
         }
     }
 

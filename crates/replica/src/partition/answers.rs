@@ -199,7 +199,7 @@ impl Partition {
                 let outcome = self.store_copy(record);
                 self.homes.note_outcome(&mut self.cx, stamp, outcome);
                 if outcome == DormantOutcome::Full {
-                    return self.homes.refill_again(&mut self.cx, key);
+                    return self.homes.refill_again(&mut self.cx, &self.calls, key);
                 }
                 self.cx.counts.refilled += u64::from(self.homes.refill_done(key));
                 self.share(&[key]);
@@ -220,7 +220,7 @@ impl Partition {
             PullAnswer::Yours(_)
             | PullAnswer::NoSuch
             | PullAnswer::AskLater
-            | PullAnswer::Copy(_) => self.homes.refill_again(&mut self.cx, key),
+            | PullAnswer::Copy(_) => self.homes.refill_again(&mut self.cx, &self.calls, key),
         }
     }
 

@@ -201,6 +201,27 @@ fn a_refill_is_paced_bounded_and_tried_again() {
 }
 
 #[test]
+fn a_refill_that_was_given_up_behind_a_cut_is_asked_for_when_the_link_heals() {
+    let mut bench = Bench::new();
+    let newest = stamp(65_536, HERE, 3);
+    let entry = KeysetEntry { key: key(1), epoch: newest.epoch, kind: KeysetKind::Dormant };
+    let pull = Output::Gate(GateBound::Pull { key: key(1) });
+    bench.site(SiteInput::KeysetPage { entries: vec![entry] });
+    bench.pass(ms(400_000));
+    let stats = bench.stats();
+    assert_eq!((stats.refills_left, stats.counts.refill_missed), (0, 1));
+    assert!(!bench.pass(ms(400_000)).contains(&pull), "nothing is asked behind the cut");
+
+    assert!(bench.hear_of(vec![serving(THERE)]).contains(&pull));
+    let answer = PullAnswer::Yours(record(key(1), newest, HERE));
+    bench.site(SiteInput::Pulled { from: Some(THERE), key: key(1), answer });
+    assert_eq!(bench.held(key(1)), Some(newest));
+
+    bench.hear_of(Vec::new());
+    assert!(!bench.hear_of(vec![serving(THERE)]).contains(&pull), "it is fetched only once");
+}
+
+#[test]
 fn a_refill_is_tried_again_before_the_end_of_a_long_list_but_holds_up_no_other() {
     let mut bench = Bench::with(|config| config.pace.refill_per_s = 1);
     let epoch = Epoch { n: 65_536, site: HERE };
@@ -297,6 +318,8 @@ fn an_old_copy_wakes_when_the_newest_one_cannot_be_fetched() {
     let said = bench.pass(ms(400_000));
     assert_eq!(grants(&said)[0].cause, Cause::Activate);
     assert_eq!((bench.held(key(1)), bench.stats().counts.refill_missed), (Some(old), 1));
+    bench.hear_of(vec![serving(THERE)]);
+    assert_eq!(bench.stats().refills_left, 0, "the copy that woke has taken its place");
 }
 
 #[test]
