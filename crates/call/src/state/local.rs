@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use sip_message::Method;
 use vocab::Instant;
 
 use super::client_transaction::{Cancel, ClientMachine, ClientTransaction, Purpose};
@@ -129,6 +130,12 @@ impl Local {
             it.purpose == Purpose::Ending && !it.is_in_dialog && it.cancel != Cancel::No
         };
         self.client_txs.iter().position(|it| it.leg == leg && it.is_open_invite() && !is_passed(it))
+    }
+
+    /// Whether an UPDATE that refreshes `leg` still has no final response.
+    pub(crate) fn has_open_refresh_to(&self, leg: u16) -> bool {
+        let mut refreshes = self.client_txs.iter().filter(|it| it.purpose == Purpose::Refresh);
+        refreshes.any(|it| it.leg == leg && *it.method() == Method::Update && it.is_pending())
     }
 
     /// The first INVITE of `leg`, while it has no final response.

@@ -85,3 +85,25 @@ fn a_2xx_to_a_reinvite_that_was_given_up_at_the_waking_gets_its_ack_and_no_bye()
     assert_eq!(told(&world.input(Input::Resume { is_overdue: true })), "500/INVITE>alice");
     assert_eq!(told(&world.response(ok(&reinvite))), "ACK>bob");
 }
+
+#[test]
+fn a_refresh_that_is_resumed_is_not_joined_by_a_second_one() {
+    let mut world = World::new();
+    let to_bob = world.calls();
+    let mut accepted = ok(&to_bob);
+    accepted.headers.push(HeaderName::Allow, "INVITE, ACK, BYE, UPDATE");
+    let at_alice = responses(&world.response(accepted)).remove(0);
+    let _ = world.sends(Method::Ack, &at_alice);
+    let sent = world.after(secs(900));
+    assert_eq!(told(&sent), "UPDATE>bob");
+    let refresh = requests(&sent).remove(0);
+
+    let _ = world.input(Input::Resume { is_overdue: false });
+    let repeated = requests(&world.after(secs(15)));
+    assert!(!repeated.is_empty(), "the transaction goes on");
+    for request in repeated {
+        assert_eq!(request.headers.cseq(), refresh.headers.cseq());
+    }
+    let _ = world.response(answer(&refresh, 200));
+    assert_eq!(told(&world.after(secs(60))), "", "the answer has restarted the timer");
+}

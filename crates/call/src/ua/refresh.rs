@@ -120,6 +120,10 @@ impl Stepper<'_> {
         // §7.4: "It is RECOMMENDED that the UPDATE request not contain an offer", but "a re-INVITE
         // refresh … SHOULD contain an offer".
         let is_update = sdp.is_empty() || (leg.is_update_allowed && !leg.has_news && !is_moved);
+        // A takeover plans each refresh anew, although the call may have brought its transaction.
+        if is_update && local.has_open_refresh_to(id) {
+            return self.call.crossing.refresh_again(id, PUT_OFF, self.env.now);
+        }
         let method = if is_update { Method::Update } else { Method::Invite };
         self.call.crossing.leave_refresh(id);
         self.ask_within(id, fork, &method, Purpose::Refresh, |stepper, made| {
