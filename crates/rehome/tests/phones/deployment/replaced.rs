@@ -1,12 +1,14 @@
 //! Machines that take the place of hosts, and have other addresses.
 
 use node_stores::directory::Store;
+use serde_json::Value;
 
 use super::SOON;
 use super::machine::{Fault, Machine};
 use super::upkeep::read;
 use crate::harness::program::assert_has;
 use crate::harness::wait_until;
+use crate::lamps::desk::Desk;
 use crate::office;
 
 pub(super) const FILE: &str = "
@@ -29,6 +31,16 @@ fn stored(machine: &Machine, address: &str) -> usize {
     let status = machine.rehome(&format!("status --json --admin https://{address}:8081"));
     let status: admin_api::StatusReply = serde_json::from_str(&status.succeeded()).expect("JSON");
     status.counters["feed_written"] as usize
+}
+
+/// Makes a call through the edge of a host. A drill makes none while the other host is away.
+fn call_an_absent_user(machine: &Machine) {
+    let added = machine.rehome("users add alice --generate --json").succeeded();
+    let added: Value = serde_json::from_str(&added).expect("JSON");
+    let mut desk = Desk::behind((machine.host.ip, 5060).into(), "alice", 20);
+    desk.domain = "x.test".into();
+    desk.password = added["password"].as_str().expect("it is printed").into();
+    assert_has(&desk.ask("INVITE", "alice", "Max-Forwards: 70", ""), &["SIP/2.0 480"]);
 }
 
 #[test]
@@ -81,7 +93,8 @@ fn a_host_at_a_new_address_passes_the_drill_without_a_restart_of_the_others() {
 
         // The calls that site 1 has while it is alone are lost with its disk.
         b.stop();
-        wait_until("a call at site 1 alone", 3 * SOON, || !drill_passes() && is_unshared());
+        call_an_absent_user(&new);
+        wait_until("the note that only site 1 has that call", SOON, is_unshared);
         new.wipe();
         b.recover(Fault::Killed);
         wait_until("host b", SOON, || {

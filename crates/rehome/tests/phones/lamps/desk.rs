@@ -52,7 +52,7 @@ impl Desk {
     }
 
     /// Sends a request, logs in if it is asked to, and returns the first response beyond 100.
-    pub(super) fn ask(&mut self, method: &str, to: &str, headers: &str, body: &str) -> String {
+    pub(crate) fn ask(&mut self, method: &str, to: &str, headers: &str, body: &str) -> String {
         let uri = format!("sip:{to}@{}", self.domain);
         let response = self.exchange(method, &uri, headers, body);
         let name = match &response[8..11] {
