@@ -1,8 +1,7 @@
 //! The token of this host, by which the other hosts know it. They accept only a token whose digest
 //! is in the directory, so an edit of the file would shut the host out.
 
-use std::fs::File;
-
+use node_base::files::lock::FileLock;
 use node_config::source::applied::digest;
 use node_stores::directory::Store;
 
@@ -20,10 +19,9 @@ pub(crate) fn for_looking(admin_token: &str) -> String {
 }
 
 /// Waits until no drill and no change of the token runs, and keeps further ones waiting.
-pub(crate) fn lock(home: &Home) -> Outcome<File> {
+pub(crate) fn lock(home: &Home) -> Outcome<FileLock> {
     let file = home.open(identity::CA)?;
-    file.lock().about("a drill, or a change of the token")?;
-    Ok(file)
+    FileLock::wait_for(file).about("a drill, or a change of the token")
 }
 
 pub(crate) fn member(home: &Home, store: &Store) -> Outcome<Member> {
@@ -68,8 +66,7 @@ pub(crate) fn put_back(home: &Home, store: &Store) -> Outcome {
 /// Makes a new token for a disk that has gone back to before `rehome rotate-token`. The other hosts
 /// know this one by its certificate when they call it, and fetch the new digest.
 fn replace_revoked(home: &Home, store: &Store, mut member: Member) -> Outcome {
-    let turn = home.open(identity::CA)?;
-    turn.try_lock().about("a change of the token")?;
+    let _turn = FileLock::try_take(home.open(identity::CA)?).about("a change of the token")?;
     let token = identity::random()?;
     member.token = digest(&token);
     member.second_token = None;
@@ -93,7 +90,7 @@ pub(crate) fn problem(home: &Home, store: &Store) -> Option<String> {
     }
     let has_two = || member(home, store).is_ok_and(|member| member.second_token.is_some());
     // The second look is for a command that has ended since the first one.
-    if has_two() && home.open(identity::CA).ok()?.try_lock().is_ok() && has_two() {
+    if has_two() && FileLock::try_take(home.open(identity::CA).ok()?).is_ok() && has_two() {
         let what = "a change of its token broke off, and the old token still counts";
         return Some(format!("{what}: run `rehome rotate-token` there"));
     }

@@ -22,6 +22,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use nix::sys::signal::{SigSet, Signal};
 use nix::sys::signalfd::{SfdFlags, SignalFd};
+use node_base::files::lock::FileLock;
 use node_base::manager::Manager;
 use node_config::sections::applications::Compiled;
 use node_config::source::applied::digest;
@@ -66,8 +67,8 @@ pub fn run(home: &Home, compiled: &Compiled) -> Outcome {
     // Each of the many idle threads would fill a huge page, which doubles the service's memory.
     let _is_only_an_economy = nix::sys::prctl::set_thp_disable(true);
     let name = home.name()?;
-    let lock = home.open(home::NAME)?;
-    lock.try_lock().map_err(|_| format!("the service of {} runs already", home.0.display()))?;
+    let _alone = FileLock::try_take(home.open(home::NAME)?)
+        .map_err(|_| format!("the service of {} runs already", home.0.display()))?;
     let endings = SigSet::from_iter([Signal::SIGTERM, Signal::SIGINT]);
     endings.thread_block().about("signals")?;
     let flags = SfdFlags::SFD_NONBLOCK | SfdFlags::SFD_CLOEXEC;

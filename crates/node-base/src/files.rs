@@ -1,6 +1,8 @@
-//! Files of the server: who may read them, how they are replaced, and when they are read again.
+//! Files of the server: who may read them, how they are locked and replaced, and when they are read
+//! again.
 
 pub mod atomic;
+pub mod lock;
 pub mod looks;
 pub mod private;
 pub mod reread;

@@ -13,6 +13,7 @@ use std::io;
 use std::path::Path;
 
 use node_base::files::atomic;
+use node_base::files::lock::FileLock;
 use siphasher::sip::SipHasher13;
 
 /// In the order in which they are written: neither is ever ahead of a number that was used.
@@ -23,16 +24,15 @@ const SKIPPED: &str = "start.skipped";
 const SIGN_OF_A_START: &str = "queue.mark";
 
 /// Keeps a second process out of the directory for as long as it is held.
-pub fn lock(data_dir: &Path) -> io::Result<File> {
+pub fn lock(data_dir: &Path) -> io::Result<FileLock> {
     make_folder(data_dir)?;
     let file = node_base::files::private::create(&data_dir.join("lock"))?;
-    file.try_lock().map_err(|error| match error {
+    FileLock::try_take(file).map_err(|error| match error {
         TryLockError::WouldBlock => {
             io::Error::new(io::ErrorKind::AddrInUse, "another process of this site uses it")
         }
         TryLockError::Error(error) => error,
-    })?;
-    Ok(file)
+    })
 }
 
 /// What a file says.

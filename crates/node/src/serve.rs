@@ -5,7 +5,6 @@ mod gathering;
 mod life;
 mod signals;
 
-use std::fs::File;
 use std::future::Future;
 use std::net::SocketAddr;
 use std::path::Path;
@@ -15,6 +14,7 @@ use std::{fmt, io};
 
 use host::{EngineConfig, Host, TierConfig};
 use node_base::clock::Clock;
+use node_base::files::lock::FileLock;
 use node_clients::reports::Reports;
 use node_config::{Config, Role};
 use node_stores::coordination::{Coordination, EtcdSetting};
@@ -622,7 +622,7 @@ fn engine_shell(
 /// What a site keeps on its disk beside the queue.
 struct Disk {
     /// Held for as long as the process lives.
-    lock: File,
+    lock: FileLock,
     start: u64,
     skipped_starts: u64,
 }

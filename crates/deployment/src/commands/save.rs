@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use cli::progress::Progress;
 use node_base::files::atomic::Draft;
+use node_base::files::lock::FileLock;
 use node_base::files::private;
 use node_config::sections::applications::Compiled;
 use node_stores::directory::Store;
@@ -76,7 +77,7 @@ pub(super) fn save(home: &Home, arguments: &Arguments, compiled: &Compiled) -> O
     let folder =
         File::open(file.parent().unwrap_or(&file)).about(format!("the folder of {name}"))?;
     // Two backups must not share the draft. Some file systems have no such locks.
-    drop(folder.lock());
+    let _turn = FileLock::wait_for(folder).ok();
     let origin = match &arguments.config {
         Some(config) => Origin::of_server(config, compiled)?,
         None => Origin::of_host(home, compiled)?,

@@ -4,11 +4,11 @@
 //! for each of them. Each commit that adds to the index still writes several pages, so the terms of
 //! the newest chunks wait in a small table, which every scan reads too.
 
-use std::fs::File;
 use std::ops::{Range, RangeInclusive};
 use std::time::Duration;
 
 use admin_api::feed::Span;
+use node_base::files::lock::FileLock;
 use ring::rand::{SystemRandom, generate};
 use rusqlite::{Connection, Params};
 
@@ -70,7 +70,7 @@ pub(super) struct Database {
     pub(super) sql: Connection,
     pub(super) is_durable: bool,
     /// Keeps a second process from appending to the same log.
-    _lock: Option<File>,
+    _lock: Option<FileLock>,
 }
 
 /// Which chunks are wanted. [`Database::next`] narrows it as it finds them.

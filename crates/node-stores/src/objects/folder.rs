@@ -14,6 +14,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use admin_api::StorageStatus;
 use node_base::files::atomic::Draft;
+use node_base::files::lock::FileLock;
 use serde::{Deserialize, Serialize};
 
 use super::body::Body;
@@ -36,7 +37,7 @@ pub(super) struct Folder {
     has_mirror: bool,
     index: Mutex<Index>,
     files_of_forgotten: forgotten::Files,
-    _lock: File,
+    _lock: FileLock,
 }
 
 #[derive(Default)]
@@ -54,8 +55,8 @@ struct Index {
 impl Folder {
     pub(super) fn open(root: &Path, has_mirror: bool, objects_max: u64) -> io::Result<Self> {
         node_base::files::private::create_folder(&root.join(DELETED))?;
-        let lock = node_base::files::private::create(&root.join(".lock"))?;
-        lock.try_lock().map_err(|error| match error {
+        let file = node_base::files::private::create(&root.join(".lock"))?;
+        let lock = FileLock::try_take(file).map_err(|error| match error {
             TryLockError::WouldBlock => io::Error::other(
                 "another process keeps it: name the `listen` of that one in `storage.servers` here",
             ),

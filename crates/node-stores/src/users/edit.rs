@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
 
+use node_base::files::lock::FileLock;
 use node_config::sections::users::account::address;
 use node_config::sections::users::domains::Domains;
 use node_config::sections::users::entries::UsersFile;
@@ -29,7 +30,7 @@ pub(super) fn change(
     let path = file.path.canonicalize().or_else(|_| std::path::absolute(&file.path));
     let path = path.map_err(failed)?;
     let folder = File::open(path.parent().unwrap_or(&path)).map_err(failed)?;
-    folder.lock().map_err(failed)?;
+    let _turn = FileLock::wait_for(folder).map_err(failed)?;
 
     let old = if file.is_absent() { String::new() } else { file.text().map_err(told)? };
     let entries = file.entries(&old).map_err(told)?.into_iter().enumerate().rev();

@@ -7,6 +7,7 @@ use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;
 
 use interface::EventKind;
+use node_base::files::lock::FileLock;
 use serde_json::{Value, json};
 
 pub(super) const FOLDER: &str = ".rehome-dev";
@@ -26,7 +27,7 @@ pub(super) struct Layout {
     tap: SocketAddr,
     /// Of all users. It stays from run to run, for phones that are set up by hand.
     pub(super) password: String,
-    _lock: File,
+    _lock: FileLock,
 }
 
 /// The first port from `usual` on that is free for TCP and UDP.
@@ -37,10 +38,11 @@ fn free(ip: Ipv4Addr, usual: u16) -> Result<(SocketAddr, TcpListener), String> {
     found.ok_or(format!("no port from {usual} on is free at {ip}: is that this machine's address?"))
 }
 
-fn prepare_folder() -> io::Result<(File, String)> {
+fn prepare_folder() -> io::Result<(FileLock, String)> {
     DirBuilder::new().recursive(true).mode(0o700).create(FOLDER)?;
-    let lock = File::create(format!("{FOLDER}/lock"))?;
-    lock.try_lock().map_err(|_| io::Error::other("another `rehome dev` runs in this folder"))?;
+    let lock_file = File::create(format!("{FOLDER}/lock"))?;
+    let lock = FileLock::try_take(lock_file)
+        .map_err(|_| io::Error::other("another `rehome dev` runs in this folder"))?;
     std::fs::write(format!("{FOLDER}/.gitignore"), "*\n")?;
     let (file, mut random) = (format!("{FOLDER}/password"), [0; 8]);
     if !Path::new(&file).exists() {

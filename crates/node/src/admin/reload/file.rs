@@ -15,6 +15,7 @@ use std::os::unix::fs::{MetadataExt, fchown};
 use std::path::{Path, PathBuf};
 
 use admin_api::TrunkChange;
+use node_base::files::lock::FileLock;
 use node_config::secrets::Secret;
 use node_config::source::applied::Applied;
 use node_config::source::{FILE_BYTES_MAX, Source};
@@ -38,7 +39,7 @@ pub(crate) struct ConfigFile {
     /// The entries that this process has.
     pub(crate) entries: Entries,
     /// The folder of the own file, whose lock the writers of users take, too.
-    _locked: File,
+    _locked: FileLock,
 }
 
 /// A change that has been checked.
@@ -65,7 +66,7 @@ impl ConfigFile {
             )));
         };
         let folder = File::open(path.parent().unwrap_or(&path));
-        let locked = folder.and_then(|folder| folder.lock().map(|()| folder));
+        let locked = folder.and_then(FileLock::wait_for);
         let _locked = locked.map_err(|error| Refusal::conflict(format!("{own}: {error}")))?;
         let source = running.own_again().and_then(Applied::or_own);
         let mut source = source.map_err(|mistake| Refusal::conflict(mistake.to_string()))?;
