@@ -181,7 +181,7 @@ fn snapshot(root: &Path) -> Result<String, String> {
 }
 
 fn cargo(root: &Path, subcommand: &str) -> Command {
-    let mut command = Command::new(env::var("CARGO").unwrap_or_else(|_| "cargo".to_owned()));
+    let mut command = run::cargo_command();
     command.args([subcommand, "--quiet"]).current_dir(root);
     command
 }

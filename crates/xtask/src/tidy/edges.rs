@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use std::process::Command;
 
 use serde_json::Value;
 
@@ -395,7 +394,7 @@ fn impure(graph: &Graph, id: &str, name: &str) -> Vec<String> {
 }
 
 fn graph(root: &Path) -> Result<Graph, String> {
-    let mut command = Command::new(std::env::var("CARGO").unwrap_or_else(|_| "cargo".to_owned()));
+    let mut command = run::cargo_command();
     command.args(["metadata", "--format-version", "1", "--locked"]).current_dir(root);
     let metadata: Value = serde_json::from_str(&run::capture(command)?)
         .map_err(|error| format!("cargo metadata: {error}"))?;

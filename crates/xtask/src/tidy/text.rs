@@ -37,6 +37,10 @@ const NEVER_IN_CORES: &[&str] = &[
     "async fn",
 ];
 
+/// How a chore would start cargo by itself. Only `run.rs` may, because it removes the variables
+/// that make cargo compile most crates again. Written in halves, so that this file passes.
+const OWN_CARGO: &[&str] = &[concat!("(\"CAR", "GO\")"), concat!("Command::new(\"car", "go\")")];
+
 /// Crates in which a new state or input must break every match that thinks about it.
 const EXHAUSTIVE: &[&str] = &["call", "replica", "engine"];
 
@@ -57,6 +61,7 @@ pub(crate) fn check(file: &Path, source: &str) -> Vec<String> {
     }
     let room = room(file);
     let is_core = CORES.contains(&room) && !is_test;
+    let is_chore = room == "xtask" && !file.ends_with("src/run.rs");
     for (number, line) in lines.iter().enumerate() {
         let at = number + 1;
         if line.chars().count() > COLUMNS_MAX {
@@ -70,6 +75,9 @@ pub(crate) fn check(file: &Path, source: &str) -> Vec<String> {
         let code = line.split("//").next().unwrap_or_default();
         if is_core && let Some(name) = NEVER_IN_CORES.iter().find(|name| code.contains(**name)) {
             findings.push(format!("{shown}:{at}: `{name}` in a core"));
+        }
+        if is_chore && OWN_CARGO.iter().any(|words| code.contains(words)) {
+            findings.push(format!("{shown}:{at}: start cargo with `run::cargo_command`"));
         }
     }
     if EXHAUSTIVE.contains(&room) && file.ends_with("src/lib.rs") {
@@ -155,6 +163,13 @@ mod tests {
         check_one("crates/replica/src/lock.rs", source, &["`Instant::now` in a core"]);
         check_one("crates/node/src/main.rs", source, &[]);
         check_one("crates/replica/src/lock/tests.rs", source, &[]);
+    }
+
+    #[test]
+    fn chores_start_cargo_in_one_place() {
+        let source = concat!("//! X.\nfn f() {\n    env::var(\"CAR", "GO\");\n}\n");
+        check_one("crates/xtask/src/test/author.rs", source, &["`run::cargo_command`"]);
+        check_one("crates/xtask/src/run.rs", source, &[]);
     }
 
     #[test]
