@@ -16,6 +16,15 @@ pub fn resolver(office: &Office<'_>) -> Resolver {
     Resolver::new(office.plan, extensions(office))
 }
 
+/// The destinations of an office that may name a user, each behind its key.
+pub fn naming_users<'a>(office: &'a Office<'_>) -> Vec<(String, &'a String)> {
+    let mut all = super::open_names::destinations_of(office);
+    for (index, queue) in office.call_queue.iter().enumerate() {
+        all.extend(queue.agents.iter().map(|to| (format!("call_queue.{index}.agents"), to)));
+    }
+    all
+}
+
 /// The menus, groups, queues and rooms of an office, in the order in which they are offered a call.
 pub(crate) fn extensions(office: &Office<'_>) -> Vec<Extension> {
     let numbered = |kind, number: &String| Extension {

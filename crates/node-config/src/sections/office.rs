@@ -97,7 +97,7 @@ impl Resolved {
     }
 
     /// The office of a tenant, with the operator's values for what that tenant leaves out.
-    pub(crate) fn office_of(&self, mut tenant: Tenant) -> Office<'_> {
+    pub fn office_of(&self, mut tenant: Tenant) -> Office<'_> {
         let mut emergency = tenant.emergency.take();
         if !tenant.is_abroad(self.country.as_ref()) {
             emergency = emergency.or_else(|| self.emergency());

@@ -130,8 +130,8 @@ impl Collector<'_> {
     }
 }
 
-/// The destinations of an office, each behind its key.
-fn destinations_of<'a>(office: &'a Office<'_>) -> Vec<(String, &'a String)> {
+/// The destinations of an office that may name an object, each behind its key.
+pub(super) fn destinations_of<'a>(office: &'a Office<'_>) -> Vec<(String, &'a String)> {
     let mut all = Vec::new();
     for (index, menu) in office.menu.iter().enumerate() {
         all.extend(menu.targets_by_key().map(|(key, to)| (format!("menu.{index}.{key}"), to)));

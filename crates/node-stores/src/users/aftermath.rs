@@ -1,6 +1,6 @@
 //! What a change of users brings with it, whichever way it comes and wherever they are kept: a
 //! removal detaches the mailbox, an undo gives it back, and a lock ends the forward of all calls.
-//! A removal also keeps the user's groups and queues from dialling its extension outside.
+//! A removal or a new number also keeps groups and queues from dialling the old extension outside.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +13,7 @@ use office::switch::{FORWARD, Switches};
 use office::{Address, Edit, Kind, Mistake, OPERATOR, Object, Office, Step, USER};
 
 use super::Manager;
-use super::judging::extensions_of;
+use super::judging::lost_extensions;
 use super::members::{self, Leaving};
 use crate::directory::Tables;
 
@@ -51,18 +51,24 @@ impl Aftermath {
         aftermath
     }
 
-    /// Finds the groups and queues that name removed users plainly, and that no step writes.
+    /// Finds the groups and queues that name a lost extension plainly, and that no step writes.
     fn plan_leaving(&mut self, users: &Manager, steps: &[Step]) {
         let Some(store) = &users.replicated else { return };
         let removed = BTreeSet::from_iter(&self.removed);
         let mut gone: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
-        for Step { address, before, .. } in steps {
+        for step in steps {
+            let address = &step.address;
+            let lost = lost_extensions(step);
+            let has_only_moved = step.after.is_none() && !removed.contains(address);
+            if lost.is_empty() || has_only_moved {
+                continue;
+            }
             let office = office_of(&users.domains, &address.tenant);
             // The operator's plain names mean the users of its first domain.
             let is_meant = office != OPERATOR
                 || users.domains.first().is_some_and(|it| it.eq_ignore_ascii_case(&address.tenant));
-            if is_meant && removed.contains(address) {
-                gone.entry(office).or_default().extend(extensions_of(address, before.as_ref()));
+            if is_meant {
+                gone.entry(office).or_default().extend(lost);
             }
         }
         let written: BTreeSet<_> = steps.iter().map(|step| &step.address).collect();

@@ -156,6 +156,14 @@ pub(super) fn extensions_of<'a>(
     listed(user, "numbers").chain(login).chain([address.name.as_str()]).collect()
 }
 
+/// What a user is no longer found by after a step, which removes or renumbers it.
+pub(super) fn lost_extensions(Step { address, before, after }: &Step) -> BTreeSet<&str> {
+    if address.kind != Kind::User {
+        return BTreeSet::new();
+    }
+    &extensions_of(address, before.as_ref()) - &extensions_of(address, after.as_ref())
+}
+
 pub(super) fn listed<'a>(user: &'a Object, field: &str) -> impl Iterator<Item = &'a str> + use<'a> {
     let list = user.fields.get(field).and_then(Value::as_array);
     list.into_iter().flatten().filter_map(Value::as_str)

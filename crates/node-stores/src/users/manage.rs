@@ -38,6 +38,8 @@ pub struct Manager {
     pub(super) domains: Domains,
     pub(super) emergency: CountryNumbers,
     pub(super) emergency_names: NumbersByDomain,
+    /// The destinations of the configuration, which a change of users can leave without a user.
+    pub(super) mentions_of_file: Vec<missing::Mention>,
     refuses_weak_passwords: bool,
     pub(super) database: Option<Database>,
     /// Who makes the changes, for the history of the directory.
@@ -315,6 +317,7 @@ impl Manager {
             domains,
             emergency,
             emergency_names: NumbersByDomain::of(config),
+            mentions_of_file: missing::mentions_of_file(config, tenant),
             refuses_weak_passwords: config.refuses_weak_passwords(),
             database,
             fixed,

@@ -13,8 +13,13 @@ use crate::directory::Tables;
 
 const FIELDS: [&str; 2] = ["members", "agents"];
 
-pub(super) fn are_in(field: &str) -> bool {
-    FIELDS.contains(&field)
+/// Whether a destination in this field of an object is written as a user once that user is gone.
+pub(super) fn is_plain_member(field: &str, text: &str) -> bool {
+    FIELDS.contains(&field) && is_plain(text)
+}
+
+fn is_plain(name: &str) -> bool {
+    !name.contains([':', '+'])
 }
 
 /// The members or agents of an object that name no kind, and are no public numbers.
@@ -23,7 +28,7 @@ pub(crate) fn plain(fields: &Fields) -> BTreeSet<&str> {
     for list in FIELDS.iter().filter_map(|field| fields.get(*field)?.as_array()) {
         names.extend(list.iter().filter_map(Value::as_str));
     }
-    names.retain(|name| !name.contains([':', '+']));
+    names.retain(|name| is_plain(name));
     names
 }
 
@@ -44,7 +49,7 @@ pub(crate) fn name_as_users(fields: &mut Fields, names: &BTreeSet<String>) {
     }
 }
 
-/// A group or a queue, and the plain names of its members who are removed.
+/// A group or a queue, and the plain names of its members who are removed or renumbered.
 pub(super) struct Leaving {
     pub(super) object: Address,
     pub(super) names: BTreeSet<String>,

@@ -4,13 +4,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use node_config::Config;
+use node_config::sections::destinations;
 use node_config::sections::users::account;
 use office::destination::{self, Destination};
 use office::{Address, Kind, Mistake, OPERATOR, Object, Office, Step};
 use telephone::Number;
 
 use super::aftermath::office_of;
-use super::judging::{extensions_of, listed};
+use super::judging::{extensions_of, listed, lost_extensions};
 use super::replicated::Wanted;
 use super::{Manager, members};
 
@@ -18,14 +20,39 @@ use super::{Manager, members};
 const WARNINGS_MAX: usize = 10;
 
 /// A destination, and the field that has it.
-struct Mention {
+#[derive(Clone)]
+pub(super) struct Mention {
     object: Address,
-    field: &'static str,
+    field: String,
     text: String,
 }
 
+/// The destinations in a configuration file, each with its office and its key. With a tenant, those
+/// of other tenants are left out.
+pub(super) fn mentions_of_file(config: &Config, tenant: Option<&str>) -> Vec<Mention> {
+    let mut offices = vec![config.office()];
+    for section in &config.tenant {
+        if tenant.is_none_or(|tenant| tenant.eq_ignore_ascii_case(&section.domain)) {
+            offices.push(config.office_of(section.clone()));
+        }
+    }
+    let mut all = Vec::new();
+    for office in &offices {
+        let name = office.tenant_domain().unwrap_or(OPERATOR).to_ascii_lowercase();
+        for (field, text) in destinations::naming_users(office) {
+            let object = Address::new(&name, Kind::Tenant, "");
+            all.push(Mention { object, field, text: text.clone() });
+        }
+    }
+    all
+}
+
 fn mentions(address: &Address, object: &Object) -> Vec<Mention> {
-    let mention = |field, text: &str| Mention { object: address.clone(), field, text: text.into() };
+    let mention = |field: &str, text: &str| Mention {
+        object: address.clone(),
+        field: field.into(),
+        text: text.into(),
+    };
     if address.kind == Kind::User {
         return listed(object, "forward").map(|text| mention("forward", text)).collect();
     }
@@ -42,10 +69,6 @@ impl Mention {
     }
 }
 
-fn removes_user(step: &Step) -> bool {
-    step.address.kind == Kind::User && step.after.is_none()
-}
-
 /// The destinations of a step that name a user, and that its object did not have.
 fn new_mentions(Step { address, before, after }: &Step) -> Vec<Mention> {
     let old = before.iter().flat_map(|object| mentions(address, object));
@@ -56,7 +79,7 @@ fn new_mentions(Step { address, before, after }: &Step) -> Vec<Mention> {
 
 /// Whether a step can lead to a warning.
 pub(crate) fn concerns(step: &Step) -> bool {
-    removes_user(step) || !new_mentions(step).is_empty()
+    !lost_extensions(step).is_empty() || !new_mentions(step).is_empty()
 }
 
 /// The warnings for some steps, which may have been stored already.
@@ -78,14 +101,23 @@ pub(crate) fn warnings(users: &mut Manager, steps: &[Step]) -> Vec<Mistake> {
 
 fn of_office(users: &mut Manager, office: &str, steps: &[&Step]) -> Result<Vec<Mistake>, String> {
     let mut suspects: Vec<_> = steps.iter().flat_map(|step| new_mentions(step)).collect();
+    let mut lost = BTreeSet::new();
     let mut gone = BTreeSet::new();
-    for step in steps.iter().filter(|step| removes_user(step)) {
-        gone.extend(keys_of(&step.address, step.before.as_ref()));
+    for step in steps {
+        for extension in lost_extensions(step) {
+            lost.insert(extension);
+            gone.insert(account::number_key(extension, &step.address.tenant));
+        }
     }
     if !gone.is_empty() {
         for (address, object) in &objects_with_destinations(users, office, steps)? {
             let all = mentions(address, object).into_iter();
             suspects.extend(all.filter(|mention| is_among(users, &gone, mention)));
+        }
+        for mention in &users.mentions_of_file {
+            if mention.object.tenant == office && is_among(users, &gone, mention) {
+                suspects.push(mention.clone());
+            }
         }
     }
     // Most changes end here, without a look at each user.
@@ -96,12 +128,14 @@ fn of_office(users: &mut Manager, office: &str, steps: &[&Step]) -> Result<Vec<M
     let mut warnings = Vec::new();
     for mention in suspects.iter().filter(|mention| !is_among(users, &present, mention)) {
         let mut what = format!("`{}` leads to no user", mention.text);
-        if mention.user().is_none() && !members::are_in(mention.field) {
+        let is_rewritten = members::is_plain_member(&mention.field, &mention.text)
+            && lost.contains(mention.text.as_str());
+        if mention.user().is_none() && !is_rewritten {
             what += ", so its calls go to the routes";
         }
         warnings.push(Mistake::new(
             &mention.object,
-            mention.field,
+            &mention.field,
             what,
             "add one, or change this",
         ));

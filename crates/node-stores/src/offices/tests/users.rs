@@ -156,6 +156,41 @@ fn no_group_or_queue_dials_a_removed_user_outside() {
 }
 
 #[test]
+fn a_renumbered_member_is_not_dialled_outside_and_a_public_number_is_told_as_outside() {
+    for is_by_order in [true, false] {
+        let mut host = Host::with_customer("users-renumbered");
+        host.make(json!({
+            "a.test/users/ann": { "numbers": ["12", "13", "+493011112"] },
+            "a.test/groups/all": { "members": ["12", "13", "+493011112"] },
+        }));
+        let numbers = json!({ "numbers": ["13", "14"] });
+        let told = if is_by_order {
+            host.warned(&json!({ "a.test/users/ann": numbers }))
+        } else {
+            host.put_user("ann@a.test", true, numbers).unwrap().warning.unwrap()
+        };
+        assert!(told.contains("`12` leads to no user;") && !told.contains("`13`"), "{told}");
+        assert!(told.contains("`+493011112` leads to no user, so its calls go to"), "{told}");
+        let address = Address::parse("a.test/groups/all").unwrap();
+        let group = host.store().read(|log| office::Object::read(log, &address)).unwrap().unwrap();
+        assert_eq!(group.fields["members"], json!(["user:12", "13", "+493011112"]));
+    }
+}
+
+#[test]
+fn a_removal_names_the_entries_of_the_file_that_would_dial_the_user_outside() {
+    let folder = Scratch::new("users-members-of-file");
+    let file = FILE.replace("name = 'boss'", "name = 'al', numbers = ['38'] }, { name = 'boss'")
+        + "ring_group = [{ name = 'all', number = '600', members = ['boss', '38'] }]\n"
+        + "call_queue = [{ number = '700', agents = ['user:al'] }]\n";
+    let mut users = Manager::of(&config(&folder, &file)).unwrap();
+    let told = users.remove("al").unwrap().warning.unwrap();
+    let outside = "`ring_group.0.members`: `38` leads to no user, so its calls go to the routes";
+    assert!(told.contains(outside) && !told.contains("boss"), "{told}");
+    assert!(told.contains("`call_queue.0.agents`: `user:al` leads to no user;"), "{told}");
+}
+
+#[test]
 fn only_a_new_user_cannot_be_called_by_dots() {
     let mut host = Host::with_customer("users-dots");
     assert!(host.refusal(None, &json!({ "a.test/users/..": {} })).1.contains("no URL"));
