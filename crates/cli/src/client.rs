@@ -25,6 +25,7 @@ struct Answer {
     body: Vec<u8>,
     /// The header `rehome-warning`.
     warning: Option<String>,
+    etag: Option<String>,
 }
 
 /// Asks one node.
@@ -34,6 +35,8 @@ pub struct Client {
     tls: Option<Arc<ClientConfig>>,
     token: Option<String>,
     idempotency_key: Option<String>,
+    /// The name and the value of a header such as `If-Match`.
+    condition: Option<(&'static str, String)>,
     /// The person who makes a change, for its history.
     pub(crate) from: Option<String>,
     wait: Duration,
@@ -132,6 +135,7 @@ impl Client {
             tls,
             token,
             idempotency_key: None,
+            condition: None,
             from: None,
             wait: Duration::from_secs(10),
         })
@@ -147,6 +151,17 @@ impl Client {
     #[must_use]
     pub fn with_idempotency_key(self, idempotency_key: Option<String>) -> Self {
         Self { idempotency_key, ..self }
+    }
+
+    /// The same client, whose change is refused with 412 unless the ETag is still this one. An
+    /// older node gives none.
+    pub(crate) fn if_match(&self, etag: Option<String>) -> Self {
+        Self { condition: etag.map(|etag| ("if-match", etag)), ..self.clone() }
+    }
+
+    /// The same client, whose change is refused with 412 if the thing exists.
+    pub(crate) fn if_absent(&self) -> Self {
+        Self { condition: Some(("if-none-match", "*".into())), ..self.clone() }
     }
 
     /// Asks.
@@ -206,7 +221,7 @@ impl Client {
         path: &str,
         body: &str,
     ) -> Result<Option<String>, ClientError> {
-        let Answer { status, body, warning } = self.exchange(method, path, body.as_bytes())?;
+        let Answer { status, body, warning, .. } = self.exchange(method, path, body.as_bytes())?;
         self.body_of_success(status, body)?;
         Ok(warning)
     }
@@ -216,10 +231,20 @@ impl Client {
         &self,
         path: &str,
     ) -> Result<Option<T>, ClientError> {
-        match self.get(path) {
-            Err(ClientError::Refused { status: 404, .. }) => Ok(None),
-            answer => answer.map(Some),
+        Ok(self.get_with_etag(path)?.map(|(found, _)| found))
+    }
+
+    /// The same, with the ETag of what was found.
+    pub(crate) fn get_with_etag<T: DeserializeOwned>(
+        &self,
+        path: &str,
+    ) -> Result<Option<(T, Option<String>)>, ClientError> {
+        let Answer { status, body, etag, .. } = self.exchange("GET", path, &[])?;
+        if status == 404 {
+            return Ok(None);
         }
+        let body = self.body_of_success(status, body)?;
+        Ok(Some((read(&String::from_utf8_lossy(&body))?, etag)))
     }
 
     /// Asks for something that may be gone, in which case the answer is a `G`.
@@ -280,6 +305,9 @@ impl Client {
         if let Some(key) = &self.idempotency_key {
             head = head.header("idempotency-key", key);
         }
+        if let Some((name, value)) = &self.condition {
+            head = head.header(*name, value);
+        }
         if let Some(person) = &self.from {
             head = head.header("from", person);
         }
@@ -301,9 +329,15 @@ impl Client {
             let why = format!("the answer has more than {ANSWER_BYTES_MAX} bytes");
             return Err(io::Error::other(why));
         };
-        let warning = head.headers.get("rehome-warning");
-        let warning = warning.map(|text| String::from_utf8_lossy(text.as_bytes()).into_owned());
-        Ok(Answer { status: head.status.as_u16(), body: body.into(), warning })
+        let header = |name: &str| {
+            Some(String::from_utf8_lossy(head.headers.get(name)?.as_bytes()).into_owned())
+        };
+        Ok(Answer {
+            status: head.status.as_u16(),
+            body: body.into(),
+            warning: header("rehome-warning"),
+            etag: header("etag"),
+        })
     }
 }
 

@@ -1,11 +1,14 @@
 //! Reads and changes users through `/v1/users`, for a command that has no configuration at hand.
 
-use admin_api::{UserLine, UsersReply};
+use admin_api::{UserLine, UserSettings, UsersReply};
 use serde_json::{Value, json};
 
 use crate::command::objects::escaped;
 use crate::entries::Fields;
 use crate::{Client, ClientError, Target};
+
+/// How often a change is sent. Each refusal means that another change of the user has succeeded.
+const TRIES_MAX: usize = 20;
 
 /// The users of a running server, wherever it keeps them.
 pub struct UsersAtServer(Client);
@@ -62,31 +65,43 @@ impl UsersAtServer {
         Ok(self.0.get_if_found(&route(user))?.map(flat))
     }
 
-    /// Adds a user, or changes the fields that are named. A null removes its field. Returns the
-    /// server's warning.
+    /// Adds a user, and returns the server's warning.
     ///
     /// # Errors
-    /// As [`Client::get`].
-    pub fn put(
+    /// As [`Client::get`], and when the user exists.
+    pub fn add(
         &self,
         user: &str,
-        fields: Fields,
+        fields: &Fields,
         password: Option<&str>,
     ) -> Result<Option<String>, ClientError> {
-        let old: UserLine = self.0.get_if_found(&route(user))?.unwrap_or_default();
-        let mut settings = json!(old.settings);
-        for (field, value) in fields {
-            // This API keeps most fields that are null, and removes those that are empty.
-            settings[&field] = match (value, &settings[&field]) {
-                (Value::Null, Value::Null) => continue,
-                (Value::Null, Value::Array(_)) => json!([]),
-                (Value::Null, Value::String(_)) => json!(""),
-                (Value::Null, Value::Bool(_)) => json!(false),
-                (value, _) => value,
+        let order = order(&UserSettings::default(), fields, password);
+        self.0.if_absent().change("PUT", &route(user), &order)
+    }
+
+    /// Changes the fields that are named, and returns the server's warning. A null removes its
+    /// field. What others change meanwhile stays.
+    ///
+    /// # Errors
+    /// As [`Client::get`], and when the user does not exist.
+    pub fn change(
+        &self,
+        user: &str,
+        fields: &Fields,
+        password: Option<&str>,
+    ) -> Result<Option<String>, ClientError> {
+        for _ in 0..TRIES_MAX {
+            let Some((old, etag)) = self.0.get_with_etag::<UserLine>(&route(user))? else {
+                return Err(ClientError::Declined(format!("{user} was removed meanwhile")));
             };
+            let order = order(&old.settings, fields, password);
+            match self.0.if_match(etag).change("PUT", &route(user), &order) {
+                Err(ClientError::Refused { status: 412, .. }) => {}
+                answer => return answer,
+            }
         }
-        let order = json!({ "settings": settings, "password": password });
-        self.0.change("PUT", &route(user), &order.to_string())
+        let why = format!("others keep changing {user}, so nothing was changed: try again");
+        Err(ClientError::Declined(why))
     }
 
     /// Removes a user, and returns the server's warning.
@@ -96,6 +111,22 @@ impl UsersAtServer {
     pub fn remove(&self, user: &str) -> Result<Option<String>, ClientError> {
         self.0.change("DELETE", &route(user), "")
     }
+}
+
+/// The body of a PUT that changes some fields of the settings.
+fn order(old: &UserSettings, fields: &Fields, password: Option<&str>) -> String {
+    let mut settings = json!(old);
+    for (field, value) in fields {
+        // This API keeps most fields that are null, and removes those that are empty.
+        settings[field] = match (value, &settings[field]) {
+            (Value::Null, Value::Null) => continue,
+            (Value::Null, Value::Array(_)) => json!([]),
+            (Value::Null, Value::String(_)) => json!(""),
+            (Value::Null, Value::Bool(_)) => json!(false),
+            (value, _) => value.clone(),
+        };
+    }
+    json!({ "settings": settings, "password": password }).to_string()
 }
 
 fn route(user: &str) -> String {

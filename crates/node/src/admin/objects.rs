@@ -182,7 +182,17 @@ pub(crate) fn if_match(headers: &HeaderMap) -> Option<String> {
     )
 }
 
-fn with_etag(etag: Option<String>, body: impl serde::Serialize) -> Response {
+/// Whether a change has `If-None-Match: *`.
+pub(super) fn if_absent(headers: &HeaderMap) -> Result<bool, Refusal> {
+    match headers.get(header::IF_NONE_MATCH) {
+        Some(value) if value != "*" => {
+            Err(Refusal::bad("a change takes `If-None-Match` only with `*`".into()))
+        }
+        value => Ok(value.is_some()),
+    }
+}
+
+pub(super) fn with_etag(etag: Option<String>, body: impl serde::Serialize) -> Response {
     (etag.map(|etag| [(header::ETAG, format!("\"{etag}\""))]), Json(body)).into_response()
 }
 

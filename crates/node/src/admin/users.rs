@@ -3,6 +3,7 @@
 //! Changes need `admin.token`. Without one, every account on the machine may use the admin API, and
 //! could make itself a user who calls at the operator's cost.
 
+mod condition;
 mod phones;
 
 use std::sync::Arc;
@@ -24,9 +25,11 @@ use serde_json::{Map, Value, json};
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 
+use super::objects::with_etag;
 use super::scope::{self, Scope};
 use super::{ANSWER_WITHIN, Given, Owner, PAGE, PAGE_MAX, Refusal, given};
 use crate::offices::{Keeper, REPLICATED_WITHIN};
+use condition::{Condition, etag};
 
 const PASSWORD_BYTES_MAX: usize = 256;
 const READ_ONLY: &str = "users are changed here only when this process has `admin.token`; \
@@ -213,17 +216,22 @@ async fn one(
     Extension(scope): Extension<Scope>,
     users: Shared,
     Path(user): Path<String>,
-) -> Result<Json<UserLine>, Refusal> {
+) -> Result<Response, Refusal> {
     let (users, user) = (readable(users)?, scope.user(&user)?);
     let found = users.read(scope, move |manager, _, scope| {
-        let found =
-            manager.find(&user).map_err(|why| scope.unreadable(why))?.map(|it| line(it, &scope));
-        let Some(found) = found else {
-            return Err(Refusal { status: 404, error: format!("there is no user `{user}`") });
-        };
-        with_notes(found, manager, &scope)
+        let found = shown(manager, &user, &scope)?;
+        found.ok_or_else(|| Refusal { status: 404, error: format!("there is no user `{user}`") })
     });
-    found.await.map(Json)
+    let found = found.await?;
+    Ok(with_etag(Some(etag(&found.settings)), found))
+}
+
+/// One user, as a request for it is answered.
+fn shown(manager: &mut Manager, user: &str, scope: &Scope) -> Result<Option<UserLine>, Refusal> {
+    let Some(found) = manager.find(user).map_err(|why| scope.unreadable(why))? else {
+        return Ok(None);
+    };
+    with_notes(line(found, scope), manager, scope).map(Some)
 }
 
 fn line(user: Value, scope: &Scope) -> UserLine {
@@ -306,12 +314,16 @@ async fn set(
         return Err(Refusal::bad(format!("give a password of 1 to {PASSWORD_BYTES_MAX} bytes")));
     }
     let user = scope.user(&user)?;
+    let condition = Condition::of(&headers)?;
     let by = scope.author(&headers);
     let author = by.clone();
     let named = user.clone();
     let written = users.change(&named, scope, move |manager, _, scope| {
         manager.by = author;
         let mut put = || {
+            if let Some(condition) = &condition {
+                condition.check(&user, shown(manager, &user, &scope)?.as_ref())?;
+            }
             let old = manager.find(&user).map_err(|why| scope.unreadable(why))?;
             let exists = old.is_some();
             let patch = within_rights(&scope, &fields_of(old.as_ref()), fields(&settings))?;

@@ -71,7 +71,11 @@ impl Store<'_> {
             Password::Remove if exists => return Err(NEEDS_FILE.into()),
             Password::Keep | Password::Remove => None,
         };
-        let warning = server.put(user, fields, password.as_deref()).map_err(told)?;
+        let warning = if exists {
+            server.change(user, &fields, password.as_deref()).map_err(told)?
+        } else {
+            server.add(user, &fields, password.as_deref()).map_err(told)?
+        };
         Ok(Written { warning, ..written_at(server, user) })
     }
 

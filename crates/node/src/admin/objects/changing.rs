@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use admin_api::{ObjectBatch, ObjectEdit, ObjectVerb, ObjectsChanged};
 use axum::extract::{Extension, Json, Path, Query, State};
-use axum::http::{HeaderMap, Method, header};
+use axum::http::{HeaderMap, Method};
 use axum::response::Response;
 use node_config::source::applied::digest;
 use node_stores::offices::Offices;
@@ -14,7 +14,9 @@ use office::history::Author;
 use office::{Address, Base, EDITS_MAX, Edit, Kind, Order, Source, Verb};
 use serde::Deserialize;
 
-use super::{Asked, Objects, Refused, address, if_match, in_place, reply, unreadable, with_etag};
+use super::{
+    Asked, Objects, Refused, address, if_absent, if_match, in_place, reply, unreadable, with_etag,
+};
 use crate::admin::scope::{self, Scope};
 use crate::admin::{Given, Refusal, given, large_json};
 use crate::offices::NOT_REPLICATED;
@@ -35,11 +37,7 @@ pub(super) struct How {
 
 /// The edit of a request with the conditions of RFC 9110 §13.1.
 pub(super) fn conditional(edit: ObjectEdit, headers: &HeaderMap) -> Result<ObjectEdit, Refusal> {
-    let absent = headers.get(header::IF_NONE_MATCH);
-    if absent.is_some_and(|value| value != "*") {
-        return Err(Refusal::bad("a change takes `If-None-Match` only with `*`".into()));
-    }
-    Ok(ObjectEdit { if_match: if_match(headers), if_absent: absent.is_some(), ..edit })
+    Ok(ObjectEdit { if_match: if_match(headers), if_absent: if_absent(headers)?, ..edit })
 }
 
 pub(super) async fn one(

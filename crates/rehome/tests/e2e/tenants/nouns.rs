@@ -2,7 +2,7 @@
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpListener;
-use std::process::Command;
+use std::process::{Command, ExitStatus, Stdio};
 
 use admin_api::ObjectsChanged;
 use serde_json::{Value, json};
@@ -122,6 +122,38 @@ fn users_are_changed_alike_through_the_server_and_through_its_file() {
         let removed = run(&all, &users("remove ann"));
         assert_has(&removed.err, &["`user:ann` leads to no user"]);
         assert_has(&removed.succeeded(), &["dial: +44 -> (removed)"]);
+    }
+}
+
+/// Runs commands at the same time, and counts those that succeed.
+fn successes_at_once(all: &Provider, lines: &[&str]) -> usize {
+    let admin = all.admin().to_string();
+    let mut children = Vec::new();
+    for line in lines {
+        let mut command = Command::new(PROGRAM);
+        command.args(line.split(' ')).args(["--admin", &admin, "--token", "operator", "--no-wait"]);
+        children.push(command.stdout(Stdio::null()).spawn().expect("the program starts"));
+    }
+    let ends = children.iter_mut().map(|child| child.wait().expect("it has started"));
+    ends.filter(ExitStatus::success).count()
+}
+
+#[test]
+fn commands_at_the_same_time_lose_no_change_of_a_user_and_bring_no_user_back() {
+    let all = Provider::start("nouns_users_at_once", true);
+    let sets = [
+        "users set ann ring_s=17",
+        "users set ann calls_max=3",
+        "users set ann calls_per_minute=5",
+        "users set ann dial=+44",
+    ];
+    for _ in 0..3 {
+        assert_eq!(successes_at_once(&all, &["users add ann --generate"; 4]), 1);
+        assert_eq!(successes_at_once(&all, &sets), 4);
+        let kept = json!({ "ring_s": 17, "calls_max": 3, "calls_per_minute": 5, "dial": ["+44"] });
+        assert_eq!(answer(&all, "users remove ann --dry-run")["before"], kept);
+        successes_at_once(&all, &[sets[0], sets[1], "users remove ann", sets[2], sets[3]]);
+        refuses(&all, sets[0], "there is no user ann");
     }
 }
 
