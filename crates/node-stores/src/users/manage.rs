@@ -645,7 +645,7 @@ impl Manager {
         let are_replicated = self.database.is_none() && self.are_replicated(changes)?;
         let are_inline = self.are_inline(changes)?;
         if self.replicated.is_none() {
-            return self.write_outside(user, changes, are_inline);
+            return self.write_without_directory(user, changes, are_inline);
         }
         let steps = self.steps_of(changes)?;
         let are_outside = are_inline || !are_replicated;
@@ -665,6 +665,22 @@ impl Manager {
             return Ok(written);
         }
         written.warn(aftermath.warnings.iter().map(ToString::to_string));
+        written.warn(missing::warnings(self, &steps).iter().map(ToString::to_string));
+        Ok(written)
+    }
+
+    fn write_without_directory(
+        &mut self,
+        user: String,
+        changes: &[Change],
+        are_inline: bool,
+    ) -> Result<Written, String> {
+        // Finding the steps reads the users once more, which only the file's destinations need.
+        if self.mentions_of_file.is_empty() {
+            return self.write_outside(user, changes, are_inline);
+        }
+        let steps = self.steps_of(changes)?;
+        let mut written = self.write_outside(user, changes, are_inline)?;
         written.warn(missing::warnings(self, &steps).iter().map(ToString::to_string));
         Ok(written)
     }

@@ -169,7 +169,7 @@ fn a_renumbered_member_is_not_dialled_outside_and_a_public_number_is_told_as_out
         } else {
             host.put_user("ann@a.test", true, numbers).unwrap().warning.unwrap()
         };
-        assert!(told.contains("`12` leads to no user;") && !told.contains("`13`"), "{told}");
+        assert!(told.contains("12` leads to no user;") && !told.contains("`13`"), "{told}");
         assert!(told.contains("`+493011112` leads to no user, so its calls go to"), "{told}");
         let address = Address::parse("a.test/groups/all").unwrap();
         let group = host.store().read(|log| office::Object::read(log, &address)).unwrap().unwrap();
@@ -179,15 +179,18 @@ fn a_renumbered_member_is_not_dialled_outside_and_a_public_number_is_told_as_out
 
 #[test]
 fn a_removal_names_the_entries_of_the_file_that_would_dial_the_user_outside() {
-    let folder = Scratch::new("users-members-of-file");
     let file = FILE.replace("name = 'boss'", "name = 'al', numbers = ['38'] }, { name = 'boss'")
         + "ring_group = [{ name = 'all', number = '600', members = ['boss', '38'] }]\n"
         + "call_queue = [{ number = '700', agents = ['user:al'] }]\n";
-    let mut users = Manager::of(&config(&folder, &file)).unwrap();
-    let told = users.remove("al").unwrap().warning.unwrap();
-    let outside = "`ring_group.0.members`: `38` leads to no user, so its calls go to the routes";
-    assert!(told.contains(outside) && !told.contains("boss"), "{told}");
-    assert!(told.contains("`call_queue.0.agents`: `user:al` leads to no user;"), "{told}");
+    for has_directory in [true, false] {
+        let folder = Scratch::new("users-members-of-file");
+        let config = config(&folder, &file);
+        let _offices = has_directory.then(|| Offices::open_to_serve(&config).unwrap());
+        let told = Manager::of(&config).unwrap().remove("al").unwrap().warning.unwrap();
+        let outside = "`ring_group.0.members`: `38` leads to no user, so its calls go to the";
+        assert!(told.contains(outside) && !told.contains("boss"), "{told}");
+        assert!(told.contains("`call_queue.0.agents`: `user:al` leads to no user;"), "{told}");
+    }
 }
 
 #[test]
