@@ -17,7 +17,7 @@ use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
 use node_config::{Config, Role};
 use node_stores::directory::LOOK_EVERY;
-use node_stores::users::{Manager, Password, objection};
+use node_stores::users::{Manager, Password, Written, objection};
 use office::destination::{Destination, texts};
 use office::{Fields, Kind, OPERATOR};
 use serde::Deserialize;
@@ -321,12 +321,23 @@ async fn set(
     let written = users.change(&named, scope, move |manager, _, scope| {
         manager.by = author;
         let mut put = || {
+            let old = shown(manager, &user, &scope)?;
             if let Some(condition) = &condition {
-                condition.check(&user, shown(manager, &user, &scope)?.as_ref())?;
+                condition.check(&user, old.as_ref())?;
             }
-            let old = manager.find(&user).map_err(|why| scope.unreadable(why))?;
             let exists = old.is_some();
-            let patch = within_rights(&scope, &fields_of(old.as_ref()), fields(&settings))?;
+            let before = fields(&old.as_ref().map(|it| it.settings.clone()).unwrap_or_default());
+            let mut patch = within_rights(&scope, &before, fields(&settings))?;
+            // A command with `--config`, or another engine, does not wait for this turn. What it
+            // writes after the check stays, because only the differences are written here.
+            if condition.is_some()
+                && let Some(UserLine { source, .. }) = old
+            {
+                patch.retain(|field, new| new != before.get(field).unwrap_or(&Value::Null));
+                if patch.is_empty() && password.is_none() {
+                    return Ok(Written { source, ..Written::default() });
+                }
+            }
             if !exists && let Scope::Tenant { domain, users_max, .. } = &scope {
                 let all = manager.list_of(domain).map_err(|why| scope.unreadable(why))?;
                 if all.users_of(Some(domain)).count() >= *users_max {

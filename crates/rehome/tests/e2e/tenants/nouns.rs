@@ -1,10 +1,14 @@
 //! The commands `tenants`, `users`, `numbers`, `trunks`, `routes` and `tokens` at a single server.
 
+use std::fs::File;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpListener;
+use std::os::unix::fs::MetadataExt as _;
 use std::process::{Command, ExitStatus, Stdio};
+use std::time::Duration;
 
 use admin_api::ObjectsChanged;
+use node_base::files::lock::FileLock;
 use serde_json::{Value, json};
 
 use super::objects::with_sound_on;
@@ -13,6 +17,7 @@ use crate::harness::page;
 use crate::harness::process::PROGRAM;
 use crate::harness::program::{self, Ran, assert_has};
 use crate::harness::stage::Stage;
+use crate::harness::waiting::wait_until;
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 
@@ -155,6 +160,30 @@ fn commands_at_the_same_time_lose_no_change_of_a_user_and_bring_no_user_back() {
         successes_at_once(&all, &[sets[0], sets[1], "users remove ann", sets[2], sets[3]]);
         refuses(&all, sets[0], "there is no user ann");
     }
+}
+
+#[test]
+fn a_server_keeps_what_is_written_into_the_file_between_its_check_and_its_change() {
+    let all = Provider::start("nouns_users_between", true);
+    prints(&all, "users add ann --generate", &["ann"]);
+    let folder = File::open(all.stage.folder()).expect("the test has made it");
+    let inode = format!(":{} ", folder.metadata().expect("it is open").ino());
+    let lock = FileLock::wait_for(folder).expect("a folder can be locked");
+    std::thread::scope(|scope| {
+        let set = scope.spawn(|| answer(&all, "users set ann ring_s=5"));
+        wait_until("the server at the lock", Duration::from_secs(60), || {
+            let locks = std::fs::read_to_string("/proc/locks").expect("this is Linux");
+            locks.lines().any(|line| line.contains("->") && line.contains(&inode))
+        });
+        // This is what a command with `--config` does while it has the lock. Ann's entry is last.
+        let users = all.stage.path("users.toml");
+        let text = std::fs::read_to_string(&users).expect("it has ann") + "calls_max = 2\n";
+        node_base::files::atomic::write(&users, text).expect("the folder is writable");
+        drop(lock);
+        let after = &set.join().expect("the command succeeds")["after"];
+        assert_eq!(*after, json!({ "calls_max": 2, "ring_s": 5 }));
+    });
+    assert_eq!(answer(&all, "users set ann ring_s=5")["after"]["ring_s"], 5, "it may be repeated");
 }
 
 /// Runs `tenants add` at a mock that gives these answers to its batches. Returns those batches too.
