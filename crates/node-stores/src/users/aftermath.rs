@@ -10,10 +10,9 @@ use node_config::sections::users::domains::Domains;
 use office::history::{self, Author};
 use office::notes::Mailbox;
 use office::switch::{FORWARD, Switches};
-use office::{Address, Edit, Kind, Mistake, OPERATOR, Object, Office, Step, USER};
+use office::{Address, Edit, Kind, Mistake, OPERATOR, Object, Step, USER};
 
 use super::Manager;
-use super::judging::lost_extensions;
 use super::members::{self, Leaving};
 use crate::directory::Tables;
 
@@ -47,44 +46,10 @@ impl Aftermath {
         // A user whom a file or a database still has, has only moved.
         let staying = users.outside_directory(&aftermath.removed);
         aftermath.removed.retain(|user| staying.account(&name_of(user)).is_none());
-        aftermath.plan_leaving(users, steps);
+        let removed = BTreeSet::from_iter(&aftermath.removed);
+        let has_only_moved = |step: &Step| step.after.is_none() && !removed.contains(&step.address);
+        aftermath.leaving = members::leaving(users, steps, has_only_moved);
         aftermath
-    }
-
-    /// Finds the groups and queues that name a lost extension plainly, and that no step writes.
-    fn plan_leaving(&mut self, users: &Manager, steps: &[Step]) {
-        let Some(store) = &users.replicated else { return };
-        let removed = BTreeSet::from_iter(&self.removed);
-        let mut gone: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
-        for step in steps {
-            let address = &step.address;
-            let lost = lost_extensions(step);
-            let has_only_moved = step.after.is_none() && !removed.contains(address);
-            if lost.is_empty() || has_only_moved {
-                continue;
-            }
-            let office = office_of(&users.domains, &address.tenant);
-            // The operator's plain names mean the users of its first domain.
-            let is_meant = office != OPERATOR
-                || users.domains.first().is_some_and(|it| it.eq_ignore_ascii_case(&address.tenant));
-            if is_meant {
-                gone.entry(office).or_default().extend(lost);
-            }
-        }
-        let written: BTreeSet<_> = steps.iter().map(|step| &step.address).collect();
-        for (tenant, extensions) in gone {
-            // A directory that cannot be read has its own alarm.
-            let Ok(office) = store.read(|log| Office::read(log, tenant)) else { continue };
-            for ((kind, name), object) in &office.objects {
-                let plain = members::plain(&object.fields);
-                let names: BTreeSet<_> =
-                    plain.intersection(&extensions).map(|name| (*name).to_owned()).collect();
-                let object = Address::new(tenant, *kind, name);
-                if !names.is_empty() && !written.contains(&object) {
-                    self.leaving.push(Leaving { object, names });
-                }
-            }
-        }
     }
 
     /// Gives their mailboxes back to the users whom these edits bring back.

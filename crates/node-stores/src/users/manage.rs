@@ -26,7 +26,7 @@ use super::aftermath::{self, Aftermath};
 use super::change::{Change, Verb, told};
 use super::database::Database;
 use super::replicated::Wanted;
-use super::{by_domain, edit, journal, judging, missing, replicated, rows, writing};
+use super::{by_domain, edit, journal, judging, members, missing, replicated, rows, writing};
 use crate::directory::Store;
 
 /// Judges the address of a user, the user as it was, and as it would be.
@@ -650,6 +650,7 @@ impl Manager {
         let steps = self.steps_of(changes)?;
         let are_outside = are_inline || !are_replicated;
         let mut written = if are_outside {
+            self.name_members_first(&steps);
             self.write_outside(user, changes, are_inline)?
         } else {
             Written { user, source: replicated::NAME.into(), ..Written::default() }
@@ -667,6 +668,22 @@ impl Manager {
         written.warn(aftermath.warnings.iter().map(ToString::to_string));
         written.warn(missing::warnings(self, &steps).iter().map(ToString::to_string));
         Ok(written)
+    }
+
+    /// Keeps groups and queues inside the office before a file or a database loses their members,
+    /// because a crash can come between the two writes. `user:11` also rings a user who stays.
+    fn name_members_first(&mut self, steps: &[Step]) {
+        if members::leaving(self, steps, |_| false).is_empty() {
+            return;
+        }
+        // The removal of a user who is not there is refused, and the name may be an outside number.
+        let known = self.around(&steps.iter().map(|it| it.address.clone()).collect::<Vec<_>>());
+        let is_unknown = |step: &Step| known.account(&aftermath::name_of(&step.address)).is_none();
+        let leaving = members::leaving(self, steps, is_unknown);
+        if let Some(store) = &self.replicated {
+            // A failing directory must not stop a removal. The aftermath tries again, and warns.
+            drop(writing::name_members(store, &leaving, &self.by));
+        }
     }
 
     fn write_without_directory(

@@ -3,12 +3,15 @@
 //! A plain number that no user has goes to the routes, where a carrier's announcement could take
 //! every caller. `user:11` cannot leave the office.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use office::history::{self, Author};
-use office::{Address, Fields, Object};
+use office::{Address, Fields, OPERATOR, Object, Office, Step};
 use serde_json::Value;
 
+use super::Manager;
+use super::aftermath::office_of;
+use super::judging::lost_extensions;
 use crate::directory::Tables;
 
 const FIELDS: [&str; 2] = ["members", "agents"];
@@ -51,8 +54,48 @@ pub(crate) fn name_as_users(fields: &mut Fields, names: &BTreeSet<String>) {
 
 /// A group or a queue, and the plain names of its members who are removed or renumbered.
 pub(super) struct Leaving {
-    pub(super) object: Address,
-    pub(super) names: BTreeSet<String>,
+    object: Address,
+    names: BTreeSet<String>,
+}
+
+/// Finds the groups and queues that name a lost extension plainly, and that no step writes.
+pub(super) fn leaving(
+    users: &Manager,
+    steps: &[Step],
+    loses_nothing: impl Fn(&Step) -> bool,
+) -> Vec<Leaving> {
+    let Some(store) = &users.replicated else { return Vec::new() };
+    let mut gone: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+    for step in steps {
+        let address = &step.address;
+        let lost = lost_extensions(step);
+        if lost.is_empty() || loses_nothing(step) {
+            continue;
+        }
+        let office = office_of(&users.domains, &address.tenant);
+        // The operator's plain names mean the users of its first domain.
+        let is_meant = office != OPERATOR
+            || users.domains.first().is_some_and(|it| it.eq_ignore_ascii_case(&address.tenant));
+        if is_meant {
+            gone.entry(office).or_default().extend(lost);
+        }
+    }
+    let written: BTreeSet<_> = steps.iter().map(|step| &step.address).collect();
+    let mut all = Vec::new();
+    for (tenant, extensions) in gone {
+        // A directory that cannot be read has its own alarm.
+        let Ok(office) = store.read(|log| Office::read(log, tenant)) else { continue };
+        for ((kind, name), object) in &office.objects {
+            let plain = plain(&object.fields);
+            let names: BTreeSet<_> =
+                plain.intersection(&extensions).map(|name| (*name).to_owned()).collect();
+            let object = Address::new(tenant, *kind, name);
+            if !names.is_empty() && !written.contains(&object) {
+                all.push(Leaving { object, names });
+            }
+        }
+    }
+    all
 }
 
 impl Leaving {

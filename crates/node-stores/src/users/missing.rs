@@ -69,12 +69,15 @@ impl Mention {
     }
 }
 
-/// The destinations of a step that name a user, and that its object did not have.
+/// The destinations of a step that name a user, and that its object did not have. A plain `11` is
+/// among them if it takes the place of `user:11`, as after an undo.
 fn new_mentions(Step { address, before, after }: &Step) -> Vec<Mention> {
     let old = before.iter().flat_map(|object| mentions(address, object));
     let old: BTreeSet<_> = old.map(|mention| mention.text).collect();
     let new = after.iter().flat_map(|object| mentions(address, object));
-    new.filter(|mention| mention.user().is_some() && !old.contains(&mention.text)).collect()
+    let names_user =
+        |it: &Mention| it.user().is_some() || old.contains(&format!("user:{}", it.text));
+    new.filter(|mention| names_user(mention) && !old.contains(&mention.text)).collect()
 }
 
 /// Whether a step can lead to a warning.

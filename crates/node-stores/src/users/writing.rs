@@ -9,6 +9,7 @@ use serde_json::Value;
 
 use super::aftermath::Aftermath;
 use super::change::{Change, Verb};
+use super::members::Leaving;
 use crate::directory::Store;
 
 /// The [`Manager`](super::Manager) has judged the users already, by the same rules for every
@@ -90,6 +91,12 @@ fn refuse_newer_than_0_3(store: &Store, changes: &[Change]) -> Result<(), String
         }
     }
     Ok(())
+}
+
+/// Writes members as users, in a batch of their own, which the undo of the next one leaves alone.
+pub(super) fn name_members(store: &Store, leaving: &[Leaving], by: &str) -> Result<(), String> {
+    let author = author(&format!("{by}, before a change of users"));
+    store.change(|log| leaving.iter().try_for_each(|object| object.write(log, &author)))
 }
 
 /// Notes changes of users who are kept in a file or a database.

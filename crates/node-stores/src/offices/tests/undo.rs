@@ -15,7 +15,7 @@ const LOCKS: Permits = Permits { locks: true, tokens: false, erased: false };
 const ALL: Permits = Permits { locks: true, tokens: true, erased: true };
 
 /// A time after that of all changes so far. A batch is known by its author and its time.
-fn next_ms() -> u64 {
+pub(super) fn next_ms() -> u64 {
     let now_ms = wall_time().0;
     while wall_time().0 == now_ms {
         std::thread::yield_now();

@@ -1,6 +1,10 @@
 //! What comes with the change of a user, by each way of making it.
 
+use std::fs::File;
 use std::time::{Duration, Instant};
+
+use node_base::files::lock::FileLock;
+use office::undo::Point;
 
 use super::*;
 use crate::users::{Directory, Manager, Password, Written, mailbox_since_ms};
@@ -175,6 +179,39 @@ fn a_renumbered_member_is_not_dialled_outside_and_a_public_number_is_told_as_out
         let group = host.store().read(|log| office::Object::read(log, &address)).unwrap().unwrap();
         assert_eq!(group.fields["members"], json!(["user:12", "13", "+493011112"]));
     }
+}
+
+#[test]
+fn a_group_is_safe_before_a_file_loses_its_member_and_an_undo_does_not_expose_it_unseen() {
+    let mut host = Host::new("users-members-first");
+    host.make(json!({ "-/groups/all": { "members": ["boss", "11833"] } }));
+    let group = Address::parse("-/groups/all").unwrap();
+    let members = |host: &Host| {
+        let object = host.store().read(|log| office::Object::read(log, &group)).unwrap();
+        object.unwrap().fields["members"].clone()
+    };
+    assert!(host.manager().remove("11833").is_err());
+    assert_eq!(members(&host), json!(["boss", "11833"]));
+
+    // The removal stands still at the lock of the file, where a crash could end it.
+    let lock = FileLock::wait_for(File::open(host.folder.path()).unwrap()).unwrap();
+    let mut manager = host.manager();
+    let removal = std::thread::spawn(move || manager.remove("boss").map(drop));
+    wait(|| members(&host) == json!(["user:boss", "11833"]));
+    super::undo::next_ms();
+    drop(lock);
+    removal.join().unwrap().unwrap();
+
+    let plan = |path: &str| {
+        let part = host.offices.part(path).unwrap();
+        host.offices.plan_undo(part, &Point::Last, Default::default()).unwrap()
+    };
+    assert!(plan("-").edits.is_empty());
+    let order = Order { edits: plan("-/groups/all").edits, is_dry_run: true, ..Order::default() };
+    let told = host.offices.change(&order, false).unwrap().warnings;
+    let told: String = told.iter().map(ToString::to_string).collect();
+    assert!(told.contains("`boss` leads to no user, so its calls go to the routes"), "{told}");
+    assert!(!told.contains("11833"), "{told}");
 }
 
 #[test]
