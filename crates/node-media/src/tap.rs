@@ -57,16 +57,24 @@ pub fn start(config: &Config) -> io::Result<()> {
         io::Error::other(format!("UDP {} cannot be bound: {error}", section.listen))
     })?;
     socket.set_nonblocking(true)?;
+    // Opened here, so that the work of a folder is not done on the thread of sound.
+    let storage = Storage::of(config).map_err(io::Error::other)?;
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .max_blocking_threads(BLOCKING_THREADS_MAX)
         .build()?;
-    // Opened here, so that the work of a folder is not done on the thread of sound.
-    let storage = Storage::of(config).map_err(io::Error::other)?;
-    let server = {
+    let make_server = || {
         let _within = runtime.enter();
         let orders = orders::Orders::new(config, section, storage).map_err(io::Error::other)?;
-        server::Server::new(socket.try_into()?, config.keyring(), section, orders)
+        Ok(server::Server::new(socket.try_into()?, config.keyring(), section, orders))
+    };
+    let server = match make_server() {
+        Ok(server) => server,
+        Err(error) => {
+            // Dropping a runtime within the caller's would panic, and hide the error.
+            runtime.shutdown_background();
+            return Err(error);
+        }
     };
     counters::show();
     std::thread::Builder::new().name("tap".into()).spawn(move || runtime.block_on(server.run()))?;

@@ -124,3 +124,13 @@ async fn until<T>(what: &str, mut look: impl AsyncFnMut() -> Option<T>) -> T {
     };
     timeout(PATIENCE, found).await.unwrap_or_else(|_| panic!("waited in vain for {what}"))
 }
+
+#[tokio::test]
+async fn a_storage_that_cannot_be_opened_is_an_error_and_no_panic() {
+    let scratch = Scratch::new("tap_no_storage");
+    let storage = format!("[storage]\nfolder = {:?}\n", scratch.write("file", ""));
+    let tap = format!("[tap]\nlisten = '127.0.0.1:{}'\nrelay = '127.0.0.1:2223'\n", free_port());
+    let config = node_config::fixtures::node_config(&(storage + &tap));
+    let error = super::start(&config).unwrap_err().to_string();
+    assert!(error.contains("file"), "{error}");
+}
