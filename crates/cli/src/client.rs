@@ -153,13 +153,14 @@ impl Client {
         Self { idempotency_key, ..self }
     }
 
-    /// The same client, whose change is refused with 412 unless the ETag is still this one. An
-    /// older node gives none.
+    /// Returns a client that sends `If-Match`, so that the node answers 412 if the resource has
+    /// changed since this ETag was read. Without an ETag, as from an older node, it sends none.
     pub(crate) fn if_match(&self, etag: Option<String>) -> Self {
         Self { condition: etag.map(|etag| ("if-match", etag)), ..self.clone() }
     }
 
-    /// The same client, whose change is refused with 412 if the thing exists.
+    /// Returns a client that sends `If-None-Match: *`, so that the node answers 412 and does not
+    /// replace a resource that exists.
     pub(crate) fn if_absent(&self) -> Self {
         Self { condition: Some(("if-none-match", "*".into())), ..self.clone() }
     }
@@ -234,7 +235,7 @@ impl Client {
         Ok(self.get_with_etag(path)?.map(|(found, _)| found))
     }
 
-    /// The same, with the ETag of what was found.
+    /// Gets a resource with its ETag, or `None` if the node answers 404.
     pub(crate) fn get_with_etag<T: DeserializeOwned>(
         &self,
         path: &str,

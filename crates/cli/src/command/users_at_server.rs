@@ -7,7 +7,7 @@ use crate::command::objects::escaped;
 use crate::entries::Fields;
 use crate::{Client, ClientError, Target};
 
-/// How often a change is sent. Each refusal means that another change of the user has succeeded.
+/// The most PUTs for one change of a user. Each 412 means that another writer has succeeded.
 const TRIES_MAX: usize = 20;
 
 /// The users of a running server, wherever it keeps them.
@@ -68,7 +68,7 @@ impl UsersAtServer {
     /// Adds a user, and returns the server's warning.
     ///
     /// # Errors
-    /// As [`Client::get`], and when the user exists.
+    /// Fails if the server cannot be reached, refuses the settings, or already has this user.
     pub fn add(
         &self,
         user: &str,
@@ -83,7 +83,8 @@ impl UsersAtServer {
     /// field. What others change meanwhile stays.
     ///
     /// # Errors
-    /// As [`Client::get`], and when the user does not exist.
+    /// Fails if the server cannot be reached, refuses the settings, or has no such user. It also
+    /// fails if another writer comes between the GET and the PUT at each try.
     pub fn change(
         &self,
         user: &str,

@@ -93,7 +93,8 @@ fn refuse_newer_than_0_3(store: &Store, changes: &[Change]) -> Result<(), String
     Ok(())
 }
 
-/// Writes members as users, in a batch of their own, which the undo of the next one leaves alone.
+/// Rewrites plain members such as `11` as `user:11`. Its own author makes this a separate batch in
+/// the history, so that an undo of the user's removal does not make them plain again.
 pub(super) fn name_members(store: &Store, leaving: &[Leaving], by: &str) -> Result<(), String> {
     let author = author(&format!("{by}, before a change of users"));
     store.change(|log| leaving.iter().try_for_each(|object| object.write(log, &author)))

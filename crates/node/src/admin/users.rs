@@ -226,7 +226,7 @@ async fn one(
     Ok(with_etag(Some(etag(&found.settings)), found))
 }
 
-/// One user, as a request for it is answered.
+/// Reads a user as `GET /v1/users/{user}` returns it. A PUT compares its ETag with this reading.
 fn shown(manager: &mut Manager, user: &str, scope: &Scope) -> Result<Option<UserLine>, Refusal> {
     let Some(found) = manager.find(user).map_err(|why| scope.unreadable(why))? else {
         return Ok(None);
@@ -328,8 +328,8 @@ async fn set(
             let exists = old.is_some();
             let before = fields(&old.as_ref().map(|it| it.settings.clone()).unwrap_or_default());
             let mut patch = within_rights(&scope, &before, fields(&settings))?;
-            // A command with `--config`, or another engine, does not wait for this turn. What it
-            // writes after the check stays, because only the differences are written here.
+            // A command with `--config`, or another engine, can write the user after the ETag was
+            // checked. Only the fields that differ are written here, so that its change stays.
             if condition.is_some()
                 && let Some(UserLine { source, .. }) = old
             {
