@@ -5,10 +5,16 @@
 //! other log, and has the next page of its own. So a change costs the same at any size, and also
 //! travels by way of a third host. A conversation must end when either host restarts.
 //!
+//! A log also has what came from other hosts, so each entry is offered to hosts that have it. A
+//! large entry, such as a sound, is therefore announced first, and left out if the receiver has it.
+//!
 //! The caller runs each function in one transaction, and sends only what is committed.
 //! Deliberately absent: a leader or a majority, because the last host must still take changes.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
 
 /// Positions follow the wall clock, so that a log which is restored from a backup uses none twice.
 const POSITIONS_PER_MS: u64 = 1_000;
@@ -31,6 +37,30 @@ pub struct Entry {
     pub value: Option<String>,
 }
 
+/// The SHA-256 of an entry's version and value.
+pub type Digest = [u8; 32];
+
+impl Entry {
+    /// The bytes of the key and the value.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        self.key.len() + self.value.as_ref().map_or(0, String::len)
+    }
+
+    /// The digest covers the value, because two hosts may give different edits one version.
+    fn digest(&self) -> Digest {
+        let mut hash = Sha256::new();
+        for number in [self.generation, self.heavy_ms, self.time_ms] {
+            hash.update(number.to_be_bytes());
+        }
+        if let Some(value) = &self.value {
+            hash.update([1]);
+            hash.update(value);
+        }
+        hash.finalize().into()
+    }
+}
+
 /// Decides between two edits that have not seen each other, before their times do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Weight {
@@ -46,6 +76,9 @@ pub enum Weight {
 pub trait Log {
     /// Why the disk has failed.
     type Error;
+
+    /// An entry of more bytes is announced before it is sent, which costs one more round trip.
+    const UNANNOUNCED_BYTES_MAX: usize;
 
     /// A number that no other log has, not even an earlier one of the same host.
     fn id(&self) -> u64;
@@ -76,8 +109,15 @@ pub struct Message {
     pub after: u64,
     /// The position of the last of them.
     pub until: u64,
-    /// One page of the sender's log.
+    /// One page of the sender's log, without the large entries that the receiver has.
     pub entries: Vec<Entry>,
+    /// The keys of the large entries that follow the page.
+    #[serde(default)]
+    pub announced: Vec<String>,
+    /// What the sender has under each key that the receiver has announced. Release 0.4 and older
+    /// ones send no map, and are sent every entry.
+    #[serde(default)]
+    pub digests: Option<BTreeMap<String, Option<Digest>>>,
 }
 
 impl Message {
@@ -108,9 +148,9 @@ impl Pages {
             earlier.entries.append(&mut page.entries);
             page.entries = earlier.entries;
         }
-        let size = |it: &Entry| it.key.len() + it.value.as_ref().map_or(0, String::len);
-        let bytes: usize = page.entries.iter().map(size).sum();
-        if page.is_last() || bytes == 0 || bytes > HELD_BYTES_MAX {
+        let bytes: usize = page.entries.iter().map(Entry::bytes).sum();
+        let is_blank = bytes == 0 && page.after == page.until;
+        if page.is_last() || is_blank || bytes > HELD_BYTES_MAX {
             return Some(page);
         }
         self.0 = Some(page);
@@ -167,14 +207,63 @@ pub fn offer<L: Log>(log: &L, heard: Option<&Message>) -> Result<Message, L::Err
     let Some(heard) = heard else { return Ok(message) };
     let read = if heard.until > 0 { heard.until } else { log.cursor(heard.log)? };
     message.cursor = Some((heard.log, read));
+    let mut digests = BTreeMap::new();
+    for key in &heard.announced {
+        digests.insert(key.clone(), log.get(key)?.as_ref().map(Entry::digest));
+    }
+    message.digests = Some(digests);
     if let Some((_, position)) = heard.cursor.filter(|(id, _)| *id == log.id()) {
         // A cursor beyond the end is from before this log was restored.
         message.after = if position > message.end { 0 } else { position };
-        let page = log.after(message.after)?;
-        message.until = page.last().map_or(message.after, |(position, _)| *position);
-        message.entries = page.into_iter().map(|(_, entry)| entry).collect();
+        add_page(log, heard, &mut message)?;
     }
     Ok(message)
+}
+
+/// What the receiver of a page has said about one of its entries.
+enum Need {
+    /// The entry is sent: it is small, or the receiver lacks it or cannot be asked.
+    Send,
+    /// The receiver has this very entry.
+    Skip,
+    /// The entry is large, and the receiver has not been asked yet.
+    Announce,
+}
+
+fn need_of<L: Log>(entry: &Entry, heard: &Message) -> Need {
+    if entry.bytes() <= L::UNANNOUNCED_BYTES_MAX {
+        return Need::Send;
+    }
+    let Some(digests) = &heard.digests else { return Need::Send };
+    match digests.get(&entry.key) {
+        None => Need::Announce,
+        Some(Some(digest)) if *digest == entry.digest() => Need::Skip,
+        Some(_) => Need::Send,
+    }
+}
+
+/// Adds the entries behind `message.after`, up to the first one that has to be announced.
+fn add_page<L: Log>(log: &L, heard: &Message, message: &mut Message) -> Result<(), L::Error> {
+    message.until = message.after;
+    for (position, entry) in log.after(message.after)? {
+        if !message.announced.is_empty() {
+            // The page has ended, and all the large entries of the next one share a round trip.
+            if entry.bytes() > L::UNANNOUNCED_BYTES_MAX {
+                message.announced.push(entry.key);
+            }
+            continue;
+        }
+        match need_of::<L>(&entry, heard) {
+            Need::Send => message.entries.push(entry),
+            Need::Skip => {}
+            Need::Announce => {
+                message.announced.push(entry.key);
+                continue;
+            }
+        }
+        message.until = position;
+    }
+    Ok(())
 }
 
 /// Keeps what is newer in a message of another host.

@@ -9,6 +9,8 @@ pub(crate) mod offices;
 mod release_0_4;
 mod revisions;
 mod settings;
+#[cfg(test)]
+mod tests;
 pub mod unstored;
 
 use std::hash::{BuildHasher as _, RandomState};
@@ -408,6 +410,8 @@ impl office::Ledger for Tables<'_> {
 impl Log for Tables<'_> {
     type Error = rusqlite::Error;
 
+    const UNANNOUNCED_BYTES_MAX: usize = 16 << 10;
+
     fn id(&self) -> u64 {
         self.1
     }
@@ -433,7 +437,7 @@ impl Log for Tables<'_> {
             && let Some(row) = rows.next()?
         {
             let entry = entry(row)?;
-            bytes += entry.key.len() + entry.value.as_ref().map_or(0, String::len);
+            bytes += entry.bytes();
             page.push((number(row, 0)?, entry));
         }
         Ok(page)
@@ -457,16 +461,5 @@ impl Log for Tables<'_> {
     fn set_cursor(&mut self, log: u64, position: u64) -> rusqlite::Result<()> {
         let row = [log, position].map(u64::cast_signed);
         self.0.prepare_cached("REPLACE INTO cursors VALUES (?, ?)")?.execute(row).map(drop)
-    }
-}
-
-#[cfg(test)]
-impl Store {
-    /// Exchanges messages until both stores have all.
-    pub(crate) fn meet(&self, other: &Self) {
-        let mut heard = None;
-        for (from, to) in [(self, other), (other, self)].repeat(4) {
-            to.merge(heard.insert(from.offer(heard.clone().as_ref()).unwrap())).unwrap();
-        }
     }
 }

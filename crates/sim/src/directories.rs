@@ -1,5 +1,6 @@
 //! The directories of three hosts under cuts, restarts, wiped disks, restored backups and wrong
-//! clocks, with messages that are lost, repeated and reordered.
+//! clocks, with messages that are lost, repeated and reordered. Half of the values are large, and
+//! in a quarter of the runs one host has a release that knows no announcements.
 //!
 //! The judge knows no versions. It knows which changes each writer had seen, and finds a change
 //! that stands although a later one, or a removal of what it edited, has survived on some disk.
@@ -63,6 +64,8 @@ impl Disk {
 impl Log for Disk {
     type Error = Infallible;
 
+    const UNANNOUNCED_BYTES_MAX: usize = 100;
+
     fn id(&self) -> u64 {
         self.id
     }
@@ -111,6 +114,7 @@ struct Host {
     heard: [Option<Message>; HOSTS],
     clock_ahead_ms: u64,
     has_been_a_year_ahead: bool,
+    is_of_release_0_4: bool,
 }
 
 impl Host {
@@ -151,6 +155,7 @@ pub fn run(seed: u64, bug: Option<Bug>) -> Result<(), String> {
         host.disk = Disk { id: rng.next(), bug, ..Disk::default() };
         (host.backup, host.clock_ahead_ms) = (host.disk.clone(), rng.below(100_000));
     }
+    world.hosts[rng.pick(&[0, 1, 2])].is_of_release_0_4 = rng.chance(250);
     for _ in 0..STEPS {
         world.step(&mut rng);
     }
@@ -174,7 +179,8 @@ impl World {
             9..13 => drop(self.cut.remove(&(here, there))),
             13..28 => {
                 let key = rng.below(KEYS).to_string();
-                let value = rng.chance(700).then(|| self.now_ms.to_string());
+                let width = rng.pick(&[0, Disk::UNANNOUNCED_BYTES_MAX]);
+                let value = rng.chance(700).then(|| format!("{:width$}", self.now_ms));
                 let (before, now_ms) = (host.disk.entry(&key), self.now_ms + host.clock_ahead_ms);
                 let weight = rng.pick(&[Weight::Plain, Weight::Heavy]);
                 let Ok(()) = directory::write(&mut host.disk, now_ms, &key, value, weight);
@@ -217,8 +223,12 @@ impl World {
         message
     }
 
-    fn deliver(&mut self, from: usize, to: usize, message: Message) {
+    fn deliver(&mut self, from: usize, to: usize, mut message: Message) {
         self.now_ms += 1;
+        if self.hosts[from].is_of_release_0_4 || self.hosts[to].is_of_release_0_4 {
+            message.announced.clear();
+            message.digests = None;
+        }
         let host = &mut self.hosts[to];
         let Ok(()) = directory::merge(&mut host.disk, self.now_ms + host.clock_ahead_ms, &message);
         host.heard[from] = Some(message);
