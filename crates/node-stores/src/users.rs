@@ -26,7 +26,7 @@ pub(crate) mod judging;
 mod ldap;
 mod mailboxes;
 mod manage;
-pub(crate) mod members;
+mod members;
 pub(crate) mod missing;
 mod postgres;
 mod replicated;

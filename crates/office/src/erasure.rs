@@ -11,7 +11,7 @@ use crate::history::{self, Author};
 use crate::ledger::{HISTORY, OBJECT, domain_of_user, owner};
 use crate::life::{self, Life, first_generation};
 use crate::notes::NOTE;
-use crate::{Ledger, succession};
+use crate::{Ledger, members, succession};
 
 /// Takes a message of another host. What was written for a tenant behind a cut, while that tenant
 /// was erased elsewhere, is erased too. Says whether anything was erased.
@@ -29,6 +29,7 @@ pub fn merge<L: Ledger>(ledger: &mut L, now_ms: u64, message: &Message) -> Resul
         forgotten += forget_erased(ledger, domain)?;
         succession::remove_latecomers(ledger, now_ms, domain)?;
     }
+    members::keep_named_users(ledger, now_ms, message)?;
     Ok(forgotten > 0)
 }
 

@@ -151,6 +151,11 @@ impl Change {
         Self { after: comeback.after.clone(), secrets: Vec::new(), ..removal.clone() }
     }
 
+    /// When this change was made, by the times of the entries.
+    pub(crate) fn made_ms(&self) -> Option<u64> {
+        Some(self.lineage.as_ref()?.time_ms)
+    }
+
     /// When the version was made that this change has replaced.
     pub(crate) fn replaced_ms(&self) -> Option<u64> {
         let (_, time_ms) = self.lineage.as_ref()?.parent.as_ref()?;
@@ -255,6 +260,15 @@ fn key(prefix: &str, time_ms: u64, version: &str) -> String {
     format!("{prefix}{time_ms:013}-{version}")
 }
 
+/// The object whose change has this key.
+pub(crate) fn object_of(key: &str) -> Option<Address> {
+    let mut parts = key.strip_prefix(HISTORY)?.split('/');
+    let tenant = parts.next()?;
+    let _life = parts.next()?;
+    let kind = Kind::of_word(parts.next()?)?;
+    Some(Address::new(tenant, kind, parts.next()?))
+}
+
 /// Whether the history of a user's own life has the change that made this entry.
 pub(crate) fn has_noted_user<L: Ledger>(ledger: &L, user: &Entry) -> Result<bool, L::Error> {
     let Some((name, domain)) = user.key.strip_prefix(USER).and_then(|it| it.split_once('@')) else {
@@ -332,13 +346,32 @@ pub fn of_tenant<L: Ledger>(ledger: &L, tenant: &str) -> Result<Vec<Change>, L::
         let object = &changes[0].object;
         // The operator's history also has the erasures of tenants, which are final.
         if object.tenant == tenant
-            && let Some(present) = ledger.get(&object::key(object, life))?
+            && let Some(present) = present_version(ledger, object, life)?
         {
-            let version = object::version(object.kind, &present);
-            mark_overruled(changes, (version, present.time_ms));
+            mark_overruled(changes, present);
         }
     }
     Ok(all)
+}
+
+/// The changes of one object.
+pub(crate) fn of_object<L: Ledger>(ledger: &L, object: &Address) -> Result<Vec<Change>, L::Error> {
+    let life = Life::read(ledger, &object.tenant)?.number;
+    let mut changes = under(ledger, &prefix(object, life))?;
+    if let Some(present) = present_version(ledger, object, life)? {
+        mark_overruled(&mut changes, present);
+    }
+    Ok(changes)
+}
+
+/// The version of an object's entry, and its time.
+fn present_version<L: Ledger>(
+    ledger: &L,
+    object: &Address,
+    life: u32,
+) -> Result<Option<(String, u64)>, L::Error> {
+    let entry = ledger.get(&object::key(object, life))?;
+    Ok(entry.map(|entry| (object::version(object.kind, &entry), entry.time_ms)))
 }
 
 /// Marks the changes of one object that its present version does not descend from.

@@ -25,6 +25,7 @@ pub mod history;
 mod kind;
 mod ledger;
 pub mod life;
+pub mod members;
 mod model;
 pub mod notes;
 mod object;

@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 
 use node_config::offices::Catalog;
 use office::{
-    Address, Cause, Edit, Fields, Kind, Mistake, OPERATOR, Order, Proposal, Refusal, Step,
+    Address, Cause, Edit, Fields, Kind, Mistake, OPERATOR, Order, Proposal, Refusal, Step, members,
 };
 
 use crate::directory::Release04;
 use crate::users::aftermath::Aftermath;
-use crate::users::{Manager, judging, members, missing};
+use crate::users::{Manager, judging, missing};
 
 /// So many warnings are given about objects that an order does not edit.
 const OTHER_WARNINGS_MAX: usize = 20;

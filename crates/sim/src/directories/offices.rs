@@ -3,6 +3,7 @@
 //! A client reads an object, and some steps later writes it with its own mark added, at any host
 //! and with the ETag that it has read. So the judge needs no versions: a change that was
 //! acknowledged has its mark in the object, or is shown as overruled, or its tenant was erased.
+//! A member of a group that a host has named as a user stays so named, whichever change wins.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
@@ -13,7 +14,7 @@ use office::history::{self, Author};
 use office::life::Life;
 use office::{
     Address, Base, Claim, Claims, Edit, Fields, Kind, Ledger, Object, Office, Order, Proposal,
-    Refusal, Verb, succession,
+    Refusal, Verb, members, succession,
 };
 use serde_json::{Value, json};
 
@@ -26,6 +27,7 @@ const TENANTS: [&str; 3] = ["a.test", "b.test", "c.test"];
 /// This domain passes from one customer to the next by the file.
 const FILED: &str = "filed.test";
 const BLOCKS: [&str; 4] = ["+491", "+4911", "+4912", "+492"];
+const MEMBERS: [&str; 6] = ["31", "32", "33", "34", "35", "36"];
 
 /// A bug that the judge must find.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -185,6 +187,12 @@ struct World {
     /// What each client has read, and is about to write.
     reading: BTreeMap<u64, (Address, Option<Object>)>,
     made: Vec<Made>,
+    /// The members of the group that were named as users.
+    named: BTreeSet<String>,
+}
+
+fn group() -> Address {
+    Address::new(office::OPERATOR, Kind::Group, "all")
 }
 
 fn marks(fields: Option<&Fields>) -> Vec<Value> {
@@ -253,6 +261,7 @@ impl World {
                 let fields = json!({ "life": self.hosts[here].life(FILED) });
                 self.order(here, vec![put(user, &fields, Base::Any)]);
             }
+            69..72 => self.edit_group(rng, here),
             _ if self.cut_off == Some(here) || self.cut_off == Some(there) => {}
             _ => self.converse(here.min(there), here.max(there), 1 + rng.below(12))?,
         }
@@ -265,6 +274,23 @@ impl World {
         let with_token = |token: &str| Fields::from_iter([("token_sha256".into(), token.into())]);
         let Ok(()) = succession::leave(&mut host.disk, now_ms, FILED, &with_token("last"));
         let Ok(()) = succession::arrive(&mut host.disk, now_ms, FILED, &with_token("next"));
+    }
+
+    /// Changes the group, and half of the time names a member as a user, as its removal does.
+    fn edit_group(&mut self, rng: &mut Rng, here: usize) {
+        let Some(Object { mut fields, .. }) = self.hosts[here].read(&group()) else {
+            self.order(here, vec![put(group(), &json!({ "members": MEMBERS }), Base::Absent)]);
+            return;
+        };
+        let mut names = BTreeSet::new();
+        if rng.chance(500) {
+            names.insert(rng.pick(&MEMBERS).to_owned());
+        }
+        members::name_as_users(&mut fields, &names);
+        fields.insert("edited_ms".into(), self.now_ms.into());
+        if self.order(here, vec![put(group(), &fields.into(), Base::Any)]) {
+            self.named.append(&mut names);
+        }
     }
 
     /// One client reads, or writes what it has read.
@@ -372,6 +398,11 @@ impl World {
         }
         self.judge_names()?;
         let host = &self.hosts[0];
+        let fields = host.read(&group()).map(|group| group.fields).unwrap_or_default();
+        if let Some(name) = members::plain(&fields).into_iter().find(|it| self.named.contains(*it))
+        {
+            return Err(format!("the member {name} is a plain number again"));
+        }
         for Made { address, life, mark } in &self.made {
             let mark = json!(mark);
             let stands = marks(host.read(address).map(|it| it.fields).as_ref()).contains(&mark);

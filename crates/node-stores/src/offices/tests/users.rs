@@ -215,6 +215,38 @@ fn a_group_is_safe_before_a_file_loses_its_member_and_an_undo_does_not_expose_it
 }
 
 #[test]
+fn members_who_are_removed_on_both_sides_of_a_cut_are_not_dialled_outside() {
+    let mut here = Host::with_customer("users-members-here");
+    let mut there = Host::new("users-members-there");
+    here.make(json!({
+        "a.test/users/12": {}, "a.test/users/13": {},
+        "a.test/groups/all": { "members": ["11", "12", "13", "11833"] },
+    }));
+    here.meet(&mut there);
+    let group = Address::parse("a.test/groups/all").unwrap();
+    let members = |host: &Host| {
+        let object = host.store().read(|log| office::Object::read(log, &group)).unwrap();
+        object.unwrap().fields["members"].clone()
+    };
+
+    here.make(json!({ "a.test/users/12": null }));
+    super::undo::next_ms();
+    there.make(json!({ "a.test/users/13": null }));
+    here.meet(&mut there);
+    for host in [&here, &there] {
+        assert_eq!(members(host), json!(["11", "user:12", "user:13", "11833"]));
+    }
+
+    // The operator may still mean the number of a carrier.
+    super::undo::next_ms();
+    there.make(json!({ "a.test/groups/all": { "members": ["11", "12"] } }));
+    here.meet(&mut there);
+    for host in [&here, &there] {
+        assert_eq!(members(host), json!(["11", "12"]));
+    }
+}
+
+#[test]
 fn a_removal_names_the_entries_of_the_file_that_would_dial_the_user_outside() {
     let file = FILE.replace("name = 'boss'", "name = 'al', numbers = ['38'] }, { name = 'boss'")
         + "ring_group = [{ name = 'all', number = '600', members = ['boss', '38'] }]\n"
