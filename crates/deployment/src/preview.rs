@@ -60,10 +60,11 @@ pub fn with_engine_of<T>(
     let trial = Trial::new()?;
     let hosts = trial.check(&proposal, compiled)?;
     let engine = crate::proposal::engine(&hosts).ok_or("no host of this file works on calls")?;
-    match store {
-        Some(_) => job(engine.clone().with_directory_in(&home.0)),
-        None => job(engine.clone()),
-    }
+    let config = match store {
+        Some(_) => engine.clone().with_directory_in(&home.0),
+        None => engine.clone(),
+    };
+    trial.among_files(|| job(config))
 }
 
 fn preview_of(installed: Installed) -> HostPreview {

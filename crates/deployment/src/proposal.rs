@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
+use node_base::files::private::create_folder;
 use node_config::Config;
 use node_config::offices::Catalog;
 use node_config::sections::applications::Compiled;
@@ -65,6 +66,18 @@ impl Trial {
         Ok(config.clone().with_directory_in(&home.0))
     }
 
+    /// Runs a job in the working directory of a host's processes. Offices are built anew with their
+    /// objects, and must find the sounds of the checked files then.
+    pub(crate) fn among_files<T>(&self, job: impl FnOnce() -> Outcome<T>) -> Outcome<T> {
+        let before = std::env::current_dir().unwrap_or_else(|_| "/".into());
+        let files = self.0.path(FILES);
+        create_folder(&files).about(files.display())?;
+        std::env::set_current_dir(&files).about(files.display())?;
+        let outcome = job();
+        std::env::set_current_dir(before).about("the working directory")?;
+        outcome
+    }
+
     /// What each host would run.
     pub(crate) fn check(
         &self,
@@ -72,7 +85,7 @@ impl Trial {
         compiled: &Compiled,
     ) -> Outcome<Vec<Installed>> {
         let Proposal { name, settings, contents, .. } = proposal;
-        let (layout, before) = (Layout::of(settings)?, std::env::current_dir());
+        let layout = Layout::of(settings)?;
         let all = layout.hosts().map(|host| {
             let installed =
                 install::settings(&self.0, (&host.name, name), (settings, contents), compiled)?;
@@ -82,10 +95,7 @@ impl Trial {
             }
             Ok(installed)
         });
-        let all = all.collect();
-        std::env::set_current_dir(before.unwrap_or_else(|_| "/".into()))
-            .about("the working directory")?;
-        all
+        self.among_files(|| all.collect())
     }
 }
 

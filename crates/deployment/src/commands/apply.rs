@@ -39,7 +39,8 @@ pub fn check(file: &Path, as_json: bool, compiled: &Compiled) -> ExitCode {
             offices = store.offices()?;
             let in_force = trial.check(&known, compiled).unwrap_or_default();
             knows_objects = true;
-            warnings.extend(judge_offices(&store, &proposal, &in_force, &hosts)?);
+            let judge = || judge_offices(&store, &proposal, &in_force, &hosts);
+            warnings.extend(trial.among_files(judge)?);
             edition::refuse_older_hosts(&store, &in_force, &hosts)?;
             edition::refuse_newer_keys(&store, &known, &proposal)?;
             warnings.extend(edition::check_users(&store.list(USER)?, &hosts)?);
@@ -48,7 +49,7 @@ pub fn check(file: &Path, as_json: bool, compiled: &Compiled) -> ExitCode {
         if let Some(catalog) = proposal::add_offices(&hosts, offices) {
             let open_names = &catalog.file().open_names;
             if knows_objects || open_names.is_empty() {
-                routes = Routes::of(&catalog);
+                routes = trial.among_files(|| Ok(Routes::of(&catalog)))?;
                 warnings.extend(catalog.unresolved().into_iter().map(|mistake| mistake.what));
             } else {
                 warnings.extend(open_names.iter().map(|name| name.unchecked()));
@@ -116,7 +117,7 @@ pub(super) fn propose(
     refuse_harm_to_hosts(home, &store, &Layout::of(&old.settings)?, &layout)?;
     let before = trial.check(old, compiled).unwrap_or_default();
     let refuse_harm_to_offices = || {
-        let warnings = judge_offices(&store, new, &before, &after)?;
+        let warnings = trial.among_files(|| judge_offices(&store, new, &before, &after))?;
         refuse_early_successor(&store, old, new).map(|()| warnings)
     };
     let checked_until = store.end()?;
