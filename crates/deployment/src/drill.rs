@@ -11,6 +11,7 @@ mod plan;
 pub(crate) mod relay;
 mod wire;
 
+use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
 use admin_api::{Finding, HopState, HostFitness, Overview, StatusReply, TrunkState};
@@ -32,6 +33,8 @@ const PATIENCE_S: u64 = 8;
 /// A balancer finds a site healthy when all have heard it for 30 s.
 const RECOVERY_S: u64 = 30 + PATIENCE_S;
 const UNREACHED: &str = "it is not reached";
+/// Hosts get so long to exchange their changes, which is more than a link waits in silence.
+const EXCHANGE_WITHIN: Duration = Duration::from_secs(10);
 const ASK_EVERY: Duration = Duration::from_millis(500);
 /// With one of these conditions, an edge could not be relied on when a site dies.
 const EDGE_FAULTS: [&str; 5] =
@@ -188,15 +191,28 @@ fn verdict(faults: Vec<String>, otherwise: String) -> Outcome<String> {
 /// Whether a host has all changes, and runs with them.
 pub(crate) fn host(home: &Home, host: &Host) -> Outcome<String> {
     let store = home.store()?;
-    let link = Link::to(home, &store, &host.name);
-    let is_own = host.name == home.name()?;
-    link.and_then(|mut it| if is_own { Ok(()) } else { it.sync(&store) }).about(UNREACHED)?;
+    let link = Link::to(home, &store, &host.name).about(UNREACHED)?;
+    if host.name != home.name()? {
+        exchange_in_time(home, link)?;
+    }
     let State { runs, waits, mut problems, .. } =
         State::get(&store, &host.name)?.unwrap_or_default();
     if runs != store.settings()?.edition() {
         problems.push(waits.unwrap_or_else(|| "it does not serve with the newest file yet".into()));
     }
     verdict(problems, "has the newest users and settings".into())
+}
+
+fn exchange_in_time(home: &Home, mut link: Link) -> Outcome {
+    let store = home.store()?;
+    let home = home.clone();
+    let (sender, outcome) = mpsc::channel();
+    // The thread is not joined, because a sound can take minutes on a slow link.
+    std::thread::spawn(move || drop(sender.send(link.sync(&home, &store))));
+    match outcome.recv_timeout(EXCHANGE_WITHIN) {
+        Ok(exchanged) => exchanged.about(UNREACHED),
+        Err(_) => Err("changes are still on their way between it and this host".into()),
+    }
 }
 
 fn site(home: &Home, layout: &Layout, site: u16) -> Outcome<String> {

@@ -20,6 +20,7 @@ mod gaps;
 mod home;
 mod hosting;
 mod identity;
+mod inbox;
 mod incarnation;
 mod install;
 mod layout;

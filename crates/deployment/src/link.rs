@@ -9,7 +9,7 @@ use std::net::{IpAddr, SocketAddr, TcpStream};
 use std::sync::Arc;
 use std::time::Duration;
 
-use directory::{Message, Pages};
+use directory::Message;
 use node_config::source::applied::digest;
 use node_stores::directory::{MESSAGE_BYTES_MAX, Store};
 use rustls::pki_types::pem::PemObject as _;
@@ -22,6 +22,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::entries::{Kind as _, Member};
 use crate::home::{Home, TOKEN};
+use crate::inbox::Inbox;
 use crate::layout::{Layout, port};
 use crate::{About as _, Outcome, identity};
 
@@ -33,6 +34,8 @@ pub(crate) const RETIRED: &str = "this host was replaced or removed";
 pub(crate) const UNKNOWN: &str = "it has not heard yet that this host has joined";
 const CONNECT_WITHIN: Duration = Duration::from_secs(2);
 const SILENCE_MAX: Duration = Duration::from_secs(5);
+/// The wait for an answer begins when a write ends, so the kernel must not hide much of a message.
+const UNSENT_BYTES_MAX: u32 = 32 << 10;
 
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Request {
@@ -111,6 +114,7 @@ pub(crate) fn dial(from: Option<IpAddr>, to: SocketAddr) -> io::Result<TcpStream
 
 fn prepare(stream: &TcpStream) -> io::Result<()> {
     stream.set_nodelay(true)?;
+    socket2::SockRef::from(stream).set_tcp_notsent_lowat(UNSENT_BYTES_MAX)?;
     stream.set_read_timeout(Some(SILENCE_MAX))?;
     stream.set_write_timeout(Some(SILENCE_MAX))
 }
@@ -153,7 +157,7 @@ pub(crate) fn catch_up(home: &Home, store: &Store) -> Outcome<Vec<String>> {
     let own = home.name()?;
     let mut doubts = Vec::new();
     for name in Member::all(store)?.keys().filter(|name| **name != own) {
-        if let Err(why) = Link::to(home, store, name).and_then(|mut link| link.sync(store)) {
+        if let Err(why) = Link::to(home, store, name).and_then(|mut link| link.sync(home, store)) {
             doubts.push(format!("the latest changes of host {name} may be missing here: {why}"));
         }
     }
@@ -167,7 +171,7 @@ pub(crate) struct Link {
     pub(crate) pin: String,
     pub(crate) token: String,
     heard: Option<Message>,
-    pages: Pages,
+    inbox: Inbox,
 }
 
 impl Link {
@@ -200,7 +204,7 @@ impl Link {
             pin: pin.into(),
             token,
             heard: None,
-            pages: Pages::default(),
+            inbox: Inbox::default(),
         })
     }
 
@@ -225,20 +229,17 @@ impl Link {
     }
 
     /// Exchanges a page each way. Once both have all, it returns the end of the own log.
-    pub(crate) fn exchange(&mut self, store: &Store) -> Outcome<Option<u64>> {
+    pub(crate) fn exchange(&mut self, home: &Home, store: &Store) -> Outcome<Option<u64>> {
         let offer = store.offer(self.heard.as_ref())?;
         let end = offer.end;
-        let heard: Message = self.ask(&Request::Sync(offer))?;
-        if let Some(whole) = self.pages.add(heard.clone()) {
-            store.merge(&whole)?;
-        }
-        let heard = self.heard.insert(Message { entries: Vec::new(), ..heard });
+        let page: Message = self.ask(&Request::Sync(offer))?;
+        let heard = self.heard.insert(self.inbox.take(home, &page, |whole| store.merge(whole))?);
         Ok((heard.is_last() && heard.has_read(end)).then_some(end))
     }
 
     /// Exchanges pages until both hosts have all.
-    pub(crate) fn sync(&mut self, store: &Store) -> Outcome {
-        while self.exchange(store)?.is_none() {}
+    pub(crate) fn sync(&mut self, home: &Home, store: &Store) -> Outcome {
+        while self.exchange(home, store)?.is_none() {}
         Ok(())
     }
 }

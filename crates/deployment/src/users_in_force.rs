@@ -52,7 +52,7 @@ pub fn await_users(folder: &Path) -> Outcome<BTreeMap<String, String>> {
 fn await_host(home: &Home, name: &str, engine: SocketAddr) -> Outcome {
     if name != home.name()? {
         let store = home.store()?;
-        Link::to(home, &store, name)?.sync(&store)?;
+        Link::to(home, &store, name)?.sync(home, &store)?;
     }
     await_engine(home.client(engine)?)
 }

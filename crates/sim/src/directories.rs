@@ -190,8 +190,12 @@ impl World {
             _ if self.under_way.is_empty() => {}
             _ => {
                 let index = rng.pick(&Vec::from_iter(0..self.under_way.len()));
-                let (from, to, message) = self.under_way.swap_remove(index);
+                let (from, to, mut message) = self.under_way.swap_remove(index);
                 self.under_way.extend(rng.chance(100).then(|| (from, to, message.clone())));
+                // A host puts an announcement off while another connection has the turn.
+                if rng.chance(200) {
+                    message.announced.clear();
+                }
                 if !self.cut.contains(&(from, to)) {
                     self.deliver(from, to, message);
                 }

@@ -71,7 +71,7 @@ pub(super) fn join(
     link.token = home.read(TOKEN)?;
     let store = Store::open(&home.0)?;
     eprintln!("fetching users and settings ...");
-    link.sync(&store)?;
+    link.sync(home, &store)?;
     if Retired::all(&store)?.values().any(|Retired(earlier)| *earlier == name) {
         let layout = Layout::of(&store.settings()?)?;
         let site = layout.host(&name)?.site;

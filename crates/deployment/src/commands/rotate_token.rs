@@ -98,7 +98,7 @@ impl Rotation<'_> {
             let about = format!("host {name} is not reached");
             let mut link = Link::to(self.home, &self.store, name).about(&about)?;
             if *name != self.name {
-                link.sync(&self.store).about(&about)?;
+                link.sync(self.home, &self.store).about(&about)?;
             }
         }
         Ok(())

@@ -68,7 +68,7 @@ impl Peers {
             if let Ok(token) = own_token::valid(home, &store) {
                 link.token = token;
             }
-            let exchanged = link.exchange(&store);
+            let exchanged = link.exchange(home, &store);
             if exchanged.as_ref().is_err_and(|why| why == link::RETIRED) {
                 Retired(home.name()?).put(&store, &identity::make(home)?.token)?;
             }

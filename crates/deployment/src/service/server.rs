@@ -5,7 +5,6 @@ use std::net::{IpAddr, Shutdown, TcpListener, TcpStream};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
-use directory::Pages;
 use node_base::log::limiter::LogLimiter;
 use node_config::source::applied::digest;
 use node_stores::directory::unstored::Outbox;
@@ -16,6 +15,7 @@ use super::tunnel;
 use crate::entries::{Invitation, Kind as _, Member, Retired, State};
 use crate::home::Home;
 use crate::hosting::gateway::Gateway;
+use crate::inbox::Inbox;
 use crate::install::Installed;
 use crate::layout::{Layout, port};
 use crate::link::{self, Request};
@@ -76,12 +76,12 @@ fn converse(
 ) -> Result<(), Box<dyn std::error::Error>> {
     let source = stream.peer_addr()?.ip().to_canonical();
     let (mut stream, store) = (link::accept(home, stream)?, home.store()?);
-    let mut pages = Pages::default();
+    let mut inbox = Inbox::default();
     loop {
         let bytes_max =
             as_stranger.as_ref().map_or(MESSAGE_BYTES_MAX, |_| link::STRANGER_BYTES_MAX);
         let (token, request): (String, Request) = link::receive(&mut stream, bytes_max)?;
-        let mut reply = answer(home, &store, unstored, &mut pages, (&token, source), &request);
+        let mut reply = answer(home, &store, unstored, &mut inbox, (&token, source), &request);
         if let Request::Hosting(question) = &request {
             reply = reply.and_then(|_| gateway.answer(question));
         }
@@ -92,7 +92,7 @@ fn converse(
             let layout = Layout::of(&store.settings()?)?;
             let own = layout.host(&home.name()?)?;
             let counts = || {
-                answer(home, &store, unstored, &mut Pages::default(), (&token, source), &request)
+                answer(home, &store, unstored, &mut Inbox::default(), (&token, source), &request)
                     .is_ok()
             };
             return Ok(tunnel::far_end(&mut stream, layout.own_relay(own), is_http, &counts)?);
@@ -104,7 +104,7 @@ fn answer(
     home: &Home,
     store: &Store,
     unstored: &Outbox,
-    pages: &mut Pages,
+    inbox: &mut Inbox,
     (token, source): (&str, IpAddr),
     request: &Request,
 ) -> Outcome<Value> {
@@ -120,11 +120,11 @@ fn answer(
         _ if !Member::all(store)?.values().any(|member| member.has_token(token)) => {
             Err(link::UNKNOWN.into())
         }
-        Request::Sync(heard) => {
-            if let Some(whole) = pages.add(heard.clone()) {
-                store.merge(&whole).inspect_err(|_| unstored.send(&whole.entries))?;
-            }
-            Ok(json!(store.offer(Some(heard))?))
+        Request::Sync(page) => {
+            let heard = inbox.take(home, page, |whole| {
+                store.merge(whole).inspect_err(|_| unstored.send(&whole.entries))
+            })?;
+            Ok(json!(store.offer(Some(&heard))?))
         }
         Request::Tunnel { .. } | Request::Hosting(_) => Ok(Value::Null),
         Request::DrillSession => Ok(json!(drill::relay::open(home, store)?)),

@@ -15,6 +15,7 @@ mod packaged;
 mod rented;
 mod replaced;
 mod soak;
+mod sounds;
 mod upgrade;
 mod upkeep;
 mod way_in;

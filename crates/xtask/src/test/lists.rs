@@ -141,6 +141,7 @@ pub(super) const LONG: &[(&str, &str)] = &[
     ("deployment::objects::", "tenants::objects::"),
     // These tests add size or duration.
     ("deployment::upkeep::a_change", THE_PAGE),
+    ("deployment::sounds::a_slow_link", "deployment::sounds::a_menu"),
     ("voice::hearing::an_hour", "voice::hearing::each_party"),
     ("voice::patience::", "voice::hearing::each_party"),
     ("bulk_wake::d32", "steering::an_order_to_wake_all"),
