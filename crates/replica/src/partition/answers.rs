@@ -196,6 +196,9 @@ impl Partition {
         match answer {
             PullAnswer::Yours(record) if record.header.key == key => {
                 let stamp = record.header.stamp;
+                if from.is_some_and(|site| self.has_lost_what_stub_names(site, key, stamp.epoch)) {
+                    self.drop_stub(key);
+                }
                 let outcome = self.store_copy(record);
                 self.homes.note_outcome(&mut self.cx, stamp, outcome);
                 if outcome == DormantOutcome::Full {
@@ -211,16 +214,30 @@ impl Partition {
             }
             PullAnswer::NoSuch if from.is_some() => {
                 self.cx.counts.refill_missed += u64::from(self.homes.refill_done(key));
-                if self.calls.is_free(key) && self.calls.get(key).is_some_and(Call::is_stub) {
-                    self.drop_record(key);
-                    self.free(key);
-                }
+                self.drop_stub(key);
             }
             // Whoever listed it does not answer at the moment. Copies are for readers.
             PullAnswer::Yours(_)
             | PullAnswer::NoSuch
             | PullAnswer::AskLater
             | PullAnswer::Copy(_) => self.homes.refill_again(&mut self.cx, &self.calls, key),
+        }
+    }
+
+    /// Whether a stub names an epoch that `site` has lost in a restart, and so would supersede the
+    /// only copy that is left, which is of the epoch `offered`.
+    fn has_lost_what_stub_names(&self, site: SiteId, key: CallKey, offered: Epoch) -> bool {
+        let Some(status) = self.cx.sites.get(&site) else { return false };
+        let Some(held) = self.calls.brief(key) else { return false };
+        let named = held.stamp.epoch;
+        let is_of_earlier_start = named < Epoch::of_start(site, status.start);
+        held.is_stub && named.site == site && is_of_earlier_start && offered < named
+    }
+
+    fn drop_stub(&mut self, key: CallKey) {
+        if self.calls.is_free(key) && self.calls.get(key).is_some_and(Call::is_stub) {
+            self.drop_record(key);
+            self.free(key);
         }
     }
 

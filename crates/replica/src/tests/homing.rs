@@ -487,6 +487,25 @@ fn a_stub_goes_when_its_site_came_back_without_the_call() {
 }
 
 #[test]
+fn a_stub_gives_way_to_the_older_copy_with_which_its_site_came_back() {
+    let mut bench = Bench::new();
+    let lost = Epoch::of_start(THERE, 2);
+    let present = Epoch::of_start(THERE, 3);
+    let entry = |number, epoch| KeysetEntry { key: key(number), epoch, kind: KeysetKind::Moved };
+    bench.site(SiteInput::KeysetPage { entries: vec![entry(1, lost), entry(2, present)] });
+    bench.status(&[THERE], SiteState::Serving, 3);
+
+    let older = stamp(Epoch::PER_START, HERE, 1);
+    for number in [1, 2] {
+        let answer = PullAnswer::Yours(record(key(number), older, HERE));
+        bench.site(SiteInput::Pulled { from: Some(THERE), key: key(number), answer });
+    }
+    assert_eq!(bench.held(key(1)), Some(older));
+    // The site may have woken this call since it gave that answer.
+    assert_eq!(bench.held(key(2)).map(|stamp| stamp.epoch), Some(present));
+}
+
+#[test]
 fn a_false_start_yields_to_its_answered_twin_of_a_lower_epoch() {
     let (held, first) = (Epoch::of_start(HERE, 2), Epoch::PER_START);
     for (flags, n, origin, yields) in [
