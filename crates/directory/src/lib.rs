@@ -109,7 +109,8 @@ pub struct Message {
     pub after: u64,
     /// The position of the last of them.
     pub until: u64,
-    /// One page of the sender's log, without the large entries that the receiver has.
+    /// The entries of the sender's log behind `after`, up to `until`. An announced entry is left
+    /// out if the receiver's digest has shown that it already stores that entry.
     pub entries: Vec<Entry>,
     /// The keys of the large entries that follow the page.
     #[serde(default)]

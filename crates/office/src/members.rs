@@ -11,7 +11,7 @@ use serde_json::Value;
 use crate::history::{self, Author, Change};
 use crate::{Address, Fields, Kind, Ledger, Object};
 
-/// The fields that list them.
+/// The fields that list the members of a group and the agents of a queue.
 pub const FIELDS: [&str; 2] = ["members", "agents"];
 /// The author of the changes that [`keep_named_users`] makes.
 const BY_MERGE: &str = "a merge of concurrent changes";
@@ -55,7 +55,7 @@ pub fn name_as_users(fields: &mut Fields, names: &BTreeSet<String>) {
     }
 }
 
-/// Names those members as users again whom a change has so named that has lost in this merge.
+/// Writes `11` as `user:11` again if a change that did so has lost against a concurrent one.
 pub(crate) fn keep_named_users<L: Ledger>(
     ledger: &mut L,
     now_ms: u64,
