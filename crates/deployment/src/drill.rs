@@ -33,7 +33,8 @@ const PATIENCE_S: u64 = 8;
 /// A balancer finds a site healthy when all have heard it for 30 s.
 const RECOVERY_S: u64 = 30 + PATIENCE_S;
 const UNREACHED: &str = "it is not reached";
-/// Hosts get so long to exchange their changes, which is more than a link waits in silence.
+/// The check of a host waits so long for the exchange of the directories. That is longer than the
+/// timeouts of a [`Link`], so a silent host is still reported as not reached.
 const EXCHANGE_WITHIN: Duration = Duration::from_secs(10);
 const ASK_EVERY: Duration = Duration::from_millis(500);
 /// With one of these conditions, an edge could not be relied on when a site dies.

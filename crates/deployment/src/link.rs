@@ -34,7 +34,8 @@ pub(crate) const RETIRED: &str = "this host was replaced or removed";
 pub(crate) const UNKNOWN: &str = "it has not heard yet that this host has joined";
 const CONNECT_WITHIN: Duration = Duration::from_secs(2);
 const SILENCE_MAX: Duration = Duration::from_secs(5);
-/// The wait for an answer begins when a write ends, so the kernel must not hide much of a message.
+/// The kernel queues at most so many unsent bytes (`TCP_NOTSENT_LOWAT`). The timeout for the answer
+/// begins when a write returns, and on a slow link it would pass while a longer queue drains.
 const UNSENT_BYTES_MAX: u32 = 32 << 10;
 
 #[derive(Serialize, Deserialize)]
