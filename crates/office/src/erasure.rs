@@ -11,11 +11,12 @@ use crate::history::{self, Author};
 use crate::ledger::{HISTORY, OBJECT, domain_of_user, owner};
 use crate::life::{self, Life, first_generation};
 use crate::notes::NOTE;
-use crate::{Ledger, members, succession};
+use crate::{Ledger, departure, safeguards, succession};
 
 /// Takes a message of another host. What was written for a tenant behind a cut, while that tenant
 /// was erased elsewhere, is erased too. Says whether anything was erased.
 pub fn merge<L: Ledger>(ledger: &mut L, now_ms: u64, message: &Message) -> Result<bool, L::Error> {
+    let losers = safeguards::losers(ledger, message)?;
     directory::merge(ledger, now_ms, message)?;
     let mut domains = BTreeSet::new();
     for entry in &message.entries {
@@ -29,7 +30,10 @@ pub fn merge<L: Ledger>(ledger: &mut L, now_ms: u64, message: &Message) -> Resul
         forgotten += forget_erased(ledger, domain)?;
         succession::remove_latecomers(ledger, now_ms, domain)?;
     }
-    members::keep_named_users(ledger, now_ms, message)?;
+    for loser in &losers {
+        safeguards::keep(ledger, now_ms, loser)?;
+    }
+    departure::keep_inside(ledger, now_ms, message)?;
     Ok(forgotten > 0)
 }
 

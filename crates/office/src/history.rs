@@ -11,8 +11,7 @@ use siphasher::sip::SipHasher13;
 
 use crate::ledger::{HISTORY, USER, owner};
 use crate::life::{self, Life};
-use crate::object;
-use crate::{Address, Fields, Kind, Ledger, OPERATOR, Object};
+use crate::{Address, Fields, Kind, Ledger, OPERATOR, Object, members, object};
 
 /// So many changes of each object are kept.
 const KEPT_MAX: usize = 200;
@@ -28,6 +27,15 @@ pub struct Author {
     pub by: String,
     /// The wall clock of the host.
     pub at_ms: u64,
+}
+
+impl Author {
+    /// The author of a change by which a merge completes the winner of a conflict. It is dated just
+    /// after the winner, so all hosts make the same version, and that overrules no later edit.
+    pub(crate) fn of_merge(now_ms: u64, winner: &Object) -> Self {
+        let at_ms = now_ms.min(winner.changed_ms.saturating_add(1));
+        Self { by: "a merge of concurrent changes".into(), at_ms }
+    }
 }
 
 /// One change of one object. Its public fields hold no secret.
@@ -121,11 +129,8 @@ impl Change {
     /// Behind a cut, no edit may bring an old password back or lift a lock or a suspension, and
     /// what a tenant can change of itself must not undo its bounds.
     fn weight(&self) -> Weight {
-        let is_on = |fields: &Option<Fields>, field: &str| {
-            fields.as_ref().and_then(|fields| fields.get(field)) == Some(&true.into())
-        };
-        let suspends = is_on(&self.after, "suspended") && !is_on(&self.before, "suspended");
-        if !self.secrets.is_empty() || is_on(&self.after, "locked") || suspends {
+        let is_locked = is_on(self.after.as_ref(), "locked");
+        if !self.secrets.is_empty() || is_locked || self.turns_on("suspended") {
             return Weight::Heavy;
         }
         let of_operator = |fields: &Option<Fields>| {
@@ -140,6 +145,11 @@ impl Change {
         Weight::Plain
     }
 
+    /// Whether the change sets a field to true that was not so before.
+    pub(crate) fn turns_on(&self, field: &str) -> bool {
+        is_on(self.after.as_ref(), field) && !is_on(self.before.as_ref(), field)
+    }
+
     /// Whether the change was made in a file or a database, and so has no ETag.
     #[must_use]
     pub fn is_outside(&self) -> bool {
@@ -149,11 +159,6 @@ impl Change {
     /// A removal and the comeback after it, as one edit of an object that has stayed.
     pub(crate) fn across(removal: &Self, comeback: &Self) -> Self {
         Self { after: comeback.after.clone(), secrets: Vec::new(), ..removal.clone() }
-    }
-
-    /// When this change was made, by the times of the entries.
-    pub(crate) fn made_ms(&self) -> Option<u64> {
-        Some(self.lineage.as_ref()?.time_ms)
     }
 
     /// When the version was made that this change has replaced.
@@ -175,6 +180,11 @@ impl Change {
     pub(crate) fn chosen_by_tenant_before(&self) -> Option<&BTreeSet<String>> {
         Some(&self.replaced.as_ref()?.chosen_by_tenant)
     }
+}
+
+/// Whether a field of an object is true.
+pub(crate) fn is_on(fields: Option<&Fields>, field: &str) -> bool {
+    fields.and_then(|fields| fields.get(field)) == Some(&true.into())
 }
 
 /// Stores or removes an object without a check, notes the change, and returns the new version.
@@ -201,6 +211,11 @@ pub(crate) fn write_step<L: Ledger>(
     let old = Object::read(ledger, address)?;
     if kind == Kind::User {
         crate::notes::store_label(ledger, author.at_ms, address, new.map(|it| &it.fields))?;
+    }
+    if let Some(new) = new
+        && members::KINDS.contains(&kind)
+    {
+        members::note_use(ledger, author.at_ms, &address.tenant, &new.fields)?;
     }
     let before = old.as_ref().map(|object| &object.fields);
     let mut change = Change::between(author, address, before, new.map(|object| &object.fields));
@@ -258,15 +273,6 @@ fn prefix(Address { tenant, kind, name }: &Address, life: u32) -> String {
 
 fn key(prefix: &str, time_ms: u64, version: &str) -> String {
     format!("{prefix}{time_ms:013}-{version}")
-}
-
-/// The object whose change has this key.
-pub(crate) fn object_of(key: &str) -> Option<Address> {
-    let mut parts = key.strip_prefix(HISTORY)?.split('/');
-    let tenant = parts.next()?;
-    let _life = parts.next()?;
-    let kind = Kind::of_word(parts.next()?)?;
-    Some(Address::new(tenant, kind, parts.next()?))
 }
 
 /// Whether the history of a user's own life has the change that made this entry.
@@ -354,14 +360,39 @@ pub fn of_tenant<L: Ledger>(ledger: &L, tenant: &str) -> Result<Vec<Change>, L::
     Ok(all)
 }
 
-/// The changes of one object.
-pub(crate) fn of_object<L: Ledger>(ledger: &L, object: &Address) -> Result<Vec<Change>, L::Error> {
+/// The changes that have led to two versions of an object since those parted.
+pub(crate) struct Fork {
+    /// The changes that only the winning version descends from.
+    pub(crate) won: Vec<Change>,
+    /// The changes that only the losing version descends from.
+    pub(crate) lost: Vec<Change>,
+}
+
+/// `None` if the history does not reach back to a version that both descend from.
+pub(crate) fn fork<L: Ledger>(
+    ledger: &L,
+    object: &Address,
+    winner: &Object,
+    loser: &Object,
+) -> Result<Option<Fork>, L::Error> {
     let life = Life::read(ledger, &object.tenant)?.number;
-    let mut changes = under(ledger, &prefix(object, life))?;
-    if let Some(present) = present_version(ledger, object, life)? {
-        mark_overruled(&mut changes, present);
+    let mut changes = BTreeMap::new();
+    for change in under(ledger, &prefix(object, life))? {
+        changes.insert(change.version.clone(), change);
     }
-    Ok(changes)
+    let mut fork = Fork { won: Vec::new(), lost: Vec::new() };
+    let mut won = (winner.version.clone(), winner.changed_ms);
+    let mut lost = (loser.version.clone(), loser.changed_ms);
+    while won != lost {
+        // Times rise from a version to the next, so the later one is no ancestor of the other.
+        let (version, line) =
+            if won.1 >= lost.1 { (&mut won, &mut fork.won) } else { (&mut lost, &mut fork.lost) };
+        let Some(change) = changes.remove(&version.0) else { return Ok(None) };
+        let Some(Lineage { parent: Some(parent), .. }) = &change.lineage else { return Ok(None) };
+        version.clone_from(parent);
+        line.push(change);
+    }
+    Ok(Some(fork))
 }
 
 /// The version of an object's entry, and its time.

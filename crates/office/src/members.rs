@@ -2,19 +2,32 @@
 //!
 //! A plain number that no user has goes to the routes, where a carrier's announcement could take
 //! every caller. `user:11` cannot leave the office, so no concurrent change may make it plain.
+//!
+//! An extension that a user loses therefore gets a note, such as `note/acme.example/0/member/11`.
+//! While that note says `left`, no group or queue of the office has it as a plain member: see
+//! [`crate::departure`]. Whoever writes it plainly after that means an outside number, and the note
+//! then says `used`.
 
 use std::collections::BTreeSet;
 
-use directory::Message;
+use directory::Weight;
 use serde_json::Value;
 
-use crate::history::{self, Author, Change};
-use crate::{Address, Fields, Kind, Ledger, Object};
+use crate::ledger::owner;
+use crate::life::Life;
+use crate::notes::NOTE;
+use crate::{Fields, Kind, Ledger};
 
 /// The fields that list the members of a group and the agents of a queue.
 pub const FIELDS: [&str; 2] = ["members", "agents"];
-/// The author of the changes that [`keep_named_users`] makes.
-const BY_MERGE: &str = "a merge of concurrent changes";
+/// The kinds of objects that have those fields.
+pub(crate) const KINDS: [Kind; 2] = [Kind::Group, Kind::Queue];
+/// The note of an extension that a user has lost.
+const LEFT: &str = "left";
+/// The note of an extension that has been written plainly since.
+const USED: &str = "used";
+/// So many notes of an office are kept. A note is needed only until all hosts have met.
+const NOTES_MAX: usize = 4096;
 
 /// Whether a member names no kind, and is no public number.
 #[must_use]
@@ -22,18 +35,13 @@ pub fn is_plain(name: &str) -> bool {
     !name.contains([':', '+'])
 }
 
-fn all(fields: &Fields) -> BTreeSet<&str> {
+/// The members or agents of an object that are plain.
+#[must_use]
+pub fn plain(fields: &Fields) -> BTreeSet<&str> {
     let mut names = BTreeSet::new();
     for list in FIELDS.iter().filter_map(|field| fields.get(*field)?.as_array()) {
         names.extend(list.iter().filter_map(Value::as_str));
     }
-    names
-}
-
-/// The members or agents of an object that are plain.
-#[must_use]
-pub fn plain(fields: &Fields) -> BTreeSet<&str> {
-    let mut names = all(fields);
     names.retain(|name| is_plain(name));
     names
 }
@@ -55,62 +63,70 @@ pub fn name_as_users(fields: &mut Fields, names: &BTreeSet<String>) {
     }
 }
 
-/// Writes `11` as `user:11` again if a change that did so has lost against a concurrent one.
-pub(crate) fn keep_named_users<L: Ledger>(
+/// Whether a key is that of the note of an extension.
+#[must_use]
+pub fn is_note(key: &str) -> bool {
+    let Some((tenant, life)) = owner(key, &[NOTE]) else { return false };
+    key.starts_with(&prefix_in(tenant, life))
+}
+
+/// Notes that users of an office have lost these extensions.
+pub(crate) fn note_loss<L: Ledger>(
     ledger: &mut L,
     now_ms: u64,
-    message: &Message,
+    tenant: &str,
+    extensions: &BTreeSet<String>,
 ) -> Result<(), L::Error> {
-    let mut changed = BTreeSet::new();
-    for entry in &message.entries {
-        let address = history::object_of(&entry.key);
-        changed.extend(address.filter(|it| matches!(it.kind, Kind::Group | Kind::Queue)));
-    }
-    for address in &changed {
-        mend(ledger, now_ms, address)?;
+    let prefix = prefix(ledger, tenant)?;
+    for extension in extensions.iter().filter(|name| is_plain(name)) {
+        let key = format!("{prefix}{extension}");
+        directory::write(ledger, now_ms, &key, Some(LEFT.into()), Weight::Plain)?;
     }
     Ok(())
 }
 
-fn mend<L: Ledger>(ledger: &mut L, now_ms: u64, address: &Address) -> Result<(), L::Error> {
-    let Some(mut object) = Object::read(ledger, address)? else { return Ok(()) };
-    if plain(&object.fields).is_empty() {
-        return Ok(());
+/// Notes that the plain members of an object are meant so, although users have lost those names.
+pub(crate) fn note_use<L: Ledger>(
+    ledger: &mut L,
+    now_ms: u64,
+    tenant: &str,
+    fields: &Fields,
+) -> Result<(), L::Error> {
+    for name in leavers(ledger, tenant, fields)? {
+        let key = format!("{}{name}", prefix(ledger, tenant)?);
+        // The note is light, so that it loses if another user leaves that extension meanwhile.
+        directory::write(ledger, now_ms, &key, Some(USED.into()), Weight::Light)?;
     }
-    let changes = history::of_object(ledger, address)?;
+    Ok(())
+}
+
+/// The plain members of an object whose notes say that they have left.
+pub(crate) fn leavers<L: Ledger>(
+    ledger: &L,
+    tenant: &str,
+    fields: &Fields,
+) -> Result<BTreeSet<String>, L::Error> {
+    let prefix = prefix(ledger, tenant)?;
     let mut names = BTreeSet::new();
-    for name in plain(&object.fields) {
-        if has_lost_its_kind(&changes, name) {
+    for name in plain(fields) {
+        let note = ledger.get(&format!("{prefix}{name}"))?.and_then(|entry| entry.value);
+        if note.as_deref() == Some(LEFT) {
             names.insert(name.to_owned());
         }
     }
-    if names.is_empty() {
-        return Ok(());
-    }
-    name_as_users(&mut object.fields, &names);
-    // With the winner's time, all hosts make the same version, and it overrules no later edit.
-    let won_ms = changes.iter().filter(|it| !it.is_overruled).filter_map(Change::made_ms).max();
-    let at_ms = won_ms.map_or(now_ms, |won_ms| now_ms.min(won_ms + 1));
-    history::write(ledger, &Author { by: BY_MERGE.into(), at_ms }, address, Some(&object))?;
-    Ok(())
+    Ok(names)
 }
 
-/// Whether an overruled change has named a member as a user, and nobody has undone that on purpose.
-fn has_lost_its_kind(changes: &[Change], name: &str) -> bool {
-    let user = format!("user:{name}");
-    let has = |fields: &Option<Fields>, member: &str| {
-        fields.as_ref().is_some_and(|fields| all(fields).contains(member))
-    };
-    let mut lost_ms = None;
-    let mut undone_ms = None;
-    for change in changes {
-        let is_named = has(&change.after, &user) && !has(&change.after, name);
-        if change.is_overruled && is_named && has(&change.before, name) {
-            lost_ms = lost_ms.max(change.made_ms());
-        }
-        if !change.is_overruled && !is_named && has(&change.before, &user) {
-            undone_ms = undone_ms.max(change.made_ms());
-        }
-    }
-    lost_ms > undone_ms
+/// Forgets the oldest notes of an office, by a rule that is the same at all hosts.
+pub(crate) fn trim<L: Ledger>(ledger: &mut L, tenant: &str) -> Result<(), L::Error> {
+    let prefix = prefix(ledger, tenant)?;
+    ledger.forget_oldest(&prefix, NOTES_MAX * LEFT.len()).map(drop)
+}
+
+fn prefix<L: Ledger>(ledger: &L, tenant: &str) -> Result<String, L::Error> {
+    Ok(prefix_in(tenant, Life::read(ledger, tenant)?.number))
+}
+
+fn prefix_in(tenant: &str, life: u32) -> String {
+    format!("{NOTE}{tenant}/{life}/member/")
 }

@@ -5,6 +5,8 @@
 //! note/acme.example/0/label/11     the display name
 //! note/acme.example/0/mailbox/11   since when the mailbox is that of the present user
 //! ```
+//!
+//! The notes of extensions that users have lost are kept by `members.rs`.
 
 use directory::Weight;
 use serde::{Deserialize, Serialize};

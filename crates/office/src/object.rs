@@ -155,6 +155,19 @@ pub(crate) fn key(Address { tenant, kind, name }: &Address, life: u32) -> String
     format!("{OBJECT}{tenant}/{life}/{}/{name}", kind.word())
 }
 
+/// The object or the user that has this key.
+pub(crate) fn address_of(key: &str) -> Option<Address> {
+    if let Some(user) = key.strip_prefix(USER) {
+        let (name, domain) = user.split_once('@')?;
+        return Some(Address::new(domain, Kind::User, name));
+    }
+    let mut parts = key.strip_prefix(OBJECT)?.splitn(4, '/');
+    let tenant = parts.next()?;
+    let _life = parts.next()?;
+    let kind = Kind::of_word(parts.next()?)?;
+    Some(Address::new(tenant, kind, parts.next()?))
+}
+
 /// The objects of one tenant, without its users.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Office {

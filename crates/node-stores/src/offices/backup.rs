@@ -77,6 +77,10 @@ impl Backup {
             if text.parse().is_ok_and(|note: serde_json::Value| note == given_back) {
                 continue;
             }
+            // The notes of members serve only to settle concurrent changes.
+            if office::members::is_note(&format!("{prefix}{key}")) {
+                continue;
+            }
             let notes = &mut self.0.entry(OPERATOR.into()).or_default().notes;
             notes.insert(format!("{prefix}{key}"), text);
         }

@@ -673,7 +673,8 @@ impl Manager {
     /// Keeps groups and queues inside the office before a file or a database loses their members,
     /// because a crash can come between the two writes. `user:11` also rings a user who stays.
     fn name_members_first(&mut self, steps: &[Step]) {
-        if members::leaving(self, steps, |_| false).is_empty() {
+        let Some(store) = &self.replicated else { return };
+        if !members::leaving(self, steps, |_| false).iter().any(|it| it.has_members(store)) {
             return;
         }
         // The removal of a user who is not there is refused, and the name may be an outside number.

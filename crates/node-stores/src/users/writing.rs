@@ -97,7 +97,7 @@ fn refuse_newer_than_0_3(store: &Store, changes: &[Change]) -> Result<(), String
 /// the history, so that an undo of the user's removal does not make them plain again.
 pub(super) fn name_members(store: &Store, leaving: &[Leaving], by: &str) -> Result<(), String> {
     let author = author(&format!("{by}, before a change of users"));
-    store.change(|log| leaving.iter().try_for_each(|object| object.write(log, &author)))
+    store.change(|log| leaving.iter().try_for_each(|office| office.write(log, &author)))
 }
 
 /// Notes changes of users who are kept in a file or a database.

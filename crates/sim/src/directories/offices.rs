@@ -3,18 +3,19 @@
 //! A client reads an object, and some steps later writes it with its own mark added, at any host
 //! and with the ETag that it has read. So the judge needs no versions: a change that was
 //! acknowledged has its mark in the object, or is shown as overruled, or its tenant was erased.
-//! A member of a group that a host has named as a user stays so named, whichever change wins.
+//! Whichever change wins, no group has a removed user as a plain member, and a user keeps a lock
+//! and a new password.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::sync::Arc;
 
-use directory::{Entry, Message, Pages};
+use directory::{Entry, Log as _, Message, Pages, Weight};
 use office::history::{self, Author};
 use office::life::Life;
 use office::{
-    Address, Base, Claim, Claims, Edit, Fields, Kind, Ledger, Object, Office, Order, Proposal,
-    Refusal, Verb, members, succession,
+    Address, Base, Claim, Claims, Edit, Fields, Kind, Ledger, OPERATOR, Object, Office, Order,
+    Proposal, Refusal, Verb, departure, members, succession,
 };
 use serde_json::{Value, json};
 
@@ -26,6 +27,11 @@ const STEPS: usize = 300;
 const TENANTS: [&str; 3] = ["a.test", "b.test", "c.test"];
 /// This domain passes from one customer to the next by the file.
 const FILED: &str = "filed.test";
+/// The domain of the operator's users.
+const OWN: &str = "own.test";
+/// The users whose passwords are stolen.
+const ROBBED: [&str; 3] = ["41", "42", "43"];
+const STOLEN: &str = "stolen";
 const BLOCKS: [&str; 4] = ["+491", "+4911", "+4912", "+492"];
 const MEMBERS: [&str; 6] = ["31", "32", "33", "34", "35", "36"];
 
@@ -187,12 +193,18 @@ struct World {
     /// What each client has read, and is about to write.
     reading: BTreeMap<u64, (Address, Option<Object>)>,
     made: Vec<Made>,
-    /// The members of the group that were named as users.
-    named: BTreeSet<String>,
+    /// The members of the group whose users were removed.
+    removed: BTreeSet<String>,
+    /// The fields that were set to protect each user, by the user's name.
+    safeguards: BTreeSet<(&'static str, &'static str)>,
 }
 
 fn group() -> Address {
-    Address::new(office::OPERATOR, Kind::Group, "all")
+    Address::new(OPERATOR, Kind::Group, "all")
+}
+
+fn member_key(name: &str) -> String {
+    format!("{}{name}@{OWN}", office::USER)
 }
 
 fn marks(fields: Option<&Fields>) -> Vec<Value> {
@@ -213,6 +225,10 @@ pub fn run(seed: u64, bug: Option<Bug>) -> Result<(), String> {
     for host in &mut world.hosts {
         host.disk.id = rng.next();
         host.clock_ahead_ms = rng.below(100_000);
+    }
+    for name in ROBBED {
+        let user = Address::new(OWN, Kind::User, name);
+        world.order(0, vec![put(user, &json!({ "md5": STOLEN }), Base::Absent)]);
     }
     for _ in 0..STEPS {
         world.step(&mut rng)?;
@@ -249,19 +265,20 @@ impl World {
             }
             8..11 => {
                 let name = self.now_ms.to_string();
-                let half = |kind| {
-                    put(Address::new(office::OPERATOR, kind, &name), &json!({}), Base::Absent)
-                };
+                let half =
+                    |kind| put(Address::new(OPERATOR, kind, &name), &json!({}), Base::Absent);
                 self.order(here, vec![half(Kind::Room), half(Kind::Route)]);
             }
-            11..65 => self.act(rng, here, tenant),
+            11..61 => self.act(rng, here, tenant),
+            61..65 => self.protect_user(rng, here),
             65 => self.replace_customer(here),
             66..69 => {
                 let user = Address::new(FILED, Kind::User, rng.pick(&["21", "22"]));
                 let fields = json!({ "life": self.hosts[here].life(FILED) });
                 self.order(here, vec![put(user, &fields, Base::Any)]);
             }
-            69..72 => self.edit_group(rng, here),
+            69..71 => self.edit_group(rng, here),
+            71 => self.remove_member(rng, here),
             _ if self.cut_off == Some(here) || self.cut_off == Some(there) => {}
             _ => self.converse(here.min(there), here.max(there), 1 + rng.below(12))?,
         }
@@ -276,20 +293,45 @@ impl World {
         let Ok(()) = succession::arrive(&mut host.disk, now_ms, FILED, &with_token("next"));
     }
 
-    /// Changes the group, and half of the time names a member as a user, as its removal does.
+    /// Adds a member to the group or drops one. It is added only where its user seems to exist.
     fn edit_group(&mut self, rng: &mut Rng, here: usize) {
-        let Some(Object { mut fields, .. }) = self.hosts[here].read(&group()) else {
-            self.order(here, vec![put(group(), &json!({ "members": MEMBERS }), Base::Absent)]);
-            return;
-        };
-        let mut names = BTreeSet::new();
-        if rng.chance(500) {
-            names.insert(rng.pick(&MEMBERS).to_owned());
+        let host = &self.hosts[here];
+        let fields = host.read(&group()).map(|group| group.fields).unwrap_or_default();
+        let mut listed =
+            fields.get("members").and_then(Value::as_array).cloned().unwrap_or_default();
+        let name = rng.pick(&MEMBERS);
+        let Ok(tombstone) = host.disk.get(&member_key(name));
+        if listed.contains(&name.into()) {
+            listed.retain(|member| member != name);
+        } else if tombstone.is_none() {
+            listed.push(name.into());
         }
-        members::name_as_users(&mut fields, &names);
-        fields.insert("edited_ms".into(), self.now_ms.into());
-        if self.order(here, vec![put(group(), &fields.into(), Base::Any)]) {
-            self.named.append(&mut names);
+        let fields = json!({ "members": listed, "edited_ms": self.now_ms });
+        self.order(here, vec![put(group(), &fields, Base::Any)]);
+    }
+
+    fn remove_member(&mut self, rng: &mut Rng, here: usize) {
+        let host = &mut self.hosts[here];
+        let author = Author { by: String::new(), at_ms: self.now_ms + host.clock_ahead_ms };
+        let name = rng.pick(&MEMBERS);
+        let names = BTreeSet::from([name.to_owned()]);
+        let Ok(()) = departure::leave(&mut host.disk, &author, OPERATOR, &names, &BTreeSet::new());
+        let Ok(()) =
+            directory::write(&mut host.disk, author.at_ms, &member_key(name), None, Weight::Plain);
+        host.follow(true);
+        self.removed.insert(name.to_owned());
+    }
+
+    /// Locks a user, sets a new password, or makes an edit that must undo neither.
+    fn protect_user(&mut self, rng: &mut Rng, here: usize) {
+        let name = rng.pick(&ROBBED);
+        let user = Address::new(OWN, Kind::User, name);
+        let Some(Object { mut fields, .. }) = self.hosts[here].read(&user) else { return };
+        let field = rng.pick(&["locked", "md5", "edited_ms"]);
+        let value = if field == "locked" { json!(true) } else { json!(self.now_ms) };
+        fields.insert(field.into(), value);
+        if self.order(here, vec![put(user, &fields.into(), Base::Any)]) && field != "edited_ms" {
+            self.safeguards.insert((name, field));
         }
     }
 
@@ -356,7 +398,7 @@ impl World {
             office::merge(&mut host.disk, now_ms, &whole).map(drop)
         };
         host.follow(self.bug != Some(Bug::LocalClaims));
-        let Ok(own) = Office::read(&host.disk, office::OPERATOR);
+        let Ok(own) = Office::read(&host.disk, OPERATOR);
         if own.of_kind(Kind::Room).count() != own.of_kind(Kind::Route).count() {
             return Err(format!("host {to} has half of a batch"));
         }
@@ -399,9 +441,16 @@ impl World {
         self.judge_names()?;
         let host = &self.hosts[0];
         let fields = host.read(&group()).map(|group| group.fields).unwrap_or_default();
-        if let Some(name) = members::plain(&fields).into_iter().find(|it| self.named.contains(*it))
+        if let Some(name) =
+            members::plain(&fields).into_iter().find(|it| self.removed.contains(*it))
         {
-            return Err(format!("the member {name} is a plain number again"));
+            return Err(format!("the removed member {name} is a plain number"));
+        }
+        for (name, field) in &self.safeguards {
+            let user = host.read(&Address::new(OWN, Kind::User, name)).unwrap_or_default();
+            if user.fields.get(*field).is_none_or(|value| value == STOLEN) {
+                return Err(format!("the user {name} has lost the change of `{field}`"));
+            }
         }
         for Made { address, life, mark } in &self.made {
             let mark = json!(mark);

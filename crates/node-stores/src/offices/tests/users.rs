@@ -1,9 +1,11 @@
 //! What comes with the change of a user, by each way of making it.
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::time::{Duration, Instant};
 
 use node_base::files::lock::FileLock;
+use office::departure;
 use office::undo::Point;
 
 use super::*;
@@ -223,11 +225,7 @@ fn members_who_are_removed_on_both_sides_of_a_cut_are_not_dialled_outside() {
         "a.test/groups/all": { "members": ["11", "12", "13", "11833"] },
     }));
     here.meet(&mut there);
-    let group = Address::parse("a.test/groups/all").unwrap();
-    let members = |host: &Host| {
-        let object = host.store().read(|log| office::Object::read(log, &group)).unwrap();
-        object.unwrap().fields["members"].clone()
-    };
+    let members = |host: &Host| fields_at(host, "a.test/groups/all")["members"].clone();
 
     here.make(json!({ "a.test/users/12": null }));
     super::undo::next_ms();
@@ -243,6 +241,104 @@ fn members_who_are_removed_on_both_sides_of_a_cut_are_not_dialled_outside() {
     here.meet(&mut there);
     for host in [&here, &there] {
         assert_eq!(members(host), json!(["11", "12"]));
+    }
+}
+
+fn fields_at(host: &Host, path: &str) -> Fields {
+    let address = Address::parse(path).unwrap();
+    host.store().read(|log| office::Object::read(log, &address)).unwrap().unwrap().fields
+}
+
+#[test]
+fn a_member_who_is_added_while_its_user_leaves_behind_a_cut_is_not_dialled_outside() {
+    let mut here = Host::with_customer("users-added-here");
+    let mut there = Host::new("users-added-there");
+    here.make(json!({
+        "a.test/users/al": { "numbers": ["83"] }, "a.test/users/14": {}, "own.test/users/84": {},
+        "a.test/groups/all": { "members": ["11", "14"] },
+    }));
+    here.meet(&mut there);
+
+    here.make(json!({ "a.test/groups/all": { "members": ["11"] } }));
+    here.make(json!({ "a.test/users/al": { "numbers": ["85"] }, "a.test/users/14": null }));
+    here.make(json!({ "own.test/users/84": null }));
+    super::undo::next_ms();
+    there.make(json!({
+        "a.test/groups/all": { "members": ["11", "14", "83", "84"] },
+        "a.test/queues/700": { "agents": ["11", "83"] },
+        "-/groups/new": { "members": ["83", "84"] },
+    }));
+    here.meet(&mut there);
+
+    for host in [&here, &there] {
+        let members = json!(["11", "user:14", "user:83", "84"]);
+        assert_eq!(fields_at(host, "a.test/groups/all")["members"], members);
+        assert_eq!(fields_at(host, "a.test/queues/700")["agents"], json!(["11", "user:83"]));
+        assert_eq!(fields_at(host, "-/groups/new")["members"], json!(["83", "user:84"]));
+    }
+}
+
+#[test]
+fn only_the_newest_lost_extensions_keep_a_note_at_each_host() {
+    let mut here = Host::new("users-notes-here");
+    let mut there = Host::new("users-notes-there");
+    let leave = |host: &Host, at_ms: u64, extensions: std::ops::Range<u32>| {
+        let author = Author { by: "a test".into(), at_ms };
+        let extensions = extensions.map(|number| number.to_string()).collect();
+        let spared = BTreeSet::new();
+        let leaving =
+            host.store().change(|log| departure::leave(log, &author, "-", &extensions, &spared));
+        leaving.unwrap();
+    };
+    leave(&here, 1, 1000..4000);
+    leave(&there, 2, 5000..8000);
+    here.meet(&mut there);
+
+    let notes = here.store().list("note/-/0/member/").unwrap();
+    assert_eq!(notes, there.store().list("note/-/0/member/").unwrap());
+    assert_eq!(notes.len(), 4096);
+    assert!(notes.iter().all(|(extension, _)| extension.as_str() >= "2904"));
+    assert!(Backup::default().with_notes(here.store()).unwrap().is_empty());
+}
+
+#[test]
+fn a_new_secret_and_a_lock_or_a_suspension_both_outlive_a_cut_in_either_order() {
+    let cases = [
+        ("a.test/users/11", json!({ "password": "open barley" }), "md5", "locked"),
+        ("a.test", json!({ "token_sha256": "ab".repeat(32) }), "token_sha256", "suspended"),
+    ];
+    for (path, new_secret, secret, bar) in cases {
+        for is_bar_first in [false, true] {
+            let mut here = Host::with_customer("users-safeguards-here");
+            let mut there = Host::new("users-safeguards-there");
+            let mut late = Host::new("users-safeguards-late");
+            here.meet(&mut there);
+            if is_bar_first {
+                there.make(json!({ path: { bar: true } }));
+                super::undo::next_ms();
+            }
+            here.make(json!({ path: new_secret }));
+            if !is_bar_first {
+                super::undo::next_ms();
+                there.make(json!({ path: { bar: true } }));
+            }
+            let stored_secret = fields_at(&here, path)[secret].clone();
+            there.meet(&mut late);
+
+            here.meet(&mut there);
+            for host in [&here, &there] {
+                assert_eq!(fields_at(host, path)[secret], stored_secret, "{path}");
+                assert_eq!(fields_at(host, path)[bar], true, "{path}");
+            }
+
+            // A host that still has the overruled change does not bring the lock back.
+            here.make(json!({ path: { bar: false } }));
+            here.meet(&mut late);
+            for host in [&here, &late] {
+                assert_eq!(fields_at(host, path)[secret], stored_secret, "{path}");
+                assert_ne!(fields_at(host, path).get(bar), Some(&json!(true)), "{path}");
+            }
+        }
     }
 }
 
