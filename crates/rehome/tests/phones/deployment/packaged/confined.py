@@ -35,10 +35,15 @@ def report() -> None:
     attempt("service", lambda: socket.create_connection(("10.2.0.1", 7400), 1))
     attempt("name server", lambda: socket.gethostbyname("sip.example.net"))
     print(Path("/proc/self/status").read_text())
+
+
+def ask_itself() -> None:
     env = os.environ
     client = Client(env["REHOME_ADMIN"], env["REHOME_APPLICATION"], token=env["REHOME_TOKEN"])
     print(client.ask("key", None, within=25).answer)
 
 
-threading.Thread(target=report).start()
+# The report comes first, because the lines of two threads can run into each other.
+report()
+threading.Thread(target=ask_itself).start()
 app.serve()
