@@ -19,6 +19,10 @@ use sha2::{Digest as _, Sha256};
 /// Positions follow the wall clock, so that a log which is restored from a backup uses none twice.
 const POSITIONS_PER_MS: u64 = 1_000;
 
+/// The span over which removals are dated while a clock is behind their entry. A tombstone has no
+/// value, so only its time tells the removals of two hosts apart.
+const TOMBSTONE_SPREAD_MS: u64 = 1_000;
+
 /// Bytes of the entries that [`Pages`] holds back.
 pub const HELD_BYTES_MAX: usize = 4 << 20;
 
@@ -186,7 +190,10 @@ pub fn write_from_generation<L: Log>(
         .map_or((0, 0, 0, true), |it| (it.generation, it.heavy_ms, it.time_ms, it.value.is_some()));
     let generation = generation.max(generation_min);
     let generation = generation.saturating_add((was_present != value.is_some()).into());
-    let earliest_ms = time_ms.saturating_add(1);
+    let mut earliest_ms = time_ms.saturating_add(1);
+    if value.is_none() && now_ms < time_ms {
+        earliest_ms = earliest_ms.saturating_add(now_ms % TOMBSTONE_SPREAD_MS);
+    }
     let time_ms = if weight == Weight::Light { earliest_ms } else { now_ms.max(earliest_ms) };
     let heavy_ms = if weight == Weight::Heavy { time_ms } else { heavy_ms };
     append(log, now_ms, &Entry { key: key.into(), generation, heavy_ms, time_ms, value })

@@ -19,6 +19,8 @@ const KEPT_MAX: usize = 200;
 const OFFICE_BYTES_MAX: usize = 16 << 20;
 /// Measuring a history reads all of it, so that is done about once in so many bytes of changes.
 const MEASURED_EVERY_BYTES: u64 = 512 << 10;
+/// The author of the changes that merges make.
+const MERGE: &str = "a merge of concurrent changes";
 
 /// Who makes a change, and when.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,7 +36,7 @@ impl Author {
     /// after the winner, so all hosts make the same version, and that overrules no later edit.
     pub(crate) fn of_merge(now_ms: u64, winner: &Object) -> Self {
         let at_ms = now_ms.min(winner.changed_ms.saturating_add(1));
-        Self { by: "a merge of concurrent changes".into(), at_ms }
+        Self { by: MERGE.into(), at_ms }
     }
 }
 
@@ -64,6 +66,9 @@ pub struct Change {
     /// The change has brought a removed object back, and has made no other one of its name.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_comeback: bool,
+    /// The overruled versions that its host knew of. No merge takes anything from them after it.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) settles: BTreeSet<String>,
 }
 
 /// What the earlier object had beside its shown fields.
@@ -123,6 +128,7 @@ impl Change {
             is_overruled: false,
             replaced: None,
             is_comeback: false,
+            settles: BTreeSet::new(),
         }
     }
 
@@ -146,8 +152,36 @@ impl Change {
     }
 
     /// Whether the change sets a field to true that was not so before.
-    pub(crate) fn turns_on(&self, field: &str) -> bool {
+    fn turns_on(&self, field: &str) -> bool {
         is_on(self.after.as_ref(), field) && !is_on(self.before.as_ref(), field)
+    }
+
+    /// Whether the change makes an object, or sets one of its [`Kind::guarded`] fields.
+    fn can_settle(&self) -> bool {
+        let Some(after) = &self.after else { return false };
+        let Some(before) = &self.before else { return true };
+        self.object.kind.guarded().iter().any(|field| before.get(*field) != after.get(*field))
+    }
+
+    /// Whether a merge has made the change, and no person.
+    pub(crate) fn is_by_merge(&self) -> bool {
+        self.author.by == MERGE
+    }
+
+    /// Whether the change makes an object that is not the one which had its name before.
+    pub(crate) fn is_newcomer(&self) -> bool {
+        self.before.is_none() && !self.is_comeback
+    }
+
+    /// Whether the change edits or removes an object, and was made after release 0.4.
+    pub(crate) fn is_after_0_4(&self) -> bool {
+        self.replaced.is_some()
+    }
+
+    /// The version that this change has replaced.
+    pub(crate) fn parent(&self) -> Option<&str> {
+        let (version, _) = self.lineage.as_ref()?.parent.as_ref()?;
+        Some(version)
     }
 
     /// Whether the change was made in a file or a database, and so has no ETag.
@@ -183,7 +217,7 @@ impl Change {
 }
 
 /// Whether a field of an object is true.
-pub(crate) fn is_on(fields: Option<&Fields>, field: &str) -> bool {
+fn is_on(fields: Option<&Fields>, field: &str) -> bool {
     fields.and_then(|fields| fields.get(field)) == Some(&true.into())
 }
 
@@ -221,6 +255,11 @@ pub(crate) fn write_step<L: Ledger>(
     let mut change = Change::between(author, address, before, new.map(|object| &object.fields));
     change.replaced = old.as_ref().map(|old| Replaced::of(kind, old, new.is_none()));
     change.is_comeback = is_own && old.is_none();
+    if replaced.is_some() && change.can_settle() && !change.is_by_merge() {
+        for lost in of_object(ledger, address)?.into_iter().filter(|it| it.is_overruled) {
+            change.settles.insert(lost.version);
+        }
+    }
     life::write_entry(
         ledger,
         author.at_ms,
@@ -360,39 +399,15 @@ pub fn of_tenant<L: Ledger>(ledger: &L, tenant: &str) -> Result<Vec<Change>, L::
     Ok(all)
 }
 
-/// The changes that have led to two versions of an object since those parted.
-pub(crate) struct Fork {
-    /// The changes that only the winning version descends from.
-    pub(crate) won: Vec<Change>,
-    /// The changes that only the losing version descends from.
-    pub(crate) lost: Vec<Change>,
-}
-
-/// `None` if the history does not reach back to a version that both descend from.
-pub(crate) fn fork<L: Ledger>(
-    ledger: &L,
-    object: &Address,
-    winner: &Object,
-    loser: &Object,
-) -> Result<Option<Fork>, L::Error> {
+/// The changes of one object in the directory, the oldest first.
+pub(crate) fn of_object<L: Ledger>(ledger: &L, object: &Address) -> Result<Vec<Change>, L::Error> {
     let life = Life::read(ledger, &object.tenant)?.number;
-    let mut changes = BTreeMap::new();
-    for change in under(ledger, &prefix(object, life))? {
-        changes.insert(change.version.clone(), change);
+    let mut changes = under(ledger, &prefix(object, life))?;
+    changes.retain(|change| !change.is_outside());
+    if let Some(present) = present_version(ledger, object, life)? {
+        mark_overruled(&mut changes, present);
     }
-    let mut fork = Fork { won: Vec::new(), lost: Vec::new() };
-    let mut won = (winner.version.clone(), winner.changed_ms);
-    let mut lost = (loser.version.clone(), loser.changed_ms);
-    while won != lost {
-        // Times rise from a version to the next, so the later one is no ancestor of the other.
-        let (version, line) =
-            if won.1 >= lost.1 { (&mut won, &mut fork.won) } else { (&mut lost, &mut fork.lost) };
-        let Some(change) = changes.remove(&version.0) else { return Ok(None) };
-        let Some(Lineage { parent: Some(parent), .. }) = &change.lineage else { return Ok(None) };
-        version.clone_from(parent);
-        line.push(change);
-    }
-    Ok(Some(fork))
+    Ok(changes)
 }
 
 /// The version of an object's entry, and its time.

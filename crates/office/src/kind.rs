@@ -148,15 +148,26 @@ impl Kind {
         !matches!(self, Self::Route | Self::Trunk | Self::Token)
     }
 
+    /// The operator's fields that are merged one by one, so that no edit of another field undoes
+    /// them. Each is valid whatever the other fields are.
+    pub(crate) fn guarded(self) -> &'static [&'static str] {
+        match self {
+            Self::Tenant => &["suspended"],
+            Self::User => {
+                &["dial", "calls_max", "calls_per_minute", "outside_minutes_per_day", "locked"]
+            }
+            Self::Number | Self::Menu | Self::Schedule | Self::Group | Self::Queue => &[],
+            Self::Parking | Self::Room | Self::Prompt | Self::Switch => &[],
+            Self::Route | Self::Trunk | Self::Token => &[],
+        }
+    }
+
     /// Whether a tenant's token may change this field.
     #[must_use]
     pub fn lets_tenant_change(self, field: &str) -> bool {
         match self {
             Self::Tenant => ["time_zone", "language", "music", "record"].contains(&field),
-            Self::User => {
-                !["dial", "calls_max", "calls_per_minute", "outside_minutes_per_day", "locked"]
-                    .contains(&field)
-            }
+            Self::User => !self.guarded().contains(&field),
             Self::Number | Self::Menu | Self::Schedule | Self::Group | Self::Queue => true,
             Self::Parking | Self::Room | Self::Prompt | Self::Switch => true,
             Self::Route | Self::Trunk | Self::Token => false,

@@ -14,6 +14,7 @@
 //! configuration file, so the [`Judge`] checks an object with the code that checks a file.
 
 pub mod adoption;
+mod ancestry;
 pub mod call_back;
 mod change;
 mod claims;

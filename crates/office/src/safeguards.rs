@@ -1,75 +1,127 @@
-//! Keeps a new secret, a lock or a suspension whose change loses against a concurrent one.
+//! Keeps a new secret, a limit, a lock or a removal whose change loses against a concurrent one.
 //!
-//! Each of them beats other edits by its weight, but only one entry can win when two of them meet.
-//! After a theft, one person may set a password while another locks the user, and both must hold.
-//! The history has no secrets, so the loser is taken from the merge itself. The host that has made
-//! a change always sees it lose.
+//! Only one entry can win when two meet. But after a theft, one person may set a password while
+//! another locks the user, and both must hold. Nor may a tenant's edit lift the operator's limits.
+//! So each [`Kind::guarded`] field gets the value that was set last, which the history knows. The
+//! history has no secrets, so those are taken from the losing entry. The host that has made a
+//! change always sees it lose.
 
 use directory::{Entry, Message};
 
-use crate::history::{self, Author, Change, Fork, is_on};
+use crate::ancestry::{Ancestry, value_of};
+use crate::history::{self, Author, Change};
 use crate::object::address_of;
 use crate::{Address, Fields, Kind, Ledger, Object};
 
-/// The fields that stop calls while they are true.
-const BARS: [&str; 2] = ["locked", "suspended"];
 /// The hashes of a user's password are made of this field, so it goes with them.
 const LOGIN: &str = "login";
 
-/// The entries that the merge of a message will drop, and that may have a safeguard of their own.
+/// The entries that the merge of a message will drop, and whose objects may need a safeguard.
 pub(crate) fn losers<L: Ledger>(ledger: &L, message: &Message) -> Result<Vec<Entry>, L::Error> {
     let mut losers = Vec::new();
-    for entry in message.entries.iter().filter(|entry| entry.heavy_ms > 0) {
-        if let Some(known) = ledger.get(&entry.key)?
-            && known.heavy_ms > 0
-            && known.generation == entry.generation
-            && known != *entry
-        {
+    for entry in &message.entries {
+        let Some(address) = address_of(&entry.key) else { continue };
+        let Some(known) = ledger.get(&entry.key)?.filter(|known| known != entry) else { continue };
+        let winner = (&known).max(entry);
+        // Any other object has had no secret, no suspension and no removal.
+        if address.kind == Kind::User || winner.heavy_ms > 0 || winner.generation > 0 {
             losers.push(known.min(entry.clone()));
         }
     }
     Ok(losers)
 }
 
-/// Adds the safeguards of a dropped entry to the object that has won.
+/// Adds the safeguards of a dropped entry, and those of the history, to the object that has won.
 pub(crate) fn keep<L: Ledger>(ledger: &mut L, now_ms: u64, loser: &Entry) -> Result<(), L::Error> {
     let Some(address) = address_of(&loser.key) else { return Ok(()) };
-    let Some(loser) = Object::of(address.kind, loser) else { return Ok(()) };
     let Some(winner) = Object::read(ledger, &address)? else { return Ok(()) };
-    let Some(fork) = history::fork(ledger, &address, &winner, &loser)? else { return Ok(()) };
-    // An object that both hosts have made anew is not one object with two edits.
-    if fork.lost.iter().any(|change| change.before.is_none()) {
+    let ancestry = Ancestry::read(ledger, &address)?;
+    // A host that catches up in parts can have a change before the entry that it has led to.
+    if ancestry.has_successor(&winner.version) {
         return Ok(());
     }
+    let author = Author::of_merge(now_ms, &winner);
+    if is_removed_elsewhere(&ancestry, &winner) {
+        return history::write(ledger, &author, &address, None).map(drop);
+    }
     let mut kept = winner.clone();
-    for field in lost_safeguards(&address, &fork, &loser.fields) {
-        match loser.fields.get(field) {
-            Some(value) => kept.fields.insert(field.into(), value.clone()),
-            None => kept.fields.remove(field),
-        };
+    if let Some(loser) = Object::of(address.kind, loser)
+        && has_only_new_secret(&ancestry, &winner, &loser)
+    {
+        for field in address.kind.secrets() {
+            copy(field, Some(&loser.fields), &mut kept.fields);
+        }
+        if address.kind == Kind::User {
+            copy(LOGIN, Some(&loser.fields), &mut kept.fields);
+        }
+    }
+    for field in address.kind.guarded() {
+        if let Some(last) = ancestry.last_setting(field)
+            && ancestry.is_unsettled(last)
+        {
+            copy(field, last.after.as_ref(), &mut kept.fields);
+        }
     }
     if kept != winner {
-        history::write(ledger, &Author::of_merge(now_ms, &winner), &address, Some(&kept))?;
+        history::write(ledger, &author, &address, Some(&kept))?;
     }
     Ok(())
 }
 
-/// The fields of the safeguards that the loser has set, and that the winner has not set itself.
-/// So a lock that was kept, and has been lifted since, does not come back with a late host.
-fn lost_safeguards(address: &Address, fork: &Fork, loser: &Fields) -> Vec<&'static str> {
-    let mut fields = Vec::new();
-    let has_new_secret = |line: &[Change]| line.iter().any(|change| !change.secrets.is_empty());
-    if has_new_secret(&fork.lost) && !has_new_secret(&fork.won) {
-        fields.extend(address.kind.secrets());
-        if address.kind == Kind::User {
-            fields.push(LOGIN);
+/// Whether the removal of a user has overruled a lock or a new password. That password is gone, so
+/// the user can only come back with the earlier one, which may be stolen.
+pub(crate) fn lost_to_removal<L: Ledger>(ledger: &L, user: &Address) -> Result<bool, L::Error> {
+    let ancestry = Ancestry::read(ledger, user)?;
+    if let Some(last) = ancestry.last_setting("locked")
+        && ancestry.is_unsettled(last)
+        && value_of(last.after.as_ref(), "locked").is_some()
+    {
+        return Ok(true);
+    }
+    let changes = ancestry.changes();
+    let Some(last) = changes.iter().rfind(|it| sets_secret(it) && !it.is_by_merge()) else {
+        return Ok(false);
+    };
+    let has_kept_it = |it: &Change| {
+        it.is_by_merge()
+            && sets_secret(it)
+            && !it.is_overruled
+            && it.replaced_ms() >= last.replaced_ms()
+    };
+    Ok(ancestry.is_unsettled(last) && !changes.iter().any(has_kept_it))
+}
+
+/// Whether another host has removed the object too, and its undo has known only the one removal.
+fn is_removed_elsewhere(ancestry: &Ancestry, winner: &Object) -> bool {
+    for removal in ancestry.changes().iter().filter(|change| change.after.is_none()) {
+        if ancestry.is_unsettled(removal)
+            && !ancestry.has_successor(&removal.version)
+            && let Some(fork) = ancestry.fork(&winner.version, &removal.version)
+            && !fork.won.iter().chain(&fork.lost).any(|change| change.is_newcomer())
+        {
+            return true;
         }
     }
-    for bar in BARS {
-        let has_set = |line: &[Change]| line.iter().any(|change| change.turns_on(bar));
-        if is_on(Some(loser), bar) && has_set(&fork.lost) && !has_set(&fork.won) {
-            fields.push(bar);
-        }
+    false
+}
+
+/// Whether the loser has got a new secret, and the winner is still the old object, without one.
+fn has_only_new_secret(ancestry: &Ancestry, winner: &Object, loser: &Object) -> bool {
+    let Some(fork) = ancestry.fork(&winner.version, &loser.version) else { return false };
+    if fork.won.iter().any(|change| change.is_newcomer()) {
+        return false;
     }
-    fields
+    fork.lost.into_iter().any(sets_secret) && !fork.won.into_iter().any(sets_secret)
+}
+
+/// Whether a change brings a new secret. A removal and its undo only hide and show the old one.
+fn sets_secret(change: &Change) -> bool {
+    !change.secrets.is_empty() && change.after.is_some() && !change.is_comeback
+}
+
+fn copy(field: &str, from: Option<&Fields>, to: &mut Fields) {
+    match from.and_then(|fields| fields.get(field)) {
+        Some(value) => to.insert(field.into(), value.clone()),
+        None => to.remove(field),
+    };
 }

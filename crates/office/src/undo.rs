@@ -20,7 +20,7 @@ use crate::life::Life;
 use crate::switch::{self, EMERGENCY, FORWARD};
 use crate::{
     Address, Base, Comeback, Edit, Fields, Kind, Ledger, Mistake, OPERATOR, Object, Verb, history,
-    object,
+    object, safeguards,
 };
 pub use recent::Point;
 pub use saved::Saved;
@@ -186,7 +186,11 @@ impl Plan {
         if let Some(present) = &present {
             self.keep_guards(&address, &present.fields, fields);
         } else if let Some(removal) = history::last_removal(ledger, &address)? {
-            self.keep_guards(&address, &removal.removed_fields(), fields);
+            let mut last = removal.removed_fields();
+            if address.kind == Kind::User && safeguards::lost_to_removal(ledger, &address)? {
+                last.insert("locked".into(), true.into());
+            }
+            self.keep_guards(&address, &last, fields);
             self.tell_of_forward(ledger, &removal)?;
         } else if comeback.owns_since_ms.is_none() {
             // An erasure leaves no history. It needs a suspension, and revokes the token.

@@ -3,6 +3,7 @@
 mod emergency;
 mod excerpts;
 mod rights;
+mod safeguards;
 mod sources;
 mod undo;
 mod users;

@@ -3,8 +3,8 @@
 //! A client reads an object, and some steps later writes it with its own mark added, at any host
 //! and with the ETag that it has read. So the judge needs no versions: a change that was
 //! acknowledged has its mark in the object, or is shown as overruled, or its tenant was erased.
-//! Whichever change wins, no group has a removed user as a plain member, and a user keeps a lock
-//! and a new password.
+//! Whichever change wins, no group has a removed user as a plain member, a user keeps a lock, a
+//! limit and a new password, and the undo of one removal cancels no other.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
@@ -14,8 +14,8 @@ use directory::{Entry, Log as _, Message, Pages, Weight};
 use office::history::{self, Author};
 use office::life::Life;
 use office::{
-    Address, Base, Claim, Claims, Edit, Fields, Kind, Ledger, OPERATOR, Object, Office, Order,
-    Proposal, Refusal, Verb, departure, members, succession,
+    Address, Base, Claim, Claims, Comeback, Edit, Fields, Kind, Ledger, OPERATOR, Object, Office,
+    Order, Proposal, Refusal, Verb, departure, members, succession,
 };
 use serde_json::{Value, json};
 
@@ -30,7 +30,9 @@ const FILED: &str = "filed.test";
 /// The domain of the operator's users.
 const OWN: &str = "own.test";
 /// The users whose passwords are stolen.
-const ROBBED: [&str; 3] = ["41", "42", "43"];
+const ROBBED: [&str; 4] = ["41", "42", "43", LEAVER];
+/// This one of them is removed for good.
+const LEAVER: &str = "44";
 const STOLEN: &str = "stolen";
 const BLOCKS: [&str; 4] = ["+491", "+4911", "+4912", "+492"];
 const MEMBERS: [&str; 6] = ["31", "32", "33", "34", "35", "36"];
@@ -197,6 +199,7 @@ struct World {
     removed: BTreeSet<String>,
     /// The fields that were set to protect each user, by the user's name.
     safeguards: BTreeSet<(&'static str, &'static str)>,
+    has_left: bool,
 }
 
 fn group() -> Address {
@@ -269,8 +272,9 @@ impl World {
                     |kind| put(Address::new(OPERATOR, kind, &name), &json!({}), Base::Absent);
                 self.order(here, vec![half(Kind::Room), half(Kind::Route)]);
             }
-            11..61 => self.act(rng, here, tenant),
-            61..65 => self.protect_user(rng, here),
+            11..56 => self.act(rng, here, tenant),
+            56..59 => self.remove_user(rng, here),
+            59..65 => self.protect_user(rng, here),
             65 => self.replace_customer(here),
             66..69 => {
                 let user = Address::new(FILED, Kind::User, rng.pick(&["21", "22"]));
@@ -322,17 +326,32 @@ impl World {
         self.removed.insert(name.to_owned());
     }
 
-    /// Locks a user, sets a new password, or makes an edit that must undo neither.
+    /// Sets a user's lock, limit or password, or makes an edit that must undo none of them.
     fn protect_user(&mut self, rng: &mut Rng, here: usize) {
         let name = rng.pick(&ROBBED);
         let user = Address::new(OWN, Kind::User, name);
         let Some(Object { mut fields, .. }) = self.hosts[here].read(&user) else { return };
-        let field = rng.pick(&["locked", "md5", "edited_ms"]);
+        let field = rng.pick(&["locked", "calls_max", "md5", "edited_ms"]);
         let value = if field == "locked" { json!(true) } else { json!(self.now_ms) };
         fields.insert(field.into(), value);
         if self.order(here, vec![put(user, &fields.into(), Base::Any)]) && field != "edited_ms" {
             self.safeguards.insert((name, field));
         }
+    }
+
+    /// Removes a user, and mostly undoes that at once.
+    fn remove_user(&mut self, rng: &mut Rng, here: usize) {
+        let name = rng.pick(&ROBBED);
+        let address = Address::new(OWN, Kind::User, name);
+        let Some(object) = self.hosts[here].read(&address) else { return };
+        let removal = Edit { address: address.clone(), verb: Verb::Delete, base: Base::Any };
+        self.order(here, vec![removal]);
+        if name == LEAVER && rng.below(2) == 0 {
+            self.has_left = true;
+            return;
+        }
+        let verb = Verb::Return(Comeback { object, owns_since_ms: Some(0) });
+        self.order(here, vec![Edit { address, verb, base: Base::Absent }]);
     }
 
     /// One client reads, or writes what it has read.
@@ -431,6 +450,23 @@ impl World {
         Ok(())
     }
 
+    fn judge_safeguards(&self) -> Result<(), String> {
+        let read = |name| self.hosts[0].read(&Address::new(OWN, Kind::User, name));
+        for name in ROBBED {
+            let is_gone = read(name).is_none();
+            if is_gone != (name == LEAVER && self.has_left) {
+                return Err(format!("the user {name} is gone: {is_gone}"));
+            }
+        }
+        for (name, field) in &self.safeguards {
+            let Some(user) = read(name) else { continue };
+            if user.fields.get(*field).is_none_or(|value| value == STOLEN) {
+                return Err(format!("the user {name} has lost the change of `{field}`"));
+            }
+        }
+        Ok(())
+    }
+
     fn judge(&self) -> Result<(), String> {
         for number in ["+49110", "+49120", "+4920"] {
             let views: BTreeSet<_> = self.hosts.iter().map(|host| host.owners(number)).collect();
@@ -446,12 +482,7 @@ impl World {
         {
             return Err(format!("the removed member {name} is a plain number"));
         }
-        for (name, field) in &self.safeguards {
-            let user = host.read(&Address::new(OWN, Kind::User, name)).unwrap_or_default();
-            if user.fields.get(*field).is_none_or(|value| value == STOLEN) {
-                return Err(format!("the user {name} has lost the change of `{field}`"));
-            }
-        }
+        self.judge_safeguards()?;
         for Made { address, life, mark } in &self.made {
             let mark = json!(mark);
             let stands = marks(host.read(address).map(|it| it.fields).as_ref()).contains(&mark);
@@ -482,6 +513,11 @@ mod tests {
         for seed in 0..200 {
             assert_eq!(run(seed, None), Ok(()), "seed {seed}");
         }
+    }
+
+    #[test]
+    fn removals_at_two_hosts_whose_clocks_are_behind_stay_two_changes() {
+        assert_eq!(run(332, None), Ok(()));
     }
 
     #[test]

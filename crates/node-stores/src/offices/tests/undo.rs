@@ -40,7 +40,12 @@ impl Host {
     }
 
     /// Returns what the undo has left alone.
-    fn try_undo(&mut self, path: &str, point: &Point, also: Permits) -> Result<String, String> {
+    pub(super) fn try_undo(
+        &mut self,
+        path: &str,
+        point: &Point,
+        also: Permits,
+    ) -> Result<String, String> {
         let part = self.offices.part(path).unwrap();
         let plan = self.offices.plan_undo(part, point, also).map_err(|it| it.to_string())?;
         let author = Author { by: "an undo".into(), at_ms: next_ms() };
@@ -50,7 +55,7 @@ impl Host {
     }
 
     #[track_caller]
-    fn undo(&mut self, path: &str, point: &Point) -> String {
+    pub(super) fn undo(&mut self, path: &str, point: &Point) -> String {
         self.try_undo(path, point, Permits::default()).unwrap()
     }
 
@@ -72,7 +77,7 @@ impl Host {
     }
 
     /// The fields of an object with its secrets, or null.
-    fn fields(&self, path: &str) -> Value {
+    pub(super) fn fields(&self, path: &str) -> Value {
         let address = Address::parse(path).unwrap();
         let object = self.store().read(|log| Object::read(log, &address)).unwrap();
         json!(object.map(|object| object.fields))
