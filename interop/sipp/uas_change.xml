@@ -53,6 +53,8 @@ a=rtpmap:8 PCMA/8000
   <!-- The INVITE is repeated when both answers were lost, as at a balancer that restarts. -->
   <recv request="INVITE" optional="true"/>
   <recv request="ACK"/>
+  <!-- Each repeated 200 gets an ACK (RFC 3261 section 13.2.2.4), here and after the change. -->
+  <recv request="ACK" optional="global"/>
   <!-- The change. -->
   <recv request="INVITE"/>
   <send retrans="500">
@@ -85,6 +87,7 @@ a=rtpmap:8 PCMA/8000
     <action><log message="overtaken [call_number] [timestamp]"/></action>
   </recv>
   <recv request="ACK"/>
+  <recv request="ACK" optional="global"/>
   <recv request="BYE"/>
 
   <label id="bye"/>
