@@ -54,6 +54,9 @@ impl Ancestry {
             if change.after.is_none() || change.is_by_merge() {
                 return false;
             }
+            if change.restates.contains(field) {
+                return true;
+            }
             let mut before = change.before.as_ref();
             if before.is_none()
                 && let Some(removal) = change.parent().and_then(|version| self.get(version))

@@ -7,10 +7,10 @@ use serde_json::Value;
 
 use crate::destination::{self, Destination};
 use crate::dial_plan::TABLE;
-use crate::history::{self, Author};
+use crate::history::{self, Author, Intent};
 use crate::{
     Address, Cause, Claim, Claims, Fields, Kind, Ledger, Mistake, Object, Office, Refusal,
-    call_back, erase, succession, tombstones,
+    call_back, erase, safeguards, succession, tombstones,
 };
 
 /// Edits of one order.
@@ -221,9 +221,15 @@ pub fn prepare<L: Ledger>(
             return Ok(Err(mistake.refusal(Cause::NamesUsedUp)));
         }
     }
-    let comebacks = order.edits.iter().filter(|edit| edit.owns_since_ms().is_some());
-    let comebacks = comebacks.map(|edit| edit.address.clone()).collect();
-    Ok(Ok(Prepared { steps: proposal.steps, arrivals, comebacks }))
+    let mut intents = BTreeMap::new();
+    for (edit, step) in order.edits.iter().zip(&proposal.steps) {
+        let mut intent = Intent { is_own: edit.owns_since_ms().is_some(), ..Intent::default() };
+        if order.scope.is_none() {
+            intent.restates = safeguards::restated(edit, step);
+        }
+        intents.insert(edit.address.clone(), intent);
+    }
+    Ok(Ok(Prepared { steps: proposal.steps, arrivals, intents }))
 }
 
 /// An order that has passed its checks.
@@ -233,8 +239,8 @@ pub struct Prepared {
     pub steps: Vec<Step>,
     /// The new tenants, each with its fields.
     arrivals: Vec<(Address, Fields)>,
-    /// The objects that are what they once were, and no newcomers.
-    comebacks: BTreeSet<Address>,
+    /// What the edit of each object means.
+    intents: BTreeMap<Address, Intent>,
 }
 
 impl Prepared {
@@ -248,12 +254,12 @@ impl Prepared {
             succession::arrive(ledger, author.at_ms, &address.tenant, fields)?;
         }
         for step in &mut self.steps {
+            let intent = self.intents.remove(&step.address).unwrap_or_default();
             if step.is_erasure() {
                 erase(ledger, author, &step.address.tenant)?;
-            } else if step.before != step.after {
-                let is_own = self.comebacks.contains(&step.address);
+            } else if step.before != step.after || !intent.restates.is_empty() {
                 let written = (&step.address, step.after.as_ref());
-                let version = history::write_step(ledger, author, written, is_own)?;
+                let version = history::write_step(ledger, author, written, intent)?;
                 if let Some(after) = &mut step.after {
                     after.version = version;
                 }
@@ -382,7 +388,7 @@ pub(crate) fn patch(fields: &mut Fields, changes: &Fields) {
 }
 
 /// An object that is written as it was keeps its version: a needless entry could overrule a real
-/// change at another host.
+/// change at another host. The one exception is [`safeguards::restated`].
 fn successor(edit: &Edit, before: Option<&Object>, fields: Fields, order: &Order) -> Object {
     let address = &edit.address;
     if let Some(same) = before.filter(|object| object.fields == fields) {

@@ -69,6 +69,18 @@ pub struct Change {
     /// The overruled versions that its host knew of. No merge takes anything from them after it.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) settles: BTreeSet<String>,
+    /// See [`Intent::restates`].
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) restates: BTreeSet<String>,
+}
+
+/// What the author of a change means beyond the fields that it alters.
+#[derive(Debug, Default)]
+pub(crate) struct Intent {
+    /// An object that is absent now is the one that had its name last.
+    pub(crate) is_own: bool,
+    /// The [`Kind::guarded`] fields that are set on purpose to the value that they have.
+    pub(crate) restates: BTreeSet<String>,
 }
 
 /// What the earlier object had beside its shown fields.
@@ -129,6 +141,7 @@ impl Change {
             replaced: None,
             is_comeback: false,
             settles: BTreeSet::new(),
+            restates: BTreeSet::new(),
         }
     }
 
@@ -151,16 +164,23 @@ impl Change {
         Weight::Plain
     }
 
-    /// Whether the change sets a field to true that was not so before.
+    /// Whether the change sets a field to true that was not so before, or restates that.
     fn turns_on(&self, field: &str) -> bool {
-        is_on(self.after.as_ref(), field) && !is_on(self.before.as_ref(), field)
+        let is_news = !is_on(self.before.as_ref(), field) || self.restates.contains(field);
+        is_on(self.after.as_ref(), field) && is_news
     }
 
     /// Whether the change makes an object, or sets one of its [`Kind::guarded`] fields.
     fn can_settle(&self) -> bool {
         let Some(after) = &self.after else { return false };
         let Some(before) = &self.before else { return true };
-        self.object.kind.guarded().iter().any(|field| before.get(*field) != after.get(*field))
+        let differs = |field: &&str| before.get(*field) != after.get(*field);
+        !self.restates.is_empty() || self.object.kind.guarded().iter().any(differs)
+    }
+
+    /// Whether the change restates fields, and leaves the object as it was.
+    pub(crate) fn only_restates(&self) -> bool {
+        !self.restates.is_empty() && self.before == self.after
     }
 
     /// Whether a merge has made the change, and no person.
@@ -228,15 +248,15 @@ pub fn write<L: Ledger>(
     address: &Address,
     new: Option<&Object>,
 ) -> Result<String, L::Error> {
-    write_step(ledger, author, (address, new), false)
+    write_step(ledger, author, (address, new), Intent::default())
 }
 
-/// The same. With `is_own`, an object that is absent now is the one that had its name last.
+/// Like [`write()`], and the change notes what its author means.
 pub(crate) fn write_step<L: Ledger>(
     ledger: &mut L,
     author: &Author,
     (address, new): (&Address, Option<&Object>),
-    is_own: bool,
+    intent: Intent,
 ) -> Result<String, L::Error> {
     let kind = address.kind;
     let life = Life::read(ledger, &address.tenant)?.number;
@@ -254,7 +274,8 @@ pub(crate) fn write_step<L: Ledger>(
     let before = old.as_ref().map(|object| &object.fields);
     let mut change = Change::between(author, address, before, new.map(|object| &object.fields));
     change.replaced = old.as_ref().map(|old| Replaced::of(kind, old, new.is_none()));
-    change.is_comeback = is_own && old.is_none();
+    change.is_comeback = intent.is_own && old.is_none();
+    change.restates = intent.restates;
     if replaced.is_some() && change.can_settle() && !change.is_by_merge() {
         for lost in of_object(ledger, address)?.into_iter().filter(|it| it.is_overruled) {
             change.settles.insert(lost.version);

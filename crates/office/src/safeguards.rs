@@ -6,15 +6,38 @@
 //! history has no secrets, so those are taken from the losing entry. The host that has made a
 //! change always sees it lose.
 
+use std::collections::BTreeSet;
+
 use directory::{Entry, Message};
 
 use crate::ancestry::{Ancestry, value_of};
 use crate::history::{self, Author, Change};
 use crate::object::address_of;
-use crate::{Address, Fields, Kind, Ledger, Object};
+use crate::{Address, Edit, Fields, Kind, Ledger, Object, Step, Verb};
 
 /// The hashes of a user's password are made of this field, so it goes with them.
 const LOGIN: &str = "login";
+
+/// The lock, suspension or limits that an edit sets although the object has them here. Another host
+/// may have lifted them meanwhile, so they count as set now. This holds only for a patch that names
+/// nothing else, because a form or a sheet sends fields back that nobody has looked at.
+pub(crate) fn restated(edit: &Edit, step: &Step) -> BTreeSet<String> {
+    let mut restated = BTreeSet::new();
+    let Verb::Patch(named) = &edit.verb else { return restated };
+    let guarded = edit.address.kind.guarded();
+    if named.keys().any(|field| !guarded.contains(&field.as_str())) {
+        return restated;
+    }
+    let before = step.before.as_ref().map(|object| &object.fields);
+    let after = step.after.as_ref().map(|object| &object.fields);
+    for field in named.keys() {
+        let value = value_of(after, field);
+        if value.is_some() && value == value_of(before, field) {
+            restated.insert(field.clone());
+        }
+    }
+    restated
+}
 
 /// The entries that the merge of a message will drop, and whose objects may need a safeguard.
 pub(crate) fn losers<L: Ledger>(ledger: &L, message: &Message) -> Result<Vec<Entry>, L::Error> {
@@ -89,6 +112,25 @@ pub(crate) fn lost_to_removal<L: Ledger>(ledger: &L, user: &Address) -> Result<b
             && it.replaced_ms() >= last.replaced_ms()
     };
     Ok(ancestry.is_unsettled(last) && !changes.iter().any(has_kept_it))
+}
+
+/// Gives a user who comes back the limits that have lost against its removal.
+pub(crate) fn add_lost_limits<L: Ledger>(
+    ledger: &L,
+    removal: &Change,
+    fields: &mut Fields,
+) -> Result<(), L::Error> {
+    let ancestry = Ancestry::read(ledger, &removal.object)?;
+    // The lock is left to `lost_to_removal`, because an undo may be told to lift it.
+    for field in Kind::User.guarded().iter().filter(|field| **field != "locked") {
+        if let Some(last) = ancestry.last_setting(field)
+            && ancestry.is_unsettled(last)
+            && value_of(last.after.as_ref(), field) != value_of(removal.before.as_ref(), field)
+        {
+            copy(field, last.after.as_ref(), fields);
+        }
+    }
+    Ok(())
 }
 
 /// Whether another host has removed the object too, and its undo has known only the one removal.

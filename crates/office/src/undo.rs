@@ -187,8 +187,11 @@ impl Plan {
             self.keep_guards(&address, &present.fields, fields);
         } else if let Some(removal) = history::last_removal(ledger, &address)? {
             let mut last = removal.removed_fields();
-            if address.kind == Kind::User && safeguards::lost_to_removal(ledger, &address)? {
-                last.insert("locked".into(), true.into());
+            if address.kind == Kind::User {
+                safeguards::add_lost_limits(ledger, &removal, fields)?;
+                if safeguards::lost_to_removal(ledger, &address)? {
+                    last.insert("locked".into(), true.into());
+                }
             }
             self.keep_guards(&address, &last, fields);
             self.tell_of_forward(ledger, &removal)?;

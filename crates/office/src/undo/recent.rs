@@ -83,7 +83,11 @@ impl Plan {
 
     /// Whether a change has done anything that this plan could take back.
     fn concerns(&self, change: &Change) -> bool {
-        if change.is_overruled {
+        if change.is_overruled || change.only_restates() {
+            return false;
+        }
+        // The edit of a merge keeps a safeguard, which nobody means by "the last change".
+        if change.is_by_merge() && change.after.is_some() {
             return false;
         }
         if self.wants_only_routes_of(&change.object) {

@@ -333,8 +333,13 @@ impl World {
         let Some(Object { mut fields, .. }) = self.hosts[here].read(&user) else { return };
         let field = rng.pick(&["locked", "calls_max", "md5", "edited_ms"]);
         let value = if field == "locked" { json!(true) } else { json!(self.now_ms) };
-        fields.insert(field.into(), value);
-        if self.order(here, vec![put(user, &fields.into(), Base::Any)]) && field != "edited_ms" {
+        fields.insert(field.into(), value.clone());
+        let mut edit = put(user, &fields.into(), Base::Any);
+        // This patch also restates the lock of a user who has one.
+        if field == "locked" {
+            edit.verb = Verb::Patch(Fields::from_iter([(field.into(), value)]));
+        }
+        if self.order(here, vec![edit]) && field != "edited_ms" {
             self.safeguards.insert((name, field));
         }
     }

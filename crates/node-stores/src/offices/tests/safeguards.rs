@@ -45,9 +45,21 @@ impl Apart {
 
 impl Host {
     #[track_caller]
-    fn edit_user(&mut self, scope: Option<&str>, fields: &Value) {
+    fn edit(&mut self, scope: Option<&str>, path: &str, fields: &Value) {
         next_ms();
-        self.ask(scope, &json!({ USER: fields })).unwrap();
+        self.ask(scope, &json!({ path: fields })).unwrap();
+    }
+
+    #[track_caller]
+    fn edit_user(&mut self, scope: Option<&str>, fields: &Value) {
+        self.edit(scope, USER, fields);
+    }
+
+    fn lock_user_by_a_clock_that_is_ahead(&mut self) {
+        let verb = Verb::Patch(Fields::from_iter([("locked".into(), true.into())]));
+        let edits = vec![Edit { address: Address::parse(USER).unwrap(), verb, base: Base::Any }];
+        let author = Author { by: "a test".into(), at_ms: next_ms() + 3_600_000 };
+        self.offices.change(&Order { edits, author, ..Order::default() }, false).unwrap();
     }
 
     #[track_caller]
@@ -104,17 +116,95 @@ fn each_limit_and_the_lock_stay_as_they_were_set_last() {
 }
 
 #[test]
+fn a_lock_limit_or_suspension_that_is_set_again_counts_as_set_then() {
+    let cases = [
+        (USER, "locked", json!(true), json!({ "locked": null })),
+        (USER, "locked", json!(true), json!({ "locked": null, "password": "a new one" })),
+        (USER, "calls_max", json!(0), json!({ "calls_max": 4 })),
+        ("a.test", "suspended", json!(true), json!({ "suspended": null })),
+    ];
+    for (path, field, bound, lifting) in cases {
+        for is_lifted_first in [false, true] {
+            let mut hosts = Apart::new("again-here", "again-there");
+            let set = |host: &mut Host| host.edit(None, path, &json!({ field: bound }));
+            set(&mut hosts.here);
+            hosts.heal();
+            hosts.act(is_lifted_first, |host| host.edit(None, path, &lifting), set);
+            let password = hosts.here.fields(USER)["md5"].clone();
+
+            assert_eq!(hosts.heal()["md5"], password);
+            let wanted = if is_lifted_first { &bound } else { &lifting[field] };
+            for host in [&hosts.here, &hosts.there] {
+                assert_eq!(host.fields(path)[field], *wanted, "{lifting}, {is_lifted_first}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_limit_that_a_form_or_a_tenant_sends_back_is_not_set_again() {
+    let cases = [
+        (None, json!({ "calls_max": 4, "ring_s": 9 })),
+        (Some("a.test"), json!({ "calls_max": 4 })),
+    ];
+    for (scope, sent) in cases {
+        let mut hosts = Apart::new("echo-here", "echo-there");
+        hosts.here.edit_user(None, &json!({ "calls_max": 4 }));
+        hosts.heal();
+        hosts.here.edit_user(None, &json!({ "calls_max": 0 }));
+        hosts.there.edit_user(scope, &sent);
+        assert_eq!(hosts.heal()["calls_max"], 0, "{sent}");
+    }
+}
+
+#[test]
+fn the_last_change_is_neither_that_of_a_merge_nor_one_that_restates() {
+    let mut hosts = Apart::new("meant-here", "meant-there");
+    hosts.here.edit_user(None, &json!({ "calls_max": 0 }));
+    hosts.there.edit_user(None, &json!({ "ring_s": 9 }));
+    hosts.heal();
+    hosts.here.edit_user(None, &json!({ "calls_max": 0 }));
+
+    hosts.here.undo(USER, &Point::Last);
+    let user = hosts.heal();
+    assert_eq!(user["calls_max"], 0);
+    assert_eq!(user["ring_s"], Value::Null);
+}
+
+#[test]
+fn a_user_whose_removal_has_beaten_a_limit_comes_back_with_it() {
+    let mut hosts = Apart::new("bounded-here", "bounded-there");
+    hosts.here.edit_user(None, &json!({ "calls_max": 0, "dial": ["!+49170"] }));
+    let limited = hosts.here.fields(USER);
+    hosts.there.edit_user(None, &Value::Null);
+    assert_eq!(hosts.heal(), Value::Null);
+
+    hosts.there.undo(USER, &Point::Last);
+    assert_eq!(hosts.heal(), limited);
+}
+
+#[test]
 fn a_lock_from_a_host_whose_clock_is_ahead_can_be_lifted() {
     let mut hosts = Apart::new("ahead-here", "ahead-there");
-    let verb = Verb::Patch(Fields::from_iter([("locked".into(), true.into())]));
-    let edits = vec![Edit { address: Address::parse(USER).unwrap(), verb, base: Base::Any }];
-    let author = Author { by: "a test".into(), at_ms: next_ms() + 3_600_000 };
-    hosts.here.offices.change(&Order { edits, author, ..Order::default() }, false).unwrap();
+    hosts.here.lock_user_by_a_clock_that_is_ahead();
     hosts.there.remove_user_and_undo();
     assert_eq!(hosts.heal()["locked"], true);
 
     hosts.there.edit_user(None, &json!({ "locked": null }));
     assert_eq!(hosts.heal()["locked"], Value::Null);
+}
+
+#[test]
+fn removals_at_two_hosts_whose_clocks_are_behind_get_two_versions() {
+    let mut hosts = Apart::new("behind-here", "behind-there");
+    hosts.here.lock_user_by_a_clock_that_is_ahead();
+    hosts.heal();
+    hosts.here.edit_user(None, &Value::Null);
+    hosts.there.edit_user(None, &Value::Null);
+    hosts.heal();
+
+    let removals = hosts.here.offices.changes("a.test", |it| it.after.is_none(), None, 9).unwrap();
+    assert_eq!(removals.changes.len(), 2);
 }
 
 #[test]
