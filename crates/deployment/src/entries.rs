@@ -155,6 +155,18 @@ pub(crate) struct State {
     pub(crate) crashes: Vec<Crash>,
 }
 
+impl State {
+    /// The state of a host that has not served yet, which says only what its release can do.
+    pub(crate) fn of_this_release() -> Self {
+        Self {
+            newest_edition: node_config::edition::NEWEST,
+            knows_keys_after_0_4: true,
+            reads_objects: true,
+            ..Self::default()
+        }
+    }
+}
+
 /// A program that has crashed or hung within the last hour, whether or not it runs again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Crash {

@@ -133,7 +133,8 @@ fn keep_files(home: &Home, name: &str, compiled: &Compiled, supervisor: &Supervi
     drill::schedule(home.clone());
     tracing::info!(host = name, "the service runs");
 
-    let (state, refusal) = Default::default();
+    let state = State::of_this_release();
+    let refusal = None;
     let mut service =
         Service { home, compiled, store, peers, installed, supervisor, state, refusal, token };
     let mut position = None;
@@ -319,9 +320,6 @@ impl Service<'_> {
             .for_each(|it| tracing::warn!("{it}"));
         state.problems = problems;
         state.crashes = supervisor.crashes();
-        state.newest_edition = node_config::edition::NEWEST;
-        state.knows_keys_after_0_4 = true;
-        state.reads_objects = true;
         state.put(store, &installed.host.name)?;
         rotation::advance(store, installed, &secret, &states)?;
         conditions::write(home, store, installed, &away)?;

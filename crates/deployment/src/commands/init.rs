@@ -10,7 +10,7 @@ use serde_json::json;
 use super::office::{Office, copy_events, copy_recordings};
 use super::{First, Report, join, next_steps, start};
 use crate::archive::Places;
-use crate::entries::{Kind as _, Secret};
+use crate::entries::{Kind as _, Secret, State};
 use crate::home::{Home, RECORDINGS, WORKING_COPY};
 use crate::layout::{Host, Layout};
 use crate::nat::{self, is_local};
@@ -80,6 +80,8 @@ pub(super) fn found(
         joins[&other.name] = command.into();
     }
     warnings.iter().for_each(|warning| eprintln!("warning: {warning}"));
+    // The next command may make an object, before the service has reported the release.
+    State::of_this_release().put(&store, &own.name)?;
     let started = start::begin(home, store, &own.name, &first.start, compiled)?;
     let file = home.path(WORKING_COPY);
     // Users that the file itself names stay in it, and are not counted.

@@ -8,7 +8,7 @@ use node_stores::directory::Store;
 use serde_json::json;
 
 use super::{Report, Start, start};
-use crate::entries::{Invitation, Kind as _, Retired};
+use crate::entries::{Invitation, Kind as _, Retired, State};
 use crate::home::{Home, TOKEN};
 use crate::incarnation::Incarnation;
 use crate::layout::{Host, Layout, port, without_brackets};
@@ -71,6 +71,9 @@ pub(super) fn join(
     link.token = home.read(TOKEN)?;
     let store = Store::open(&home.0)?;
     eprintln!("fetching users and settings ...");
+    link.sync(home, &store)?;
+    // The others refuse objects until they know this host's release, and its service reports late.
+    State::of_this_release().put(&store, &name)?;
     link.sync(home, &store)?;
     if Retired::all(&store)?.values().any(|Retired(earlier)| *earlier == name) {
         let layout = Layout::of(&store.settings()?)?;

@@ -42,6 +42,11 @@ impl Hosts {
         for name in ["b", "w"] {
             let join = told["join"][name].as_str().expect("a command").replace("rehome ", "");
             hosts.run(name, &format!("{join} --no-start")).succeeded();
+        }
+        // A host that has joined holds no object up, although its service has not reported yet.
+        wait_until("a answers", SOON, || hosts.run("a", "tenants list").status.success());
+        hosts.run("a", "tenants add early.test").succeeded();
+        for name in ["b", "w"] {
             hosts.serve(name);
         }
         hosts.wait_until_well();
