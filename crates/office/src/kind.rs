@@ -152,7 +152,14 @@ impl Kind {
     /// them. Each is valid whatever the other fields are.
     pub(crate) fn guarded(self) -> &'static [&'static str] {
         match self {
-            Self::Tenant => &["suspended"],
+            Self::Tenant => &[
+                "calls_max",
+                "calls_per_minute",
+                "outside_minutes_per_day",
+                "storage_bytes_max",
+                "users_max",
+                "suspended",
+            ],
             Self::User => {
                 &["dial", "calls_max", "calls_per_minute", "outside_minutes_per_day", "locked"]
             }

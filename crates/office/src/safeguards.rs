@@ -46,8 +46,9 @@ pub(crate) fn losers<L: Ledger>(ledger: &L, message: &Message) -> Result<Vec<Ent
         let Some(address) = address_of(&entry.key) else { continue };
         let Some(known) = ledger.get(&entry.key)?.filter(|known| known != entry) else { continue };
         let winner = (&known).max(entry);
-        // Any other object has had no secret, no suspension and no removal.
-        if address.kind == Kind::User || winner.heavy_ms > 0 || winner.generation > 0 {
+        let has_limits = !address.kind.guarded().is_empty();
+        // Any other object has had no secret and no removal.
+        if has_limits || winner.heavy_ms > 0 || winner.generation > 0 {
             losers.push(known.min(entry.clone()));
         }
     }

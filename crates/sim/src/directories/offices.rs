@@ -4,7 +4,7 @@
 //! and with the ETag that it has read. So the judge needs no versions: a change that was
 //! acknowledged has its mark in the object, or is shown as overruled, or its tenant was erased.
 //! Whichever change wins, no group has a removed user as a plain member, a user keeps a lock, a
-//! limit and a new password, and the undo of one removal cancels no other.
+//! limit and a new password, a tenant keeps a limit, and the undo of one removal cancels no other.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
@@ -27,6 +27,8 @@ const STEPS: usize = 300;
 const TENANTS: [&str; 3] = ["a.test", "b.test", "c.test"];
 /// This domain passes from one customer to the next by the file.
 const FILED: &str = "filed.test";
+/// This tenant gets limits, and is never erased.
+const CAPPED: &str = "capped.test";
 /// The domain of the operator's users.
 const OWN: &str = "own.test";
 /// The users whose passwords are stolen.
@@ -199,11 +201,17 @@ struct World {
     removed: BTreeSet<String>,
     /// The fields that were set to protect each user, by the user's name.
     safeguards: BTreeSet<(&'static str, &'static str)>,
+    /// The limits that were set for [`CAPPED`].
+    caps: BTreeSet<&'static str>,
     has_left: bool,
 }
 
 fn group() -> Address {
     Address::new(OPERATOR, Kind::Group, "all")
+}
+
+fn capped() -> Address {
+    Address::new(CAPPED, Kind::Tenant, "")
 }
 
 fn member_key(name: &str) -> String {
@@ -233,6 +241,7 @@ pub fn run(seed: u64, bug: Option<Bug>) -> Result<(), String> {
         let user = Address::new(OWN, Kind::User, name);
         world.order(0, vec![put(user, &json!({ "md5": STOLEN }), Base::Absent)]);
     }
+    world.order(0, vec![put(capped(), &json!({}), Base::Absent)]);
     for _ in 0..STEPS {
         world.step(&mut rng)?;
     }
@@ -272,7 +281,8 @@ impl World {
                     |kind| put(Address::new(OPERATOR, kind, &name), &json!({}), Base::Absent);
                 self.order(here, vec![half(Kind::Room), half(Kind::Route)]);
             }
-            11..56 => self.act(rng, here, tenant),
+            11..53 => self.act(rng, here, tenant),
+            53..56 => self.cap_tenant(rng, here),
             56..59 => self.remove_user(rng, here),
             59..65 => self.protect_user(rng, here),
             65 => self.replace_customer(here),
@@ -341,6 +351,17 @@ impl World {
         }
         if self.order(here, vec![edit]) && field != "edited_ms" {
             self.safeguards.insert((name, field));
+        }
+    }
+
+    /// Sets a tenant's limit, or makes an edit that must undo none.
+    fn cap_tenant(&mut self, rng: &mut Rng, here: usize) {
+        let Some(Object { mut fields, .. }) = self.hosts[here].read(&capped()) else { return };
+        let field = rng.pick(&["calls_max", "outside_minutes_per_day", "edited_ms"]);
+        fields.insert(field.into(), self.now_ms.into());
+        let edit = put(capped(), &fields.into(), Base::Any);
+        if self.order(here, vec![edit]) && field != "edited_ms" {
+            self.caps.insert(field);
         }
     }
 
@@ -467,6 +488,12 @@ impl World {
             let Some(user) = read(name) else { continue };
             if user.fields.get(*field).is_none_or(|value| value == STOLEN) {
                 return Err(format!("the user {name} has lost the change of `{field}`"));
+            }
+        }
+        let tenant = self.hosts[0].read(&capped()).ok_or("the tenant with limits is gone")?;
+        for field in &self.caps {
+            if !tenant.fields.contains_key(*field) {
+                return Err(format!("the tenant has lost its limit `{field}`"));
             }
         }
         Ok(())

@@ -116,12 +116,38 @@ fn each_limit_and_the_lock_stay_as_they_were_set_last() {
 }
 
 #[test]
+fn no_edit_of_another_field_lifts_the_limit_of_a_tenant() {
+    let limits = [
+        "calls_max",
+        "calls_per_minute",
+        "outside_minutes_per_day",
+        "storage_bytes_max",
+        "users_max",
+    ];
+    for field in limits {
+        for edit in [json!({ "display_name": "Acme" }), json!({ "suspended": true })] {
+            for is_limit_first in [false, true] {
+                let mut hosts = Apart::new("capped-here", "capped-there");
+                let limit = |host: &mut Host| host.edit(None, "a.test", &json!({ field: 7 }));
+                hosts.act(is_limit_first, limit, |host| host.edit(None, "a.test", &edit));
+
+                hosts.heal();
+                let tenant = hosts.here.fields("a.test");
+                assert_eq!(hosts.there.fields("a.test"), tenant);
+                assert_eq!(tenant[field], 7, "{field}, {edit}, {is_limit_first}");
+            }
+        }
+    }
+}
+
+#[test]
 fn a_lock_limit_or_suspension_that_is_set_again_counts_as_set_then() {
     let cases = [
         (USER, "locked", json!(true), json!({ "locked": null })),
         (USER, "locked", json!(true), json!({ "locked": null, "password": "a new one" })),
         (USER, "calls_max", json!(0), json!({ "calls_max": 4 })),
         ("a.test", "suspended", json!(true), json!({ "suspended": null })),
+        ("a.test", "calls_max", json!(1), json!({ "calls_max": 4 })),
     ];
     for (path, field, bound, lifting) in cases {
         for is_lifted_first in [false, true] {
