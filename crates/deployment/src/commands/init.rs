@@ -87,9 +87,10 @@ pub(super) fn found(
     // Users that the file itself names stay in it, and are not counted.
     let mut copied = String::new();
     if users + recordings > 0 || events > 0 {
-        copied = format!(
-            "Copied: {users} users into the directory, {recordings} recordings, {events} events. "
-        );
+        // A restore unpacks its events without counting them.
+        let counted = if events > 0 { format!(", {events} events") } else { String::new() };
+        copied =
+            format!("Copied: {users} users into the directory, {recordings} recordings{counted}. ");
     }
     let next =
         next_steps::of(&layout, &toml::from_str(&proposal.settings.text).unwrap_or_default());
