@@ -152,6 +152,10 @@ impl Change {
         if !self.secrets.is_empty() || is_locked || self.turns_on("suspended") {
             return Weight::Heavy;
         }
+        // A light edit is dated back, and a limit that is set again has to count as set now.
+        if !self.restates.is_empty() {
+            return Weight::Plain;
+        }
         let of_operator = |fields: &Option<Fields>| {
             let mut fields = fields.clone()?;
             fields.retain(|field, _| !Kind::Tenant.lets_tenant_change(field));
