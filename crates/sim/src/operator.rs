@@ -49,14 +49,13 @@ impl World {
         else {
             return;
         };
-        let lives = |key| self.homes.owned.home(key) == Some(home);
-        if !self.outside.key_of_call(agent).is_some_and(lives) {
-            return;
-        }
         let is_of = |call: &usize| [caller_addr(*call), callee_addr(*call)].contains(&agent);
-        if let Some(call) = (0..self.outside.calls()).find(is_of)
-            && !self.seen().has_crossed(home, call)
-        {
+        let Some(call) = (0..self.outside.calls()).find(is_of) else { return };
+        let lives = |key| self.homes.owned.home(key) == Some(home);
+        let is_there = self.outside.key_of_call(agent).is_some_and(lives);
+        // A call that was given back into the cut has this site's epoch, but has not arrived.
+        let is_underway = self.seen().is_on_its_way(home, call);
+        if (is_there || is_underway) && !self.seen().has_crossed(home, call) {
             self.unpromised.insert(call);
         }
     }
