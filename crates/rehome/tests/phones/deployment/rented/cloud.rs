@@ -18,6 +18,7 @@ use crate::harness::certificates::Authority;
 use crate::harness::kamailio::Kamailio;
 use crate::harness::program::assert_has;
 use crate::harness::stage::Stage;
+use crate::harness::wait_until;
 use crate::network::{self, CARRIER, Line};
 use crate::office;
 use crate::phone::{Event, Kind, Phone};
@@ -158,6 +159,12 @@ fn rent_floating_address(stage: &Stage, hosts: &[Machine], delay_s: u64) -> Stri
     file
 }
 
+/// Whether the provider of [`AWS`] translates the address, which it does not during a move.
+fn is_floating_address_there() -> bool {
+    let listed = Command::new("nft").args(["list", "table", "ip", "eip"]).output();
+    listed.expect("it starts").status.success()
+}
+
 impl<'a> Cloud<'a> {
     /// The world after the commands of the page.
     pub(crate) fn as_printed(stage: &'a Stage, recipe: Recipe) -> Self {
@@ -203,6 +210,10 @@ impl<'a> Cloud<'a> {
     pub(crate) fn run_commands(&self) {
         let mut printed = run_block(&self.hosts, &commands(&["init", "join"]));
         printed += &super::guide::follow(self, PAGE, "4. Add the carrier");
+        if matches!(self.recipe, Recipe::Floating(_)) {
+            // The first edge asks for the address, and a drill rightly fails while that moves.
+            wait_until("the floating address", 2 * SOON, is_floating_address_there);
+        }
         printed += &run_block(&self.hosts, &commands(&["drill"]));
         self.stage.write("printed.log", &printed);
         if self.recipe == Recipe::Dns {
