@@ -59,7 +59,8 @@ impl Engine {
         let _decoded_before = self.cache.take(key, record.header.stamp);
         let mut unsent = Vec::new();
         let choosing = (&mut self.hops as _, &mut unsent);
-        let torn = step::tear_down(key, record, now, &self.config.setting, choosing);
+        let torn =
+            step::tear_down(key, (record, grant.dormant), now, &self.config.setting, choosing);
         crate::sending::put_off(self, key, &unsent);
         let (effects, form) = match torn {
             Ok(torn) => torn,
@@ -134,6 +135,8 @@ impl Engine {
     }
 }
 
+/// The turn that ends a call. That of a dormant call gets a new epoch, as if the call woke.
 fn work<'a>(key: CallKey, grant: Grant, record: &'a Record) -> Work<'a> {
-    Work { key, grant, start: Start::Active(record), due: false, resume: false }
+    let start = if grant.dormant { Start::Wake(record) } else { Start::Active(record) };
+    Work { key, grant, start, due: false, resume: false }
 }

@@ -212,14 +212,22 @@ pub(crate) fn work(
 /// Ends a call without its applications; the form of what lingers, `None` when nothing does.
 pub(crate) fn tear_down(
     key: CallKey,
-    record: &Record,
+    (record, is_dormant): (&Record, bool),
     now: Instant,
     setting: &Setting,
     (hops, unsent): (&mut dyn Resolver, &mut Vec<Unsent>),
 ) -> Result<(Vec<Effect>, Option<Form>), Failure> {
     let torn = catch_unwind(AssertUnwindSafe(|| {
         let (mut call, _) = decode(key, record, now)?;
-        let mut step = call.tear_down(now, setting);
+        let mut step = if !is_dormant {
+            call.tear_down(now, setting)
+        } else if record.header.has_hint_of(RecordHeader::LOST)
+            && let Some(already_billed) = call.hang_up_lost(now, setting)
+        {
+            already_billed
+        } else {
+            call.tear_down_dormant(now, setting)
+        };
         call.choose_addresses((now, setting), hops, &mut step.effects, unsent);
         let room = &mut BytesMut::new();
         let form = (!call.is_over()).then(|| form(Box::new(call), now, &step.effects, room));

@@ -56,7 +56,8 @@ impl Call {
         Some(step)
     }
 
-    fn end_lost(&mut self, now: Instant, setting: &Setting) -> Step {
+    /// Ends a call that has not woken here, and of which another site may have had a later state.
+    pub(super) fn end_lost(&mut self, now: Instant, setting: &Setting) -> Step {
         for _ in 0..MOVES_ASSUMED {
             self.step_over(setting);
         }

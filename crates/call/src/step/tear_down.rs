@@ -23,11 +23,20 @@ use crate::stepper::Stepper;
 impl Call {
     /// Ends the call, whatever it is doing, without its applications.
     pub fn tear_down(&mut self, now: Instant, setting: &Setting) -> Step {
-        // Not even by mistake is one of them run.
-        let setting = Setting { applications: Vec::new(), servlets: Vec::new(), ..setting.clone() };
+        let setting = without_applications(setting);
         let before = self.clone();
         self.stepped(Some(&before), now, &setting, None, |stepper| stepper.tear_down())
     }
+
+    /// Ends a dormant call without waking it, since waking is what has failed.
+    pub fn tear_down_dormant(&mut self, now: Instant, setting: &Setting) -> Step {
+        self.end_lost(now, &without_applications(setting))
+    }
+}
+
+/// The setting in which no application is run, not even by mistake.
+fn without_applications(setting: &Setting) -> Setting {
+    Setting { applications: Vec::new(), servlets: Vec::new(), ..setting.clone() }
 }
 
 impl Stepper<'_> {

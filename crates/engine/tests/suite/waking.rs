@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use engine::Limits;
 use servlet::{Application, Cx, Decision, Hint, NextHop, OutboundLeg, Reply};
-use sip_message::{HeaderName, Request, StatusCode};
+use sip_message::{HeaderName, Method, Request, StatusCode};
 use tier_protocol::{Entry, Hint as Said, Refusal, Steering};
 use vocab::{EngineId, SiteId};
 
 use crate::basic::{Answered, answered};
 use crate::inbox::apply;
-use crate::ua::{names, responses};
+use crate::ua::{names, requests, responses};
 use crate::world::{ALICE, BOB, World, serving};
 
 /// Calls Bob, counts how often it was woken, and ends the call then if it is told to.
@@ -110,6 +110,39 @@ fn the_old_home_runs_on_activate_when_the_call_comes_back() {
     assert_eq!(sites.home.count(|stats| stats.activated), 1);
     assert_eq!(sites.runs.load(Ordering::Relaxed), 2);
     assert_eq!(woken(&mut sites.home, &mut sites.call), 2);
+}
+
+#[test]
+fn a_call_that_has_come_back_and_kills_two_engines_is_hung_up_unwoken() {
+    let mut sites = crossed("deadly", false);
+    assert_eq!(woken(&mut sites.backup, &mut sites.call), 1);
+    sites.backup.sites(&[1], &[1], 0);
+    sites.backup.tell_status(vec![serving(SiteId(1), 2)], Steering::default());
+    sites.backup.advance(Duration::from_secs(5));
+    let given = sites.backup.last_put().trimmed();
+    let given_epoch = given.header.stamp.epoch;
+
+    let home = &mut sites.home;
+    home.sites(&[2], &[2], 0);
+    home.kill(2);
+    home.dies_of_grant = Some(EngineId(1));
+    apply(home, 2, &[Entry::Record(given)]);
+    home.dies_of_grant = Some(EngineId(3));
+    home.add_engine(3);
+    home.advance(Duration::from_secs(2));
+    assert!(home.site.engines.is_empty(), "each was to wake the call");
+    home.add_engine(4);
+    home.advance(Duration::from_millis(100));
+
+    assert_eq!(home.quarantined().len(), 1);
+    assert_eq!(names(&home.take(ALICE)), ["BYE"]);
+    let to_bob = requests(home.take(BOB));
+    let [bye] = &to_bob[..] else { panic!("{to_bob:?}") };
+    assert_eq!(bye.method, Method::Bye);
+    let cseq = bye.headers.cseq().expect("a CSeq").number;
+    assert!(cseq > 200, "the other site may have used more numbers than it has told: {cseq}");
+    assert!(home.flags.ended && home.last_put().header.stamp.epoch > given_epoch);
+    assert_eq!(sites.runs.load(Ordering::Relaxed), 1, "no application runs");
 }
 
 #[test]

@@ -1,13 +1,14 @@
 //! What becomes of a call whose turns fail again and again.
 //!
-//! A condemned call is handed to an engine once, to be ended, and to no engine after that. A
-//! dormant call of another site is not ended, but removed without a tombstone: its home may have a
-//! better version, whose arrival lifts the quarantine.
+//! A condemned call is handed to an engine once, to be ended, and to no engine after that. That
+//! also holds for a call that has come home and is still dormant. A dormant call of another site is
+//! not ended, but removed without a tombstone: its home may have a better version, whose arrival
+//! lifts the quarantine.
 
 use tier_protocol::{Cause, PeerMessage, SetAside, Tombstone};
 use vocab::{CallKey, Stamp, Version};
 
-use crate::calls::call::Teardown;
+use crate::calls::call::{Call, Teardown};
 use crate::partition::Partition;
 use crate::values::Waiter;
 
@@ -25,26 +26,20 @@ impl Partition {
             return;
         }
         let call = self.calls.get(key).filter(|it| it.record().is_some() && !it.is_stub());
-        let is_ours = call.and_then(|call| call.home()) == Some(self.cx.config.here);
-        match call.map(|call| (call.teardown(), call.is_dormant())) {
-            // Without a tombstone, the copy at the other site would sleep for good.
-            Some((Teardown::None, true)) if is_ours => {
+        match call.map(Call::teardown) {
+            Some(Teardown::None) => {
                 self.quarantine.set_aside(&mut self.cx, &self.calls, key);
-                self.remove_condemned(key);
+                self.condemn(key, Teardown::Pending);
             }
-            Some((Teardown::None, dormant)) => {
-                self.quarantine.set_aside(&mut self.cx, &self.calls, key);
-                self.condemn(key, dormant, Teardown::Pending);
-            }
-            Some((Teardown::Done, _)) => self.remove_condemned(key),
-            Some((Teardown::Pending, _)) | None => {}
+            Some(Teardown::Done) => self.remove_condemned(key),
+            Some(Teardown::Pending) | None => {}
         }
     }
 
-    /// Puts a call into quarantine. A dormant call is removed at once.
-    fn condemn(&mut self, key: CallKey, dormant: bool, teardown: Teardown) {
+    /// Puts a call into quarantine. The copy of another site's call is removed at once.
+    fn condemn(&mut self, key: CallKey, teardown: Teardown) {
         self.quarantine.forget_strikes(key);
-        if dormant {
+        if self.calls.get(key).and_then(Call::home) != Some(self.cx.config.here) {
             return self.drop_record(key);
         }
         self.calls.condemn(key, teardown);
@@ -90,7 +85,7 @@ impl Partition {
             }
             // What it was ended with may have come before this message.
             let teardown = if held == stamp { Teardown::Pending } else { Teardown::Done };
-            partition.condemn(key, dormant, teardown);
+            partition.condemn(key, teardown);
             partition.free_if_unlocked(key);
         });
     }

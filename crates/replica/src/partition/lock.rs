@@ -242,6 +242,17 @@ impl Partition {
         }
         let has_timers = !call.is_dormant() || cx.has(Planted::DormantTimersArmed);
         let cause = match kind {
+            Kind::Activate | Kind::Quarantine
+                if call.is_dormant()
+                    && call.home() == Some(cx.config.here)
+                    && (homes.may_be_newer_elsewhere(key)
+                        || self.lasting.keeps_asleep(cx.now, key)) =>
+            {
+                // The call was given to this site before the site died, and may have changed since.
+                // Waking or ending it would raise this old state's epoch above the newer one's.
+                let at = cx.now + cx.config.pace.retry_after;
+                return calls.arm(key, kind, at);
+            }
             Kind::Quarantine => {
                 (call.teardown() == Teardown::Pending).then_some(Cause::Quarantined)
             }
@@ -258,16 +269,6 @@ impl Partition {
                     return calls.arm(key, Kind::Due, at);
                 }
                 Some(Cause::Activate)
-            }
-            Kind::Activate
-                if call.home() == Some(cx.config.here)
-                    && (homes.may_be_newer_elsewhere(key)
-                        || self.lasting.keeps_asleep(cx.now, key)) =>
-            {
-                // The call was given to this site before the site died, and may have changed since.
-                // Waking would raise this old state's epoch above that of the newer one.
-                let at = cx.now + cx.config.pace.retry_after;
-                return calls.arm(key, Kind::Activate, at);
             }
             Kind::Activate => {
                 // Ordered while its home was silent; it answers again.

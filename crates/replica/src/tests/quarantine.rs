@@ -326,6 +326,47 @@ fn a_sleeping_call_that_cannot_be_woken_goes_and_a_better_version_lifts_it() {
     assert_eq!(batches(&said), [], "its home hears of no removal");
 }
 
+/// A call comes home, and two turns that are to wake it panic. Returns the last messages.
+fn panics_at_home(bench: &mut Bench, arriving: Record) -> Vec<Output> {
+    bench.store_dormant(arriving);
+    for is_last in [false, true] {
+        let Grant { engine, token, cause, .. } = grants(&bench.said).remove(0);
+        assert_eq!(cause, Cause::Activate);
+        bench.command(engine, poisoned(key(1), token));
+        bench.unlock(engine, key(1), token);
+        if !is_last {
+            bench.said = bench.pass(ms(1_010));
+        }
+    }
+    bench.said.clone()
+}
+
+#[test]
+fn a_call_that_has_come_home_and_cannot_be_woken_is_handed_to_be_ended() {
+    let mut bench = Bench::linked();
+    let arriving = record(key(1), stamp(65_537, HERE, 7), HERE);
+    let said = panics_at_home(&mut bench, arriving.clone());
+    let (_, token, record) = Bench::handed(&said);
+    assert!(bench.aside(key(1)).dormant);
+
+    let end = bench.activate(key(1), token, record, ENDED);
+    bench.unlock(A, key(1), token);
+    let told = bench.crossed(ms(1_000));
+    assert_eq!(told, [Entry::Tombstone(Tombstone { key: key(1), stamp: end })]);
+    assert_eq!(bench.store_dormant(arriving), DormantOutcome::Stale);
+}
+
+#[test]
+fn a_call_that_has_come_home_and_cannot_be_ended_is_removed_at_both_sites() {
+    let mut bench = Bench::linked();
+    let said = panics_at_home(&mut bench, record(key(1), stamp(65_537, HERE, 7), HERE));
+    let (engine, token, _) = Bench::handed(&said);
+    bench.unlock(engine, key(1), token);
+    assert!(bench.held(key(1)).is_none());
+    let told = bench.crossed(ms(1_000));
+    assert!(matches!(told[..], [Entry::Tombstone(_)]), "{told:?}");
+}
+
 #[test]
 fn d21_an_entry_that_cannot_be_read_is_kept_with_its_key_until_a_good_one_comes() {
     let mut bench = Bench::new();
