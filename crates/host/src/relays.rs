@@ -358,7 +358,9 @@ impl Relays {
 
     /// Whether a new session for the parties of an order would find a relay without any fault.
     fn has_better(&self, order: &Order) -> bool {
-        self.all.iter().any(|other| other.choice < RelayChoice::Last && other.suits(order))
+        self.all.iter().enumerate().any(|(relay, other)| {
+            other.choice < RelayChoice::Last && other.suits(order) && !self.is_avoided(relay, order)
+        })
     }
 
     /// Whether a relay would carry the sound of an order's parties. One on probation counts,

@@ -284,6 +284,12 @@ impl Parties {
         }
     }
 
+    pub(super) fn end_probation_of_trunks(&mut self, now: Instant, times: &Times) {
+        for trunk in self.trunks.values_mut() {
+            trunk.path.end_probation(now, times);
+        }
+    }
+
     /// Judges each path anew, and returns the parties that are to be probed for it.
     pub(super) fn judge(
         &mut self,

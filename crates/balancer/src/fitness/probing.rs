@@ -7,7 +7,7 @@ use bytes::Bytes;
 use edge::scan::{Kind, Scan};
 use vocab::Instant;
 
-use super::line::{LOSSY_PERCENT, State};
+use super::line::{CLEAN_PERCENT, LOSSY_PERCENT, State};
 use super::options::{self, Sender};
 use super::parties::Seen;
 use super::party_path::PathState;
@@ -111,6 +111,10 @@ impl Fitness {
         // Phones that have had to bear a fault here must not leave once it is over.
         if self.must_keep_phones() {
             self.parties.to_phones.end_probation(now, &self.times);
+        }
+        // A trunk that answers again is not worth a detour over a link that loses packets.
+        if self.link_loss_percent() > CLEAN_PERCENT {
+            self.parties.end_probation_of_trunks(now, &self.times);
         }
         let beacon_at = self.arrival(peer_of(me), me, Path::Public);
         if self.is_within(beacon_at, self.times.down)

@@ -23,6 +23,8 @@ struct Hosts {
     cuts: Vec<(usize, usize, Path)>,
     /// The members whose public line loses each fifth beacon.
     lossy: Vec<usize>,
+    /// The private paths lose a fifth of their beacons.
+    is_link_lossy: bool,
     /// All that host a has received.
     recorded: Vec<Input>,
     further: Option<Responder>,
@@ -65,6 +67,7 @@ impl Hosts {
             stopped: Vec::new(),
             cuts: Vec::new(),
             lossy: Vec::new(),
+            is_link_lossy: false,
             recorded: Vec::new(),
             further: None,
             parties: Vec::new(),
@@ -112,9 +115,11 @@ impl Hosts {
                 continue;
             };
             let input = Input::Beacon { path, from: members[member].public, bytes };
-            let is_lost = path == Path::Public
-                && (self.lossy.contains(&member) || self.lossy.contains(&to))
-                && self.cores[member].own.number.is_multiple_of(5);
+            let is_lossy = match path {
+                Path::Public => self.lossy.contains(&member) || self.lossy.contains(&to),
+                Path::Private => self.is_link_lossy,
+            };
+            let is_lost = is_lossy && self.cores[member].own.number.is_multiple_of(5);
             if is_lost || self.cuts.contains(&(member, to, path)) || self.stopped.contains(&to) {
                 continue;
             }

@@ -123,15 +123,17 @@ impl Media<'_> {
         ends: Ends,
     ) -> Order {
         let is_sound_check = aim == Aim::Listen && task == Task::Check;
+        // A relay may be given up for a better one. Whoever decides that has to know where a new
+        // session would go, or the call returns to the same relay, again and again.
+        let may_choose = session.relay.is_empty() || may_leave_slow_relay(&task);
+        let avoids =
+            if may_choose || aim == Aim::Check { self.avoided_relays(session) } else { Vec::new() };
+        let trunks = if may_choose { self.trunks_of(session) } else { Vec::new() };
         Order {
             relay: session.relay.clone(),
             session: self.name_of(session.id),
-            avoids: if aim == Aim::Check || session.relay.is_empty() {
-                self.avoided_relays(session)
-            } else {
-                Vec::new()
-            },
-            trunks: if session.relay.is_empty() { self.trunks_of(session) } else { Vec::new() },
+            avoids,
+            trunks,
             unheard: None,
             party: session.party(leg),
             task,
@@ -302,4 +304,12 @@ impl Session {
     pub(super) fn party(&self, leg: u16) -> Party {
         if self.a == leg { Party::A } else { Party::B }
     }
+}
+
+/// Whether a task can take its call to a better relay, although its own carries sound.
+fn may_leave_slow_relay(task: &Task) -> bool {
+    !matches!(
+        task,
+        Task::Check | Task::Count | Task::Delete | Task::Answer { .. } | Task::Keep { .. }
+    )
 }

@@ -208,6 +208,20 @@ fn only_the_new_calls_of_a_trunk_avoid_the_relay_that_has_not_heard_it_and_not_f
     assert_eq!(first_for(&relays, "main"), Some(0));
 }
 
+#[test]
+fn a_call_stays_behind_a_lossy_link_if_its_new_session_would_return_there() {
+    let mut relays = relays(&[1, 2]);
+    let far = &mut relays.all[1];
+    (far.proof, far.choice, far.is_behind_loss) = (RelayProof::Carries, RelayChoice::Last, true);
+    let report = Unheard { relay: "r1".into(), trunk: "main".into() };
+    relays.note_order(NOW, &Order { unheard: Some(report.into()), ..order("r2") });
+
+    let hush = Order { task: Task::Hush, ..order("r2") };
+    assert!(relays.gives_up(NOW, 1, &hush));
+    assert!(!relays.gives_up(NOW, 1, &Order { avoids: vec!["r1".into()], ..hush.clone() }));
+    assert!(!relays.gives_up(NOW, 1, &Order { trunks: vec!["main".into()], ..hush }));
+}
+
 fn usage(calls: u64, cores: u64) -> Usage {
     Usage { calls, ports: 10_000, cores: Some(cores), ..Usage::default() }
 }

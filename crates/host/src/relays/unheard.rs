@@ -34,7 +34,7 @@ impl Relays {
         }
     }
 
-    /// Whether a relay is known not to reach a party of the session that this order begins.
+    /// Whether a relay is known not to reach a party of this order's session.
     pub(super) fn is_avoided(&self, relay: usize, order: &Order) -> bool {
         let watched = &self.all[relay];
         let is_unheard = order.trunks.iter().any(|trunk| watched.unheard.contains_key(trunk));

@@ -50,6 +50,9 @@ const SHORT: &[&str] = &[
     "--world hosts --scenario plain/a.site.dies@0+40,b.link.lossy@0.3+35 --from 0",
     "--world hosts --scenario dns/a.line.lossy@0+40,b.host.dies@0.3+35 --from 0",
     "--world hosts --scenario dns/b.link.cut@0+40,a.line.lossy@6+35 --from 0",
+    // A trunk's calls do not move to and fro over a lossy link, during its cut or after it.
+    "--world hosts --scenario dns/a.carrier.cut@0+40,b.link.lossy@14+12 --from 0 --seeds 2",
+    "--world hosts --scenario dns/a.carrier.cut@0+8,b.link.lossy@14+12 --from 0 --seeds 2",
     // A host that has only just recovered has to take over.
     "--world hosts --scenario dns/b.link.cut@0+40,a.host.dies@46+30 --from 0",
     "--world hosts --scenario dns/b.phones.cut@0+15,a.carrier.cut@25+35 --from 0",

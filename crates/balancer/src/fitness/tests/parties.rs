@@ -132,6 +132,21 @@ fn a_probation_ends_when_the_other_host_loses_the_trunk() {
 }
 
 #[test]
+fn a_lossy_link_ends_the_probation_of_a_trunk_but_not_its_cut() {
+    for is_mended in [true, false] {
+        let mut hosts = Hosts::with_parties(|_| ());
+        hosts.parties[TRUNK].reaches[A] = false;
+        hosts.pass(4_000);
+        hosts.parties[TRUNK].reaches[A] = is_mended;
+        hosts.pass(8_000);
+        assert_eq!(hosts.cut_from_trunk(), [true, false]);
+        hosts.is_link_lossy = true;
+        hosts.pass(4_000);
+        assert_eq!(hosts.cut_from_trunk(), [!is_mended, false]);
+    }
+}
+
+#[test]
 fn a_host_that_has_its_phones_back_takes_a_trunk_that_the_other_host_loses() {
     for (recovered, other) in [(A, B), (B, A)] {
         let mut hosts = Hosts::with_parties(|_| ());
