@@ -465,7 +465,10 @@ impl Relays {
             return Errand { left: named.into_iter().collect(), begins: false, failed: Vec::new() };
         }
         let mut left = self.ranked_for(order.call());
-        left.sort_by_key(|relay| self.is_avoided(*relay, order));
+        // What the call knows of a relay is current, while another call's finding may be old.
+        left.sort_by_key(|relay| {
+            (order.avoids.contains(&self.all[*relay].relay.name), self.is_avoided(*relay, order))
+        });
         left.reverse();
         Errand { left, begins: true, failed: Vec::new() }
     }

@@ -209,6 +209,17 @@ fn only_the_new_calls_of_a_trunk_avoid_the_relay_that_has_not_heard_it_and_not_f
 }
 
 #[test]
+fn a_relay_that_a_trunk_does_not_reach_comes_after_one_that_has_once_missed_its_rtp() {
+    for (cut, unheard, expected) in [("r1", "r2", 1), ("r2", "r1", 0)] {
+        let mut relays = relays(&[1, 2]);
+        let report = Unheard { relay: unheard.into(), trunk: "main".into() };
+        relays.note_order(NOW, &Order { unheard: Some(report.into()), ..order(cut) });
+        let begin = Order { avoids: vec![cut.into()], trunks: vec!["main".into()], ..order("") };
+        assert_eq!(relays.errand(&begin).relay(), Some(expected), "{cut} is cut");
+    }
+}
+
+#[test]
 fn a_call_stays_behind_a_lossy_link_if_its_new_session_would_return_there() {
     let mut relays = relays(&[1, 2]);
     let far = &mut relays.all[1];
