@@ -40,9 +40,9 @@ pub struct Order {
     /// A [`Task::Check`] also asks for [`Done::reception`]. An older engine ignores it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sound_check: Option<SoundCheck>,
-    /// The relays that do not reach a party of the call. A new session asks them last, a
-    /// [`Task::Check`] gives them up if there is a better one, and no order takes them for better.
-    /// An older engine ignores the list.
+    /// The relays that do not reach a party of the call. A new session asks them last, and a
+    /// [`Task::Check`] gives them up if there is a better one. A call does not leave a slow relay
+    /// for one of them. An older engine ignores the list.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub avoids: Vec<String>,
     /// The names of the trunks that a new session would be for. An older engine ignores the list.
