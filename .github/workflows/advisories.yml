@@ -1,10 +1,11 @@
-# Compares the locked crates with the RustSec database each week.
+# Compares the locked crates with the RustSec database each week, and before each release.
 name: advisories
 
 on:
   schedule:
     - cron: "43 4 * * 1"
   workflow_dispatch:
+  workflow_call:
 
 permissions:
   contents: read

@@ -1,5 +1,6 @@
-# At each tag like v0.2.0: runs all tests, builds the Debian package and the container image, and
-# publishes them with their checksums as a release. A tag like v0.2.0-rc1 gives a pre-release.
+# At each tag like v0.2.0: runs all tests and the check for advisories, builds the Debian package
+# and the container image, and publishes them with their checksums as a release. A tag like
+# v0.2.0-rc1 gives a pre-release.
 #
 # The image is also pushed if the repository has the variable IMAGE_REGISTRY (a registry's host) and
 # the secrets REGISTRY_USER and REGISTRY_PASSWORD. Its name there is that of the repository.
@@ -22,6 +23,9 @@ jobs:
   simulate:
     uses: ./.github/workflows/simulate.yml
 
+  advisories:
+    uses: ./.github/workflows/advisories.yml
+
   package:
     runs-on: ubuntu-latest
     # The program needs a C library that is as new as the one that it was built with.
@@ -43,7 +47,7 @@ jobs:
           if-no-files-found: error
 
   publish:
-    needs: [test, full, simulate, package]
+    needs: [test, full, simulate, advisories, package]
     runs-on: ubuntu-latest
     permissions:
       contents: write

@@ -38,7 +38,7 @@ use vocab::{Instant, SiteId, TokenSecret};
 
 pub use advice::{Advice, EdgeUse, HostAdvice, RelayAdvice, RelayChoice, RelayProof};
 pub(crate) use beacon::Traffic;
-use beacon::{Beacon, Parts, Report, Signed as _, Stamp};
+use beacon::{Beacon, Parts, Report, Signed as _, Stamp, StreamTrunk};
 pub use lead::{Announce, Shortfall};
 use line::Line;
 pub use mover::Move;
@@ -361,6 +361,7 @@ impl Fitness {
             relayed: Vec::new(),
             sightings: Vec::new(),
             paths: Vec::new(),
+            stream_trunks: Vec::new(),
         }
     }
 
@@ -378,6 +379,8 @@ impl Fitness {
             beacon.sightings = self.further.sightings();
             beacon.paths =
                 self.parties.take_reports(self.own.at, &self.times, probation, is_standby);
+            let servers = beacon.paths.iter().filter_map(|it| self.parties.stream_to(it.address));
+            beacon.stream_trunks = servers.cloned().map(StreamTrunk::from).collect();
         }
         let bytes = beacon.seal(self.own.at, &self.config.secret);
         let public = self.neighbours[to].public_address;
@@ -412,6 +415,9 @@ impl Fitness {
         }
         for report in beacon.paths {
             self.parties.note_peer(now, report);
+        }
+        for trunk in beacon.stream_trunks {
+            self.parties.learn_stream(trunk.into());
         }
         for report in beacon.relayed {
             if let Some(author) = self.neighbour_mut(report.member) {

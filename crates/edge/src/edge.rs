@@ -15,7 +15,7 @@ use vocab::{Connection, Instant};
 use crate::config::Config;
 use crate::framing::PING;
 use crate::input_output::{Input, Output, Remote, SocketEvent, SocketOrder};
-use crate::links::{Chore, Link, Links, Standing};
+use crate::links::{Aim, Chore, Link, Links, Standing};
 use crate::recent::Recent;
 use crate::repeats::{Due, Repeats};
 use crate::stats::{Closing, Stats};
@@ -107,6 +107,12 @@ impl Edge {
         }
     }
 
+    /// The server that a connection leads to, if the edge has opened it or has granted it an alias.
+    #[must_use]
+    pub fn aim_of(&self, id: Connection) -> Option<&Aim> {
+        self.links.aim_of(id)
+    }
+
     /// Whether all connections are closed after [`Input::Leave`].
     #[must_use]
     pub fn has_left(&self) -> bool {
@@ -194,7 +200,7 @@ impl Edge {
             match due {
                 Due::Again(source, bytes) => {
                     self.stats.repeated += 1;
-                    self.outputs.push_back(Output::Inbound { source, bytes });
+                    self.outputs.push_back(Output::Inbound { source, bytes, is_fresh: false });
                 }
                 Due::GivenUp => self.stats.given_up += 1,
             }

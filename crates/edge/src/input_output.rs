@@ -121,6 +121,8 @@ pub enum Output {
         source: Remote,
         /// The message.
         bytes: Bytes,
+        /// The peer has just sent the message, which shows that its connection works.
+        is_fresh: bool,
     },
     /// Do this with a connection.
     Socket(Connection, SocketOrder),

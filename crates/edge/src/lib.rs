@@ -25,6 +25,7 @@ mod written;
 pub use config::{Bounds, Config, Listener, MESSAGE_BYTES_MAX};
 pub use edge::Edge;
 pub use input_output::{Input, Outgoing, Output, Remote, SocketEvent, SocketOrder};
+pub use links::Aim;
 pub use naming::OwnName;
 pub use stats::{Closing, Stats};
 

@@ -20,10 +20,13 @@ const OUTWARD_IDLE: Duration = Duration::from_secs(3_900);
 
 /// What a connection is reused for. Over TLS the name counts: the certificate proved no other.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Aim {
-    pub(crate) transport: Transport,
-    pub(crate) addr: SocketAddr,
-    pub(crate) name: Option<Bytes>,
+pub struct Aim {
+    /// TCP, TLS or SCTP.
+    pub transport: Transport,
+    /// The address at which the peer listens.
+    pub addr: SocketAddr,
+    /// The host name that the peer's certificate must have.
+    pub name: Option<Bytes>,
 }
 
 impl Aim {
@@ -214,6 +217,10 @@ impl Links {
         let Some(link) = self.get(id) else { return };
         link.aims.push(aim.clone());
         self.by_aim.insert(aim, id);
+    }
+
+    pub(crate) fn aim_of(&self, id: Connection) -> Option<&Aim> {
+        self.links.get(&id)?.aims.first()
     }
 
     pub(crate) fn serving(&self, aim: &Aim) -> Option<Connection> {

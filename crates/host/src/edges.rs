@@ -325,8 +325,9 @@ impl Edges {
         let hosts = self.advice(now);
         let usual = peer.flow.map(|flow| flow.edge).or(self.near)?;
         let usual = hosts.iter().find(|host| host.edge == usual)?;
+        // A connection exists only at its own edge, so the engine decides who leaves one.
         if self.have_own_addresses
-            && !peer.transport.is_stream()
+            && peer.connection().is_none()
             && usual.cut_trunks.iter().any(|trunk| trunk.ip() == peer.addr.ip())
         {
             return hosts.iter().map(|host| host.edge).find(|edge| *edge != usual.edge);

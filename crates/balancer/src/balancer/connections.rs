@@ -22,7 +22,14 @@ impl Balancer {
     pub(super) fn drain_edge(&mut self, now: Instant) {
         self.edge_at = loop {
             match self.edge.poll_output() {
-                edge::Output::Inbound { source, bytes } => self.take_outside(now, source, bytes),
+                edge::Output::Inbound { source, bytes, is_fresh } => {
+                    if is_fresh {
+                        let server = source.connection.and_then(|id| self.edge.aim_of(id));
+                        let secret = &self.config.secret;
+                        self.consulted.note_stream_sip(now, source.addr, server, &bytes, secret);
+                    }
+                    self.take_outside(now, source, bytes);
+                }
                 edge::Output::Socket(id, order) => {
                     self.outputs.push_back(Output::Socket(id, order))
                 }
@@ -36,6 +43,7 @@ impl Balancer {
         match frame {
             StreamFrame::Outbound(outgoing) => {
                 self.outside_out += 1;
+                self.consulted.note_stream_sent(now, &outgoing);
                 self.edge.handle_input(now, edge::Input::Send(outgoing));
             }
             StreamFrame::Bounce(source, to, bytes) => self.take_bounce(source, to, bytes),

@@ -3,9 +3,9 @@
 use std::net::{IpAddr, SocketAddr};
 
 use bytes::Bytes;
-use edge::Remote;
 use edge::scan::{Kind, Scan, lines_called, parameter};
-use vocab::{Instant, Token, TokenKind};
+use edge::{Aim, Outgoing, Remote};
+use vocab::{Instant, Token, TokenKind, TokenSecret};
 
 use super::{Balancer, Input};
 use crate::fitness::{
@@ -22,6 +22,9 @@ pub(super) struct Consulted {
     traffic: Traffic,
     /// What the datagrams since the last consultation have shown of their parties.
     seen: Vec<(Instant, SocketAddr, Seen)>,
+    /// The requests that have left on connections to servers since then, and their responses. A
+    /// response comes with the way to its server.
+    seen_on_streams: Vec<(Instant, SocketAddr, Seen, Option<Aim>)>,
     /// The responses to requests of either edge since then.
     responses: Vec<(Instant, SocketAddr, Bytes)>,
     /// The public address of this host. SIP from there, as of a drill, has passed no router.
@@ -48,8 +51,14 @@ fn is_registration(bytes: &[u8]) -> bool {
         && lines_called(bytes, b"contact", b"m").next().is_some()
 }
 
+/// What the response to a site's ping with this token shows.
+fn trunk_pong(token: &Token) -> Seen {
+    let is_of_operator = token.ordinal == Token::OPERATORS_HOP;
+    Seen::TrunkPong(if is_of_operator { Owner::Operator } else { Owner::Tenant })
+}
+
 impl Consulted {
-    /// Notes a message from outside. A connection says nothing of where the address is now.
+    /// Notes a datagram from outside.
     pub(super) fn note_sip(
         &mut self,
         now: Instant,
@@ -68,8 +77,7 @@ impl Consulted {
             return self.responses.push((now, source.addr, bytes.clone()));
         }
         let seen = if token.kind == TokenKind::Probe {
-            let is_of_operator = token.ordinal == Token::OPERATORS_HOP;
-            Seen::TrunkPong(if is_of_operator { Owner::Operator } else { Owner::Tenant })
+            trunk_pong(&token)
         } else if is_refusal(bytes) {
             Seen::Refusal
         } else if scan.cseq.is_some_and(|cseq| cseq == b"1 OPTIONS") {
@@ -78,6 +86,46 @@ impl Consulted {
             Seen::Response
         };
         self.seen.push((now, source.addr, seen));
+    }
+
+    /// Notes a message that has just been read from a connection. `server` is where that
+    /// connection leads, if the edge could open it again.
+    pub(super) fn note_stream_sip(
+        &mut self,
+        now: Instant,
+        source: SocketAddr,
+        server: Option<&Aim>,
+        bytes: &[u8],
+        secret: &TokenSecret,
+    ) {
+        if !self.is_party(source) {
+            return;
+        }
+        self.traffic.stream_at = Some(now);
+        let Some(server) = server else { return };
+        let scan = Scan::of(bytes);
+        let (Kind::Response, Some(token)) = (scan.kind, scan.token(secret)) else { return };
+        let seen = if is_of_edge(&token) {
+            Seen::ProbeAnswer
+        } else if token.kind == TokenKind::Probe {
+            trunk_pong(&token)
+        } else {
+            Seen::Response
+        };
+        self.seen_on_streams.push((now, server.addr, seen, Some(server.clone())));
+    }
+
+    /// Notes a site's request for a server's connection, if the server has to answer at once.
+    pub(super) fn note_stream_sent(&mut self, now: Instant, outgoing: &Outgoing) {
+        let Outgoing { to, bytes, .. } = outgoing;
+        if to.connection.is_some() || !self.is_party(to.addr) {
+            return;
+        }
+        if bytes.starts_with(b"INVITE ") {
+            self.seen_on_streams.push((now, to.addr, Seen::Invite, None));
+        } else if bytes.starts_with(b"OPTIONS ") {
+            self.seen_on_streams.push((now, to.addr, Seen::Ping, None));
+        }
     }
 
     /// Notes a datagram of a site, if its receiver is a phone or has to answer at once (RFC 3261
@@ -122,6 +170,9 @@ impl Balancer {
         for (at, party, seen) in self.consulted.seen.drain(..) {
             fitness.note_party(at, party, seen);
         }
+        for (at, party, seen, server) in self.consulted.seen_on_streams.drain(..) {
+            fitness.note_stream_party(at, party, seen, server);
+        }
         for (at, party, bytes) in self.consulted.responses.drain(..) {
             fitness.take_response(at, party, &bytes);
         }
@@ -145,6 +196,11 @@ impl Balancer {
         self.send_phones_to_their_calls(now, fitness);
         for (party, request) in fitness.take_requests() {
             self.send_outside(party, request);
+        }
+        for (Aim { transport, addr, name }, bytes) in fitness.take_stream_requests() {
+            let to = Remote { transport, addr, connection: None };
+            let outgoing = Outgoing { to, name, ours: Bytes::new(), bytes };
+            self.edge.handle_input(now, edge::Input::Send(outgoing));
         }
         self.make_up_for_loss(now, fitness);
         self.drain_edge(now);

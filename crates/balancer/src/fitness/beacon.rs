@@ -11,7 +11,8 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use vocab::{Instant, SiteId, TokenSecret};
+use edge::Aim;
+use vocab::{Instant, SiteId, TokenSecret, Transport};
 use wire::{Clock, Frame, List, Message, Reader, Writer, message};
 
 use super::Path;
@@ -32,6 +33,8 @@ pub(super) struct Beacon {
     pub(super) sightings: Vec<Sighting>,
     /// What one edge tells the other of its paths to trunks and phones.
     pub(super) paths: Vec<PathReport>,
+    /// The trunks of those paths that take connections.
+    pub(super) stream_trunks: Vec<StreamTrunk>,
 }
 
 message! {
@@ -42,6 +45,36 @@ message! {
         relayed: Vec<Report> = 4,
         sightings: Vec<Sighting> = 9,
         paths: Vec<PathReport> = 10,
+        stream_trunks: Vec<StreamTrunk> = 11,
+    }
+}
+
+/// How to open a connection to a trunk. No site pings a trunk through an edge that is cut from it,
+/// so after a restart that edge can learn this only from its peer.
+#[derive(Clone, Debug)]
+pub(super) struct StreamTrunk {
+    transport: Transport,
+    addr: SocketAddr,
+    name: Option<Bytes>,
+}
+
+message! {
+    impl struct StreamTrunk {
+        transport: Transport = 1,
+        addr: SocketAddr = 2,
+        name: Option<Bytes> = 3,
+    }
+}
+
+impl From<Aim> for StreamTrunk {
+    fn from(Aim { transport, addr, name }: Aim) -> Self {
+        Self { transport, addr, name }
+    }
+}
+
+impl From<StreamTrunk> for Aim {
+    fn from(StreamTrunk { transport, addr, name }: StreamTrunk) -> Self {
+        Self { transport, addr, name }
     }
 }
 
@@ -194,6 +227,9 @@ pub(crate) struct Traffic {
     pub(crate) sip_at: Option<Instant>,
     /// When that was last a response to a request of ours.
     pub(crate) response_at: Option<Instant>,
+    /// When SIP last came on a connection from another machine. A connection does not show where
+    /// a moving address is now.
+    pub(crate) stream_at: Option<Instant>,
     /// Phones have connections, which a move of the address would break.
     pub(crate) has_connections: bool,
     /// The routing policy, so that a fence also passes a link that is cut.
@@ -212,6 +248,7 @@ message! {
         has_connections: bool = 6,
         policy: Option<Policy> = 7,
         was_probed: bool = 8,
+        stream_at: Option<Instant> = 9,
     }
 }
 
@@ -283,6 +320,11 @@ impl Hearing {
 }
 
 impl Traffic {
+    /// When SIP last came from another machine on any transport.
+    pub(crate) fn any_sip_at(&self) -> Option<Instant> {
+        self.sip_at.max(self.stream_at)
+    }
+
     /// The sites to which the edge can give calls.
     pub(crate) fn serving(&self) -> Vec<SiteId> {
         let is_fenced = |site| self.policy.as_ref().is_some_and(|policy| policy.is_fenced(site));

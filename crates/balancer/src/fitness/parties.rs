@@ -1,8 +1,9 @@
-//! The table of the trunks and phones that answer this edge over UDP.
+//! The table of the trunks and phones that answer this edge.
 //!
 //! The pings and INVITEs of the sites are the evidence. The edge adds probes of its own while an
 //! answer is missing at either edge. Each trunk has a path. The phones share one, for which a
-//! sample of them stands, because a single phone may be switched off at any time.
+//! sample of them stands, because a single phone may be switched off at any time. Only
+//! phones on UDP are in the sample, since no other edge could use a phone's connection.
 
 mod sample;
 
@@ -10,6 +11,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use edge::Aim;
 use vocab::Instant;
 
 use super::party_path::{PartyPath, PathReport, PathState};
@@ -19,6 +21,8 @@ use super::{REMEMBERED_FOR, Times};
 const TRUNKS_MAX: usize = 4_096;
 /// Each beacon tells of so many trunks, and the others take their turns.
 const REPORTS_MAX: usize = 8;
+/// A report takes about so many bytes, so a host name of this length takes the place of one.
+const REPORT_BYTES: usize = 32;
 /// The probes of a standby follow the pings with so many different delays.
 const DELAY_STEPS: u32 = 5;
 /// A party is left alone after so many probes in a row without an answer, if others do answer.
@@ -31,7 +35,7 @@ pub(crate) enum Owner {
     Tenant,
 }
 
-/// What an edge has seen of one datagram.
+/// What an edge has seen of one message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Seen {
     /// A site has sent an OPTIONS.
@@ -78,6 +82,8 @@ pub(super) struct Party {
     pub(super) returns_beacons: bool,
     /// When a phone was last asked to show itself to the peer edge.
     introduced_at: Option<Instant>,
+    /// How a connection to the party is opened; `None` for a party on UDP.
+    stream: Option<Aim>,
 }
 
 #[derive(Debug)]
@@ -99,7 +105,9 @@ pub(super) struct Parties {
     pub(super) to_phones: PartyPath,
     /// When any party has last answered.
     pub(super) answered_at: Option<Instant>,
-    /// When the first request since that answer left.
+    /// When a party has last answered over UDP.
+    pub(super) datagram_answered_at: Option<Instant>,
+    /// When the first request since the last answer left.
     pub(super) unanswered_since: Option<Instant>,
     /// The moving address is elsewhere, so probes leave from the public socket for beacons.
     pub(super) is_standby: bool,
@@ -122,6 +130,7 @@ impl Party {
             reflects_since: None,
             returns_beacons: false,
             introduced_at: None,
+            stream: None,
         }
     }
 
@@ -131,7 +140,10 @@ impl Party {
     }
 
     pub(super) fn may_reflect(&self) -> bool {
-        self.may_be_probed() && !self.returns_beacons && self.misses < MISSES_MAX
+        self.stream.is_none()
+            && self.may_be_probed()
+            && !self.returns_beacons
+            && self.misses < MISSES_MAX
     }
 }
 
@@ -176,6 +188,9 @@ impl Parties {
 
     fn note_answer(&mut self, at: Instant, address: SocketAddr, seen: Seen) {
         self.answered_at = Some(at);
+        if self.stream_to(address).is_none() {
+            self.datagram_answered_at = Some(at);
+        }
         self.unanswered_since = None;
         // A trunk may challenge each OPTIONS, and gets those of the sites in any case.
         let may_ban = self.is_standby || !self.trunks.contains_key(&address);
@@ -209,7 +224,7 @@ impl Parties {
         Some((phone, &mut self.to_phones))
     }
 
-    fn learn_trunk(&mut self, address: SocketAddr, pinged_at: Instant, owner: Owner) {
+    pub(super) fn learn_trunk(&mut self, address: SocketAddr, pinged_at: Instant, owner: Owner) {
         if let Some(trunk) = self.trunks.get_mut(&address) {
             if pinged_at > trunk.party.pinged_at {
                 trunk.party.pinged_at = pinged_at;
@@ -225,6 +240,25 @@ impl Parties {
         } else {
             self.untracked += 1;
         }
+    }
+
+    /// Notes that the trunk at an address takes connections, on which it is then probed.
+    pub(super) fn learn_stream(&mut self, server: Aim) {
+        if let Some(trunk) = self.trunks.get_mut(&server.addr) {
+            trunk.party.stream = Some(server);
+        }
+    }
+
+    /// Notes that the trunk at an address is pinged over UDP.
+    pub(super) fn forget_stream(&mut self, address: SocketAddr) {
+        if let Some(trunk) = self.trunks.get_mut(&address) {
+            trunk.party.stream = None;
+        }
+    }
+
+    /// How a connection to the trunk at an address is opened; `None` for any party on UDP.
+    pub(super) fn stream_to(&self, address: SocketAddr) -> Option<&Aim> {
+        self.trunks.get(&address)?.party.stream.as_ref()
     }
 
     /// Takes what the peer edge says of a path. An edge without the moving address sees no pings,
@@ -383,7 +417,13 @@ impl Parties {
         let mut trunks: Vec<_> =
             self.trunks.values_mut().filter(|it| is_news(&it.party, &it.path)).collect();
         trunks.sort_by_key(|it| (!it.path.is_urgent(now, times), it.path.told_at));
-        for Trunk { party, path, owner, .. } in trunks.into_iter().take(REPORTS_MAX) {
+        let mut places = 0;
+        for Trunk { party, path, owner, .. } in trunks {
+            if places >= REPORTS_MAX {
+                break;
+            }
+            let name = party.stream.as_ref().and_then(|server| server.name.as_ref());
+            places += 1 + name.map_or(0, |name| name.len().div_ceil(REPORT_BYTES));
             let report = path.report(now, party.address, party.pinged_at, probation);
             reports.push(PathReport { is_of_operator: *owner == Owner::Operator, ..report });
             path.told_at = now;

@@ -4,6 +4,7 @@
 use std::net::SocketAddr;
 
 use bytes::Bytes;
+use edge::Aim;
 use edge::scan::{Kind, Scan};
 use vocab::Instant;
 
@@ -20,6 +21,8 @@ pub(super) struct Probing {
     pub(super) sent: u64,
     /// The requests that are to leave from the SIP socket.
     outbox: Vec<(SocketAddr, Bytes)>,
+    /// The requests that are to leave on connections.
+    stream_outbox: Vec<(Aim, Bytes)>,
     /// When parties were last asked for a proof of the whole line.
     checked_at: Instant,
     /// When the peer's public beacons were last missing for a moment.
@@ -38,7 +41,33 @@ impl Fitness {
             Seen::PhonePong => self.is_of_member(party),
             _ => false,
         };
-        if !is_ignored {
+        if is_ignored {
+            return;
+        }
+        if let Seen::TrunkPong(_) = seen {
+            self.parties.forget_stream(party);
+        }
+        self.parties.note(at, party, seen);
+    }
+
+    /// Takes what the edge has seen on its connection to a server. `server` comes with a response.
+    pub(crate) fn note_stream_party(
+        &mut self,
+        at: Instant,
+        party: SocketAddr,
+        seen: Seen,
+        server: Option<Aim>,
+    ) {
+        // Connections are opened from the SIP address, so the standby of a moving address has
+        // none to compare with.
+        if self.config.shares_address {
+            return;
+        }
+        if let (Seen::TrunkPong(owner), Some(server)) = (seen, server) {
+            self.parties.learn_trunk(party, at, owner);
+            self.parties.learn_stream(server);
+        }
+        if self.parties.stream_to(party).is_some() {
             self.parties.note(at, party, seen);
         }
     }
@@ -71,6 +100,11 @@ impl Fitness {
     /// The requests that are to leave from the SIP socket now.
     pub(crate) fn take_requests(&mut self) -> Vec<(SocketAddr, Bytes)> {
         std::mem::take(&mut self.probing.outbox)
+    }
+
+    /// The requests that are to leave on connections now.
+    pub(crate) fn take_stream_requests(&mut self) -> Vec<(Aim, Bytes)> {
+        std::mem::take(&mut self.probing.stream_outbox)
     }
 
     /// The parties to which this edge's datagrams may be lost. Two lost beacons are proof enough,
@@ -180,7 +214,7 @@ impl Fitness {
         // An edge that starts behind a closed SIP port knows no phone, and misses the witness too.
         let sip_at = self.own.traffic.sip_at.max(Some(self.awake_at));
         !self.config.shares_address
-            && self.parties.cut_trunks(true).next().is_some()
+            && self.parties.cut_trunks(true).any(|trunk| self.parties.stream_to(trunk).is_none())
             && self.witnesses().any(|witness| self.heard(witness).is_some())
             && !self.is_within(sip_at, self.times.lasting)
     }
@@ -222,6 +256,8 @@ impl Fitness {
         });
         if is_standby {
             self.outputs.push_back(Output::Send { path: Path::Public, to, bytes });
+        } else if let Some(server) = self.parties.stream_to(to) {
+            self.probing.stream_outbox.push((server.clone(), bytes));
         } else {
             self.probing.outbox.push((to, bytes));
         }

@@ -21,7 +21,8 @@ pub enum Verdict {
     /// The peer is heard, so the two hosts are compared part by part.
     #[default]
     Together,
-    /// Nobody has reached this host since the peer fell silent.
+    /// Nobody has reached this host since the peer fell silent, or else only connections, while
+    /// the peer may be together with a witness.
     CutOff,
     /// Parties reach this host, but cannot tell whether they reach the peer too. The other hosts
     /// may be taking over, so this one moves no call and removes nobody from the DNS.
@@ -53,7 +54,15 @@ impl Fitness {
         if self.has_majority_without_peer() && self.has_outlived_peer() {
             return Verdict::Survivor;
         }
-        if !self.is_reached_by_parties() {
+        let knows_witness = self.witnesses().any(|it| self.report(it).is_some());
+        let datagram_at = self.own.traffic.sip_at.max(self.parties.datagram_answered_at);
+        if !self.is_reached_since_silence(datagram_at) {
+            // No party passes a beacon on over a connection, so such SIP cannot tell a partition
+            // from a death. It counts if the peer cannot be taking over together with a witness.
+            let is_peer_alone = !knows_witness || self.has_lost_others_in_turn();
+            if is_peer_alone && self.is_reached_since_silence(self.own.traffic.stream_at) {
+                return Verdict::Survivor;
+            }
             return Verdict::CutOff;
         }
         let has_waited = !self.is_within(Some(self.verdict_since), self.times.lasting);
@@ -62,7 +71,6 @@ impl Fitness {
             !self.parties.is_standby
         } else {
             // Without a witness, the peer has no majority with which it could go first.
-            let knows_witness = self.witnesses().any(|it| self.report(it).is_some());
             self.verdict == Verdict::Second && has_waited || !knows_witness
         };
         let is_first = has_turn || self.has_reflector() || self.has_lost_others_in_turn();
@@ -90,15 +98,14 @@ impl Fitness {
     pub(super) fn has_outlived_peer(&self) -> bool {
         let me = self.config.me;
         let silent_since = self.report(peer_of(me)).map(|report| report.at);
-        let reached_at = self.proof_by_beacon(me).max(self.own.traffic.sip_at);
+        let reached_at = self.proof_by_beacon(me).max(self.own.traffic.any_sip_at());
         lags(silent_since, reached_at, self.times.hiccup)
     }
 
-    /// Whether SIP has come since the other hosts fell silent, and has not ceased as well.
-    fn is_reached_by_parties(&self) -> bool {
+    /// Whether SIP that last came at `sip_at` has outlasted the other hosts, and has not ceased.
+    fn is_reached_since_silence(&self, sip_at: Option<Instant>) -> bool {
         let silent = self.others().filter(|other| self.heard(*other).is_none());
         let heard_at = silent.filter_map(|other| Some(self.report(other)?.at)).max();
-        let sip_at = self.own.traffic.sip_at.max(self.parties.answered_at);
         lags(heard_at, sip_at, self.times.hiccup)
             && (self.own.parts.is_answered || self.is_within(sip_at, self.times.lasting))
     }
@@ -189,6 +196,6 @@ impl Fitness {
             && self.is_within(own.proven_at, self.times.late)
             && self.lines[peer].state == State::Down
             && self.is_within(Some(report.at), self.times.gone)
-            && lags(report.traffic.sip_at, Some(report.at), self.times.down)
+            && lags(report.traffic.any_sip_at(), Some(report.at), self.times.down)
     }
 }

@@ -68,14 +68,20 @@ impl Edges {
 
     /// Whether an edge is lost to all peers, or to the one at this address.
     pub(crate) fn is_lost_to(&self, edge: SocketAddr, peer: Option<IpAddr>) -> bool {
-        let is_cut = |cut: &CutPath| cut.edge == edge && Some(cut.trunk.ip()) == peer;
-        self.is_lost(edge) || self.are_fixed() && self.cuts.iter().any(is_cut)
+        self.is_lost(edge) || peer.is_some_and(|peer| self.is_cut(edge, peer))
+    }
+
+    fn is_cut(&self, edge: SocketAddr, peer: IpAddr) -> bool {
+        self.are_fixed() && self.cuts.iter().any(|cut| cut.edge == edge && cut.trunk.ip() == peer)
     }
 
     /// Whether a message to this peer leaves through another edge than that of its flow.
     pub(crate) fn has_lost(&self, peer: Peer) -> bool {
-        let by_udp = (!peer.transport.is_stream()).then_some(peer.addr.ip());
-        peer.flow.is_some_and(|flow| self.is_lost_to(flow.edge, by_udp))
+        // A phone's connection stays, even if the phone shares its IP address with a cut trunk.
+        let follows_cut =
+            !peer.transport.is_stream() || self.cuts.iter().any(|cut| cut.trunk == peer.addr);
+        let address = follows_cut.then_some(peer.addr.ip());
+        peer.flow.is_some_and(|flow| self.is_lost_to(flow.edge, address))
     }
 
     /// An edge other than this one that is not lost.
@@ -97,15 +103,23 @@ impl FixedEdge {
 }
 
 impl super::Setting {
-    /// Gives a datagram for a trunk or a trusted peer the other edge, if its own is lost. Such an
+    /// Gives a message for a trunk or a trusted peer the other edge, if its own is lost. Such an
     /// edge may still pass some SIP, and a phone's NAT would admit no other one.
+    ///
+    /// A message for a connection leaves an edge that is cut from the peer. The other edge does
+    /// not know that connection, so the message goes on as after the loss of any connection.
     pub fn leave_lost_edge(&self, to: &mut Peer) {
-        let Some(lost) = self.edges.lost_of(to.flow) else { return };
-        if !to.transport.is_stream()
+        let Some(flow) = to.flow else { return };
+        let must_leave = if to.transport.is_stream() {
+            self.edges.is_cut(flow.edge, to.addr.ip())
+        } else {
+            self.edges.is_lost(flow.edge)
+        };
+        if must_leave
             && (self.is_trusted(to.addr) || self.trunks.at(to.addr).is_some())
-            && let Some(other) = self.edges.other_than(lost)
+            && let Some(other) = self.edges.other_than(flow.edge)
         {
-            to.flow = Some(other.flow());
+            to.flow = Some(Flow { edge: other.inner, ..flow });
         }
     }
 }

@@ -58,8 +58,12 @@ impl Call {
 
     fn is_lost_to(&self, leg: &Leg, edge: SocketAddr, env: &Env<'_>) -> bool {
         let edges = &env.setting.edges;
-        if edges.cuts.is_empty() || leg.dialogs[0].peer_flow.is_some() {
+        if edges.cuts.is_empty() {
             return edges.is_lost(edge);
+        }
+        if let Some(peer_flow) = &leg.dialogs[0].peer_flow {
+            let carrier = (!leg.trunk.is_empty()).then_some(peer_flow.peer.addr.ip());
+            return edges.is_lost_to(edge, carrier);
         }
         let invite = self.local.first_invite_to(leg.id).map(|at| &self.local.client_txs[at]);
         let invited = invite.and_then(|it| Some(it.sent_to()?.addr));

@@ -67,7 +67,7 @@ impl Edge {
         link.used_at = now;
         let (source, share) = (link.remote, if link.is(Standing::Stranger) { 4 } else { 1 });
         self.stats.messages_in += 1;
-        self.outputs.push_back(Output::Inbound { source, bytes: bytes.clone() });
+        self.outputs.push_back(Output::Inbound { source, bytes: bytes.clone(), is_fresh: true });
         let scan = Scan::of(bytes);
         let Some(outline) = Outline::of(bytes, &scan) else { return };
         self.written.note_read(now, id, &outline);

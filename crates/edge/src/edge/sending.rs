@@ -171,7 +171,7 @@ impl Edge {
     fn answer(&mut self, refusal: Refusal, outgoing: &Outgoing) {
         let Outgoing { to, bytes, .. } = outgoing;
         if let Some((_, bytes)) = refusal::answer(refusal, to.addr, bytes, &Scan::of(bytes)) {
-            self.outputs.push_back(Output::Inbound { source: *to, bytes });
+            self.outputs.push_back(Output::Inbound { source: *to, bytes, is_fresh: false });
         }
     }
 

@@ -57,3 +57,26 @@ pub(super) fn check_query(request: &Request) -> Result<(), Refusal> {
 fn ignored(what: &str) -> Refusal {
     Refusal::bad(format!("this order has no {what}, so nothing was done: see /v1/openapi.json"))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// JSON that nests 120 arrays in each layer, and quotes each layer as a raw value of the next.
+    fn nested_in_strings(layers: usize) -> String {
+        let mut text = "1".to_owned();
+        for _ in 0..layers {
+            let inner = format!("{}{text}{}", "[".repeat(120), "]".repeat(120));
+            let quoted = inner.replace('\\', "\\u005c").replace('"', "\\u0022");
+            text = format!(r#"{{"$serde_json::private::RawValue":"{quoted}"}}"#);
+        }
+        text
+    }
+
+    /// A parser that follows such nesting overflows its stack, which aborts the whole process.
+    #[test]
+    fn nesting_that_is_hidden_in_strings_is_not_followed() {
+        let body: Given = Json::from_bytes(nested_in_strings(200).as_bytes());
+        assert!(given::<Vec<Value>>(body).is_err());
+    }
+}

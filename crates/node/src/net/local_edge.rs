@@ -81,7 +81,7 @@ impl LocalEdge {
     fn drain(&mut self, udp: &mut Udp) {
         self.wake_at = loop {
             match self.core.poll_output() {
-                Output::Inbound { source, bytes } => {
+                Output::Inbound { source, bytes, .. } => {
                     let source = source.by(self.listen);
                     self.inbound.push(engine::Input::Datagram { source, bytes, offered_by: None });
                 }

@@ -1,5 +1,6 @@
 //! Trunks and phones as witnesses of two edges with addresses of their own.
 
+use edge::Aim;
 use sip_message::{Limits, Message, Response, StatusCode, parse_datagram};
 
 use super::*;
@@ -21,6 +22,8 @@ pub(super) struct Party {
     requests: usize,
     /// The last response that it has taken to the other edge.
     passed_on: Option<Bytes>,
+    /// The party is a trunk that speaks only TLS.
+    server: Option<Aim>,
 }
 
 impl Party {
@@ -34,6 +37,7 @@ impl Party {
             status: StatusCode::OK,
             requests: 0,
             passed_on: None,
+            server: None,
         }
     }
 }
@@ -56,10 +60,41 @@ impl Hosts {
         hosts
     }
 
+    /// The only party is a trunk on TLS.
+    fn with_tls_trunk() -> Self {
+        let mut hosts = Self::with_parties(|_| ());
+        let mut trunk = Party::new(3, 5061, Seen::TrunkPong(Owner::Operator));
+        let name = Some("carrier.example".into());
+        trunk.server = Some(Aim { transport: vocab::Transport::Tls, addr: trunk.address, name });
+        hosts.parties = vec![trunk];
+        hosts.pass(REMEMBERED_FOR.as_millis() as u64);
+        hosts
+    }
+
+    fn serve_stream_parties(&mut self, edge: usize) {
+        let now = self.now;
+        let core = &mut self.cores[edge];
+        let requests = core.take_stream_requests();
+        for party in self.parties.iter().filter(|it| it.server.is_some() && edge != W) {
+            let mut responses = Vec::new();
+            if party.is_pinged[edge] && core.own.number.is_multiple_of(20) {
+                core.note_stream_party(now, party.address, Seen::Ping, None);
+                responses.push(party.pong);
+            }
+            let probes = requests.iter().filter(|(to, _)| Some(to) == party.server.as_ref());
+            responses.extend(probes.map(|_| Seen::ProbeAnswer));
+            for seen in responses.into_iter().filter(|_| party.reaches[edge]) {
+                core.note_stream_party(now, party.address, seen, party.server.clone());
+                self.traffic[edge].stream_at = Some(now);
+            }
+        }
+    }
+
     pub(super) fn serve_parties(&mut self, edge: usize) {
+        self.serve_stream_parties(edge);
         let now = self.now;
         let requests = self.cores[edge].take_requests();
-        for party in self.parties.iter_mut().filter(|_| edge != W) {
+        for party in self.parties.iter_mut().filter(|it| it.server.is_none() && edge != W) {
             let core = &mut self.cores[edge];
             if party.is_pinged[edge] && core.own.number.is_multiple_of(20) {
                 core.note_party(now, party.address, Seen::Ping);
@@ -119,6 +154,44 @@ fn one_trunk_leaves_a_host_until_its_probation_is_over_and_moves_nothing_else() 
         hosts.pass(10_000);
         assert_eq!(hosts.cut_from_trunk(), [false; 2]);
     }
+}
+
+#[test]
+fn a_tls_trunk_leaves_a_host_and_returns_even_if_that_edge_has_restarted() {
+    let mut hosts = Hosts::with_tls_trunk();
+    hosts.parties[TRUNK].reaches[A] = false;
+    hosts.pass_calmly(3_500);
+    assert_eq!(hosts.cut_from_trunk(), [true, false]);
+    // The sites now ping through the other edge, so only beacons can name the way to the trunk.
+    hosts.parties[TRUNK].is_pinged[A] = false;
+    let config = Config { incarnation: 101, ..hosts.cores[A].config.clone() };
+    hosts.cores[A] = Fitness::new(hosts.now, config);
+    hosts.pass(20_000);
+    assert_eq!(hosts.cut_from_trunk(), [true, false]);
+    assert!(!hosts.advice(B, A).is_left, "its phones stay");
+    hosts.parties[TRUNK].reaches[A] = true;
+    hosts.pass(35_000);
+    assert_eq!(hosts.cut_from_trunk(), [false; 2]);
+}
+
+#[test]
+fn sip_on_connections_lets_the_last_host_serve_when_the_witness_has_gone_first() {
+    let mut hosts = Hosts::with_tls_trunk();
+    hosts.stopped = vec![W];
+    hosts.pass(5_000);
+    hosts.stopped = vec![W, A];
+    hosts.pass(2_500);
+    assert_eq!(hosts.cores[B].verdict(), Verdict::Survivor);
+    assert_eq!(hosts.cores[B].wanted_move().unwrap().unfit, [A]);
+}
+
+#[test]
+fn sip_on_connections_lets_no_host_take_over_from_a_majority() {
+    let mut hosts = Hosts::with_tls_trunk();
+    hosts.partition(B);
+    hosts.pass(60_000);
+    assert_eq!(hosts.verdicts(), [Verdict::Survivor, Verdict::CutOff]);
+    assert!(hosts.cores[B].wanted_move().is_none());
 }
 
 #[test]
