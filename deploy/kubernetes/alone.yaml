@@ -10,7 +10,6 @@ metadata:
   name: office
 data:
   rehome.toml: |
-    edition = 2027
     site = { id = 1, data_dir = "/var/lib/rehome/data" }
     sip = { listen = "192.0.2.10:5060", advertise = "192.0.2.10:5060" }
     registrar = { domains = ["192.0.2.10"] }

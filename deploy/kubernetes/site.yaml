@@ -13,7 +13,6 @@ metadata:
   name: site1
 data:
   rehome.toml: |
-    edition = 2027
     site = { id = 1, data_dir = "/var/lib/rehome/data", secret_file = "/etc/rehome/secret.hex" }
     admin = { listen = "127.0.0.1:8080" }
     admission = { peers_only = true }

@@ -151,6 +151,8 @@ pub struct StatusReply {
     /// Whether the offices of this engine can make emergency calls.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub emergency_routes: Option<EmergencyRoutes>,
+    /// A sentence for each unsafe setting that the process has started with; at most ten.
+    pub unsafe_settings: Vec<String>,
     /// A sentence for each mistake that a merge has left in an object; at most ten.
     pub broken_objects: Vec<String>,
     /// A sentence for each tenant that has used 80 % of its share of the storage; at most ten.

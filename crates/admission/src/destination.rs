@@ -10,7 +10,7 @@ use std::net::Ipv4Addr;
 use sip_message::Uri;
 use telephone::{Class, Number, Plan};
 
-pub use entry::is_word;
+use entry::is_word;
 
 /// Reads an entry of a list of destinations as a person has typed it, and returns the form that
 /// lists hold. An entry is a prefix, a country or a class, the same behind `!` to bar it, a domain

@@ -38,7 +38,7 @@ mod verdict;
 
 pub use challenge::Challenge;
 pub use config::{ByTenant, Config, WrongFrom};
-pub use destination::{is_word, read_destination};
+pub use destination::read_destination;
 pub use digest::{Algorithm, answer, hex};
 pub use guesses::Guesser;
 pub use location::Location;

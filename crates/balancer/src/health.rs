@@ -308,6 +308,10 @@ impl Judge {
         self.takeovers
     }
 
+    pub(crate) fn enable_auto_failover(&mut self) {
+        self.config.auto_failover = true;
+    }
+
     pub(crate) fn plant(&mut self, planted: Planted) {
         self.planted = Some(planted);
     }

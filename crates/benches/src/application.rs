@@ -127,6 +127,7 @@ impl Node {
         let text = format!(
             "[site]\nid = 1\ndata_dir = {folder:?}\nsecret = '{SECRET}'\n\
              [sip]\nlisten = '127.0.0.1:{sip}'\nadvertise = '127.0.0.1:{sip}'\n\
+             [admission]\npeers_only = false\n\
              [b2bua]\nnext_hop = '127.0.0.1:{callee}'\n[admin]\nlisten = '{admin}'\n\
              [applications]\n{chain}\n"
         );

@@ -281,6 +281,7 @@ impl Rig<'_> {
         let config = format!(
             "role = \"all\"\n[site]\nid = 1\ndata_dir = {data:?}\nsecret = \"{}\"\n\
              [sip]\nlisten = \"{listen}\"\nadvertise = \"{listen}\"\n\
+             [admission]\npeers_only = false\n\
              [b2bua]\nnext_hop = \"{to}\"\n{more}",
             "5a".repeat(32),
         );

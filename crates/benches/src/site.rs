@@ -207,6 +207,7 @@ impl Site {
     fn engine(&self, sip: u16, callee: u16) -> Result<Server, String> {
         let sections = format!(
             "[timers]\nt1_ms = {T1_MS}\nt2_ms = {}\nt4_ms = {}\n\
+             [admission]\npeers_only = false\n\
              [b2bua]\nnext_hop = \"127.0.0.1:{callee}\"\n",
             T1_MS * 8,
             T1_MS * 10

@@ -67,7 +67,7 @@ fn write_tenants(folder: &Path, tenants: u32) -> Result<String, String> {
     let (mut users, mut fields) = (String::new(), "SEQUENTIAL\n".to_owned());
     for (user, id) in (0..tenants * USERS).map(|n| (n / tenants, n % tenants)) {
         users += &format!(
-            "[[user]]\nname = '2{user:02}'\ndomain = 't{id:04}.test'\npassword = 'secret'\n\
+            "[[user]]\nname = '2{user:02}'\ndomain = 't{id:04}.test'\npassword = 'k7Rq2vXp9m'\n\
              numbers = ['+4930{id:04}{user:02}']\nforward = ['+4940123456']\n"
         );
         fields += &format!(

@@ -88,8 +88,6 @@ pub struct Setting {
     pub chain: Vec<Deployed>,
     /// Which requests each of them gets. One that is not named gets all.
     pub reaches: BTreeMap<String, reach::Reach>,
-    /// A linked `dial` waits for the prompts that its step has named before it.
-    pub dials_after_prompts: bool,
     /// The language of `say:`, where a tenant has its own.
     pub language: Option<String>,
     /// The names of those that emergency calls pass by.
@@ -236,7 +234,6 @@ impl Setting {
             servlets: Vec::new(),
             chain: Vec::new(),
             reaches: BTreeMap::new(),
-            dials_after_prompts: false,
             language: None,
             skipped_in_emergency: BTreeSet::new(),
             dial_of_applications: BTreeMap::new(),

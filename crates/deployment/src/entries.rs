@@ -138,13 +138,9 @@ pub(crate) struct State {
     pub(crate) seen: String,
     /// The last edition that all its processes have served with.
     pub(crate) runs: String,
-    /// The highest value of the key `edition` that its release knows; 0 if it lacks that key.
-    pub(crate) newest_edition: u16,
-    /// The host's release knows the keys that were added after 0.4. `Store::hosts_up_to_0_4` knows
-    /// this field by its name.
-    pub(crate) knows_keys_after_0_4: bool,
-    /// Its release reads objects. `Store::hosts_without_objects` knows this field by its name.
-    pub(crate) reads_objects: bool,
+    /// The release that the host runs.
+    #[serde(flatten)]
+    pub(crate) release: crate::gate::Release,
     /// The digest of the secret that all its processes have.
     pub(crate) secret: String,
     /// Calls or subscriptions there need the second line of that secret.
@@ -156,14 +152,9 @@ pub(crate) struct State {
 }
 
 impl State {
-    /// The state of a host that has not served yet, which says only what its release can do.
+    /// The state of a host that has not served yet, which says only which release it runs.
     pub(crate) fn of_this_release() -> Self {
-        Self {
-            newest_edition: node_config::edition::NEWEST,
-            knows_keys_after_0_4: true,
-            reads_objects: true,
-            ..Self::default()
-        }
+        Self { release: crate::gate::Release::OWN, ..Self::default() }
     }
 }
 

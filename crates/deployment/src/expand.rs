@@ -387,13 +387,12 @@ impl<'a> Expansion<'a> {
             });
             owners.insert(&owner.name, known);
         }
-        let awaiting = layout.hosts().filter(|it| layout.awaits_edition(it)).map(|it| &it.name);
         json!({
             "media": {
                 "relays": layout.runs_relays.then_some(relays),
                 "dead_after_ms": self.unless_set("/media/dead_after_ms", RELAY_DEAD_AFTER_MS),
             },
-            "member": { "relays": owners, "relays_by_edition": awaiting.collect::<Vec<_>>() },
+            "member": { "relays": owners },
         })
     }
 

@@ -75,6 +75,7 @@ impl<'a> Incarnation<'a> {
 
     /// Raises the count, and keeps the lasting records, which may be the only ones.
     fn raise_and_keep_records(&self, count: u64) -> Outcome {
+        node_stores::migrate::data_folder(&self.folder).about(self.folder.display())?;
         lasting::note_leap(&self.folder, count).about(self.folder.display())?;
         start_count::raise(&self.folder, count).about(self.folder.display())
     }

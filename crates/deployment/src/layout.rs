@@ -71,9 +71,6 @@ pub(crate) struct Layout {
     /// The file names no relays of the operator.
     #[serde(skip)]
     pub(crate) runs_relays: bool,
-    /// The file has an edition, by which further hosts run relays too.
-    #[serde(skip)]
-    has_edition: bool,
     /// Where this machine has the tunnels to the relays of further hosts.
     #[serde(skip)]
     slots: BTreeMap<String, u16>,
@@ -98,8 +95,7 @@ pub(crate) struct Host {
     /// Where the provider's NAT delivers the moving address while this host has it.
     pub(crate) floating: Option<IpAddr>,
     /// What a further host of a site takes on: `"calls"`, `"media"` or `"both"`. One for media
-    /// needs neither etcd nor NATS. Default: with `edition = 2027` both, if phones can reach it;
-    /// otherwise calls.
+    /// needs neither etcd nor NATS. Default: both, if phones can reach it; otherwise calls.
     carries: Option<String>,
     /// Phones that its tap records, copies or has in a conference at one time. Default: as for
     /// `tap.parties_max`.
@@ -158,7 +154,6 @@ pub(crate) struct Process<'a> {
 struct File {
     deployment: Option<Spanned<Layout>>,
     media: Option<toml::Value>,
-    edition: Option<toml::Value>,
     application: Option<toml::Value>,
 }
 
@@ -209,14 +204,13 @@ impl Layout {
     fn read(file: &str, text: &str, find: impl Fn(&str) -> Option<IpAddr>) -> Outcome<Self> {
         let read = toml::from_str(text)
             .map_err(|it| Mistake::of_configuration(file, text, &it).to_string());
-        let File { deployment: Some(section), media, edition, application } = read? else {
+        let File { deployment: Some(section), media, application } = read? else {
             return Err(format!(
                 "{file} names no hosts\n  remedy: add [deployment], as `rehome init --help` shows"
             ));
         };
         let (top, mut layout, mut found) = (section.span().start, section.into_inner(), Vec::new());
         layout.remove_brackets();
-        layout.has_edition = edition.is_some();
         layout.runs_relays = media.is_none_or(|media| media.get("relays").is_none());
         for (name, section) in application.iter().filter_map(toml::Value::as_table).flatten() {
             if section.get("hosted").and_then(toml::Value::as_bool) == Some(true) {

@@ -68,8 +68,7 @@ pub(crate) struct DrillCall {
     pub(crate) users: [String; 2],
     pub(crate) domain: String,
     pub(crate) password: String,
-    /// The listener at `edge`; `None` for UDP, which is all that release 0.3 knows.
-    #[serde(default)]
+    /// The listener at `edge`; `None` for UDP.
     pub(crate) listener: Option<DrillListener>,
 }
 
@@ -234,6 +233,7 @@ impl Link {
         let offer = store.offer(self.heard.as_ref())?;
         let end = offer.end;
         let page: Message = self.ask(&Request::Sync(offer))?;
+        crate::gate::admit(&page)?;
         let heard = self.heard.insert(self.inbox.take(home, &page, |whole| store.merge(whole))?);
         Ok((heard.is_last() && heard.has_read(end)).then_some(end))
     }

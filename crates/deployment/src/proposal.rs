@@ -178,12 +178,23 @@ impl Proposal {
         Ok(all.into_values().collect())
     }
 
+    /// Refuses an unsafe file, with which hosts would start only by closing a part of it. The flaws
+    /// that the hosts in `tolerated` have already are let pass.
+    pub(crate) fn refuse_flaws(&self, hosts: &[Installed], tolerated: &[Installed]) -> Outcome {
+        let flaws_of = |hosts: &[Installed]| -> BTreeSet<String> {
+            let warnings = hosts.iter().flat_map(|host| &host.warnings);
+            let flaws = warnings.filter_map(|warning| Some((&warning.what, warning.remedy?)));
+            flaws
+                .map(|(what, remedy)| format!("{}: {what}\n  remedy: {remedy}", self.name))
+                .collect()
+        };
+        let flaws: Vec<_> = flaws_of(hosts).difference(&flaws_of(tolerated)).cloned().collect();
+        if flaws.is_empty() { Ok(()) } else { Err(flaws.join("\n")) }
+    }
+
     pub(crate) fn warnings(&self, hosts: &[Installed]) -> BTreeSet<String> {
         let of_file = hosts.iter().flat_map(|it| &it.warnings).map(|it| it.what.clone());
         let mut all: BTreeSet<_> = of_file.collect();
-        for config in hosts.iter().flat_map(|it| it.configs.values()) {
-            all.extend(node_config::edition::preview(config).into_iter().map(|it| it.what));
-        }
         let values = toml::from_str(&self.settings.text).unwrap_or_default();
         for (_, path) in attachments::named(&values).into_iter().filter(|it| it.1.starts_with('/'))
         {

@@ -203,13 +203,10 @@ fn install_from(
     install::settings(home, names, (settings, &store.contents(settings)?), compiled).map(Arc::new)
 }
 
-/// A host of release 0.3 would not bring back a content that it needs again.
+/// Drops the contents of earlier settings once every host runs with these.
 fn forget_old_files(store: &Store, edition: &str, states: &BTreeMap<String, State>) -> Outcome {
-    let runs_it = |name: &String| {
-        states
-            .get(name)
-            .is_some_and(|it| it.reads_objects && it.runs == edition && it.seen == edition)
-    };
+    let runs_it =
+        |name: &String| states.get(name).is_some_and(|it| it.runs == edition && it.seen == edition);
     if Member::all(store)?.keys().all(runs_it) { store.forget_before(edition) } else { Ok(()) }
 }
 

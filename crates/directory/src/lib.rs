@@ -119,8 +119,8 @@ pub struct Message {
     /// The keys of the large entries that follow the page.
     #[serde(default)]
     pub announced: Vec<String>,
-    /// What the sender has under each key that the receiver has announced. Release 0.4 and older
-    /// ones send no map, and are sent every entry.
+    /// What the sender has under each key that the receiver has announced. The first message of
+    /// a conversation has no map.
     #[serde(default)]
     pub digests: Option<BTreeMap<String, Option<Digest>>>,
 }
@@ -130,6 +130,12 @@ impl Message {
     #[must_use]
     pub fn is_last(&self) -> bool {
         self.until == self.end
+    }
+
+    /// Whether its sender runs a release before 0.5, which answers without digests.
+    #[must_use]
+    pub fn is_of_unsupported_release(&self) -> bool {
+        self.cursor.is_some() && self.digests.is_none()
     }
 
     /// Whether its sender has read the receiver's log up to `end`.
@@ -230,7 +236,7 @@ pub fn offer<L: Log>(log: &L, heard: Option<&Message>) -> Result<Message, L::Err
 
 /// What the receiver of a page has said about one of its entries.
 enum Need {
-    /// The entry is sent: it is small, or the receiver lacks it or cannot be asked.
+    /// The entry is sent: it is small, or the receiver lacks it.
     Send,
     /// The receiver has this very entry.
     Skip,
@@ -242,8 +248,7 @@ fn need_of<L: Log>(entry: &Entry, heard: &Message) -> Need {
     if entry.bytes() <= L::UNANNOUNCED_BYTES_MAX {
         return Need::Send;
     }
-    let Some(digests) = &heard.digests else { return Need::Send };
-    match digests.get(&entry.key) {
+    match heard.digests.as_ref().and_then(|digests| digests.get(&entry.key)) {
         None => Need::Announce,
         Some(Some(digest)) if *digest == entry.digest() => Need::Skip,
         Some(_) => Need::Send,

@@ -5,6 +5,7 @@ mod coordination;
 mod health;
 pub(crate) mod prompts;
 mod replicas;
+pub mod safety;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -171,6 +172,7 @@ pub fn check(config: &Resolved, findings: &mut Findings<'_>) {
         crate::sections::voicemail::check(config, findings);
         crate::sections::mail::check(config, findings);
         crate::sections::feature_codes::check(config, findings);
+        safety::check(config, findings);
     }
     main_loop(config, findings);
     accounting(config, findings);

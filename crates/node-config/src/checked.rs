@@ -6,8 +6,8 @@ use crate::reading::Reading;
 use crate::secrets::{self, Secret};
 use crate::sections::applications::Compiled;
 use crate::sections::{
-    admission, applications, capture, country, edition, emergency, listeners, menu, notifier,
-    regions, registrar, services, site, sites, snmp, stir_shaken, storage, tap, tenant, tls, trunk,
+    admission, applications, capture, country, emergency, listeners, menu, notifier, regions,
+    registrar, services, site, sites, snmp, stir_shaken, storage, tap, tenant, tls, trunk,
 };
 use crate::{Checked, Resolved, Role, check, mistake};
 
@@ -47,7 +47,6 @@ impl Config {
         site::failover::derive(&mut config, &table);
         let lines = mistake::Lines::of_table(name, text, table);
         let mut findings = check::Findings::new(&lines).after(mistakes, unsure);
-        edition::check(&config, &mut findings);
         secrets::files::secret(&mut config, &mut findings);
         secrets::files::password(&mut config, &mut findings);
         secrets::files::database_password(&mut config, &mut findings);
@@ -80,7 +79,9 @@ impl Config {
         stir_shaken::check(&config, &mut findings);
         config.open_names = crate::sections::open_names::of(&config, &lines);
         config.trunks.fill(&config);
-        findings.into_result().map(|warnings| (Self(config), warnings))
+        let warnings = findings.into_result()?;
+        config.flaws = warnings.iter().filter(|it| it.remedy.is_some()).cloned().collect();
+        Ok((Self(config), warnings))
     }
 
     /// Lets a deployment's file that is only tried out read the directory of a real host.

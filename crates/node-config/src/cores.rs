@@ -311,7 +311,6 @@ pub fn setting_of(office: &Office<'_>, stir: &StirShaken) -> Setting {
     install(config, &mut setting);
     crate::sections::spending::bar_withdrawn(office, &mut setting.dial_of_applications);
     setting.reaches = crate::sections::applications::reach::of(office);
-    setting.dials_after_prompts = config.follows(crate::sections::edition::Rule::DialsAfterPrompts);
     let language = office.tenant.as_ref().and_then(|tenant| tenant.language.clone());
     setting.language = language.filter(|language| !language.is_empty());
     built_in::install(office, stir.verification.clone(), &mut setting);
@@ -711,8 +710,10 @@ pub fn balancer(config: &Config, balancer: &Balancer) -> balancer::Config {
         orderable: orderable.map(|site| SiteId(site.id)).collect(),
         dead_after: Duration::from_millis(balancer.dead_after_ms),
         healthy_after: Duration::from_millis(balancer.healthy_after_ms),
-        auto_failover: balancer.auto_failover,
+        auto_failover: balancer.auto_failover == Some(true),
     };
+    core.fails_over_with_witness =
+        balancer.auto_failover.is_none() && balancer.site.iter().all(|it| backup(it).is_some());
     core
 }
 

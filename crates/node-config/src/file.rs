@@ -87,8 +87,7 @@ impl Role {
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct File {
-    /// `2027` chooses safer defaults; `rehome check` lists what that would change in a file. A key
-    /// that is written always wins. Default: the file means what it did in release 0.3.
+    /// This key has no effect, because every file has the same defaults.
     pub edition: Option<u16>,
     /// What the process does; `--role` overrides it. Default: `all`.
     #[serde(default)]
@@ -155,8 +154,7 @@ pub struct File {
     /// Where roles `all` and `engine` write a call detail record (CDR) of each call that has ended.
     /// Without it no CDRs are written, nor copies of those of other sites.
     pub accounting: Option<Accounting>,
-    /// Where roles `all` and `engine` store the events of calls. They are on a disk in a
-    /// deployment, and with this section, `[accounting]` or `edition`; otherwise in memory.
+    /// Where roles `all` and `engine` store the events of calls.
     pub events: Option<crate::sections::events::Events>,
     /// Roles `all` and `engine` send a copy of each SIP message to Homer, as HEP 3 over UDP.
     pub capture: Option<crate::sections::capture::Capture>,
@@ -167,7 +165,7 @@ pub struct File {
     /// Subscriptions: busy lamps (BLF), message waiting (MWI), presence and updates.
     pub notifier: Option<crate::sections::notifier::Section>,
     /// The feature codes that differ from the usual ones, such as `pause = "*12"`; `""` turns one
-    /// off. Default: users have feature codes only with `edition = 2027`.
+    /// off.
     pub feature_codes: Option<BTreeMap<String, String>>,
     /// The SMTP server through which users with an `email` get their voicemail.
     pub mail: Option<crate::sections::mail::Mail>,

@@ -38,7 +38,6 @@ pub use file::Role;
 pub use mistake::Mistake;
 pub use resolved::Resolved;
 use sections::applications::Compiled;
-pub use sections::edition;
 pub use sections::office::Office;
 use source::Source;
 
@@ -108,8 +107,7 @@ pub fn examine(path: &Path, role: Option<Role>, compiled: &Compiled) -> Checked 
 /// The same for a file that has been read.
 pub fn examine_source(source: Source) -> Checked {
     let file = source.name();
-    let (config, mut warnings) = examine_leniently(source)?;
-    warnings.extend(edition::preview(&config));
+    let (config, warnings) = examine_leniently(source)?;
     let mistake = |Warning { line, what, remedy }| {
         Some(Mistake { file: file.clone(), line, what, remedy: remedy?.into() })
     };

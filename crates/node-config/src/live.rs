@@ -18,14 +18,13 @@ use crate::sections::{stir_shaken, voicemail};
 use crate::{Config, Resolved, Role};
 
 /// Sections that only an engine reads.
-const OF_ENGINES: [&str; 21] = [
+const OF_ENGINES: [&str; 20] = [
     "accounting",
     "admission",
     "b2bua",
     "call_queue",
     "capture",
     "conference",
-    "edition",
     "events",
     "menu",
     "next_hops",
@@ -77,7 +76,7 @@ pub(crate) fn concerns(running: &Config, new: &Config, key: &[&str]) -> bool {
         ["user" | "users", ..] if role == Role::State => {
             running.users.is_some() != new.users.is_some()
         }
-        ["deployment", ..] => false,
+        ["deployment" | "edition", ..] => false,
         ["web", ..] => role.has_engine(),
         ["limits", "history_mib"] => role.has_engine(),
         ["limits", "threads"] => role == Role::All,
@@ -107,7 +106,6 @@ fn changes_login(running: &Config, new: &Config) -> bool {
     let domains = |config: &Config| {
         config.users.as_ref().and(config.registrar.as_ref()).map(|it| it.domains.clone())
     };
-    // The edition changes the plan too, but no process other than an engine restarts for that.
     let country = |config: &Config| config.country.as_deref().and_then(telephone::Plan::of);
     country(running) != country(new)
         || running.role.has_engine() && domains(running) != domains(new)
@@ -213,6 +211,7 @@ pub fn merged(running: &Config, new: &Config) -> Config {
     next.feature_codes.clone_from(&new.feature_codes);
     next.tenant.clone_from(&new.tenant);
     next.open_names.clone_from(&new.open_names);
+    next.flaws.clone_from(&new.flaws);
     next.user.clone_from(&new.user);
     next.trunk.clone_from(&new.trunk);
     for trunk in &mut next.trunk {

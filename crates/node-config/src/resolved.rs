@@ -28,6 +28,8 @@ pub struct Resolved {
     pub roster: crate::offices::Roster,
     /// The names that the file leaves to objects.
     pub open_names: Vec<crate::sections::open_names::OpenName>,
+    /// The unsafe settings that `rehome check` refuses, and that a process raises an alarm for.
+    pub flaws: Vec<crate::Warning>,
     /// The file that all this was read from.
     pub source: crate::source::Source,
     /// Shared by all copies of the configuration of a process.
@@ -43,6 +45,7 @@ impl Resolved {
             trunks: Default::default(),
             roster: crate::offices::Roster::default(),
             open_names: Vec::new(),
+            flaws: Vec::new(),
             plan,
             application_names,
             installed,
@@ -51,6 +54,16 @@ impl Resolved {
             source,
             keyring,
         }
+    }
+}
+
+impl Resolved {
+    /// The first `max` flaws as sentences, each with its remedy.
+    #[must_use]
+    pub fn unsafe_settings(&self, max: usize) -> Vec<String> {
+        let sentence =
+            |flaw: &crate::Warning| format!("{}: {}", flaw.what, flaw.remedy.unwrap_or_default());
+        self.flaws.iter().take(max).map(sentence).collect()
     }
 }
 

@@ -17,7 +17,6 @@ pub(crate) mod country;
 pub mod crossing;
 pub mod database;
 pub mod destinations;
-pub mod edition;
 pub mod emergency;
 pub mod events;
 pub(crate) mod feature_codes;

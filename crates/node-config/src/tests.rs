@@ -23,6 +23,17 @@ use test_support::scratch::Scratch;
 use super::*;
 use crate::fixtures::{SECRET, node_text};
 
+/// Asserts that a process starts with the text, and that `rehome check` refuses this line of it.
+#[track_caller]
+pub(crate) fn assert_flaw(text: &str, line: usize, what: &str) {
+    let (config, _) = crate::parse("site.toml", text, None).expect("a flaw stops no start");
+    assert!(config.flaws.iter().any(|it| it.what.contains(what)), "{:?}", config.flaws);
+    let source =
+        crate::source::Source { text: crate::secrets::Secret(text.into()), ..Default::default() };
+    let mistakes = crate::examine_source(source).unwrap_err();
+    assert!(mistakes.iter().any(|it| it.line == line && it.what.contains(what)), "{mistakes:?}");
+}
+
 /// Asserts that `text` has a mistake in `line` whose description contains `words`.
 #[track_caller]
 pub(crate) fn assert_mistake(text: &str, line: usize, words: &str) {

@@ -6,7 +6,6 @@
 mod filed;
 mod gaps;
 pub(crate) mod offices;
-mod release_0_4;
 mod revisions;
 mod settings;
 #[cfg(test)]
@@ -25,7 +24,6 @@ use rusqlite::{Connection, OptionalExtension as _, Row, TransactionBehavior};
 pub use gaps::Loser;
 pub use office::USER;
 pub use offices::folder;
-pub use release_0_4::Release04;
 pub use revisions::Revision;
 pub use settings::{Contents, PublishError, Settings};
 
@@ -52,13 +50,11 @@ const CREATE: &str = "
         value TEXT);
     CREATE TABLE cursors (log INTEGER PRIMARY KEY, position INTEGER NOT NULL);
     CREATE TABLE own (id INTEGER NOT NULL);";
-/// Finds the users of a domain. SQLite keeps it up for release 0.3 too, so the schema stays.
+/// Finds the users of a domain.
 const BY_DOMAIN: &str = "CREATE INDEX IF NOT EXISTS by_domain
     ON entries (substr(key, instr(key, '@') + 1), key) WHERE instr(key, '@') > 0";
 /// In place of another log, whose ids are odd: the cursor up to which another host has this log.
 const REPLICATED: u64 = 2;
-/// The key that only a directory has which a later release than 0.4 has made.
-const FOUNDED_AFTER_0_4: &str = "founded-after-0.4";
 
 /// An open copy. Each error is a text that names the file.
 pub struct Store {
@@ -242,44 +238,6 @@ impl Store {
             return Ok(());
         }
         self.change(|log| log.set_cursor(REPLICATED, position.max(log.cursor(REPLICATED)?)))
-    }
-
-    /// The hosts that have joined, and whose service has not reported that it reads objects.
-    pub fn hosts_without_objects(&self) -> Result<Vec<String>, String> {
-        self.hosts_without("reads_objects")
-    }
-
-    /// The hosts that have joined, and that run release 0.4 or an older one.
-    pub fn hosts_up_to_0_4(&self) -> Result<Vec<String>, String> {
-        self.hosts_without("knows_keys_after_0_4")
-    }
-
-    /// Notes that this directory is new, so that nobody needs a way back to release 0.4.
-    pub fn note_founding(&self) -> Result<(), String> {
-        self.write(vec![(FOUNDED_AFTER_0_4.into(), Some(String::new()))])
-    }
-
-    /// How release 0.4 bears on what may be stored here.
-    pub fn release_0_4(&self) -> Result<Release04, String> {
-        let older = self.hosts_up_to_0_4()?;
-        if !older.is_empty() {
-            return Ok(Release04::Runs(older));
-        }
-        match self.get(FOUNDED_AFTER_0_4)? {
-            Some(_) => Ok(Release04::NeverRan),
-            None => Ok(Release04::MayReturn),
-        }
-    }
-
-    fn hosts_without(&self, ability: &str) -> Result<Vec<String>, String> {
-        let mut older = Vec::new();
-        for (name, _) in self.list("member/")? {
-            let state = self.get(&format!("state/{name}"))?.unwrap_or_default();
-            if state.parse::<serde_json::Value>().unwrap_or_default()[ability] != true {
-                older.push(name);
-            }
-        }
-        Ok(older)
     }
 }
 

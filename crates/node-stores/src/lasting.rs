@@ -20,11 +20,9 @@ use vocab::TokenSecret;
 use file::{File, FileError};
 
 const NAME: &str = "lasting.sqlite";
-const LOG: &str = "lasting.sqlite-log";
+pub(crate) const LOG: &str = "lasting.sqlite-log";
 /// Holds the newest start count of a program that keeps the file up to date.
-const KEPT_AT: &str = "lasting.start";
-/// Holds the newest start count of a program that knows the log. Release 0.4 does not.
-const LOG_KEPT_AT: &str = "lasting.log-start";
+pub(crate) const KEPT_AT: &str = "lasting.start";
 /// A process that ends waits so long for the last fold, because the disk may hang.
 const FOLDED_WITHIN: Duration = Duration::from_secs(2);
 
@@ -67,45 +65,38 @@ impl LastingFile {
 }
 
 impl Drop for LastingFile {
-    /// Lets the thread fold the log, so that an older release finds everything in the tables.
+    /// Lets the thread fold the log, so that the next start has nothing to replay.
     fn drop(&mut self) {
         self.asks = None;
         let _ended_or_hangs = self.ended.recv_timeout(FOLDED_WITHIN);
     }
 }
 
-/// To be called before a start is counted. If an older release has run since the file was kept, the
-/// file has missed ends, and is set aside. If that release has kept the tables, the log is emptied.
+/// To be called before a start is counted. If the count has risen since the file was kept, the file
+/// has missed the ends of calls, and is set aside.
 pub fn note_start(data_dir: &Path) -> io::Result<()> {
     let counted = crate::start_count::last(data_dir);
-    let has_missed_a_start = |mark| kept_at(data_dir, mark).is_some_and(|it| it < counted);
-    if has_missed_a_start(KEPT_AT) {
+    let kept_at = kept_at(data_dir);
+    if kept_at.is_some_and(|count| count < counted) {
         set_aside(&data_dir.join(NAME), "outdated")?;
         tracing::warn!(file = NAME, "the file has missed a start of the site, and is set aside");
-    } else if has_missed_a_start(LOG_KEPT_AT) {
-        node_base::files::atomic::write(&data_dir.join(LOG), "")?;
     }
-    for mark in [KEPT_AT, LOG_KEPT_AT] {
-        let next = counted.saturating_add(1).max(kept_at(data_dir, mark).unwrap_or(0));
-        node_base::files::atomic::write(&data_dir.join(mark), format!("{next}\n"))?;
-    }
-    Ok(())
+    let next = counted.saturating_add(1).max(kept_at.unwrap_or(0));
+    node_base::files::atomic::write(&data_dir.join(KEPT_AT), format!("{next}\n"))
 }
 
 /// To be called before the start count leaps to `floor`, if no start is leapt over. Otherwise the
 /// file is set aside at the next start.
 pub fn note_leap(data_dir: &Path, floor: u64) -> io::Result<()> {
     let up_to_date = crate::start_count::last(data_dir)..floor;
-    for mark in [KEPT_AT, LOG_KEPT_AT] {
-        if kept_at(data_dir, mark).is_some_and(|count| up_to_date.contains(&count)) {
-            node_base::files::atomic::write(&data_dir.join(mark), format!("{floor}\n"))?;
-        }
+    if kept_at(data_dir).is_some_and(|count| up_to_date.contains(&count)) {
+        node_base::files::atomic::write(&data_dir.join(KEPT_AT), format!("{floor}\n"))?;
     }
     Ok(())
 }
 
-fn kept_at(data_dir: &Path, mark: &str) -> Option<u64> {
-    fs::read_to_string(data_dir.join(mark)).ok()?.trim().parse().ok()
+fn kept_at(data_dir: &Path) -> Option<u64> {
+    fs::read_to_string(data_dir.join(KEPT_AT)).ok()?.trim().parse().ok()
 }
 
 fn set_aside(path: &Path, why: &str) -> io::Result<()> {

@@ -11,6 +11,7 @@ pub mod events;
 pub mod expiry;
 pub mod generated_secret;
 pub mod lasting;
+pub mod migrate;
 pub mod objects;
 pub mod offices;
 pub mod queue;

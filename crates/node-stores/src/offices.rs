@@ -103,13 +103,9 @@ impl Offices {
             && config.why_no_objects().is_none()
         {
             let folder = data_dir.join(LONE);
-            let is_new = !folder.exists();
             let made = node_base::files::private::create_folder(&folder);
             made.map_err(|error| format!("{}: {error}", folder.display()))?;
             let store = Store::open(&folder)?;
-            if is_new {
-                store.note_founding()?;
-            }
             if let Err(why) = store.note_own_file(config, UNKNOWN_EDITOR) {
                 tracing::error!(why, "the changes of the file are missing in the history for now");
             }
@@ -225,16 +221,7 @@ fn writable<'a>(catalog: &Catalog, store: Option<&'a Store>) -> Result<&'a Store
     if let Some(why) = catalog.file().why_no_objects() {
         return Err(ChangeError::Closed(why.into()));
     }
-    let store = store.ok_or_else(|| ChangeError::Closed("restart this node first".into()))?;
-    let older = store.hosts_without_objects().map_err(ChangeError::Store)?;
-    if !older.is_empty() {
-        let hosts = older.join(", ");
-        return Err(ChangeError::Closed(format!(
-            "these hosts have not reported a release that reads objects: {hosts}; upgrade \
-             them, and start their service"
-        )));
-    }
-    Ok(store)
+    store.ok_or_else(|| ChangeError::Closed("restart this node first".into()))
 }
 
 #[cfg(test)]

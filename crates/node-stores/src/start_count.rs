@@ -16,8 +16,10 @@ use node_base::files::atomic;
 use node_base::files::lock::FileLock;
 use siphasher::sip::SipHasher13;
 
+/// The file into which an operator may write a count.
+pub(crate) const FILE: &str = "start";
 /// In the order in which they are written: neither is ever ahead of a number that was used.
-const FILES: [&str; 2] = ["start.copy", "start"];
+const FILES: [&str; 2] = ["start.copy", FILE];
 /// How much of the count stands for no start, because [`raise`] has leapt over it.
 const SKIPPED: &str = "start.skipped";
 /// The mark of the queue: a folder that has it has seen a start.
@@ -64,7 +66,7 @@ pub fn raise(data_dir: &Path, floor: u64) -> io::Result<()> {
     make_folder(data_dir)?;
     let starts = before.saturating_sub(skipped(data_dir));
     for name in FILES {
-        atomic::write(&data_dir.join(name), text_of(name, floor))?;
+        atomic::write(&data_dir.join(name), text_of(floor))?;
     }
     atomic::write(&data_dir.join(SKIPPED), format!("{}\n", floor - starts))
 }
@@ -98,7 +100,7 @@ pub fn count(data_dir: &Path) -> io::Result<u64> {
     let start = before.checked_add(1).filter(|start| *start <= u64::from(u32::MAX));
     let start = start.ok_or_else(|| refusal(data_dir, &format!("{before} is no count")))?;
     for name in FILES {
-        atomic::write(&data_dir.join(name), text_of(name, start))?;
+        atomic::write(&data_dir.join(name), text_of(start))?;
     }
     Ok(start)
 }
@@ -122,7 +124,7 @@ fn read(path: &Path) -> Found {
     parse(&text).map_or_else(|| Found::Spoilt("is not what was written".into()), Found::Count)
 }
 
-/// `start N check C`; N and a check in blanks; or a number alone, as an operator writes it. The
+/// `start N check C`, or a number alone, as an operator writes it. The
 /// line break says that nothing of it is cut off.
 fn parse(text: &[u8]) -> Option<u64> {
     let line = str::from_utf8(text).ok()?.strip_suffix('\n')?;
@@ -131,28 +133,18 @@ fn parse(text: &[u8]) -> Option<u64> {
         let count = count.parse().ok()?;
         return (check == check_of(count)).then_some(count);
     }
-    let digits = line.bytes().take_while(u8::is_ascii_digit).count();
-    let (number, blanks) = line.split_at(digits);
-    let count = number.parse().ok()?;
-    (blanks.is_empty() || blanks == blanks_of(count)).then_some(count)
+    line.parse().ok().filter(|_| line.bytes().all(|byte| byte.is_ascii_digit()))
 }
 
-/// The check as spaces and tabs, which is the format of the file `start` since version 0.1. To a
-/// person or a script, that file holds only the number.
-fn blanks_of(count: u64) -> String {
-    let check = check_of(count);
-    let bits = check.bytes().flat_map(|byte| (0..8).map(move |bit| byte >> bit & 1));
-    bits.map(|bit| if bit == 0 { ' ' } else { '\t' }).collect()
+pub(crate) fn text_of(count: u64) -> String {
+    format!(
+        "start {count} check {}
+",
+        check_of(count)
+    )
 }
 
-fn text_of(name: &str, count: u64) -> String {
-    match name {
-        "start" => format!("{count}{}\n", blanks_of(count)),
-        _ => format!("start {count} check {}\n", check_of(count)),
-    }
-}
-
-fn check_of(count: u64) -> String {
+pub(crate) fn check_of(count: u64) -> String {
     let mut hasher = SipHasher13::new();
     hasher.write(b"start");
     hasher.write_u64(count);

@@ -64,6 +64,10 @@ pub use manage::{ForwardOfAll, Listing, Manager, Password, Written, random_passw
 pub use replicated::{Follower, account_of};
 pub use revoked::Removed;
 
+/// The minutes a day through trunks of each user of the operator's own office, unless the file or
+/// the user's entry has a limit. They bound what a stolen password can cost.
+const OWN_MINUTES_PER_DAY: u32 = 1_000;
+
 /// The users of an engine. Its threads end soon after it is dropped.
 #[derive(Default)]
 pub struct Directory {
@@ -81,6 +85,8 @@ pub struct Directory {
     is_lone: bool,
     assigned: Assigned,
     collisions: Collisions,
+    /// The MD5 hashes of the file's passwords that are easy to guess.
+    refused_hashes: std::collections::BTreeSet<[u8; 16]>,
     known: u64,
     unknown: u64,
     unanswered: u64,
@@ -156,6 +162,7 @@ impl Directory {
             is_lone: config.member.is_none(),
             assigned,
             collisions,
+            refused_hashes: config.refused_password_hashes(),
             ..Self::default()
         })
     }
@@ -163,6 +170,7 @@ impl Directory {
     /// Takes the `[[user]]` entries and the bounds of a changed configuration. It reads no file.
     pub fn change(&mut self, config: &Config) {
         self.collisions = Collisions::of(config);
+        self.refused_hashes = config.refused_password_hashes();
         let (Some(section), Some(first)) = (&config.users, self.sources.first_mut()) else {
             return;
         };
@@ -243,6 +251,7 @@ impl Directory {
         };
         let (own, domain) = address.rsplit_once('@')?;
         let public = || account.numbers.iter().filter(|number| number.starts_with('+'));
+        let outside_minutes_per_day = self.outside_minutes_per_day(&account, domain);
         let user = admission::User {
             name: own.into(),
             domain: domain.into(),
@@ -256,11 +265,19 @@ impl Directory {
             },
             dial: account.dial,
             is_locked: account.locked,
-            outside_minutes_per_day: account
-                .outside_minutes_per_day
-                .or(self.section.outside_minutes_per_day),
+            outside_minutes_per_day,
         };
         Some(engine::Input::Is(name, Some(Arc::new(user))))
+    }
+
+    fn outside_minutes_per_day(&self, account: &Account, domain: &str) -> Option<u32> {
+        if account.md5.is_some_and(|hash| self.refused_hashes.contains(&hash)) {
+            return Some(0);
+        }
+        let written = account.outside_minutes_per_day.or(self.section.outside_minutes_per_day);
+        // A tenant has a limit for all its users together.
+        let is_own = self.domains.tenant(domain).is_none();
+        written.or(is_own.then_some(OWN_MINUTES_PER_DAY))
     }
 
     /// Whether [`Self::reply`] is the one to answer this question.

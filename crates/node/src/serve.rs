@@ -631,6 +631,8 @@ impl Disk {
     fn open(data_dir: &Path) -> Result<Self, StartError> {
         let named = |what: &str| format!("`data_dir` {}: {what}", data_dir.display());
         let lock = node_stores::start_count::lock(data_dir).named(|| named("it cannot be used"))?;
+        let migrated = node_stores::migrate::data_folder(data_dir).map_err(io::Error::other);
+        migrated.named(|| named("it cannot be converted"))?;
         lasting::note_start(data_dir).named(|| named("the start is not counted"))?;
         let start = node_stores::start_count::count(data_dir)
             .named(|| named("the start is not counted"))?;

@@ -20,7 +20,6 @@ const PHONES_MAX: usize = 16;
 /// The caller IDs that are kept of one phone. The oldest gives way.
 const SHOWN_MAX: usize = 8;
 
-/// Release 0.4 takes this for a kind of a newer release, which it copies and does not read.
 fn prefix<L: Ledger>(ledger: &L, tenant: &str) -> Result<String, L::Error> {
     Ok(format!("{OBJECT}{tenant}/{}/call-back/", Life::read(ledger, tenant)?.number))
 }

@@ -80,7 +80,7 @@ impl<'a> Destination<'a> {
         }
     }
 
-    /// Whether the text says what kind of destination it is, which release 0.3 cannot read.
+    /// Whether the text says what kind of destination it is.
     #[must_use]
     pub fn names_kind(self) -> bool {
         !matches!(self, Self::Dialled(_) | Self::Address(_))

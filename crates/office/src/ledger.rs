@@ -4,7 +4,7 @@
 //! office/acme.example/0/menu/main              an object: tenant, life, kind, name
 //! office/acme.example/0/left                   the tenant has left the file, and may come back
 //! office/acme.example/0/call-back/WHO          the last emergency calls of a user or a PBX
-//! user/11@acme.example                         a user, in the form that release 0.3 reads
+//! user/11@acme.example                         a user
 //! history/acme.example/0/menu/main/TIME-ETAG   one change of an object
 //! ended/acme.example/0/1                       life 0 of the domain is over, and 1 life is erased
 //! ```

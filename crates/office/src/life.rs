@@ -78,7 +78,7 @@ pub fn domain_of_key(key: &str) -> Option<&str> {
     owner(key, &[ENDED]).map(|(domain, _)| domain)
 }
 
-/// The key of a user must stay as release 0.3 reads it, so the user's life is the upper half of the
+/// The key of a user has no place for its life, so that is the upper half of the
 /// entry's generation. A user of a later life thus also beats any namesake of an earlier one.
 pub(crate) fn first_generation(life: u32) -> u64 {
     u64::from(life) << 32

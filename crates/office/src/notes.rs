@@ -1,5 +1,4 @@
-//! What the directory keeps beside a user, wherever the user itself is kept. Release 0.4 would lock
-//! out a user whose row had these as keys.
+//! What the directory keeps beside a user, wherever the user itself is kept.
 //!
 //! ```text
 //! note/acme.example/0/label/11     the display name

@@ -86,7 +86,7 @@ impl Object {
         } else {
             object = serde_json::from_str(value).ok()?;
         }
-        // Release 0.4 must come to the same version, and does not see the display name.
+        // The display name is kept apart, and is no part of the version.
         let mut shown = kind.shown(&object.fields);
         shown.remove(DISPLAY_NAME);
         object.version = digest(entry, Some(shown));

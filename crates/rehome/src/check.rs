@@ -3,6 +3,8 @@
 mod emergency;
 mod protection;
 mod site;
+#[cfg(test)]
+mod strangers;
 
 use std::path::Path;
 use std::process::ExitCode;

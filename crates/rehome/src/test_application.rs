@@ -92,9 +92,6 @@ fn kit(arguments: &Arguments, server: &Rc<Server>, bar: ProgressBar) -> Kit {
         let replies = arguments.service.clone();
         kit = kit.service(name, move |asked| arguments::reply_to(asked, &replies));
     }
-    if let Some(edition) = arguments.edition {
-        kit = kit.edition(edition);
-    }
     if !arguments.registered.is_empty() {
         kit = kit.with_registrar();
     }

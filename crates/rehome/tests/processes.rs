@@ -22,7 +22,8 @@ const SECRET: &str = "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c
 fn direct(ports: &Ports, callee: SocketAddr) -> String {
     format!(
         "role = \"all\"\n[site]\nid = 1\ndata_dir = \"{}\"\nsecret = \"{SECRET}\"\n\
-         [sip]\nadvertise = \"{sip}\"\nlisten = \"{sip}\"\n[b2bua]\nnext_hop = \"{callee}\"\n\
+         [sip]\nadvertise = \"{sip}\"\nlisten = \"{sip}\"\n[admission]\npeers_only = false\n\
+         [b2bua]\nnext_hop = \"{callee}\"\n\
          [admin]\nlisten = \"{}\"\n",
         ports.dir.display(),
         ports.admin,
@@ -105,6 +106,7 @@ fn behind(site: u16, role: &str, edge: &Ports, ports: &Ports, callee: SocketAddr
     format!(
         "role = \"{role}\"\n[site]\nid = {site}\ndata_dir = \"{}\"\nsecret = \"{SECRET}\"\n\
          [sip]\nadvertise = \"{}\"\nedge = {{ listen = \"{}\", balancers = [\"{}\"] }}\n\
+         [admission]\npeers_only = false\n\
          [b2bua]\nnext_hop = \"{callee}\"\n[admin]\nlisten = \"{}\"\n",
         ports.dir.display(),
         edge.sip,

@@ -114,7 +114,6 @@ struct Host {
     heard: [Option<Message>; HOSTS],
     clock_ahead_ms: u64,
     has_been_a_year_ahead: bool,
-    is_of_release_0_4: bool,
 }
 
 impl Host {
@@ -155,7 +154,6 @@ pub fn run(seed: u64, bug: Option<Bug>) -> Result<(), String> {
         host.disk = Disk { id: rng.next(), bug, ..Disk::default() };
         (host.backup, host.clock_ahead_ms) = (host.disk.clone(), rng.below(100_000));
     }
-    world.hosts[rng.pick(&[0, 1, 2])].is_of_release_0_4 = rng.chance(250);
     for _ in 0..STEPS {
         world.step(&mut rng);
     }
@@ -227,12 +225,8 @@ impl World {
         message
     }
 
-    fn deliver(&mut self, from: usize, to: usize, mut message: Message) {
+    fn deliver(&mut self, from: usize, to: usize, message: Message) {
         self.now_ms += 1;
-        if self.hosts[from].is_of_release_0_4 || self.hosts[to].is_of_release_0_4 {
-            message.announced.clear();
-            message.digests = None;
-        }
         let host = &mut self.hosts[to];
         let Ok(()) = directory::merge(&mut host.disk, self.now_ms + host.clock_ahead_ms, &message);
         host.heard[from] = Some(message);

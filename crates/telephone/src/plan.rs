@@ -3,7 +3,7 @@
 
 use crate::pattern::Length;
 use crate::region::Region;
-use crate::rules::{self, NO_COUNTRY, Rules, USUAL};
+use crate::rules::{NO_COUNTRY, Rules, USUAL};
 use crate::spelling::{is_country_code, trim};
 
 /// No public number has fewer digits, with its country code.
@@ -24,8 +24,6 @@ pub struct Plan {
     length: u8,
     /// The place of the country in [`Region::all`].
     region: Option<u8>,
-    /// The rules are libphonenumber's even where release 0.3 had others.
-    is_current: bool,
     rules: &'static Rules,
 }
 
@@ -42,7 +40,7 @@ pub(crate) enum Scope {
 
 impl Default for Plan {
     fn default() -> Self {
-        Self { code: [0; 3], length: 0, region: None, is_current: false, rules: &NO_COUNTRY }
+        Self { code: [0; 3], length: 0, region: None, rules: &NO_COUNTRY }
     }
 }
 
@@ -51,33 +49,15 @@ impl Plan {
     /// a country gets the trunk prefix `0` and the international prefix `00`.
     #[must_use]
     pub fn of(country: &str) -> Option<Self> {
-        Self::current().in_country(country)
-    }
-
-    /// The plan without a country, from which [`Plan::in_country`] leads to libphonenumber's rules.
-    /// From the default plan it leads to those of release 0.3, wherever that took the country.
-    #[must_use]
-    pub fn current() -> Self {
-        Self { is_current: true, ..Self::default() }
-    }
-
-    /// The plan of another country, which is written as for [`Plan::of`].
-    #[must_use]
-    pub fn in_country(self, country: &str) -> Option<Self> {
         let given = trim(country).strip_prefix('+').filter(|code| is_country_code(code));
         let place = Region::place_of(country);
         let region = place.map(|place| &Region::all()[place]);
-        let rules = match region {
-            None => &USUAL,
-            Some(region) if self.is_current => &region.rules,
-            Some(region) if given.is_some() => rules::released(region.name).unwrap_or(&USUAL),
-            Some(region) => rules::released(region.name).unwrap_or(&region.rules),
-        };
+        let rules = region.map_or(&USUAL, |region| &region.rules);
         let digits = region.map(|region| region.code).or(given)?;
         let mut code = [0; 3];
         code[..digits.len()].copy_from_slice(digits.as_bytes());
         let region = place.map(u8::try_from).transpose().ok()?;
-        Some(Self { code, length: digits.len().try_into().ok()?, region, rules, ..self })
+        Some(Self { code, length: digits.len().try_into().ok()?, region, rules })
     }
 
     /// The two letters of the country.
@@ -111,7 +91,7 @@ impl Plan {
         }
         let regions = Region::sharing_code_of(self.code());
         regions.iter().any(|region| region.is_emergency_number(keys))
-            || self.is_current && self.region().is_some_and(|region| region.is_public_service(keys))
+            || self.region().is_some_and(|region| region.is_public_service(keys))
     }
 
     /// Whether it is the plan of a country, and not the default.

@@ -183,5 +183,22 @@ pub fn national_emergency_number(country: &str, dialled: &str) -> Option<&'stati
     is_alias.then_some(region.emergency_main)
 }
 
+/// The lowest whole number that begins with an international prefix such as `+1212555`. A prefix
+/// that no zeros make a known number is returned as it is.
+#[must_use]
+pub fn lowest_number_of(prefix: &str) -> String {
+    /// E.164 allows no longer number.
+    const DIGITS_MAX: usize = 15;
+    let digits = prefix.trim_start_matches('+');
+    let regions = Region::sharing_code_of(digits);
+    for length in digits.len()..=DIGITS_MAX {
+        let padded = format!("{digits:0<length$}");
+        if regions.iter().any(|region| region.has(&padded[region.code.len()..])) {
+            return format!("+{padded}");
+        }
+    }
+    prefix.to_owned()
+}
+
 #[cfg(test)]
 mod tests;

@@ -60,7 +60,6 @@ impl Kit {
             packages: applications::packages::all(),
             has_registrar: false,
             is_acknowledged: false,
-            dials_after_prompts: false,
             sounds: BTreeMap::new(),
             begins_at: MONDAY_NOON,
         };
@@ -161,9 +160,8 @@ impl Kit {
         self
     }
 
-    /// Follows the `edition` of a configuration. From 2027 on, a linked `dial` waits for prompts.
-    pub fn edition(mut self, edition: u16) -> Self {
-        self.cast.dials_after_prompts = edition >= 2027;
+    /// Has no effect, like the key `edition` of a configuration.
+    pub fn edition(self, _edition: u16) -> Self {
         self
     }
 

@@ -41,7 +41,6 @@ pub(crate) struct Cast {
     pub(crate) packages: Vec<Arc<dyn interface::Package>>,
     pub(crate) has_registrar: bool,
     pub(crate) is_acknowledged: bool,
-    pub(crate) dials_after_prompts: bool,
     pub(crate) sounds: Sounds,
     pub(crate) begins_at: WallTime,
 }
@@ -77,7 +76,6 @@ impl Cast {
         setting.limits.activation_spread = TAKE_OVER;
         setting.accounts = true;
         setting.protection.is_acknowledged = self.is_acknowledged;
-        setting.dials_after_prompts = self.dials_after_prompts;
         setting.media = Some(MediaSetting::default());
         setting.wall = (START, self.begins_at);
         setting

@@ -15,9 +15,8 @@ pub(super) struct Deciding {
     list: usize,
 }
 
-/// Whether an entry names a class or a region, which release 0.3 cannot read.
-#[must_use]
-pub fn is_word(entry: &str) -> bool {
+/// Whether an entry names a class or a region.
+pub(super) fn is_word(entry: &str) -> bool {
     entry.trim_start_matches('!').starts_with(|first: char| first.is_ascii_alphabetic())
 }
 

@@ -95,6 +95,10 @@ impl Balancer {
             Some(_) | None => {}
         }
         self.reports.insert(witness.clone(), newest);
+        if self.config.fails_over_with_witness {
+            self.config.health.auto_failover = true;
+            self.judge.enable_auto_failover();
+        }
         for (site, answers) in sites {
             let observer = Observer::Witness(witness.clone());
             self.observe(now, observer, site, answers, valid_for);

@@ -168,7 +168,7 @@ fn file(has_keys: bool) -> String {
     let notifier = if has_keys { "notifier = {}\n" } else { "" };
     let [a, b, w] = HOSTS;
     format!(
-        "edition = 2027\ncountry = 'DE'\n{notifier}[registrar]\ndomains = ['{DOMAIN}']\n\
+        "country = 'DE'\n{notifier}[registrar]\ndomains = ['{DOMAIN}']\n\
          [users]\nhome_prefixes = ['+49']\n[accounting]\nfile = 'calls.jsonl'\n\
          [b2bua]\nnext_hop = 'carrier'\n[[trunk]]\nname = 'carrier'\ndomain = 'carrier.test'\n\
          to = ['{CARRIER}:{PARTY_PORT}']\nformat = '+e164'\n\

@@ -98,6 +98,7 @@ fn combined(
     let config = format!(
         "role = \"all\"\n[site]\nid = {id}\ndata_dir = {data:?}\nsecret = \"{SECRET}\"\n\
          [sip]\nlisten = \"127.0.0.1:{server}\"\nadvertise = \"127.0.0.1:{server}\"\n\
+         [admission]\npeers_only = false\n\
          [b2bua]\nnext_hop = \"127.0.0.1:{callee}\"\n[admin]\nlisten = \"{admin}\"\n{more}"
     );
     let mut site = protected::serve(program, ["site 1", "site 2"][id - 1], files, &config)?;

@@ -80,7 +80,7 @@ impl Sites<'_> {
         let (other, [gate_a, gate_b]) = (3 - id, self.gates[2 - id]);
         let sites = |listen: SocketAddr| {
             format!(
-                "[sites]\nlisten = '{listen}'\nbackup_to = {other}\n\
+                "[sites]\nlisten = '{listen}'\nbackup_to = {other}\nprotection = 'steady'\n\
                  [[sites.peer]]\nid = {other}\naddress = ['{gate_a}', '{gate_b}']\n"
             )
         };
@@ -103,6 +103,7 @@ impl Sites<'_> {
         let config = format!(
             "role = 'engine'\n[site]\nid = {id}\nsecret = '{SECRET}'\n[admin]\nlisten = '{admin}'\n\
              [sip]\nlisten = '127.0.0.1:{sip}'\nadvertise = '127.0.0.1:{sip}'\n\
+             [admission]\npeers_only = false\n\
              [b2bua]\nnext_hop = '127.0.0.1:{}'\n[tier]\nname = 'e1'\nconnect = {tiers:?}\n{}",
             self.callee,
             sites(admin)

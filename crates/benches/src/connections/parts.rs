@@ -54,6 +54,7 @@ impl Parts<'_> {
         let site = format!(
             "[site]\nid = 1\ndata_dir = {data:?}\nsecret = '{SECRET}'\n[sip]\nadvertise = '{sip}'\n\
              edge = {{ listen = '127.0.0.1:{engine}', balancers = ['127.0.0.1:{inner}'] }}\n\
+             [admission]\npeers_only = false\n\
              [b2bua]\nnext_hop = '127.0.0.1:{callee}'\n"
         );
         let (site, mut edge) = (self.serve("site", &site)?, self.serve("rehome", &edge)?);

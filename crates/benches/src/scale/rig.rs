@@ -145,6 +145,7 @@ impl Process {
 pub(super) fn calling(callee: u16, t1_ms: u64) -> String {
     format!(
         "[timers]\nt1_ms = {t1_ms}\nt2_ms = {}\nt4_ms = {}\n\
+         [admission]\npeers_only = false\n\
          [b2bua]\nnext_hop = \"127.0.0.1:{callee}\"\n",
         t1_ms * 8,
         t1_ms * 10

@@ -226,7 +226,7 @@ impl Ports {
     fn balancer_config(&self, secret: &str) -> String {
         let [one, two] = &self.sites;
         format!(
-            "edition = 2027\nrole = \"balancer\"\n\n[site]\nsecret = \"{secret}\"\n\n\
+            "role = \"balancer\"\n\n[site]\nsecret = \"{secret}\"\n\n\
              [admin]\nlisten = \"{}\"\n\n\
              [balancer]\nlisten = \"{}\"\ninner = \"{}\"\n\
              # On a busy machine, new calls are still to go to site 1.\ndown_after_ms = 4000\n\n\
@@ -248,18 +248,20 @@ impl Ports {
         let (here, there) = (&self.sites[index(site)], &self.sites[index(other)]);
         let Setting { session_expires_s, allow_forget } = setting;
         format!(
-            "edition = 2027\nrole = \"all\"\n\n\
+            "role = \"all\"\n\n\
              [site]\nid = {site}\ndata_dir = {:?}\nsecret = \"{secret}\"\n\n\
              [sip]\nadvertise = \"{}\"\n\
              edge = {{ listen = \"{}\", balancers = [\"{}\"] }}\n\n\
              # Far below what RFC 4028 allows outside a demonstration.\n\
              [session_timer]\nexpires_s = {session_expires_s}\nmin_se_s = 2\n\n\
+             [admission]\npeers_only = true\n\n\
+             [[peer]]\nname = \"phones\"\naddress = \"127.0.0.0/8\"\n\n\
              [b2bua]\nnext_hop = \"{callee}\"\n\n\
              [notifier]\nopen = [\"update\"]\n\n\
              # A program's own applications may need settings and services that are not here.\n\
              [applications]\norder = []\nservlets = []\n\n\
              [sites]\nlisten = \"{}\"\nbackup_to = {other}\nreturn_wait_s = 10\n\
-             protection = \"acknowledged\"\nheartbeat_ms = 200\nsilent_after_ms = 800\n\n\
+             heartbeat_ms = 200\nsilent_after_ms = 800\n\n\
              [[sites.peer]]\nid = {other}\naddress = \"{}\"\nactivation = \"on_message\"\n\n\
              [admin]\nlisten = \"{}\"\n\n\
              [test]\nallow_forget = {allow_forget}\n",

@@ -21,7 +21,7 @@ use crate::install::Installed;
 use crate::layout::Layout;
 use crate::link::{Link, not_joined};
 use crate::proposal::{self, Proposal, Trial};
-use crate::{About as _, Outcome, edition, within, working_copy};
+use crate::{About as _, Outcome, emergency_users, gate, within, working_copy};
 
 /// Checks a file as each of its hosts would.
 #[must_use]
@@ -32,7 +32,8 @@ pub fn check(file: &Path, as_json: bool, compiled: &Compiled) -> ExitCode {
         let trial = Trial::new()?;
         let hosts = trial.check(&proposal, compiled)?;
         let mut warnings = proposal.warnings(&hosts);
-        warnings.extend(edition::check_users(&office.users, &hosts)?);
+        proposal.refuse_flaws(&hosts, &[])?;
+        emergency_users::refuse(&office.users, &hosts)?;
         let mut offices = office.objects.offices();
         let mut knows_objects = !offices.is_empty();
         if let Ok(store) = Home::find().store_of_member() {
@@ -41,9 +42,8 @@ pub fn check(file: &Path, as_json: bool, compiled: &Compiled) -> ExitCode {
             knows_objects = true;
             let judge = || judge_offices(&store, &proposal, &in_force, &hosts);
             warnings.extend(trial.among_files(judge)?);
-            edition::refuse_older_hosts(&store, &in_force, &hosts)?;
-            edition::refuse_newer_keys(&store, &known, &proposal)?;
-            warnings.extend(edition::check_users(&store.list(USER)?, &hosts)?);
+            emergency_users::refuse(&store.list(USER)?, &hosts)?;
+            gate::keep_edition(&store, &known.settings.text, &proposal.settings.text)?;
         }
         let mut routes = Routes::default();
         if let Some(catalog) = proposal::add_offices(&hosts, offices) {
@@ -79,6 +79,7 @@ pub fn apply(arguments: &cli::apply::Arguments, compiled: &Compiled) -> ExitCode
         let text = working_copy::meant_by(&home, file, &text, &known.settings.text)?;
         let mut proposal = Proposal::read(file, text, &known)?;
         keep_newer_files(&home, file, &known, &mut proposal)?;
+        proposal.refuse_flaws(&Trial::new()?.check(&proposal, compiled)?, &[])?;
         propose(&home, &known, &proposal, (!dry_run).then_some(*wait_s), compiled)
     });
     print(report, *json)
@@ -125,9 +126,13 @@ pub(super) fn propose(
         eprintln!("warning: {warning}");
     }
     warn_of_tenants(&store, old, new, &after)?;
-    edition::refuse_older_hosts(&store, &before, &after)?;
-    edition::refuse_newer_keys(&store, old, new)?;
-    edition::check_users(&store.list(USER)?, &after)?;
+    // What an earlier release has let pass must not stand in the way of a command's own change.
+    new.refuse_flaws(&after, &before)?;
+    gate::keep_edition(&store, &old.settings.text, &new.settings.text)?;
+    let users = store.list(USER)?;
+    if emergency_users::find(&users, &after) != emergency_users::find(&users, &before) {
+        emergency_users::refuse(&users, &after)?;
+    }
     let differences = differences((old, &before), (new, &after));
     let (known, mut text) = (old.warnings(&before), String::new());
     new.warnings(&after).difference(&known).for_each(|warning| eprintln!("warning: {warning}"));

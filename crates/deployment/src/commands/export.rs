@@ -23,7 +23,7 @@ pub(super) struct Export {
     pub(super) settings: Settings,
     pub(super) contents: Contents,
     pub(super) users: Vec<Value>,
-    /// Release 0.3 reads an export that has none.
+    /// An export may have no objects.
     #[serde(default, skip_serializing_if = "Backup::is_empty")]
     pub(super) objects: Backup,
 }

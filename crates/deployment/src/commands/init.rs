@@ -15,7 +15,7 @@ use crate::home::{Home, RECORDINGS, WORKING_COPY};
 use crate::layout::{Host, Layout};
 use crate::nat::{self, is_local};
 use crate::proposal::{Proposal, Trial};
-use crate::{About as _, Outcome, edition, gaps, identity, now_s};
+use crate::{About as _, Outcome, emergency_users, gaps, identity, now_s};
 
 pub(super) fn init(
     home: &Home,
@@ -31,8 +31,9 @@ pub(super) fn init(
     if let Some(mistake) = catalog.and_then(|it| it.unresolved().into_iter().next()) {
         return Err(node_config::Mistake { file: proposal.name, ..mistake }.to_string());
     }
-    let mut warnings = proposal.warnings(&hosts);
-    warnings.extend(edition::check_users(&office.users, &hosts)?);
+    proposal.refuse_flaws(&hosts, &[])?;
+    emergency_users::refuse(&office.users, &hosts)?;
+    let warnings = proposal.warnings(&hosts);
     found(home, (&proposal, office), &warnings, first, compiled)
 }
 
@@ -147,7 +148,6 @@ fn new_directory(home: &Home, office: &Office, member: (String, Option<String>))
             entries.push((format!("{USER}{user}"), Some(row.clone())));
         }
     }
-    store.note_founding()?;
     store.write(entries)?;
     Ok(store)
 }

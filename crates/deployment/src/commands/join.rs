@@ -72,7 +72,7 @@ pub(super) fn join(
     let store = Store::open(&home.0)?;
     eprintln!("fetching users and settings ...");
     link.sync(home, &store)?;
-    // The others refuse objects until they know this host's release, and its service reports late.
+    // The others take this host for an older one until it reports, and its service reports late.
     State::of_this_release().put(&store, &name)?;
     link.sync(home, &store)?;
     if Retired::all(&store)?.values().any(|Retired(earlier)| *earlier == name) {

@@ -25,7 +25,7 @@ use crate::home::Home;
 use crate::install::Installed;
 use crate::layout::{Layout, names};
 use crate::proposal::{self, Proposal, Trial};
-use crate::{About as _, Outcome, edition, link, users_in_force};
+use crate::{About as _, Outcome, emergency_users, link, users_in_force};
 pub(super) use saved::Saved;
 
 const WAIT_S: u64 = 20;
@@ -144,7 +144,7 @@ impl Job<'_> {
         // The deployment has held these users, so none of them may keep it from coming back.
         let mut warnings = proposal.warnings(&hosts);
         warnings.extend(unusable);
-        warnings.extend(edition::hidden_emergency_numbers(&users, &hosts));
+        warnings.extend(emergency_users::find(&users, &hosts));
         if arguments.dry_run {
             let lines: String = warnings.iter().map(|it| format!("warning: {it}\n")).collect();
             let count = users.len();

@@ -13,7 +13,7 @@ use node_stores::directory::Store;
 use serde_json::json;
 
 use super::Report;
-use crate::entries::{Kind as _, LookToken, Member, State};
+use crate::entries::{Kind as _, LookToken, Member};
 use crate::home::{CAS, Home, LOOK_TOKEN, TOKEN};
 use crate::layout::Layout;
 use crate::link::Link;
@@ -57,11 +57,6 @@ impl Rotation<'_> {
     /// A host that missed the change would refuse this one, and accept the old token.
     fn check_hosts(&self, token: &str) -> Outcome {
         self.share_directory()?;
-        for name in Member::all(&self.store)?.keys() {
-            if !State::get(&self.store, name)?.is_some_and(|state| state.knows_keys_after_0_4) {
-                return Err(format!("host {name} runs an older release"));
-            }
-        }
         self.await_answer(token, 200)
     }
 

@@ -11,7 +11,7 @@ pub(super) fn check(home: &Home, layout: &Layout) -> Outcome<String> {
     let processes = SITES.into_iter().flat_map(|site| layout.processes_of_site(site));
     let mut seen = "not tried, because no site has told of its routes".to_owned();
     for process in processes.filter(|process| process.role.has_engine()) {
-        // A site that does not answer fails its own check, and one of release 0.3 does not know.
+        // A site that does not answer fails its own check.
         let status = home.get::<StatusReply>(process.admin, "/v1/status").ok();
         let Some(routes) = status.and_then(|status| status.emergency_routes) else { continue };
         let EmergencyRoutes { offices, routed, missing, fails, .. } = routes;

@@ -51,8 +51,8 @@ pub(super) fn batches<'a>(
     }
     for edge in layout.edges().take(if layout.address.is_some() { 1 } else { 2 }) {
         let caller = outsider(layout, edge);
-        // A host of release 0.3 calls only over UDP, and in its own address family.
-        if State::get(store, &caller.name)?.is_none_or(|it| it.newest_edition == 0) {
+        // A host that has not joined cannot call.
+        if State::get(store, &caller.name)?.is_none() {
             continue;
         }
         for address in layout.sip_in_each_family(edge) {

@@ -114,19 +114,18 @@ fn grown(top: &str, further: &[(u8, &str)]) -> Outcome<Settings> {
 }
 
 #[test]
-fn a_further_host_relays_only_by_its_key_or_the_edition() {
-    for (top, keys, wanted) in [
-        ("", "public = '192.0.2.3',", "site engine"),
-        ("edition = 2027", "", "site engine"),
-        ("edition = 2027", "public = '192.0.2.3',", "site engine tap"),
-        ("edition = 2027", "public = '192.0.2.3', carries = 'calls',", "site engine"),
-        ("", "public = '192.0.2.3', carries = 'both',", "site engine tap"),
-        ("", "public = '192.0.2.3', carries = 'media',", "tap"),
+fn a_further_host_relays_if_phones_reach_it_unless_its_key_says_otherwise() {
+    for (keys, wanted) in [
+        ("", "site engine"),
+        ("public = '192.0.2.3',", "site engine tap"),
+        ("public = '192.0.2.3', carries = 'calls',", "site engine"),
+        ("public = '192.0.2.3', carries = 'both',", "site engine tap"),
+        ("public = '192.0.2.3', carries = 'media',", "tap"),
     ] {
-        let layout = Layout::of(&grown(top, &[(3, keys)]).unwrap()).unwrap();
+        let layout = Layout::of(&grown("", &[(3, keys)]).unwrap()).unwrap();
         let processes = layout.processes_of(layout.host("h3").unwrap());
         let names: Vec<_> = processes.iter().map(|process| process.name).collect();
-        assert_eq!(names.join(" "), wanted, "{top} {keys}");
+        assert_eq!(names.join(" "), wanted, "{keys}");
     }
     for (top, keys, wanted) in [
         ("", "carries = 'media',", "give it a `public`"),
@@ -161,7 +160,7 @@ fn a_relay_keeps_its_ports_when_another_host_goes_and_a_new_one_comes() {
 
 #[test]
 fn a_further_relay_needs_both_address_families_if_an_edge_has_them() {
-    let mut settings = grown("edition = 2027", &[(3, "public = '192.0.2.3',")]).unwrap();
+    let mut settings = grown("", &[(3, "public = '192.0.2.3',")]).unwrap();
     for (public, is_valid) in [("192.0.2.1", false), ("192.0.2.3", true)] {
         let key = crate::layout::names::key_of_v6(public);
         settings.addresses.insert(key, "2001:db8::1".parse().unwrap());

@@ -46,13 +46,8 @@ impl Layout {
         match host.carries.as_deref() {
             Some("calls") => false,
             Some(_) => self.runs_relays && !self.has_edge(host),
-            None => self.has_edition && self.suits_relay(host),
+            None => self.suits_relay(host),
         }
-    }
-
-    /// Whether only the edition is missing for a relay at this host.
-    pub(crate) fn awaits_edition(&self, host: &Host) -> bool {
-        !self.has_edition && host.carries.is_none() && self.suits_relay(host)
     }
 
     /// Whether phones reach a further host as they reach the first one of its site.

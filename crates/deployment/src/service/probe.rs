@@ -161,7 +161,7 @@ impl Admin {
         };
         let order = json!(BgpOrder { session, ..BgpOrder::default() }).to_string();
         let reply = match self.client().text("PUT", "/v1/bgp", &order) {
-            // The edge is of an older release if it has restarted after a downgrade.
+            // An edge that refuses this host's token still says whether it is ready.
             Err(ClientError::Refused { .. }) => return self.ask("/v1/ready"),
             reply => serde_json::from_str::<BgpReply>(&reply?).unwrap_or_default(),
         };

@@ -121,6 +121,7 @@ fn answer(
             Err(link::UNKNOWN.into())
         }
         Request::Sync(page) => {
+            crate::gate::admit(page)?;
             let heard = inbox.take(home, page, |whole| {
                 store.merge(whole).inspect_err(|_| unstored.send(&whole.entries))
             })?;

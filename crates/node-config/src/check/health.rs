@@ -28,7 +28,7 @@ pub(super) fn check(config: &Resolved, findings: &mut Findings<'_>) {
         );
     }
     backups(balancer, findings);
-    if balancer.auto_failover {
+    if balancer.auto_failover == Some(true) {
         failing_over(balancer, config.member.is_some(), findings);
     }
 }

@@ -46,6 +46,11 @@ impl Values {
         for (name, value) in &config.source.values().unwrap_or_default() {
             values.add(and(&[], name), and(&[], name), value);
         }
+        // A level that is written and the same one by default must not count as a difference.
+        if config.sites.is_some() {
+            let key = ["sites", "protection"].map(String::from);
+            values.add(key.to_vec(), key.to_vec(), &config.protection().as_str().into());
+        }
         for (index, table) in config.route_table.iter().enumerate() {
             let key = ["route_table", &table.name, "rows"].map(String::from);
             let path = ["route_table", &index.to_string(), "prefixes_file"].map(String::from);

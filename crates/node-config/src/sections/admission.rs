@@ -11,8 +11,8 @@ use serde::Deserialize;
 
 use crate::Office;
 use crate::Resolved;
+use crate::check::safety::section_open_to_strangers;
 use crate::check::{Findings, split_host_port};
-use crate::sections::edition::Rule;
 use crate::sections::emergency::location::{self, Location};
 
 /// `[admission]`.
@@ -22,9 +22,8 @@ use crate::sections::emergency::location::{self, Location};
 pub struct Admission {
     /// The emergency numbers. Default: 112, 911 and those of `country`.
     pub emergency: Option<Vec<String>>,
-    /// Emergency calls that an engine takes from all strangers in a minute; 0 to 1000. Default:
-    /// `0` with `edition = 2027`, else `2`.
-    pub emergency_strangers_per_minute: Option<usize>,
+    /// Emergency calls that an engine takes from all strangers in a minute; 0 to 1000.
+    pub emergency_strangers_per_minute: usize,
     /// Emergency calls that all strangers have at once.
     pub emergency_strangers_calls_max: u32,
     /// The service that is told of each emergency call.
@@ -57,8 +56,9 @@ pub struct Admission {
     pub extension_digits: usize,
     /// Numbers longer than `extension_digits` that your own applications take.
     pub internal: Vec<String>,
-    /// Without `[users]`, strangers get 403.
-    pub peers_only: bool,
+    /// Without `[users]`, `true` gives 403 to every sender that is no peer or trunk, and `false`
+    /// lets anybody call. Default: a file with a next hop, a trunk or a registrar must say which.
+    pub peers_only: Option<bool>,
     /// Further hosts that mean Rehome in a called URI.
     pub own_hosts: Vec<String>,
 }
@@ -68,7 +68,7 @@ impl Default for Admission {
         let default = admission::Config::default();
         Self {
             emergency: None,
-            emergency_strangers_per_minute: None,
+            emergency_strangers_per_minute: 0,
             emergency_strangers_calls_max: default.emergency_strangers_calls_max,
             emergency_notify: None,
             location: Vec::new(),
@@ -84,7 +84,7 @@ impl Default for Admission {
             wrong_from: WrongFrom::Refuse,
             extension_digits: default.extension_digits,
             internal: default.internal,
-            peers_only: default.is_for_peers_only,
+            peers_only: None,
             own_hosts: Vec::new(),
         }
     }
@@ -130,21 +130,20 @@ pub struct Trusted {
     #[serde(default)]
     pub shared: bool,
     /// The peer of a tenant calls out only with that tenant's numbers, and pays as that tenant.
-    /// Default: `true` with `edition = 2027`, unless it has `ims`.
+    /// Default: `true`, unless it has `ims`.
     pub check_caller: Option<bool>,
 }
 
 impl Trusted {
     /// What the admission stage knows of the peer.
-    pub(super) fn peer(&self, config: &Resolved) -> TrustedPeer {
-        let is_usual = config.follows(Rule::TenantPeersAreChecked) && !self.ims;
+    pub(super) fn peer(&self) -> TrustedPeer {
         TrustedPeer {
             name: self.name.clone(),
             networks: self.address.all().iter().filter_map(|text| text.parse().ok()).collect(),
             is_for_phones: self.login,
             is_ims: self.ims,
             is_pbx: false,
-            checks_caller: self.tenant.is_some() && self.check_caller.unwrap_or(is_usual),
+            checks_caller: self.tenant.is_some() && self.check_caller.unwrap_or(!self.ims),
             bounds: Bounds { calls_max: self.calls_max, calls_per_minute: self.calls_per_minute },
             dial: self.dial.clone(),
             trunk: None,
@@ -176,15 +175,10 @@ impl Addresses {
 /// Whether the file asks that senders are told apart.
 pub(crate) fn is_configured(config: &Resolved) -> bool {
     let has_peers = !config.peer.is_empty() || !config.trunk.is_empty();
-    config.users.is_some() || config.admission.is_some() || has_peers
-}
-
-fn emergency_strangers_per_minute(config: &Resolved) -> usize {
-    match config.admission.as_ref().and_then(|section| section.emergency_strangers_per_minute) {
-        Some(written) => written,
-        None if config.follows(Rule::EmergencyNeedsKnownCaller) => 0,
-        None => admission::Config::default().emergency_strangers_per_minute,
-    }
+    config.users.is_some()
+        || config.admission.is_some()
+        || has_peers
+        || section_open_to_strangers(config).is_some()
 }
 
 /// What the stage is told; `None` if the file asks for no admission.
@@ -204,7 +198,8 @@ pub fn resolved(office: &Office<'_>) -> Option<admission::Config> {
         edge: edge.map(|(host, _)| host.into()),
         own_hosts: own_hosts.map(Into::into).collect(),
         peers: config.trunks.peers(),
-        is_for_peers_only: section.peers_only,
+        is_for_peers_only: section.peers_only == Some(true)
+            || section_open_to_strangers(config).is_some(),
         algorithms: match &section.algorithms {
             Some(names) => names.iter().filter_map(|name| Algorithm::named(name)).collect(),
             None => admission::Config::default().algorithms,
@@ -236,7 +231,7 @@ pub fn resolved(office: &Office<'_>) -> Option<admission::Config> {
         emergency: emergency.listed,
         emergency_of_country: [emergency.reserved, emergency.further].concat(),
         emergency_calls: office.emergency_calls.clone(),
-        emergency_strangers_per_minute: emergency_strangers_per_minute(config),
+        emergency_strangers_per_minute: section.emergency_strangers_per_minute,
         emergency_strangers_calls_max: section.emergency_strangers_calls_max,
         source_bounds: Bounds {
             calls_max: section.source_calls_max,
@@ -361,7 +356,7 @@ fn check_section(section: &Admission, findings: &mut Findings<'_>) {
     within("wait_s", section.wait_s, 1..=86_400);
     within("wrong_passwords_max", section.wrong_passwords_max as u64, 1..=100);
     within("extension_digits", section.extension_digits as u64, 0..=15);
-    let strangers = section.emergency_strangers_per_minute.unwrap_or_default() as u64;
+    let strangers = section.emergency_strangers_per_minute as u64;
     within("emergency_strangers_per_minute", strangers, 0..=1_000);
     for host in section
         .own_hosts

@@ -193,12 +193,8 @@ pub(crate) fn install(
         let is_retired = retired.contains(name);
         let Some(mut section) = Section::find(name, config, findings) else { continue };
         let mut common = section.take_common(findings);
-        // A released application in Rust may have a setting of this name.
-        let is_barred = config.follows(super::edition::Rule::ApplicationsAreBarred);
-        if !compiled.has(name) || is_barred && !servlets.contains(name) {
-            common.dial = section.take_dial(config, findings);
-        }
         if !servlets.contains(name) {
+            common.dial = section.take_dial(config, findings);
             reach::take(&mut section, &mut common, compiled, config, findings);
         }
         let mut services = services.clone();

@@ -81,10 +81,10 @@ pub struct Balancer {
     /// `dead_after_ms`.
     #[serde(default = "healthy_after_ms")]
     pub healthy_after_ms: u64,
-    /// The balancer acts upon a death, and undoes that when the site is back; without it, it only
-    /// shows what to do.
-    #[serde(default)]
-    pub auto_failover: bool,
+    /// The balancer acts upon a death, and undoes that when the site is back; with `false`, it only
+    /// shows what to do. Default: `true` as soon as a witness has reported, if each site has a
+    /// backup.
+    pub auto_failover: Option<bool>,
     /// The sites.
     #[serde(default)]
     pub site: Vec<BalancerSite>,

@@ -10,7 +10,6 @@ use applications::b2bua::{Match, Table};
 use telephone::{Number, NumberError, Plan};
 
 use super::b2bua::Route;
-use super::edition::{Change, Rule};
 use super::trunk::Trunk;
 pub(crate) use office::destination::tidy_target;
 
@@ -69,38 +68,11 @@ pub(super) fn read_trunk(trunk: &mut Trunk, plan: Plan, findings: &mut Findings<
 }
 
 fn plan(config: &Resolved, findings: &mut Findings<'_>) -> Plan {
-    let is_current = config.follows(Rule::CurrentDiallingPlans);
-    let nowhere = if is_current { Plan::current() } else { Plan::default() };
-    let Some(country) = &config.country else { return nowhere };
-    nowhere.in_country(country).unwrap_or_else(|| {
+    let Some(country) = &config.country else { return Plan::default() };
+    Plan::of(country).unwrap_or_else(|| {
         let what = format!("the dialling plan of {country:?} is not known");
         findings.mistake(&["country"], what, "write two letters of ISO 3166-1, like \"DE\"");
-        nowhere
-    })
-}
-
-pub(super) fn changes_for_plans(config: &Resolved) -> Vec<Change> {
-    let mut keys = BTreeMap::new();
-    for (index, tenant) in config.tenant.iter().enumerate().rev() {
-        keys.extend(tenant.country.iter().map(|it| (it, format!("tenant.{index}.country"))));
-    }
-    keys.extend(config.country.iter().map(|country| (country, "country".to_owned())));
-    let changes = keys
-        .into_iter()
-        .filter_map(|(country, key)| Some(Change { key, what: other_reading(country)? }));
-    changes.collect()
-}
-
-/// Tells of the first example number of a country that the edition reads otherwise.
-fn other_reading(country: &str) -> Option<String> {
-    let released = Plan::default().in_country(country)?;
-    let current = Plan::of(country)?;
-    current.examples().find_map(|keys| {
-        let before = Number::dialled(keys, released)?.canonical().into_owned();
-        let after = Number::dialled(keys, current)?.canonical().into_owned();
-        (before != after).then(|| {
-            format!("some numbers would be read otherwise: {keys} as {after}, and not as {before}")
-        })
+        Plan::default()
     })
 }
 

@@ -16,7 +16,6 @@ use super::users::domains::Domains;
 use crate::Office;
 use crate::Resolved;
 use crate::check::Findings;
-use crate::sections::edition::{Change, Rule};
 
 /// What an operator can do about an extension that has an emergency number.
 pub const REMEDY: &str =
@@ -29,7 +28,6 @@ pub struct CountryNumbers {
     /// The tenants that have other ones, by their domains.
     of_tenants: BTreeMap<String, Vec<String>>,
     of_anybody: BTreeSet<String>,
-    are_reserved: bool,
 }
 
 impl CountryNumbers {
@@ -47,19 +45,13 @@ impl CountryNumbers {
             of_anybody: of_tenants.values().flatten().chain(&numbers).cloned().collect(),
             numbers,
             of_tenants,
-            are_reserved: config.follows(Rule::EmergencyNumbersAreReserved),
         }
     }
 
     /// The numbers for the users of one office.
     pub fn of_office(office: &Office<'_>) -> Self {
         let numbers = of_country(office.country.as_ref(), office.emergency.as_ref());
-        Self {
-            of_anybody: numbers.iter().cloned().collect(),
-            numbers,
-            of_tenants: BTreeMap::new(),
-            are_reserved: office.file.follows(Rule::EmergencyNumbersAreReserved),
-        }
+        Self { of_anybody: numbers.iter().cloned().collect(), numbers, of_tenants: BTreeMap::new() }
     }
 
     /// The numbers of all offices, as they are dialled.
@@ -84,11 +76,8 @@ impl CountryNumbers {
         aliases.find_map(|alias| self.hidden_by_alias(&alias, address))
     }
 
-    /// Why the edition refuses this user, with the remedy.
+    /// Why this user is refused, with the remedy.
     pub fn refusal(&self, address: &str, account: &Account) -> Option<String> {
-        if !self.are_reserved {
-            return None;
-        }
         Some(format!("{}: {REMEDY}", self.hidden_by_user(address, account)?))
     }
 }
@@ -200,11 +189,7 @@ pub(crate) fn check(config: &Resolved, findings: &mut Findings<'_>) {
     }
     for Collision { key, what } in collisions(config) {
         let path: Vec<_> = key.split('.').collect();
-        if config.follows(Rule::EmergencyNumbersAreReserved) {
-            findings.mistake(&path, what, REMEDY);
-        } else {
-            findings.warning(&path, &format!("{what}: {REMEDY}"));
-        }
+        findings.flaw(&path, what, REMEDY);
     }
     let office = config.office();
     location::check(&office, findings);
@@ -235,10 +220,8 @@ fn warn_of_omissions(
 
 /// Finds what only `rehome check` tells, and what keeps no process from starting.
 pub(crate) fn examine(config: &Resolved, findings: &mut Findings<'_>) {
-    if config.follows(Rule::EmergencyNumbersAreReserved) {
-        for Collision { what, .. } in collisions_in_file_of_users(config) {
-            findings.flaw(&["users", "file"], what, REMEDY);
-        }
+    for Collision { what, .. } in collisions_in_file_of_users(config) {
+        findings.flaw(&["users", "file"], what, REMEDY);
     }
     for entry in takers_of_calls(config) {
         let why =
@@ -267,54 +250,9 @@ fn takers_of_calls(config: &Resolved) -> impl Iterator<Item = &Entry> {
 
 /// The names of the applications that emergency calls pass by.
 pub(crate) fn skipped_applications(config: &Resolved) -> BTreeSet<String> {
-    let by_default = !config.follows(Rule::EmergencySkipsApplications);
     takers_of_calls(config)
-        .filter(|entry| !entry.common.takes_emergency_calls.unwrap_or(by_default))
+        .filter(|entry| entry.common.takes_emergency_calls != Some(true))
         .map(|entry| entry.name.clone())
-        .collect()
-}
-
-pub(crate) fn changes_for_applications(config: &Resolved) -> Vec<Change> {
-    if !super::admission::is_configured(config) {
-        return Vec::new();
-    }
-    let change = |Entry { name, .. }: &Entry| Change {
-        key: format!("application.{name}"),
-        what: format!(
-            "emergency calls would skip `{name}`, which can swallow them now; \
-             `takes_emergency_calls` in its section decides that too"
-        ),
-    };
-    takers_of_calls(config)
-        .filter(|it| it.kind.deployed().is_some() && it.common.takes_emergency_calls.is_none())
-        .map(change)
-        .collect()
-}
-
-pub(crate) fn changes_for_strangers(config: &Resolved) -> Vec<Change> {
-    let section = config.admission.clone().unwrap_or_default();
-    let tells_strangers_apart = config.users.is_some() || section.peers_only;
-    if !tells_strangers_apart || section.emergency_strangers_per_minute.is_some() {
-        return Vec::new();
-    }
-    let key = "admission.emergency_strangers_per_minute";
-    let what = format!("no stranger could make an emergency call: `{key}` would be 0");
-    vec![Change { key: key.into(), what }]
-}
-
-pub(crate) fn changes_for_routes(config: &Resolved) -> Vec<Change> {
-    let mut offices = [config.office()].into_iter().chain(config.offices());
-    let is_lost = |route: &routes::Route| route.via.is_empty() && route.applications.is_empty();
-    if !offices.any(|it| it.has_way_out() && it.emergency_routes().iter().any(is_lost)) {
-        return Vec::new();
-    }
-    let what = "an emergency number without a route would fail this check and the drill".into();
-    vec![Change { key: "b2bua".into(), what }]
-}
-
-pub(crate) fn changes_for_extensions(config: &Resolved) -> Vec<Change> {
-    let all = collisions(config).into_iter().chain(collisions_in_file_of_users(config));
-    all.map(|it| Change { key: it.key, what: format!("it would be a mistake that {}", it.what) })
         .collect()
 }
 

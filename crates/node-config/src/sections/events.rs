@@ -43,11 +43,6 @@ impl File {
         if let Some(member) = &self.member {
             return Some(member.home.join("events"));
         }
-        // The author of an older file may rely on it that no disk learns who has called whom.
-        let is_older = self.events.is_none() && self.edition.is_none() && self.mail.is_none();
-        if self.accounting.is_none() && is_older {
-            return None;
-        }
         if self.role.has_tier() {
             return Some(self.site.data_dir.as_ref()?.join("events"));
         }

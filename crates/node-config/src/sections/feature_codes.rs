@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use office::switch::PERSONAL;
 
-use super::edition::{Change, Rule};
 use crate::check::Findings;
 use crate::{Office, Resolved};
 
@@ -28,8 +27,7 @@ fn all(config: &Resolved) -> BTreeMap<&'static str, &str> {
 /// The codes that can be dialled in an office. A code gives way to a number that it would hide.
 pub(super) fn of<'a>(office: &Office<'a>) -> BTreeMap<&'static str, &'a str> {
     let config = office.file;
-    let are_wanted = config.feature_codes.is_some() || config.follows(Rule::FeatureCodes);
-    if !are_wanted || config.why_no_objects().is_some() {
+    if config.why_no_objects().is_some() {
         return BTreeMap::new();
     }
     let mut codes = all(config);
@@ -76,13 +74,4 @@ pub(crate) fn check(config: &Resolved, findings: &mut Findings<'_>) {
             findings.mistake(&path, what, "let no code begin another, or `notifier.pickup`");
         }
     }
-}
-
-pub(super) fn changes(config: &Resolved) -> Vec<Change> {
-    if config.feature_codes.is_some() || config.why_no_objects().is_some() {
-        return Vec::new();
-    }
-    let codes: Vec<_> = all(config).into_values().collect();
-    let what = format!("users would have the feature codes {}", codes.join(", "));
-    vec![Change { key: "feature_codes".into(), what }]
 }

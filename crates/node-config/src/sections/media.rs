@@ -8,7 +8,6 @@ use std::time::Duration;
 use ipnet::IpNet;
 use serde::Deserialize;
 
-use super::edition::Change;
 use crate::Resolved;
 use crate::check::Findings;
 
@@ -30,17 +29,16 @@ pub struct Media {
     pub relay: interface::Relay,
     /// The folder of the files that applications play.
     pub sounds: Option<PathBuf>,
-    /// The prompt that a party hears while a user holds it, or `""` for none. Default: with
-    /// `edition = 2027` the built-in `"tone:music"`, otherwise none.
+    /// The prompt that a party hears while a user holds it, or `""` for none. Default: the
+    /// built-in `"tone:music"`.
     pub music: Option<String>,
-    /// The language of voicemail and queues, such as `"fr"`, or `""` for tones. Default: with
-    /// `edition = 2027` `"en"`, otherwise tones.
+    /// The language of voicemail and queues, such as `"fr"`, or `""` for tones. Default: `"en"`.
     pub language: Option<String>,
     /// Whether relays convert codecs and DTMF between parties that have no form in common. Default:
-    /// `true` with `edition = 2027`, otherwise `false`.
+    /// `true`.
     pub transcode: Option<bool>,
     /// Whether a user's phone is probed every 50 s while it talks with the outside without a relay.
-    /// Default: `true` with `edition = 2027`, otherwise `false`.
+    /// Default: `true`.
     pub probe_direct_calls: Option<bool>,
     /// The certificates that are trusted for prompts at `https` URLs. Default: those of the system.
     pub ca_file: Option<PathBuf>,
@@ -141,18 +139,6 @@ pub(crate) fn check(config: &Resolved, findings: &mut Findings<'_>) {
     for (index, relay) in media.relays.iter().enumerate() {
         check_relay(config, relay, &media.relays[..index], findings);
     }
-}
-
-pub(crate) fn changes_for_further_hosts(config: &Resolved) -> Vec<Change> {
-    let hosts = config.member.iter().flat_map(|member| &member.relays_by_edition);
-    let change = |name| Change {
-        key: "deployment".into(),
-        what: format!(
-            "host {name} relays media too: install rtpengine there and open its RTP ports to \
-             everybody, or give it `carries = \"calls\"`"
-        ),
-    };
-    hosts.map(change).collect()
 }
 
 fn check_relay(config: &Resolved, relay: &Relay, before: &[Relay], findings: &mut Findings<'_>) {

@@ -41,7 +41,7 @@ pub struct Member {
     pub processes: Vec<Process>,
     /// A digest of the files that are read only at the start, so that a change restarts them.
     pub read_once: String,
-    /// How edges and witnesses probe each other. The service of release 0.3 does not write it.
+    /// How edges and witnesses probe each other.
     pub fitness: Option<Fitness>,
     /// Both edges in the order of their sites, if each has a public address of its own.
     #[serde(default)]
@@ -55,7 +55,7 @@ pub struct Member {
     /// For an engine: the hosts that run a relay, by their names.
     #[serde(default)]
     pub relays: BTreeMap<String, RelayHost>,
-    /// For an engine: the further hosts that the edition would give a relay.
+    /// The service of release 0.5 writes this key, which has no effect.
     #[serde(default)]
     pub relays_by_edition: Vec<String>,
 }

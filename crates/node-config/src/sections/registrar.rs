@@ -9,7 +9,6 @@ use serde::Deserialize;
 use crate::Resolved;
 use crate::check::Findings;
 use crate::file::{File, Role};
-use crate::sections::edition::{Change, Rule};
 
 /// RFC 3261 §10.3: what is an hour or more may not be refused as too brief.
 const EXPIRES_MIN_MAX: u32 = 3_600;
@@ -58,12 +57,12 @@ pub struct Registrar {
     pub keep_alive: Option<Ping>,
     /// Time between two pings. 1 to 3600. Default: `20`.
     pub keep_alive_s: Option<u64>,
-    /// Phones that show no sign of a NAT are pinged, too. Default: with `edition = 2027` they are,
-    /// but need not answer.
+    /// Phones that show no sign of a NAT are pinged, too. Default: they are, but need not
+    /// answer.
     pub keep_alive_all: Option<bool>,
     /// Where each edge of a deployment has its own address, Rehome opens a UDP phone's NAT for the
     /// other edge, and connects a phone that was picked up as its edge died. Both bend RFC 3261.
-    /// Default: `true` with `edition = 2027`.
+    /// Default: `true`.
     pub second_flow: Option<bool>,
     /// The file that keeps registrations over a restart, relative to `site.data_dir`; `""` for
     /// none. Only for role `all` without other sites. Default: `"registrations.db"` with `[users]`.
@@ -144,11 +143,10 @@ impl Registrar {
             asks: ping == Ping::Options,
             is_for_all,
         });
-        let second_flow = self.second_flow.unwrap_or(config.follows(Rule::SecondFlow));
+        let second_flow = self.second_flow.unwrap_or(true);
         // A server that stands alone only appends a line for a refresh, and syncs nothing.
         let may_rest = !config.stands_alone();
-        let suspects_nat =
-            self.keep_alive_all.is_none() && config.follows(Rule::AllPhonesArePinged);
+        let suspects_nat = self.keep_alive_all.is_none();
         call::PhoneSetting {
             has_path: self.resolved().has_path,
             keep_alive,
@@ -157,24 +155,6 @@ impl Registrar {
             may_rest,
         }
     }
-}
-
-pub(crate) fn changes_for_pings(config: &Resolved) -> Vec<Change> {
-    let Some(section) = &config.registrar else { return Vec::new() };
-    if section.keep_alive_all.is_some() || section.phones(config).keep_alive.is_none() {
-        return Vec::new();
-    }
-    let what = "UDP phones that show no sign of a NAT would be pinged too".into();
-    vec![Change { key: "registrar".into(), what }]
-}
-
-pub(crate) fn changes_for_second_flow(config: &Resolved) -> Vec<Change> {
-    let has_fixed_edges = config.member.as_ref().is_some_and(|member| !member.edges.is_empty());
-    if !has_fixed_edges || config.registrar.as_ref().is_none_or(|it| it.second_flow.is_some()) {
-        return Vec::new();
-    }
-    let what = "UDP phones behind NAT get a probe that lets the other edge reach them".into();
-    vec![Change { key: "registrar".into(), what }]
 }
 
 pub(crate) fn check(config: &Resolved, findings: &mut Findings<'_>) {

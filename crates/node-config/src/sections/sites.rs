@@ -15,7 +15,7 @@ use crate::file::File;
 ///
 /// An engine opens no connection to other sites. It reads only `backup_to`, `protection` and
 /// `peer.redirect`: give them the same values as in its state process. **An engine without
-/// `protection` runs its calls at `steady`**, whatever its state process says. A site file refuses
+/// `[sites]` runs its calls at `steady`**, whatever its state process says. A site file refuses
 /// such a difference; the console and the alert `ProtectionDiffers` find it among separate files.
 ///
 /// `site.failover_after_ms` derives `heartbeat_ms` and `silent_after_ms`. A shorter
@@ -40,7 +40,7 @@ pub struct Sites {
     /// because a message that promises something waits until the backup site has its state.
     /// `steady`: calls in set-up, and the last quarter of a second; no message waits, which suits a
     /// thin or long link. `rehome check` prints the level. A change needs a restart.
-    /// Default: `steady`; the examples have `acknowledged`.
+    /// Default: `acknowledged`.
     pub protection: Option<Protection>,
     /// A site that starts again and cannot reach the other sites serves after this time, without
     /// the calls that they hold. At the first start of a `data_dir` it serves at once.
@@ -67,9 +67,9 @@ pub struct Sites {
 #[serde(rename_all = "snake_case")]
 pub enum Protection {
     /// Between their transactions; no message waits.
-    #[default]
     Steady,
     /// Before each message that promises something.
+    #[default]
     Acknowledged,
 }
 
@@ -85,10 +85,10 @@ impl Protection {
 }
 
 impl File {
-    /// The level of the site.
+    /// The level of the site. Without other sites, no message has anything to wait for.
     #[must_use]
     pub fn protection(&self) -> Protection {
-        self.sites.as_ref().and_then(|sites| sites.protection).unwrap_or_default()
+        self.sites.as_ref().map_or(Protection::Steady, |sites| sites.protection.unwrap_or_default())
     }
 }
 

@@ -26,6 +26,7 @@ pub struct Tenant {
     #[serde(default)]
     pub numbers: Vec<String>,
     /// What a trunk shows for users without a number, unless a trunk of its own has a `number`.
+    /// Default: the lowest number of the first entry of `numbers`.
     pub number: Option<String>,
     /// New calls from and to the tenant get 403; only emergency calls and their call-backs pass.
     /// Calls in progress go on, phones stay registered, and no data is removed.
@@ -57,8 +58,8 @@ pub struct Tenant {
     pub users_max: usize,
     /// The hash of its admin token.
     pub token_sha256: Option<String>,
-    /// The prefixes that each of its users may dial. With `edition = 2027`, your bars hold beside
-    /// them. Default: `users.home_prefixes`.
+    /// The prefixes that each of its users may dial. Your bars hold beside them.
+    /// Default: `users.home_prefixes`.
     pub(super) home_prefixes: Option<Vec<String>>,
     /// Its emergency numbers. Default: `admission.emergency`.
     pub(super) emergency: Option<Vec<String>>,
@@ -112,6 +113,13 @@ pub(super) fn serves(tenant: Option<&str>, is_shared: bool) -> Serves {
 }
 
 impl Tenant {
+    /// The caller ID of the users who have no number. An emergency service needs one to locate
+    /// the caller and to call back.
+    pub(crate) fn shown_number(&self) -> Option<String> {
+        let lowest = || self.numbers.first().map(|block| telephone::lowest_number_of(block));
+        self.number.clone().or_else(lowest)
+    }
+
     /// The numbers of its rooms, queues, groups and menus, each behind the key that names it.
     pub(super) fn internal_numbers(&self) -> impl Iterator<Item = (&'static str, &String)> {
         super::admission::numbers_of_office(
@@ -125,7 +133,7 @@ impl Tenant {
 
     /// How its users dial, where the operator's dial by `usual`.
     pub(crate) fn plan(&self, usual: telephone::Plan) -> telephone::Plan {
-        self.country.as_deref().and_then(|country| usual.in_country(country)).unwrap_or(usual)
+        self.country.as_deref().and_then(telephone::Plan::of).unwrap_or(usual)
     }
 
     pub(super) fn is_abroad(&self, home: Option<&String>) -> bool {

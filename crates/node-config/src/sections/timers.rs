@@ -17,8 +17,8 @@ pub struct Timers {
     pub ring_max_s: u64,
     /// A caller who has heard nothing for so long gets a 180, unless the call is proxied; 0: never.
     pub ringback_ms: u16,
-    /// A call is ended so long after its answer; 0: never. Default: `14400` with `edition = 2027`
-    /// and users, else `0`.
+    /// A call is ended so long after its answer; 0: never. Default: `14400` where there are
+    /// users, else `0`.
     pub call_max_s: Option<u32>,
 }
 

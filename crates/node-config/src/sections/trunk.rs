@@ -95,8 +95,8 @@ pub struct Trunk {
     /// Headers that are taken out of each request of a call. `"X-*"` names all that begin so.
     #[serde(default)]
     pub drop_headers: Vec<String>,
-    /// The statuses after which a call tries the next trunk of its route. Default: `[503]`; with
-    /// the edition, also 402, 403, 408, 500, 502 and 504.
+    /// The statuses after which a call tries the next trunk of its route. Default:
+    /// `[402, 403, 408, 500, 502, 503, 504]`.
     pub move_on: Option<Vec<u16>>,
     /// Whether emergency calls may try it. Default: `true`.
     pub emergency: Option<bool>,
@@ -292,7 +292,7 @@ impl Trunk {
                 is_bulk: self.bulk,
                 ping_every: (self.watch_s > 0).then(|| Duration::from_secs(self.watch_s)),
             }),
-            outbound: Arc::new(self.outbound(config)),
+            outbound: Arc::new(self.outbound()),
             caller: self.caller,
             format: self.format.map(|format| (format.into(), config.plan)),
             number: self.number.clone(),

@@ -117,11 +117,6 @@ impl Resolved {
             || self.route_table.iter().any(|table| table.prefixes.trunks().contains(name))
             || self.routing_tables().flat_map(choosing).any(|(_, route)| route.ask.is_some())
     }
-
-    /// Whether a route of the file has a choice of trunks.
-    pub(crate) fn chooses_trunks(&self) -> bool {
-        self.routing_tables().flat_map(choosing).next().is_some()
-    }
 }
 
 /// Checks the keys that stand beside the `next_hop` of each route with a choice.

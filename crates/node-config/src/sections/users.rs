@@ -36,7 +36,7 @@ pub struct Users {
     pub query: Option<String>,
     /// The directory that holds the users, instead of a file or a database.
     pub ldap: Option<ldap::LdapUsers>,
-    /// Take passwords that are easy to guess. Default: `false` with `edition = 2027`, else `true`.
+    /// Take passwords that are easy to guess. Default: `false`.
     pub allow_weak_passwords: Option<bool>,
     /// Beginnings of the numbers that every user may dial.
     pub home_prefixes: Vec<String>,
@@ -44,7 +44,8 @@ pub struct Users {
     pub calls_max: u32,
     /// Calls a minute of a user whose entry does not say.
     pub calls_per_minute: u32,
-    /// Minutes a day through trunks of a user whose entry does not say. Default: no bound.
+    /// Minutes a day through trunks of a user whose entry does not say. Default: `1000` for your own
+    /// users. A tenant's users share the limit of their tenant.
     pub outside_minutes_per_day: Option<u32>,
     /// The file that this section stands in, whose `[[user]]` entries are watched, too.
     #[serde(skip)]

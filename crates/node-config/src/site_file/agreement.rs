@@ -14,8 +14,7 @@ type Part<'a> = (Process, Lines<'a>);
 type Key<T> = (&'static str, fn(&File) -> Option<T>);
 
 /// What all processes have alike.
-const ALIKE: [Key<String>; 9] = [
-    ("edition", |it| Some(format!("{:?}", it.edition))),
+const ALIKE: [Key<String>; 8] = [
     ("country", |it| Some(format!("{:?}", it.country.as_deref().and_then(telephone::Plan::of)))),
     ("site.id", |it| it.role.is_of_site().then(|| it.site.id.to_string())),
     ("site.secret", |it| Some(it.site.secret.as_ref()?.0.to_lowercase())),

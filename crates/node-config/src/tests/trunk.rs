@@ -30,7 +30,7 @@ register = true
 number = "+4930123450"
 numbers = { bob = "+4930123457" }
 "#;
-    let office = r#"edition = 2027
+    let office = r#"
 site = { id = 1, data_dir = "data" }
 sip = { listen = "0.0.0.0:5060", advertise = "pbx.example.com:5060" }
 registrar = { domains = ["pbx.example.com"] }

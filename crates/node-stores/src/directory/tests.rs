@@ -56,13 +56,6 @@ fn converse(client: &Store, server: &Store, wire: fn(Value) -> Value) -> Cost {
     panic!("the conversation does not end");
 }
 
-/// Leaves only the fields that release 0.4 reads and writes.
-fn as_release_0_4(mut message: Value) -> Value {
-    let fields = ["log", "end", "cursor", "after", "until", "entries"];
-    message.as_object_mut().unwrap().retain(|name, _| fields.contains(&name.as_str()));
-    message
-}
-
 fn hosts<const COUNT: usize>(name: &str) -> [(Store, Scratch); COUNT] {
     std::array::from_fn(|host| {
         let folder = Scratch::new(&format!("directory-{name}-{host}"));
@@ -133,16 +126,4 @@ fn the_large_entries_of_a_page_share_their_announcement() {
     let ten = converse(d, c, |message| message);
     assert_eq!(ten.round_trips, one.round_trips);
     assert_eq!(d.list("prompt/").unwrap().len(), 10);
-}
-
-#[test]
-fn release_0_4_exchanges_sounds_without_announcements() {
-    let [(a, _a), (b, _b)] = &hosts("older");
-    let sound = "s".repeat(SOUND_BYTES);
-    set(a, "of-a", &sound);
-    set(b, "of-b", &sound);
-    converse(a, b, as_release_0_4);
-
-    assert!(has(a, "of-b", &sound));
-    assert!(has(b, "of-a", &sound));
 }

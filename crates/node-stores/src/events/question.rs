@@ -44,8 +44,7 @@ pub struct Held {
     /// Whether it is on a disk. A store in memory has a new log at each start, which no other
     /// store copies, or cursors would grow without end.
     pub is_durable: bool,
-    /// Whether it lacks events that wait for its disk. Release 0.4 does not tell.
-    #[serde(default)]
+    /// Whether it lacks events that wait for its disk.
     pub is_failing: bool,
 }
 

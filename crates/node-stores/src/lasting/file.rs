@@ -216,7 +216,7 @@ impl File {
         }
         let is_end = row.kind == Kind::End;
         let mut checksum = self.checksum(row.key, is_end, written_ms, &row.body);
-        // Release 0.3 would wake a billed call, which may have ended. This makes it skip the row.
+        // The inverted checksum marks the record of a billed call.
         if row.kind == Kind::BilledRecord {
             checksum = !checksum;
         }

@@ -31,7 +31,7 @@ const ROWS_MAX: usize = 65_536;
 /// takeover rewrites every row, some of them twice, and its new calls must not wait for a fold.
 const TAKEOVER_FACTOR: usize = 4;
 const TAKEOVER_MS: u64 = 60_000;
-/// A quiet log is folded after this time, because an older release reads only the tables.
+/// A quiet log is folded after this time.
 const AGE_MAX_MS: u64 = 600_000;
 
 /// The rows of one write of the replica, as the log keeps them.

@@ -255,16 +255,3 @@ fn a_process_that_ends_leaves_all_rows_in_the_tables() {
     drop(file);
     assert_eq!(rows_in_tables(&folder), 3);
 }
-
-#[test]
-fn a_log_that_release_0_4_has_passed_over_undoes_none_of_its_changes() {
-    let folder = Scratch::in_memory("lasting-back-and-forth");
-    note_start(folder.path()).unwrap();
-    start_count::count(folder.path()).unwrap();
-    drop(with_log(&folder, vec![record(1)]));
-    // That release marks and counts its start like this.
-    folder.write(KEPT_AT, format!("{}\n", start_count::last(folder.path()) + 1));
-    start_count::count(folder.path()).unwrap();
-    note_start(folder.path()).unwrap();
-    assert_eq!(read_anew(&folder), page(vec![record(0)]));
-}

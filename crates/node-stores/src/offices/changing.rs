@@ -8,7 +8,7 @@ use office::{Address, Cause, Kind, Mistake, Order, Prepared, Refusal, Step};
 
 use super::judge::{Judge, OverFile};
 use super::{ChangeError, Changed, Offices, coming, take_news, writable};
-use crate::directory::{Release04, Tables};
+use crate::directory::Tables;
 use crate::users::aftermath::Aftermath;
 
 /// So often is an order checked without the directory's lock. After that it is checked under it.
@@ -17,7 +17,6 @@ const OPTIMISTIC_ATTEMPTS: usize = 3;
 struct Checker<'a> {
     order: &'a Order,
     over_file: OverFile,
-    release: Release04,
     /// The life of the tenant whose token was admitted.
     life: Option<u32>,
 }
@@ -53,16 +52,10 @@ impl Offices {
         order: &Order,
         over_file: OverFile,
     ) -> Result<Changed, ChangeError> {
-        let has_only_users = order.edits.iter().all(|edit| edit.address.kind == Kind::User);
-        let store = match &self.store {
-            // Release 0.3 reads users too, so its own exports can be restored beside it.
-            Some(store) if over_file == OverFile::Restores && has_only_users => store,
-            store => writable(&self.catalog, store.as_ref())?,
-        };
+        writable(&self.catalog, self.store.as_ref())?;
         let checker = Checker {
             order,
             over_file,
-            release: store.release_0_4().map_err(ChangeError::Store)?,
             life: order.scope.as_ref().map(|tenant| self.catalog.office(tenant).life.number),
         };
         let mut attempts = 0;
@@ -134,7 +127,7 @@ impl Checker<'_> {
     }
 
     fn check_with(&self, log: &Tables<'_>, catalog: &Catalog) -> Verdict<Checked> {
-        let mut judge = Judge::new(catalog, &self.release, self.order, self.over_file);
+        let mut judge = Judge::new(catalog, self.order, self.over_file);
         let prepared = office::prepare(log, catalog.claims(), &mut judge, self.order)?;
         let file = log.text_of_file()?;
         Ok(prepared.map(|prepared| Checked {

@@ -20,8 +20,8 @@ impl Offices {
         }
         // A misspelt domain must not pass for an erasure.
         if !self.catalog.has_tenant(domain) && !self.catalog.stored().contains_key(domain) {
-            let remedy = "check its name. If it left under release 0.3, make it as a suspended \
-                          tenant, and delete that";
+            let remedy = "check its name. If it has left without an erasure, make it as a \
+                          suspended tenant, and delete that";
             return Err(refusal("no tenant is known to have had this domain", remedy));
         }
         let erased = store.change(|log| {

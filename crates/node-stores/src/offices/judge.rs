@@ -3,12 +3,12 @@
 use std::cell::OnceCell;
 use std::collections::BTreeSet;
 
+use node_config::check::safety;
 use node_config::offices::Catalog;
 use office::{
     Address, Cause, Edit, Fields, Kind, Mistake, OPERATOR, Order, Proposal, Refusal, Step, members,
 };
 
-use crate::directory::Release04;
 use crate::users::aftermath::Aftermath;
 use crate::users::{Manager, judging, missing};
 
@@ -29,7 +29,6 @@ pub(super) enum OverFile {
 
 pub(super) struct Judge<'a> {
     catalog: &'a Catalog,
-    release: &'a Release04,
     edits: &'a [Edit],
     is_by_tenant: bool,
     over_file: OverFile,
@@ -40,17 +39,11 @@ pub(super) struct Judge<'a> {
 }
 
 impl<'a> Judge<'a> {
-    pub(super) fn new(
-        catalog: &'a Catalog,
-        release: &'a Release04,
-        order: &'a Order,
-        over_file: OverFile,
-    ) -> Self {
+    pub(super) fn new(catalog: &'a Catalog, order: &'a Order, over_file: OverFile) -> Self {
         let is_by_tenant = order.scope.is_some();
         let colleagues = OnceCell::new();
         Self {
             catalog,
-            release,
             edits: &order.edits,
             is_by_tenant,
             over_file,
@@ -79,6 +72,17 @@ impl<'a> Judge<'a> {
         })
     }
 
+    /// Refuses a new trunk while the file names no country. A stored trunk can still be changed.
+    fn require_country(&self, step: &Step) -> Result<(), Refusal> {
+        let is_new_trunk = step.address.kind == Kind::Trunk && step.before.is_none();
+        let is_moved = matches!(self.over_file, OverFile::Replaces | OverFile::Restores);
+        if !is_new_trunk || is_moved || self.catalog.file().country.is_some() {
+            return Ok(());
+        }
+        let mistake = Mistake::new(&step.address, "", safety::NO_COUNTRY, safety::ADD_COUNTRY);
+        Err(mistake.refusal(Cause::Conflict))
+    }
+
     fn plan_aftermath(&mut self, steps: &[Step]) {
         // Entries that move out of the file stay what they were.
         if self.over_file != OverFile::Replaces
@@ -90,17 +94,6 @@ impl<'a> Judge<'a> {
             self.warnings.append(&mut self.aftermath.warnings);
             self.warnings.extend(missing::warnings(&mut users, steps));
         }
-    }
-
-    fn check_release(&mut self, Step { address, before, after }: &Step) -> Result<(), Refusal> {
-        let kind = address.kind;
-        if let Some(newer) = after.as_ref().and_then(|it| Release04::cannot_use(kind, &it.fields))
-            && before.as_ref().is_none_or(|it| Release04::cannot_use(kind, &it.fields).is_none())
-        {
-            let verdict = self.release.judge(address, newer);
-            self.warnings.extend(verdict.map_err(|mistake| mistake.refusal(Cause::Conflict))?);
-        }
-        Ok(())
     }
 }
 
@@ -148,7 +141,7 @@ impl office::Judge for Judge<'_> {
 
     fn check(&mut self, proposal: &Proposal) -> Result<(), Refusal> {
         for step in &proposal.steps {
-            self.check_release(step)?;
+            self.require_country(step)?;
         }
         let built = self.catalog.check(proposal, self.is_by_tenant)?;
         judging::check(self.catalog, proposal, &built)?;

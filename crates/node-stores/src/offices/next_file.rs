@@ -5,10 +5,10 @@ use std::fmt;
 use node_config::Config;
 use node_config::offices::Catalog;
 use node_config::sections::users::domains::Domains;
-use office::{Address, Kind, Mistake, OPERATOR};
+use office::Mistake;
 
 use super::Offices;
-use crate::directory::{Release04, Store, USER};
+use crate::directory::{Store, USER};
 use crate::users::account_of;
 
 /// Why the objects do not go with a file.
@@ -46,17 +46,7 @@ pub fn judge_file(
         return Err(Objection { line: 0, what, remedy: "change that object first".into() });
     }
     keep_users(present.file(), next.file(), store)?;
-    let mut warnings: Vec<_> = present.warnings_of(next).iter().map(ToString::to_string).collect();
-    if let Some((line, newer)) = newer_than_0_4(next.file())
-        && newer_than_0_4(present.file()).is_none()
-    {
-        let release = store.release_0_4().unwrap_or(Release04::MayReturn);
-        match release.judge(&Address::new(OPERATOR, Kind::Tenant, ""), newer) {
-            Ok(warning) => warnings.extend(warning.map(|warning| warning.what)),
-            Err(Mistake { what, remedy, .. }) => return Err(Objection { line, what, remedy }),
-        }
-    }
-    Ok(warnings)
+    Ok(present.warnings_of(next).iter().map(ToString::to_string).collect())
 }
 
 /// Refuses a file that would lock out a user of the directory who can log in now.
@@ -80,17 +70,6 @@ fn keep_users(present: &Config, next: &Config, store: &Store) -> Result<(), Obje
 
 fn domains_of(file: &Config) -> Domains {
     if file.users.is_some() { Domains::of(file) } else { Domains::default() }
-}
-
-/// The first thing among a file's offices that release 0.4 would refuse, behind its line.
-fn newer_than_0_4(file: &Config) -> Option<(usize, &'static str)> {
-    if let Some(name) = file.open_names.first() {
-        return Some((name.line, "a file that names an object"));
-    }
-    if file.tenant.iter().any(|tenant| tenant.display_name.is_some()) {
-        return Some((0, "a `display_name` in the file"));
-    }
-    None
 }
 
 impl Offices {

@@ -103,14 +103,6 @@ fn d20_d22_a_flipped_bit_or_a_cut_never_counts_lower() {
 }
 
 #[test]
-fn the_file_reads_as_one_number() {
-    let scratch = Scratch::new("start_count_back");
-    assert_eq!(count(scratch.path()).unwrap(), 1);
-    let file = scratch.path().join("start");
-    assert_eq!(fs::read_to_string(&file).unwrap().trim().parse(), Ok(1));
-}
-
-#[test]
 fn d16_d17_a_disk_that_fails_refuses_the_start_and_the_next_one_counts_higher() {
     let child = Child::doing(child_whose_disk_fails);
     let scratch = Scratch::new("start_disk");

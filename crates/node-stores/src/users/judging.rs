@@ -413,7 +413,7 @@ impl<'a> Users<'a> {
 }
 
 /// Why the objects of its office forbid a user who comes by `/v1/users` or `rehome users`. Only
-/// what is new about the user is judged, and all passes that release 0.3 took.
+/// what is new about the user is judged.
 pub fn objection(
     catalog: &Catalog,
     user: &str,

@@ -2,10 +2,8 @@
 //! who are kept there, and as history for all others.
 
 use directory::Log as _;
-use office::destination::Destination;
 use office::history::{self, Author};
 use office::{Address, Base, Cause, Claims, Edit, Fields, Order, Proposal, Refusal, Step, notes};
-use serde_json::Value;
 
 use super::aftermath::Aftermath;
 use super::change::{Change, Verb};
@@ -50,7 +48,6 @@ pub(super) fn to_directory(
     aftermath: &Aftermath,
     by: &str,
 ) -> Result<(), String> {
-    refuse_newer_than_0_3(store, changes)?;
     let order =
         Order { edits: changes.iter().map(edit).collect(), author: author(by), ..Order::default() };
     let refusal = store.change(|log| {
@@ -68,29 +65,6 @@ pub(super) fn to_directory(
         Some(change) if cause == Cause::Outdated => Err(change.refusal()),
         Some(_) | None => Err(mistakes[0].to_string()),
     }
-}
-
-/// Release 0.3 leaves out a user with anything that it does not know. That suits only a lock.
-fn refuse_newer_than_0_3(store: &Store, changes: &[Change]) -> Result<(), String> {
-    let older = store.hosts_without_objects()?;
-    let Some(host) = older.first() else { return Ok(()) };
-    for Change { fields, .. } in changes {
-        for key in ["outside_minutes_per_day", "email", "record"] {
-            if fields.get(key).is_some_and(|value| !value.is_null()) {
-                return Err(format!("host {host} does not know `{key}`: upgrade it first"));
-            }
-        }
-        let texts = |key: &str| office::destination::texts(fields.get(key).unwrap_or(&Value::Null));
-        let mut newer = texts("forward");
-        newer.retain(|text| Destination::parse(text).is_some_and(Destination::names_kind));
-        newer.extend(texts("dial").into_iter().filter(|text| admission::is_word(text)));
-        if let Some(text) = newer.first() {
-            return Err(format!(
-                "host {host} would lock out a user with `{text}`: upgrade it first"
-            ));
-        }
-    }
-    Ok(())
 }
 
 /// Rewrites plain members such as `11` as `user:11`. Its own author makes this a separate batch in

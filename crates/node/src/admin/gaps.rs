@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use admin_api::GapsReply;
+use admin_api::{Gap, GapsReply};
 use axum::Router;
 use axum::extract::{Json, State};
 use axum::routing::get;
@@ -14,10 +14,12 @@ use node_stores::directory::{self, Store};
 use super::Refusal;
 
 struct Source {
-    /// `None` for a process without a directory, which knows of no gap.
+    /// `None` for a process without a directory.
     folder: Option<PathBuf>,
     /// The sites that keep events and CDRs. It is empty if this process does not know them all.
     sites: BTreeSet<u16>,
+    /// The time before the start of an engine that keeps its events only in memory.
+    before_start: Option<Gap>,
 }
 
 pub(super) fn routes<S>(config: &Config) -> Router<S> {
@@ -29,14 +31,22 @@ pub(super) fn routes<S>(config: &Config) -> Router<S> {
     } else if config.stands_alone() {
         sites.insert(config.site.id);
     }
-    let source = Source { folder: directory::folder(config), sites };
+    let is_in_memory =
+        config.role.has_engine() && config.has_events() && config.folder_of_events().is_none();
+    let before_start = is_in_memory.then(|| Gap {
+        to_ms: node_base::clock::wall_time().0,
+        lacks_events: true,
+        why: "an engine keeps its events only in memory, and has started then".into(),
+        ..Gap::default()
+    });
+    let source = Source { folder: directory::folder(config), sites, before_start };
     Router::new().route("/v1/gaps", get(gaps)).with_state(Arc::new(source))
 }
 
 async fn gaps(State(source): State<Arc<Source>>) -> Result<Json<GapsReply>, Refusal> {
     let read = tokio::task::spawn_blocking(move || match &source.folder {
         Some(folder) => Store::open(folder)?.gaps(&source.sites),
-        None => Ok(Vec::new()),
+        None => Ok(source.before_start.iter().cloned().collect()),
     });
     match read.await {
         Ok(Ok(gaps)) => Ok(Json(GapsReply { gaps })),

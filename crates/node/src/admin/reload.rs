@@ -272,6 +272,15 @@ impl Changer {
                 return Ok(ConfigReply { mistakes, ..ConfigReply::default() });
             }
         };
+        if !config.flaws.is_empty() {
+            let note = |flaw: &node_config::Warning| ConfigNote {
+                line: flaw.line as u64,
+                what: flaw.what.clone(),
+                remedy: flaw.remedy.unwrap_or_default().into(),
+            };
+            let mistakes = config.flaws.iter().map(note).collect();
+            return Ok(ConfigReply { mistakes, ..ConfigReply::default() });
+        }
         self.is_the_same_process(&config).map_err(Refusal::conflict)?;
         let of_offices = match self.judge_offices(&config) {
             Ok(warnings) => warnings,

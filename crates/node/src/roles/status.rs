@@ -65,6 +65,7 @@ pub(crate) fn of_site(site: &Site, now: Instant) -> StatusReply {
         status.applications = applications::of(site, shell);
         status.counters.extend(site.notices.counters_of_phones());
         status.directory = shell.responders.directory.status();
+        status.unsafe_settings = site.config.unsafe_settings(10);
         status.broken_objects = site.config.roster.mistakes(10);
         status.short_shares = site.config.roster.short_shares(10);
         status.events = shell.events.as_ref().and_then(|store| store.status());

@@ -97,7 +97,6 @@ impl Layout {
             EventKind::ALL.iter().filter(|it| **it != EventKind::Refused).collect();
         let speech = json!({ "text": "{text}", "language": "{language}" });
         let mut config = json!({
-            "edition": node_config::edition::NEWEST,
             "site": { "id": 1, "data_dir": format!("{FOLDER}/data") },
             "sip": { "listen": sip, "advertise": sip },
             "listener": [{ "transport": "ws", "listen": websocket, "advertise": websocket }],

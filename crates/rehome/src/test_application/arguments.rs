@@ -68,7 +68,7 @@ pub(crate) struct Arguments {
     /// Guarantees that the application misses on purpose, by their names in --json.
     #[arg(long, value_name = "GUARANTEE", value_delimiter = ',', value_parser = named::<Guarantee>)]
     pub(super) waive: Vec<Guarantee>,
-    /// The `edition` of your configuration. With 2027, a linked `dial` waits for earlier prompts.
+    /// Has no effect, like the key `edition` of a configuration.
     #[arg(long, value_name = "YEAR")]
     pub(super) edition: Option<u16>,
     /// The most kills of engine and site in one scenario.

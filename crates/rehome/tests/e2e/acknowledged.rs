@@ -89,7 +89,7 @@ fn a_backup_that_stands_still_is_told_everywhere() {
     let stage = Stage::new("acknowledged_told");
     let at = Addresses::new(&stage, stage.address());
     let [mut one, two] = [1, 2].map(|id| {
-        let sites = config::acknowledged(&at.sites(id, "on_message"));
+        let sites = at.sites(id, "on_message");
         at.start_site(&stage, id, &(sites + "[notifier]\nopen = ['update']\n"))
     });
     let (admin, mut states) = (one.admin(), 1..);

@@ -67,7 +67,7 @@ fn check_says_what_each_level_loses_and_advises_only_who_has_not_chosen() {
     let [admin, sip, link, far] = stage.addresses();
     let text = config::lone(stage.folder(), admin, sip, far) + &config::sites(link, 2, far);
     for (key, level, loses) in [
-        ("", "steady", "calls that ring"),
+        ("", "acknowledged", "nothing"),
         ("protection = 'steady'", "steady", "calls that ring"),
         ("protection = 'acknowledged'", "acknowledged", "nothing"),
     ] {

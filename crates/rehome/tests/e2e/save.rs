@@ -26,8 +26,7 @@ fn start(stage: &Stage) -> Node {
     let folder = stage.folder().display();
     stage.write("admin.token", TOKEN);
     let text = format!(
-        "edition = 2027
-        country = 'DE'
+        "country = 'DE'
         site = {{ id = 1, data_dir = '{folder}/data' }}
         sip = {{ listen = '{sip}', advertise = '{sip}' }}
         admin = {{ listen = '{admin}', token_file = '{folder}/admin.token' }}

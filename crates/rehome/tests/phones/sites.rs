@@ -41,7 +41,7 @@ pub(crate) fn two(stage: &Stage) -> TwoSites {
 
 /// The same, where `sip` gives the sections of a site from `[sip]` on.
 pub(crate) fn two_with(stage: &Stage, sip: impl Fn(u16, &Intake) -> String) -> TwoSites {
-    start(stage, sip, str::to_owned)
+    start(stage, sip, config::steady)
 }
 
 /// Two new sites at the level `acknowledged`, at which a phone may ring for long.
@@ -50,7 +50,7 @@ pub(crate) fn acknowledged(stage: &Stage) -> TwoSites {
         std::fs::remove_dir_all(stage.subfolder(data)).expect("the earlier sites have ended");
     }
     let short = format!("ring_max_s = {RINGS_S}\n");
-    start(stage, |_, intake| sip(intake).replace(&short, ""), config::acknowledged)
+    start(stage, |_, intake| sip(intake).replace(&short, ""), str::to_owned)
 }
 
 fn start(

@@ -34,7 +34,7 @@ pub enum Attempt {
 #[derive(Debug)]
 pub struct Delivery {
     untried: VecDeque<Target>,
-    /// The only target whose failure may end the call, since any other may be of an older release.
+    /// The only target whose failure may end the call, since any other may run an older version.
     first: Option<Target>,
     standby: Option<Target>,
     attempts: BTreeMap<Target, Attempt>,

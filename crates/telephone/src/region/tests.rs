@@ -98,8 +98,8 @@ fn a_country_is_found_by_its_name_or_its_code() {
 fn no_format_of_a_carrier_changes_an_emergency_number() {
     for region in Region::all() {
         for keys in region.emergency_numbers().chain(region.further_emergency_numbers()) {
-            let released = Plan::default().in_country(&format!("+{}", region.code)).unwrap();
-            for number in [dial(region.name, keys), Number::dialled(keys, released).unwrap()] {
+            let of_code = Plan::of(&format!("+{}", region.code)).unwrap();
+            for number in [dial(region.name, keys), Number::dialled(keys, of_code).unwrap()] {
                 assert_eq!(FORMATS.map(|it| number.written(it)), [keys; 4], "{}", region.name);
             }
         }
@@ -116,18 +116,28 @@ fn an_extension_is_a_public_number_nowhere() {
 }
 
 #[test]
-fn a_released_plan_reads_as_it_did() {
-    for (country, keys, released, current) in [
-        ("+82", "00133123456789", "+133123456789", "+33123456789"),
-        ("+55", "0211123456789", "+55211123456789", "+551123456789"),
-        ("+7", "88121234567", "88121234567", "+78121234567"),
-        ("IE", "1520123456", "1520123456", "+3531520123456"),
-        ("AU", "131234", "+61131234", "+61131234"),
-        ("SG", "61234567", "+6561234567", "+6561234567"),
+fn a_country_or_its_code_reads_numbers_by_its_own_prefixes() {
+    for (country, keys, canonical) in [
+        ("+82", "00133123456789", "+33123456789"),
+        ("+55", "0211123456789", "+551123456789"),
+        ("+7", "88121234567", "+78121234567"),
+        ("IE", "1520123456", "+3531520123456"),
+        ("AU", "131234", "+61131234"),
+        ("SG", "61234567", "+6561234567"),
     ] {
-        let plan = Plan::default().in_country(country).unwrap();
-        assert_eq!(Number::dialled(keys, plan).unwrap().canonical(), released);
-        assert_eq!(dial(country, keys).canonical(), current);
+        assert_eq!(dial(country, keys).canonical(), canonical);
+    }
+}
+
+#[test]
+fn the_lowest_number_of_a_block_is_a_whole_one() {
+    for (block, lowest) in [
+        ("+1212555", "+12125550000"),
+        ("+4420794601", "+442079460100"),
+        ("+4930123456", "+4930123456"),
+        ("+999", "+999"),
+    ] {
+        assert_eq!(crate::lowest_number_of(block), lowest);
     }
 }
 

@@ -12,6 +12,7 @@
 use super::*;
 use crate::FAILOVER_AFTER;
 use crate::health::Standing;
+use crate::timers::Timers;
 use crate::witness::{self, Witness};
 
 const HOUR: u64 = 3_600_000 * MS;

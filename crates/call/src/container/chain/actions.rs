@@ -342,7 +342,7 @@ impl Hearing<'_, '_, '_> {
         self.has_room_for(1)?;
         self.plan(End::calling(&leg, To::Planned, Some(until)), plan)?;
         self.did.late_dials.retain(|late| late.leg != leg);
-        if !self.did.prompted.is_empty() && self.chain.step.env.setting.dials_after_prompts {
+        if !self.did.prompted.is_empty() {
             let prompted = self.did.prompted.clone();
             self.did.late_dials.push(LateDial { leg, to: to.clone(), prompted });
         }

@@ -51,8 +51,8 @@ impl How {
         self.target.print(&self.make(edit, generates)?, outcome)
     }
 
-    /// Adds a tenant with its login. Neither release 0.4 nor a hand-made site takes a named token,
-    /// so there the tenant is added without one.
+    /// Adds a tenant with its login. A hand-made site takes no named token, so there the
+    /// tenant is added without one.
     pub(super) fn add_with_login(
         &self,
         tenant: ObjectEdit,
@@ -76,8 +76,7 @@ impl How {
         self.after_trial(&request, trial)
     }
 
-    /// Makes a change that has passed its dry run. A change that bars the way back to release 0.4
-    /// says so first.
+    /// Makes a change that has passed its dry run.
     fn after_trial(
         &self,
         request: &Request,
@@ -86,16 +85,7 @@ impl How {
         if self.dry_run {
             return Ok(trial);
         }
-        let mut told = trial.warnings;
-        told.retain(|warning| warning.contains("release 0.4"));
-        for warning in &told {
-            eprintln!("warning: {warning}");
-        }
-        let mut changed = request.post(&self.target, false)?;
-        if !self.target.json {
-            changed.warnings.retain(|warning| !told.contains(warning));
-        }
-        Ok(changed)
+        request.post(&self.target, false)
     }
 }
 

@@ -97,7 +97,7 @@ fn unquoted<'a>(text: &'a str, known: &Variables<'_>) -> Result<(String, &'a str
     let (line, _) = split_line(text);
     let comment = [" #", "\t#"].into_iter().filter_map(|mark| line.find(mark)).min();
     let (value, rest) = text.split_at(comment.unwrap_or(line.len()));
-    // Release 0.4 has taken these for escapes, and libraries do not.
+    // Shells take these for escapes, and libraries do not.
     let has_escape =
         ["\\\\", "\\ ", "\\$", "\\#", "\\\"", "\\'"].iter().any(|it| value.contains(it));
     if has_escape || value.ends_with('\\') {

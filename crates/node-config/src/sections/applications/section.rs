@@ -33,12 +33,11 @@ pub struct Common {
     #[serde(skip)]
     #[cfg_attr(test, schemars(!skip, with = "serde_json::Value"))]
     pub protection: Option<Protection>,
-    /// It gets emergency calls too, and must let them through. Default: `false` with
-    /// `edition = 2027`, `numbers` or `tenant`, else `true`.
+    /// It gets emergency calls too, and must let them through. Default: `false`.
     pub takes_emergency_calls: Option<bool>,
     /// The outside numbers that it may choose besides `users.home_prefixes`, as in the `dial` of a
-    /// user. For a servlet, and for an application in Rust without `edition = 2027`, this key is a
-    /// setting of its own. Default: `[]` with `edition = 2027` and users, else any number.
+    /// user. For a servlet, this key is a setting of its own. Default: `[]` where there are users,
+    /// else any number.
     #[serde(skip)]
     #[cfg_attr(test, schemars(!skip))]
     pub dial: Option<Vec<String>>,

@@ -19,7 +19,7 @@ use crate::{Office, Resolved};
 pub struct Numbers {
     /// Whoever dials one of these reaches the emergency service.
     pub(crate) listed: Vec<String>,
-    /// An extension keeps such a number of the country, but the edition refuses that extension.
+    /// An extension keeps such a number of the country, but `rehome check` refuses that extension.
     pub(crate) reserved: Vec<String>,
     /// An extension keeps such a number of the country, with a warning.
     pub(crate) further: Vec<String>,

@@ -10,7 +10,6 @@ use serde::Serialize;
 use sip_message::Uri;
 
 use crate::offices::{Catalog, NOWHERE};
-use crate::sections::edition::Rule;
 use crate::sections::trunk::Trunk;
 use crate::{Office, cores};
 
@@ -35,7 +34,7 @@ pub struct Route {
     pub applications: Vec<String>,
     /// The trunks and next hops, in the order in which they are tried.
     pub via: Vec<String>,
-    /// Other calls leave the office but these do not, and the edition does not let that pass.
+    /// Other calls leave the office but these do not, so `rehome check` fails.
     pub fails: bool,
     /// The national number that each foreign one leaves as.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -43,7 +42,7 @@ pub struct Route {
     /// Nothing takes these calls, although their office is a customer's or makes other calls.
     #[serde(skip)]
     pub(crate) is_lost: bool,
-    /// The missing route fails the drill, as the edition demands. The office stays valid.
+    /// The missing route fails the drill. The office stays valid.
     #[serde(skip)]
     pub(crate) fails_drill: bool,
     /// The office is a tenant's and has no route for them, so they depend on the shared trunks.
@@ -121,7 +120,6 @@ impl Office<'_> {
         let takers = super::takers_of_calls(self.file)
             .filter(|it| it.kind.deployed().is_none() || !skipped.contains(&it.name));
         let applications: Vec<_> = takers.map(|entry| entry.name.clone()).collect();
-        let needs_route = self.file.follows(Rule::EmergencyNeedsRoute);
         let is_expected = applications.is_empty() && (self.has_way_out() || self.tenant.is_some());
         let table = B2bua::new(cores::routes_of(self));
         let numbers = self.emergency_numbers();
@@ -142,8 +140,7 @@ impl Office<'_> {
                 }
                 let route = &mut routes[place];
                 route.numbers.push(number.clone());
-                route.fails_drill |=
-                    needs_route && route.is_lost && !numbers.further.contains(number);
+                route.fails_drill |= route.is_lost && !numbers.further.contains(number);
                 route.fails = route.fails_drill && self.has_way_out();
                 route.needs_fallback |=
                     self.tenant.is_some() && self.own_hops(&table, number, domain).is_empty();

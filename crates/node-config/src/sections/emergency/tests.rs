@@ -57,7 +57,7 @@ fn a_location_that_would_misdirect_help_is_a_mistake() {
 }
 
 #[test]
-fn an_extension_with_such_a_number_is_warned_of_and_the_edition_refuses_it() {
+fn an_extension_with_such_a_number_is_a_flaw() {
     for extension in [
         "user = [{ name = '999' }]",
         "user = [{ name = 'al', numbers = ['9 99'] }]",
@@ -66,10 +66,8 @@ fn an_extension_with_such_a_number_is_warned_of_and_the_edition_refuses_it() {
         "admission.internal = ['999']",
         "tenant = [{ domain = 'a', menu = [{ name = 'm', number = '999', otherwise = '1' }] }]",
     ] {
-        assert!(is_warned(extension, "999 reaches"), "{extension}");
-        let strict = format!("edition = 2027\n{extension}\n");
-        assert_mistake(&node_text(&[OFFICE, &strict].concat()), 7, "999 reaches");
-        assert!(!is_warned(&(strict + "admission.emergency = ['112']"), "999 reaches"));
+        crate::tests::assert_flaw(&node_text(&[OFFICE, extension].concat()), 6, "999 reaches");
+        assert!(!is_warned(&format!("{extension}\nadmission.emergency = ['112']"), "999 reaches"));
     }
 }
 

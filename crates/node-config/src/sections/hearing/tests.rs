@@ -1,4 +1,4 @@
-//! Music, language and transcoding follow the edition, the file and the tenant, in this order.
+//! Music, language and transcoding follow the defaults, the file and the tenant, in this order.
 
 use super::{language, music, probes_direct_calls, transcodes};
 use crate::fixtures::{node_config, node_text};
@@ -10,11 +10,10 @@ media.relays = [{ name = 'r', control = '127.0.0.1:2223' }]
 ";
 
 #[test]
-fn a_tenant_wins_over_the_file_and_the_file_over_the_edition() {
-    let off = "edition = 2027\nmedia.music = ''\nmedia.language = ''\nmedia.transcode = false";
+fn a_tenant_wins_over_the_file_and_the_file_over_the_default() {
+    let off = "media.music = ''\nmedia.language = ''\nmedia.transcode = false";
     for (top, own, expected) in [
-        ("", "", ("", "", false)),
-        ("edition = 2027", "", ("tone:music", "en", true)),
+        ("", "", ("tone:music", "en", true)),
         (off, "", ("", "", false)),
         (off, "music = 'tone:440/900'\nlanguage = 'fr'", ("tone:440/900", "fr", false)),
     ] {
@@ -36,11 +35,10 @@ fn wrong_music_and_languages_are_told_with_their_lines() {
 }
 
 #[test]
-fn direct_calls_are_probed_only_by_the_edition_or_by_the_key() {
+fn direct_calls_are_probed_unless_the_key_says_no() {
     for (top, expected) in [
-        ("", false),
-        ("edition = 2027", true),
-        ("edition = 2027\nmedia.probe_direct_calls = false", false),
+        ("", true),
+        ("media.probe_direct_calls = false", false),
         ("media.probe_direct_calls = true", true),
     ] {
         assert_eq!(probes_direct_calls(&node_config(&format!("{OFFICE}{top}"))), expected, "{top}");

@@ -1,4 +1,4 @@
-//! What the keys and the edition come to in an engine.
+//! What the keys and their defaults come to in an engine.
 
 use crate::cores;
 use crate::fixtures::{node_config, node_text};
@@ -13,15 +13,10 @@ tenant = [{ domain = 't.test', outside_minutes_per_day = 600 }]
 ";
 
 #[test]
-fn the_edition_bounds_calls_and_applications_and_a_written_key_wins() {
+fn calls_and_applications_are_bounded_and_a_written_key_wins() {
     let written = "timers.call_max_s = 0\napplication.own.dial = ['+43 1']";
-    for (edition, keys, call_max_s, dial) in [
-        ("", "", 0, None),
-        ("edition = 2027\n", "", 14_400, Some("")),
-        ("edition = 2027\n", written, 0, Some("+431")),
-        ("", written, 0, Some("+431")),
-    ] {
-        let config = node_config(&[APPLICATION, USERS, edition, keys].concat());
+    for (keys, call_max_s, dial) in [("", 14_400, Some("")), (written, 0, Some("+431"))] {
+        let config = node_config(&[APPLICATION, USERS, keys].concat());
         let view = cores::view(&config, 1);
         let engine = cores::engine(&config, vocab::EngineId(1), 1, view, Default::default());
         for setting in [&engine.setting, &engine.setting.tenants["t.test"]] {

@@ -155,8 +155,9 @@ pub(crate) fn install(config: &mut Resolved, findings: &mut Findings<'_>) {
         crate::sections::trunk::pbx::check_in_file(&office, findings);
         let is_shared = |name: &String| office.trunk(name).is_some_and(|trunk| trunk.shared);
         let hops = || office.b2bua.iter().flat_map(next_hops::hops);
-        if tenant.number.is_none() && hops().any(|(_, hop, _)| hop.texts().iter().any(is_shared)) {
-            let what = format!("{} has no `number` to show in an emergency call", tenant.domain);
+        if tenant.numbers.is_empty() && hops().any(|(_, hop, _)| hop.texts().iter().any(is_shared))
+        {
+            let what = format!("{} has no `numbers` to show in an emergency call", tenant.domain);
             findings.warning(&["tenant", &index.to_string(), "domain"], &what);
         }
         checked.extend(office.into_tenant());

@@ -69,14 +69,10 @@ fn what_a_pbx_cannot_have_is_a_mistake() {
 }
 
 #[test]
-fn the_edition_checks_a_tenants_peer_unless_that_says_no() {
-    for (edition, key, is_checked) in [
-        ("", "", false),
-        ("edition = 2027\n", "", true),
-        ("edition = 2027\n", "check_caller = false", false),
-    ] {
+fn a_tenants_peer_is_checked_unless_it_says_no() {
+    for (key, is_checked) in [("", true), ("check_caller = false", false)] {
         let peer = "[[peer]]\nname = 'p'\naddress = '10.0.0.1'\ntenant = 'a.test'\n";
-        let config = node_config(&format!("{edition}{TWO}{peer}{key}"));
+        let config = node_config(&format!("{TWO}{peer}{key}"));
         assert_eq!(config.trunks.peers().named("p").unwrap().checks_caller, is_checked);
     }
 }

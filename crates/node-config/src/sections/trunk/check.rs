@@ -34,8 +34,8 @@ pub(super) fn check(config: &Resolved, findings: &mut Findings<'_>) {
         let what = format!("there are {} trunks", config.trunk.len());
         findings.mistake(&["trunk"], what, &format!("{TRUNKS_MAX} are taken"));
     }
-    let is_open =
-        config.users.is_none() && config.admission.as_ref().is_none_or(|it| !it.peers_only);
+    let is_open = config.users.is_none()
+        && config.admission.as_ref().is_some_and(|it| it.peers_only == Some(false));
     for (index, trunk) in config.trunk.iter().enumerate() {
         let number = index.to_string();
         let path = |key| ["trunk", number.as_str(), key];

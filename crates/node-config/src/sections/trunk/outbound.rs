@@ -6,7 +6,6 @@ use sip_message::HeaderName;
 
 use super::Trunk;
 use crate::Resolved;
-use crate::sections::edition::{Change, Rule};
 
 /// With these statuses a carrier speaks of itself or of the account, and not of the callee.
 const MOVE_ON: [u16; 7] = [402, 403, 408, 500, 502, 503, 504];
@@ -20,33 +19,16 @@ impl Trunk {
         self.emergency != Some(false) && !self.is_pbx()
     }
 
-    pub(super) fn outbound(&self, config: &Resolved) -> Outbound {
-        let move_on = match &self.move_on {
-            Some(listed) => listed.clone(),
-            None if config.follows(Rule::MoreStatusesMoveOn) => MOVE_ON.into(),
-            None => Outbound::default().move_on,
-        };
+    pub(super) fn outbound(&self) -> Outbound {
         Outbound {
             prefix: self.prefix.clone().unwrap_or_default(),
             headers: self.headers.clone(),
             drop_headers: self.drop_headers.clone(),
-            move_on,
+            move_on: self.move_on.clone().unwrap_or_else(|| MOVE_ON.into()),
             relay: self.relay.or(self.profile.map(|_| Relay::Always)),
             profile: self.profile,
         }
     }
-}
-
-pub(crate) fn changes_for_statuses(config: &Resolved) -> Vec<Change> {
-    if !config.chooses_trunks() {
-        return Vec::new();
-    }
-    let trunks = config.trunk.iter().enumerate().filter(|(_, trunk)| trunk.move_on.is_none());
-    let change = |(index, trunk): (usize, &Trunk)| Change {
-        key: format!("trunk.{index}.name"),
-        what: format!("calls move on from `{}` after {MOVE_ON:?}, and not only 503", trunk.name),
-    };
-    trunks.map(change).collect()
 }
 
 pub(super) fn check<'a>(

@@ -4,10 +4,9 @@ use admission::{Name, Pbx, Serves};
 use telephone::{Number, Plan};
 
 use super::Trunk;
+use crate::Office;
 use crate::check::Findings;
 use crate::sections::admission::internal_numbers;
-use crate::sections::edition::Change;
-use crate::{Office, Resolved};
 
 /// Each call of a PBX is compared with all its blocks.
 const BLOCKS_MAX: usize = 1_000;
@@ -189,16 +188,4 @@ fn check_registered<'a>(
         let remedy = "remove it: the address, password, `dial` and bounds are those of its user";
         wrong(key, format!("a PBX that registers has no `{key}`"), remedy);
     }
-}
-
-/// The peers whose callers an edition would check.
-pub(crate) fn changes_for_peers(config: &Resolved) -> Vec<Change> {
-    let peers = config.peer.iter().enumerate();
-    let concerned =
-        peers.filter(|(_, peer)| peer.tenant.is_some() && !peer.ims && peer.check_caller.is_none());
-    let changes = concerned.map(|(index, peer)| Change {
-        key: format!("peer.{index}.tenant"),
-        what: format!("the peer `{}` calls out only with numbers of its tenant", peer.name),
-    });
-    changes.collect()
 }

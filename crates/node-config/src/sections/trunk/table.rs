@@ -114,7 +114,7 @@ impl Table {
         for peer in &file.peer {
             // The new file may have made a peer of a trunk.
             lists.remove(&peer.name);
-            lists.peers.insert(Arc::new(peer.peer(file)), RANK_OF_PEERS, &[]);
+            lists.peers.insert(Arc::new(peer.peer()), RANK_OF_PEERS, &[]);
             lists.listed.push(peer.name.clone());
         }
     }
@@ -174,7 +174,7 @@ impl Table {
         Arc::new(View {
             table: self.clone(),
             tenant: office.tenant_domain().map(Into::into),
-            number: office.tenant.as_ref().and_then(|tenant| tenant.number.clone()),
+            number: office.tenant.as_ref().and_then(|tenant| tenant.shown_number()),
             plan: office.plan,
         })
     }

@@ -46,12 +46,9 @@ fn an_emergency_call_has_the_trunks_of_its_route_and_then_those_of_the_others() 
 }
 
 #[test]
-fn the_edition_lets_more_statuses_move_on_unless_a_trunk_lists_its_own() {
-    for (edition, expected) in [("", false), ("edition = 2027\n", true)] {
-        let config = node_config(&format!("{edition}{}move_on = [486]", trunks()));
-        let move_on =
-            |at: usize| config.trunk[at].resolved(&config).unwrap().outbound.move_on.clone();
-        assert_eq!(move_on(0).contains(&502), expected);
-        assert_eq!(move_on(3), [486]);
-    }
+fn failures_of_a_carrier_move_a_call_on_unless_its_trunk_lists_others() {
+    let config = node_config(&format!("{}move_on = [486]", trunks()));
+    let move_on = |at: usize| config.trunk[at].resolved(&config).unwrap().outbound.move_on.clone();
+    assert!(move_on(0).contains(&502));
+    assert_eq!(move_on(3), [486]);
 }

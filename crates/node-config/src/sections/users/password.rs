@@ -6,9 +6,9 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
+use super::domains::Domains;
 use crate::Resolved;
 use crate::check::Findings;
-use crate::sections::edition::{Change, Rule};
 
 /// What to do about a [`Weakness`].
 pub const REMEDY: &str = "choose a random one, as `rehome users add --generate` makes it";
@@ -76,10 +76,19 @@ impl Resolved {
     /// Whether a new password with a [`Weakness`] is refused.
     #[must_use]
     pub fn refuses_weak_passwords(&self) -> bool {
-        match self.users.as_ref().and_then(|users| users.allow_weak_passwords) {
-            Some(are_allowed) => !are_allowed,
-            None => self.follows(Rule::WeakPasswordsAreRefused),
+        self.users.as_ref().and_then(|users| users.allow_weak_passwords) != Some(true)
+    }
+
+    /// The MD5 hashes of the refused passwords in `[[user]]` entries. A user makes no outside call
+    /// while it has one of these.
+    #[must_use]
+    pub fn refused_password_hashes(&self) -> BTreeSet<[u8; 16]> {
+        if !self.refuses_weak_passwords() {
+            return BTreeSet::new();
         }
+        let domains = Domains::of(self);
+        let users = in_file(self).map(|(index, _)| self.user[index].clone());
+        users.filter_map(|user| user.account(&domains).ok()?.1.md5).collect()
     }
 }
 
@@ -95,25 +104,11 @@ fn in_file(config: &Resolved) -> impl Iterator<Item = (usize, Weakness)> {
 pub(super) fn check(config: &Resolved, findings: &mut Findings<'_>) {
     if config.refuses_weak_passwords() {
         for (index, weakness) in in_file(config) {
-            findings.mistake(
-                &["user", &index.to_string(), "password"],
-                weakness.to_string(),
-                REMEDY,
-            );
+            let name = &config.user[index].name;
+            let what = format!("{name} can make no outside call: {weakness}");
+            findings.flaw(&["user", &index.to_string(), "password"], what, REMEDY);
         }
     }
-}
-
-/// What the edition would refuse in this file.
-pub(crate) fn changes(config: &Resolved) -> Vec<Change> {
-    if config.users.as_ref().is_some_and(|users| users.allow_weak_passwords.is_some()) {
-        return Vec::new();
-    }
-    let change = |(index, weakness)| Change {
-        key: format!("user.{index}.password"),
-        what: format!("this user is refused: {weakness}"),
-    };
-    in_file(config).map(change).collect()
 }
 
 #[cfg(test)]

@@ -111,33 +111,6 @@ fn a_new_tenant_is_proposed_only_the_shared_trunks_of_the_operators_routes() {
 }
 
 #[test]
-fn what_release_0_4_cannot_use_is_refused_beside_it_and_told_of_after_it() {
-    let mut host = Host::with_customer("way-back");
-    let state = |json: Value| ("state/w".to_owned(), Some(json.to_string()));
-    let older = state(json!({ "reads_objects": true }));
-    let member = ("member/w".into(), Some("{}".into()));
-    host.store().write(vec![member, older, ("founded-after-0.4".into(), None)]).unwrap();
-    let newer =
-        [json!({ "-/routes/all": { "next_hop": "second" } }), json!({ "-/tokens/ann": {} })];
-    let file = "b2bua.routes = [{ user_prefix = '+1', next_hop = 'second' }]";
-    assert!(host.judge(file).unwrap_err().what.contains("runs release 0.4"));
-    for edits in &newer {
-        assert!(host.refusal(None, edits).1.contains("runs release 0.4"));
-    }
-    host.make(json!({ "a.test": { "display_name": "Acme" } }));
-    let stored = host.store().get("office/a.test/0/tenant/").unwrap().unwrap();
-    assert!(stored.parse::<Value>().unwrap()["fields"]["display_name"].is_null());
-    assert_eq!(host.offices.tenants("", 1).objects[0].fields["display_name"], "Acme");
-
-    let upgraded = state(json!({ "reads_objects": true, "knows_keys_after_0_4": true }));
-    host.store().write(vec![upgraded]).unwrap();
-    assert!(host.judge(file).unwrap().concat().contains("before going back"));
-    for edits in &newer {
-        assert!(host.ask(None, edits).unwrap().warnings[0].what.contains("before going back"));
-    }
-}
-
-#[test]
 fn a_file_locks_no_user_out_and_a_user_who_is_out_blocks_no_file() {
     let mut host = Host::new("file-users");
     host.make(json!({ "filed.test/users/11": { "numbers": ["+494011"] } }));

@@ -67,10 +67,13 @@ fn a_prefix_that_may_have_lost_its_plus_is_refused() {
 }
 
 #[test]
-fn weak_passwords_are_counted_and_the_edition_refuses_them() {
-    let office = Office::new("import-weak", "users.file = 'FOLDER/users.toml'");
+fn weak_passwords_are_refused_or_else_counted() {
+    let office = Office::new(
+        "import-weak",
+        "users = { file = 'FOLDER/users.toml', allow_weak_passwords = true }",
+    );
     assert_eq!(import(&office, STAFF, true).weak_passwords, 2);
-    office.configure("edition = 2027\nusers.file = 'FOLDER/users.toml'");
+    office.configure("users.file = 'FOLDER/users.toml'");
     assert_eq!(import(&office, STAFF, false).mistakes.len(), 2);
     let weak = || Ok(Password::Set("201".into()));
     let added = office.manager().put("201", false, Default::default(), weak);

@@ -68,16 +68,16 @@ fn users_with_an_emergency_number_of_the_country_are_reported() {
     let office = Office::new("emergency-taken", "country = 'FR'\nusers.file = 'FOLDER/u.toml'");
     office.add("150").unwrap();
     assert!(office.open().emergency_numbers_taken().is_empty());
-    office.add("15").unwrap();
-    office.change("150", json!({ "numbers": ["17"] })).unwrap();
+    let by_hand = "user = [{ name = '15' }, { name = '150', numbers = ['17'] }]";
+    std::fs::write(office.path("u.toml"), by_hand).unwrap();
     let [name, extension] = &office.open().emergency_numbers_taken()[..] else { panic!() };
     assert!(name.starts_with("15 reaches the user 15@a.example"), "{name}");
     assert!(extension.starts_with("17 reaches the user 150@a.example"), "{extension}");
 }
 
 #[test]
-fn the_edition_gives_no_user_an_emergency_number_of_the_country() {
-    let keys = "edition = 2027\ncountry = 'FR'\nusers.file = 'FOLDER/u.toml'";
+fn no_user_gets_an_emergency_number_of_the_country() {
+    let keys = "country = 'FR'\nusers.file = 'FOLDER/u.toml'";
     let office = Office::new("emergency-reserved", keys);
     office.add("150").unwrap();
     assert!(office.add("15").unwrap_err().contains("emergency"));

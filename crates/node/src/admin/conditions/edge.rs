@@ -19,8 +19,8 @@ pub(super) fn look(overview: &Overview) -> Vec<Finding> {
         reach(&mut found, status, overview);
         if overview.sites.len() > 1 && status.balancer.as_ref().is_some_and(|it| !it.auto_failover)
         {
-            let detail = "If a site dies, its calls wait for an operator. Set `auto_failover = \
-                true` in [balancer].";
+            let detail = "If a site dies, its calls wait for an operator. Run a witness, or \
+                set `auto_failover = true` in [balancer].";
             found.warn(C::FailoverOff, "does not fail over by itself", detail);
         }
     }

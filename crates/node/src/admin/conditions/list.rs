@@ -39,7 +39,7 @@ conditions! {
         ProcessBusy FilesShort CaptureLoses OutsideCallsSurge
     }
     others {
-        EmergencyNumberTaken NoEmergencyRoute LockedUserRings ObjectBroken
+        EmergencyNumberTaken NoEmergencyRoute LockedUserRings ObjectBroken UnsafeSettings
         SiteRecovering TrafficElsewhere NotSeenInFull OrderInForce NoBackup EngineWithoutState
         NoNextHop NoRelay MixerDown DiskShort SettingsDiffer BalancerAway WitnessAway FailoverOff
         SecretDiffers TrunkRefuses TrunkPoor MoveFails EventsNotStored MailFails

@@ -24,6 +24,10 @@ pub(super) fn look(found: &mut Found, status: &StatusReply) {
     silent_calls(found, status);
     bounds(found, status);
     certificates(found, status);
+    if !status.unsafe_settings.is_empty() {
+        let detail = format!("{}.", status.unsafe_settings.join(". "));
+        found.alarm(C::UnsafeSettings, "has a file that `rehome check` refuses", detail);
+    }
     if let Some(why) = status.balancer.as_ref().and_then(|it| it.move_failure.as_ref()) {
         let detail = format!("The reason: {why}. The host's log has what the program printed.");
         found.alarm(C::MoveFails, "has failed to run its `move` program", detail);

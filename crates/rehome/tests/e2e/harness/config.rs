@@ -54,6 +54,22 @@ pub(crate) fn early(sip: &str) -> String {
     format!("{}\nearly = true\n\n", sip.trim_end())
 }
 
+/// Lets anybody call a server that has no users, unless its file says who may. The callers of most
+/// tests are scripts at any address.
+pub(crate) fn open_to_callers(text: &str) -> String {
+    let Ok(file) = text.parse::<toml::Table>() else { return text.into() };
+    let has = |section: &str| file.contains_key(section);
+    if has("users") || has("user") || text.contains("peers_only") {
+        text.into()
+    } else if has("admission") {
+        text.replace("[admission]\n", "[admission]\npeers_only = false\n")
+    } else if has("b2bua") || has("registrar") {
+        format!("admission.peers_only = false\n{text}")
+    } else {
+        text.into()
+    }
+}
+
 /// `role`, `[site]` and `[admin]`.
 pub(crate) fn head(role: &str, site: u16, data: Option<&Path>, admin: SocketAddr) -> String {
     let data = data.map(|data| format!("data_dir = {data:?}\n")).unwrap_or_default();
@@ -143,9 +159,9 @@ pub(crate) fn sites_among(
     text + &certificates.map(sites_tls).unwrap_or_default()
 }
 
-/// Gives the section `[sites]` of `text` the level `acknowledged`.
-pub(crate) fn acknowledged(text: &str) -> String {
-    text.replace("[sites]\n", "[sites]\nprotection = \"acknowledged\"\n")
+/// Gives the section `[sites]` of `text` the level `steady`.
+pub(crate) fn steady(text: &str) -> String {
+    text.replace("[sites]\n", "[sites]\nprotection = \"steady\"\n")
 }
 
 /// `[sites.tls]`.

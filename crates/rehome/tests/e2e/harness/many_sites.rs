@@ -76,7 +76,7 @@ impl Layout {
     }
 
     pub(super) fn with_level(&self, sites: String) -> String {
-        if self.is_acknowledged { config::acknowledged(&sites) } else { sites }
+        if self.is_acknowledged { sites } else { config::steady(&sites) }
     }
 
     /// `[sites]` of a process of site `id`.

@@ -101,7 +101,7 @@ impl Node {
         text: &str,
         admin: SocketAddr,
     ) -> Self {
-        let text = text.to_owned() + &stage.more(name);
+        let text = super::config::open_to_callers(&(text.to_owned() + &stage.more(name)));
         let config = stage.write(&format!("{name}.toml"), &text);
         let log = stage.path(&format!("{name}.log"));
         let host = host.cloned();

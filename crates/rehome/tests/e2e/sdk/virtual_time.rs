@@ -163,7 +163,7 @@ fn a_supervisor_keeps_her_seat_when_the_site_or_the_relay_dies() {
         EventKind::Ended,
     ];
     let server = Example::start(&stage, "supervisor.py");
-    let kit = Kit::new().with_server("supervisor", &events, server).edition(2027);
+    let kit = Kit::new().with_server("supervisor", &events, server);
     kit.kills_max(crate::harness::sized(60, 1_000)).check(|scene| {
         scene.call("alice", "605");
         assert!(scene.ringing().is_empty(), "the notice comes first");

@@ -209,16 +209,12 @@ fn add_at_mock(answers: &[(u16, Value)]) -> (Ran, Vec<String>) {
 }
 
 #[test]
-fn a_login_is_left_out_beside_release_0_4_and_is_warned_of_before_it_is_made() {
-    let mut done = json!(ObjectsChanged::default());
-    let refusal = json!({ "error": "a host runs release 0.4" });
-    let (ran, batches) = add_at_mock(&[(409, refusal), (200, done.clone()), (200, done.clone())]);
-    assert_has(&ran.succeeded(), &["gets no login: a host runs release 0.4"]);
+fn a_login_is_left_out_where_the_server_takes_no_named_token() {
+    let done = json!(ObjectsChanged::default());
+    let refusal = json!({ "error": "no tokens here" });
+    let (ran, batches) = add_at_mock(&[(409, refusal), (200, done.clone()), (200, done)]);
+    assert_has(&ran.succeeded(), &["gets no login: no tokens here"]);
     assert!(batches[0].contains("tokens") && !batches[2].contains("tokens"), "{batches:?}");
-
-    done["warnings"] = json!(["release 0.4 cannot use a named token"]);
-    let (ran, _) = add_at_mock(&[(200, done), (503, json!({}))]);
-    assert_has(&ran.err, &["warning: release 0.4 cannot use", "(503)"]);
 }
 
 /// Runs the commands below a heading of the guide that add or set something. Each trunk gets an

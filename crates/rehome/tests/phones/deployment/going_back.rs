@@ -18,7 +18,7 @@ use crate::office;
 fn start(stage: &Stage) -> [Machine; 3] {
     let all = [("a", 1), ("b", 2), ("w", 3)];
     let [a, b, w] = all.map(|(name, number)| Machine::on_loopback(stage, name, number));
-    stage.write("d.toml", &format!("edition = 2027\ncountry = 'DE'{FILE}"));
+    stage.write("d.toml", &format!("country = 'DE'{FILE}"));
     a.rehome("init d.toml --host a").succeeded();
     join(&b, "b", &a);
     join(&w, "w", &a);

@@ -37,7 +37,7 @@ fn a_menu_of_the_file_gets_another_sound_beside_objects() {
         let a = Machine::on_loopback(stage, "a", 1);
         write_sound(stage, "first.wav", 800);
         write_sound(stage, "second.wav", 1_600);
-        let text = "edition = 2027\nusers = {}\nregistrar.domains = ['x.test']\n\
+        let text = "users = {}\nregistrar.domains = ['x.test']\n\
             media.sounds = 'sounds'\n\
             menu = [{ name = 'main', number = '500', prompt = 'first.wav' }]\n\
             deployment.hosts = [{ name = 'a', site = 1, address = '127.0.1.1' },\n\

@@ -59,7 +59,7 @@ fn play(stage: &Stage, kind: Kind) -> Outcome {
     let user =
         |name| format!("[[user]]\nname = '{name}'\npassword = '{}'\n", office::password(name));
     let text = format!(
-        "edition = 2027\nsite = {{ id = 1, data_dir = {:?} }}\nadmin.listen = '127.0.0.1:8080'\n\
+        "site = {{ id = 1, data_dir = {:?} }}\nadmin.listen = '127.0.0.1:8080'\n\
          sip = {{ listen = '{EDGE}', advertise = '{EDGE}' }}\nregistrar.domains = ['{DOMAIN}']\n\
          storage.folder = {:?}\ntap = {{ listen = '{here}:2226', relay = '{}' }}\n[voicemail]\n\
          [media]\ndead_after_ms = 20000\nmusic = 'tone:{MUSIC}/20000'\n{}tap = '{here}:2226'\n\

@@ -118,7 +118,7 @@ impl Shape {
         let trunk = CARRIERS[0];
         let carrier = carrier_address(0).ip();
         let mut text = format!(
-            "edition = 2027\ncountry = 'DE'\nregistrar.domains = ['{OPERATOR_DOMAIN}']\n\
+            "country = 'DE'\nregistrar.domains = ['{OPERATOR_DOMAIN}']\n\
              users.home_prefixes = ['+49']\nb2bua.next_hop = '{trunk}'\n\
              accounting.file = 'calls.jsonl'\n\
              trunk = [{{ name = '{trunk}', domain = '{carrier}', format = '+e164', \

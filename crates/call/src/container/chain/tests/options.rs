@@ -11,16 +11,15 @@ fn join(muted: bool) -> Value {
     json!({ "type": "join", "leg": "caller", "room": "r", "muted": muted })
 }
 
-fn with_edition() -> Stage {
+fn new_stage() -> Stage {
     let mut stage = Stage::with_relay(interface::Relay::Never, &["a"]);
-    stage.world.setting.dials_after_prompts = true;
     stage.call();
     stage
 }
 
 #[test]
 fn a_linked_dial_waits_for_its_prompt_also_at_another_site_and_ringing_ends_with_it() {
-    let mut stage = with_edition();
+    let mut stage = new_stage();
     assert_eq!(stage.hears("a", "begin", &[play(), dial("desk"), link("caller", "desk")]), "");
     assert_eq!(stage.relay("Meet A", &port(30_000)), "200>alice");
     stage.sends("alice", Method::Ack);
@@ -41,15 +40,10 @@ fn a_linked_dial_waits_for_its_prompt_also_at_another_site_and_ringing_ends_with
 }
 
 #[test]
-fn a_dial_waits_neither_for_a_later_prompt_nor_without_the_edition() {
-    for (has_edition, [first, second]) in
-        [(true, [dial("desk"), play()]), (false, [play(), dial("desk")])]
-    {
-        let mut stage = with_edition();
-        stage.world.setting.dials_after_prompts = has_edition;
-        stage.hears("a", "begin", &[first, second, link("caller", "desk")]);
-        assert_eq!(stage.world.call.crossing.legs.len(), 2);
-    }
+fn a_dial_does_not_wait_for_a_later_prompt() {
+    let mut stage = new_stage();
+    stage.hears("a", "begin", &[dial("desk"), play(), link("caller", "desk")]);
+    assert_eq!(stage.world.call.crossing.legs.len(), 2);
 }
 
 #[test]
@@ -109,6 +103,6 @@ fn options_that_could_change_a_request_are_refused() {
         copy(json!({ "A": "b\r\nC: d" })),
         json!({ "type": "play", "leg": "caller", "sound": "say:a", "language": "../x" }),
     ] {
-        assert_eq!(with_edition().hears("a", "begin", &[wrong]), "500>alice");
+        assert_eq!(new_stage().hears("a", "begin", &[wrong]), "500>alice");
     }
 }

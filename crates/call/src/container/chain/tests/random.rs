@@ -127,7 +127,6 @@ fn whatever_servers_and_phones_do_the_caller_is_answered_once_and_the_record_end
     for seed in 0..SEEDS {
         let (mut dice, mut answered) = (Dice(seed), BTreeSet::new());
         let mut stage = Stage::called(&["a", "b"]);
-        stage.world.setting.dials_after_prompts = true;
         for deployed in &mut stage.world.setting.chain {
             deployed.events.insert(EventKind::Refused);
         }

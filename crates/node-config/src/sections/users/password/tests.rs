@@ -2,7 +2,7 @@
 
 use super::{Weakness, weakness};
 use crate::fixtures::{node_config, node_text};
-use crate::tests::assert_mistake;
+use crate::tests::assert_flaw;
 
 #[test]
 fn first_guesses_are_weak() {
@@ -19,11 +19,11 @@ fn first_guesses_are_weak() {
 }
 
 #[test]
-fn the_edition_refuses_a_weak_password_unless_the_file_allows_it() {
+fn a_weak_password_is_a_flaw_unless_the_file_allows_it() {
     let office = "user = [{ name = '201', password = '201' }]\nregistrar.domains = ['d.test']\n\
                   b2bua.next_hop = '127.0.8.1:5060'\n";
-    assert_mistake(&node_text(&format!("{office}edition = 2027")), 3, "easy to guess");
-    for more in ["", "edition = 2027\nusers.allow_weak_passwords = true"] {
-        assert!(!node_config(&format!("{office}{more}")).refuses_weak_passwords());
-    }
+    assert_flaw(&node_text(office), 3, "easy to guess");
+    assert_eq!(node_config(office).refused_password_hashes().len(), 1);
+    let allowed = node_config(&format!("{office}users.allow_weak_passwords = true"));
+    assert!(allowed.flaws.is_empty() && allowed.refused_password_hashes().is_empty());
 }

@@ -23,11 +23,6 @@ fn a_call_back_rings_the_phone_and_then_follows_the_switches() {
         if seed % 2 == 0 {
             drawn.clear_the_way();
         }
-        drawn.registers |= drawn.file["edition"].is_null();
-        // Without the edition, the phone of a locked user passes as a stranger's.
-        if drawn.is_locked() && drawn.file["edition"].is_null() {
-            continue;
-        }
         let Some(catalog) = drawn.checked() else { continue };
         let mut stage = Stage::new(&catalog, &drawn);
         let call = stage.dial("112");

@@ -85,7 +85,7 @@ impl Drawn {
         };
         let mut own = json!({});
         if drawn.is_located {
-            own["location"] = locations(dice, drawn.is_nameless());
+            own["location"] = locations(dice);
         }
         if drawn.notifies {
             own["emergency_notify"] = json!("desk");
@@ -123,12 +123,6 @@ impl Drawn {
         drawn
     }
 
-    /// Without the edition a stranger is not challenged, so only From or a binding names the user.
-    fn is_nameless(&self) -> bool {
-        let has_binding = self.registers && !self.is_locked();
-        self.file["edition"].is_null() && self.is_anonymous && !has_binding
-    }
-
     pub(super) fn is_locked(&self) -> bool {
         self.file["user"][0]["locked"] == true
     }
@@ -162,10 +156,10 @@ impl Drawn {
         payers.any(|payer| payer["outside_minutes_per_day"].is_number())
     }
 
-    /// The offices, unless `rehome check` refuses them or warns that a number is lost.
+    /// The offices, unless `rehome check` refuses them.
     pub(super) fn checked(&self) -> Option<Catalog> {
         let text = node_config::fixtures::node_text(&toml::to_string(&self.file).unwrap());
-        let (config, warnings) =
+        let (config, _) =
             match node_config::examine_source(Source { text: Secret(text), ..Source::default() }) {
                 Ok(checked) => checked,
                 Err(mistakes) => {
@@ -190,13 +184,7 @@ impl Drawn {
         };
         self.objects.iter().for_each(|(kind, name, fields)| add(*kind, name, fields));
         self.switches.iter().for_each(|(name, fields)| add(Kind::Switch, name, fields));
-        let catalog = Catalog::new(&config, vec![stored, own]);
-        let of_objects = catalog.built(TENANT).warnings.into_iter().map(|it| it.what);
-        let is_warned = warnings.into_iter().map(|it| it.what).chain(of_objects).any(|what| {
-            what.contains("not the emergency service") || what.contains("no route takes")
-        });
-        // With the edition a warning is not enough: the check has to fail.
-        (config.edition.is_some() || !is_warned).then_some(catalog)
+        Some(Catalog::new(&config, vec![stored, own]))
     }
 }
 
@@ -275,9 +263,6 @@ fn file(dice: &mut Dice, country: &str, domain: &str) -> Value {
         "trunk": trunks,
         "service": { "desk": { "url": "http://127.0.0.1:1/" } },
     });
-    if !dice.one_in(4) {
-        file["edition"] = json!(node_config::edition::NEWEST);
-    }
     dice.sprinkle(
         &mut file,
         &json!({ "application": [{ "own": { "url": "http://127.0.0.1:1/" } }] }),
@@ -298,17 +283,14 @@ fn routes(dice: &mut Dice) -> Value {
 }
 
 /// The caller is `al` at 198.51.100.7, and each pair has to put that caller `here`.
-fn locations(dice: &mut Dice, is_nameless: bool) -> Value {
-    let mut pairs = vec![
+fn locations(dice: &mut Dice) -> Value {
+    let pairs = [
         json!([{}, { "users": ["al"] }]),
         json!([{ "networks": ["192.0.2.0/24"] }, {}]),
         json!([{ "users": ["al"] }, { "networks": ["198.51.100.0/24"] }]),
         json!([{ "networks": ["198.51.0.0/16"] }, { "networks": ["198.51.100.7"] }]),
         json!([{ "networks": ["198.0.0.0/8"] }, { "networks": ["198.0.0.0/8"], "users": ["al"] }]),
     ];
-    if is_nameless {
-        pairs.retain(|pair| pair[1]["users"].is_null());
-    }
     let mut pair = dice.pick(&pairs);
     for (place, name, number) in [(0, "there", "+49305550002"), (1, "here", LOCATED)] {
         pair[place]["name"] = json!(name);

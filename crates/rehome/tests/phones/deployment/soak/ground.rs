@@ -83,8 +83,6 @@ impl<'a> Ground<'a> {
         let text = world
             .stage
             .read("office.toml")
-            // No rule of the edition matters here, and without it release 0.3 can be compared.
-            .replace("edition = 2027\n", "")
             .replace("user = [", &format!("user = [{}", users.concat()))
             .replace(&network::CARRIER.to_string(), &CARRIER.to_string());
         world.stage.write("office.toml", &text);

@@ -12,7 +12,7 @@ from stream import Stream, until
 
 # The tones of the phone, the carrier, a third party, the menus, the music and the beep.
 PHONE, CARRIER, THIRD, MENU, CHOSEN, MUSIC, BEEP = 550, 350, 1750, 700, 900, 1100, 1000
-SITE = f'edition = 2027\nsite.secret = "{"5a" * 32}"\n'
+SITE = f'site.secret = "{"5a" * 32}"\n'
 OFFICE = f"""
 country = "DE"
 site.id = 1
