@@ -2,11 +2,13 @@
 //! the busy lamps of phones.
 //!
 //! That state expires unless the call renews it, so a call that is lost with its site leaves no
-//! busy lamp on. No call fails for the sake of a lamp: a change that cannot be published now is
-//! published at the renewal.
+//! busy lamp on. A state that is restored from a disk expires at once, and a call that has survived
+//! publishes it again when it is taken over. No call fails for the sake of a lamp: a change that
+//! cannot be published now is published at the renewal.
 
 use std::time::Duration;
 
+use interface::host::{CALLEE_LAMP, CALLER_LAMP};
 use interface::privacy::Privacy;
 use interface::{Body, CALLER, Call, Event, RESOURCES, Request, json};
 use serde::{Deserialize, Serialize};
@@ -65,7 +67,7 @@ impl Lamp {
         light: Option<Light>,
         event: Option<Event>,
     ) {
-        let timer = if self.is_callee { "lamp-in" } else { "lamp-out" };
+        let timer = if self.is_callee { CALLEE_LAMP } else { CALLER_LAMP };
         if let (Some(Event::Replaced(CALLER, address)), Some(caller)) = (event, &mut self.caller) {
             *caller = party(&crate::request_from(address));
             self.calling_user = None;

@@ -15,6 +15,7 @@ mod initial;
 mod keeping;
 mod moving;
 mod order;
+mod outage;
 mod random;
 mod refreshing;
 mod relaying;

@@ -153,7 +153,11 @@ impl Lookups {
         found: Found,
     ) {
         if is_for_resource(question) {
-            return self.reply_state(to, question, found.news(now));
+            let state = match &found {
+                Found::Record(record) => step::unexpired_state(record, now, &config.setting),
+                Found::Nothing | Found::Unknown => found.news(now),
+            };
+            return self.reply_state(to, question, state);
         }
         let replied = match found {
             Found::Record(record) => step::look_up(question, Some(&record), now, &config.setting),

@@ -329,6 +329,19 @@ pub(crate) fn published(record: &Record, now: Instant) -> Option<call::News> {
     news.ok().flatten()
 }
 
+/// The same state without the parts that have expired, for an application or a program.
+pub(crate) fn unexpired_state(
+    record: &Record,
+    now: Instant,
+    setting: &Setting,
+) -> Option<call::News> {
+    let news = catch_unwind(AssertUnwindSafe(|| {
+        let (call, _) = decode(record.header.key, record, now).ok()?;
+        Some(call.unexpired_state(now, setting).unwrap_or_default())
+    }));
+    news.ok().flatten()
+}
+
 /// The last effects of a copy in doubt that expires in silence, if this one does.
 pub(crate) fn expiry_in_doubt(
     key: CallKey,

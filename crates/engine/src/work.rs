@@ -561,7 +561,7 @@ impl Engine {
     ) -> (Record, Box<Call>) {
         // The mark stays to the end, or the rest of the call would return from the disk.
         if (self.config.setting.accounts || self.config.setting.copies_events)
-            && (form.call.is_billed() || before.is_some_and(RecordHeader::is_billed))
+            && (form.call.is_saved_for_outage() || before.is_some_and(RecordHeader::is_billed))
         {
             form.mark(RecordHeader::BILLED);
         }

@@ -12,6 +12,13 @@ use serde_json::Value;
 use crate::protocol::{Action, Happened, Step};
 use crate::{Application, Call, Event, EventKind, Key, Refused, RefusedKind, Request};
 
+/// The prefix of the resource parts in which a call publishes the busy lamp of its caller.
+#[doc(hidden)]
+pub const CALLER_LAMP: &str = "lamp-out";
+/// The prefix of the resource parts in which a call publishes the busy lamp of its callee.
+#[doc(hidden)]
+pub const CALLEE_LAMP: &str = "lamp-in";
+
 /// An application as it is configured.
 #[derive(Clone)]
 pub struct Deployed {

@@ -167,8 +167,8 @@ impl RecordHeader {
     /// Another one, of a call or a subscription whose peers have yet to confirm it. A
     /// retransmission may have begun the same call at another site, and this one must not end that.
     pub const TENTATIVE: u16 = 6;
-    /// Another one, of a call that has had an answered trunk leg. Replicas save it on disk, so that
-    /// it is billed even if all sites lose it.
+    /// Another one, of a call that has had an answered trunk leg or hairpin leg. Replicas save it
+    /// on disk, so that it is billed and hung up even if all sites lose it.
     pub const BILLED: u16 = 7;
     /// Another one, of such a call that every site has denied having. It wakes to be hung up.
     pub const LOST: u16 = 8;

@@ -7,11 +7,15 @@ use crate::state::call::{Call, of_registrar};
 
 impl Call {
     /// The record without the contacts or the subscription that have expired; `None` if nothing is
-    /// left. Waking alone would prolong them, for a refresh that a dead home may have granted.
+    /// left. Waking alone would prolong them, for a refresh that a dead home may have granted. In a
+    /// resource, the busy lamps of calls expire now.
     #[must_use]
     pub fn after_outage(mut self, now: Instant) -> Option<Self> {
         if !self.crossing.legs.is_empty() {
             return Some(self);
+        }
+        if let Some(resource) = &mut self.crossing.resource {
+            resource.expire_lamps_of_calls(now);
         }
         if let Some(subscription) = &mut self.crossing.subscription
             && let Some(at) = subscription.expires_at()

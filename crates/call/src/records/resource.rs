@@ -11,13 +11,15 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use interface::Body;
+use interface::host::{CALLEE_LAMP, CALLER_LAMP};
 use vocab::{CallKey, Instant, TokenSecret};
 
 use super::minutes::ledger;
 use crate::io::input_output::Effect;
 use crate::io::outbox::Outbox;
-use crate::io::outside::{Heard, Notice, NoticeKind, Told};
+use crate::io::outside::{Heard, News, Notice, NoticeKind, Told};
 use crate::setting::{Env, SCHEMA_FLOWS, Setting};
+use crate::state::call::Call;
 use crate::state::news::Change;
 use crate::state::resource::{Content, Part, Resource};
 
@@ -48,6 +50,18 @@ fn bytes_of(body: &Body) -> usize {
 impl Resource {
     pub(super) fn expire(&mut self, now: Instant) {
         self.parts.retain(|part| part.until.is_none_or(|until| until > now));
+    }
+
+    /// Lets the busy lamps of calls expire now, because the resource has been restored from a disk
+    /// and those calls were probably lost. Groups and queues would otherwise skip an idle user. A
+    /// call that has survived publishes its lamp again.
+    pub(super) fn expire_lamps_of_calls(&mut self, now: Instant) {
+        for part in &mut self.parts {
+            let is_lamp = part.name.starts_with(CALLER_LAMP) || part.name.starts_with(CALLEE_LAMP);
+            if is_lamp && part.content.is_some() {
+                part.until = Some(now);
+            }
+        }
     }
 
     /// `None`: the part that the change replaces is not there.
@@ -110,6 +124,12 @@ impl Resource {
         self.version = ms << SITE_BITS | u64::from(setting.here.0);
     }
 
+    fn remove_expired_parts(&mut self, now: Instant, setting: &Setting) {
+        let before = self.state().cloned();
+        self.expire(now);
+        self.merge(before.as_ref(), now, setting);
+    }
+
     /// Merges the parts. A state that is not the one `before` gets a new version.
     fn merge(&mut self, before: Option<&Body>, now: Instant, setting: &Setting) {
         let bodies: Vec<&Body> = self.bodies().collect();
@@ -123,6 +143,22 @@ impl Resource {
         }
         self.merged = (!is_last).then_some(Content(state));
         self.empty_until = is_empty.then(|| self.empty_until.unwrap_or(now + EMPTY_FOR));
+    }
+}
+
+impl Call {
+    /// The state of this resource without the parts that have expired by `now`. It differs from
+    /// [`Self::published`] while the record is dormant, because a dormant record fires no timers.
+    #[must_use]
+    pub fn unexpired_state(mut self, now: Instant, setting: &Setting) -> Option<News> {
+        let resource = self.crossing.resource.as_mut()?;
+        if resource.next_deadline().is_some_and(|due| due <= now) {
+            // Only a stored change gets a new version.
+            let version = resource.version;
+            resource.remove_expired_parts(now, setting);
+            resource.version = version;
+        }
+        self.published()
     }
 }
 
@@ -190,8 +226,6 @@ pub(crate) fn fire(stored: &mut Option<Box<Resource>>, env: &Env<'_>) -> Option<
     stored.take_if(|resource| resource.empty_until.is_some_and(|until| until <= now));
     let resource = stored.as_mut()?;
     resource.next_deadline().filter(|due| *due <= now)?;
-    let before = resource.state().cloned();
-    resource.expire(now);
-    resource.merge(before.as_ref(), now, env.setting);
+    resource.remove_expired_parts(now, env.setting);
     Some(())
 }

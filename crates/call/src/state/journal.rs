@@ -17,6 +17,7 @@ use vocab::Instant;
 
 use super::call::Call;
 use super::crossing::Crossing;
+use crate::dialog::leg::{Leg, LegState};
 use crate::io::events::{Bill, End, Event, Events, Subject, Times};
 use crate::setting::Env;
 
@@ -202,6 +203,14 @@ impl Call {
     pub fn is_billed(&self) -> bool {
         let mut entries = self.crossing.journal.entries.iter();
         entries.any(|entry| entry.bill.is_some() && entry.times.answered_ms.is_some())
+    }
+
+    /// Whether the record is saved on disk, so that it is billed and hung up after a total outage.
+    /// A call through the hairpin has several records, and each one has to hang up its own party.
+    #[must_use]
+    pub fn is_saved_for_outage(&self) -> bool {
+        let is_answered_hairpin = |leg: &Leg| leg.state == LegState::Confirmed && leg.is_hairpin();
+        self.is_billed() || self.crossing.legs.iter().any(is_answered_hairpin)
     }
 
     /// Takes the events of the step that ends: those of the record's own conversation, and those of

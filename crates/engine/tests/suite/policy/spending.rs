@@ -2,6 +2,7 @@
 
 mod tenant;
 
+use std::collections::BTreeSet;
 use std::panic::{RefUnwindSafe, catch_unwind};
 use std::time::Duration;
 
@@ -197,4 +198,15 @@ fn a_partition_that_does_not_count_delays_a_leg_by_a_second() {
     assert!(tenant.call(Cause::Pbx).is_none());
     tenant.office.world.advance(Duration::from_secs(1));
     assert!(tenant.office.request_at(super::office::CARRIER).is_some());
+}
+
+#[test]
+fn both_records_of_a_call_through_the_hairpin_are_saved_for_an_outage() {
+    for (cause, expected) in [(Cause::Phone, 1), (Cause::Group, 2), (Cause::Transfer, 2)] {
+        let mut tenant = Tenant::new(ALLOWED, &Terms::default());
+        tenant.call(cause).expect("the call leaves");
+        let saved = tenant.office.world.puts.iter().filter(|record| record.header.is_billed());
+        let keys: BTreeSet<_> = saved.map(|record| record.header.key).collect();
+        assert_eq!(keys.len(), expected, "{cause:?}");
+    }
 }
