@@ -10,11 +10,11 @@ use std::sync::Arc;
 use bytes::Bytes;
 use interface::identity::CONNECTED;
 use ipnet::IpNet;
-use sip_message::Headers;
+use sip_message::{Headers, Request};
 use vocab::Peer;
 
 use crate::ownership::Serves;
-use crate::trunk::TrunkPeer;
+use crate::trunk::{self, TrunkPeer};
 use crate::user::Bounds;
 pub use index::PeerIndex;
 
@@ -98,6 +98,13 @@ pub struct TrustedPeer {
     pub serves: Serves,
 }
 
+impl TrustedPeer {
+    /// Whether it is a trunk whose carrier writes the called number into To.
+    pub(crate) fn is_called_in_to(&self) -> bool {
+        self.trunk.as_ref().is_some_and(|trunk| trunk.is_called_in_to)
+    }
+}
+
 /// Has the index of the peers. A process changes that index while its engines run, as trunks come
 /// and go and as the DNS gives them other addresses.
 pub trait PeerSource: Send + Sync {
@@ -166,6 +173,48 @@ impl Peers {
             return None;
         }
         self.ask(|index| index.on_line(address, line, tenant).cloned())
+    }
+
+    /// The trunk that the Request-URI names, by the `line` of its registered Contact or else by its
+    /// account.
+    pub(crate) fn named_in_uri(
+        &self,
+        source: SocketAddr,
+        request: &Request,
+    ) -> Option<Arc<TrustedPeer>> {
+        self.ask(|index| {
+            let by_line = trunk::line(request).and_then(|line| index.trunk_of_line(source, line));
+            let by_account = || index.trunk_of_account(source, &trunk::account_in(&request.uri)?);
+            by_line.or_else(by_account).cloned()
+        })
+    }
+
+    /// The trunk whose account is in To.
+    pub(crate) fn named_in_to(
+        &self,
+        source: SocketAddr,
+        request: &Request,
+    ) -> Option<Arc<TrustedPeer>> {
+        let account = trunk::account_in(&request.headers.parsed_to()?.uri)?;
+        self.ask(|index| index.trunk_of_account(source, &account).cloned())
+    }
+
+    /// The peer that has sent a request, once its tenant is known. Of several trunks of that tenant
+    /// at one address, it is the one that the request names.
+    pub(crate) fn sender_of(
+        &self,
+        request: &Request,
+        source: SocketAddr,
+        tenant: Option<&str>,
+    ) -> Option<Arc<TrustedPeer>> {
+        let first = self.on_line(source, None, tenant)?;
+        let in_to = || self.named_in_to(source, request).filter(|trunk| trunk.serves.has(tenant));
+        self.named_in_uri(source, request).or_else(in_to).or(Some(first))
+    }
+
+    /// Whether the address alone does not say which office a peer calls.
+    pub(crate) fn has_several_offices_at(&self, address: SocketAddr) -> bool {
+        self.ask(|index| index.has_several_offices_at(address))
     }
 
     /// The peer of this name.

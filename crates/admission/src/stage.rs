@@ -24,7 +24,6 @@ use crate::peers::TrustedPeer;
 use crate::quota;
 use crate::sender::sender;
 use crate::stats::Stats;
-use crate::trunk;
 use crate::user::{Bounds, Name, User};
 use crate::verdict::{Admitted, Arrived, Quota, Refusal, Stop, forbidden};
 
@@ -219,7 +218,7 @@ impl Admission {
         } else if !all.has_users() {
             None
         } else if request.method != Method::Register && self.is_open_to(arrived.source) {
-            all.tenant_of_peer(request, arrived).map(of).transpose()?
+            all.tenant_of_peer(request, arrived)?.map(of).transpose()?
         } else if all.tenants.is_empty() {
             None
         } else {
@@ -247,8 +246,7 @@ impl Admission {
             return self.of_hairpin(request, arrived, stats);
         }
         let config = self.config.clone();
-        let peer =
-            config.peers.on_line(arrived.source, trunk::line(request), config.tenant.as_deref());
+        let peer = config.peers.sender_of(request, arrived.source, config.tenant.as_deref());
         let peer = peer.as_deref();
         let is_open = self.is_open_to(arrived.source);
         if let Some(peer) = peer {
@@ -329,7 +327,8 @@ impl Admission {
         let meant = if peer.is_pbx && !arrived.is_for_a_dialog {
             self.config.dialled_by_pbx(&request.uri)
         } else {
-            self.owners(arrived).called_by_trunk(&request.uri)?
+            let of_owner = self.owners(arrived).called_by_trunk(&request.uri)?;
+            of_owner.or_else(|| self.config.account_in_our_domain(trunk, &request.uri))
         };
         if let Some(uri) = meant {
             request.uri = uri;

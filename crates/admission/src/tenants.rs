@@ -1,18 +1,29 @@
 //! Finds the tenant of a request (decision 51). The request is then judged by that tenant's rules,
 //! which know no other domain, so a false claim only leads to a login that fails.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use interface::identity::{Identity, MWI};
-use sip_message::{HeaderName, Method, Request, Uri};
-use telephone::Number;
+use sip_message::{HeaderName, Method, Request, StatusCode, Uri};
+use telephone::{Format, Number};
 
 use crate::config::Config;
 use crate::known::Known;
 use crate::ownership::Serves;
+use crate::peers::TrustedPeer;
 use crate::sender::{credentials_of, sender};
-use crate::trunk;
-use crate::verdict::Arrived;
+use crate::trunk::{self, TrunkPeer};
+use crate::verdict::{Arrived, Refusal};
+
+/// Every way in which a trunk may write numbers.
+const FORMATS: [Option<Format>; 5] = [
+    None,
+    Some(Format::Plus),
+    Some(Format::Digits),
+    Some(Format::International),
+    Some(Format::National),
+];
 
 impl Config {
     /// Adds, replaces or removes one tenant with its numbers.
@@ -74,26 +85,87 @@ impl Config {
         claimed.flatten().or(self.domains.first().map(String::as_str)).unwrap_or_default()
     }
 
-    /// The tenant that a peer calls. Several tenants may have accounts at one address.
-    pub(crate) fn tenant_of_peer(&self, request: &Request, arrived: &Arrived) -> Option<String> {
-        let line = trunk::line(request);
-        let called = |peer: Arc<crate::TrustedPeer>| {
-            let trunk = peer.trunk.as_ref();
-            let in_to =
-                trunk.filter(|it| it.is_called_in_to).and_then(|_| trunk::called_in_to(request));
-            let mut number = Number::in_uri(in_to.as_ref().unwrap_or(&request.uri), self.plan)?;
-            if let Some(format) = trunk.and_then(|it| it.format) {
-                number = number.sent_as(format);
+    /// The tenant that a peer calls; `None` for the operator's own office.
+    ///
+    /// # Errors
+    /// When several tenants have accounts at the peer's address, and the request names none.
+    pub(crate) fn tenant_of_peer(
+        &self,
+        request: &Request,
+        arrived: &Arrived,
+    ) -> Result<Option<String>, Refusal> {
+        let Some(mut peer) = self.peers.at(arrived.source) else { return Ok(None) };
+        if let Some(named) = self.peers.named_in_uri(arrived.source, request) {
+            peer = named;
+        } else if self.peers.has_several_offices_at(arrived.source) {
+            let is_ping = request.method == Method::Options && request.uri.user().is_none();
+            match self.peer_of_called_office(request, arrived.source) {
+                Some(called) => peer = called,
+                // A carrier would take a refusal of its ping for an outage of all accounts.
+                None if is_ping => return Ok(None),
+                None => {
+                    return Err(Refusal::new(StatusCode::NOT_FOUND, "No Such Account Or Number"));
+                }
             }
-            self.blocks.owner(&number.canonical())
-        };
-        let wanted = called(self.peers.on_line(arrived.source, line, None)?)
-            .or_else(|| self.tenant_at(&request.uri)?.tenant.as_deref());
-        match &self.peers.on_line(arrived.source, line, wanted)?.serves {
+        }
+        Ok(match &peer.serves {
             Serves::Operator => None,
             Serves::Tenant(own) => Some(own.clone()),
-            Serves::All => wanted.map(Into::into),
+            Serves::All => self.tenant_called_through(&peer, request).map(Into::into),
+        })
+    }
+
+    /// Chooses among the peers of several offices at one address, for a request whose Request-URI
+    /// names no account. A request that names no tenant is the operator's, if the operator has a
+    /// peer there.
+    fn peer_of_called_office(
+        &self,
+        request: &Request,
+        source: SocketAddr,
+    ) -> Option<Arc<TrustedPeer>> {
+        let serving = |tenant: Option<&str>| {
+            self.peers.on_line(source, None, tenant).filter(|peer| peer.serves.has(tenant))
+        };
+        // The format of a number depends on the trunk, which is not known yet. So each format is
+        // tried, and counts only if the trunk of the number's owner has it.
+        let by_number = |uri: &Uri| {
+            FORMATS.into_iter().find_map(|format| {
+                let peer = serving(Some(self.owner_of_number(uri, format)?))?;
+                (format_of(&peer) == format).then_some(peer)
+            })
+        };
+        let by_number_in_to =
+            || by_number(&trunk::called_in_to(request)?).filter(|peer| peer.is_called_in_to());
+        let by_domain = || serving(Some(self.tenant_at(&request.uri)?.tenant.as_deref()?));
+        by_number(&request.uri)
+            .or_else(by_number_in_to)
+            .or_else(by_domain)
+            .or_else(|| self.peers.named_in_to(source, request))
+            .or_else(|| serving(None))
+    }
+
+    /// The tenant whose number or domain is called through a peer that serves all tenants.
+    fn tenant_called_through(&self, peer: &TrustedPeer, request: &Request) -> Option<&str> {
+        let in_to = if peer.is_called_in_to() { trunk::called_in_to(request) } else { None };
+        self.owner_of_number(in_to.as_ref().unwrap_or(&request.uri), format_of(peer))
+            .or_else(|| self.tenant_at(&request.uri)?.tenant.as_deref())
+    }
+
+    fn owner_of_number(&self, uri: &Uri, format: Option<Format>) -> Option<&str> {
+        let mut number = Number::in_uri(uri, self.plan)?;
+        if let Some(format) = format {
+            number = number.sent_as(format);
         }
+        self.blocks.owner(&number.canonical())
+    }
+
+    /// Moves a URI that names a trunk's account at a foreign host into this office's domain. A
+    /// carrier may write its own domain there, where others write our address.
+    pub(crate) fn account_in_our_domain(&self, trunk: &TrunkPeer, uri: &Uri) -> Option<Uri> {
+        if trunk.account.is_none() || trunk.account != trunk::account_in(uri) || self.is_ours(uri) {
+            return None;
+        }
+        telephone::at_host(uri, self.domains.first()?)
     }
 
     /// A call stays within its tenant. One of no tenant enters one if the operator's application
@@ -103,4 +175,8 @@ impl Config {
         let may_enter = dialled_by.is_some_and(|by| by == MWI || !by.starts_with("rehome."));
         tenant.or_else(|| self.tenant_at(&request.uri).filter(|_| may_enter)?.tenant.clone())
     }
+}
+
+fn format_of(peer: &TrustedPeer) -> Option<Format> {
+    peer.trunk.as_ref()?.format
 }

@@ -5,8 +5,10 @@ use sip_message::{HeaderName, NameAddr, Request, Uri};
 use telephone::{Format, Number, Plan};
 
 /// A peer that is a trunk.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct TrunkPeer {
+    /// The user part of our account with the carrier, if there is an account.
+    pub account: Option<String>,
     /// The number that was called is in To, and the Request-URI names the account.
     pub is_called_in_to: bool,
     /// How it writes numbers; `None` if they are passed on as they come.
@@ -30,6 +32,11 @@ impl TrunkPeer {
 /// The name of the trunk whose registered Contact a request was sent to.
 pub(crate) fn line(request: &Request) -> Option<&[u8]> {
     request.uri.param("line").flatten().map(|name| &name[..])
+}
+
+/// The user part of a URI, in the form in which it is compared with the accounts of trunks.
+pub(crate) fn account_in(uri: &Uri) -> Option<String> {
+    Some(String::from_utf8_lossy(&uri.decoded_user()?).into_owned())
 }
 
 /// The Request-URI with the user or the number of To.

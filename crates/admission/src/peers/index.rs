@@ -45,6 +45,8 @@ struct Rivals {
     all: Ranked,
     /// The same peers, by [`Serves::key`].
     by_office: HashMap<String, Ranked>,
+    /// Those that are trunks with an account, by that account.
+    by_account: HashMap<String, Ranked>,
 }
 
 impl PeerIndex {
@@ -67,20 +69,24 @@ impl PeerIndex {
             rivals.all.insert(key.clone(), peer.clone());
             let of_office = rivals.by_office.entry(peer.serves.key().into()).or_default();
             of_office.insert(key.clone(), peer.clone());
+            if let Some(account) = account_of(&peer) {
+                let with_account = rivals.by_account.entry(account.into()).or_default();
+                with_account.insert(key.clone(), peer.clone());
+            }
         }
-        self.called_in_to += usize::from(is_called_in_to(&peer));
+        self.called_in_to += usize::from(peer.is_called_in_to());
         self.by_name.insert(key.1, Filed { peer, rank, places });
     }
 
     /// Removes the peer of this name, if there is one.
     pub fn remove(&mut self, name: &str) {
         let Some(Filed { peer, rank, places }) = self.by_name.remove(name) else { return };
-        self.called_in_to -= usize::from(is_called_in_to(&peer));
+        self.called_in_to -= usize::from(peer.is_called_in_to());
         let key = (rank, name.to_owned());
         for (network, naming) in places {
             let Some(namings) = self.by_network.get_mut(&network) else { continue };
             let Some(rivals) = namings.get_mut(&naming) else { continue };
-            rivals.remove(&key, &peer.serves);
+            rivals.remove(&key, &peer);
             if rivals.all.is_empty() {
                 namings.remove(&naming);
             }
@@ -110,18 +116,42 @@ impl PeerIndex {
         line: Option<&[u8]>,
         tenant: Option<&str>,
     ) -> Option<&Arc<TrustedPeer>> {
-        let (place, rivals) = self.narrowest(address)?;
-        let named = line.and_then(|name| self.by_name.get(str::from_utf8(name).ok()?));
-        if let Some(Filed { peer, places, .. }) = named
-            && peer.trunk.is_some()
-            && places.contains(&place)
-        {
-            return Some(peer);
+        if let Some(trunk) = line.and_then(|line| self.trunk_of_line(address, line)) {
+            return Some(trunk);
         }
+        let (_, rivals) = self.narrowest(address)?;
         let serving = Serves::keys_for(tenant).into_iter();
         let serving = serving.filter_map(|key| rivals.by_office.get(key)?.first_key_value());
         let first = serving.min_by_key(|(rank, _)| *rank).or(rivals.all.first_key_value());
         first.map(|(_, peer)| peer)
+    }
+
+    /// The trunk that a `line` parameter names, if its carrier has this address.
+    pub(super) fn trunk_of_line(
+        &self,
+        address: SocketAddr,
+        line: &[u8],
+    ) -> Option<&Arc<TrustedPeer>> {
+        let Filed { peer, places, .. } = self.by_name.get(str::from_utf8(line).ok()?)?;
+        let (place, _) = self.narrowest(address)?;
+        (peer.trunk.is_some() && places.contains(&place)).then_some(peer)
+    }
+
+    /// The trunk at this address that has this account. `None` if several offices have one.
+    pub(super) fn trunk_of_account(
+        &self,
+        address: SocketAddr,
+        account: &str,
+    ) -> Option<&Arc<TrustedPeer>> {
+        let (_, rivals) = self.narrowest(address)?;
+        let mut trunks = rivals.by_account.get(account)?.values();
+        let first = trunks.next()?;
+        trunks.all(|other| other.serves == first.serves).then_some(first)
+    }
+
+    /// Whether peers of more than one office have this address. Shared trunks count as an office.
+    pub(super) fn has_several_offices_at(&self, address: SocketAddr) -> bool {
+        self.narrowest(address).is_some_and(|(_, rivals)| rivals.by_office.len() > 1)
     }
 
     fn narrowest(&self, address: SocketAddr) -> Option<((IpNet, Naming), &Rivals)> {
@@ -135,18 +165,26 @@ impl PeerIndex {
 }
 
 impl Rivals {
-    fn remove(&mut self, key: &(usize, String), serves: &Serves) {
+    fn remove(&mut self, key: &(usize, String), peer: &TrustedPeer) {
         self.all.remove(key);
-        let Some(of_office) = self.by_office.get_mut(serves.key()) else { return };
-        of_office.remove(key);
-        if of_office.is_empty() {
-            self.by_office.remove(serves.key());
+        remove_from_group(&mut self.by_office, peer.serves.key(), key);
+        if let Some(account) = account_of(peer) {
+            remove_from_group(&mut self.by_account, account, key);
         }
     }
 }
 
-fn is_called_in_to(peer: &TrustedPeer) -> bool {
-    peer.trunk.as_ref().is_some_and(|trunk| trunk.is_called_in_to)
+/// Removes a peer from a group, and the group itself when it has become empty.
+fn remove_from_group(groups: &mut HashMap<String, Ranked>, name: &str, key: &(usize, String)) {
+    let Some(group) = groups.get_mut(name) else { return };
+    group.remove(key);
+    if group.is_empty() {
+        groups.remove(name);
+    }
+}
+
+fn account_of(peer: &TrustedPeer) -> Option<&str> {
+    peer.trunk.as_ref()?.account.as_deref()
 }
 
 #[cfg(test)]

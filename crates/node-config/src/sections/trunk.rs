@@ -253,6 +253,8 @@ impl Trunk {
     pub(super) fn peer(&self) -> TrustedPeer {
         let is_called_in_to = self.called == Called::To;
         let format = self.format.map(Into::into);
+        // A PBX writes the number that it dials where a carrier may write the account.
+        let account = self.user.clone().filter(|_| !self.is_pbx());
         TrustedPeer {
             name: self.name.clone(),
             networks: self.networks(),
@@ -260,7 +262,7 @@ impl Trunk {
             dial: self.dial.clone(),
             serves: self.serves(),
             is_pbx: self.is_pbx(),
-            trunk: Some(TrunkPeer { is_called_in_to, format }),
+            trunk: Some(TrunkPeer { account, is_called_in_to, format }),
             ..TrustedPeer::default()
         }
     }

@@ -40,7 +40,7 @@ fn the_index_finds_what_a_search_finds_and_keeps_nothing_of_removed_peers() {
             name: format!("p{rank}"),
             networks: (0..draw(3)).map(|_| NETWORKS[draw(6)].parse().unwrap()).collect(),
             serves: offices[draw(3)].clone(),
-            trunk: Some(TrunkPeer { is_called_in_to: draw(2) == 0, format: None }),
+            trunk: Some(TrunkPeer { is_called_in_to: draw(2) == 0, ..TrunkPeer::default() }),
             ..TrustedPeer::default()
         };
         if draw(3) == 0 {
