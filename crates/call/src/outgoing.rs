@@ -257,8 +257,8 @@ fn negotiation(
     (headers, body): (&Headers, &Bytes),
     role: impl FnOnce() -> Option<SdpRole>,
 ) -> Option<Box<Negotiation>> {
-    // A request that answers a trunk's challenge has the relay's SDP already.
-    if !step.has_media || step.answers_challenge {
+    // A request that is sent again has the relay's SDP already.
+    if !step.has_media || step.resends_request {
         return None;
     }
     Some(Box::new(Negotiation { leg, role: role()?, sdp: sdp::of(headers, body) }))

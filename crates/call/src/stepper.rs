@@ -38,8 +38,8 @@ pub(crate) struct Stepper<'a> {
     pub(crate) effects: Outbox,
     /// The media stage follows the SIP work of this step.
     pub(crate) has_media: bool,
-    /// The step sends a request to a trunk once more, with credentials.
-    pub(crate) answers_challenge: bool,
+    /// A refused request is sent again with the same body, as after a challenge or a 422.
+    pub(crate) resends_request: bool,
     /// Where the response that is worked came from.
     pub(crate) heard: Option<Peer>,
     /// Sessions that ended in this step, of which their applications have not heard.
@@ -98,7 +98,7 @@ pub(crate) fn stepper<'a>(call: &'a mut Call, now: Instant, setting: &'a Setting
         redirection: None,
         effects: Outbox::default(),
         has_media: false,
-        answers_challenge: false,
+        resends_request: false,
         heard: None,
         ended: Vec::new(),
         accounts: Vec::new(),

@@ -15,6 +15,7 @@ pub(crate) mod prack;
 pub(crate) mod rebinding;
 pub(crate) mod refresh;
 mod refresh_recovery;
+pub(crate) mod resend;
 pub(crate) mod retry;
 pub(crate) mod ring_recovery;
 pub(crate) mod trunk_login;

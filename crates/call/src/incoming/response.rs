@@ -22,6 +22,7 @@ use crate::stepper::Stepper;
 use crate::transaction::{Event, client, invite_client};
 use crate::ua::bye_retry;
 use crate::ua::next_trunk::Failure;
+use crate::ua::resend::resend;
 use crate::ua::trunk_login::{self, Verdict};
 
 impl Stepper<'_> {
@@ -257,7 +258,7 @@ impl Stepper<'_> {
         }
         let mut answer = self.call.crossing.relayed_answer(peer, response, &self.env);
         if response.status == StatusCode::SESSION_INTERVAL_TOO_SMALL {
-            let _ = self.call.crossing.learn_min_se(id, response);
+            // The retry has failed too, and the sender did not ask for the refused interval.
             answer = Answer::new(StatusCode::SERVER_INTERNAL_ERROR);
         }
         let is_refresh = matches!(method, Method::Invite | Method::Update);
@@ -320,6 +321,9 @@ fn take(step: &mut Stepper<'_>, index: usize, response: &Response) {
         step.effects.carry_out(&outcome);
     }
     if outcome.event == Some(Event::Response) {
+        if let Some((request, login)) = step.call.with_longer_interval(index, response, &step.env) {
+            return resend(step, index, response, request, login);
+        }
         match trunk_login::judge(step, index, response) {
             Verdict::Passes => {
                 if matches!(response.status.code(), 301 | 302) {

@@ -38,9 +38,9 @@ pub(crate) fn around(step: &mut Stepper<'_>, input: Input<'_>, sip: impl FnOnce(
     let (awaited, next_server_tx) =
         (incoming_sdp::awaited_on(step.known(), input), step.call.local.next_server_tx);
     sip(step);
-    // A challenge that is answered refuses no offer.
-    let is_challenged = std::mem::take(&mut step.answers_challenge);
-    let awaited = awaited.filter(|_| !is_challenged);
+    // If the request is sent again, its refusal was not about the offer.
+    let is_resent = std::mem::take(&mut step.resends_request);
+    let awaited = awaited.filter(|_| !is_resent);
     chain::run(step);
     let Call { crossing, local, .. } = &mut *step.call;
     if crossing.legs.is_empty() && crossing.sound.is_none() {

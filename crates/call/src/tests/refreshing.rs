@@ -118,6 +118,62 @@ fn a_422_is_answered_with_a_longer_interval() {
     assert_eq!(told(&world.response(refusal)), "ACK>bob 500/INVITE>alice", "it ends");
 }
 
+fn too_small(request: &Request, min_se_s: u32) -> Response {
+    let mut refusal = answer(request, 422);
+    refusal.headers.push(HeaderName::MinSe, min_se_s.to_string());
+    refusal
+}
+
+#[test]
+fn a_relayed_reinvite_or_update_is_sent_again_after_a_422() {
+    for method in [Method::Invite, Method::Update] {
+        let (mut world, answered, _) = refreshed("", "", true);
+        let mut hold = world.within(method.clone(), &answered);
+        hold.headers.push(HeaderName::ContentType, "application/sdp");
+        hold.body = format!("{OFFER}a=sendonly\r\n").into();
+        let first = requests(&world.request(hold)).remove(0);
+        let sent = world.response(too_small(&first, 3_600));
+        assert!(responses(&sent).is_empty(), "{}", told(&sent));
+
+        let again = requests(&sent).pop().expect("it is sent again");
+        assert_eq!((&again.method, &again.body), (&method, &first.body));
+        assert!(expires(&again.headers).starts_with("3600"));
+        assert_eq!(again.headers.min_se().expect("well formed"), Some(3_600));
+        let cseq = |request: &Request| request.headers.cseq().expect("a CSeq").number;
+        assert_eq!(cseq(&again), cseq(&first) + 1);
+        assert_eq!(told(&world.response(ok(&again))), format!("200/{method}>alice"));
+    }
+}
+
+#[test]
+fn our_own_refresh_is_sent_again_after_a_422() {
+    for can_update in [false, true] {
+        let (mut world, _, _) = refreshed("", "600;refresher=uac", can_update);
+        let first = requests(&world.after(secs(300 - 40))).remove(0);
+        let again = requests(&world.response(too_small(&first, 900))).pop().expect("a retry");
+        assert_eq!(again.method, first.method);
+        assert_eq!(expires(&again.headers), "900;refresher=uac");
+    }
+}
+
+#[test]
+fn retries_end_when_a_422_asks_for_nothing_longer_or_never_stops_asking() {
+    for increase_s in [0, 1] {
+        let (mut world, answered, _) = refreshed("", "", true);
+        let mut sent = world.sends(Method::Invite, &answered);
+        let mut min_se_s = 3_600;
+        for _ in 0..world.setting.limits.transactions_max {
+            let Some(invite) = requests(&sent).pop().filter(|it| it.method == Method::Invite)
+            else {
+                break;
+            };
+            sent = world.response(too_small(&invite, min_se_s));
+            min_se_s += increase_s;
+        }
+        assert_eq!(told(&sent), "ACK>bob 500/INVITE>alice");
+    }
+}
+
 #[test]
 fn a_lost_peer_is_found_by_its_refresh() {
     let (mut world, _, _) = refreshed("", "600;refresher=uac", true);

@@ -191,6 +191,19 @@ fn requests_within_the_dialog_are_answered_and_a_refer_keeps_its_number() {
 }
 
 #[test]
+fn a_request_that_is_sent_again_after_a_422_answers_a_new_challenge() {
+    let mut world = world();
+    let at_alice = world.through_trunk("<sip:192.0.2.2>");
+    let first = last(&world.sends(Method::Update, &at_alice));
+    let proven = last(&world.challenge(&first, "a"));
+    let longer = last(&world.says(&proven, 422, ("Min-SE", "3600")));
+    assert_eq!(header(&longer, "Proxy-Authorization"), "");
+    let proven = last(&world.challenge(&longer, "a"));
+    assert_eq!(header(&proven, "Min-SE"), "3600");
+    assert_eq!(told(&world.response(answer(&proven, 200))), "200/UPDATE>alice");
+}
+
+#[test]
 fn an_offer_that_is_challenged_passes_the_relay_once() {
     let mut world = world();
     let relay = interface::Relay::Always;

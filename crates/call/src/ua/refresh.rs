@@ -12,11 +12,15 @@ use super::ending::end_for_silence;
 use crate::dialog::leg::{Leg, LegState};
 use crate::dialog::session_timer::{Refresher, SUPPORTED, SessionTimer, seconds};
 use crate::message::answer::Answer;
-use crate::message::fields::{CONNECTION_GONE, is_challenge, is_unreached};
+use crate::message::fields::{CONNECTION_GONE, is_challenge, is_unreached, kept_request};
 use crate::message::sdp::{continued, find, is_same_session, raised};
+use crate::outgoing::trunk::write_credentials;
 use crate::query::Known;
-use crate::state::client_transaction::Purpose;
+use crate::setting::Env;
+use crate::state::call::Call;
+use crate::state::client_transaction::{Cancel, Purpose};
 use crate::state::crossing::Crossing;
+use crate::state::trunk::Login;
 use crate::stepper::Stepper;
 
 /// A refresh that meets another request on its leg is put off by this.
@@ -176,11 +180,6 @@ impl Stepper<'_> {
             self.call.crossing.note_challenging(id);
             return self.call.crossing.restart_timer(id, self.env.now);
         }
-        if status == StatusCode::SESSION_INTERVAL_TOO_SMALL
-            && self.call.crossing.learn_min_se(id, response)
-        {
-            return self.refresh(id);
-        }
         let is_unknown =
             status == StatusCode::METHOD_NOT_ALLOWED || status == StatusCode::NOT_IMPLEMENTED;
         if is_unknown && method == Method::Update {
@@ -202,6 +201,52 @@ impl Stepper<'_> {
             return self.end_pair(id, EndReason::Lost);
         }
         self.call.crossing.retry_refresh(id, status, self.env.now);
+    }
+}
+
+impl Call {
+    /// §7.4: the re-INVITE or UPDATE at `index` with the interval that its 422 asks for, and its
+    /// login at a trunk. It is to be sent again, whoever has caused it.
+    pub(crate) fn with_longer_interval(
+        &mut self,
+        index: usize,
+        response: &Response,
+        env: &Env<'_>,
+    ) -> Option<(Request, Option<Box<Login>>)> {
+        if response.status != StatusCode::SESSION_INTERVAL_TOO_SMALL {
+            return None;
+        }
+        let refused = &self.local.client_txs[index];
+        let is_wanted = match refused.purpose {
+            Purpose::Relay { .. } | Purpose::Refresh | Purpose::Own | Purpose::Offer { .. } => {
+                refused.is_in_dialog && refused.cancel == Cancel::No
+            }
+            Purpose::Proxy { .. } | Purpose::Subscription | Purpose::Ending => false,
+        };
+        if !is_wanted || !matches!(refused.method(), Method::Invite | Method::Update) {
+            return None;
+        }
+        let mut request = kept_request(&refused.request().bytes)?;
+        let leg = refused.leg;
+        // Used credentials would be a replay, so the trunk's next challenge is answered afresh.
+        let login = refused.login.as_ref().map(|login| Login::to(&login.trunk));
+        self.crossing.learn_min_se(leg, response);
+
+        let proposed_s =
+            request.headers.session_expires().ok().flatten().map_or(0, |it| it.seconds);
+        let needs_longer = self.crossing.leg(leg).is_some_and(|leg| leg.min_se_s > proposed_s);
+        // The limit stops a peer that raises its minimum with each response.
+        let has_room = self.local.transactions() < env.setting.limits.transactions_max;
+        if !needs_longer || !has_room {
+            return None;
+        }
+        request.headers.remove(&HeaderName::SessionExpires);
+        request.headers.remove(&HeaderName::MinSe);
+        self.known(env).propose_session(leg, &request.method, &mut request.headers);
+        if let Some(login) = &login {
+            write_credentials(login, &mut request);
+        }
+        Some((request, login))
     }
 }
 

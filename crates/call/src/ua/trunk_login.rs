@@ -5,20 +5,17 @@
 
 use std::sync::Arc;
 
-use sip_message::{CSeq, HeaderName, Method, Request, Response, StatusCode};
+use sip_message::{HeaderName, Method, Request, Response, StatusCode};
 
+use super::resend::resend;
 use crate::io::outside::{Notice, NoticeKind};
 use crate::message::destination::Destination;
-use crate::message::fields::{CSEQ_MAX, is_challenge, kept_request};
-use crate::message::routing::Outgoing;
-use crate::outgoing::Launch;
+use crate::message::fields::{is_challenge, kept_request};
 use crate::outgoing::trunk::{leads_to, named, write_credentials};
 use crate::setting::Setting;
 use crate::setting::trunk::Trunk;
-use crate::state::call::Call;
 use crate::state::client_transaction::{Cancel, ClientTransaction, Purpose};
 use crate::state::crossing::Crossing;
-use crate::state::next_hop::Fallback;
 use crate::state::trunk::{Answered, Login};
 use crate::stepper::Stepper;
 
@@ -53,7 +50,7 @@ pub(crate) fn judge(step: &mut Stepper<'_>, index: usize, response: &Response) -
     }
     let (kind, text, verdict) = match with_credentials(step, index, &trunk, response) {
         Ok((request, login)) => {
-            send_again(step, index, response, request, login);
+            resend(step, index, response, request, Some(login.into()));
             (NoticeKind::TrunkChallenged, "", Verdict::Answered)
         }
         Err(why) => (NoticeKind::TrunkRefused, why, refused(response, StatusCode::FORBIDDEN, why)),
@@ -129,52 +126,4 @@ fn with_credentials(
     let login = Login { trunk: trunk.name.clone(), rounds: before.rounds + 1, answers };
     write_credentials(&login, &mut request);
     Ok((request, login))
-}
-
-/// Begins the transaction that takes the place of the one that was challenged.
-fn send_again(
-    step: &mut Stepper<'_>,
-    index: usize,
-    challenge: &Response,
-    mut request: Request,
-    login: Login,
-) {
-    let before = step.call.local.client_txs[index].clone();
-    let ClientTransaction { leg, fork, purpose, is_in_dialog, .. } = before;
-    if before.is_invite() && !is_in_dialog {
-        step.settles_next_hop(index, challenge);
-    }
-    let challenged = &mut step.call.local.client_txs[index];
-    (challenged.purpose, challenged.sdp_before, challenged.login) = (Purpose::Ending, None, None);
-    let (cseq, branch) = (next_cseq(step.call, &before), step.call.fresh_branch());
-    let via = [&step.known().via(branch)[..], b";rport"].concat();
-    request.headers.set(HeaderName::Via, via);
-    let method = request.method.clone();
-    request.headers.set(HeaderName::CSeq, CSeq { number: cseq, method }.print());
-    let outgoing = Outgoing { request, to: before.request().to.clone() };
-    step.answers_challenge = true;
-    step.launch(Launch { outgoing, branch, cseq, leg, fork, purpose, is_in_dialog });
-    let at = step.env.now + step.env.setting.timers.t1 * 2;
-    let fallback = before.fallback.clone().map(|fallback| Fallback { at, ..fallback });
-    let client_txs = &mut step.call.local.client_txs;
-    if let Some(ClientTransaction { machine, .. }) = client_txs.pop() {
-        let (login, reliable) = (Some(login.into()), Vec::new());
-        client_txs.push(ClientTransaction { machine, cseq, fallback, login, reliable, ..before });
-    }
-}
-
-fn next_cseq(call: &mut Call, before: &ClientTransaction) -> u32 {
-    let dialog = call.crossing.dialog_mut(before.leg, before.fork);
-    let last = dialog.as_ref().map_or(0, |dialog| dialog.local_cseq).max(before.cseq);
-    let cseq = last.saturating_add(1).min(CSEQ_MAX);
-    if let Some(dialog) = dialog {
-        dialog.local_cseq = cseq;
-        dialog.remote_tag.take_if(|_| !before.is_in_dialog);
-    }
-    let refers = call.crossing.leg_mut(before.leg).into_iter().flat_map(|leg| &mut leg.refers);
-    refers.filter(|refer| refer.sent == before.cseq).for_each(|refer| refer.sent = cseq);
-    if let Some(registration) = &mut call.crossing.registration {
-        registration.cseq = cseq;
-    }
-    cseq
 }
