@@ -161,6 +161,9 @@ pub enum NoticeKind {
     GuesserWaits,
     /// A challenge of a trunk was answered. The notice names the trunk as its application.
     TrunkChallenged,
+    /// A trunk's server has accepted credentials for a realm that it was not known to use. The text
+    /// has the IP address of the server, a space, and the realm.
+    TrunkRealmLearned,
     /// A request has failed at a challenge of a trunk.
     TrunkRefused,
     /// A call has tried a trunk.

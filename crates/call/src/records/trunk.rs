@@ -7,7 +7,7 @@ pub(crate) mod registration;
 
 pub use crate::outgoing::fitting::may_edit_header;
 pub use crate::setting::trunk::{
-    CallerProfile, Capacity, Carrier, Outbound, Proof, Register, Trunk, Trunks,
+    CallerProfile, Capacity, Carrier, Outbound, Proof, Realms, Register, Trunk, Trunks,
 };
 pub use crate::state::trunk::APPLICATION;
 pub use registration::{RegistrationStatus, inquiry};

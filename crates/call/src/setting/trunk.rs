@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -135,8 +135,22 @@ pub trait Carrier: Debug + Send + Sync {
     /// Whether this is one of its addresses.
     fn is_at(&self, address: SocketAddr) -> bool;
 
-    /// Answers a challenge for the `count`-th time; `None` if its realm or kind is not ours.
+    /// Which realms the server at this address is known to use for its own challenges.
+    fn realms_of(&self, _server: IpAddr) -> Realms {
+        Realms::Learned(Vec::new())
+    }
+
+    /// Answers a challenge for the `count`-th time; `None` if its kind is not supported.
     fn prove(&self, challenge: &[u8], request: &Request, count: u32, cnonce: u64) -> Option<Proof>;
+}
+
+/// The realms in which a carrier's server asks for the trunk's password.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Realms {
+    /// The trunk's configuration names the only one.
+    Configured(String),
+    /// The server has accepted credentials for these. It is empty before the first login.
+    Learned(Vec<String>),
 }
 
 /// The answer to a challenge.

@@ -2,6 +2,7 @@
 //! here a challenge is a realm, and credentials say what they were made of.
 
 mod events;
+mod realms;
 mod registering;
 mod walking;
 

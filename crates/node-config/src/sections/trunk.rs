@@ -67,7 +67,8 @@ pub struct Trunk {
     /// The password of a trunk that is an object.
     #[serde(skip)]
     pub(crate) password: Option<crate::secrets::Secret>,
-    /// The only realm whose challenges are answered. Default: any.
+    /// The only realm whose challenges are answered in calls. Default: the realms for which each
+    /// server has accepted the password.
     pub realm: Option<String>,
     /// Keep the account registered.
     #[serde(default)]

@@ -1,7 +1,7 @@
 //! Tests of `[[trunk]]`: its mistakes, and the route, peer and account that a trunk results in.
 
 use ::applications::b2bua::TrunkDomains;
-use call::trunk::Carrier;
+use call::trunk::{Carrier, Realms};
 use vocab::Instant;
 
 use super::*;
@@ -86,4 +86,18 @@ fn a_host_that_hides_the_domain_of_a_trunk_gets_a_warning() {
         let (_, warnings) = parse("site.toml", &text, None).expect("it can start");
         assert_eq!(warnings.iter().any(|it| it.to_string().contains("not to its domain")), warns);
     }
+}
+
+#[test]
+fn each_server_of_a_trunk_has_its_own_realms_unless_one_is_configured() {
+    let (one, other) = ([192, 0, 2, 1].into(), [192, 0, 2, 2].into());
+    let carrier =
+        |realm| crate::sections::trunk::carrier::Carrier::new("me".into(), realm, Vec::new());
+    let (learning, configured) = (carrier(None), carrier(Some("c.test".into())));
+    for carrier in [&learning, &learning, &configured] {
+        carrier.learn_realm(one, "asterisk");
+    }
+    assert_eq!(learning.realms_of(one), Realms::Learned(vec!["asterisk".into()]));
+    assert_eq!(learning.realms_of(other), Realms::Learned(Vec::new()));
+    assert_eq!(configured.realms_of(one), Realms::Configured("c.test".into()));
 }

@@ -6,7 +6,7 @@ use super::*;
 
 impl World {
     /// Sends the INVITE of the caller with this identity.
-    fn dial_as(&mut self, identity: &str, uri: &str) -> Vec<Sent> {
+    pub(super) fn dial_as(&mut self, identity: &str, uri: &str) -> Vec<Sent> {
         self.setting.emits_events = true;
         let mut invite = Request { uri: uri.parse().unwrap(), ..self.invite() };
         Identity::read(identity.as_bytes()).write(&mut invite.headers);

@@ -1,5 +1,5 @@
-//! The password of a trunk and the addresses of its hosts, which may change while a process runs.
-//! The engine reads both from here, and the password never leaves this module.
+//! The password of a trunk and the addresses and realms of its hosts, which may change while a
+//! process runs. The engine reads them from here, and the password never leaves this module.
 
 use std::io::Read;
 use std::net::{IpAddr, SocketAddr};
@@ -9,7 +9,7 @@ use std::time::Duration;
 use std::{fmt, fs};
 
 use admission::{Challenge, Network};
-use call::trunk::Proof;
+use call::trunk::{Proof, Realms};
 use sip_message::Request;
 use vocab::Instant;
 
@@ -17,6 +17,8 @@ use vocab::Instant;
 const KEPT_FOR: Duration = Duration::from_secs(3_600);
 /// Addresses of one trunk; the oldest is forgotten first.
 const ADDRESSES_MAX: usize = 256;
+/// Pairs of server and realm of one trunk; the oldest is forgotten first.
+const REALMS_MAX: usize = 256;
 const PASSWORD_BYTES_MAX: u64 = 1_024;
 
 /// See the module.
@@ -35,6 +37,8 @@ struct Changing {
     passwords: u64,
     /// Each address with the moment at which it ceases to count, the oldest first.
     addresses: Vec<(IpAddr, Instant)>,
+    /// Each server with a realm for which it has accepted the password, the oldest first.
+    realms: Vec<(IpAddr, String)>,
 }
 
 impl Carrier {
@@ -105,6 +109,16 @@ impl Carrier {
         self.changing().addresses = addresses;
     }
 
+    /// Remembers that a server has accepted the password for this realm.
+    pub fn learn_realm(&self, server: IpAddr, realm: &str) {
+        let pair = (server.to_canonical(), realm.to_owned());
+        let realms = &mut self.changing().realms;
+        if !realms.contains(&pair) {
+            realms.push(pair);
+            realms.drain(..realms.len().saturating_sub(REALMS_MAX));
+        }
+    }
+
     /// The addresses that the DNS has given.
     pub fn addresses(&self) -> Vec<IpAddr> {
         self.changing().addresses.iter().map(|(address, _)| *address).collect()
@@ -118,9 +132,17 @@ impl call::trunk::Carrier for Carrier {
             || self.networks.iter().any(|it| it.has(address))
     }
 
+    fn realms_of(&self, server: IpAddr) -> Realms {
+        if let Some(realm) = &self.realm {
+            return Realms::Configured(realm.clone());
+        }
+        let changing = self.changing();
+        let of_server = changing.realms.iter().filter(|(known, _)| *known == server.to_canonical());
+        Realms::Learned(of_server.map(|(_, realm)| realm.clone()).collect())
+    }
+
     fn prove(&self, challenge: &[u8], request: &Request, count: u32, cnonce: u64) -> Option<Proof> {
-        let challenge = Challenge::read(challenge)
-            .filter(|it| self.realm.as_ref().is_none_or(|realm| realm == it.realm()))?;
+        let challenge = Challenge::read(challenge)?;
         let (changing, cnonce) = (self.changing(), format!("{cnonce:016x}"));
         let account = (self.login.as_str(), changing.password.as_str());
         Some(Proof {

@@ -159,6 +159,7 @@ fn word(kind: NoticeKind) -> &'static str {
         NoticeKind::PhoneSilent => "phone_silent",
         NoticeKind::GuesserWaits => "guesser_waits",
         NoticeKind::TrunkChallenged => "trunk_challenged",
+        NoticeKind::TrunkRealmLearned => "trunk_realm_learned",
         NoticeKind::TrunkRefused => "trunk_refused",
         NoticeKind::TrunkTried => "trunk_tried",
         NoticeKind::TrunkAnswered => "trunk_answered",

@@ -161,6 +161,13 @@ impl Trunks {
         let Notice { application: name, call, kind, text: why } = notice;
         match (kind, self.all.get_mut(name)) {
             (NoticeKind::TrunkChallenged, Some(trunk)) => trunk.challenges += 1,
+            (NoticeKind::TrunkRealmLearned, Some(trunk)) => {
+                if let Some((server, realm)) = why.split_once(' ')
+                    && let Ok(server) = server.parse()
+                {
+                    trunk.entry.section.carrier.learn_realm(server, realm);
+                }
+            }
             (NoticeKind::TrunkRefused, Some(trunk)) => {
                 trunk.logins_refused += 1;
                 if let Some(left_out) = trunk.log.admit(now) {
@@ -178,7 +185,10 @@ impl Trunks {
             }
             // The trunk was removed while the call rang.
             (
-                NoticeKind::TrunkTried | NoticeKind::TrunkAnswered | NoticeKind::TrunkFailed,
+                NoticeKind::TrunkTried
+                | NoticeKind::TrunkAnswered
+                | NoticeKind::TrunkFailed
+                | NoticeKind::TrunkRealmLearned,
                 None,
             ) => {}
             _ => return false,
