@@ -18,6 +18,10 @@ use super::task::lock;
 /// By the numbers of their events (RFC 4733 §3.2).
 pub(super) const NAMES: &[u8] = b"0123456789*#ABCD";
 const KEPT_FOR: Duration = Duration::from_secs(120);
+/// A report that follows one of the same key within this time is a repetition. Some senders give
+/// each repeated end packet a new timestamp, and the relay then reports each. Two real presses are
+/// at least 80 ms apart: 40 ms of tone and 40 ms of pause (ITU-T Q.24).
+const REPEATED_WITHIN: Duration = Duration::from_millis(60);
 /// Of one party; the oldest is dropped.
 const KEYS_MAX: usize = 64;
 /// Parties whose keys are kept though nobody has asked.
@@ -34,6 +38,7 @@ struct Logged {
 
 struct Key {
     cursor: u64,
+    /// When the relay has last reported this press.
     at: Instant,
     name: char,
 }
@@ -48,8 +53,8 @@ pub(super) struct Keys {
 }
 
 impl Keys {
-    /// Takes a line of the relay's log; `None` if it is none.
-    pub(super) fn note(&self, line: &[u8]) -> Option<()> {
+    /// Takes a line of the relay's log that has arrived `now`; `None` if it is none.
+    pub(super) fn note(&self, now: Instant, line: &[u8]) -> Option<()> {
         let Logged { callid, source_tag, event } = serde_json::from_slice(line).ok()?;
         let mut by_party = lock(&self.by_party);
         let fits = callid.len() + source_tag.len() <= NAME_BYTES_MAX;
@@ -62,14 +67,23 @@ impl Keys {
         // The wall clock makes it grow over a restart.
         let mut cursor = lock(&self.cursor);
         *cursor = cursor.saturating_add(1).max(node_base::clock::wall_time().0);
-        by_party.entry(party).or_default().send_modify(|keys| {
+        let name = char::from(*name);
+        by_party.entry(party).or_default().send_if_modified(|keys| {
+            if let Some(last) = keys.back_mut()
+                && last.name == name
+                && now.duration_since(last.at) < REPEATED_WITHIN
+            {
+                last.at = now;
+                return false;
+            }
             if keys.len() == KEYS_MAX {
                 keys.pop_front();
                 counters::KEYS_DROPPED.count();
             }
-            keys.push_back(Key { cursor: *cursor, at: Instant::now(), name: char::from(*name) });
+            keys.push_back(Key { cursor: *cursor, at: now, name });
+            counters::KEYS.count();
+            true
         });
-        counters::KEYS.count();
         Some(())
     }
 

@@ -42,11 +42,34 @@ impl Frame {
     }
 }
 
-/// The timestamp and the key of a packet of this payload type (RFC 4733 §2.3).
-pub(super) fn key_in(packet: &[u8], payload_type: u8) -> Option<(u32, char)> {
-    let (head, payload) = split(packet).filter(|(head, _)| head[1] & 0x7f == payload_type)?;
-    let name = super::dtmf::NAMES.get(usize::from(*payload.first()?))?;
-    Some((u32::from_be_bytes(*head[4..].first_chunk()?), char::from(*name)))
+/// What one packet says of a key (RFC 4733 §2.3).
+#[derive(Clone, Copy)]
+pub(super) struct KeyPacket {
+    pub(super) key: char,
+    timestamp: u32,
+    /// For how long the key has been held so far, in the units of the timestamp.
+    duration: u16,
+}
+
+impl KeyPacket {
+    /// Reads a packet, if it has this payload type and names a key.
+    pub(super) fn parse(packet: &[u8], payload_type: u8) -> Option<Self> {
+        let (head, payload) = split(packet).filter(|(head, _)| head[1] & 0x7f == payload_type)?;
+        let [event, _, high, low] = *payload.first_chunk()?;
+        Some(Self {
+            key: char::from(*super::dtmf::NAMES.get(usize::from(event))?),
+            timestamp: u32::from_be_bytes(*head[4..].first_chunk()?),
+            duration: u16::from_be_bytes([high, low]),
+        })
+    }
+
+    /// Whether this packet belongs to the same press as the one `before`. All packets of a press
+    /// should have one timestamp, but some senders advance it in the repeated end packets. A new
+    /// press cannot begin while the key is still held.
+    pub(super) fn continues(self, before: Self) -> bool {
+        let elapsed = self.timestamp.wrapping_sub(before.timestamp);
+        self.key == before.key && (elapsed == 0 || elapsed < before.duration.into())
+    }
 }
 
 /// The fixed header and the payload.

@@ -168,11 +168,11 @@ impl Hearing {
                 // That nobody listens is noticed below.
                 if let Some(frame) = Frame::parse(&area[..read]) {
                     drop(self.frames.send(frame));
-                } else if let Some(key) =
-                    self.dtmf.borrow().and_then(|it| rtp::key_in(&area[..read], it))
-                    && last_key.replace(key) != Some(key)
+                } else if let Some(packet) =
+                    self.dtmf.borrow().and_then(|it| rtp::KeyPacket::parse(&area[..read], it))
+                    && !last_key.replace(packet).is_some_and(|last| packet.continues(last))
                 {
-                    self.keys.send(key.1).ok();
+                    self.keys.send(packet.key).ok();
                 }
             }
         };

@@ -90,7 +90,7 @@ impl Server {
                     Pulse { life, uptime_s, mixers, news, keeps_prompts, cores: self.cores };
                 self.reply(id, Reply::Pulse(pulse), from).await;
             }
-            None if is_relay && self.orders.keys.note(bytes).is_some() => {}
+            None if is_relay && self.orders.keys.note(Instant::now(), bytes).is_some() => {}
             None => {
                 counters::STRANGERS.count();
                 if let Some(left_out) = self.stranger_log.admit() {

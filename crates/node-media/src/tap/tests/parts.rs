@@ -8,7 +8,7 @@ use tokio::sync::Semaphore;
 
 use super::*;
 use crate::tap::dtmf::Keys;
-use crate::tap::rtp::{Frame, Stream};
+use crate::tap::rtp::{self, Frame, KeyPacket, Stream};
 use crate::tap::tape::{PIECE, Tape};
 
 fn frame(timestamp: u32, sample: i16, count: usize) -> Frame {
@@ -78,14 +78,39 @@ proptest! {
 #[test]
 fn keys_are_few_grow_old_and_follow_any_cursor() {
     let keys = Keys::default();
-    let press = || keys.note(br#"{"callid":"s","source_tag":"a","event":11}"#).unwrap();
+    let (start, pause) =
+        (tokio::time::Instant::now() - Duration::from_secs(11), Duration::from_millis(100));
+    let press = |nth| {
+        keys.note(start + pause * nth, br#"{"callid":"s","source_tag":"a","event":11}"#).unwrap()
+    };
     let ask = |after, back| keys.wait("s", "a", after, back).now_or_never().map(|it| it.digits);
-    (0..100).for_each(|_| press());
+    (0..100).for_each(press);
     assert_eq!(ask(0, PATIENCE), Some("#".repeat(64)));
     assert_eq!(ask(1 << 60, PATIENCE), None);
     assert_eq!(ask(0, Duration::ZERO), None);
-    press();
+    press(110);
     assert_eq!(ask(1 << 60, PATIENCE), Some("#".into()));
+}
+
+#[test]
+fn repeated_reports_of_a_key_count_once_and_a_second_press_counts_again() {
+    let (keys, start) = (Keys::default(), tokio::time::Instant::now());
+    for (ms, event) in [(0, 1), (40, 1), (80, 1), (160, 1), (170, 2), (170, 2)] {
+        let line = format!(r#"{{"callid":"s","source_tag":"a","event":{event}}}"#);
+        keys.note(start + Duration::from_millis(ms), line.as_bytes()).unwrap();
+    }
+    assert_eq!(keys.wait("s", "a", 0, PATIENCE).now_or_never().unwrap().digits, "112");
+}
+
+#[test]
+fn an_end_packet_with_a_new_timestamp_is_no_new_press_for_a_bot() {
+    let end = |key: u8, timestamp: u32| {
+        let [high, low] = 960_u16.to_be_bytes();
+        KeyPacket::parse(&rtp::packet(101, 1, timestamp, 7, &[key, 0x8a, high, low]), 101).unwrap()
+    };
+    let first = end(1, 8_000);
+    assert!(end(1, 8_000).continues(first) && end(1, 8_160).continues(first));
+    assert!(!end(1, 9_280).continues(first) && !end(2, 8_160).continues(first));
 }
 
 #[test]
