@@ -229,7 +229,6 @@ impl Turn<'_, '_> {
             Event::Replaced(CALLER, party) => {
                 self.hunt.from = self.ring.caller_id(&crate::request_from(party));
                 self.hunt.referrer = self.hunt.caller.take();
-                self.hunt.is_from_user = false;
                 Ok(())
             }
             Event::Replied("caller", reply) => {

@@ -51,8 +51,6 @@ pub struct Hunt {
     /// The call is only for the phone with which its user has made an emergency call.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) is_call_back: bool,
-    /// The caller is a phone that has logged in, and was not transferred.
-    pub(super) is_from_user: bool,
     /// The caller's address and Contact, by [`mark`].
     pub(super) caller: Option<u32>,
     pub(super) contact: Option<u32>,
@@ -126,7 +124,6 @@ impl Hunt {
             referrer: referrer.as_deref().and_then(mark),
             is_message: request.method == "MESSAGE",
             is_sips: request.uri.get(..5).is_some_and(|it| it.eq_ignore_ascii_case("sips:")),
-            is_from_user: request.caller.proven && !is_referred,
             needs_idle: request.through.as_ref().is_some_and(|it| it.needs_idle),
             stays_inside: request.through.as_ref().is_some_and(|it| it.stays_inside),
             wants_person: crate::wants_person(request),
@@ -192,6 +189,8 @@ pub(crate) enum Miss {
     #[default]
     NoSuchUser,
     NotRegistered,
+    /// Release 0.5 stores `redirected` while it holds a 302 for the caller.
+    #[serde(alias = "redirected")]
     Unreachable,
     WithoutTls,
     Barred,
@@ -202,7 +201,6 @@ pub(crate) enum Miss {
     NoAnswer,
     Busy,
     Declined,
-    Redirected,
 }
 
 impl Miss {
@@ -226,7 +224,7 @@ impl Miss {
         let (status, reason) = match self {
             Self::NoSuchUser => (404, "No Such User"),
             Self::NotRegistered => (480, "No Phone Registered"),
-            Self::Unreachable | Self::Redirected => (480, "Not Reachable"),
+            Self::Unreachable => (480, "Not Reachable"),
             Self::WithoutTls => (480, "SIPS Needs TLS On Every Hop"),
             Self::Barred => (403, "Forwarding Not Allowed"),
             Self::Itself => (482, "Phone Calls Itself"),

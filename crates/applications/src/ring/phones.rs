@@ -125,8 +125,9 @@ impl Turn<'_, '_> {
     pub(super) fn on_phone_failed(&mut self, status: u16) -> Result<(), Refused> {
         let Some(ringing) = self.hunt.ringing.checked_sub(1) else { return Ok(()) };
         self.hunt.ringing = ringing;
-        // A user's phone follows a redirect itself, within its own bounds. A trunk has none.
-        let contact = self.call.redirection().filter(|_| !self.hunt.is_from_user);
+        // A redirect is a forward of the phone's user. It never reaches the caller, whose phone
+        // would dial the target with its own rights, even if that is an emergency number.
+        let contact = self.call.redirection();
         if !self.hunt.is_call_back
             && let Some((contact, user)) = contact.zip(Address::of(&self.hunt.at.to))
             && let Some(target) = self.ring.redirected_to(&contact, &user)
@@ -135,16 +136,14 @@ impl Turn<'_, '_> {
             self.drop_phones()?;
             return ask_user(self.call, "redirect", &self.hunt.at.to);
         }
-        let is_followed = status < 400 && self.hunt.is_from_user;
-        let miss = if is_followed { Miss::Redirected } else { Miss::of(status) };
+        let miss = Miss::of(status);
         self.hunt.miss = self.hunt.miss.max(miss);
         // RFC 3261 §21.6: it is the person who says no, not one phone.
         if matches!(status, 600 | 603) && !self.is_answer_of_pbx(status) {
             self.drop_phones()?;
             self.missed(miss)
-        } else if ringing > 0 || self.hunt.miss == Miss::Redirected || self.is_answer_of_pbx(status)
-        {
-            // When no leg is left, the caller gets the redirect as the best of the failures.
+        } else if ringing > 0 || self.is_answer_of_pbx(status) {
+            // When no leg is left, the caller gets the PBX's answer as the best of the failures.
             Ok(())
         } else if self.hunt.is_in_order {
             self.ask_phones()

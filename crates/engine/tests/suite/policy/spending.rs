@@ -12,12 +12,13 @@ use engine::Input;
 use tenant::{ALLOWED, BARRED, Cause, FOREIGN, Tenant, Terms, USER};
 use tier_protocol::Command;
 
-use super::office::{ANN, CARRIER, End, text};
+use super::office::{ANN, BEN, CARRIER, End, NUMBER_OF_BEN, text};
 
-const PAID_BY_USER: [Cause; 6] = [
+const PAID_BY_USER: [Cause; 7] = [
     Cause::Phone,
     Cause::Forward,
     Cause::Redirect,
+    Cause::RedirectOfColleague,
     Cause::Transfer,
     Cause::ForwardInGroup,
     Cause::ApplicationOfUser,
@@ -135,7 +136,8 @@ fn each_leg_asserts_an_own_number_and_ends_with_the_user_who_pays() {
     for_each_cause(|cause| {
         let mut tenant = Tenant::new(ALLOWED, &terms(|it| it.user.bounds.calls_max = Some(4)));
         let invite = tenant.call(cause).unwrap_or_else(|| panic!("{cause:?} makes no leg"));
-        assert!(text(&invite.headers, "P-Asserted-Identity").contains("+49301110"), "{cause:?}");
+        let own = if cause == Cause::RedirectOfColleague { NUMBER_OF_BEN } else { "+49301110" };
+        assert!(text(&invite.headers, "P-Asserted-Identity").contains(own), "{cause:?}");
         assert!(!text(&invite.headers, "From").contains(FOREIGN), "{cause:?}");
         assert!(!text(&invite.headers, "Rehome-Payer").contains("ann"), "{cause:?}");
         let order = Order { user: Some(USER.into()), calls: true, ..Order::default() };
@@ -209,4 +211,11 @@ fn both_records_of_a_call_through_the_hairpin_are_saved_for_an_outage() {
         let keys: BTreeSet<_> = saved.map(|record| record.header.key).collect();
         assert_eq!(keys.len(), expected, "{cause:?}");
     }
+}
+
+#[test]
+fn a_redirect_to_an_emergency_number_is_barred_and_does_not_reach_the_colleague_who_calls() {
+    let mut tenant = Tenant::new("112", &Terms::default());
+    assert!(tenant.call(Cause::RedirectOfColleague).is_none());
+    assert_eq!(tenant.office.response_at(BEN).status.code(), 403);
 }

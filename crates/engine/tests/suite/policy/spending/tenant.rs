@@ -21,7 +21,7 @@ use interface::{Application, Begin, CALLER, Call, Event, NoSettings, Refused, Ta
 use servlet::container::ListedTrunk;
 use sip_message::{Message, Method, Request};
 
-use crate::policy::office::{ANN, CARRIER, End, Office, PBX};
+use crate::policy::office::{ANN, BEN, CARRIER, End, Office, PBX};
 
 pub(super) const ALLOWED: &str = "+4940555555";
 pub(super) const BARRED: &str = "+49900123456";
@@ -37,6 +37,8 @@ pub(super) enum Cause {
     Phone,
     Forward,
     Redirect,
+    /// The user's phone redirects the call of a colleague.
+    RedirectOfColleague,
     Transfer,
     /// A group rings the user, who forwards.
     ForwardInGroup,
@@ -276,7 +278,7 @@ impl Tenant {
         let target = uri(self.number);
         if let Some(ringing) = self.invite_at(ANN) {
             match cause {
-                Cause::Redirect => {
+                Cause::Redirect | Cause::RedirectOfColleague => {
                     self.office.answer(ANN, &ringing, 302, &format!("Contact: <{target}>"));
                 }
                 Cause::Transfer => {
@@ -300,6 +302,7 @@ impl Tenant {
             Cause::Phone => (ANN, self.number),
             Cause::Pbx | Cause::Program => (PBX, self.number),
             Cause::Forward | Cause::Redirect | Cause::Transfer => (CARRIER, "ann"),
+            Cause::RedirectOfColleague => (BEN, "ann"),
             Cause::Menu => (CARRIER, "501"),
             Cause::Group => (CARRIER, "502"),
             Cause::Queue => (CARRIER, "503"),
