@@ -137,7 +137,15 @@ impl Admission {
     ) -> Result<Option<Arc<User>>, Stop> {
         let Some(name) = self.name_of(uri) else { return Ok(None) };
         let source = vocab::HAIRPIN;
-        let asked = Arrived { now, wall_s: 0, since, source, id: 0, is_for_a_dialog: false };
+        let asked = Arrived {
+            now,
+            wall_s: 0,
+            since,
+            source,
+            is_secure: false,
+            id: 0,
+            is_for_a_dialog: false,
+        };
         self.known.user(&asked, &name, &mut Stats::default())
     }
 
@@ -250,6 +258,9 @@ impl Admission {
         let peer = peer.as_deref();
         let is_open = self.is_open_to(arrived.source);
         if let Some(peer) = peer {
+            if let Some(trunk) = &peer.trunk {
+                trunk.check_transport(request, arrived)?;
+            }
             self.read_numbers_of(peer, request, arrived)?;
         }
         let came = Customer::claims_in(request, peer, &config);

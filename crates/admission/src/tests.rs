@@ -47,6 +47,8 @@ struct Office {
     /// `None` while the directory is away.
     users: Option<Vec<&'static str>>,
     requests: u32,
+    /// Requests come over TLS.
+    is_secure: bool,
     /// When the record of any user arrives, which says that the phone is at `DESK`.
     late_record_at: Option<Instant>,
     /// The last request as the stage left it, and the headers of the last refusal.
@@ -62,6 +64,7 @@ impl Office {
             now: Instant(0) + Duration::from_secs(1_000_000),
             users: Some(vec!["alice", "bob", "5550100", "modern", "locked"]),
             requests: 0,
+            is_secure: false,
             late_record_at: None,
             passed: Request::new(sip_message::Method::Ack, "sip:d.test".parse().unwrap()),
             refusal: Vec::new(),
@@ -95,7 +98,15 @@ impl Office {
         loop {
             let (now, source) = (self.now, from.parse().unwrap());
             let wall_s = now.since(Instant(0)).as_secs();
-            let arrived = Arrived { now, wall_s, since, source, id, is_for_a_dialog: false };
+            let arrived = Arrived {
+                now,
+                wall_s,
+                since,
+                source,
+                is_secure: self.is_secure,
+                id,
+                is_for_a_dialog: false,
+            };
             let judged = match is_within {
                 true => self.stage.judge_within(&mut self.passed, &arrived, &mut self.stats),
                 false => self.stage.judge(&mut self.passed, &arrived, &mut self.stats).map(drop),

@@ -1,8 +1,10 @@
 //! What is particular to a peer that is the carrier of a trunk: it may be known by name only, and
 //! its calls come to the Contact that we have registered.
 
-use sip_message::{HeaderName, NameAddr, Request, Uri};
+use sip_message::{HeaderName, Method, NameAddr, Request, StatusCode, Uri};
 use telephone::{Format, Number, Plan};
+
+use crate::verdict::{Arrived, Refusal};
 
 /// A peer that is a trunk.
 #[derive(Clone, Debug, Default)]
@@ -13,9 +15,24 @@ pub struct TrunkPeer {
     pub is_called_in_to: bool,
     /// How it writes numbers; `None` if they are passed on as they come.
     pub format: Option<Format>,
+    /// All its servers are reached over TLS, so its requests have to come over TLS too.
+    pub needs_tls: bool,
 }
 
 impl TrunkPeer {
+    /// Refuses a request from the address of a TLS trunk that has come without TLS, because anybody
+    /// can forge the source of a datagram. A REGISTER has to prove a password anyway.
+    pub(crate) fn check_transport(
+        &self,
+        request: &Request,
+        arrived: &Arrived,
+    ) -> Result<(), Refusal> {
+        if self.needs_tls && !arrived.is_secure && request.method != Method::Register {
+            return Err(Refusal::new(StatusCode::FORBIDDEN, "Trunk Must Use TLS"));
+        }
+        Ok(())
+    }
+
     /// Puts the numbers of a request from this trunk where and how the engine expects them.
     pub(crate) fn read_numbers(&self, request: &mut Request, plan: Plan) {
         if self.is_called_in_to

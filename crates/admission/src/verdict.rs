@@ -21,6 +21,8 @@ pub struct Arrived {
     pub since: Instant,
     /// Who sent it, as the edge saw it.
     pub source: SocketAddr,
+    /// It came over TLS.
+    pub is_secure: bool,
     /// Equal for repetitions of a request, and not to be foreseen by its sender.
     pub id: u64,
     /// It replaces or joins a dialog of ours, and goes to that phone whatever its URI says.

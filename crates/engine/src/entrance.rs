@@ -84,6 +84,7 @@ impl Entrance {
             wall_s: setting.wall_ms(now) / 1000,
             since,
             source: incoming.source.addr,
+            is_secure: incoming.source.transport.is_secure(),
             id: incoming.identity,
             is_for_a_dialog: request.method == Method::Invite
                 && call::is_for_a_dialog(&request.headers, secret),

@@ -98,6 +98,24 @@ fn a_call_that_fits_several_tenants_is_refused_but_a_ping_is_not() {
     assert_eq!(attribution(&mut office, "OPTIONS sip:192.0.2.50", "x"), "1 ");
 }
 
+#[test]
+fn a_tls_trunk_is_believed_only_over_tls_and_another_account_at_its_address_also_without() {
+    let trunks = [("secure", true), ("plain", false)].map(|(name, needs_tls)| TrustedPeer {
+        name: name.into(),
+        networks: vec![TRUNK.parse().unwrap()],
+        trunk: Some(TrunkPeer { account: Some(name.into()), needs_tls, ..TrunkPeer::default() }),
+        ..TrustedPeer::default()
+    });
+    let mut office = Office::new(Config { peers: Peers::from_iter(trunks), ..config() });
+    for (account, is_secure, expected) in
+        [("secure", true, PASSES), ("secure", false, 403), ("plain", false, PASSES)]
+    {
+        office.is_secure = is_secure;
+        let invite = office.request(&format!("INVITE sip:{account}@d.test"), "+49301");
+        assert_eq!(office.send(TRUNK, &invite), expected, "{account}, secure: {is_secure}");
+    }
+}
+
 /// The digests were computed with Python's hashlib, by the formulas of RFC 7616.
 #[test]
 fn each_kind_of_challenge_gets_its_digest() {

@@ -256,6 +256,8 @@ impl Trunk {
         let format = self.format.map(Into::into);
         // A PBX writes the number that it dials where a carrier may write the account.
         let account = self.user.clone().filter(|_| !self.is_pbx());
+        let is_tls = |hop: &Hop| hop.at().to_ascii_lowercase().ends_with(";transport=tls");
+        let needs_tls = self.group().to.iter().all(is_tls);
         TrustedPeer {
             name: self.name.clone(),
             networks: self.networks(),
@@ -263,7 +265,7 @@ impl Trunk {
             dial: self.dial.clone(),
             serves: self.serves(),
             is_pbx: self.is_pbx(),
-            trunk: Some(TrunkPeer { account, is_called_in_to, format }),
+            trunk: Some(TrunkPeer { account, is_called_in_to, format, needs_tls }),
             ..TrustedPeer::default()
         }
     }

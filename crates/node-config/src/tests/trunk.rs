@@ -101,3 +101,19 @@ fn each_server_of_a_trunk_has_its_own_realms_unless_one_is_configured() {
     assert_eq!(learning.realms_of(other), Realms::Learned(Vec::new()));
     assert_eq!(configured.realms_of(one), Realms::Configured("c.test".into()));
 }
+
+#[test]
+fn a_trunk_needs_tls_from_its_carrier_if_all_its_servers_are_reached_over_tls() {
+    for (keys, expected) in [
+        ("transport = 'tls'", true),
+        ("to = ['one.test;transport=tls']", true),
+        ("transport = 'tls'\nto = ['one.test', 'two.test;transport=udp']", false),
+        ("", false),
+    ] {
+        let text = format!("{}[[trunk]]\nname = 'a'\ndomain = 'c.test'\n{keys}\n", whole());
+        let (config, _) = parse("site.toml", &text, None).expect("it can start");
+        let rules = crate::sections::admission::resolved(&config.office()).expect("it has a peer");
+        let peer = rules.peers.named("a").expect("the trunk is a peer");
+        assert_eq!(peer.trunk.as_ref().map(|trunk| trunk.needs_tls), Some(expected), "{keys}");
+    }
+}

@@ -59,7 +59,7 @@ fn outlives(name: &'static str, transport: &str) {
     sites.two.wait_until("has both calls and the registration", PATIENCE, |status| {
         status.calls_dormant.get(&home) == Some(&3)
     });
-    admits_the_carrier_alone_and_within_its_bound(&stage, &sites);
+    admits_the_carrier_alone_and_within_its_bound(&stage, &sites, transport);
 
     let registrations = carrier.told("registered").len();
     sites.one.kill();
@@ -121,8 +121,9 @@ fn registers_once_the_password_is_right(stage: &Stage, sites: &mut TwoSites) -> 
 }
 
 /// The name of the carrier stands for 127.0.0.1, from where one call is up already.
-fn admits_the_carrier_alone_and_within_its_bound(stage: &Stage, sites: &TwoSites) {
-    for (host, reason) in [(2, "Not A Known Peer"), (1, "Too Many Calls")] {
+fn admits_the_carrier_alone_and_within_its_bound(stage: &Stage, sites: &TwoSites, transport: &str) {
+    let over_udp = if transport == "tls" { "Trunk Must Use TLS" } else { "Too Many Calls" };
+    for (host, reason) in [(2, "Not A Known Peer"), (1, over_udp)] {
         let address = ([127, 0, 0, host], stage.address().port()).into();
         let mut agent = Agent::new("another", address, sites.edge);
         let mut dialog = agent.dialog();

@@ -152,7 +152,12 @@ impl Table {
     /// Moves a trunk or a peer to the address of a call that is only played. Returns that peer.
     pub fn move_peer(&self, name: &str, to: Network) -> Option<Arc<TrustedPeer>> {
         let mut peer = self.peers().named(name)?;
-        Arc::make_mut(&mut peer).networks = vec![to];
+        let moved = Arc::make_mut(&mut peer);
+        moved.networks = vec![to];
+        // The played call has no connection.
+        if let Some(trunk) = &mut moved.trunk {
+            trunk.needs_tls = false;
+        }
         self.write().peers.insert(peer.clone(), RANK_OF_PEERS, &[]);
         Some(peer)
     }
