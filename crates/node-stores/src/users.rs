@@ -92,6 +92,8 @@ pub struct Directory {
     unanswered: u64,
     /// When the engine is next told of revoked passwords.
     tell_at: vocab::Instant,
+    /// The users who were lately removed and reported to the engine as locked, by their addresses.
+    removed_at: std::collections::BTreeMap<String, vocab::Instant>,
 }
 
 enum Found {

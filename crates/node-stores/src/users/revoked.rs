@@ -1,8 +1,10 @@
-//! Finds the passwords that a new reading of a source has taken away, and the users it has locked.
+//! Finds the passwords that a new reading of a source has taken away, and the users it has locked
+//! or removed.
 //!
 //! A reading in which nobody has a password is more likely an accident than a decision: a table in
 //! the middle of an import, or an LDAP account that has lost its rights. So is a row that cannot be
-//! used. What they lack is held back until a later reading says whether it is gone.
+//! used. What they lack is held back until a later reading says whether it is gone. But the removal
+//! of the last user counts at once.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -18,6 +20,8 @@ use super::{Directory, Found};
 /// How often the engine is told of changes, and of how many users of a source each time.
 const TELL_EVERY: Duration = Duration::from_millis(250);
 const TOLD_MAX: usize = 1_000;
+/// How long a removed user is remembered. The engine stops trying to end its calls before that.
+const REMOVAL_KEPT_FOR: Duration = Duration::from_hours(2);
 
 /// Users by `name@domain`, each with the hashes that the source had before. A new user has none,
 /// but may hide the entry of another source.
@@ -55,6 +59,17 @@ pub(super) fn hashes(account: &Account) -> Hashes {
     Hashes { md5: account.md5.map(account::digits), sha256: account.sha256.map(account::digits) }
 }
 
+fn has_password(account: &Account) -> bool {
+    account.md5.is_some() || account.sha256.is_some()
+}
+
+/// Whether only one user had a password, and the new reading lacks that user.
+fn is_last_user_removed(old: &Accounts, new: &Accounts) -> bool {
+    let mut with_password = old.iter().filter(|(_, account)| has_password(account));
+    with_password.next().is_some_and(|(address, _)| !new.contains_key(address))
+        && with_password.next().is_none()
+}
+
 impl Changes {
     /// Notes a new reading.
     #[allow(clippy::iter_over_hash_type, reason = "the differences go into a sorted map")]
@@ -64,7 +79,7 @@ impl Changes {
         new: &Accounts,
         unusable: BTreeSet<String>,
     ) {
-        self.is_blank = new.values().all(|it| it.md5.is_none() && it.sha256.is_none());
+        self.is_blank = !new.values().any(has_password);
         self.unusable = unusable;
         // The first reading counts too, because a lock may have come while no engine ran.
         for (address, account) in new {
@@ -84,10 +99,11 @@ impl Changes {
         for address in new.keys().filter(|address| !old.contains_key(*address)) {
             all.entry(address.clone()).or_default();
         }
+        let may_be_accident =
+            self.is_blank && !self.is_deliberate && !is_last_user_removed(old, new);
         for (address, mut earlier) in all {
             let present = new.get(&address).map(hashes);
             earlier.retain(|it| Some(it) != present.as_ref());
-            let may_be_accident = self.is_blank && !self.is_deliberate;
             let is_held = may_be_accident || present.is_none() && self.is_unusable(&address);
             if present.is_none() && !is_held {
                 self.removed.insert(address.clone(), wall_time().0);
@@ -151,7 +167,8 @@ impl Directory {
         if self.sources.is_empty() { Instant::NEVER } else { self.tell_at }
     }
 
-    /// What the engine is told of the passwords that no longer hold, and of changed locks.
+    /// What the engine is told of the passwords that no longer hold, and of changed locks. A
+    /// removed user is reported as locked, so that the calls that it pays for end too.
     pub fn revocations(&mut self, now: Instant) -> Vec<Input> {
         self.tell_at = now + TELL_EVERY;
         let mut changed = Vec::new();
@@ -162,9 +179,32 @@ impl Directory {
             locked.extend(std::iter::from_fn(|| changes.locked.pop_first()).take(TOLD_MAX));
             source.note_told(&changes);
         }
-        let revoked =
-            changed.into_iter().filter_map(|(address, old)| self.revocation(&address, old));
-        revoked.chain(locked.into_iter().filter_map(|address| self.lock_of(address))).collect()
+        if !changed.is_empty() {
+            self.removed_at.retain(|_, at| now < *at + REMOVAL_KEPT_FOR);
+        }
+        let mut inputs = Vec::new();
+        for (address, earlier) in changed {
+            let was_present = !earlier.is_empty();
+            inputs.extend(self.revocation(&address, earlier));
+            if was_present && let Some(name) = self.removed_user(&address) {
+                inputs.push(Input::Locked(name));
+                self.removed_at.insert(address, now);
+            } else if self.removed_at.remove(&address).is_some() {
+                // The name has a user again, whose calls and phones must stay.
+                locked.push(address);
+            }
+        }
+        inputs.extend(locked.into_iter().filter_map(|address| self.lock_of(address)));
+        inputs
+    }
+
+    /// The name at this address, if no source has such a user. A domain that is no longer served
+    /// has not removed its users, because it may have left the configuration by mistake.
+    fn removed_user(&self, address: &str) -> Option<Name> {
+        let (name, domain) = address.rsplit_once('@')?;
+        let is_removed =
+            self.domains.has(domain) && matches!(self.at(address.into()), Found::Nobody);
+        is_removed.then(|| Name { name: name.into(), domain: domain.into() })
     }
 
     /// What has come of removals since the last time.

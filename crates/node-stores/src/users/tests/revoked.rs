@@ -46,6 +46,33 @@ fn a_removal_and_a_new_or_missing_password_revoke_once() {
     }
 }
 
+/// The same directory, in a process that serves the domain of its users.
+fn serving_directory() -> Directory {
+    Directory { domains: node_config::fixtures::domains("a.example").into(), ..directory() }
+}
+
+#[test]
+fn a_removed_user_is_ended_like_a_locked_one_until_the_name_has_a_user_again() {
+    let mut directory = serving_directory();
+    assert_eq!(read(&mut directory, 1, "bob:1"), "ann ann is locked");
+    assert_eq!(read(&mut directory, 1, "ann:2 bob:1 new:1"), "ann is unlocked");
+}
+
+#[test]
+fn a_new_password_and_a_move_to_another_source_end_no_calls() {
+    let mut directory = serving_directory();
+    assert_eq!(read(&mut directory, 1, "ann:1 bob:2"), "bob");
+    assert_eq!(read(&mut directory, 0, "ann:1"), "");
+    assert_eq!(read(&mut directory, 1, "bob:2"), "");
+}
+
+#[test]
+fn the_removal_of_the_last_user_counts_at_once() {
+    let mut directory = serving_directory();
+    read(&mut directory, 1, "bob:1");
+    assert_eq!(read(&mut directory, 1, ""), "bob bob is locked");
+}
+
 #[test]
 fn an_empty_reading_and_an_unusable_row_leave_it_to_the_next_good_reading() {
     for accident in ["", "ann: bob:", "ann:1 ann:2 bob:1"] {
