@@ -9,6 +9,7 @@ pub mod etcd;
 pub mod freediameter;
 pub mod janus;
 pub mod nats;
+pub mod postfix;
 pub mod postgres;
 pub mod rtpengine;
 pub mod s3;

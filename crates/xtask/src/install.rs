@@ -27,6 +27,7 @@ pub const TEST: &[Program] = &[
     Program { name: "etcd", package: "etcd-server", what_for: "where state processes agree" },
     Program { name: "postgres", package: "postgresql", what_for: "the database behind a store" },
     Program { name: "aiosmtpd", package: "python3-aiosmtpd", what_for: "a mail server" },
+    POSTFIX,
     Program { name: "slapd", package: "slapd", what_for: "a directory of users" },
     Program { name: "spyne/__init__.py", package: "python3-spyne", what_for: "a SOAP service" },
     Program { name: "linphonec", package: "linphone-cli", what_for: "one of the real phones" },
@@ -65,6 +66,10 @@ pub const TEST: &[Program] = &[
     Program { name: "npm", package: "npm", what_for: "the package for TypeScript" },
     COUNTER,
 ];
+
+/// The mail server that most operators have. It delays its refusals until `RCPT`.
+const POSTFIX: Program =
+    Program { name: "postfix", package: "postfix", what_for: "a mail server that refuses senders" };
 
 /// What counts the instructions of a call.
 pub(crate) const COUNTER: Program =
@@ -182,6 +187,9 @@ pub fn ensure(programs: &[Program]) -> Result<(), String> {
     println!("installing: {by_hand}");
     let _none_starts = NoServices::begin()?;
     apt(&["update", "-q"])?;
+    if packages.contains(&POSTFIX.package) {
+        leave_postfix_unconfigured()?;
+    }
     let mut arguments = vec!["install", "-y", "-q", "--no-install-recommends"];
     arguments.extend(&packages);
     apt(&arguments).map_err(|error| format!("{error}\ninstall by hand: {by_hand}"))
@@ -355,6 +363,14 @@ pub(crate) fn ensure_python(root: &Path, list: &str, folder: &str) -> Result<(),
     })?;
     // Last, so that what is told to be there is whole.
     fs::write(installed, wanted).map_err(said)
+}
+
+/// Debian's default would make this machine a mail server at its next boot.
+fn leave_postfix_unconfigured() -> Result<(), String> {
+    let answer = "postfix postfix/main_mailer_type select No configuration";
+    let mut command = Command::new("sh");
+    command.args(["-ec", r#"echo "$1" | debconf-set-selections"#, "sh", answer]);
+    run::finish(command)
 }
 
 fn apt(arguments: &[&str]) -> Result<(), String> {

@@ -5,6 +5,7 @@ use node_config::fixtures::node_config;
 use test_support::certificates::Authority;
 use test_support::scratch::Scratch;
 use test_support::servers::free_port;
+use test_support::servers::postfix::Postfix;
 use test_support::servers::smtp::Smtp;
 
 use super::outbox::{FLAG_LASTS, Flags};
@@ -216,6 +217,84 @@ async fn a_failure_is_judged_by_its_stage_and_its_class() {
         assert!(sent.starts_with(expected), "{from} to {to}: {sent}");
     }
     assert!(hosts.server.mails().concat().contains("To: ann@xn--mller-kva.test"));
+}
+
+#[tokio::test]
+async fn postfix_refuses_the_sender_which_is_the_servers_trouble_until_it_is_fixed() {
+    let scratch = Scratch::new("mail_postfix_sender");
+    let mut server = Postfix::start(scratch.path(), "smtpd_sender_restrictions = reject");
+    let config = node_config(&format!(
+        "registrar.domains = ['d.test']\nusers.file = {:?}\nstorage.folder = {:?}\n{}",
+        scratch.write("users.toml", USERS),
+        scratch.path().join("sounds"),
+        server.section()
+    ));
+    let mailer = Mailer::open(&config).unwrap().unwrap();
+    let sound = bytes::Bytes::from_static(b"RIFF\xff\0");
+    mailer.outbox.storage.put("voicemail/ann@d.test/unknown.wav", sound).await.unwrap();
+    mailer.take(&without_sound()).await;
+    let mut courier = Courier::new(mailer.clone());
+    courier.round(HOUR).await;
+    // The trouble of the server raises the alarm, and a refusal only a warning.
+    let trouble = lock(&mailer.figures).trouble.clone();
+    assert!(
+        trouble.as_ref().is_some_and(|it| it.contains("Sender address rejected")),
+        "{trouble:?}"
+    );
+    assert_eq!(lock(&mailer.figures).refusal, None);
+
+    server.restart("");
+    courier.round(HOUR + Duration::from_secs(60)).await;
+    let figures = lock(&mailer.figures);
+    assert_eq!((figures.sent, &figures.trouble), (1, &None));
+}
+
+#[tokio::test]
+async fn postfix_is_at_fault_for_every_refusal_except_that_of_the_recipient() {
+    let scratch = Scratch::new("mail_postfix_stages");
+    for (number, (settings, expected)) in [
+        ("smtpd_client_restrictions = reject", "Err(Server("),
+        ("smtpd_helo_restrictions = reject", "Err(Server("),
+        (
+            "smtpd_sender_restrictions = check_sender_access inline:{box@own.test=DEFER}",
+            "Err(Server(",
+        ),
+        ("smtpd_relay_restrictions = defer_unauth_destination", "Err(Server("),
+        (
+            "smtpd_recipient_restrictions = check_recipient_access inline:{ann@mail.test=REJECT}",
+            "Err(Refused(",
+        ),
+    ]
+    .into_iter()
+    .enumerate()
+    {
+        let server = Postfix::start(&scratch.path().join(number.to_string()), settings);
+        let text = format!(
+            "registrar.domains = ['d.test']\nstorage.folder = 'unused'\n{}",
+            server.section()
+        );
+        let mail = node_config(&text).mail.clone().unwrap();
+        let sent = format!("{:?}", send_test(mail, "ann@mail.test".into()).await);
+        assert!(sent.starts_with(expected), "{settings}: {sent}");
+    }
+}
+
+#[test]
+fn the_words_of_other_servers_say_whether_every_mail_is_refused() {
+    use smtp::Stage::{Content, Recipient};
+    let (from, to) = ("box@own.test".parse().unwrap(), "ann@mail.test".parse().unwrap());
+    let envelope = lettre::address::Envelope::new(Some(from), vec![to]).unwrap();
+    for (reply, stage, expected) in [
+        ("450 4.1.8 Domain of sender does not resolve", Recipient, true),
+        ("550 5.7.1 Not allowed", Recipient, true),
+        ("550 5.7.1 <ann@mail.test> is not allowed", Recipient, false),
+        ("550 5.1.1 No such user", Recipient, false),
+        ("450 4.2.0 <box@own.test>: Sender address rejected: Greylisted", Recipient, false),
+        ("554 5.7.1 This looks like spam", Content, false),
+        ("554 The address Box@own.test is not verified", Content, true),
+    ] {
+        assert_eq!(smtp::refuses_every_mail(reply, stage, &envelope), expected, "{reply}");
+    }
 }
 
 #[tokio::test]

@@ -222,7 +222,7 @@ pub(super) const NOT_QUICK: &[(&str, &str)] = &[
     ("queue::tests::nats", "NATS"),
     ("queue::tests::operator::", "NATS"),
     ("tests::ldap::", "slapd"),
-    ("mail::tests::", "aiosmtpd"),
+    ("mail::tests::", "aiosmtpd and Postfix"),
     ("tests::media::check_warns", "rtpengine"),
     ("relays::tests::", "rtpengine"),
     ("tap::tests::conferences::", "rtpengine"),
