@@ -4,6 +4,7 @@
 //! Whom to trust over TLS, how long to wait and when to repeat a request are left to the callers,
 //! because each of them has other rules.
 
+pub mod encoding;
 pub mod http;
 pub mod sheet;
 pub mod staggered;

@@ -3,7 +3,7 @@
 
 use std::borrow::Cow;
 
-use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
+use crate::encoding::{self, Charset, Unmarked};
 
 /// The remedy for a cell that a spreadsheet has taken for a number.
 pub const AS_TEXT: &str = "format the column as text, and type it again";
@@ -11,6 +11,10 @@ pub const AS_TEXT: &str = "format the column as text, and type it again";
 pub const SUM_ROWS: [&str; 3] = ["total", "sum", "summe"];
 /// The names of the columns are looked for in so many rows.
 const CAPTIONS_MAX: usize = 10;
+const OPEN_QUOTE: &str = "a quote is never closed, so the file may be cut off: fetch the whole \
+                          file, or close the quote";
+const SHORT_LAST_ROW: &str = "the last row lacks cells and a line break, so the file may be cut \
+                              off: fetch the whole file, or end the row with a line break";
 
 /// The rows of a file.
 #[derive(Debug, Default)]
@@ -21,6 +25,12 @@ pub struct Sheet<'a> {
     pub mistakes: Vec<(u64, String)>,
     /// The titles of the columns that are not read.
     pub ignored: Vec<String>,
+    /// The line of the last row, and the cause with its remedy, if the file is evidently cut off.
+    pub cut_off: Option<(u64, &'static str)>,
+    /// The encoding in which the file was read.
+    pub charset: Charset,
+    /// Sentences for the user that say how the file was understood.
+    pub notes: Vec<String>,
 }
 
 impl<'a> Sheet<'a> {
@@ -33,7 +43,8 @@ impl<'a> Sheet<'a> {
         repeated: &[&str],
         example: &str,
     ) -> Result<Self, String> {
-        let text = decode(bytes)?.replace("\r\n", "\n").replace('\r', "\n");
+        let (text, charset) = decode(bytes)?;
+        let text = text.replace("\r\n", "\n").replace('\r', "\n");
         let needed = example.split(',').next().unwrap_or_default();
         let mut headers = Vec::new();
         for separator in *b"|\t;," {
@@ -49,7 +60,7 @@ impl<'a> Sheet<'a> {
         let (separator, at, keys, titles) = best.ok_or_else(|| {
             format!("no column is called `{needed}`: begin the file with a line like {example}")
         })?;
-        let mut sheet = Self::default();
+        let mut sheet = Self { charset, ..Self::default() };
         for (index, (key, title)) in keys.iter().zip(&titles).enumerate() {
             match key {
                 Some(key) if !repeated.contains(key) && keys[..index].contains(&Some(key)) => {
@@ -65,7 +76,7 @@ impl<'a> Sheet<'a> {
             }
         }
         for (line, cells) in records(&text, separator).skip(at + 1) {
-            let filled = cells.iter().rposition(|it| !it.trim().is_empty()).map_or(0, |at| at + 1);
+            let filled = filled_width(&cells);
             if filled > keys.len() {
                 let why = "it has more cells than there are columns: put a list in double quotes";
                 sheet.mistakes.push((line, why.into()));
@@ -74,8 +85,37 @@ impl<'a> Sheet<'a> {
                 sheet.rows.push((line, cells.collect()));
             }
         }
+        let columns: Vec<_> = keys.iter().flatten().copied().collect();
+        let count = sheet.rows.len();
+        sheet.notes.push(format!("rows: {count}; columns: {}", columns.join(", ")));
+        sheet.notes.extend(charset.note());
+        sheet.check_end(&text, separator, &titles);
         Ok(sheet)
     }
+
+    /// Looks for signs that the file was cut off within its last row.
+    fn check_end(&mut self, text: &str, separator: u8, titles: &[String]) {
+        let Some((line, cells)) = records(text, separator).last() else { return };
+        // Only within an open quote does a further line break become a part of the last cell.
+        let extended = records(&format!("{text}\n"), separator).last();
+        if extended.is_some_and(|(_, extended)| extended != cells) {
+            self.cut_off = Some((line, OPEN_QUOTE));
+        } else if !text.ends_with('\n') && filled_width(&cells) > 0 {
+            if cells.len() < filled_width(titles) {
+                self.cut_off = Some((line, SHORT_LAST_ROW));
+            } else {
+                // Many programs write no final line break, so this alone proves nothing.
+                self.notes.push(format!(
+                    "line {line} ends without a line break: check that its last cell is complete"
+                ));
+            }
+        }
+    }
+}
+
+/// The number of cells up to the last one that is not blank.
+fn filled_width(cells: &[String]) -> usize {
+    cells.iter().rposition(|cell| !cell.trim().is_empty()).map_or(0, |at| at + 1)
 }
 
 fn plain(title: &str) -> String {
@@ -83,20 +123,11 @@ fn plain(title: &str) -> String {
 }
 
 /// The text of a file that a spreadsheet or an editor has saved.
-pub fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, String> {
-    let guess: &Encoding = match bytes {
-        [b'P', b'K', 3, 4, ..] | [0xd0, 0xcf, 0x11, ..] => {
-            return Err("this is a workbook: save it as CSV".into());
-        }
-        [_, 0, ..] => UTF_16LE,
-        [0, _, ..] => UTF_16BE,
-        _ if str::from_utf8(bytes).is_ok() => UTF_8,
-        _ => WINDOWS_1252,
-    };
-    match guess.decode(bytes) {
-        (text, _, false) => Ok(text),
-        (_, used, true) => Err(format!("this is no valid {}: save it as CSV UTF-8", used.name())),
+pub fn decode(bytes: &[u8]) -> Result<(Cow<'_, str>, Charset), String> {
+    if matches!(bytes, [b'P', b'K', 3, 4, ..] | [0xd0, 0xcf, 0x11, ..]) {
+        return Err("this is a workbook: save it as CSV".into());
     }
+    encoding::decode(bytes, Unmarked::Guess)
 }
 
 /// Each record with its line.
@@ -159,4 +190,39 @@ pub fn whole(text: &str) -> &str {
         .split_once(['.', ','])
         .filter(|(it, zeros)| is_digits(it) && ["0", "00"].contains(zeros));
     parts.map_or(text, |(digits, _)| digits)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn read(rows: &str) -> Sheet<'static> {
+        let key = |title: &String| ["name", "dial", "forward"].into_iter().find(|it| it == title);
+        let text = format!("name,dial,forward\n{rows}");
+        Sheet::read(text.as_bytes(), |titles| titles.iter().map(key).collect(), &[], "name")
+            .unwrap()
+    }
+
+    #[test]
+    fn a_row_that_is_cut_before_its_last_cell_or_within_a_quote_is_found() {
+        let row = r#"bob,"+49, +43","+4917012345678""#;
+        for length in 1..row.len() {
+            let cut = &row[..length];
+            // A cut behind the last separator leaves a complete row with an empty cell.
+            let expected = (cut != r#"bob,"+49, +43","#).then_some(3);
+            let sheet = read(&format!("ann,,\n{cut}"));
+            assert_eq!(sheet.cut_off.map(|(line, _)| line), expected, "{cut}");
+        }
+        assert_eq!(read("ann,\"+49\nbob,,\n").cut_off, Some((2, OPEN_QUOTE)));
+    }
+
+    #[test]
+    fn a_complete_file_is_accepted_and_described() {
+        for rows in ["ann\nbob\n", "ann,5\" disk,\nbob,,\"a\"\"\"", "ann,,\nbob,,\n,"] {
+            let sheet = read(rows);
+            assert_eq!(sheet.cut_off, None, "{rows}");
+            assert_eq!(sheet.notes[0], "rows: 2; columns: name, dial, forward");
+        }
+        assert!(read("ann,,+49170").notes[1].starts_with("line 2 ends without a line break"));
+    }
 }

@@ -1,8 +1,10 @@
-//! Reads files of secrets and PEM as editors and shells write them: in UTF-8 with or without a byte
-//! order mark, or in UTF-16, which `>` in Windows PowerShell makes. No other encoding is guessed.
+//! Reads files of secrets and PEM as editors and shells write them. A secret is UTF-8, or UTF-16
+//! with a byte order mark, which `>` in Windows PowerShell writes. Its encoding is never guessed.
 
 use std::io;
 use std::path::Path;
+
+use crate::encoding::{Unmarked, decode};
 
 /// The text of a file, without a byte order mark.
 pub fn read(path: impl AsRef<Path>) -> io::Result<String> {
@@ -11,51 +13,62 @@ pub fn read(path: impl AsRef<Path>) -> io::Result<String> {
 
 /// The text that the bytes of a file hold.
 pub fn text(bytes: &[u8]) -> io::Result<String> {
-    String::from_utf8(in_utf8(bytes)?).map_err(|_| no_text())
+    match decode(bytes, Unmarked::Utf8) {
+        Ok((text, _)) => Ok(text.into_owned()),
+        Err(why) => Err(io::Error::new(io::ErrorKind::InvalidData, why)),
+    }
 }
 
-/// A file of PEM, without the indentation of pasted lines. Its comments may have any encoding.
+/// A file of PEM, in the strict form that the parser needs.
 pub fn read_pem(path: &Path) -> io::Result<Vec<u8>> {
-    let text = in_utf8(&std::fs::read(path)?)?;
-    // A chain that was joined from several files has a byte order mark before each part.
-    let lines = text.split(|byte| *byte == b'\n').map(|line| unmarked(line).trim_ascii());
-    Ok(lines.collect::<Vec<_>>().join(&b'\n'))
+    Ok(normalized_pem(&std::fs::read(path)?).into_bytes())
 }
 
-fn in_utf8(bytes: &[u8]) -> io::Result<Vec<u8>> {
-    let unit = match bytes {
-        [0xff, 0xfe, ..] | [1..=0x7f, 0, _, 0, ..] => u16::from_le_bytes,
-        [0xfe, 0xff, ..] | [0, 1..=0x7f, 0, ..] => u16::from_be_bytes,
-        _ => return Ok(unmarked(bytes).to_vec()),
-    };
-    let (pairs, []) = bytes.as_chunks::<2>() else { return Err(no_text()) };
-    let units: Vec<u16> = pairs.iter().copied().map(unit).collect();
-    Ok(unmarked(String::from_utf16(&units).map_err(|_| no_text())?.as_bytes()).to_vec())
-}
-
-fn unmarked(bytes: &[u8]) -> &[u8] {
-    bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes)
-}
-
-fn no_text() -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, "it is no text in UTF-8 or UTF-16; save it as UTF-8")
+fn normalized_pem(bytes: &[u8]) -> String {
+    // PEM is printable ASCII (RFC 7468 §3), so no other byte matters. A chain that was joined from
+    // several files can have another encoding and a byte order mark in each part.
+    let is_pem = |byte: &&u8| byte.is_ascii_graphic() || byte.is_ascii_whitespace();
+    let text: String = bytes.iter().filter(is_pem).map(|byte| char::from(*byte)).collect();
+    let mut pem = String::new();
+    for line in text.lines().map(str::trim) {
+        // `cat` puts END and BEGIN on one line if the first file ends without a line break.
+        if line.starts_with("-----END ") {
+            pem += &line.replace("-----BEGIN ", "\n-----BEGIN ");
+        } else {
+            pem += line;
+        }
+        pem.push('\n');
+    }
+    pem
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    fn little_endian(text: &str) -> Vec<u8> {
+        text.encode_utf16().flat_map(u16::to_le_bytes).collect()
+    }
+
     #[test]
-    fn a_secret_is_the_same_in_each_encoding_and_another_encoding_is_named() {
-        for written in ["s\u{e9}same\r\n", "\u{feff}s\u{e9}same\r\n"] {
-            let little: Vec<u8> = written.encode_utf16().flat_map(u16::to_le_bytes).collect();
-            let big = written.encode_utf16().flat_map(u16::to_be_bytes).collect();
-            for bytes in [little, big, written.into()] {
-                assert_eq!(text(&bytes).unwrap(), "s\u{e9}same\r\n");
-            }
+    fn a_secret_is_read_as_unicode_and_never_guessed() {
+        let marked = "\u{feff}s\u{e9}same\r\n";
+        let big_endian = marked.encode_utf16().flat_map(u16::to_be_bytes).collect();
+        for bytes in [little_endian(marked), big_endian, marked.into(), "s\u{e9}same\r\n".into()] {
+            assert_eq!(text(&bytes).unwrap(), "s\u{e9}same\r\n");
         }
-        for bytes in [&b"s\xe9same"[..], b"\xff\xfes\0e"] {
+        for bytes in [&b"s\xe9same"[..], b"\xff\xfes\0e", b"s\0e\0"] {
             assert!(text(bytes).unwrap_err().to_string().contains("save it as UTF-8"));
+        }
+    }
+
+    #[test]
+    fn each_part_of_a_joined_chain_is_kept() {
+        let part = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----";
+        let marked = format!("\u{feff}{part}");
+        for second in [part.into(), marked.clone().into(), little_endian(&marked)] {
+            let joined = [part.into(), second].concat();
+            assert_eq!(normalized_pem(&joined), format!("{part}\n{part}\n"));
         }
     }
 }

@@ -5,10 +5,11 @@
 
 use std::borrow::Cow;
 
+use connector::encoding::{Unmarked, decode};
 use quick_xml::escape::unescape;
 use quick_xml::events::{BytesStart, Event};
 use quick_xml::name::{Namespace, ResolveResult};
-use quick_xml::{NsReader, XmlVersion};
+use quick_xml::{NsReader, Reader, XmlVersion};
 use serde_json::{Map, Value};
 
 /// The namespace of an envelope of SOAP 1.1.
@@ -38,9 +39,9 @@ pub struct Element {
 type Read<T> = Result<T, Box<dyn std::error::Error>>;
 
 impl Element {
-    /// The root of a document in UTF-8, or in ISO-8859-1 if it says so.
+    /// The root of a document in UTF-8, or in the encoding that it declares.
     pub fn read(bytes: &[u8]) -> Result<Self, String> {
-        let read = decoded(bytes).and_then(|text| root(text.trim_start_matches('\u{feff}')));
+        let read = decoded(bytes).and_then(|text| root(&text));
         read.map_err(|why| format!("it is no usable XML: {}", short(&why.to_string())))
     }
 
@@ -91,15 +92,13 @@ fn short(text: &str) -> String {
 }
 
 fn decoded(bytes: &[u8]) -> Read<Cow<'_, str>> {
-    let declaration = bytes.split(|byte| *byte == b'>').next().unwrap_or_default();
-    let is_latin = declaration.starts_with(b"<?xml")
-        && declaration.windows(11).any(|it| {
-            it[..10].eq_ignore_ascii_case(b"iso-8859-1") && matches!(it[10], b'"' | b'\'')
-        });
-    if is_latin {
-        return Ok(bytes.iter().copied().map(char::from).collect::<String>().into());
-    }
-    Ok(str::from_utf8(bytes).map_err(|_| "it is neither UTF-8 nor ISO-8859-1")?.into())
+    let label = match Reader::from_reader(bytes).read_event() {
+        Ok(Event::Decl(declaration)) => {
+            declaration.encoding().and_then(Result::ok).map(Cow::into_owned)
+        }
+        _ => None,
+    };
+    Ok(decode(bytes, label.as_deref().map_or(Unmarked::Utf8, Unmarked::Declared))?.0)
 }
 
 fn root(text: &str) -> Read<Element> {

@@ -16,7 +16,11 @@ use rustls::{ClientConfig, RootCertStore, ServerConfig};
 use serde::Deserialize;
 
 use crate::peers::{Client, Clients};
-use crate::{Mark, Unusable, certificates, examine, mark, private_key, provider, roots};
+use crate::{Mark, Unusable, certificates, examine, mark, private_key, provider, roots, x509};
+
+/// The remedy for each [`Identity::chain_fault`].
+pub const CHAIN_REMEDY: &str = "name a file with the certificate and then those of its issuers, \
+                                such as certbot's fullchain.pem";
 
 /// A certificate and its key, both in PEM.
 #[derive(Clone, Debug, Deserialize)]
@@ -53,6 +57,22 @@ impl Identity {
             },
             other => Unusable { word: "key", what: format!("{key_file}: {other}") },
         })
+    }
+
+    /// Why a peer that knows only the root cannot verify this chain, as far as its file shows that.
+    /// A file that cannot be read at all is reported by [`Self::read`].
+    pub fn chain_fault(&self) -> Option<String> {
+        let file = self.certificate.display();
+        let chain = certificates("certificate", &self.certificate).ok()?;
+        let pem = crate::read("certificate", &self.certificate).ok()?;
+        // The parser skips a certificate whose BEGIN line is damaged, as if it were a comment.
+        let lines = pem.split(|byte| *byte == b'\n');
+        let ends = lines.filter(|line| line.starts_with(b"-----END CERTIFICATE-")).count();
+        if ends > chain.len() {
+            return Some(format!("a certificate in {file} lacks its BEGIN line, and is not sent"));
+        }
+        let issuer = x509::missing_issuer(&chain)?;
+        Some(format!("the chain in {file} lacks the certificate of its issuer, {issuer:?}"))
     }
 }
 

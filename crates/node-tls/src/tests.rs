@@ -80,3 +80,33 @@ fn files_that_are_missing_or_something_else_are_named() {
         assert_eq!(unusable(CertificateFiles { ca_file: file, ..good.clone() }), "ca_file");
     }
 }
+
+#[test]
+fn a_chain_is_read_whole_or_its_fault_is_named() {
+    let scratch = Scratch::new("tls_chain");
+    let text = |path: &Path| std::fs::read_to_string(path).unwrap();
+    let own = Authority::new("Issuer").issue_with(scratch.path(), "own", |params| {
+        let authority_info_access = [1, 3, 6, 1, 5, 5, 7, 1, 1];
+        let extension =
+            rcgen::CustomExtension::from_oid_content(&authority_info_access, vec![0x30, 0]);
+        params.custom_extensions.push(extension);
+    });
+    let private = Authority::new("Other").issue(scratch.path(), "private");
+    let (leaf, issuer) = (text(&own.cert_file), text(&own.ca_file));
+    let identity = |chain: &str| sip::Identity {
+        certificate: scratch.write("chain.pem", chain),
+        key: own.key_file.clone(),
+    };
+
+    let joined = identity(&format!("{}{issuer}", leaf.trim_end()));
+    assert_eq!((joined.read().unwrap().cert.len(), joined.chain_fault()), (2, None));
+    assert_eq!(identity(&text(&private.cert_file)).chain_fault(), None);
+    for (rest, cause) in [
+        ("", r#"its issuer, "CN=Issuer""#),
+        (&text(&private.ca_file), r#"its issuer, "CN=Issuer""#),
+        (&issuer[1..], "lacks its BEGIN line"),
+    ] {
+        let fault = identity(&format!("{leaf}{rest}")).chain_fault().unwrap();
+        assert!(fault.contains(cause), "{fault}");
+    }
+}

@@ -7,7 +7,8 @@ use x509_parser::asn1_rs::{Any, Class, FromDer, Tag};
 use x509_parser::certificate::{X509Certificate, X509CertificateParser};
 use x509_parser::nom::Parser;
 use x509_parser::oid_registry::{
-    OID_EC_P256, OID_KEY_TYPE_EC_PUBLIC_KEY, OID_X509_EXT_CERTIFICATE_POLICIES,
+    OID_EC_P256, OID_KEY_TYPE_EC_PUBLIC_KEY, OID_PKIX_AUTHORITY_INFO_ACCESS,
+    OID_X509_EXT_CERTIFICATE_POLICIES,
 };
 
 /// 1.3.6.1.5.5.7.1.26.
@@ -67,6 +68,23 @@ pub fn with_uncritical_policies(certificate: &[u8]) -> Vec<u8> {
 pub fn life_s(certificate: &[u8]) -> Option<u64> {
     let validity = parsed(certificate)?.tbs_certificate.validity;
     u64::try_from(validity.not_after.timestamp() - validity.not_before.timestamp()).ok()
+}
+
+/// The name of the first certificate's issuer, if a chain should include that issuer and does not.
+///
+/// A certificate may stand alone if a private root has signed it. Public CAs sign through
+/// intermediates, and point to them in the extension authorityInfoAccess (RFC 5280 §4.2.2.1).
+pub fn missing_issuer(chain: &[impl AsRef<[u8]>]) -> Option<String> {
+    let leaf = parsed(chain.first()?.as_ref())?;
+    let points_to_issuer =
+        leaf.extensions().iter().any(|it| it.oid == OID_PKIX_AUTHORITY_INFO_ACCESS);
+    if chain.len() == 1 && !points_to_issuer {
+        return None;
+    }
+    let issuer = leaf.issuer().to_string();
+    let mut certificates = chain.iter().filter_map(|certificate| parsed(certificate.as_ref()));
+    let is_included = certificates.any(|certificate| certificate.subject().to_string() == issuer);
+    (!is_included).then_some(issuer)
 }
 
 /// The host names that it is for.

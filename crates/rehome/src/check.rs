@@ -115,6 +115,9 @@ fn print(
     if !names.is_empty() {
         println!("applications, in their order: {}", names.join(", "));
     }
+    for table in config.route_table.iter().filter(|table| !table.summary.is_empty()) {
+        println!("{}: {}", table.prefixes_file.display(), table.summary);
+    }
     print!("{}", routes.text());
     Summary::of(config).iter().for_each(Summary::print);
     let (file, role) = (file.display(), config.role.as_str());

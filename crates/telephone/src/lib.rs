@@ -24,7 +24,8 @@ mod uri;
 pub use number::{Class, Format, Number};
 pub use plan::Plan;
 pub use region::{
-    emergency_numbers, further_emergency_numbers, lowest_number_of, national_emergency_number,
+    emergency_numbers, fits_a_country_code, further_emergency_numbers, lowest_number_of,
+    national_emergency_number,
 };
 pub use spelling::{NumberError, is_dash, trim};
 pub use uri::{at_host, with_number};

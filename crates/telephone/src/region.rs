@@ -162,6 +162,14 @@ impl Region {
     }
 }
 
+/// Whether any number in the world can begin with these digits, judged by its country code alone.
+/// The digits may be only the beginning of a code, such as the 4 of most of Europe.
+#[must_use]
+pub fn fits_a_country_code(digits: &str) -> bool {
+    !Region::sharing_code_of(digits).is_empty()
+        || REGIONS.iter().any(|region| region.code.starts_with(digits))
+}
+
 /// The emergency numbers of a country like `GB`, or of the main country with a code like `+44`.
 pub fn emergency_numbers(country: &str) -> impl Iterator<Item = &'static str> + use<> {
     Region::place_of(country).into_iter().flat_map(|place| REGIONS[place].emergency_numbers())

@@ -225,8 +225,17 @@ fn import(path: &str, file: &Path, how: &How) -> Result<String, ClientError> {
     let client = how.target.client()?;
     let schema = kinds::schema_of(&client, path)?;
     let prefix = if path == kinds::TENANTS { String::new() } else { format!("{path}/") };
-    let edits = sheets::read(&schema, &prefix, &of_kind(&client, path)?, &bytes);
-    how.send_batch(edits.map_err(|mistakes| about(file, &mistakes))?)
+    let import = sheets::read(&schema, &prefix, &of_kind(&client, path)?, &bytes)
+        .map_err(|mistakes| about(file, &mistakes))?;
+    print_notes(file, &import.notes);
+    how.send_batch(import.edits)
+}
+
+/// Says how a file was understood. This goes to stderr, so that the output of `--json` stays JSON.
+fn print_notes(file: &Path, notes: &[String]) {
+    for note in notes {
+        eprintln!("{}: {}", file.display(), note.replace(crate::print::steers, "?"));
+    }
 }
 
 fn about(file: &Path, error: &impl std::fmt::Display) -> ClientError {

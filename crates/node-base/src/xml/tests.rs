@@ -24,6 +24,10 @@ fn elements_become_fields_without_their_prefixes() {
     assert_eq!(json_of(text.as_bytes(), &["f"]), Ok(expected));
     let latin = b"<?xml version='1.0' encoding='ISO-8859-1'?><a>\xfc</a>";
     assert_eq!(json_of(latin, &[]), Ok(json!({ "a": "ü" })));
+    let polish = b"<?xml version='1.0' encoding='windows-1250'?><a>\xa3</a>";
+    assert_eq!(json_of(polish, &[]), Ok(json!({ "a": "Ł" })));
+    let mislabelled = "<?xml version='1.0' encoding='utf-16'?><a>ü</a>";
+    assert_eq!(json_of(mislabelled.as_bytes(), &[]), Ok(json!({ "a": "ü" })));
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! `[[route_table]]`: the trunks for each prefix, from a CSV file. It knows no prices.
 
+mod country_codes;
 mod prefixes;
 
 use std::collections::BTreeMap;
@@ -9,6 +10,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
 use applications::b2bua::PrefixTable;
+use connector::encoding::Charset;
 use connector::sheet::{SUM_ROWS, Sheet};
 use serde::Deserialize;
 use servlet::container::ListedTrunk;
@@ -18,6 +20,7 @@ use super::trunk_lists::{Flaw, flaw_of};
 use crate::Resolved;
 use crate::check::Findings;
 use crate::source::applied::digest;
+use country_codes::CountryCodes;
 
 /// A larger file could not travel between the hosts of a deployment.
 const FILE_BYTES_MAX: u64 = 8 << 20;
@@ -40,13 +43,23 @@ const TITLES_IN_DECKS: [&str; 12] = [
     "prefixes",
 ];
 
-/// The tables that are in use, by their digests. Each change of the configuration reads that
-/// several times, and should not parse the same rows again.
+/// The tables that are in use, by their digests and country codes. Each change of the
+/// configuration reads them several times, and should not parse the same rows again.
 static PARSED: Mutex<BTreeMap<String, Parsed>> = Mutex::new(BTreeMap::new());
 
 struct Parsed {
     table: Weak<PrefixTable>,
+    remarks: Remarks,
+}
+
+/// What there is to say about a file that could be read.
+#[derive(Clone, Default)]
+struct Remarks {
+    /// How the file was understood.
+    summary: String,
     warnings: Vec<String>,
+    /// The reasons for which `rehome check` refuses the file. A server still starts with it.
+    flaws: Vec<Flaw>,
 }
 
 /// `[[route_table]]`.
@@ -67,6 +80,9 @@ pub struct RouteTable {
     /// The digest of the file, by which a change is noticed and engines are compared.
     #[serde(skip)]
     pub(crate) digest: String,
+    /// How the file was understood, for `rehome check`.
+    #[serde(skip)]
+    pub summary: String,
 }
 
 impl Resolved {
@@ -98,7 +114,11 @@ pub(crate) fn read(config: &mut Resolved, findings: &mut Findings<'_>) {
         let outcome = table.read_file(plan);
         let file = table.prefixes_file.display();
         match outcome {
-            Ok(warnings) => {
+            Ok(Remarks { summary, warnings, flaws }) => {
+                table.summary = summary;
+                for Flaw { what, remedy } in flaws {
+                    findings.flaw(&path("prefixes_file"), format!("{file}: {what}"), remedy);
+                }
                 for what in warnings {
                     findings.warning(&path("prefixes_file"), &format!("{file}: {what}"));
                 }
@@ -113,8 +133,7 @@ pub(crate) fn read(config: &mut Resolved, findings: &mut Findings<'_>) {
 }
 
 impl RouteTable {
-    /// Returns the warnings about its rows.
-    fn read_file(&mut self, plan: Plan) -> Result<Vec<String>, Vec<Flaw>> {
+    fn read_file(&mut self, plan: Plan) -> Result<Remarks, Vec<Flaw>> {
         let mut bytes = Vec::new();
         let file = File::open(&self.prefixes_file);
         if let Err(error) = file.and_then(|it| it.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes))
@@ -130,19 +149,21 @@ impl RouteTable {
         if let Some(trunk) = &self.trunk {
             self.digest = digest(&format!("{} {trunk}", self.digest));
         }
+        // The country decides whether the prefixes seem to lack its code.
+        let key = format!("{} {}", self.digest, plan.code());
         let mut parsed = PARSED.lock().unwrap_or_else(PoisonError::into_inner);
         parsed.retain(|_, known| known.table.strong_count() > 0);
-        if let Some(known) = parsed.get(&self.digest)
+        if let Some(known) = parsed.get(&key)
             && let Some(table) = known.table.upgrade()
         {
             self.prefixes = table;
-            return Ok(known.warnings.clone());
+            return Ok(known.remarks.clone());
         }
-        let Rows { table, warnings, .. } = parse(&bytes, self.trunk.as_deref(), plan)?;
+        let Rows { table, remarks, .. } = parse(&bytes, self.trunk.as_deref(), plan)?;
         self.prefixes = Arc::new(table);
-        let known = Parsed { table: Arc::downgrade(&self.prefixes), warnings: warnings.clone() };
-        parsed.insert(self.digest.clone(), known);
-        Ok(warnings)
+        let known = Parsed { table: Arc::downgrade(&self.prefixes), remarks: remarks.clone() };
+        parsed.insert(key, known);
+        Ok(remarks)
     }
 }
 
@@ -167,7 +188,7 @@ fn key_in_deck(title: &str) -> Option<&'static str> {
 /// Reads a table, or with `trunk` a rate deck.
 fn parse(bytes: &[u8], trunk: Option<&str>, plan: Plan) -> Result<Rows, Vec<Flaw>> {
     let remedy = match trunk {
-        Some(_) => "call the one column that has whole prefixes `prefix`",
+        Some(_) => "call the one column that has whole prefixes, with country codes, `prefix`",
         None => {
             "write the line `prefix,trunks`, and below it rows like `+49170,one two`; for a \
                  carrier's rate deck, name its `trunk` in [[route_table]]"
@@ -180,8 +201,7 @@ fn parse(bytes: &[u8], trunk: Option<&str>, plan: Plan) -> Result<Rows, Vec<Flaw
     let sheet = sheet.map_err(|what| vec![Flaw { what, remedy }])?;
     let unread = sheet.mistakes.into_iter();
     let mut flaws: Vec<_> = unread.map(|(line, what)| (line, Flaw { what, remedy })).collect();
-    let mut rows =
-        Rows { plan, table: PrefixTable::default(), lists: BTreeMap::new(), warnings: Vec::new() };
+    let mut rows = Rows { plan, ..Rows::default() };
     let cut_line = match &sheet.rows[..] {
         [.., (_, before), (line, last)] if last.len() < before.len() => Some(*line),
         _ => None,
@@ -199,12 +219,16 @@ fn parse(bytes: &[u8], trunk: Option<&str>, plan: Plan) -> Result<Rows, Vec<Flaw
         if is_remark || SUM_ROWS.iter().any(|word| cell.eq_ignore_ascii_case(word)) {
             continue;
         }
+        if let Some((_, why)) = sheet.cut_off.filter(|(cut_line, _)| cut_line == line) {
+            let what = format!("line {line}: {why}");
+            rows.remarks.flaws.push(Flaw { what, remedy: "use a complete file" });
+        }
         let added = match trunk {
             Some(_) if cut_line == Some(*line) => Err(Flaw {
                 what: "the last row lacks cells, so its prefix may be cut off".into(),
                 remedy: "fetch the whole file, or complete the row",
             }),
-            Some(trunk) => rows.add_of_deck(&cell, &country, trunk),
+            Some(trunk) => rows.add_of_deck(*line, &cell, &country, trunk),
             None => rows.add_of_table(*line, &cell, trunks),
         };
         if let Err(flaw) = added {
@@ -219,21 +243,40 @@ fn parse(bytes: &[u8], trunk: Option<&str>, plan: Plan) -> Result<Rows, Vec<Flaw
     if rows.lists.is_empty() {
         return Err(vec![Flaw { what: "it has no rows".into(), remedy }]);
     }
+    rows.finish(sheet.charset);
     Ok(rows)
 }
 
 /// The rows that have been read.
+#[derive(Default)]
 struct Rows {
     plan: Plan,
     table: PrefixTable,
     /// Each list by its text, since thousands of prefixes share one.
     lists: BTreeMap<String, Arc<[ListedTrunk]>>,
-    warnings: Vec<String>,
+    country_codes: CountryCodes,
+    remarks: Remarks,
 }
 
 impl Rows {
-    fn add_of_deck(&mut self, cell: &str, country: &str, trunk: &str) -> Result<(), Flaw> {
+    /// Judges and describes the file as a whole.
+    fn finish(&mut self, charset: Charset) {
+        self.remarks.flaws.extend(self.country_codes.flaw(self.plan));
+        self.remarks.summary = self.country_codes.summary();
+        if let Some(note) = charset.note() {
+            self.remarks.summary += &format!("; {note}");
+        }
+    }
+
+    fn add_of_deck(
+        &mut self,
+        line: u64,
+        cell: &str,
+        country: &str,
+        trunk: &str,
+    ) -> Result<(), Flaw> {
         for prefix in prefixes::read_several(cell, country, self.plan)? {
+            self.country_codes.count(line, cell, &prefix);
             self.add(prefix, trunk.into())?;
         }
         Ok(())
@@ -242,12 +285,13 @@ impl Rows {
     fn add_of_table(&mut self, line: u64, cell: &str, trunks: String) -> Result<(), Flaw> {
         let prefix = prefixes::read_one(cell, self.plan)?;
         // Release 0.4 has taken such a cell, so it cannot be a mistake.
-        if prefixes::may_be_several(cell) && self.warnings.len() < FLAWS_MAX {
-            self.warnings.push(format!(
+        if prefixes::may_be_several(cell) && self.remarks.warnings.len() < FLAWS_MAX {
+            self.remarks.warnings.push(format!(
                 "line {line}: {cell:.40?} is read as the one prefix {prefix}: write it so, or \
                  give each prefix a row"
             ));
         }
+        self.country_codes.count(line, cell, &prefix);
         self.add(prefix, trunks)
     }
 

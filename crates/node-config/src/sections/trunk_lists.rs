@@ -204,6 +204,7 @@ pub(super) fn tell_misreading(path: &[&str], trunk: &str, findings: &mut Finding
 }
 
 /// A mistake whose place only the caller knows.
+#[derive(Clone)]
 pub(super) struct Flaw {
     pub(super) what: String,
     pub(super) remedy: &'static str,

@@ -60,6 +60,8 @@ fn check_certificate(web: &Web, findings: &mut Findings<'_>) {
         findings.mistake(&["web"], "`certificate` and `key` need each other".into(), remedy);
     } else if let Some(Err(unusable)) = web.identity().map(|identity| identity.read()) {
         findings.mistake(&["web", unusable.word], unusable.what, remedy);
+    } else if let Some(what) = web.identity().and_then(|identity| identity.chain_fault()) {
+        findings.flaw(&["web", "certificate"], what, node_tls::sip::CHAIN_REMEDY);
     } else if web.certificate.is_none() && !web.listen.ip().is_loopback() {
         let what = "pages and their sessions can be overheard: add `certificate` and `key`";
         findings.warning(&["web", "listen"], what);

@@ -55,7 +55,7 @@ impl Manager {
         let mut done = Imported { mistakes: sheet.mistakes.clone(), ..Imported::default() };
         let (mut changes, mut users, mut lines) = (Vec::new(), Vec::new(), BTreeMap::new());
         for (line, cells) in &sheet.rows {
-            let read = cells::fields(cells, plan)
+            let read = cells::fields(cells, plan, sheet.charset)
                 .and_then(|it| self.change_by(it, &known, &mut done.weak_passwords));
             let Ok((change, account)) = read.map_err(|why| done.mistakes.push((*line, why))) else {
                 continue;

@@ -50,7 +50,7 @@ pub(super) fn import(
         mistakes,
         emergency_names,
     } = &done;
-    let mut lines = warnings(&sheet, file);
+    let mut lines = describe(&sheet, file);
     lines
         .extend(mistakes.iter().take(SHOWN_MAX).map(|(line, why)| format!("{name}:{line}: {why}")));
     if mistakes.is_empty() {
@@ -79,14 +79,16 @@ pub(super) fn import(
         mistakes.iter().map(|(line, why)| json!({ "line": line, "what": why })).collect();
     json["lost"] =
         sheet.lost.iter().map(|(line, what)| json!({ "line": line, "what": what })).collect();
+    json["notes"] = json!(sheet.notes);
     json["ignored"] = json!(sheet.ignored);
     json["written"] = json!(is_good && !is_dry_run);
     Ok(Report { text: lines.join("\n"), json, is_good })
 }
 
-/// Tells what the import passes over. The export of a PBX has a hundred such columns.
-fn warnings(sheet: &Sheet, file: &Path) -> Vec<String> {
-    let mut lines = Vec::new();
+/// Says how the file was read, and what was skipped. The export of a PBX has a hundred such columns.
+fn describe(sheet: &Sheet, file: &Path) -> Vec<String> {
+    let mut lines: Vec<_> =
+        sheet.notes.iter().map(|note| format!("{}: {note}", file.display())).collect();
     let count = sheet.ignored.len();
     if count > 0 {
         let first: Vec<_> =

@@ -115,7 +115,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
             "user-agent",
         ],
     ),
-    ("node-base", &["vocab", "admin-api"]),
+    ("node-base", &["vocab", "admin-api", "connector"]),
     ("node-tls", &["vocab", "connector", "node-base"]),
     (
         "node-config",

@@ -47,10 +47,14 @@ pub fn read(schema: &Value, words: &[String]) -> Result<Map<String, Value>, Clie
 
 fn holidays_in(file: &Path) -> Result<Value, ClientError> {
     let bytes = std::fs::read(file).map_err(|error| super::about(file, &error))?;
-    let text = connector::sheet::decode(&bytes).map_err(|why| super::about(file, &why))?;
-    let today = jiff::tz::TimeZone::UTC.to_datetime(jiff::Timestamp::now());
-    let days = holidays::read(&text, today.year()).map_err(|why| super::about(file, &why))?;
-    Ok(days.into_iter().collect())
+    let (text, charset) =
+        connector::sheet::decode(&bytes).map_err(|why| super::about(file, &why))?;
+    let today = jiff::tz::TimeZone::UTC.to_datetime(jiff::Timestamp::now()).date();
+    let holidays = holidays::read(&text, today).map_err(|why| super::about(file, &why))?;
+    let mut notes = Vec::from_iter(charset.note());
+    notes.extend(holidays.describe(today));
+    super::print_notes(file, &notes);
+    Ok(holidays.spans().collect())
 }
 
 /// Nobody sees a secret again, so a space that an editor has left must not become a part of it.

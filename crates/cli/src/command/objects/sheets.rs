@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use admin_api::{ObjectEdit, ObjectVerb, OfficeObject};
+use connector::encoding::Charset;
 use connector::sheet::{AS_TEXT, SUM_ROWS, Sheet, is_digits, is_grouped, unwrapped, whole};
 use serde_json::{Map, Value};
 
@@ -50,6 +51,14 @@ pub(super) fn write(schema: &Value, objects: &[OfficeObject]) -> String {
     text
 }
 
+/// What the import of a sheet does.
+#[derive(Debug)]
+pub(super) struct Import {
+    pub(super) edits: Vec<ObjectEdit>,
+    /// Sentences for the user that say how the file was understood.
+    pub(super) notes: Vec<String>,
+}
+
 /// The edits that make the objects whose paths begin with `prefix` what a sheet says. `known` are
 /// those that exist. The error has a line for each mistake.
 pub(super) fn read(
@@ -57,7 +66,7 @@ pub(super) fn read(
     prefix: &str,
     known: &[OfficeObject],
     bytes: &[u8],
-) -> Result<Vec<ObjectEdit>, String> {
+) -> Result<Import, String> {
     let Sheet { ignored, .. } = with_columns(bytes, &columns(schema))?;
     // Titles such as `keys.1` are not known beforehand.
     let nested: Vec<_> = ignored.iter().map(|title| title.to_lowercase()).collect();
@@ -65,7 +74,9 @@ pub(super) fn read(
     columns.extend(
         nested.iter().map(String::as_str).filter(|it| kinds::field(schema, it).is_object()),
     );
-    let Sheet { rows, mut mistakes, ignored } = with_columns(bytes, &columns)?;
+    let Sheet { rows, mut mistakes, ignored, cut_off, charset, notes } =
+        with_columns(bytes, &columns)?;
+    mistakes.extend(cut_off.map(|(line, why)| (line, why.into())));
     let is_aside = |title: &str| ASIDES.iter().any(|it| title.to_lowercase().starts_with(it));
     if let Some(title) = ignored.iter().find(|title| !is_aside(title)) {
         let columns = columns.join(", ");
@@ -78,7 +89,7 @@ pub(super) fn read(
     let mut lines = BTreeMap::new();
     let mut edits = Vec::new();
     for (line, cells) in rows {
-        match row(schema, &cells) {
+        match row(schema, &cells, charset) {
             Err(why) => mistakes.push((line, why)),
             Ok((name, fields)) => match lines.insert(name.clone(), line) {
                 Some(other) => mistakes.push((line, format!("{name} is also in line {other}"))),
@@ -92,7 +103,7 @@ pub(super) fn read(
     mistakes.sort();
     mistakes.truncate(MISTAKES_MAX);
     let told: Vec<_> = mistakes.iter().map(|(line, why)| format!("line {line}: {why}")).collect();
-    if told.is_empty() { Ok(edits) } else { Err(told.join("\n")) }
+    if told.is_empty() { Ok(Import { edits, notes }) } else { Err(told.join("\n")) }
 }
 
 fn with_columns<'a>(bytes: &[u8], columns: &[&'a str]) -> Result<Sheet<'a>, String> {
@@ -101,10 +112,17 @@ fn with_columns<'a>(bytes: &[u8], columns: &[&'a str]) -> Result<Sheet<'a>, Stri
 }
 
 /// The name of a row, and its values by column. An empty cell is a null, but keeps a secret.
-fn row(schema: &Value, cells: &[(&str, String)]) -> Result<(String, Map<String, Value>), String> {
+fn row(
+    schema: &Value,
+    cells: &[(&str, String)],
+    charset: Charset,
+) -> Result<(String, Map<String, Value>), String> {
     let mut fields = Map::new();
     for (column, text) in cells {
         let field = kinds::field(schema, column);
+        if is_secret(field) {
+            charset.check_secret(text).map_err(|why| format!("`{column}` {why}"))?;
+        }
         let value = cell(field, text).map_err(|why| format!("`{column}` {why}"))?;
         if !value.is_null() || !is_secret(field) {
             fields.insert((*column).to_owned(), value);

@@ -199,7 +199,12 @@ impl Table<'_, '_> {
             let remedy = "name both `certificate` and `key`; they may be the same file";
             self.mistake(given, &format!("`{given}` stands alone"), remedy);
         }
-        let certified = identity(certificate, key)?.read().map_err(|it| self.unusable(it)).ok()?;
+        let identity = identity(certificate, key)?;
+        let certified = identity.read().map_err(|it| self.unusable(it)).ok()?;
+        if let Some(what) = identity.chain_fault() {
+            let path = [self.path, &["certificate"]].concat();
+            self.findings.flaw(&path, what, node_tls::sip::CHAIN_REMEDY);
+        }
         let life_s = node_tls::x509::life_s(certified.cert.first()?);
         match node_tls::sip::ends_at(&certified).map(|at| at.checked_sub(UnixTime::now().as_secs()))
         {

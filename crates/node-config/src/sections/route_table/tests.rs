@@ -97,7 +97,7 @@ fn an_unclear_cell_is_a_mistake_in_a_deck_and_a_warning_in_a_table() {
         let what = rows(&format!("Country Code;Code\n{row}\n"), Some("a")).err().expect(row);
         assert!(what.starts_with("line 2: ") && what.contains("several ways"), "{what}");
     }
-    let warnings = rows("prefix,trunks\n+49 30,a\n49 170-171,a\n", None).unwrap().warnings;
+    let warnings = rows("prefix,trunks\n+49 30,a\n49 170-171,a\n", None).unwrap().remarks.warnings;
     assert!(matches!(&warnings[..], [only] if only.starts_with("line 3: ")), "{warnings:?}");
 }
 
@@ -105,4 +105,39 @@ fn an_unclear_cell_is_a_mistake_in_a_deck_and_a_warning_in_a_table() {
 fn a_deck_that_is_cut_off_does_not_take_a_whole_zone() {
     let what = rows("Name,Code,Rate\nUK,4420,1\nUK mobile,4", Some("a")).err().unwrap();
     assert!(what.starts_with("line 3: the last row lacks cells"), "{what}");
+}
+
+fn flaws_in_the_us(prefixes: &str) -> Vec<String> {
+    let deck = format!("prefix\n{}\n", prefixes.replace(' ', "\n"));
+    let rows = parse(deck.as_bytes(), Some("a"), Plan::of("US").unwrap()).ok().unwrap();
+    rows.remarks.flaws.into_iter().map(|flaw| flaw.what).collect()
+}
+
+#[test]
+fn a_deck_without_country_codes_is_noticed() {
+    assert!(flaws_in_the_us("201200 214555 801555")[0].starts_with("line 3: 214555 begins with"));
+    // Each of these also begins with the code of a country.
+    assert!(flaws_in_the_us("212555 646555 9175551")[0].contains("North American exchanges"));
+    let with_a_withdrawn_code: String = (100..200).map(|it| format!("49{it} ")).collect();
+    for good in
+        ["1212555 1214555", "+212555 00646555", "4 49 882", &(with_a_withdrawn_code + "388")]
+    {
+        assert_eq!(flaws_in_the_us(good), [""; 0], "{good}");
+    }
+}
+
+#[test]
+fn a_doubtful_file_is_described_and_fails_the_check_but_does_not_stop_a_start() {
+    let scratch = Scratch::new("route-table-flaws");
+    for (text, cause) in [
+        ("prefix,trunks\n201,a\n214,a\n", "lack country codes"),
+        ("prefix,trunks,note\n201,a,\n+214,a", "line 3: the last row lacks cells"),
+    ] {
+        assert!(rows(text, None).unwrap().remarks.flaws[0].what.contains(cause), "{text}");
+        let file = scratch.write("rates.csv", text);
+        let config = node_config(&format!(
+            "country = 'DE'\n[[route_table]]\nname = 'r'\nprefixes_file = {file:?}"
+        ));
+        assert_eq!(config.route_table[0].summary, "prefixes: 2, from +201 to +214");
+    }
 }

@@ -1,5 +1,6 @@
 //! Undoes what a spreadsheet has done to the text of a cell, or says that it cannot be undone.
 
+use connector::encoding::Charset;
 use connector::sheet::{AS_TEXT, is_digits, is_grouped, unwrapped, whole};
 use serde_json::{Map, Value};
 use telephone::{Number, Plan};
@@ -10,9 +11,16 @@ use crate::users::rows::truth;
 const PUBLIC_DIGITS_MIN: usize = 7;
 
 /// The fields of a user. That of an empty cell is null.
-pub(super) fn fields(cells: &[(&str, String)], plan: Plan) -> Result<Map<String, Value>, String> {
+pub(super) fn fields(
+    cells: &[(&str, String)],
+    plan: Plan,
+    charset: Charset,
+) -> Result<Map<String, Value>, String> {
     let mut fields = Map::new();
     for (key, cell) in cells {
+        if *key == "password" {
+            charset.check_secret(cell).map_err(|why| format!("`{key}` {why}"))?;
+        }
         let value = value(key, cell, plan).map_err(|why| format!("`{key}` {why}"))?;
         match (fields.entry(*key).or_insert(Value::Null), value) {
             (Value::Array(all), Value::Array(more)) => all.extend(more),

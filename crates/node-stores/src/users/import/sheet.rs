@@ -1,5 +1,7 @@
 //! Finds the columns of users in a spreadsheet, also under the names that other products give them.
 
+use connector::encoding::Charset;
+
 use super::exports;
 use crate::users::rows::COLUMNS;
 
@@ -21,14 +23,18 @@ pub struct Sheet {
     pub ignored: Vec<String>,
     /// The settings of another product that are not taken over, each with its line.
     pub lost: Vec<(u64, &'static str)>,
+    /// Sentences for the user that say how the file was understood.
+    pub notes: Vec<String>,
+    pub(super) charset: Charset,
 }
 
 impl Sheet {
     /// Fails if the file is no table of users at all.
     pub fn read(bytes: &[u8]) -> Result<Self, String> {
-        let connector::sheet::Sheet { rows, mistakes, ignored } =
+        let connector::sheet::Sheet { rows, mut mistakes, ignored, cut_off, charset, notes } =
             connector::sheet::Sheet::read(bytes, keys, &["numbers"], "name,password,numbers")?;
-        let mut sheet = Self { mistakes, ignored, ..Self::default() };
+        mistakes.extend(cut_off.map(|(line, why)| (line, why.into())));
+        let mut sheet = Self { mistakes, ignored, notes, charset, ..Self::default() };
         for (line, cells) in rows {
             match exports::translate(cells) {
                 Ok(row) => {

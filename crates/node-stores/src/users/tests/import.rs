@@ -18,7 +18,6 @@ fn each_way_of_saving_a_sheet_gives_the_same_users() {
     for form in [
         format!("\u{feff}{STAFF},,\n").into_bytes(),
         wide(&format!("\u{feff}{tabs}")),
-        wide(tabs),
         b"sep=;\nStaff;;\n\nName;Extension;DID;Number\nZ;zo\xeb;4930123456;11,0\nB;102.0;;".into(),
         "user,numbers\rzoë@a.example,\"'+4930123456, 11\"\r=\"102\",".into(),
     ] {
@@ -56,6 +55,21 @@ fn one_mistake_names_its_line_and_changes_nothing() {
         assert_eq!((swap.changed.len(), swap.without_password, count()), (2, 1, 3), "{swap:?}");
         assert!(office.manager().has_password("zoë", "sesame").unwrap());
         assert_eq!(import(&office, "name\n12\n", false).mistakes.len(), 1);
+    }
+}
+
+#[test]
+fn a_cut_off_sheet_and_a_password_in_a_guessed_encoding_change_nothing() {
+    let office = Office::new("import-damaged", "users.file = 'FOLDER/users.toml'");
+    for (row, cause) in [
+        (&b"bob,sesame,\"+4"[..], "a quote is never closed"),
+        (b"bob,ses", "the last row lacks cells"),
+        (b"bob,s\xe9same,\n", "save the file as UTF-8"),
+    ] {
+        let sheet = [b"name,password,dial\nann,sesame,\n", row].concat();
+        let mistakes = import(&office, sheet, false).mistakes;
+        assert!(matches!(&mistakes[..], [(3, why)] if why.contains(cause)), "{mistakes:?}");
+        assert_eq!(office.manager().list().unwrap().users().len(), 0);
     }
 }
 

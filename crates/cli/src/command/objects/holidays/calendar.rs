@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use jiff::civil::{Date, Weekday};
 use jiff::{Span, ToSpan as _};
 
-use super::{Unclear, span};
+use super::{Holidays, Unclear, span};
 
 /// A rule like "the last Monday in May" is written out for so many years ahead.
 const YEARS_AHEAD: i16 = 10;
@@ -16,7 +16,7 @@ const NO_DAYS: &str = "this event is not of whole days: make it an all-day event
 const NO_RULE: &str = "only a plain yearly recurrence is read: enter these days one by one";
 const NO_END: &str = "the calendar is cut off or damaged here: export it again";
 
-/// A content line in capitals, without its parameters (§3.1).
+/// A content line without its parameters (§3.1). It is in capitals, except for an event's name.
 struct Property {
     line: usize,
     name: String,
@@ -35,8 +35,8 @@ impl Property {
     }
 }
 
-pub(super) fn read(text: &str, this_year: i16) -> Result<Vec<String>, Unclear> {
-    let mut days = Vec::new();
+pub(super) fn read(text: &str, this_year: i16) -> Result<Holidays, Unclear> {
+    let mut holidays = Holidays::default();
     // The components that have begun, each with its properties from its BEGIN on.
     let mut open: Vec<Vec<Property>> = Vec::new();
     for property in properties(text) {
@@ -46,7 +46,11 @@ pub(super) fn read(text: &str, this_year: i16) -> Result<Vec<String>, Unclear> {
             let ended = open.pop().filter(|component| component[0].value == property.value);
             let ended = ended.ok_or(property.unclear(NO_END))?;
             if property.value == "VEVENT" {
-                days.extend(days_of(&ended, this_year)?);
+                let summary = ended.iter().find(|property| property.name == "SUMMARY");
+                for span in days_of(&ended, this_year)? {
+                    let names = holidays.0.entry(span).or_default();
+                    names.extend(summary.map(|summary| summary.value.clone()));
+                }
             }
         } else if let Some(component) = open.last_mut() {
             component.push(property);
@@ -55,12 +59,12 @@ pub(super) fn read(text: &str, this_year: i16) -> Result<Vec<String>, Unclear> {
     if !open.is_empty() {
         return Err(Unclear { line: text.lines().count(), why: NO_END });
     }
-    Ok(days)
+    Ok(holidays)
 }
 
 fn properties(text: &str) -> Vec<Property> {
     let mut unfolded: Vec<(usize, String)> = Vec::new();
-    for (line, content) in (1..).zip(text.to_ascii_uppercase().lines()) {
+    for (line, content) in (1..).zip(text.lines()) {
         match (content.strip_prefix([' ', '\t']), unfolded.last_mut()) {
             (Some(rest), Some((_, begun))) => begun.push_str(rest),
             _ => unfolded.push((line, content.into())),
@@ -68,10 +72,17 @@ fn properties(text: &str) -> Vec<Property> {
     }
     let mut all = Vec::new();
     for (line, content) in unfolded {
-        // A parameter may have a colon, but none of the values that are read has one.
-        let Some((head, value)) = content.rsplit_once(':') else { continue };
-        let name = head.split([';', ':']).next().unwrap_or_default();
-        all.push(Property { line, name: name.trim().into(), value: value.trim().into() });
+        let name = content.split([';', ':']).next().unwrap_or_default().trim().to_ascii_uppercase();
+        let value = if name == "SUMMARY" {
+            // §3.3.11: a backslash escapes commas and semicolons.
+            content.split_once(':').map(|(_, text)| text.replace("\\,", ",").replace("\\;", ";"))
+        } else {
+            // A parameter may have a colon, but none of the other values that are read has one.
+            content.rsplit_once(':').map(|(_, value)| value.to_ascii_uppercase())
+        };
+        if let Some(value) = value {
+            all.push(Property { line, name, value: value.trim().into() });
+        }
     }
     all
 }

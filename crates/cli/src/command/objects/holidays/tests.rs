@@ -1,8 +1,12 @@
 //! Calendars and lists, as they are read in 2027.
 
+use jiff::civil::{Date, date};
+
+const TODAY: Date = date(2027, 1, 9);
+
 fn told(text: &str) -> String {
-    match super::read(text, 2027) {
-        Ok(days) => Vec::from_iter(days).join(" "),
+    match super::read(text, TODAY) {
+        Ok(holidays) => Vec::from_iter(holidays.spans()).join(" "),
         Err(unclear) => unclear.to_string(),
     }
 }
@@ -65,4 +69,31 @@ fn what_is_unclear_is_refused_with_its_line() {
     ] {
         assert!(told(text).starts_with(expected), "{text}: {}", told(text));
     }
+}
+
+#[test]
+fn a_file_of_past_days_is_refused() {
+    let past = told(&calendar("DTSTART:20261231\nDTEND:20270102"));
+    assert!(past.contains("only past and cancelled ones"), "{past}");
+    assert!(told("2026-12-25\n2027-01-08\n").contains("all dates in the file are past"));
+    assert_eq!(told("2026-12-24..2027-01-09\n"), "2026-12-24..2027-01-09");
+}
+
+#[test]
+fn the_description_names_the_events_and_counts_each_closed_day_once() {
+    let described = |text: &str| super::read(text, TODAY).unwrap().describe(TODAY);
+    let event = "SUMMARY;LANGUAGE=en:Easter: Friday\\, too\nDTSTART:20270326\nDTEND:20270330";
+    let expected = [
+        "2027-03-26..2027-03-29 Easter: Friday, too",
+        "closed days in the next 12 months: 4; from Monday to Friday: 2",
+        "the last holiday with a year is 2027-03-29",
+    ];
+    assert_eq!(described(&calendar(event)), expected);
+    let expected = [
+        "12-31..01-01",
+        "2027-12-31",
+        "closed days in the next 12 months: 2; from Monday to Friday: 1",
+        "the last holiday with a year is 2029-05-01",
+    ];
+    assert_eq!(described("2026-05-01\n12-31..01-01\n2027-12-31\n2029-05-01\n"), expected);
 }

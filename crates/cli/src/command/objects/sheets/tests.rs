@@ -29,8 +29,12 @@ fn a_written_sheet_is_read_as_the_same_objects() {
         object("12345678", json!({ "agents": ["a,b", { "at": "x" }], "shared": true, "tries": 0 })),
     ];
     let text = write(&schema(), &objects);
-    assert_eq!(read(&schema(), "a/things/", &objects, text.as_bytes()), Ok(Vec::new()), "{text}");
-    assert_eq!(read(&schema(), "a/things/", &[], text.as_bytes()).unwrap().len(), 3);
+    assert_eq!(
+        read(&schema(), "a/things/", &objects, text.as_bytes()).unwrap().edits,
+        [],
+        "{text}"
+    );
+    assert_eq!(read(&schema(), "a/things/", &[], text.as_bytes()).unwrap().edits.len(), 3);
 }
 
 #[test]
@@ -38,7 +42,7 @@ fn a_sheet_changes_only_the_fields_that_it_has_columns_for() {
     let old = [object("7", json!({ "keys": { "1": "a", "2": "b" }, "music": "m", "agents": [] }))];
     let text =
         b"Our things\r\nName;Keys.1;Keys.3;Music;Pin;Tries;Shared;Notes\r\n7.0;;11;;;2,0;TRUE\r\n";
-    let edits = read(&schema(), "a/things/", &old, text).unwrap();
+    let edits = read(&schema(), "a/things/", &old, text).unwrap().edits;
     let new = json!({ "keys": { "2": "b", "3": "11" }, "agents": [], "tries": 2, "shared": true });
     assert_eq!(json!(edits[0].fields), new);
 }
@@ -51,10 +55,21 @@ fn what_a_spreadsheet_has_spoilt_is_refused_with_its_line() {
         ("name,agents\na,4.93E+10", "line 2: `agents` has lost digits"),
         ("name;agents\na;101,102", "one number or several"),
         ("name,tries\na,1\nTotal,1", "line 3: \"Total\" looks like a row of sums"),
+        ("name,music,tries\na,hol", "line 2: the last row lacks cells"),
+        ("name,music\na,\"hol", "line 2: a quote is never closed"),
         ("name\na\na", "line 3: a is also in line 2"),
         ("name,trys\na,1", "the column \"trys\" is no field"),
     ] {
         let mistake = read(&schema(), "", &[], text.as_bytes()).unwrap_err();
         assert!(mistake.contains(told), "{mistake}");
     }
+}
+
+#[test]
+fn a_guessed_encoding_is_named_and_is_not_trusted_with_a_secret() {
+    let import = read(&schema(), "", &[], b"name,music\na,\xc8\xe2\xe0\xed\n").unwrap();
+    assert_eq!(json!(import.edits[0].fields), json!({ "music": "Иван" }));
+    assert!(import.notes[1].contains("windows-1251"), "{:?}", import.notes);
+    let mistake = read(&schema(), "", &[], b"name,pin\na,\xc8\xe2\xe0\xed\n").unwrap_err();
+    assert!(mistake.starts_with("line 2: `pin` has letters beyond ASCII"), "{mistake}");
 }
