@@ -56,6 +56,15 @@ const BY_DOMAIN: &str = "CREATE INDEX IF NOT EXISTS by_domain
 /// In place of another log, whose ids are odd: the cursor up to which another host has this log.
 const REPLICATED: u64 = 2;
 
+/// Erases a key from a directory's file that no process has open, such as the copy for a backup.
+/// Its value stays in no free page, and no tombstone is left.
+pub fn erase_from_copy(file: &Path, key: &str) -> Result<(), String> {
+    let failed = |error: rusqlite::Error| format!("{}: {error}", file.display());
+    let connection = crate::sqlite::open(file).map_err(failed)?;
+    connection.execute("DELETE FROM entries WHERE key = ?", [key]).map_err(failed)?;
+    connection.execute_batch("VACUUM").map_err(failed)
+}
+
 /// An open copy. Each error is a text that names the file.
 pub struct Store {
     /// Who publishes the settings, for the history.

@@ -22,6 +22,7 @@ use serde_json::json;
 
 use super::Report;
 use crate::archive::{self, Archive, Writer};
+use crate::entries::{Kind as _, Secret};
 use crate::home::Home;
 use crate::{About as _, Outcome};
 use origin::Origin;
@@ -170,7 +171,7 @@ impl Saving<'_> {
         self.progress.begin("saving settings, users and objects");
         if let Some(folder) = &places.directory {
             let file = folder.join(node_stores::directory::FILE);
-            self.add_database(Path::new(archive::DIRECTORY), &file)?;
+            self.add_directory(&file)?;
             self.add_offices(folder, &origin.own_domains)?;
         }
         if let Some(file) = &origin.users_database {
@@ -192,9 +193,22 @@ impl Saving<'_> {
         Ok(self.counts)
     }
 
-    fn add_database(&mut self, name: &Path, path: &Path) -> Outcome {
-        let original = path.metadata().about(path.display())?;
+    /// The sites' secret is left out. A restore makes a new one, and whoever has the present one
+    /// can pass for a site of the running deployment.
+    fn add_directory(&mut self, path: &Path) -> Outcome {
         node_stores::sqlite::copy(path, &self.scratch)?;
+        node_stores::directory::erase_from_copy(&self.scratch, Secret::PREFIX)?;
+        self.add_scratch(Path::new(archive::DIRECTORY), path)
+    }
+
+    fn add_database(&mut self, name: &Path, path: &Path) -> Outcome {
+        node_stores::sqlite::copy(path, &self.scratch)?;
+        self.add_scratch(name, path)
+    }
+
+    /// Adds the scratch file, with the owner and the time of the file at `path`.
+    fn add_scratch(&mut self, name: &Path, path: &Path) -> Outcome {
+        let original = path.metadata().about(path.display())?;
         let copy = File::open(&self.scratch).about(self.scratch.display())?;
         let length = copy.metadata().about(self.scratch.display())?.len();
         self.writer.add(name, &original, length, copy).about(path.display())

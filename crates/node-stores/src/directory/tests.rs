@@ -127,3 +127,22 @@ fn the_large_entries_of_a_page_share_their_announcement() {
     assert_eq!(ten.round_trips, one.round_trips);
     assert_eq!(d.list("prompt/").unwrap().len(), 10);
 }
+
+#[test]
+fn an_erased_key_leaves_no_bytes_in_a_copy() {
+    let (live, saved) = (Scratch::new("directory-live"), Scratch::new("directory-saved"));
+    let store = Store::open(live.path()).unwrap();
+    for value in ["sesame-of-last-year", "sesame-of-today"] {
+        let entries = [("secret", value), ("other", "kept")];
+        store.write(entries.map(|(key, it)| (key.into(), Some(it.into()))).into()).unwrap();
+    }
+    let file = saved.path().join(FILE);
+    let has_secret = || String::from_utf8_lossy(&std::fs::read(&file).unwrap()).contains("sesame");
+    crate::sqlite::copy(&live.path().join(FILE), &file).unwrap();
+    assert!(has_secret());
+
+    erase_from_copy(&file, "secret").unwrap();
+    assert!(!has_secret());
+    assert_eq!(Store::open(saved.path()).unwrap().get("other").unwrap().unwrap(), "kept");
+    assert_eq!(store.get("secret").unwrap().unwrap(), "sesame-of-today");
+}
