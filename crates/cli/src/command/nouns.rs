@@ -8,6 +8,7 @@ mod routes;
 
 use admin_api::{ObjectEdit, ObjectVerb, OfficeObject, TokenHolder};
 use clap::{Args, Subcommand};
+use serde_json::Value;
 
 use super::Target;
 use super::objects::{self, fields, kinds};
@@ -17,6 +18,8 @@ pub(super) use change::{How, adopt, headline};
 
 /// The operator's own office in a path.
 const OWN: &str = "-";
+const NEEDS_ROLE: &str = "a token needs a role: add role=look to let it read, role=operate to let \
+                          it also end calls and fail over, or role=administer for everything";
 
 /// What a command is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -104,6 +107,9 @@ impl Noun {
             )));
         }
         let mut fields = fields::read(&kinds::schema_of(&client, &path)?, words)?;
+        if self == Self::Token && fields.get("role").is_none_or(Value::is_null) {
+            return Err(ClientError::Declined(NEEDS_ROLE.into()));
+        }
         if self == Self::Route {
             routes::add_condition(&entry.name, &mut fields)?;
         }

@@ -86,6 +86,10 @@ fn a_new_tenant_has_routes_bounds_and_a_login_that_can_be_revoked() {
     let token = added["tokens"]["c.test/tokens/login"].as_str().expect("it has a login");
     prints(&all, "routes list", &["default c.test shared"]);
     prints(&all, "tokens list", &["login c.test administer"]);
+    for roleless in ["tokens add ann", "tokens add ann role:=null --tenant c.test"] {
+        refuses(&all, roleless, "a token needs a role");
+    }
+    prints(&all, "tokens add ann role=look", &["token ann was added", "role: (none) -> look"]);
     prints(&all, "users add 11 --tenant c.test numbers=+497113331 --generate", &["11@c.test"]);
     prints(&all, &format!("numbers add +497113330 to=user:11 --token {token}"), &["of c.test"]);
     let own = format!("numbers list --token {token}");
