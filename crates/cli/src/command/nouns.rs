@@ -5,6 +5,7 @@ mod change;
 mod help;
 mod list;
 mod routes;
+mod unbilled;
 
 use admin_api::{ObjectEdit, ObjectVerb, OfficeObject, TokenHolder};
 use clap::{Args, Subcommand};
@@ -53,7 +54,13 @@ pub enum Verb {
         #[arg(value_name = "FIELD=VALUE", help = fields::HELP, required = true)]
         fields: Vec<String>,
     },
-    Remove(Entry),
+    Remove {
+        #[command(flatten)]
+        entry: Entry,
+        /// Erases the tenant without asking.
+        #[arg(long)]
+        yes: bool,
+    },
 }
 
 #[derive(Clone, Debug, Args)]
@@ -86,8 +93,10 @@ impl Noun {
         let (entry, text) = match verb {
             Verb::List { tenant, target } => return list::run(self, tenant.as_deref(), target),
             Verb::Add { entry, fields } => (entry, self.add(entry, fields)?),
-            Verb::Set { entry, fields } => (entry, self.edit(entry, ObjectVerb::Patch, fields)?),
-            Verb::Remove(entry) => (entry, self.edit(entry, ObjectVerb::Delete, &[])?),
+            Verb::Set { entry, fields } => {
+                (entry, entry.how.send(self.edit(entry, ObjectVerb::Patch, fields)?, false)?)
+            }
+            Verb::Remove { entry, yes } => (entry, self.remove(entry, *yes)?),
         };
         let is_own = entry.tenant.as_deref().is_none_or(|tenant| tenant == OWN);
         if self == Self::Route && is_own && !entry.how.target.json {
@@ -121,12 +130,24 @@ impl Noun {
         entry.how.send(creation(path, fields), generates)
     }
 
+    /// Every other removal can be undone, but that of a tenant erases its data for good.
+    fn remove(self, entry: &Entry, is_confirmed: bool) -> Result<String, ClientError> {
+        let edit = self.edit(entry, ObjectVerb::Delete, &[])?;
+        if self != Self::Tenant || is_confirmed {
+            return entry.how.send(edit, false);
+        }
+        let client = entry.how.target.client()?;
+        let tenant = edit.path.clone();
+        entry.how.send_after_asking(edit, || unbilled::describe(&client, &tenant))
+    }
+
+    /// The edit of an entry that exists.
     fn edit(
         self,
         entry: &Entry,
         verb: ObjectVerb,
         words: &[String],
-    ) -> Result<String, ClientError> {
+    ) -> Result<ObjectEdit, ClientError> {
         let client = entry.how.target.client()?;
         let wanted = self.path(&client, entry)?;
         let Some(OfficeObject { path, .. }) = self.find(&client, &wanted)? else {
@@ -136,7 +157,7 @@ impl Noun {
         if verb == ObjectVerb::Patch {
             edit.fields = Some(fields::read(&kinds::schema_of(&client, &edit.path)?, words)?);
         }
-        entry.how.send(edit, false)
+        Ok(edit)
     }
 
     fn missing(self, path: &str) -> ClientError {

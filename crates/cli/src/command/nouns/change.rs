@@ -70,6 +70,24 @@ impl How {
         self.target.print(&changed, outcome)
     }
 
+    /// Shows a valid change and what it would destroy, and makes it if the operator agrees.
+    pub(super) fn send_after_asking(
+        &self,
+        edit: ObjectEdit,
+        describe_loss: impl FnOnce() -> String,
+    ) -> Result<String, ClientError> {
+        let request = Request::batch(vec![edit], false);
+        let trial = request.post(&self.target, true)?;
+        eprint!("{}", describe_loss());
+        if !self.dry_run {
+            for change in &trial.changes {
+                eprint!("{}", headline(change, true));
+            }
+            crate::command::undo::ask().map_err(ClientError::Declined)?;
+        }
+        self.target.print(&self.after_trial(&request, trial)?, outcome)
+    }
+
     fn make(&self, edit: ObjectEdit, generates: bool) -> Result<ObjectsChanged, ClientError> {
         let request = Request::batch(vec![edit], generates);
         let trial = request.post(&self.target, true)?;

@@ -30,8 +30,9 @@ const TENANTS: Help = Help {
         &["acme.example numbers=+49305550,+49305551", "acme.example suspended=true"],
     ),
     remove: (
-        "Erases a suspended tenant with all its data, so write its last bill first",
-        &["acme.example"],
+        "Erases a suspended tenant with all its data. It shows the trunk legs that may be \
+         unbilled, and asks first",
+        &["acme.example", "acme.example --yes"],
     ),
     fields: &[
         ("display_name", "the customer's name"),
@@ -145,6 +146,7 @@ impl Noun {
         match argument.get_id().as_str() {
             "name" => argument.value_name(placeholder).help(meaning),
             "tenant" => argument.hide(self == Self::Tenant),
+            "yes" => argument.hide(self != Self::Tenant),
             _ => argument,
         }
     }

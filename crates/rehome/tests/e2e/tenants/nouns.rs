@@ -107,7 +107,10 @@ fn a_new_tenant_has_routes_bounds_and_a_login_that_can_be_revoked() {
     prints(&all, "tenants set c.test suspended=true", &["changed suspended: (none) -> yes"]);
     let put = "objects put c.test numbers=+49711333 number=+497113330 --dry-run";
     prints(&all, put, &["suspended: yes -> (removed)", "b2bua.next_hop: shared -> (removed)"]);
-    prints(&all, "tenants remove c.test", &["tenant c.test was removed"]);
+    let unconfirmed = run(&all, "tenants remove c.test");
+    assert_eq!(unconfirmed.status.code(), Some(1));
+    assert_has(&unconfirmed.err, &["No answered trunk leg of c.test is stored", "Add --yes"]);
+    prints(&all, "tenants remove c.test --yes", &["tenant c.test was removed"]);
 }
 
 #[test]
