@@ -56,7 +56,7 @@ use assigned::Assigned;
 use cache::Cache;
 use database::Database;
 use emergency::Collisions;
-pub use import::{Imported, Sheet};
+pub use import::{ImportOptions, Imported, Sheet};
 pub use journal::Journal;
 pub use judging::objection;
 pub use mailboxes::mailbox_since_ms;

@@ -121,10 +121,14 @@ fn carry_out_on(command: &Command, mut store: Store<'_>) -> Result<Report, Strin
         Command::Remove { user, dry_run, .. } => change(store, user, true)?.remove(*dry_run),
         Command::Lock { user, .. } => change(store, user, true)?.lock(),
         Command::Unlock { user, generate, .. } => change(store, user, true)?.unlock(*generate),
-        Command::Import { file, dry_run, .. } => {
+        Command::Import { file, also, dry_run, .. } => {
             let (users, config) = store.direct()?;
             tenant.iter().try_for_each(|tenant| users.confine_to(tenant))?;
-            sheets::import(file, *dry_run, config, users)
+            let options = node_stores::users::ImportOptions {
+                is_dry_run: *dry_run,
+                lifts_locks: also.is_some(),
+            };
+            sheets::import(file, options, config, users)
         }
         Command::Export(_) => Ok(sheets::export(store.list(tenant)?)),
         Command::List(_) => list(store, tenant),

@@ -76,6 +76,9 @@ pub enum ObjectsCommand {
         path: String,
         /// CSV with the column `name`, and one for each field that is to be set.
         file: PathBuf,
+        /// With `locks`, a row may also lift a lock or a suspension.
+        #[arg(long, value_name = "WHAT", value_parser = ["locks"])]
+        also: Option<String>,
         #[command(flatten)]
         how: How,
     },
@@ -184,7 +187,9 @@ pub(super) fn run(command: &ObjectsCommand) -> Result<String, ClientError> {
         ObjectsCommand::Purge { domain, target } => {
             target.print(&target.writer()?.delete(&format!("{}/former", route(domain)))?, outcome)
         }
-        ObjectsCommand::Import { path, file, how } => import(path.trim_end_matches('/'), file, how),
+        ObjectsCommand::Import { path, file, also, how } => {
+            import(path.trim_end_matches('/'), file, also.is_some(), how)
+        }
         ObjectsCommand::Delete(place) => place.send(ObjectVerb::Delete, None),
         ObjectsCommand::Batch { file, how } => {
             let text = connector::text_file::read(file).map_err(|error| about(file, &error))?;
@@ -220,12 +225,12 @@ fn list(path: &str, as_csv: bool, target: &Target) -> Result<String, ClientError
     target.print(&ObjectsPage { objects, next: None }, |it| it.objects.iter().map(line).collect())
 }
 
-fn import(path: &str, file: &Path, how: &How) -> Result<String, ClientError> {
+fn import(path: &str, file: &Path, lifts_locks: bool, how: &How) -> Result<String, ClientError> {
     let bytes = std::fs::read(file).map_err(|error| about(file, &error))?;
     let client = how.target.client()?;
     let schema = kinds::schema_of(&client, path)?;
     let prefix = if path == kinds::TENANTS { String::new() } else { format!("{path}/") };
-    let import = sheets::read(&schema, &prefix, &of_kind(&client, path)?, &bytes)
+    let import = sheets::read(&schema, &prefix, &of_kind(&client, path)?, &bytes, lifts_locks)
         .map_err(|mistakes| about(file, &mistakes))?;
     print_notes(file, &import.notes);
     how.send_batch(import.edits)

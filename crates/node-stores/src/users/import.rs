@@ -16,6 +16,15 @@ use super::change::{Change, Verb};
 use super::{Listing, Manager, Password, rows};
 pub use sheet::Sheet;
 
+/// How a sheet is imported.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ImportOptions {
+    /// Nothing is stored.
+    pub is_dry_run: bool,
+    /// A row may unlock a user.
+    pub lifts_locks: bool,
+}
+
 /// What an import does. With any mistake it does nothing.
 #[derive(Debug, Default, Serialize)]
 pub struct Imported {
@@ -25,6 +34,8 @@ pub struct Imported {
     pub changed: Vec<String>,
     /// Those of the new and the changed users who are locked.
     pub locked: Vec<String>,
+    /// Those of the users who stay locked, although their rows would unlock them.
+    pub kept_locked: Vec<String>,
     /// How many were as the sheet says.
     pub unchanged: usize,
     /// How many of the new ones cannot log in.
@@ -44,7 +55,7 @@ impl Manager {
         &mut self,
         sheet: &Sheet,
         plan: Plan,
-        is_dry_run: bool,
+        options: ImportOptions,
     ) -> Result<Imported, String> {
         // PostgreSQL has no table before its first user.
         let known = match self.list() {
@@ -56,7 +67,7 @@ impl Manager {
         let (mut changes, mut users, mut lines) = (Vec::new(), Vec::new(), BTreeMap::new());
         for (line, cells) in &sheet.rows {
             let read = cells::fields(cells, plan, sheet.charset)
-                .and_then(|it| self.change_by(it, &known, &mut done.weak_passwords));
+                .and_then(|it| self.change_by(it, &known, options, &mut done));
             let Ok((change, account)) = read.map_err(|why| done.mistakes.push((*line, why))) else {
                 continue;
             };
@@ -91,7 +102,7 @@ impl Manager {
         done.mistakes.extend(conflicts.map(|(at, why)| (lines[&users[at].0], why)));
         done.mistakes.sort();
         self.are_inline(&changes)?;
-        if done.mistakes.is_empty() && !is_dry_run && !changes.is_empty() {
+        if done.mistakes.is_empty() && !options.is_dry_run && !changes.is_empty() {
             done.emergency_names.extend(self.write_all(&changes)?.warning);
             self.tell_other_sites(&changes)?;
         }
@@ -103,13 +114,15 @@ impl Manager {
         &self,
         mut fields: Map<String, Value>,
         known: &Listing,
-        weak_passwords: &mut usize,
+        options: ImportOptions,
+        done: &mut Imported,
     ) -> Result<(Change, Account), String> {
         let mut take = |key| fields.remove(key).and_then(|it| it.as_str().map(String::from));
         let name = take("name").ok_or("the name is empty: fill it in, or delete the line")?;
         let domain = take("domain").filter(|_| !name.contains('@'));
         let user = domain.map_or(name.clone(), |domain| format!("{name}@{domain}"));
-        let (password, hashes) = (take("password"), ["md5", "sha256"].map(|key| (key, take(key))));
+        let (mut password, mut hashes) =
+            (take("password"), ["md5", "sha256"].map(|key| (key, take(key))));
         let mut change = Change { fields, ..self.change_of(Verb::Add, &user) };
         let old = known.account(&change.address());
         change.verb = if old.is_some() { Verb::Update } else { Verb::Add };
@@ -119,8 +132,18 @@ impl Manager {
         if old.is_none() {
             super::judging::check_new_name(&change.object()).map_err(|it| it.to_string())?;
         }
+        let unlocks = old.is_some_and(|account| account.locked)
+            && change.fields.get("locked").is_some_and(Value::is_null);
+        if unlocks && !options.lifts_locks {
+            // The sheet may be older than the lock, and its password may be the stolen one.
+            change.fields.remove("locked");
+            change.fields.remove("login");
+            password = None;
+            hashes = hashes.map(|(key, _)| (key, None));
+            done.kept_locked.push(change.address());
+        }
         if let Some(password) = &password {
-            *weak_passwords += usize::from(self.judge_password(password, &change)?);
+            done.weak_passwords += usize::from(self.judge_password(password, &change)?);
         }
         if password.is_none() && hashes.iter().any(|(_, hash)| hash.is_some()) {
             change.fields.extend(hashes.map(|(key, hash)| (key.into(), hash.into())));

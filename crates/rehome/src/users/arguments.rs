@@ -36,6 +36,9 @@ pub(crate) enum Command {
         // At a host of a deployment, the command changes its working directory.
         #[arg(value_parser = |path: &str| std::path::absolute(path))]
         file: PathBuf,
+        /// With `locks`, a row may also unlock a user.
+        #[arg(long, value_name = "WHAT", value_parser = ["locks"])]
+        also: Option<String>,
         /// Says what would change, and changes nothing.
         #[arg(long)]
         dry_run: bool,

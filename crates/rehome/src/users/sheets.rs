@@ -4,7 +4,7 @@ use std::io::Read as _;
 use std::path::Path;
 
 use node_config::Config;
-use node_stores::users::{Imported, Manager, Sheet};
+use node_stores::users::{ImportOptions, Imported, Manager, Sheet};
 use serde_json::{Value, json};
 
 use super::Report;
@@ -27,7 +27,7 @@ const EXPORTED: [&str; 10] = [
 
 pub(super) fn import(
     file: &Path,
-    is_dry_run: bool,
+    options: ImportOptions,
     config: &Config,
     users: &mut Manager,
 ) -> Result<Report, String> {
@@ -39,11 +39,12 @@ pub(super) fn import(
         return Err(format!("{name} has more than 256 MiB: import it in parts"));
     }
     let sheet = Sheet::read(&bytes).map_err(|why| format!("{name}: {why}"))?;
-    let done = users.import(&sheet, config.plan, is_dry_run)?;
+    let done = users.import(&sheet, config.plan, options)?;
     let Imported {
         added,
         changed,
         locked,
+        kept_locked,
         unchanged,
         without_password,
         weak_passwords,
@@ -63,6 +64,9 @@ pub(super) fn import(
             lines.push(format!("{what}: {}  {first}{more}", all.len()).trim_end().into());
         }
         lines.push(format!("unchanged: {unchanged}"));
+        for user in kept_locked.iter().take(SHOWN_MAX) {
+            lines.push(format!("left alone: {user} stays locked; `--also locks` lifts that"));
+        }
         if *without_password > 0 {
             lines.push(format!("warning: new users without a password: {without_password}"));
         }
@@ -70,7 +74,7 @@ pub(super) fn import(
             lines.push(format!("warning: passwords that are easy to guess: {weak_passwords}"));
         }
         lines.extend(emergency_names.iter().take(SHOWN_MAX).map(|it| format!("warning: {it}")));
-        lines.extend(is_dry_run.then(|| "This was a dry run: nothing was changed.".into()));
+        lines.extend(options.is_dry_run.then(|| "This was a dry run: nothing was changed.".into()));
     } else {
         lines.push(format!("mistakes: {}; nothing was changed", mistakes.len()));
     }
@@ -81,7 +85,7 @@ pub(super) fn import(
         sheet.lost.iter().map(|(line, what)| json!({ "line": line, "what": what })).collect();
     json["notes"] = json!(sheet.notes);
     json["ignored"] = json!(sheet.ignored);
-    json["written"] = json!(is_good && !is_dry_run);
+    json["written"] = json!(is_good && !options.is_dry_run);
     Ok(Report { text: lines.join("\n"), json, is_good })
 }
 

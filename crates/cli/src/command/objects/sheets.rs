@@ -66,6 +66,7 @@ pub(super) fn read(
     prefix: &str,
     known: &[OfficeObject],
     bytes: &[u8],
+    lifts_locks: bool,
 ) -> Result<Import, String> {
     let Sheet { ignored, .. } = with_columns(bytes, &columns(schema))?;
     // Titles such as `keys.1` are not known beforehand.
@@ -74,7 +75,7 @@ pub(super) fn read(
     columns.extend(
         nested.iter().map(String::as_str).filter(|it| kinds::field(schema, it).is_object()),
     );
-    let Sheet { rows, mut mistakes, ignored, cut_off, charset, notes } =
+    let Sheet { rows, mut mistakes, ignored, cut_off, charset, mut notes } =
         with_columns(bytes, &columns)?;
     mistakes.extend(cut_off.map(|(line, why)| (line, why.into())));
     let is_aside = |title: &str| ASIDES.iter().any(|it| title.to_lowercase().starts_with(it));
@@ -91,10 +92,13 @@ pub(super) fn read(
     for (line, cells) in rows {
         match row(schema, &cells, charset) {
             Err(why) => mistakes.push((line, why)),
-            Ok((name, fields)) => match lines.insert(name.clone(), line) {
+            Ok((name, mut fields)) => match lines.insert(name.clone(), line) {
                 Some(other) => mistakes.push((line, format!("{name} is also in line {other}"))),
                 None => {
                     let old = known.get(name.as_str()).copied();
+                    if !lifts_locks && let Some(lock) = keep_lock(&mut fields, old) {
+                        notes.push(format!("{name} stays {lock}; `--also locks` lifts that"));
+                    }
                     edits.extend(edit(format!("{prefix}{name}"), fields, old));
                 }
             },
@@ -169,6 +173,21 @@ fn cell(field: &Value, written: &str) -> Result<Value, String> {
     let mut words = field["enum"].as_array().into_iter().flatten().filter_map(Value::as_str);
     let text = words.find(|word| word.eq_ignore_ascii_case(text)).unwrap_or(text);
     kinds::value(field, text).map_err(|remedy| format!("is {text:?}: {remedy}"))
+}
+
+/// Keeps a row from lifting a lock or a suspension, since the sheet may be older than that.
+/// Returns the field that the row would have cleared.
+fn keep_lock(row: &mut Map<String, Value>, old: Option<&OfficeObject>) -> Option<&'static str> {
+    let old = &old?.fields;
+    let lock = ["locked", "suspended"].into_iter().find(|field| {
+        old.get(*field) == Some(&Value::Bool(true))
+            && row.get(*field).is_some_and(|value| *value != true)
+    })?;
+    // The password in the sheet may be the stolen one.
+    for field in [lock, "login", "password", "md5", "sha256"] {
+        row.remove(field);
+    }
+    Some(lock)
 }
 
 /// `None` if the object is as the row says. Its fields that have no column stay.

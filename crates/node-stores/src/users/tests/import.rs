@@ -5,8 +5,12 @@ use super::*;
 const STAFF: &str = "name,password,numbers\nzoë,sesame,\"+49 30 123456, 11\"\n102,open,\n";
 
 pub(super) fn import(office: &Office, bytes: impl AsRef<[u8]>, is_dry_run: bool) -> Imported {
+    import_with(office, bytes, ImportOptions { is_dry_run, lifts_locks: false })
+}
+
+fn import_with(office: &Office, bytes: impl AsRef<[u8]>, options: ImportOptions) -> Imported {
     let (sheet, plan) = (Sheet::read(bytes.as_ref()).unwrap(), telephone::Plan::of("DE").unwrap());
-    office.manager().import(&sheet, plan, is_dry_run).unwrap()
+    office.manager().import(&sheet, plan, options).unwrap()
 }
 
 #[test]
@@ -163,4 +167,19 @@ fn a_row_that_freepbx_would_not_add_makes_no_user() {
     let office = Office::new("import-actions", "users.file = 'FOLDER/users.toml'");
     let done = import(&office, "action,extension,devinfo_secret\ndel,201,\nTotal,603,\n", false);
     assert_eq!((done.added.len(), done.mistakes.len()), (0, 2));
+}
+
+#[test]
+fn an_older_sheet_unlocks_a_user_only_when_asked_to() {
+    let office = Office::new("import-locks", "users.file = 'FOLDER/users.toml'");
+    let ann = || office.manager().find("ann").unwrap().unwrap();
+    import(&office, "name,password,locked\nann,replaced,yes\n", false);
+    let older = "name,password,locked,ring_s\nann,stolen,,20\n";
+    assert_eq!(import(&office, older, false).kept_locked, ["ann@a.example"]);
+    assert_eq!((ann()["locked"].as_bool(), ann()["ring_s"].as_u64()), (Some(true), Some(20)));
+
+    let options = ImportOptions { is_dry_run: false, lifts_locks: true };
+    assert_eq!(import_with(&office, "name,locked\nann,no\n", options).changed.len(), 1);
+    assert_ne!(ann()["locked"], true);
+    assert!(office.manager().has_password("ann", "replaced").unwrap());
 }
