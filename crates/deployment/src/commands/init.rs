@@ -148,6 +148,9 @@ fn new_directory(home: &Home, office: &Office, member: (String, Option<String>))
             entries.push((format!("{USER}{user}"), Some(row.clone())));
         }
     }
+    if office.revokes_tokens {
+        store.revoke_named_tokens()?;
+    }
     store.write(entries)?;
     Ok(store)
 }

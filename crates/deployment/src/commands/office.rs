@@ -32,6 +32,8 @@ pub(super) struct Office {
     pub(super) saved: Option<super::restore::Saved>,
     /// Whether it has had calls before, as an export or an archive has.
     pub(super) is_restored: bool,
+    /// Whether its named tokens are revoked before the deployment starts.
+    pub(super) revokes_tokens: bool,
 }
 
 impl Office {

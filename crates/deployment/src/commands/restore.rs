@@ -58,7 +58,8 @@ pub struct Arguments {
 enum Also {
     /// Lifts the locks and suspensions that have come since.
     Locks,
-    /// Revives the tokens that were removed or replaced since.
+    /// Revives the tokens that were removed or replaced since. On an empty machine, it keeps the
+    /// named tokens, which are revoked otherwise.
     Tokens,
     /// Brings back the objects of tenants that were erased since.
     Erased,
@@ -103,7 +104,7 @@ pub(super) fn restore(home: &Home, arguments: &Arguments, compiled: &Compiled) -
                 ));
             }
             drop(progress);
-            return server::restore(&archive, files, arguments.dry_run);
+            return server::restore(&archive, files, arguments);
         }
         saved = Some(Saved::open(archive, &progress)?);
     }
@@ -145,6 +146,10 @@ impl Job<'_> {
         let mut warnings = proposal.warnings(&hosts);
         warnings.extend(unusable);
         warnings.extend(emergency_users::find(&users, &hosts));
+        let revokes_tokens = !arguments.permits().tokens;
+        if revokes_tokens {
+            warnings.extend(revoked_tokens_warning(&objects.named_tokens()));
+        }
         if arguments.dry_run {
             let lines: String = warnings.iter().map(|it| format!("warning: {it}\n")).collect();
             let count = users.len();
@@ -154,7 +159,14 @@ impl Job<'_> {
             return Ok(Report { text, json, status: 0 });
         }
         let advice = saved.as_ref().map(Saved::advice).transpose()?;
-        let office = Office { users, objects, saved, is_restored: true, ..Office::default() };
+        let office = Office {
+            users,
+            objects,
+            saved,
+            is_restored: true,
+            revokes_tokens,
+            ..Office::default()
+        };
         let mut report =
             init::found(home, (&proposal, office), &warnings, &arguments.first, compiled)?;
         if let Some(advice) = advice {
@@ -257,6 +269,19 @@ impl Job<'_> {
             format!("the objects are restored, but not all sounds: {why}\n  remedy: run this again")
         })
     }
+}
+
+/// An empty machine cannot know which tokens of a backup were revoked since, or were made by an
+/// intruder. So it revokes all of them, and says which.
+fn revoked_tokens_warning(tokens: &[office::Address]) -> Option<String> {
+    let paths: Vec<_> = tokens.iter().map(ToString::to_string).collect();
+    (!paths.is_empty()).then(|| {
+        format!(
+            "this restore revokes the named tokens {}. Make new ones with `rehome tokens add`. If \
+             none of them was stolen or revoked, you can instead restore with `--also tokens`",
+            paths.join(", ")
+        )
+    })
 }
 
 fn report(text: String, reply: &UndoReply) -> Report {

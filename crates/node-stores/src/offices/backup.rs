@@ -37,6 +37,19 @@ impl Store {
     pub fn offices(&self) -> Result<Vec<Office>, String> {
         self.read(|log| Office::read_all(log))
     }
+
+    /// Removes all named tokens, notes that in the history, and returns their addresses.
+    pub fn revoke_named_tokens(&self) -> Result<Vec<Address>, String> {
+        let tokens = Backup::of(self.offices()?).named_tokens();
+        let author = author();
+        self.change(|log| {
+            for token in &tokens {
+                history::write(log, &author, token, None)?;
+            }
+            Ok(())
+        })?;
+        Ok(tokens)
+    }
 }
 
 impl Offices {
@@ -95,6 +108,19 @@ impl Backup {
     /// Which of the customers with a domain it has.
     pub fn life_of(&self, domain: &str) -> u32 {
         self.0.get(domain).map_or(0, |saved| saved.life.number)
+    }
+
+    /// The addresses of the named tokens of all its offices.
+    pub fn named_tokens(&self) -> Vec<Address> {
+        let mut tokens = Vec::new();
+        for (tenant, saved) in &self.0 {
+            for (kind, name, _) in &saved.objects {
+                if *kind == Kind::Token {
+                    tokens.push(Address::new(tenant, *kind, name));
+                }
+            }
+        }
+        tokens
     }
 
     /// Its offices.

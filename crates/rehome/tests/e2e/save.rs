@@ -64,6 +64,11 @@ fn a_single_server_comes_back_with_its_files_users_objects_and_messages() {
     write(&stage, "calls.jsonl", CDR.as_bytes());
     let mut node = start(&stage);
     rehome(&stage, "users add ann --generate --config server.toml").succeeded();
+    let added = ask(&stage, &node, "tokens add grafana role=look --json").succeeded();
+    let added: Value = serde_json::from_str(&added).expect("it is JSON");
+    let named_token = added["tokens"]["-/tokens/grafana"].as_str().expect("it is printed");
+    let with_named_token = format!("status --token {named_token}");
+    ask(&stage, &node, &with_named_token).succeeded();
     let changes = ask(&stage, &node, "objects changes c.test --json").succeeded();
     let config = stage.read("server.toml");
     assert_has(&rehome(&stage, "save server.toml --config server.toml").err, &["is no backup"]);
@@ -94,9 +99,9 @@ fn a_single_server_comes_back_with_its_files_users_objects_and_messages() {
     write(&stage, "sounds/.restored-from", b"1");
     assert_has(&rehome(&stage, "restore rehome.tar").err, &["another backup", "sounds away"]);
     fs::remove_dir_all(stage.path("sounds")).expect("it was just made");
-    for _ in 0..2 {
-        rehome(&stage, "restore rehome.tar").succeeded();
-    }
+    assert!(!rehome(&stage, "restore rehome.tar --also tokens").succeeded().contains("revokes"));
+    let restored = rehome(&stage, "restore rehome.tar").succeeded();
+    assert_has(&restored, &["revokes the named tokens -/tokens/grafana"]);
     assert_eq!(stage.read("server.toml"), config);
     assert_eq!(stage.read(MESSAGE), "a message");
     assert_eq!(stage.read("calls.jsonl.1800000000000"), "{}\n");
@@ -104,6 +109,7 @@ fn a_single_server_comes_back_with_its_files_users_objects_and_messages() {
     wait_until("the history", SOON, || {
         ask(&stage, &node, "objects changes c.test --json").out == changes
     });
+    assert_has(&ask(&stage, &node, &with_named_token).err, &["is wrong"]);
     assert_has(&ask(&stage, &node, "cdrs --json").succeeded(), &["the-call"]);
     for list in ["cdrs", "legs"] {
         let with_gap = ask(&stage, &node, &format!("{list} --from 1h"));
@@ -116,13 +122,17 @@ fn a_single_server_comes_back_with_its_files_users_objects_and_messages() {
     assert_has(&rehome(&stage, "users list --config server.toml").succeeded(), &["ann"]);
 
     node.kill();
-    write(&stage, MESSAGE, &[0; 100]);
-    write(&stage, "data/office/events.mark", &1_u64.to_be_bytes());
-    let incomplete = rehome(&stage, "save rehome.tar --config server.toml");
+    assert_damage_is_reported(&stage);
+}
+
+fn assert_damage_is_reported(stage: &Stage) {
+    write(stage, MESSAGE, &[0; 100]);
+    write(stage, "data/office/events.mark", &1_u64.to_be_bytes());
+    let incomplete = rehome(stage, "save rehome.tar --config server.toml");
     assert_eq!(incomplete.status.code(), Some(3));
     assert_has(&incomplete.out, &["the newest calls are missing", "1 sounds have only zeros"]);
-    write(&stage, "data/office/directory.sqlite", b"");
-    assert_has(&rehome(&stage, "save rehome.tar --config server.toml").err, &["is empty"]);
+    write(stage, "data/office/directory.sqlite", b"");
+    assert_has(&rehome(stage, "save rehome.tar --config server.toml").err, &["is empty"]);
 }
 
 /// Adds a tenant with 100 objects.

@@ -11,6 +11,7 @@ use node_stores::directory::Store;
 use serde_json::json;
 
 use super::saved::{lacks, refuse_to_mix, sync_disk_of, unpack_stores};
+use super::{Arguments, revoked_tokens_warning};
 use crate::archive::{self, Archive, Entry, Server};
 use crate::commands::Report;
 use crate::{About as _, Outcome, gaps};
@@ -21,7 +22,12 @@ struct Restoring {
     lines: Vec<String>,
 }
 
-pub(super) fn restore(archive: &Archive, server: &Server, is_dry_run: bool) -> Outcome<Report> {
+pub(super) fn restore(
+    archive: &Archive,
+    server: &Server,
+    arguments: &Arguments,
+) -> Outcome<Report> {
+    let is_dry_run = arguments.dry_run;
     let places = &archive.head.places;
     if let Some(data_dir) = &places.data_dir
         && node_stores::start_count::last(data_dir) > 0
@@ -58,10 +64,18 @@ pub(super) fn restore(archive: &Archive, server: &Server, is_dry_run: bool) -> O
         let json = json!({ "outcome": "dry_run", "files": lines });
         return Ok(Report { text: lines.join("\n") + "\nNothing was changed.", json, status: 0 });
     };
+    let mut warnings = Vec::new();
     if let Some(folder) = &places.directory {
-        gaps::note_restore(&Store::open(folder)?, Some(&archive.head), &[places.site].into())?;
+        let store = Store::open(folder)?;
+        gaps::note_restore(&store, Some(&archive.head), &[places.site].into())?;
+        if !arguments.permits().tokens {
+            warnings.extend(revoked_tokens_warning(&store.revoke_named_tokens()?));
+        }
     }
-    let json = json!({ "config": server.config, "files": lines, "restored": unpacked });
+    let json = json!({
+        "config": server.config, "files": lines, "restored": unpacked, "warnings": warnings,
+    });
+    lines.extend(warnings.iter().map(|warning| format!("warning: {warning}")));
     if unpacked.kept_files > 0 {
         lines.push(format!("{} stored files and CDRs exist, and stay", unpacked.kept_files));
     }

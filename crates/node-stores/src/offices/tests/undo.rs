@@ -187,6 +187,26 @@ fn robbed_debtor(name: &'static str) -> (Host, Export, u64) {
 }
 
 #[test]
+fn tokens_that_a_restore_has_revoked_come_back_only_when_asked_for() {
+    let mut host = Host::with_customer("undo-revoked");
+    host.step(json!({
+        "-/tokens/grafana": { "sha256": hash('1') },
+        "a.test/tokens/login": { "sha256": hash('2') },
+    }));
+    let export = host.export();
+    let tokens = |host: &Host| Backup::of(host.store().offices().unwrap()).named_tokens();
+    let revoked = host.store().revoke_named_tokens().unwrap();
+    let paths: Vec<_> = revoked.iter().map(ToString::to_string).collect();
+    assert_eq!(paths, ["-/tokens/grafana", "a.test/tokens/login"]);
+    assert_eq!(tokens(&host), []);
+
+    host.restore(&export, "", Permits::default()).unwrap();
+    assert_eq!(tokens(&host), []);
+    host.restore(&export, "", ALL).unwrap();
+    assert_eq!(tokens(&host), revoked);
+}
+
+#[test]
 fn neither_way_back_lifts_a_lock_revives_a_token_or_turns_a_switch() {
     for is_from_backup in [false, true] {
         let (mut host, export, since_ms) = robbed_debtor("undo-guards");

@@ -21,6 +21,13 @@ const PACKETS: usize = 8;
 const BILL: &str = "legs --tenant acme.example --from 1h --csv --plain";
 const CHANGES: &str = "objects changes acme.example --json";
 
+/// The changes of the customer's office, the newest first.
+fn history(cloud: &Cloud<'_>, host: usize) -> Vec<serde_json::Value> {
+    let printed = cloud.hosts[host].rehome(CHANGES).succeeded();
+    let page: serde_json::Value = serde_json::from_str(&printed).expect("it is JSON");
+    page["changes"].as_array().expect("it is a list").clone()
+}
+
 #[test]
 fn phones_voicemail_and_the_bill_outlive_all_three_hosts() {
     office::test("rented_backup", |stage| {
@@ -42,7 +49,7 @@ fn phones_voicemail_and_the_bill_outlive_all_three_hosts() {
             bill = cloud.hosts[B].rehome(BILL).out;
             bill.lines().count() == 3
         });
-        let changes = cloud.hosts[B].rehome(CHANGES).succeeded();
+        let changes = history(&cloud, B);
         let cdrs = cloud.hosts[B].rehome("cdrs --json").succeeded();
         // Like a host that was replaced, the one that saves lacks the CDRs of the past.
         for file in ["calls.jsonl", "calls.jsonl-copies"] {
@@ -71,7 +78,9 @@ fn phones_voicemail_and_the_bill_outlive_all_three_hosts() {
         let call = desk.call("*97").expect("it dials");
         desk.wait(Event::Talking, call).expect("the mailbox answers");
         desk.ear.wait(outsider.tone, PACKETS).expect("the old message plays");
-        assert_eq!(cloud.hosts[WITNESS].rehome(CHANGES).succeeded(), changes);
+        let restored = history(&cloud, WITNESS);
+        assert_eq!(restored[0]["path"], "acme.example/tokens/login", "the restore revokes it");
+        assert_eq!(restored[1..], changes);
         wait_until("the old bill", SOON, || {
             let legs = cloud.hosts[B].rehome(&format!("{BILL} --to {billed_until}"));
             legs.status.success() && legs.out == bill
