@@ -25,10 +25,14 @@ fn cell(value: &Value) -> String {
     };
     let Some(first) = text.chars().next() else { return text };
     let mark = if first.is_alphabetic() { "" } else { "'" };
-    // A spreadsheet that expects semicolons begins a cell behind each, in spite of the quotes.
-    let defuse = |text: String, it: char| text.replace(&format!(";{it}"), &format!(";'{it}"));
-    let text = "=+-@\"".chars().fold(text.replace(char::is_control, " "), defuse);
+    let text = defuse_after_semicolons(text.replace(char::is_control, " "));
     format!("\"{mark}{}\"", text.replace('"', "\"\""))
+}
+
+/// A spreadsheet that expects semicolons begins a cell behind each, in spite of the quotes.
+pub(crate) fn defuse_after_semicolons(text: String) -> String {
+    let defuse = |text: String, it: char| text.replace(&format!(";{it}"), &format!(";'{it}"));
+    "=+-@\"".chars().fold(text, defuse)
 }
 
 #[cfg(test)]

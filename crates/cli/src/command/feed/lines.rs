@@ -27,6 +27,8 @@ const COLUMNS: [&str; 17] = [
     "id",
     "rank",
 ];
+/// The columns whose text a caller can choose.
+const CALLERS_COLUMNS: [&str; 3] = ["from", "to", "call_id"];
 /// The fields that the table of events shows, where an event has them.
 const TOLD: &str = "leg direction from to trunk kind name outcome mailbox why status ended_by \
     duration_ms mos payer tenant drill hairpin";
@@ -70,7 +72,7 @@ impl Form {
             Self::Spreadsheet => times(event) + &sheet::row(&COLUMNS, &with_seconds(event)),
             Self::PlainCsv => {
                 let leg = with_seconds(event);
-                times(event) + &COLUMNS.map(|name| plain_cell(&leg[name])).join(",") + "\n"
+                times(event) + &COLUMNS.map(|name| plain_cell(name, &leg[name])).join(",") + "\n"
             }
         }
     }
@@ -101,9 +103,17 @@ fn text(value: &Value) -> String {
     }
 }
 
-/// RFC 4180 §2.
-fn plain_cell(value: &Value) -> String {
-    let text = text(value);
+/// RFC 4180 §2. Somebody may open the file in a spreadsheet after all, so a caller's text that would
+/// run as a formula gets an apostrophe. A telephone number stays as it is.
+fn plain_cell(column: &str, value: &Value) -> String {
+    let mut text = text(value);
+    let is_number = text.strip_prefix('+').is_some_and(connector::sheet::is_digits);
+    if CALLERS_COLUMNS.contains(&column) && !is_number {
+        if text.trim_start().starts_with(['=', '+', '-', '@']) {
+            text.insert(0, '\'');
+        }
+        text = sheet::defuse_after_semicolons(text);
+    }
     if text.contains([',', '"']) { format!("\"{}\"", text.replace('"', "\"\"")) } else { text }
 }
 
@@ -137,7 +147,8 @@ mod tests {
         });
         let start = "1970-01-01 00:00:01,,1970-01-01 00:01:02,2,";
         let plain = Form::PlainCsv.line(&leg);
-        assert!(plain.starts_with(&format!(r#"{start}in,"=1,""?",+4930555,"#)), "{plain}");
+        assert!(plain.starts_with(&format!(r#"{start}in,"'=1,""?",+4930555,"#)), "{plain}");
+        assert_eq!(plain_cell("to", &"+1+1;=2".into()), "'+1+1;'=2");
         let sheet = Form::Spreadsheet.line(&leg);
         assert!(sheet.starts_with(&format!(r#"{start}"in","'=1,"" ","'+4930555","#)), "{sheet}");
         assert!(!Form::Legs.line(&leg).contains('\u{1b}'));

@@ -76,6 +76,10 @@ fn a_stream_has_the_own_calls_and_goes_on_from_its_last_id() {
         &["in,+4969555555,+493011111,", "+4989123456,sip:101@a.test,a.test,shared"],
     );
     assert_eq!(legs().lines().count(), 1);
+    let bill =
+        super::nouns::run(&all, "legs --tenant a.test --as-tenant --from 1h --csv").succeeded();
+    assert_has(&bill, &["anonymous", r#","out","'+4930"#, r#"","'+4989123456","#]);
+    assert!(!bill.contains("69555555") && !bill.contains("shared"), "{bill}");
     let of_one_tenant = rehome(&Vec::from_iter(line.split(' ').chain(["--tenant", "a.test"])));
     assert_has(&of_one_tenant.err, &["trunk_leg of all tenants", "a file of its own"]);
 }

@@ -68,12 +68,15 @@ pub(crate) fn first_customer(cloud: &mut Cloud<'_>, other_phones: usize) -> Kama
 
     assert_eq!(cloud.hosts[B].rehome("legs --from 1h").status.code(), Some(3));
     cloud.power_on(A);
+    let mut bill = String::new();
     wait_until("the ends of four calls, and an answer from each host", 3 * SOON, || {
         let_pass(LOOK_EVERY);
         let legs = cloud.hosts[B].rehome("legs --tenant acme.example --from 1h --csv --plain");
-        legs.status.success() && legs.out.matches(",bye,").count() >= 4
+        bill = legs.out;
+        legs.status.success() && bill.matches(",bye,").count() >= 4
     });
-    let bill = follow(cloud, CUSTOMER, "3. Write the bill");
+    let for_customer = follow(cloud, CUSTOMER, "3. Write the bill");
+    assert!(for_customer.contains(&spare_callee.user) && !for_customer.contains("spare"));
     assert_billed(&bill, &callee.user, "carrier", &cloud.carrier);
     assert_billed(&bill, &caller.user, "carrier", &cloud.carrier);
     assert_billed(&bill, &spare_callee.user, "spare", &at_spare);
