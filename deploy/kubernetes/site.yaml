@@ -99,4 +99,5 @@ spec:
       spec:
         accessModes: [ReadWriteOnce]
         resources:
-          requests: {storage: 5Gi}
+          # Events may take 4 GiB and the queue 1 GiB. With [storage], add its `bytes_max`.
+          requests: {storage: 8Gi}

@@ -85,6 +85,14 @@ fn the_pods_have_sound_configurations_and_time_to_drain() {
         let grace: u32 =
             between("terminationGracePeriodSeconds: ", "\n").parse().expect("a number");
         assert!(grace > config.limits.drain_s.unwrap_or(60) + 10, "{name}");
+        let volume_gib: u64 = between("{storage: ", "Gi}").parse().expect("a number");
+        let events = config.events.as_ref().and_then(|events| events.bytes_max).unwrap_or(4 << 30);
+        let storage = config.storage.as_ref().map_or(0, |storage| storage.bytes_max());
+        let queue_and_databases = 2 << 30;
+        assert!(
+            volume_gib << 30 >= events + storage + queue_and_databases,
+            "{name} fills its disk"
+        );
     }
 }
 
