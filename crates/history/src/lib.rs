@@ -19,7 +19,7 @@ mod trunks;
 pub use conversation::{Invites, add_spellings, call_id_of, conversation};
 pub use line::line;
 pub use log::{Log, Logged};
-pub use mask::masked;
+pub use mask::{masked, without_credentials};
 pub use requests::{is_of_call, refused_logins, untold_calls};
 pub use selection::concerning;
 pub use trunks::trunk_series;

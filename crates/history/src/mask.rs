@@ -26,10 +26,10 @@ const OPEN_BODIES: [&str; 4] = [
     "application/simple-message-summary",
 ];
 
-/// The message, with an `x` for each secret byte.
+/// The message, with an `x` for each byte of a digest, a token or a media key.
 #[must_use]
-pub fn masked(message: &[u8]) -> String {
-    let mut masked = message.trim_ascii_start().to_vec();
+pub fn without_credentials(message: &[u8]) -> Vec<u8> {
+    let mut masked = message.to_vec();
     let lower = masked.to_ascii_lowercase();
     for before in BEFORE_SECRETS {
         let mut from = 0;
@@ -41,6 +41,14 @@ pub fn masked(message: &[u8]) -> String {
             from += length;
         }
     }
+    masked
+}
+
+/// Like [`without_credentials`], and also hides each body that may be private.
+#[must_use]
+pub fn masked(message: &[u8]) -> String {
+    let mut masked = without_credentials(message.trim_ascii_start());
+    let lower = masked.to_ascii_lowercase();
     let kind = header(&lower, &["Content-Type", "c"]).unwrap_or_default();
     let body =
         ["\n\r\n", "\n\n"].map(|end| Some(memmem::find(&lower, end.as_bytes())? + end.len()));

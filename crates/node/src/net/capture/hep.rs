@@ -96,7 +96,8 @@ impl Sender {
         if let Some(id) = conversation {
             chunk(CORRELATION, id.as_bytes());
         }
-        chunk(PAYLOAD, &captured.bytes);
+        // HEP is not encrypted, even for a message that came over TLS.
+        chunk(PAYLOAD, &history::without_credentials(&captured.bytes));
         let length = out.len();
         out[4..HEADER_BYTES].copy_from_slice(&(length as u16).to_be_bytes());
         length <= DATAGRAM_BYTES_MAX

@@ -41,6 +41,18 @@ fn both_ends_are_of_the_peer_s_family_and_the_whole_fits_a_datagram() {
 }
 
 #[test]
+fn a_collector_gets_no_srtp_key_and_no_digest() {
+    let message = "INVITE sip:a@b SIP/2.0\r\nAuthorization: Digest response=\"SECRET\"\r\n\
+                   Content-Type: multipart/mixed;boundary=b\r\n\r\n--b\r\n\r\n\
+                   a=crypto:1 AES_CM_128_HMAC_SHA1_80 inline:SECRET|2^20;inline:SECRET\r\n--b--";
+    let sender = Sender { ours: peer("192.0.2.1:5060").addr, id: 1, password: None };
+    let (at, peer, mut out) = (SystemTime::now(), peer("192.0.2.2:5070"), Vec::new());
+    let captured = Captured { at, peer, is_inbound: true, bytes: message.into() };
+    assert!(sender.encode(&captured, None, &mut out));
+    assert!(out.ends_with(message.replace("SECRET", "xxxxxx").as_bytes()));
+}
+
+#[test]
 fn mistakes_of_the_section_are_told_together() {
     let text = format!(
         "[site]\nid = 1\ndata_dir = \"data\"\nsecret = {:?}\n[sip]\nlisten = \"127.0.0.1:5060\"\n\
