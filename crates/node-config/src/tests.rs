@@ -212,12 +212,11 @@ fn a_store_that_cannot_be_asked_is_told() {
     check_golden("coordination_wrong", &with(wrong), None);
     let slow = format!("{endpoints}\ntimeout_ms = 49\npassword_file = \"/none/password\"");
     check_golden("coordination_slow", &with(&slow), None);
-    let long = format!("{endpoints}\nttl_ms = 200000\ntimeout_ms = 100000");
-    let (_, warnings) = parse("site.toml", &with(&long), None).expect("version 0.1 took it");
+    let long = format!("{endpoints}\ntimeout_ms = 100000");
+    let (_, warnings) = parse("site.toml", &with(&long), None).expect("a long timeout is allowed");
     let is_told = warnings.iter().any(|warning| warning.what.contains("over a minute"));
     assert!(is_told, "{warnings:?}");
     check_golden("coordination_one", &with("endpoints = [\"http://127.0.0.1:2379\"]"), None);
-    check_golden("coordination_lease", &with(&format!("{endpoints}\nttl_ms = 2500")), None);
 }
 
 #[test]

@@ -358,17 +358,10 @@ async fn bgp(State(owner): State<Owner>, body: Given) -> Result<Response, Refusa
     Ok(ask(&owner, Ask::Bgp(order)).await)
 }
 
-#[derive(Debug, Deserialize)]
-struct Scrape {
-    old_names: Option<bool>,
-}
-
 async fn metrics(
     State((owner, inside)): State<(Owner, Inside)>,
     headers: header::HeaderMap,
-    scrape: Result<Query<Scrape>, QueryRejection>,
 ) -> Result<Response, Refusal> {
-    let Query(scrape) = scrape.map_err(|error| Refusal::bad(error.body_text()))?;
     let accept = headers.get(header::ACCEPT).and_then(|accept| accept.to_str().ok());
     let is_classic = accept.is_some_and(metrics::forms::wants_classic);
     let page = answer_to(&owner, Ask::Metrics).await?;
@@ -376,7 +369,7 @@ async fn metrics(
     let text = metrics::conditions::print(&inside.findings().await)
         + &metrics::trunk_figures::print(&inside.trunks())
         + &page.text;
-    let text = metrics::forms::reform(&text, is_classic, scrape.old_names.unwrap_or(true));
+    let text = metrics::forms::reform(&text, is_classic);
     Ok(respond(Ok(Body { content_type, text })))
 }
 

@@ -6,8 +6,7 @@ use super::{Findings, Resolved, Role, split_host_port};
 const PREFIX_BYTES_MAX: usize = 256;
 /// Milliseconds of a deadline; below, a member that is busy for a moment would be away.
 const TIMEOUT_MS_MIN: u64 = 50;
-/// Above, the process notices late that etcd is away. Version 0.1 took any such value beside a
-/// long `ttl_ms`, so it is no mistake.
+/// Above, the process notices late that etcd is away. The site still works, so it is a warning.
 const TIMEOUT_MS_SANE: u64 = 60_000;
 
 pub(super) fn check(config: &Resolved, findings: &mut Findings<'_>) {
@@ -26,12 +25,6 @@ pub(super) fn check(config: &Resolved, findings: &mut Findings<'_>) {
             format!("`{prefix}` is no prefix of keys"),
             "begin with `/`, end without it, and use at most 256 visible ASCII characters, for \
              example \"/rehome/site1\"",
-        );
-    }
-    if section.ttl_ms.is_some() {
-        findings.warning(
-            &["coordination", "ttl_ms"],
-            "`ttl_ms` has no effect: nothing of a process is kept in etcd any more. Remove it",
         );
     }
     if section.timeout_ms < TIMEOUT_MS_MIN {

@@ -38,8 +38,6 @@ pub struct Coordination {
     /// The beginning of each key of the site: up to 256 visible ASCII characters, the first of them
     /// `/`. Default: `/rehome/site<ID>`.
     pub prefix: Option<String>,
-    /// Has no effect; `rehome check` asks to remove it.
-    pub ttl_ms: Option<u64>,
     /// Limit for one request to one endpoint, and pause between two checks whether etcd answers. At
     /// least 50; above 60000 with a warning.
     #[serde(default = "timeout_ms")]

@@ -23,7 +23,7 @@ fn the_configuration_says_where_the_store_is() {
     let config = |section: &str| state_config(3, "data", &format!("name = 's1'\n{section}"));
     let of = |section: &str| EtcdSetting::of(&config(section));
     assert!(of("").is_none());
-    let section = "[coordination]\nendpoints = [\"http://10.0.0.1:2379\"]\nttl_ms = 3000\n";
+    let section = "[coordination]\nendpoints = [\"http://10.0.0.1:2379\"]\n";
     let etcd = of(section).expect("it has endpoints");
     assert_eq!((etcd.prefix.as_str(), etcd.endpoints.len()), ("/rehome/site3", 1));
     assert_eq!(etcd.timeout, Duration::from_secs(1));

@@ -46,10 +46,21 @@ impl Page {
         self.sample(name, "", value);
     }
 
+    /// Prints a gauge in seconds from a number of milliseconds.
+    fn duration(&mut self, name: &str, help: &str, ms: u64) {
+        self.family(name, "gauge", help);
+        self.sample(name, "", seconds(ms));
+    }
+
     fn counter(&mut self, name: &str, help: &str, value: u64) {
         self.family(name, "counter", help);
         self.sample(&format!("{name}_total"), "", value);
     }
+}
+
+/// The status counts milliseconds, and the conventions of Prometheus ask for seconds.
+fn seconds(ms: u64) -> f64 {
+    ms as f64 / 1e3
 }
 
 /// `crossing`: of a process that keeps calls.
@@ -58,7 +69,7 @@ pub(crate) fn print(status: &StatusReply, crossing: Option<&StatisticsReply>) ->
     page.family("build_info", "gauge", "What runs here; always 1.");
     let labels = format!(r#"{{version="{}",role="{}"}}"#, status.version, status.role);
     page.sample("build_info", &labels, 1);
-    page.gauge("uptime_milliseconds", "Time since the process started.", status.uptime_ms);
+    page.duration("uptime_seconds", "Time since the process started.", status.uptime_ms);
     if status.site > 0 {
         let is_member = |view: &ViewStatus| matches!(view.role.as_str(), "primary" | "member");
         let is_serving = status.state == "serving" && status.view.as_ref().is_none_or(is_member);
@@ -114,7 +125,6 @@ pub(crate) fn print(status: &StatusReply, crossing: Option<&StatisticsReply>) ->
     for (name, value) in &status.counters {
         page.sample("events_total", &format!(r#"{{name="{name}"}}"#), *value);
     }
-    page.0.push_str(&forms::successors(&page.0));
     page.0.push_str("# EOF\n");
     page.0
 }
@@ -177,11 +187,11 @@ fn witness(page: &mut Page, witness: &WitnessStatus) {
         let labels = format!(r#"{{site="{}"}}"#, site.site);
         page.sample("probe_answered", &labels, u64::from(site.answers == Some(true)));
     }
-    page.family("probe_milliseconds", "gauge", "How long the last answer of a site took.");
+    page.family("probe_seconds", "gauge", "How long the last answer of a site took.");
     for site in &witness.sites {
         let labels = format!(r#"{{site="{}"}}"#, site.site);
         if let Some(took) = site.took_ms {
-            page.sample("probe_milliseconds", &labels, took);
+            page.sample("probe_seconds", &labels, seconds(took));
         }
     }
     page.family("probes", "counter", "Probes that were `answered` or `missed`.");
@@ -203,27 +213,28 @@ fn view(page: &mut Page, view: &ViewStatus) {
     let conflicts = u64::try_from(view.conflicts.len()).unwrap_or(u64::MAX);
     page.gauge("tier_conflicts", "Configurations of state processes that clash.", conflicts);
     let what = "For how long the view has had fewer members than `tier.replicas`.";
-    page.gauge("redundancy_short_milliseconds", what, view.short_for_ms);
+    page.duration("redundancy_short_seconds", what, view.short_for_ms);
     let what = "How long it took the last time to have all replicas again.";
-    page.gauge("redundancy_healed_milliseconds", what, view.healed_after_ms);
+    page.duration("redundancy_healed_seconds", what, view.healed_after_ms);
 }
 
 /// Counts of a histogram include those of the ranges below.
 fn crossing_lag(page: &mut Page, lags: &BTreeMap<u16, CrossingLag>) {
     let help = "Replication lag: from the put at a steady moment until the site has acknowledged \
         it.";
-    page.family("crossing_lag_milliseconds", "histogram", help);
+    page.family("crossing_lag_seconds", "histogram", help);
     for (site, lag) in lags {
         let mut calls = 0;
         for range in &lag.ranges {
             calls += range.calls;
-            let end = range.up_to_ms.map_or_else(|| "+Inf".to_owned(), |ms| ms.to_string());
+            let end =
+                range.up_to_ms.map_or_else(|| "+Inf".to_owned(), |ms| format!("{:?}", seconds(ms)));
             let labels = format!(r#"{{site="{site}",le="{end}"}}"#);
-            page.sample("crossing_lag_milliseconds_bucket", &labels, calls);
+            page.sample("crossing_lag_seconds_bucket", &labels, calls);
         }
         let labels = format!(r#"{{site="{site}"}}"#);
-        page.sample("crossing_lag_milliseconds_count", &labels, calls);
-        page.sample("crossing_lag_milliseconds_sum", &labels, lag.sum_ms);
+        page.sample("crossing_lag_seconds_count", &labels, calls);
+        page.sample("crossing_lag_seconds_sum", &labels, seconds(lag.sum_ms));
     }
 }
 
@@ -349,15 +360,15 @@ fn at_risk(page: &mut Page, status: &StatusReply) {
         page.sample("calls_to_refill", &format!(r#"{{site="{site}"}}"#), risk.to_refill);
     }
     let help = "For how long the oldest call has been at risk, without the time that it rang.";
-    page.family("at_risk_oldest_milliseconds", "gauge", help);
+    page.family("at_risk_oldest_seconds", "gauge", help);
     for (site, risk) in &status.at_risk {
         let labels = format!(r#"{{site="{site}"}}"#);
-        page.sample("at_risk_oldest_milliseconds", &labels, risk.oldest_ms);
+        page.sample("at_risk_oldest_seconds", &labels, seconds(risk.oldest_ms));
     }
 }
 
 fn tier(page: &mut Page, status: &StatusReply) {
-    page.gauge("start_count", "Starts of this site, counted on its disk.", status.start);
+    page.gauge("starts", "Starts of this site, counted on its disk.", status.start);
     subscriptions::print(page, &status.subscriptions);
     let help = "Records whose home is here: calls, registrations, and those that ended up to 32 s \
         ago. Probes, subscriptions and resources do not count.";

@@ -48,6 +48,7 @@ fn printed(admin: &Admin, arguments: &[&str]) -> String {
 fn scraped(stage: &Stage, admin: &Admin) -> String {
     use std::io::{Read, Write};
     let mut stream = std::net::TcpStream::connect(admin.address).expect("it listens");
+    // The scrape configurations of release 0.5 may still have this parameter.
     let request = "GET /metrics?old_names=false HTTP/1.0\r\nAccept: text/plain\r\n\r\n";
     let mut answer = String::new();
     let read =
@@ -125,7 +126,7 @@ fn people_are_counted_and_found_and_evacuated_beside_a_witness() {
     let page = scraped(&stage, &one);
     assert_has(&page, &["\nrehome_calls_talking 1\n", "_answers_total{status=\"486\"} 1\n"]);
     assert_has(&page, &["\nrehome_call_set_up_seconds_count 4\n", "\nprocess_cpu_seconds_total "]);
-    assert_has(&one.metrics().expect("it answers"), &["_uptime_milliseconds ", "_uptime_seconds "]);
+    assert_has(&one.metrics().expect("it answers"), &["_uptime_seconds "]);
     for admin in [&balancer, &judged.witness.admin()] {
         assert_has(&scraped(&stage, admin), &["\nprocess_open_fds "]);
     }

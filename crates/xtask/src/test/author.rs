@@ -20,8 +20,8 @@ use workspace::Workspace;
 const MAIN: &str = include_str!("../../author/main.rs");
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 const IN_EACH_PACKAGE: [&str; 3] = ["LICENSE-APACHE", "LICENSE-MIT", "README.md"];
-/// The packages of `compat/`: names under which a git dependency finds `rehome-NAME`.
-const SHORT_NAMES: [&str; 3] = ["servlet", "sip-message", "vocab"];
+/// The libraries that the author's program uses beside `rehome`. Each is the package `rehome-NAME`.
+const LIBRARIES: [&str; 3] = ["servlet", "sip-message", "vocab"];
 
 struct Author<'a> {
     root: &'a Path,
@@ -34,12 +34,12 @@ pub(super) fn step(root: &Path, full: bool) -> Result<(), String> {
     let folder = env::temp_dir().join(format!("rehome-author-{}", std::process::id()));
     let author = Author { root, workspace: Workspace::read(root)?, folder };
     let url = snapshot(root)?;
-    let from_git = SHORT_NAMES.map(|name| format!("{name} = {{ git = {url:?} }}\n")).concat()
+    let from_git = LIBRARIES.map(|name| format!("rehome-{name} = {{ git = {url:?} }}\n")).concat()
         + &format!("rehome = {{ git = {url:?} }}\n");
     author.pack()?;
     if full {
         author.build_and_call(&author.new_crate("from-git", &from_git)?, &[])?;
-        let packed = SHORT_NAMES.map(|name| format!("rehome-{name} = \"={VERSION}\"\n")).concat()
+        let packed = LIBRARIES.map(|name| format!("rehome-{name} = \"={VERSION}\"\n")).concat()
             + &format!("rehome = \"={VERSION}\"\n");
         author.build_and_call(&author.new_crate("from-packages", &packed)?, &author.registry()?)?;
         author.install(&url)?;
@@ -112,9 +112,7 @@ impl Author<'_> {
         let mut check = self.compile("check");
         check.arg("--manifest-path").arg(self.new_crate("from-git", &[from_git, more].concat())?);
         run::finish(check)?;
-        println!(
-            "a new crate with git dependencies, also by the short names, passes `cargo check`"
-        );
+        println!("a new crate with git dependencies passes `cargo check`");
         Ok(())
     }
 

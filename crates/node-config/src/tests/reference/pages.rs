@@ -21,7 +21,6 @@ pub(super) const TUNING: &[&str] = &[
     "connections.strangers_max",
     "connections.unwritten_bytes_max",
     "coordination.timeout_ms",
-    "coordination.ttl_ms",
     "crossing",
     "database.pool",
     "database.timeout_ms",

@@ -2,7 +2,7 @@
 
 use admin_api::PortStatus;
 
-use super::Page;
+use super::{Page, seconds};
 
 pub(super) fn print(page: &mut Page, ports: &[PortStatus]) {
     if ports.is_empty() {
@@ -24,13 +24,13 @@ pub(super) fn print(page: &mut Page, ports: &[PortStatus]) {
     for port in ports {
         page.sample("port_in_flight", &labels(port, ""), port.in_flight);
     }
-    page.family("port_waited_milliseconds", "counter", "Time that replies and rejections took.");
+    page.family("port_waited_seconds", "counter", "Time that replies and rejections took.");
     for port in ports {
-        page.sample("port_waited_milliseconds_total", &labels(port, ""), port.waited_ms);
+        page.sample("port_waited_seconds_total", &labels(port, ""), seconds(port.waited_ms));
     }
-    page.family("port_slowest_milliseconds", "gauge", "The slowest reply or rejection so far.");
+    page.family("port_slowest_seconds", "gauge", "The slowest reply or rejection so far.");
     for port in ports {
-        page.sample("port_slowest_milliseconds", &labels(port, ""), port.slowest_ms);
+        page.sample("port_slowest_seconds", &labels(port, ""), seconds(port.slowest_ms));
     }
     page.family("port_silent", "gauge", "Whether the last question to an address got no reply.");
     for port in ports {

@@ -141,21 +141,15 @@ fn promtool(arguments: &[&str], input: impl Into<Stdio>) -> (bool, String) {
 }
 
 #[test]
-fn promtool_objects_to_nothing_but_the_older_names() {
+fn promtool_objects_to_nothing() {
     let scratch = Scratch::new("metrics-promtool");
-    let check = |has_old_names| {
-        let file = scratch.write("page", forms::reform(&all_figures().page(), true, has_old_names));
-        promtool(&["check", "metrics"], File::open(file).unwrap())
-    };
-    assert_eq!(check(false), (true, String::new()));
-    let (_, said) = check(true);
-    let is_old = |line: &str| line.contains("_milliseconds") || line.contains("_start_count ");
-    assert!(said.lines().count() > 0 && said.lines().all(is_old), "{said}");
+    let file = scratch.write("page", forms::reform(&all_figures().page(), true));
+    assert_eq!(promtool(&["check", "metrics"], File::open(file).unwrap()), (true, String::new()));
 }
 
 #[test]
 fn rules_and_dashboard_are_sound_and_name_only_what_is_exported() {
-    let page = forms::reform(&all_figures().page(), true, false);
+    let page = forms::reform(&all_figures().page(), true);
     let samples: Vec<&str> = page.lines().filter(|line| !line.starts_with('#')).collect();
     let samples = samples.join("\n");
     let (rules, dashboard) = ("deploy/monitoring/alerts.yml", "deploy/monitoring/dashboard.json");

@@ -92,8 +92,7 @@ fn a_role_leaves_out_what_it_does_not_have() {
     ] {
         let page = page(role, site);
         assert_eq!(page.contains("# TYPE rehome_serving "), serves, "{role}: {page}");
-        for family in ["start_count", "calls_active", "peer_alive", "inbox_bytes", "calls_at_risk"]
-        {
+        for family in ["starts", "calls_active", "peer_alive", "inbox_bytes", "calls_at_risk"] {
             let family = format!("# TYPE rehome_{family} ");
             assert_eq!(page.contains(&family), keeps, "{role}: {family}: {page}");
         }
@@ -151,7 +150,7 @@ fn a_witness_s_probes_are_counted() {
     let page = metrics::print(&of_witness("w1", &[seen], Duration::ZERO), None);
     for line in [
         "rehome_probe_answered{site=\"1\"} 1\n",
-        "rehome_probe_milliseconds{site=\"1\"} 4\n",
+        "rehome_probe_seconds{site=\"1\"} 0.004\n",
         "rehome_probes_total{site=\"1\",outcome=\"answered\"} 7\n",
         "rehome_probes_total{site=\"1\",outcome=\"missed\"} 2\n",
     ] {

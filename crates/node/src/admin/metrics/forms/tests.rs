@@ -1,24 +1,8 @@
-//! Units, names and formats.
+//! The two forms of a page, and the choice between them.
 
 use super::*;
 
-const OLD: &str = "\
-# TYPE rehome_lag_milliseconds histogram
-# HELP rehome_lag_milliseconds Lag of 5
-rehome_lag_milliseconds_bucket{site=\"2\",le=\"250\"} 3
-rehome_lag_milliseconds_bucket{site=\"2\",le=\"1000\"} 3
-rehome_lag_milliseconds_bucket{site=\"2\",le=\"+Inf\"} 4
-rehome_lag_milliseconds_count{site=\"2\"} 4
-rehome_lag_milliseconds_sum{site=\"2\"} 1500
-# TYPE rehome_waited_milliseconds counter
-# HELP rehome_waited_milliseconds Time.
-rehome_waited_milliseconds_total{name=\"a b # TYPE c\"} 7
-# TYPE rehome_start_count gauge
-# HELP rehome_start_count Starts.
-rehome_start_count 3
-";
-
-const NEW: &str = "\
+const PAGE: &str = "\
 # TYPE rehome_lag_seconds histogram
 # HELP rehome_lag_seconds Lag of 5
 rehome_lag_seconds_bucket{site=\"2\",le=\"0.25\"} 3
@@ -35,18 +19,11 @@ rehome_starts 3
 ";
 
 #[test]
-fn each_older_family_has_a_successor_in_seconds() {
-    assert_eq!(successors(OLD), NEW);
-    assert_eq!(successors(NEW), "");
-}
-
-#[test]
-fn older_names_stay_unless_they_are_not_wanted() {
-    let page = format!("{OLD}{NEW}{END}");
-    assert_eq!(reform(&page, false, true), page);
-    assert_eq!(reform(&page, false, false), format!("{NEW}{END}"));
-    let classic = NEW.replace(" rehome_waited_seconds ", " rehome_waited_seconds_total ");
-    assert_eq!(reform(&page, true, false), classic);
+fn the_classic_text_names_a_counter_like_its_samples() {
+    let page = format!("{PAGE}{END}");
+    assert_eq!(reform(&page, false), page);
+    let classic = PAGE.replace(" rehome_waited_seconds ", " rehome_waited_seconds_total ");
+    assert_eq!(reform(&page, true), classic);
 }
 
 #[test]

@@ -7,8 +7,6 @@ const BLESS: &str = "REHOME_BLESS=1 cargo test -p rehome-node --lib reference";
 const ABOUT: &str = "These are the families of `GET /metrics`. \
     [Metrics and alarms](../operating/metrics.md) says how to read them, which to watch, and what \
     each [event](../operating/metrics.md#events) means.";
-const OLDER: &str = "These are exported beside their successors, so that existing rules and \
-    dashboards go on working. `?old_names=false` leaves them out.";
 
 /// A title, who reports it, and what takes its figures away. A section has the families that go
 /// with them, unless a later section has these.
@@ -115,7 +113,7 @@ const SECTIONS: &[Section] = &[
 
 /// The row of each family, by its name.
 fn rows(figures: &Figures) -> BTreeMap<String, String> {
-    let page = forms::reform(&figures.page(), true, false);
+    let page = forms::reform(&figures.page(), true);
     let rows = forms::families(&page).map(|(name, kind, lines)| {
         let (help, samples) = lines.split_once('\n').unwrap();
         let help = help.strip_prefix(&format!("# HELP {name} ")).unwrap();
@@ -133,18 +131,9 @@ fn table(rows: BTreeMap<String, String>) -> String {
     format!("| name | kind | meaning |\n|---|---|---|\n{}", String::from_iter(rows.into_values()))
 }
 
-fn older_names(page: &str) -> String {
-    let rows = forms::families(page).filter_map(|(old, kind, _)| {
-        let total = if kind == "counter" { "_total" } else { "" };
-        Some(format!("| `{old}{total}` | `{}{total}` |\n", forms::successor(old)?.0))
-    });
-    let rows: String = rows.collect();
-    format!("## Older names\n\n{OLDER}\n\n| name | successor |\n|---|---|\n{rows}")
-}
-
 fn reference() -> String {
     let mut figures = all_figures();
-    let mut parts = vec![older_names(&figures.page())];
+    let mut parts = Vec::new();
     for (title, about, take_away) in SECTIONS.iter().rev() {
         let mut own = rows(&figures);
         take_away(&mut figures);

@@ -1,3 +1,0 @@
-//! All of `rehome-servlet`, for git dependencies that name `servlet`.
-
-pub use published::*;

@@ -1,3 +1,0 @@
-//! All of `rehome-vocab`, for git dependencies that name `vocab`.
-
-pub use published::*;
