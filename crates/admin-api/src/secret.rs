@@ -16,6 +16,6 @@ pub struct SecretStatus {
     pub second_needed_by: Option<u64>,
     /// Records that the count could not read, because they are in the database.
     pub not_counted: u64,
-    /// By the address of each balancer or engine: `encrypted`, `plain` or `waiting`.
+    /// By the address of each balancer or engine: `encrypted` or `waiting`.
     pub frames: BTreeMap<String, String>,
 }

@@ -62,8 +62,7 @@ const FLAG_REPEATED: u8 = 8;
 const FLAG_VERDICTS: u8 = 16;
 /// Of a ping: [`Verdict::is_missed`].
 const FLAG_MISSED: u8 = 32;
-/// Of a ping: [`FrameClass::Offer`].
-const FLAG_ENCRYPTS: u8 = 64;
+// The flag 64 is retired. Release 0.5 sets it in the plain pings that offer encryption.
 /// Of a repeated frame that is not offered: the place of the offering site holds a delay in ms. An
 /// older release does not look at that place.
 const FLAG_DELAYED: u8 = 128;
@@ -73,8 +72,6 @@ const FLAG_DELAYED: u8 = 128;
 pub enum FrameClass {
     /// A ping.
     Ping,
-    /// A ping whose balancer offers to encrypt. Only an older release answers it with a pong.
-    Offer,
     /// A pong.
     Pong,
     /// The report of a witness.
@@ -286,7 +283,6 @@ impl EdgeFrame {
     #[must_use]
     pub fn class(bytes: &[u8]) -> FrameClass {
         match bytes.strip_prefix(MAGIC).filter(|_| bytes.len() >= HEADER_BYTES) {
-            Some([PING, flags, ..]) if flags & FLAG_ENCRYPTS != 0 => FrameClass::Offer,
             Some([PING, ..]) => FrameClass::Ping,
             Some([PONG, ..]) => FrameClass::Pong,
             Some([REPORT, ..]) => FrameClass::Report,
@@ -311,12 +307,6 @@ impl EdgeFrame {
             return edge::scan::head_of(message).len() + 4 == message.len();
         }
         message.starts_with(b"SIP/2.0 100 ")
-    }
-
-    /// Turns a frame of [`FrameClass::Ping`] into one of [`FrameClass::Offer`].
-    #[must_use]
-    pub fn offer(ping: &[u8], secret: &TokenSecret) -> Bytes {
-        flagged(ping.to_vec(), FLAG_ENCRYPTS, secret)
     }
 
     /// Whether a datagram that [`Self::decode`] has read was made by [`Self::encode_repeated`].

@@ -13,7 +13,6 @@ mod body;
 mod channel;
 mod folder;
 mod forgotten;
-mod legacy;
 mod object;
 mod remote;
 mod s3;
@@ -31,11 +30,12 @@ use std::sync::{Arc, Mutex, PoisonError, Weak};
 
 use admin_api::StorageStatus;
 use bytes::Bytes;
+use node_base::keyring::Keyring;
 use node_clients::failure::Failure;
 use node_config::Config;
 use node_config::sections::storage::Section;
 
-use channel::{Answer, Credentials, Request};
+use channel::{Answer, Request};
 pub use object::{
     OBJECT_BYTES_MAX, Object, PIECES, Page, RECORDINGS, RECORDINGS_PERCENT_MAX, is_piece,
     is_zeroed_sound,
@@ -92,18 +92,15 @@ impl Storage {
     pub fn of(config: &Config) -> Result<Option<Self>, String> {
         let Some(section) = &config.storage else { return Ok(None) };
         config.site_secret().ok_or("the site has no secret")?;
-        let secret =
-            Credentials { keyring: config.keyring(), requires_tls: config.site.require_encryption };
-        Self::open(section, secret).map(Some)
+        Self::open(section, config.keyring()).map(Some)
     }
 
     /// The storage of the processes that listen at these addresses, for a command.
     pub fn at(config: &Config, servers: Vec<SocketAddr>) -> Result<Self, String> {
-        let secret = Credentials { keyring: config.keyring(), requires_tls: true };
-        Self::open(&Section { servers, ..Section::default() }, secret)
+        Self::open(&Section { servers, ..Section::default() }, config.keyring())
     }
 
-    fn open(section: &Section, secret: Credentials) -> Result<Self, String> {
+    fn open(section: &Section, secret: Keyring) -> Result<Self, String> {
         if let Some(bucket) = &section.s3 {
             return Ok(Self(Backend::S3(Arc::new(S3::new(bucket)?))));
         }

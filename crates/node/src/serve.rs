@@ -494,7 +494,7 @@ async fn serve_site(config: Config, life: Life) -> Result<(), StartError> {
 }
 
 fn tunnels(config: &Config, end: End, peers: impl IntoIterator<Item = SocketAddr>) -> Tunnels {
-    Tunnels::new(end, node_config::cores::secret(config), config.site.require_encryption, peers)
+    Tunnels::new(end, node_config::cores::secret(config), peers)
 }
 
 fn tunnels_to_edges(config: &Config, edges: Vec<SocketAddr>) -> Tunnels {

@@ -37,8 +37,7 @@ pub struct Site {
     /// balancers, sites and witnesses that their files do not set; write the same value into each
     /// file. Default: each timer has its own.
     pub failover_after_ms: Option<u64>,
-    /// Refuses plain frames between balancers and engines, and storage connections without TLS.
-    /// Default: `false`: older releases are still spoken with.
+    /// Has no effect, because frames and storage connections are always encrypted.
     #[serde(default)]
     pub require_encryption: bool,
 }

@@ -1,7 +1,6 @@
 //! One request to the volume of another process and its answer, on a TCP connection of their own.
 //!
-//! The connection has TLS, unless the other end is of a release without it. A message is a head in
-//! JSON and a content, each after its length.
+//! The connection has TLS. A message is a head in JSON and a content, each after its length.
 
 use std::io;
 use std::net::SocketAddr;
@@ -18,7 +17,6 @@ use tokio::time::timeout;
 use tokio_rustls::TlsStream;
 
 use super::folder::Version;
-use super::legacy::Legacy;
 use super::object::{OBJECT_BYTES_MAX, Page};
 use super::source::{Reader, Source};
 use super::tls;
@@ -99,13 +97,13 @@ pub(super) enum Answer {
 /// Asks the volume at `address`.
 pub(super) async fn ask(
     address: SocketAddr,
-    credentials: &Credentials,
+    keyring: &Keyring,
     request: &Request,
     content: &dyn Source,
 ) -> Result<(Answer, Bytes), Failure> {
     let address = node_base::moved::current(address);
     let exchange = async {
-        let mut channel = Box::pin(Channel::dial(address, credentials)).await?;
+        let mut channel = Box::pin(Channel::dial(address, keyring)).await?;
         channel.send(request, content).await?;
         channel.receive().await
     };
@@ -117,56 +115,21 @@ pub(super) async fn ask(
     }
 }
 
-/// What a process proves itself with, and asks of the other end.
-#[derive(Clone)]
-pub(super) struct Credentials {
-    pub(super) keyring: Keyring,
-    pub(super) requires_tls: bool,
-}
-
-impl Credentials {
-    /// The key for an older release. None of those can have a secret that was rotated.
-    fn legacy_key(&self) -> io::Result<[u8; 32]> {
-        let key = *self.keyring.get().current();
-        match self.requires_tls || key.id() != 0 {
-            true => Err(io::Error::other("the other end speaks no TLS: upgrade it")),
-            false => Ok(key.bytes()),
-        }
-    }
-}
-
 /// A connection whose other end knows the secret.
-pub(super) enum Channel {
-    Tls(Box<TlsStream<TcpStream>>),
-    Legacy(Legacy),
-}
-
-async fn connect(address: SocketAddr) -> io::Result<TcpStream> {
-    let stream = timeout(GREET_WITHIN, TcpStream::connect(address)).await??;
-    stream.set_nodelay(true)?;
-    Ok(stream)
-}
+pub(super) struct Channel(Box<TlsStream<TcpStream>>);
 
 impl Channel {
-    pub(super) async fn dial(address: SocketAddr, credentials: &Credentials) -> io::Result<Self> {
-        let (stream, secret) = (connect(address).await?, credentials.keyring.get());
-        if let Some(stream) = timeout(GREET_WITHIN, tls::connect(stream, &secret)).await?? {
-            return Ok(Self::Tls(Box::new(stream)));
-        }
-        let (key, stream) = (credentials.legacy_key()?, connect(address).await?);
-        timeout(GREET_WITHIN, Legacy::greet(stream, &key, true)).await?.map(Self::Legacy)
+    pub(super) async fn dial(address: SocketAddr, keyring: &Keyring) -> io::Result<Self> {
+        let stream = timeout(GREET_WITHIN, TcpStream::connect(address)).await??;
+        stream.set_nodelay(true)?;
+        let stream = timeout(GREET_WITHIN, tls::connect(stream, &keyring.get())).await??;
+        Ok(Self(Box::new(stream)))
     }
 
-    pub(super) async fn accept(stream: TcpStream, credentials: Credentials) -> io::Result<Self> {
-        let greeting = async {
-            stream.set_nodelay(true)?;
-            if tls::is_spoken(&stream).await? {
-                let secret = credentials.keyring.get();
-                return Ok(Self::Tls(Box::new(tls::accept(stream, &secret).await?)));
-            }
-            Legacy::greet(stream, &credentials.legacy_key()?, false).await.map(Self::Legacy)
-        };
-        timeout(GREET_WITHIN, greeting).await?
+    pub(super) async fn accept(stream: TcpStream, keyring: Keyring) -> io::Result<Self> {
+        stream.set_nodelay(true)?;
+        let stream = timeout(GREET_WITHIN, tls::accept(stream, &keyring.get())).await??;
+        Ok(Self(Box::new(stream)))
     }
 
     pub(super) async fn send(
@@ -209,27 +172,16 @@ impl Channel {
     }
 
     async fn write(&mut self, piece: &[u8]) -> io::Result<()> {
-        match self {
-            Self::Tls(stream) => {
-                timeout(PIECE_WITHIN, stream.write_all(piece)).await??;
-                timeout(PIECE_WITHIN, stream.flush()).await??;
-            }
-            Self::Legacy(legacy) => timeout(PIECE_WITHIN, legacy.write(piece)).await??,
-        }
+        timeout(PIECE_WITHIN, self.0.write_all(piece)).await??;
+        timeout(PIECE_WITHIN, self.0.flush()).await??;
         tokio::task::yield_now().await;
         Ok(())
     }
 
-    /// An older release seals each piece, so content is read in multiples of [`PIECE_BYTES`].
     pub(super) async fn read(&mut self, length: usize) -> io::Result<Vec<u8>> {
         let mut bytes = vec![0; length];
         for piece in bytes.chunks_mut(PIECE_BYTES) {
-            match self {
-                Self::Tls(stream) => {
-                    timeout(PIECE_WITHIN, stream.read_exact(piece)).await??;
-                }
-                Self::Legacy(legacy) => timeout(PIECE_WITHIN, legacy.read(piece)).await??,
-            }
+            timeout(PIECE_WITHIN, self.0.read_exact(piece)).await??;
             tokio::task::yield_now().await;
         }
         Ok(bytes)

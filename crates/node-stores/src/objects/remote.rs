@@ -4,19 +4,20 @@ use std::net::SocketAddr;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::Bytes;
+use node_base::keyring::Keyring;
 use node_clients::failure::Failure;
 
-use super::channel::{self, Answer, Credentials, Request};
+use super::channel::{self, Answer, Request};
 use super::source::Source;
 
 pub(super) struct Remote {
     servers: Vec<SocketAddr>,
-    secret: Credentials,
+    secret: Keyring,
     first: AtomicUsize,
 }
 
 impl Remote {
-    pub(super) fn new(servers: &[SocketAddr], secret: Credentials) -> Self {
+    pub(super) fn new(servers: &[SocketAddr], secret: Keyring) -> Self {
         Self { servers: servers.to_vec(), secret, first: AtomicUsize::new(0) }
     }
 

@@ -8,12 +8,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use node_base::keyring::Keyring;
 use node_clients::failure::Failure;
 use tokio::net::TcpListener;
 use tokio::sync::Mutex;
 use tokio::task::{AbortHandle, JoinSet};
 
-use super::channel::{Answer, Channel, Credentials, PIECE_BYTES};
+use super::channel::{Answer, Channel, PIECE_BYTES};
 use super::source::{PART_BYTES, Source};
 use super::stand_in;
 use super::volume::Volume;
@@ -25,11 +26,7 @@ const REQUESTS_MAX: usize = 256;
 /// After an accept that failed, most likely for lack of descriptors.
 const PAUSE: Duration = Duration::from_secs(1);
 
-pub(super) fn start(
-    address: SocketAddr,
-    volume: &Arc<Volume>,
-    secret: Credentials,
-) -> io::Result<()> {
+pub(super) fn start(address: SocketAddr, volume: &Arc<Volume>, secret: Keyring) -> io::Result<()> {
     let listener = std::net::TcpListener::bind(address)?;
     node_base::mtu::clamp(&listener, address);
     listener.set_nonblocking(true)?;
@@ -38,7 +35,7 @@ pub(super) fn start(
     Ok(())
 }
 
-async fn listen(listener: TcpListener, volume: Weak<Volume>, secret: Credentials) {
+async fn listen(listener: TcpListener, volume: Weak<Volume>, secret: Keyring) {
     let (mut greetings, mut requests) = (JoinSet::new(), JoinSet::new());
     let mut unproven: VecDeque<AbortHandle> = VecDeque::new();
     loop {

@@ -12,14 +12,13 @@ use test_support::servers::s3::{ACCESS_KEY, BUCKET, S3Server, SECRET_KEY};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
-use super::channel::{self, Answer, Channel, Request};
-use super::legacy::Legacy;
+use super::channel::{self, Request};
 use super::*;
 
 const SECRET: [u8; 32] = [7; 32];
 
-fn knowing(secret: [u8; 32]) -> Credentials {
-    Credentials { keyring: vocab::TokenSecret::new(secret).into(), requires_tls: false }
+fn knowing(secret: [u8; 32]) -> Keyring {
+    vocab::TokenSecret::new(secret).into()
 }
 
 /// Two folders that are each other's mirror. `host` keeps the ports of a test its own.
@@ -363,9 +362,9 @@ async fn ends_that_are_one_step_of_a_rotation_apart_agree_and_no_others() {
     let (_storage, address) =
         (Storage::open(&section, server.clone()).unwrap(), section.listen.unwrap());
     for (there, secret) in node_base::keyring::rotation().into_iter().enumerate() {
-        server.keyring.set(secret);
+        server.set(secret);
         for (here, secret) in node_base::keyring::rotation().into_iter().enumerate() {
-            client.keyring.set(secret);
+            client.set(secret);
             let asked = channel::ask(
                 address,
                 &client,
@@ -375,30 +374,7 @@ async fn ends_that_are_one_step_of_a_rotation_apart_agree_and_no_others() {
             .await;
             assert_eq!(asked.is_ok(), here.abs_diff(there) <= 1, "{here} asks {there}: {asked:?}");
         }
-        let older = Legacy::greet(TcpStream::connect(address).await.unwrap(), &SECRET, true).await;
-        assert_eq!(older.is_ok(), there < 2);
     }
-}
-
-#[tokio::test]
-async fn an_older_server_is_asked_in_its_own_way_unless_tls_is_required() {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = listener.local_addr().unwrap();
-    tokio::spawn(async move {
-        while let Ok((stream, _)) = listener.accept().await {
-            let Ok(legacy) = Legacy::greet(stream, &SECRET, false).await else { continue };
-            let mut channel = Channel::Legacy(legacy);
-            let (_, content) = channel.receive::<Request>().await.unwrap();
-            channel.send(&Answer::Done, &content).await.unwrap();
-        }
-    });
-    let (request, content) =
-        (Request::Put { key: "a".into(), is_passed_on: false }, Bytes::from(vec![5; 100_000]));
-    let (_, echo) = channel::ask(address, &knowing(SECRET), &request, &content).await.unwrap();
-    assert_eq!(echo, content);
-    let strict = Credentials { requires_tls: true, ..knowing(SECRET) };
-    let refused = channel::ask(address, &strict, &request, &Bytes::new()).await.unwrap_err();
-    assert!(refused.to_string().contains("no TLS"), "{refused}");
 }
 
 #[tokio::test]

@@ -19,25 +19,16 @@ use rustls::{
     CertificateError, ClientConfig, DigitallySignedStruct, DistinguishedName, Error,
     PeerIncompatible, ServerConfig, SignatureScheme,
 };
-use tokio::net::TcpStream;
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 use vocab::{SigningKey, TokenSecret};
 
-pub(super) const STRANGER: &str = "the other end is no storage with the same `site.secret`";
+const STRANGER: &str = "the other end is no storage with the same `site.secret`";
 const PURPOSE: &[u8] = b"rehome storage 2";
 /// What precedes the 32 bytes of an Ed25519 key in PKCS #8.
 const PKCS8: &[u8] = b"\x30\x2e\x02\x01\x00\x30\x05\x06\x03\x2b\x65\x70\x04\x22\x04\x20";
 
-/// Whether a client begins with a ClientHello. An older release begins with random bytes.
-pub(super) async fn is_spoken(stream: &TcpStream) -> io::Result<bool> {
-    // Bytes that have not come yet count as fitting.
-    let mut first = [22, 3, 1, 0, 0, 1];
-    stream.peek(&mut first).await?;
-    Ok(matches!(first, [22, 3, 1..=3, _, _, 1]))
-}
-
-/// `None` if the server does not answer with TLS.
-pub async fn connect<S: Io>(stream: S, secret: &TokenSecret) -> io::Result<Option<TlsStream<S>>> {
+/// Makes the handshake as the client. Both ends prove that they know the secret.
+pub async fn connect<S: Io>(stream: S, secret: &TokenSecret) -> io::Result<TlsStream<S>> {
     let (own, known) = keys(secret).map_err(io::Error::other)?;
     let mut config = ClientConfig::builder_with_provider(known.provider.clone())
         .with_protocol_versions(&[&TLS13])
@@ -49,11 +40,10 @@ pub async fn connect<S: Io>(stream: S, secret: &TokenSecret) -> io::Result<Optio
     // An address is neither sent nor verified.
     let name = ServerName::from(std::net::Ipv4Addr::UNSPECIFIED);
     match TlsConnector::from(Arc::new(config)).connect(name, stream).await {
-        Ok(stream) => Ok(Some(stream.into())),
+        Ok(stream) => Ok(stream.into()),
         Err(error) => match error.get_ref().and_then(|inner| inner.downcast_ref::<Error>()) {
             Some(Error::InvalidCertificate(_)) => Err(io::Error::other(STRANGER)),
-            // An older release sends random bytes and resets the connection: any error may result.
-            Some(_) | None => Ok(None),
+            Some(_) | None => Err(error),
         },
     }
 }

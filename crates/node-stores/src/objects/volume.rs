@@ -14,13 +14,14 @@ use std::time::{Duration, Instant};
 use admin_api::StorageStatus;
 use bytes::Bytes;
 use node_base::clock::wall_time;
+use node_base::keyring::Keyring;
 use node_base::log::limiter::LogLimiter;
 use node_clients::failure::Failure;
 use node_config::sections::storage::Section;
 use tokio::task::JoinSet;
 
 use super::body::{Body, OpenFile};
-use super::channel::{self, Answer, Credentials, Request};
+use super::channel::{self, Answer, Request};
 use super::folder::{Folder, Version};
 use super::object::{
     PAGE_MAX, Page, RECORDINGS, RECORDINGS_PERCENT_MAX, check_key, is_piece, is_zeroed_sound,
@@ -47,7 +48,7 @@ pub(super) struct Volume {
     /// Held during a read that does not wait for `disk`, so that hung reads take one thread too.
     passing_lane: Arc<tokio::sync::Mutex<()>>,
     mirror: Option<SocketAddr>,
-    secret: Credentials,
+    secret: Keyring,
     life: [u8; 16],
     bytes_max: u64,
     objects_max: u64,
@@ -73,18 +74,16 @@ pub(super) struct State {
 }
 
 impl Volume {
-    pub(super) fn start(
-        path: &Path,
-        section: &Section,
-        secret: Credentials,
-    ) -> io::Result<Arc<Self>> {
+    pub(super) fn start(path: &Path, section: &Section, secret: Keyring) -> io::Result<Arc<Self>> {
         let volume = Arc::new(Self {
             folder: Arc::new(Folder::open(path, section.mirror.is_some(), section.objects_max())?),
             disk: Arc::default(),
             passing_lane: Arc::default(),
             mirror: section.mirror,
             secret,
-            life: super::legacy::random()?,
+            life: ring::rand::generate(&ring::rand::SystemRandom::new())
+                .map_err(|_| std::io::Error::other("the system gives no random numbers"))?
+                .expose(),
             bytes_max: section.bytes_max(),
             objects_max: section.objects_max(),
             state: Mutex::default(),

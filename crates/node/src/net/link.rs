@@ -283,7 +283,7 @@ impl Links {
         match dialled {
             Ok(proven) => Ok(proven),
             Err(Failed { why, what }) => {
-                // An older release takes a connection for users for that of a stranger.
+                // The site's main link to the same address already reports why it cannot connect.
                 if !lease.is_for_users() {
                     self.failures.note(Direction::Dialled, address, why, &what);
                 }

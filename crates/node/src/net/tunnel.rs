@@ -10,7 +10,7 @@
 //!
 //! Nothing is retransmitted or put in order, so a lost datagram costs one frame and delays no ping.
 //! There are no timers: the balancer's pings drive everything. `noise` has the cryptography, and
-//! `peer` decides between encrypted and plain frames. A long frame travels in `pieces`. SIP
+//! `peer` keeps the sessions with one other process. A long frame travels in `pieces`. SIP
 //! between the edge and the engine of one host takes the `lane` instead.
 
 mod lane;
@@ -45,17 +45,11 @@ impl Tunnels {
     pub(crate) fn new(
         end: End,
         secret: TokenSecret,
-        is_required: bool,
         peers: impl IntoIterator<Item = SocketAddr>,
     ) -> Self {
-        let peers = peers.into_iter().map(|at| (at, Peer::new(at, is_required))).collect();
+        let peers = peers.into_iter().map(|at| (at, Peer::new(at))).collect();
         let (out, counts) = Default::default();
-        Self {
-            peers,
-            shared: Shared { end, secret, is_required, out, counts },
-            lane: None,
-            alias: None,
-        }
+        Self { peers, shared: Shared { end, secret, out, counts }, lane: None, alias: None }
     }
 
     /// Offers a lane to `peer`, which runs on this host and has the same private folder.
@@ -93,7 +87,7 @@ impl Tunnels {
     pub(crate) fn set_peers(&mut self, peers: &[SocketAddr]) {
         self.peers.retain(|at, _| peers.contains(at));
         for at in peers {
-            self.peers.entry(*at).or_insert_with(|| Peer::new(*at, self.shared.is_required));
+            self.peers.entry(*at).or_insert_with(|| Peer::new(*at));
         }
     }
 
@@ -198,7 +192,7 @@ impl Tunnels {
             return peer.take(now, bytes, &mut self.shared);
         }
         // A witness stands anywhere. Its reports are signed whole, and hold nothing private.
-        let passes = !self.shared.is_required || EdgeFrame::class(&bytes) == FrameClass::Report;
+        let passes = EdgeFrame::class(&bytes) == FrameClass::Report;
         self.shared.counts.plain_refused += u64::from(!passes);
         passes.then_some(bytes)
     }

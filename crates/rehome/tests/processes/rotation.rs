@@ -133,7 +133,7 @@ impl Phones {
 
 /// A balancer, a site of one process, and a site of an engine and a state process.
 fn start([edge, one, two, engine]: &[Ports; 4]) -> [Node; 4] {
-    let file = format!("secret_file = {:?}\nrequire_encryption = true", edge.dir.join("secret"));
+    let file = format!("secret_file = {:?}", edge.dir.join("secret"));
     let start = |name, ports, config: String| {
         Node::start(name, ports, &config.replace(&format!("secret = \"{SECRET}\""), &file))
     };

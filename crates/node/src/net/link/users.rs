@@ -25,7 +25,7 @@ use super::{BACK_OFF_MAX, Lease, LinkId, Links, Proven};
 /// A start waits so long for the changes that it has missed; later ones still arrive.
 const START_WAIT: Duration = Duration::from_secs(1);
 const EXCHANGE_WITHIN: Duration = Duration::from_secs(30);
-/// The longest pause after a refusal, each of which is a line in the log of an older release.
+/// The longest pause after a refusal, as by a site that keeps no users of its own.
 const REFUSED_PAUSE_MAX: Duration = Duration::from_secs(600);
 
 #[derive(Clone)]
@@ -125,8 +125,9 @@ impl Links {
         let lease = Lease::default();
         lease.dedicate_to_users();
         let stream = stream_of(self.connect(address, link, &lease).await?)?;
-        let stream = tls::connect(stream, &self.secret.get()).await?;
-        let mut stream = stream.ok_or_else(|| io::Error::other("it keeps no users of its own"))?;
+        // A site that keeps no users of its own closes the connection, which counts as a refusal.
+        let connected = tls::connect(stream, &self.secret.get()).await;
+        let mut stream = connected.map_err(io::Error::other)?;
         let mut next = journal.with(|journal| journal.offer(None)).await?;
         loop {
             send(&mut stream, &next).await?;

@@ -37,9 +37,9 @@ const DATAGRAM_MAX: usize = 65_507;
 pub(super) const FRAME_MAX: usize = DATAGRAM_MAX - DATA_HEADER - TAG;
 /// The longest content of a datagram that passes any link.
 pub(super) const PIECE_MAX: usize = node_base::mtu::DATAGRAM_BYTES - DATA_HEADER - TAG;
-/// An end that joins pieces says so by counting its nonces from here. Release 0.3 counts from zero
-/// and reads any nonce, but would refuse a handshake with a payload.
-pub(super) const JOINS_PIECES: u64 = 1 << 62;
+/// Nonces count from here, because release 0.5 cuts long frames into pieces only for a peer whose
+/// nonces are that high.
+const FIRST_NONCE: u64 = 1 << 62;
 /// A datagram is read unless at least so many later ones have overtaken it.
 pub(super) const WINDOW: usize = 1024;
 
@@ -102,7 +102,7 @@ impl Half {
             key: self.key,
             state,
             joiner: Joiner::default(),
-            sent: JOINS_PIECES,
+            sent: FIRST_NONCE,
             seen: vec![0; WINDOW].into(),
         })
     }
@@ -113,7 +113,7 @@ pub(super) struct Session {
     pub(super) key: SigningKey,
     state: StatelessTransportState,
     /// The nonce of the last datagram.
-    pub(super) sent: u64,
+    sent: u64,
     pub(super) joiner: Joiner,
     /// For each remainder by [`WINDOW`], the highest nonce that was read.
     seen: Box<[u64]>,

@@ -1,8 +1,6 @@
-//! The sessions with one balancer or engine, and the choice between encrypted and plain frames.
+//! The encrypted sessions with one balancer or engine.
 //!
-//! Silence never leads to plain frames. Only a signed ping or pong does that shows its sender not
-//! to encrypt: a ping without an offer, or a plain pong, with which no engine of this release
-//! answers an offer. With `site.require_encryption` nothing does.
+//! A frame that is not encrypted is never sent to a peer, and never accepted from one.
 
 use std::collections::VecDeque;
 use std::net::SocketAddr;
@@ -14,13 +12,13 @@ use node_base::keyring::accepts;
 use vocab::{Instant, TokenSecret};
 
 use super::noise::{
-    DATA, FRAME_MAX, HELLO, Half, JOINS_PIECES, LOST, PIECE_MAX, Session, Unread, WELCOME, id_of,
+    DATA, FRAME_MAX, HELLO, Half, LOST, PIECE_MAX, Session, Unread, WELCOME, id_of,
 };
 use super::pieces;
 
 /// The least time between two hellos, two new welcomes, or two `LOST`.
 const PACE: Duration = Duration::from_millis(20);
-/// A peer that is silent for so long may have been replaced by an older release.
+/// A peer that is silent for so long may have restarted, and is asked for a new session.
 const SILENT_AFTER: Duration = Duration::from_millis(250);
 pub(super) const REKEY_AFTER: Duration = Duration::from_secs(600);
 /// Sessions that are still read, for datagrams that a handshake has overtaken.
@@ -42,7 +40,6 @@ pub(crate) enum End {
 pub(super) struct Shared {
     pub(super) end: End,
     pub(super) secret: TokenSecret,
-    pub(super) is_required: bool,
     /// Datagrams that are to be sent.
     pub(super) out: Vec<(SocketAddr, Bytes)>,
     pub(super) counts: Counts,
@@ -60,9 +57,6 @@ pub(super) struct Counts {
 
 pub(super) struct Peer {
     address: SocketAddr,
-    is_plain: bool,
-    /// The peer joins pieces, and a network may lie before it.
-    gets_pieces: bool,
     /// The first one is the newest, and sends.
     sessions: VecDeque<Session>,
     rekey_at: Instant,
@@ -72,7 +66,6 @@ pub(super) struct Peer {
     /// have been replayed, so they replace nothing.
     welcomed: VecDeque<(Session, Bytes)>,
     held: VecDeque<(Instant, Bytes)>,
-    heard_at: Option<Instant>,
     /// When the first ping left after which nothing was heard.
     unanswered_since: Option<Instant>,
     may_ask_at: Instant,
@@ -88,17 +81,14 @@ fn is_paced(now: Instant, next: &mut Instant) -> bool {
 }
 
 impl Peer {
-    pub(super) fn new(address: SocketAddr, is_required: bool) -> Self {
+    pub(super) fn new(address: SocketAddr) -> Self {
         Self {
             address,
-            is_plain: !is_required && address.ip().is_loopback(),
-            gets_pieces: false,
             sessions: VecDeque::new(),
             rekey_at: Instant::NEVER,
             begun: None,
             welcomed: VecDeque::new(),
             held: VecDeque::new(),
-            heard_at: None,
             unanswered_since: None,
             may_ask_at: Instant(0),
             may_welcome_at: Instant(0),
@@ -106,11 +96,7 @@ impl Peer {
     }
 
     pub(super) fn state(&self) -> &'static str {
-        match (self.is_plain, self.sessions.is_empty()) {
-            (true, _) => "plain",
-            (false, true) => "waiting",
-            (false, false) => "encrypted",
-        }
+        if self.sessions.is_empty() { "waiting" } else { "encrypted" }
     }
 
     /// Forgets all that rests on a key which `secret` lacks.
@@ -122,16 +108,13 @@ impl Peer {
 
     pub(super) fn send(&mut self, now: Instant, frame: Bytes, shared: &mut Shared) {
         let is_ping = EdgeFrame::class(&frame) == FrameClass::Ping;
-        if self.is_plain {
-            let offers = is_ping && !self.address.ip().is_loopback();
-            let frame = if offers { EdgeFrame::offer(&frame, &shared.secret) } else { frame };
-            return shared.out.push((self.address, frame));
-        }
         if is_ping {
-            self.before_ping(now, &frame, shared);
+            self.before_ping(now, shared);
         }
         if let Some(session) = self.sessions.front_mut() {
-            if self.gets_pieces && frame.len() > PIECE_MAX && frame.len() <= FRAME_MAX {
+            // The loopback interface carries long datagrams without fragments.
+            let is_remote = !self.address.ip().is_loopback();
+            if is_remote && frame.len() > PIECE_MAX && frame.len() <= FRAME_MAX {
                 let sealed = pieces::cut(&frame, PIECE_MAX).filter_map(|it| session.seal(&it));
                 return shared.out.extend(sealed.map(|datagram| (self.address, datagram)));
             }
@@ -151,15 +134,12 @@ impl Peer {
         self.held.push_back((now, frame));
     }
 
-    /// Says hello if a session is needed, and looks for an older engine if none answers.
-    fn before_ping(&mut self, now: Instant, ping: &[u8], shared: &mut Shared) {
+    /// Says hello if a session is needed.
+    fn before_ping(&mut self, now: Instant, shared: &mut Shared) {
         let is_current = self.sessions.front().is_some_and(|it| it.key == *shared.secret.current());
         let is_silent = now.since(*self.unanswered_since.get_or_insert(now)) >= SILENT_AFTER;
         if !is_current || is_silent || now >= self.rekey_at {
             self.ask_for_session(now, shared);
-        }
-        if !shared.is_required && (is_silent || self.sessions.is_empty()) {
-            shared.out.push((self.address, EdgeFrame::offer(ping, &shared.secret)));
         }
     }
 
@@ -187,7 +167,7 @@ impl Peer {
             (Some(&HELLO), End::Engine) => self.take_hello(now, &bytes, shared),
             (Some(&WELCOME), End::Balancer) => self.take_welcome(now, &bytes, shared),
             (Some(&LOST), End::Balancer) => self.ask_for_session(now, shared),
-            _ => return self.takes_plain(now, &bytes, shared).then_some(bytes),
+            _ => self.refuse_plain(now, &bytes, shared),
         }
         None
     }
@@ -205,7 +185,8 @@ impl Peer {
             return;
         }
         let Some((session, welcome)) = half.answer() else { return };
-        // The offer that follows a hello needs no second handshake.
+        // A balancer of release 0.5 may send a plain ping behind its hello, which must not cause a
+        // second handshake.
         self.may_ask_at = now + PACE;
         shared.out.push((self.address, welcome.clone()));
         self.welcomed.push_front((session, welcome));
@@ -232,8 +213,7 @@ impl Peer {
         };
         match opened {
             Ok((nonce, content)) => {
-                (self.heard_at, self.unanswered_since) = (Some(now), None);
-                self.gets_pieces = nonce > JOINS_PIECES && !self.address.ip().is_loopback();
+                self.unanswered_since = None;
                 let session = self.sessions.iter_mut().find(|it| Some(it.id) == id_of(data))?;
                 let frame = session.joiner.take(nonce, content, &mut shared.counts.incomplete);
                 return frame.filter(|frame| !frame.is_empty());
@@ -269,8 +249,8 @@ impl Peer {
         shared.counts.handshakes += 1;
         self.sessions.push_front(session);
         self.sessions.truncate(SESSIONS_MAX);
-        (self.is_plain, self.rekey_at) = (false, now + REKEY_AFTER);
-        (self.heard_at, self.unanswered_since) = (Some(now), None);
+        self.rekey_at = now + REKEY_AFTER;
+        self.unanswered_since = None;
         self.release(now, shared);
     }
 
@@ -283,34 +263,12 @@ impl Peer {
         }
     }
 
-    fn takes_plain(&mut self, now: Instant, frame: &Bytes, shared: &mut Shared) -> bool {
-        let is_signed = || EdgeFrame::decode(frame, &shared.secret).is_ok();
-        let is_silent = self.heard_at.is_none_or(|at| now.since(at) >= SILENT_AFTER);
-        match (EdgeFrame::class(frame), shared.end) {
-            (FrameClass::Offer, End::Engine) if is_signed() => {
-                self.is_plain = false;
-                self.ask_for_session(now, shared);
-                return false;
-            }
-            _ if self.is_plain => return true,
-            (FrameClass::Ping, End::Engine) if shared.is_required => {
-                self.ask_for_session(now, shared);
-            }
-            _ if shared.is_required => {}
-            (FrameClass::Ping, End::Engine) | (FrameClass::Pong, End::Balancer)
-                if is_silent && is_signed() =>
-            {
-                tracing::warn!(peer = %self.address, "frames are plain: the other end is older");
-                self.is_plain = true;
-                self.sessions.clear();
-                self.release(now, shared);
-                return true;
-            }
-            // An older peer may send SIP before its first ping or pong.
-            _ if self.sessions.is_empty() => return true,
-            _ => {}
-        }
+    /// A balancer of release 0.5 without `site.require_encryption` sends plain frames to an engine
+    /// on its own machine, until that engine asks for a session.
+    fn refuse_plain(&mut self, now: Instant, frame: &[u8], shared: &mut Shared) {
         shared.counts.plain_refused += 1;
-        false
+        if shared.end == End::Engine && EdgeFrame::class(frame) == FrameClass::Ping {
+            self.ask_for_session(now, shared);
+        }
     }
 }

@@ -19,8 +19,7 @@ struct Pair {
     now: Instant,
     /// Each end's address for the other one.
     peer: SocketAddr,
-    /// `None` is an older release.
-    ends: [Option<Tunnels>; 2],
+    ends: [Tunnels; 2],
     /// Every datagram so far, with its sender.
     wire: Vec<(usize, Bytes)>,
     /// Whether the datagram with this index is lost.
@@ -30,44 +29,38 @@ struct Pair {
 }
 
 impl Pair {
-    /// Each end requires encryption, or does not, or is older.
-    fn new(peer: &str, ends: [Option<bool>; 2]) -> Self {
+    fn new(peer: &str) -> Self {
         let (now, peer) = (Instant(1), peer.parse().unwrap());
         let (wire, loses) = (Vec::new(), Box::new(|_, _: &Bytes| false));
-        let mut pair = Self { now, peer, ends: [None, None], wire, loses, pongs: 0, messages: 0 };
-        (0..2).for_each(|end| pair.start(end, ends[end]));
-        pair
+        let ends = [BALANCER, ENGINE].map(|end| started(end, peer));
+        Self { now, peer, ends, wire, loses, pongs: 0, messages: 0 }
     }
 
-    fn far(is_required: bool) -> Self {
-        Self::new("192.0.2.1:5070", [Some(is_required); 2])
+    fn far() -> Self {
+        Self::new("192.0.2.1:5070")
     }
 
-    fn start(&mut self, end: usize, is_required: Option<bool>) {
-        let (role, [secret, ..]) = ([End::Balancer, End::Engine][end], rotation());
-        self.ends[end] = is_required.map(|it| Tunnels::new(role, secret, it, [self.peer]));
+    fn restart(&mut self, end: usize) {
+        self.ends[end] = started(end, self.peer);
     }
 
     fn end(&mut self, end: usize) -> &mut Tunnels {
-        self.ends[end].as_mut().unwrap()
+        &mut self.ends[end]
     }
 
     fn secret(&self, end: usize) -> TokenSecret {
-        self.ends[end].as_ref().map_or(rotation()[0].clone(), |it| it.shared.secret.clone())
+        self.ends[end].shared.secret.clone()
     }
 
     fn send(&mut self, from: usize, frame: &EdgeFrame) {
         let frame = frame.encode(&self.secret(from));
-        match &mut self.ends[from] {
-            Some(end) => end.seal(self.now, self.peer, frame),
-            None => self.carry(from, frame),
-        }
+        self.ends[from].seal(self.now, self.peer, frame);
         self.flush(from);
     }
 
     fn flush(&mut self, from: usize) {
-        let out = self.ends[from].as_mut().map(|end| std::mem::take(&mut end.shared.out));
-        out.into_iter().flatten().for_each(|(_, bytes)| self.carry(from, bytes));
+        let out = std::mem::take(&mut self.ends[from].shared.out);
+        out.into_iter().for_each(|(_, bytes)| self.carry(from, bytes));
     }
 
     fn carry(&mut self, from: usize, bytes: Bytes) {
@@ -78,10 +71,7 @@ impl Pair {
     }
 
     fn arrive(&mut self, at: usize, bytes: Bytes) {
-        let frame = match &mut self.ends[at] {
-            Some(end) => end.open(self.now, self.peer, bytes),
-            None => Some(bytes),
-        };
+        let frame = self.ends[at].open(self.now, self.peer, bytes);
         self.flush(at);
         match frame.and_then(|frame| EdgeFrame::decode(&frame, &self.secret(at)).ok()) {
             Some(EdgeFrame::Ping { .. }) => self.send(at, &pong()),
@@ -114,6 +104,11 @@ impl Pair {
     }
 }
 
+fn started(end: usize, peer: SocketAddr) -> Tunnels {
+    let [secret, ..] = rotation();
+    Tunnels::new([End::Balancer, End::Engine][end], secret, [peer])
+}
+
 fn pong() -> EdgeFrame {
     EdgeFrame::Pong {
         nonce: 1,
@@ -128,13 +123,12 @@ fn pong() -> EdgeFrame {
 
 #[test]
 fn frames_are_encrypted_from_the_first_and_a_restart_costs_one_ping_at_most() {
-    for mut pair in [false, true].map(Pair::far) {
-        let is_required = pair.end(ENGINE).shared.is_required;
+    for mut pair in ["192.0.2.1:5070", "127.0.0.1:5070"].map(Pair::new) {
         pair.say(ENGINE);
         assert_eq!(pair.bad_rounds(), 0);
-        pair.start(BALANCER, Some(is_required));
+        pair.restart(BALANCER);
         assert_eq!(pair.bad_rounds(), 0);
-        pair.start(ENGINE, Some(is_required));
+        pair.restart(ENGINE);
         assert_eq!(pair.bad_rounds(), 1);
         assert!(!pair.has_leaked());
     }
@@ -142,17 +136,17 @@ fn frames_are_encrypted_from_the_first_and_a_restart_costs_one_ping_at_most() {
 
 #[test]
 fn any_loss_among_the_first_datagrams_heals() {
-    for lost in 0..512_usize {
-        let mut pair = Pair::far(lost >= 256);
+    for lost in 0..256_usize {
+        let mut pair = Pair::far();
         pair.loses = Box::new(move |index, _| index < 8 && lost >> index & 1 == 1);
-        assert!(pair.bad_rounds() <= (lost % 256).count_ones() as usize, "{lost:b}");
+        assert!(pair.bad_rounds() <= lost.count_ones() as usize, "{lost:b}");
         assert!(pair.round() && !pair.has_leaked(), "{lost:b}");
     }
 }
 
 #[test]
 fn frames_are_read_in_any_order_and_across_a_new_handshake_but_only_once() {
-    let mut pair = Pair::far(true);
+    let mut pair = Pair::far();
     assert!(pair.round() && !pair.has_leaked());
     pair.loses = Box::new(|_, _| true);
     (0..WINDOW).for_each(|_| pair.say(ENGINE));
@@ -168,12 +162,12 @@ fn frames_are_read_in_any_order_and_across_a_new_handshake_but_only_once() {
 
 #[test]
 fn what_is_replayed_reflected_changed_or_cut_gives_no_frame_and_harms_no_session() {
-    let mut pair = Pair::far(true);
+    let mut pair = Pair::far();
     assert!(pair.round());
     let mut recorded = pair.wire.clone();
     recorded.push((ENGINE, Bytes::from_static(&[LOST])));
     for restarted in [None, Some(ENGINE), Some(BALANCER)] {
-        restarted.into_iter().for_each(|end| pair.start(end, Some(true)));
+        restarted.into_iter().for_each(|end| pair.restart(end));
         pair.bad_rounds();
         for (from, bytes) in &recorded {
             (pair.pongs, pair.messages) = (0, 0);
@@ -193,14 +187,10 @@ fn what_is_replayed_reflected_changed_or_cut_gives_no_frame_and_harms_no_session
 #[test]
 fn blocking_what_is_encrypted_does_not_make_frames_plain() {
     for rounds_before in 0..2 {
-        let mut pair = Pair::far(false);
+        let mut pair = Pair::far();
         (0..rounds_before).for_each(|_| assert!(pair.round()));
         pair.loses = Box::new(|_, bytes| matches!(bytes[0], HELLO | DATA));
         assert_eq!(pair.bad_rounds(), 10);
-        let is_offer = |(_, it): &&(usize, Bytes)| EdgeFrame::class(it) == FrameClass::Offer;
-        let mut stripped = pair.wire.iter().find(is_offer).unwrap().1.to_vec();
-        stripped[5] = 0;
-        pair.arrive(ENGINE, stripped.into());
         pair.say(ENGINE);
         pair.loses = Box::new(|_, _| false);
         assert!(pair.round() && !pair.has_leaked());
@@ -208,35 +198,28 @@ fn blocking_what_is_encrypted_does_not_make_frames_plain() {
 }
 
 #[test]
-fn an_older_end_gets_plain_frames_until_its_upgrade_unless_encryption_is_required() {
-    for older in [BALANCER, ENGINE] {
-        let mut pair = Pair::far(false);
-        pair.start(older, None);
-        assert_eq!((pair.bad_rounds(), pair.has_leaked()), (0, true));
-        pair.start(older, Some(false));
-        assert!(pair.bad_rounds() <= 1 && !pair.has_leaked());
-        pair.start(older, None);
-        assert!(pair.bad_rounds() <= 3 && pair.has_leaked());
-        pair.start(1 - older, Some(true));
-        assert_eq!((pair.bad_rounds(), pair.messages), (10, 0));
-        pair.wire.retain(|(from, _)| *from != older);
-        assert!(!pair.has_leaked());
+fn a_signed_plain_frame_is_refused_and_a_plain_ping_starts_a_handshake() {
+    let mut pair = Pair::new("127.0.0.1:5070");
+    let secret = pair.secret(BALANCER);
+    let message = EdgeFrame::Outbound { to: pair.peer, bytes: "OPTIONS".into() };
+    for (end, frame) in [(ENGINE, &message), (BALANCER, &message), (BALANCER, &pong())] {
+        pair.arrive(end, frame.encode(&secret));
     }
-}
+    assert!(pair.wire.is_empty());
 
-#[test]
-fn on_loopback_frames_are_encrypted_if_either_end_requires_it() {
-    for ends in [[false, false], [true, false], [false, true]] {
-        let mut pair = Pair::new("127.0.0.1:5070", ends.map(Some));
-        assert!(pair.bad_rounds() <= 1);
-        assert_eq!(pair.has_leaked(), ends == [false; 2]);
+    let ping = EdgeFrame::Ping { nonce: 1, routed: Vec::new(), verdict: None };
+    pair.arrive(ENGINE, ping.encode(&secret));
+    assert_eq!((pair.pongs, pair.messages), (0, 0));
+    for end in [BALANCER, ENGINE] {
+        let counts = pair.end(end).shared.counts;
+        assert_eq!((counts.plain_refused, counts.handshakes), (2, 1));
     }
 }
 
 #[test]
 fn a_rotation_loses_no_frame_and_ends_the_sessions_of_the_old_secret() {
     for first in [BALANCER, ENGINE] {
-        let (mut pair, mut left_behind) = (Pair::far(true), Pair::far(true));
+        let (mut pair, mut left_behind) = (Pair::far(), Pair::far());
         for secret in rotation() {
             for end in [first, 1 - first] {
                 pair.end(end).set_secret(secret.clone());
@@ -252,7 +235,7 @@ fn a_rotation_loses_no_frame_and_ends_the_sessions_of_the_old_secret() {
 
 #[test]
 fn frames_that_cannot_leave_are_counted() {
-    let mut pair = Pair::far(true);
+    let mut pair = Pair::far();
     (0..=HELD_MAX).for_each(|_| pair.say(ENGINE));
     pair.send(BALANCER, &EdgeFrame::Ping { nonce: 1, routed: Vec::new(), verdict: None });
     for length in [65_439, 65_440] {
@@ -279,7 +262,7 @@ fn opened(pair: &mut Pair, at: usize, datagrams: &[Bytes]) -> Vec<Bytes> {
 
 #[test]
 fn a_long_frame_needs_no_ip_fragment_and_its_pieces_may_come_in_any_order() {
-    let mut pair = Pair::far(true);
+    let mut pair = Pair::far();
     assert!(pair.round());
     for from in [BALANCER, ENGINE] {
         for frame in (1_190..1_210).chain([2_392, 2_393, 65_474]).map(long_frame) {
@@ -294,7 +277,7 @@ fn a_long_frame_needs_no_ip_fragment_and_its_pieces_may_come_in_any_order() {
 
 #[test]
 fn a_lost_piece_costs_only_its_frame() {
-    let mut pair = Pair::far(true);
+    let mut pair = Pair::far();
     assert!(pair.round());
     for _ in 0..pieces::INCOMPLETE_MAX + 2 {
         let datagrams = sealed(&mut pair, ENGINE, long_frame(3_000));
@@ -303,16 +286,4 @@ fn a_lost_piece_costs_only_its_frame() {
     assert_eq!(pair.end(BALANCER).shared.counts.incomplete, 2);
     let datagrams = sealed(&mut pair, ENGINE, long_frame(3_001));
     assert_eq!(opened(&mut pair, BALANCER, &datagrams), [long_frame(3_001)]);
-}
-
-#[test]
-fn an_end_that_counts_its_nonces_from_one_gets_whole_frames() {
-    let mut pair = Pair::far(true);
-    pair.loses = Box::new(|_, _| true);
-    let half = noise::Half::begin(*pair.secret(BALANCER).current()).unwrap();
-    pair.arrive(ENGINE, half.hello.clone());
-    let mut older = half.finish(&pair.wire[0].1).unwrap();
-    older.sent = 0;
-    pair.arrive(ENGINE, older.seal(&[]).unwrap());
-    assert_eq!(sealed(&mut pair, ENGINE, long_frame(3_000)).len(), 1);
 }
