@@ -19,15 +19,15 @@ tests:
         eval_time: 8m
         exp_samples: [{labels: '{alertname="RehomeCallsAtRisk"}', value: 1}]
 
-  - name: a link that stays unprotected pages, but neither a start nor an upgrade does
+  - name: a link that stays unprotected pages, but neither a start nor a refill does
     interval: 1m
     input_series:
       - {series: 'rehome_unprotected{instance="slow", reason="slow"}', values: 1x2}
       - {series: 'rehome_unprotected_seconds{instance="slow"}', values: 0+60x2}
       - {series: 'rehome_unprotected{instance="new", reason="away"}', values: _ _ 1}
       - {series: 'rehome_unprotected_seconds{instance="new"}', values: _ _ 4}
-      - {series: 'rehome_unprotected{instance="old", reason="older_release"}', values: 1x2}
-      - {series: 'rehome_unprotected_seconds{instance="old"}', values: 0+60x2}
+      - {series: 'rehome_unprotected{instance="refilling", reason="refill"}', values: 1x2}
+      - {series: 'rehome_unprotected_seconds{instance="refilling"}', values: 0+60x2}
     promql_expr_test:
       - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         eval_time: 2m

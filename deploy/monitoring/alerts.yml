@@ -51,7 +51,7 @@ groups:
             $labels.instance }}` lists them.
       - alert: RehomeUnprotected
         expr: >-
-          rehome_unprotected{reason!~"refill|older_release"} == 1
+          rehome_unprotected{reason!="refill"} == 1
           and ignoring (reason) rehome_unprotected_seconds > 15
         labels: {severity: page}
         annotations:
@@ -60,12 +60,12 @@ groups:
             The death of this site would lose some. `rehome status --admin http://{{
             $labels.instance }}` says why, and since when.
       - alert: RehomeProtectionIncomplete
-        expr: rehome_unprotected{reason=~"refill|older_release"} == 1
+        expr: rehome_unprotected{reason="refill"} == 1
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: 'Some calls of {{ $labels.instance }} are unprotected: {{ $labels.reason }}'
-          description: A refill of the backup site, or an upgrade, has not ended.
+          description: A refill of the backup site has not ended.
       - alert: RehomeProtectionLapses
         expr: increase(rehome_protection_lapses_total[15m]) > 3
         labels: {severity: warning}

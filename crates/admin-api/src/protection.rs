@@ -49,13 +49,12 @@ pub struct Unprotected {
 
 impl Unprotected {
     /// The reasons that this release knows.
-    pub const REASONS: [&str; 6] =
-        ["away", "slow", "stopped", "refill", "older_release", "no_backup"];
+    pub const REASONS: [&str; 5] = ["away", "slow", "stopped", "refill", "no_backup"];
 
     /// Whether new calls still reach the backup site, at least once they are answered.
     #[must_use]
     pub fn is_mild(&self) -> bool {
-        matches!(self.reason.as_str(), "refill" | "older_release")
+        self.reason == "refill"
     }
 }
 

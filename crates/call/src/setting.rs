@@ -33,24 +33,13 @@ use phones::{Nat, PhoneSetting};
 pub(crate) const REGISTRAR: u16 = 1;
 /// Numbers from here on are made of names.
 pub(crate) const FIRST_NAMED: u16 = 256;
-/// The schema of records with applications of the chain.
-pub(crate) const SCHEMA_CHAIN: u32 = 2;
-/// The schema of records whose sound is relayed.
-pub(crate) const SCHEMA_SOUND: u32 = 3;
-/// The schema of records with a connection, PRACK, a trunk, a subscription or a resource.
-pub(crate) const SCHEMA_FLOWS: u32 = 4;
-
-/// The schema of records with two-way streams, repeated sounds, or events from other calls.
-pub(crate) const SCHEMA_STREAMS: u32 = 5;
 /// How many [`Setting::bye_challengers`] are remembered.
 const BYE_CHALLENGERS_MAX: usize = 64;
 
-/// The highest schema that this version writes and reads. A record's schema is
-/// the lowest version that can read it: fields that an older version may pass over do not raise it.
-/// Schema 5 also announces [`Input::Resume`](crate::Input::Resume).
+/// The schema that this version writes, and the highest one that it reads.
 pub const SCHEMA: u32 = 5;
-/// The engines that announce this schema know the hairpin.
-const SCHEMA_HAIRPIN: u32 = 5;
+/// The schema number of a plain call or registration, whose dormant copy needs no alarm.
+pub(crate) const SCHEMA_PLAIN: u32 = 1;
 
 /// In place of the number of a servlet: no servlet hears of this leg or request.
 pub(crate) const NO_SERVLET: u16 = u16::MAX;
@@ -104,9 +93,6 @@ pub struct Setting {
     pub watch: Option<Arc<dyn Watch>>,
     /// One moment by both clocks, from which applications are told the time.
     pub wall: (Instant, WallTime),
-    /// The highest schema that all engines of all sites read. A new call that needs a higher one is
-    /// refused with 503.
-    pub schema_max: u32,
     /// Another site may have woken its copy of the call that is stepped. A timeout then ends no
     /// answered call (`doubt`). The engine sets this for each step.
     pub may_be_replaced: bool,
@@ -241,7 +227,6 @@ impl Setting {
             packages: Vec::new(),
             watch: None,
             wall: (Instant(0), WallTime(0)),
-            schema_max: SCHEMA,
             may_be_replaced: false,
             site_in_doubt_since: None,
             stored_by: here,
@@ -275,9 +260,9 @@ impl Setting {
         self.rules.as_ref().is_some_and(|it| it.has_users() && it.peers.at(address).is_some())
     }
 
-    /// Whether calls may go through the hairpin. Older engines would send those to the network.
+    /// Whether calls may go through the hairpin.
     pub(crate) fn moves_calls(&self) -> bool {
-        self.schema_max >= SCHEMA_HAIRPIN && self.deployed(interface::identity::TRANSFER).is_some()
+        self.deployed(interface::identity::TRANSFER).is_some()
     }
 
     /// Whether an application that dials this URI means a user or a route of ours.

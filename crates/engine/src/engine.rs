@@ -9,7 +9,7 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 use call::{Destination, Heard, Peer};
 use sip_message::{Method, StatusCode};
-use tier_protocol::{Cause, Command, GateMessage, Reply, SCHEMA_FIRST};
+use tier_protocol::{Cause, Command, GateMessage, Reply};
 use vocab::{CallKey, Instant, Mark, ReplicaId, SiteId, ViewNumber};
 
 use crate::arrival::{Arrival, Content, Kind, Origin};
@@ -330,12 +330,7 @@ impl Engine {
 
     fn on_gate(&mut self, now: Instant, message: GateMessage) {
         match message {
-            GateMessage::Sites { schema, .. } => {
-                let schema = schema.clamp(SCHEMA_FIRST, call::SCHEMA);
-                // This message comes with each batch, and an update visits every tenant.
-                if self.config.setting.schema_max != schema {
-                    self.config.setting.update(|it| it.schema_max = schema);
-                }
+            GateMessage::Sites { .. } => {
                 let outranked = self.sites.outranks_any();
                 let heard = self.sites.count_alive();
                 self.sites.note(now, message);

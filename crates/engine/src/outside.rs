@@ -31,21 +31,6 @@ impl Engine {
         if told.application == call::termination::APPLICATION && told.key.is_empty() {
             return terminations::on_order(self, now, &told);
         }
-        // An older engine would take the empty body for the event `null`.
-        let is_of_application = self
-            .config
-            .setting
-            .chain
-            .iter()
-            .chain(&self.config.setting.retired)
-            .any(|it| it.name == told.application);
-        if told.is_read()
-            && is_of_application
-            && self.config.setting.schema_max < call::SCHEMA
-            && forwarder.is_none()
-        {
-            return self.tier.out.extend(self.tellers.answer_here(told.ticket, Heard::NotNow));
-        }
         self.stats.told += 1;
         let secret = &self.config.setting.secret;
         let key = told.record(secret);

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use call::{Call, Changed, Effect, Heard, MessageKind, Setting, Whom};
 use sip_message::{Message, Method};
-use tier_protocol::{RecordHeader, SCHEMA_WHOLE};
+use tier_protocol::RecordHeader;
 use vocab::CallKey;
 
 use crate::arrival::Arrival;
@@ -54,7 +54,7 @@ impl<'a> Outset<'a> {
     ) -> Option<Self> {
         let call::Protection { is_acknowledged, exceptions } = &setting.protection;
         let is_used = *is_acknowledged || !exceptions.is_empty() || !setting.early.is_empty();
-        if !is_used || setting.schema_max < SCHEMA_WHOLE {
+        if !is_used {
             return None;
         }
         let is_under_way = header.is_some_and(|it| it.has_hint_of(RecordHeader::UNDER_WAY));

@@ -14,7 +14,7 @@ use call::{
 use interface::host::said;
 use sip_message::{Message, Request};
 use tier_protocol::quarantine::shortened;
-use tier_protocol::{Hint, Phase, Record, RecordHeader, SCHEMA_WHOLE, Veto};
+use tier_protocol::{Hint, Phase, Record, RecordHeader, Veto};
 use vocab::{CallKey, Instant, Label};
 
 use crate::arrival::{Arrival, Content};
@@ -161,7 +161,7 @@ impl Form {
             None => plan.is_whole || job.arrivals.iter().any(Arrival::subscribes),
             Some(_) => job.start.is_active() && had(RecordHeader::TENTATIVE),
         };
-        if !was_tentative || job.setting.schema_max < SCHEMA_WHOLE {
+        if !was_tentative {
             return;
         }
         // A subscription also comes to a boundary when its first NOTIFY has timed out.

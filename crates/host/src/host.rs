@@ -54,9 +54,9 @@ impl<E: EngineCore> Host<E> {
             for engine in
                 engine.iter().flat_map(|it| (0..it.core.count()).map(|nth| it.id.nth(nth)))
             {
-                let (dictionary, schema) = (dictionary::NEWEST, call::SCHEMA);
+                let dictionary = dictionary::NEWEST;
                 pending.for_replica(replica::Input::EngineUp { engine });
-                pending.for_gate(GateInput::EngineUp { engine, dictionary, schema });
+                pending.for_gate(GateInput::EngineUp { engine, dictionary });
             }
         }
         let engine =

@@ -387,11 +387,10 @@ impl Tier {
 
     /// Takes a message of the gate to this process's replica.
     fn take_from_gate(&mut self, input: SiteInput, pending: &mut Pending) {
-        if let (SiteInput::Status { view, steering, schemas, .. }, Some(_)) = (&input, &self.peers)
-        {
+        if let (SiteInput::Status { view, steering, .. }, Some(_)) = (&input, &self.peers) {
             // If the gate comes to this process it goes on with that.
-            let (view, steering, schemas) = (*view, steering.clone(), schemas.clone());
-            pending.for_gate(GateInput::Steered { view, steering, schemas });
+            let (view, steering) = (*view, steering.clone());
+            pending.for_gate(GateInput::Steered { view, steering });
         }
         pending.for_replica(replica::Input::Site(input));
     }

@@ -520,62 +520,14 @@ pub enum Action {
 }
 
 impl Action {
-    /// Whether it is, or has, something that an engine of record schema 4 does not know.
+    /// The action as the event `refused` repeats it, which leaves out the credentials of a `copy`.
     #[must_use]
-    pub fn needs_schema_5(&self) -> bool {
-        match self {
-            Self::Unlink { .. }
-            | Self::StatusTo { .. }
-            | Self::Respond { .. }
-            | Self::Remember { .. }
-            | Self::Pause { .. }
-            | Self::Resume { .. } => true,
-            Self::Ask { service, .. } | Self::Tell { service, .. } => service == crate::CALLS,
-            Self::Play { sound, repeat, .. } => *repeat || sound.starts_with("keys:"),
-            Self::Collect { hide: option, .. } | Self::Record { both: option, .. } => *option,
-            Self::Copy { speak, format, fallback, parameters, .. } => {
-                *speak || format.is_some() || !fallback.is_empty() || !parameters.is_empty()
-            }
-            Self::Stop { to, .. } => to.is_some(),
-            _ => false,
-        }
-    }
-
-    /// The action as the event `refused` repeats it. That event is stored, and an engine of release
-    /// 0.3 cannot read a record with these options.
-    #[must_use]
-    pub fn without_newer_options(mut self) -> Self {
-        match &mut self {
-            Self::Play { voice, language, .. } => {
-                *voice = None;
-                *language = None;
-            }
-            Self::Copy { headers, secret, patience_ms, .. } => {
-                headers.clear();
-                *secret = None;
-                *patience_ms = None;
-            }
-            Self::Join { muted, whisper, .. } => {
-                *muted = false;
-                *whisper = None;
-            }
-            _ => {}
+    pub fn without_secrets(mut self) -> Self {
+        if let Self::Copy { headers, secret, .. } = &mut self {
+            headers.clear();
+            *secret = None;
         }
         self
-    }
-
-    /// Whether it is one of the actions for subscriptions and other requests outside a call.
-    #[must_use]
-    pub fn is_outside_calls(&self) -> bool {
-        matches!(
-            self,
-            Self::Watch { .. }
-                | Self::TakePublication { .. }
-                | Self::Publish { .. }
-                | Self::Terminate { .. }
-                | Self::Report { .. }
-                | Self::Request { .. }
-        )
     }
 }
 

@@ -19,7 +19,6 @@ mod quota;
 pub mod registration_file;
 pub mod rewriting;
 pub mod route_file;
-pub mod schema_file;
 pub mod sqlite;
 pub mod start_count;
 pub mod users;

@@ -24,7 +24,6 @@ use node_stores::lasting::{self, LastingFile};
 use node_stores::offices::Offices;
 use node_stores::registration_file::RegistrationFile;
 use node_stores::route_file::RouteFile;
-use node_stores::schema_file::SchemaFile;
 use tier_protocol::frame::{SiteFrame, TierFrame};
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
@@ -651,14 +650,12 @@ fn tier(
     let etcd = EtcdSetting::of(config);
     stores.coordination = etcd.map(|etcd| Store::new(Coordination::start(etcd, sender.clone())));
     stores.database = database(config, sender)?;
-    stores.schema_file = config.site.data_dir.as_deref().map(SchemaFile::open);
     if let Some(folder) = &config.site.data_dir {
         let file = LastingFile::start(folder, node_config::cores::secret(config), sender.clone());
         stores.lasting = Some(file.named(|| "the thread for `data_dir` cannot be started".into())?);
     }
     let mut gate = node_config::cores::gate(config, start);
     gate.boot = node_base::clock::wall_time().0;
-    gate.schemas = stores.schema_file.iter().flat_map(SchemaFile::known).collect();
     let among = stores.coordination.is_some().then(new_replica_id);
     Ok((stores, TierConfig { replica: node_config::cores::replica(config, start, among), gate }))
 }

@@ -143,7 +143,7 @@ fn serving(site: SiteId) -> SiteStatus {
 /// The status from the gate of a serving site: which sites answer, and whose batches wait.
 fn gate_status(alive: Vec<SiteStatus>, waiting: Vec<SiteId>, steering: Steering) -> SiteInput {
     let (view, here) = (ViewNumber::default(), SiteState::Serving);
-    SiteInput::Status { view, here, alive, waiting, steering, schemas: Vec::new() }
+    SiteInput::Status { view, here, alive, waiting, steering }
 }
 
 const BOUNDARY: PutFlags = PutFlags {

@@ -189,7 +189,6 @@ impl World {
         };
         let spill = sizes.spill.map(SpillSizes::config);
         tier.replica = replica::Config { spill, limits, pace, ..tier.replica };
-        tier.gate.schemas = sizes.all_sites().map(|site| (site, call::SCHEMA)).collect();
         tier.gate.return_wait = Duration::from_secs(10);
         tier.gate.inbox_batches_max = sizes.inbox_batches_max;
         let config = host::Config { site, start: place.starts, engine: None, tier: Some(tier) };

@@ -42,8 +42,8 @@ impl Gate {
                 self.open(now, map);
                 true
             }
-            GateInput::EngineUp { engine, dictionary, schema } => {
-                self.engines.add(*engine, *dictionary, *schema);
+            GateInput::EngineUp { engine, dictionary } => {
+                self.engines.add(*engine, *dictionary);
                 false
             }
             GateInput::EngineDown { engine } => {
@@ -58,10 +58,9 @@ impl Gate {
                 self.reachable.remove(replica);
                 false
             }
-            GateInput::Steered { view, steering, schemas } => {
+            GateInput::Steered { view, steering } => {
                 if self.gatekeeper.believes(*view) {
                     self.steering = steering.clone().heard_after(&self.steering);
-                    self.note_schemas(schemas);
                 }
                 false
             }

@@ -39,8 +39,6 @@ pub struct GateConfig {
     pub backup_to: Option<SiteId>,
     /// When calls of each other site wake here; a site that is not named: `OnMessage`.
     pub activation: BTreeMap<SiteId, ActivationMode>,
-    /// What [`Gate::schemas`](crate::Gate::schemas) said when this process last ran.
-    pub schemas: Vec<(SiteId, u32)>,
     /// Pause between two greetings.
     pub heartbeat_every: Duration,
     /// A site that says nothing for this long does not answer.
@@ -86,7 +84,6 @@ impl GateConfig {
             peers,
             backup_to: None,
             activation: BTreeMap::new(),
-            schemas: Vec::new(),
             heartbeat_every: Duration::from_millis(500),
             silent_after: Duration::from_secs(2),
             return_wait: Duration::from_secs(30),
@@ -172,8 +169,6 @@ pub enum GateInput {
         engine: EngineId,
         /// The newest dictionary of batches that it reads; 0 for none.
         dictionary: u16,
-        /// The newest schema of records that it reads; 0 if it does not say.
-        schema: u32,
     },
     /// An engine's link broke.
     EngineDown {
@@ -222,8 +217,6 @@ pub enum GateInput {
         view: ViewNumber,
         /// What operators ordered.
         steering: Steering,
-        /// The newest schema of records that each site was last known to read.
-        schemas: Vec<(SiteId, u32)>,
     },
     /// The batches on the queue, even if there are none. Until this input comes, the gate refuses
     /// batches and denies no call. It also answers [`GateOutput::Open`]. Later it brings the

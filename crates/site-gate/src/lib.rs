@@ -27,7 +27,6 @@ mod planted;
 mod pulls;
 mod refill;
 mod roster;
-mod schemas;
 mod steer;
 mod sweep;
 
@@ -67,7 +66,6 @@ struct Announced {
     is_refilling: bool,
     condition: Condition,
     steering: Steering,
-    schemas: Vec<(SiteId, u32)>,
 }
 
 /// One site's gate.
@@ -95,8 +93,6 @@ pub struct Gate {
     is_loaded: bool,
     engines: Roster,
     peers: Peers,
-    /// The newest schema of records that each site was last known to read.
-    schemas: BTreeMap<SiteId, u32>,
     inbox: Inbox,
     pulls: Pulls,
     keyset: Keyset,
@@ -127,8 +123,7 @@ impl Gate {
         let knows = config.start <= 1;
         let returns = !knows && config.with_keyset && !config.peers.is_empty();
         let state = if returns { SiteState::Returning } else { SiteState::Serving };
-        let remembered = config.schemas.clone();
-        let mut gate = Self {
+        Self {
             now,
             state,
             is_open: !config.is_shared,
@@ -157,11 +152,8 @@ impl Gate {
             planted: None,
             out: VecDeque::new(),
             stats: GateStats::default(),
-            schemas: BTreeMap::new(),
             config,
-        };
-        gate.note_schemas(&remembered);
-        gate
+        }
     }
 
     /// For tests whose greetings are seldom, and that cannot wait so long to believe in a silence.
@@ -234,8 +226,8 @@ impl Gate {
                     self.merges.hear_again(now, site);
                 }
             }
-            GateInput::EngineUp { engine, dictionary, schema } => {
-                self.engines.add(engine, dictionary, schema);
+            GateInput::EngineUp { engine, dictionary } => {
+                self.engines.add(engine, dictionary);
                 self.note_engines();
                 self.announce_to_engine(engine);
             }
@@ -313,7 +305,6 @@ impl Gate {
                 state,
                 dictionary,
                 course,
-                schema,
                 refills,
                 boot,
                 ..
@@ -325,7 +316,6 @@ impl Gate {
                     self.keyset.forget(now, site);
                     self.merges.note_restart(site);
                 }
-                self.note_schemas(&[(site, schema)]);
                 self.ask_sweeps();
             }
             SiteMessage::Hello { .. } => self.stats.words_dropped += 1,
@@ -465,7 +455,6 @@ impl Gate {
             is_refilling: self.is_refilling(),
             condition: self.condition(),
             steering: self.steering.clone(),
-            schemas: self.schemas.iter().map(|(site, schema)| (*site, *schema)).collect(),
         };
         if announced == self.announced {
             return;
@@ -476,8 +465,8 @@ impl Gate {
         {
             let (here, steering) = (self.state, self.steering.clone());
             let (alive, waiting) = (announced.alive.clone(), announced.waiting.clone());
-            let (view, schemas) = (self.view, announced.schemas.clone());
-            let status = SiteInput::Status { view, here, alive, waiting, steering, schemas };
+            let view = self.view;
+            let status = SiteInput::Status { view, here, alive, waiting, steering };
             self.out.push_back(GateOutput::ToReplicas(status));
         }
         self.announced = announced;
@@ -499,7 +488,7 @@ impl Gate {
             wakes_on_message: wakes.copied().collect(),
             inbox: if self.is_loaded { self.inbox.len() as u64 } else { 1 },
             waiting: self.inbox.senders(),
-            schema: self.schema_everywhere(),
+            schema: tier_protocol::SCHEMA_ANNOUNCED,
             is_refilling: self.is_refilling(),
             condition: Some(Box::new(self.condition())),
         };

@@ -171,7 +171,7 @@ impl Gate {
 
     fn say_hello(&mut self, site: SiteId) {
         let (here, start, state) = (self.config.here, self.config.start, self.state);
-        let (dictionary, course, schema) = (self.peers.said, self.course(), self.schema_here());
+        let (dictionary, course) = (self.peers.said, self.course());
         let refills = Some(self.refills_from(site));
         self.tell_site(
             site,
@@ -181,7 +181,7 @@ impl Gate {
                 state,
                 dictionary,
                 course,
-                schema,
+                schema: tier_protocol::SCHEMA_ANNOUNCED,
                 refills,
                 boot: self.config.boot,
                 sent_us: 0,
@@ -190,16 +190,12 @@ impl Gate {
         self.tell_fences(site);
     }
 
-    /// Notes which dictionary and schema all engines read, because any engine may get a batch or a
-    /// call. If either has changed, the other sites are greeted at once.
+    /// Notes which dictionary all engines read, because any engine may get a batch. If it has
+    /// changed, the other sites are greeted at once.
     pub(super) fn note_engines(&mut self) {
-        let before = self.schema_here();
-        if let Some(schema) = self.engines.schema() {
-            self.note_schemas(&[(self.config.here, schema)]);
-        }
         let dictionary = self.engines.all_read();
         let said = std::mem::replace(&mut self.peers.said, dictionary);
-        if (dictionary, self.schema_here()) != (said, before) {
+        if dictionary != said {
             self.greet_all();
         }
     }

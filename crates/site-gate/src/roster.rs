@@ -1,16 +1,15 @@
-//! The engines whose links are up, which get work in turn, and the dictionary and schema that each
-//! of them can read.
+//! The engines whose links are up, which get work in turn, and the dictionary that each of them can
+//! read.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
 
 use vocab::EngineId;
 
-/// The newest dictionary of batches, and the newest schema of records, that an engine reads.
+/// The newest dictionary of batches that an engine reads.
 #[derive(Debug)]
 struct Reads {
     dictionary: u16,
-    schema: u32,
 }
 
 #[derive(Debug, Default)]
@@ -20,8 +19,8 @@ pub(super) struct Roster {
 }
 
 impl Roster {
-    pub(super) fn add(&mut self, engine: EngineId, dictionary: u16, schema: u32) {
-        self.engines.insert(engine, Reads { dictionary, schema });
+    pub(super) fn add(&mut self, engine: EngineId, dictionary: u16) {
+        self.engines.insert(engine, Reads { dictionary });
     }
 
     pub(super) fn remove(&mut self, engine: EngineId) {
@@ -39,11 +38,6 @@ impl Roster {
     /// The newest dictionary that every engine reads; 0 without engines.
     pub(super) fn all_read(&self) -> u16 {
         self.engines.values().map(|reads| reads.dictionary).min().unwrap_or(0)
-    }
-
-    /// The newest schema that every engine reads.
-    pub(super) fn schema(&self) -> Option<u32> {
-        self.engines.values().map(|reads| reads.schema).min()
     }
 
     /// The next engine in turn that `is_free` and reads `dictionary`. If no engine reads it, any

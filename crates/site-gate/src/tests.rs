@@ -5,7 +5,6 @@ mod gatekeeper;
 mod inbox;
 mod merge;
 mod returning;
-mod schemas;
 mod steer;
 mod sweep;
 
@@ -64,13 +63,13 @@ fn record(number: u8, epoch: Epoch) -> Record {
 
 /// An engine of this version comes.
 fn up(engine: EngineId) -> GateInput {
-    GateInput::EngineUp { engine, dictionary: dictionary::NEWEST, schema: 2 }
+    GateInput::EngineUp { engine, dictionary: dictionary::NEWEST }
 }
 
 /// What a site that was ordered nothing says it does.
 const SWEEPS: Course = Course { evacuates: false, backup_to: None, sweeps: true };
 
-/// The greeting of a site whose engines read schema 2.
+/// The greeting of a site.
 fn hello_of(
     site: SiteId,
     start: u64,
@@ -85,7 +84,7 @@ fn hello_of(
         state,
         dictionary,
         course,
-        schema: 2,
+        schema: tier_protocol::SCHEMA_ANNOUNCED,
         refills,
         boot: 0,
         sent_us: 0,
@@ -333,7 +332,7 @@ fn a_site_says_which_dictionary_all_its_engines_read() {
         });
         messages.collect::<Vec<_>>()
     };
-    let engine = |engine, dictionary| GateInput::EngineUp { engine, dictionary, schema: 2 };
+    let engine = |engine, dictionary| GateInput::EngineUp { engine, dictionary };
     let mut bench = Bench::new();
     assert_eq!(said(&bench.input(GateInput::LinkUp { site: THERE })), [0], "nobody reads");
     // Each change is said at once.
@@ -630,4 +629,16 @@ fn superseded_calls_go_to_their_partition() {
         _ => None,
     });
     assert_eq!(dealt.collect::<Vec<_>>(), [(5, low.key), (6, high.key)]);
+}
+
+#[test]
+fn sites_and_engines_of_release_0_5_hear_that_schema_5_is_read() {
+    let mut bench = Bench::new();
+    let greetings = to_site(&bench.input(GateInput::LinkUp { site: THERE }), THERE);
+    assert!(matches!(greetings[..], [SiteMessage::Hello { schema: 5, .. }, ..]), "{greetings:?}");
+    let schemas = bench.input(up(A)).into_iter().filter_map(|output| match output {
+        GateOutput::ToEngine { message: GateMessage::Sites { schema, .. }, .. } => Some(schema),
+        _ => None,
+    });
+    assert_eq!(schemas.collect::<BTreeSet<_>>(), [5].into());
 }

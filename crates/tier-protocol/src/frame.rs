@@ -50,7 +50,7 @@ message! {
             version: u32 = 3,
             /// The newest dictionary of batches that it reads, and each one before it; 0 for none.
             dictionary: u16 = 5,
-            /// The newest schema of records that it reads; 0 from an older release.
+            /// The newest schema of records that it reads. Only release 0.5 looks at it.
             schema: u32 = 6,
         },
         /// To a replica.

@@ -37,9 +37,7 @@ pub use partition::{
 };
 pub use peer::{CopiedCall, CopiedRun, CopiedState, KeyRange, PeerMessage, SpilledCall};
 pub use quarantine::{SetAside, Strike, StrikeKind};
-pub use record::{
-    Hint, Newer, Record, RecordHeader, SCHEMA_ANY, SCHEMA_FIRST, SCHEMA_WHOLE, Tombstone,
-};
+pub use record::{Hint, Newer, Record, RecordHeader, SCHEMA_ANNOUNCED, SCHEMA_FIRST, Tombstone};
 pub use reply::{Cause, Count, DormantOutcome, Doubt, Refusal, Reply};
 pub use site::{
     Connected, Course, EngineMessage, ForwardedMessage, GateMessage, KeysetEntry, KeysetKind,

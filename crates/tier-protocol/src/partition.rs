@@ -241,9 +241,7 @@ message! {
             /// The newest view that the gatekeeper knows of: what one says that was replaced
             /// meanwhile is not believed. 0 where nobody else can be the gatekeeper.
             view: ViewNumber = 13,
-            /// The newest schema of records that each site was last known to read, for the process
-            /// that keeps the gate next.
-            schemas: Vec<(SiteId, u32)> = 17 as List,
+            // Field 17 is retired. Release 0.5 lists the schemas of the sites in it.
         },
         /// The batch is durable at the other site.
         BatchStored = 2 {

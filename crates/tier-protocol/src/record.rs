@@ -9,13 +9,11 @@ use wire::{
     choice, message,
 };
 
-/// The schema of records that every version reads, also one that does not say what it reads. Calls
-/// of the B2BUA alone and registrations are written with it.
+/// The schema number of plain records: registrations, and calls of the B2BUA alone.
 pub const SCHEMA_FIRST: u32 = 1;
-/// The schema that an engine announces if it can resume a record that crossed whole.
-pub const SCHEMA_WHOLE: u32 = 5;
-/// Said in place of the newest schema that is read, by one who has no reason to hold any back.
-pub const SCHEMA_ANY: u32 = u32::MAX;
+/// The schema that a gate announces to other sites and to engines. A process of release 0.5 turns
+/// features off if it hears a lower number.
+pub const SCHEMA_ANNOUNCED: u32 = 5;
 
 choice! {
     /// What an application last said of a call; advice, never a command.

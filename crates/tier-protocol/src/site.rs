@@ -206,7 +206,8 @@ message! {
             dictionary: u16 = 15,
             /// What it does with its calls.
             course: Course = 16 as Parts,
-            /// The newest schema of records that all its engines read; 0 from an older release.
+            /// The newest schema of records that all its engines read. Only release 0.5 looks at
+            /// it.
             schema: u32 = 21,
             /// How many of its calls it has yet to fetch, or [`REFILLS_UNKNOWN`] while it lacks
             /// the listener's keyset; `None` from an older release.
@@ -390,8 +391,8 @@ message! {
             inbox: u64 = 6,
             /// The sites that sent them.
             waiting: Vec<SiteId> = 15 as Numbers,
-            /// The newest schema of records that all engines of all sites read; 0 from an older
-            /// release.
+            /// The newest schema of records that all engines of all sites read. Only release 0.5
+            /// looks at it.
             schema: u32 = 16,
             /// This site has not finished its return: it lacks the keyset of some site, or has
             /// calls left to fetch. An older release never says so.

@@ -68,7 +68,7 @@ impl Client {
             name: name.into(),
             version,
             dictionary,
-            schema: tier_protocol::SCHEMA_ANY,
+            schema: tier_protocol::SCHEMA_ANNOUNCED,
         };
         let mut client = Self {
             secret,

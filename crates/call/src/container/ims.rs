@@ -13,7 +13,7 @@ use crate::message::header_rules::Edit;
 use crate::message::routing::TargetRoute;
 use crate::outgoing::new_leg::NewLeg;
 use crate::roles::proxy::{self, Forwarding};
-use crate::setting::{self, FIRST_NAMED, SCHEMA_CHAIN, number_of};
+use crate::setting::{self, FIRST_NAMED, number_of};
 use crate::state::server_transaction::ServerTransaction;
 use crate::stepper::Stepper;
 
@@ -44,9 +44,7 @@ pub(crate) fn serves(
         );
         return true;
     }
-    // An older engine could not read the record of a proxied request.
-    let served = step.call.local.server_tx_mut(server_tx);
-    let Some(served) = served.filter(|_| step.env.setting.schema_max >= SCHEMA_CHAIN) else {
+    let Some(served) = step.call.local.server_tx_mut(server_tx) else {
         return false;
     };
     served.request = Some(request.print());

@@ -43,7 +43,7 @@ impl Known<'_> {
             let early = Refusal::Final(Answer::new(StatusCode::CALL_DOES_NOT_EXIST));
             return is_callee.then_some(early);
         }
-        if let Some(answer) = unsupported(request, self.setting) {
+        if let Some(answer) = unsupported(request) {
             return Some(Refusal::Final(answer));
         }
         if self.is_refer_of_stranger(id, request) {

@@ -8,7 +8,6 @@ use vocab::Peer;
 use super::register;
 use crate::container::ims;
 use crate::io::outbox::Outbox;
-use crate::io::outside::{Notice, NoticeKind};
 use crate::message::answer::Answer;
 use crate::message::routing::{caller_target, forward_routes};
 use crate::outgoing::sips;
@@ -18,7 +17,7 @@ use crate::query::named_dialog::{dialogs_named, is_for_a_dialog};
 use crate::records::subscription;
 use crate::roles::proxy;
 use crate::setting::extensions::unsupported_beside;
-use crate::setting::{Env, FIRST_NAMED, NO_SERVLET};
+use crate::setting::{Env, NO_SERVLET};
 use crate::state::local::Local;
 use crate::state::news::News;
 use crate::state::server_transaction::{ServerMachine, is_merged};
@@ -53,9 +52,7 @@ impl Known<'_> {
             true => &["outbound"],
             false => &[],
         };
-        if let Some(answer) =
-            unsupported_beside(request, self.setting, of_registrar).filter(|_| !is_chained)
-        {
+        if let Some(answer) = unsupported_beside(request, of_registrar).filter(|_| !is_chained) {
             return Some(answer);
         }
         if request.method != Method::Invite {
@@ -94,8 +91,7 @@ impl Known<'_> {
 }
 
 impl Stepper<'_> {
-    pub(crate) fn on_request(&mut self, request: &Request, came_from: Peer) {
-        let source = self.known().storable(came_from);
+    pub(crate) fn on_request(&mut self, request: &Request, source: Peer) {
         self.call.local.is_unheard = false;
         match request.method {
             Method::Ack if proxy::within(self, request, source).is_some() => return,
@@ -131,13 +127,7 @@ impl Stepper<'_> {
             return;
         }
         let is_in_dialog = request.headers.to_tag().is_ok_and(|tag| tag.is_some());
-        if !is_in_dialog && source != came_from {
-            let text = "a request on a connection is refused, because an engine of this site or \
-                        another one is too old to read its record: upgrade all engines";
-            let kind = NoticeKind::OlderEngines;
-            self.effects.push(Notice::effect("b2bua", self.call.key, kind, text.into()));
-            self.refuse_for_now(request, came_from, StatusCode::SERVICE_UNAVAILABLE);
-        } else if !is_in_dialog && request.uri.is_sips() && !source.transport.is_secure() {
+        if !is_in_dialog && request.uri.is_sips() && !source.transport.is_secure() {
             self.refuse(request, source, sips::refusal(self.env.setting));
         } else if !is_in_dialog {
             self.on_request_that_begins(request, key, source);
@@ -156,12 +146,6 @@ impl Stepper<'_> {
         let application = if first.is_some() { NO_SERVLET } else { setting.servlet_for(request).0 };
         if register::is_for_it(application, request) {
             return register::on_register(self, request, key, source);
-        }
-        let servlet = setting.servlet(application).filter(|_| application >= FIRST_NAMED);
-        let named = first.or(servlet.map(|servlet| servlet.name()));
-        if let Some(notice) = named.and_then(|name| setting.older_engines(name, self.call.key)) {
-            self.effects.push(notice);
-            return self.refuse_for_now(request, source, StatusCode::SERVICE_UNAVAILABLE);
         }
         let Some(server_tx) = self.serve(request, key, source, None, application) else {
             return self.refuse(request, source, Answer::new(StatusCode::BAD_REQUEST));

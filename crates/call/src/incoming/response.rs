@@ -27,7 +27,6 @@ use crate::ua::trunk_login::{self, Verdict};
 
 impl Stepper<'_> {
     pub(crate) fn on_response(&mut self, response: &Response, source: Peer) {
-        let source = self.known().storable(source);
         self.heard = Some(source);
         // §8.1.3.3: "If more than one Via header field value is present in a response, the UAC
         // SHOULD discard the message."

@@ -180,8 +180,6 @@ pub enum NoticeKind {
     WatcherGone,
     /// A publication has made room for a newer part of its resource.
     PublicationEvicted,
-    /// A call was refused, because an engine of an older release could not read its record.
-    OlderEngines,
     /// An INVITE leaves the office. The notice names the trunk as its application, and the tenant
     /// as its text; either may be empty.
     OutsideCall,

@@ -16,7 +16,6 @@ use super::order::{Ends, Task};
 use crate::dialog::leg::{Leg, LegState};
 use crate::io::outside::NoticeKind;
 use crate::message::sdp::reader::Sdp;
-use crate::setting::SCHEMA_SOUND;
 use crate::setting::media::Profile;
 use crate::state::media::{Aim, Kind, Phone, Session};
 
@@ -46,8 +45,6 @@ impl Media<'_> {
     pub(super) fn lack(&self) -> Option<&'static str> {
         if self.env.setting.media.is_none() {
             Some("this engine has no [media]")
-        } else if self.env.setting.schema_max < SCHEMA_SOUND {
-            Some("an engine of this site or another one is too old for sound: upgrade all engines")
         } else {
             self.sound.without_until.map(|_| "no relay took the call")
         }

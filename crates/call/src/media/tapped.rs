@@ -7,7 +7,6 @@ use interface::protocol::Happened;
 use super::Media;
 use super::order::{Done, Order, Verb};
 use super::source::Source;
-use crate::setting::SCHEMA_STREAMS;
 use crate::state::media::{Aim, Doing, Flow, Kind, Ordered, Session};
 
 impl Media<'_> {
@@ -107,19 +106,16 @@ impl Media<'_> {
     pub(super) fn on_copy(&mut self, at: usize, is_new: bool, done: Done) {
         let doing = &mut self.sound.doings[at];
         let (member, leg, is_resumed) = (doing.member, doing.name.clone(), doing.renew(&done));
-        let has_new_events = self.env.setting.schema_max >= SCHEMA_STREAMS;
         if done.instance == 0 && doing.options.is_some() {
             return self.fail(at, "the tap is too old for the options of a copy: upgrade it");
         } else if is_new {
             self.tell(member, Happened::Copying { leg: leg.clone() });
-        } else if is_resumed && has_new_events && !done.url.is_empty() {
+        } else if is_resumed && !done.url.is_empty() {
             self.tell(member, Happened::CopyResumed { leg: leg.clone(), to: done.url });
         }
-        if done.has_ended && has_new_events {
+        if done.has_ended {
             let to = self.sound.doings[at].what.clone();
             self.give_up(at, Happened::CopyEnded { leg, to });
-        } else if done.has_ended {
-            self.fail(at, "its server has closed the WebSocket");
         }
     }
 }

@@ -8,7 +8,7 @@ use crate::message::destination::Destination;
 use crate::message::fields::to_tag;
 use crate::message::kind::MessageKind;
 use crate::message::sdp;
-use crate::setting::rel100::{is_spoken, name_in, supports};
+use crate::setting::rel100::{name_in, supports};
 use crate::state::client_transaction::ClientTransaction;
 use crate::stepper::Stepper;
 
@@ -33,7 +33,7 @@ pub(crate) fn take(
     }
     let is_tied = response.headers.contains(&HeaderName::RSeq);
     let is_required = server_tx.reliable.as_ref().is_some_and(|it| it.is_required);
-    if !(is_required || is_tied && supports(&invite.headers) && is_spoken(step.env.setting)) {
+    if !(is_required || is_tied && supports(&invite.headers)) {
         response.headers.remove(&HeaderName::RSeq);
         return None;
     }

@@ -238,7 +238,7 @@ fn begin_server_tx(
         site: step.env.setting.here,
         request: None,
         unacknowledged: None,
-        reliable: ReliableSender::required_by(request, step.env.setting),
+        reliable: ReliableSender::required_by(request),
         is_deferred: false,
         deferred_until: None,
         ringback_at: match dialog {

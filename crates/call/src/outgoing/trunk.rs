@@ -14,7 +14,7 @@ use super::caller_id::{self, Claim};
 use crate::message::destination::Destination;
 use crate::message::routing::{Outgoing, destination};
 use crate::setting::Setting;
-use crate::setting::rel100::{is_spoken, name_in};
+use crate::setting::rel100::name_in;
 use crate::setting::trunk::Trunk;
 use crate::state::crossing::Crossing;
 use crate::state::trunk::Login;
@@ -91,7 +91,7 @@ pub(crate) fn prepare(
         leg.trunk.clone_from(&trunk.name);
         caller_id::present(&trunk, claim, leg, &mut outgoing.request, setting.rules.as_deref());
         if trunk.has_password {
-            offer_prack(setting, &mut outgoing.request);
+            offer_prack(&mut outgoing.request);
         }
     }
     let trunk = named(setting, leg.trunk.as_bytes()).filter(|trunk| trunk.has_password)?;
@@ -100,10 +100,9 @@ pub(crate) fn prepare(
 }
 
 /// Spares the 421 of a carrier that wants PRACK: we have the password that it may ask for then.
-fn offer_prack(setting: &Setting, request: &mut Request) {
+fn offer_prack(request: &mut Request) {
     if request.method == Method::Invite
         && !request.body.is_empty()
-        && is_spoken(setting)
         && !request.headers.has_option_tag(&HeaderName::Supported, "100rel")
     {
         name_in(&mut request.headers, HeaderName::Supported);

@@ -18,7 +18,7 @@ use super::minutes::ledger;
 use crate::io::input_output::Effect;
 use crate::io::outbox::Outbox;
 use crate::io::outside::{Heard, News, Notice, NoticeKind, Told};
-use crate::setting::{Env, SCHEMA_FLOWS, Setting};
+use crate::setting::{Env, Setting};
 use crate::state::call::Call;
 use crate::state::news::Change;
 use crate::state::resource::{Content, Part, Resource};
@@ -185,8 +185,6 @@ fn take(
     let (now, setting) = (env.now, env.setting);
     if setting.package_of(&told.key).is_none() {
         return Heard::Nobody;
-    } else if stored.is_none() && setting.schema_max < SCHEMA_FLOWS {
-        return Heard::NotNow;
     }
     let change = serde_json::from_slice::<Change>(&told.body).ok();
     let change = change.map(|change| Change { resource: told.key.clone(), ..change });

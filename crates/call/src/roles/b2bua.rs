@@ -115,7 +115,7 @@ impl Stepper<'_> {
             header_rules::pass_request(&request.headers, &mut made.headers);
             header_rules::edit(&mut made.headers, &outbound.edits);
             self.known().propose_session(callee, &request.method, &mut made.headers);
-            pass_support(self.env.setting, request, &mut made.headers);
+            pass_support(request, &mut made.headers);
             made.body =
                 self.call.crossing.pass_body(callee, &request.headers, &request.body, &self.env);
             let outgoing = Outgoing { request: made, to };

@@ -194,7 +194,7 @@ fn invite_for(step: &mut Stepper<'_>, id: u16, far: u16) -> Option<()> {
         // A caller that still waits has made the offer, and gets the response as its own.
         let server_tx = step.call.local.open_invite_from(far)?;
         let (server_tx, request) = (server_tx.id, kept_request(server_tx.request.as_ref()?)?);
-        if let Some(refusal) = extensions::unsupported(&request, step.env.setting) {
+        if let Some(refusal) = extensions::unsupported(&request) {
             step.respond(server_tx, refusal);
             return None;
         }

@@ -14,10 +14,7 @@ use servlet::{Application, KeyView};
 use sip_message::{HeaderName, Headers, Method, Request, Uri};
 use vocab::CallKey;
 
-use super::rel100::is_spoken;
-use super::{FIRST_NAMED, REGISTRAR, SCHEMA_CHAIN, Setting, number_of};
-use crate::io::input_output::Effect;
-use crate::io::outside::{Notice, NoticeKind};
+use super::{FIRST_NAMED, REGISTRAR, Setting, number_of};
 use crate::message::fields::from_tag;
 
 /// What a callback's log lines name as their call while that is being looked for.
@@ -91,10 +88,9 @@ impl Setting {
         if !headers.has_option_tag(&HeaderName::Allow, "INVITE") {
             return;
         }
-        let is_reliable = is_spoken(self);
         let has_registrar = self.applications.len() > usize::from(REGISTRAR);
         let mut all: Vec<Bytes> = headers.values(&HeaderName::Allow).collect();
-        for (method, is_taken) in [("REGISTER", has_registrar), ("PRACK", is_reliable)] {
+        for (method, is_taken) in [("REGISTER", has_registrar), ("PRACK", true)] {
             if is_taken && !headers.has_option_tag(&HeaderName::Allow, method) {
                 all.insert(1, method.into());
             }
@@ -103,7 +99,7 @@ impl Setting {
         let tags = [
             ("timer", true),
             ("replaces", true),
-            ("100rel", is_reliable),
+            ("100rel", true),
             ("outbound", has_registrar),
             ("path", has_registrar && self.phones.has_path),
         ];
@@ -193,14 +189,6 @@ impl Setting {
         let (mut run, mut result) = (Some(run), None);
         watch.around(name, call, &mut || result = run.take().map(|run| run()));
         result.expect("a watch runs its callback once")
-    }
-
-    /// The notice that refuses a call of this application, while older engines are about.
-    pub(crate) fn older_engines(&self, application: &str, key: CallKey) -> Option<Effect> {
-        let text = "a call is refused, because an engine of this site or another one is too old to \
-                    read its record: upgrade all engines, or take the application out until then";
-        let notice = || Notice::effect(application, key, NoticeKind::OlderEngines, text.into());
-        (self.schema_max < SCHEMA_CHAIN).then(notice)
     }
 }
 

@@ -3,27 +3,21 @@
 use bytes::Bytes;
 use sip_message::{HeaderName, Request, StatusCode};
 
-use super::Setting;
-use super::rel100::{self, is_spoken};
+use super::rel100;
 use crate::message::answer::Answer;
 use crate::message::header_rules::goes_through;
 
 /// The extension that each leg speaks by itself (RFC 4028). Others may be required of the far end.
 const SUPPORTED: &str = "timer";
 
-pub(crate) fn unsupported(request: &Request, setting: &Setting) -> Option<Answer> {
-    unsupported_beside(request, setting, &[])
+pub(crate) fn unsupported(request: &Request) -> Option<Answer> {
+    unsupported_beside(request, &[])
 }
 
-pub(crate) fn unsupported_beside(
-    request: &Request,
-    setting: &Setting,
-    also: &[&str],
-) -> Option<Answer> {
+pub(crate) fn unsupported_beside(request: &Request, also: &[&str]) -> Option<Answer> {
     let tags = request.headers.option_tags(&HeaderName::Require);
-    let reliable = is_spoken(setting).then_some(rel100::TAG);
     let is_understood = |tag: &Bytes| {
-        let mut ours = also.iter().copied().chain([SUPPORTED]).chain(reliable);
+        let mut ours = also.iter().copied().chain([SUPPORTED, rel100::TAG]);
         ours.any(|ours| tag.eq_ignore_ascii_case(ours.as_bytes())) || goes_through(tag)
     };
     let unknown: Vec<Bytes> = tags.into_iter().filter(|tag| !is_understood(tag)).collect();

@@ -2,15 +2,8 @@
 
 use sip_message::{HeaderName, Headers, Method, Request};
 
-use super::{SCHEMA_FLOWS, Setting};
-
 /// The option tag.
 pub(crate) const TAG: &str = "100rel";
-
-/// Whether all engines could go on with a call that uses the extension.
-pub(crate) fn is_spoken(setting: &Setting) -> bool {
-    setting.schema_max >= SCHEMA_FLOWS
-}
 
 pub(crate) fn requires(headers: &Headers) -> bool {
     headers.has_option_tag(&HeaderName::Require, TAG)
@@ -33,8 +26,8 @@ pub(crate) fn name_in(headers: &mut Headers, name: HeaderName) {
 
 /// A callee is offered the extension if its caller has it. Otherwise it has to ask for it, since
 /// it might want a password for the PRACK that only the caller has.
-pub(crate) fn pass_support(setting: &Setting, from: &Request, to: &mut Headers) {
-    if from.method == Method::Invite && is_spoken(setting) && supports(&from.headers) {
+pub(crate) fn pass_support(from: &Request, to: &mut Headers) {
+    if from.method == Method::Invite && supports(&from.headers) {
         name_in(to, HeaderName::Supported);
     }
 }

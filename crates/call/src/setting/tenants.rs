@@ -37,7 +37,6 @@ impl Setting {
     /// Takes what an engine has learnt while it ran with another setting.
     pub fn learn_from(&mut self, running: &Self) {
         self.wall = running.wall;
-        self.schema_max = running.schema_max;
         self.watch.clone_from(&running.watch);
         self.edges.lost.clone_from(&running.edges.lost);
         self.edges.cuts.clone_from(&running.edges.cuts);

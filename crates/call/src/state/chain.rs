@@ -72,11 +72,11 @@ pub(crate) struct Member {
     /// Part of the ids of its questions once the caller is answered. A caller may send the same
     /// INVITE again tomorrow, and that call's charge must not pass for a repetition.
     pub(crate) answered_as: u64,
-    /// Its events and its first request may be of kinds that schema 2 does not know.
+    /// Releases up to 0.5 chose the record's schema by this flag. It is only carried along.
     pub(crate) has_used_sound: bool,
     /// The servers that have its sessions, the newest first.
     pub(crate) affinities: Vec<Affinity>,
-    /// It has used something that an engine of schema 4 would not carry on.
+    /// Releases up to 0.5 chose the record's schema by this flag. It is only carried along.
     pub(crate) needs_schema_5: bool,
     /// Its legs end when their sounds are played.
     pub(crate) is_ending: bool,
@@ -225,15 +225,6 @@ pub(crate) struct Remembered {
 impl Applications {
     pub(crate) fn is_empty(&self) -> bool {
         self.members.is_empty() && self.questions.is_empty() && self.remembered.is_empty()
-    }
-
-    pub(crate) fn needs_schema_5(&self) -> bool {
-        let is_new = |it: &Waiting| {
-            matches!(it.event, Happened::CopyResumed { .. } | Happened::CopyEnded { .. })
-                || matches!(&it.event, Happened::Refused { action, .. } if action.needs_schema_5())
-        };
-        self.members.iter().any(|it| it.needs_schema_5 || it.waiting.iter().any(is_new))
-            || self.questions.iter().any(|open| open.service == interface::CALLS)
     }
 
     /// The member that hears a proxied call.

@@ -6,8 +6,7 @@ use sip_message::{Method, Request};
 use vocab::Instant;
 
 use crate::message::sdp;
-use crate::setting::Setting;
-use crate::setting::rel100::{is_spoken, requires};
+use crate::setting::rel100::requires;
 
 /// Dialogs of one INVITE whose numbers are kept, and responses to it that wait for a PRACK.
 pub(crate) const KEPT_MAX: usize = 16;
@@ -85,13 +84,11 @@ impl ReliableSender {
     }
 
     /// The state of an INVITE that requires reliable responses. Others get theirs when needed.
-    pub(crate) fn required_by(request: &Request, setting: &Setting) -> Option<Self> {
-        (request.method == Method::Invite && requires(&request.headers) && is_spoken(setting)).then(
-            || {
-                let lacks_offer = sdp::find(&request.headers, &request.body).is_none();
-                Self { is_required: true, lacks_offer, ..Self::default() }
-            },
-        )
+    pub(crate) fn required_by(request: &Request) -> Option<Self> {
+        (request.method == Method::Invite && requires(&request.headers)).then(|| {
+            let lacks_offer = sdp::find(&request.headers, &request.body).is_none();
+            Self { is_required: true, lacks_offer, ..Self::default() }
+        })
     }
 
     /// The series of this tag. A new one may take the place of the oldest.

@@ -58,7 +58,7 @@ impl Call {
         self.local.is_unheard = true;
         self.step_over(env.setting);
         self.adopt_legs(env.setting);
-        self.local.doubt_rseqs(env.setting);
+        self.local.doubt_rseqs();
         rest::take_over(&mut self.crossing.applications, env);
         self.crossing.spread_deadlines(env);
         self.await_lost_answers(env);

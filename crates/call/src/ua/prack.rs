@@ -13,8 +13,7 @@ pub(crate) mod uas;
 
 use crate::dialog::leg::LegState;
 use crate::message::fields::kept_request;
-use crate::setting::Setting;
-use crate::setting::rel100::{is_spoken, supports};
+use crate::setting::rel100::supports;
 use crate::state::call::Call;
 use crate::state::local::Local;
 use crate::stepper::Stepper;
@@ -54,14 +53,14 @@ pub(crate) fn offer_news(step: &mut Stepper<'_>) -> Option<()> {
 
 impl Local {
     /// After a take-over, the dead site may have sent and heard numbers that this state lacks.
-    pub(crate) fn doubt_rseqs(&mut self, setting: &Setting) {
+    pub(crate) fn doubt_rseqs(&mut self) {
         self.client_txs
             .iter_mut()
             .flat_map(|it| &mut it.reliable)
             .for_each(|it| it.is_unsure = true);
         for server_tx in &mut self.server_txs {
             let invite = server_tx.request.as_ref().and_then(kept_request);
-            let is_possible = is_spoken(setting) && invite.is_some_and(|it| supports(&it.headers));
+            let is_possible = invite.is_some_and(|it| supports(&it.headers));
             if is_possible || server_tx.reliable.is_some() {
                 server_tx.reliable.get_or_insert_default().is_unsure = true;
             }

@@ -6,7 +6,7 @@ use crate::media::{codecs, profiles};
 use crate::message::fields::{CSEQ_MAX, kept_request};
 use crate::message::routing::Outgoing;
 use crate::outgoing::Launch;
-use crate::setting::rel100::{TAG, is_spoken, name_in, requires};
+use crate::setting::rel100::{TAG, name_in, requires};
 use crate::state::client_transaction::{Cancel, Purpose};
 use crate::stepper::Stepper;
 use crate::transaction::Packet;
@@ -65,7 +65,7 @@ impl Stepper<'_> {
 /// The header in which an INVITE of ours has to name the extension, if a 421 demands it (RFC 3261
 /// §21.4.16). A callee for which Supported was not enough gets Require.
 pub(crate) fn demanded(step: &Stepper<'_>, index: usize, refusal: &Response) -> Option<HeaderName> {
-    if refusal.status.code() != 421 || !requires(&refusal.headers) || !is_spoken(step.env.setting) {
+    if refusal.status.code() != 421 || !requires(&refusal.headers) {
         return None;
     }
     let invite = kept_request(&step.call.local.client_txs[index].request().bytes)?;

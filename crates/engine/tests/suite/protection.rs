@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use call::Setting;
 use engine::Limits;
-use tier_protocol::{Entry, GateMessage, SiteState};
+use tier_protocol::Entry;
 use vocab::SiteId;
 
 use crate::basic::called;
 use crate::inbox::apply;
 use crate::ua::{Ua, names, new_invite, requests, responses};
-use crate::world::{ALICE, BOB, World, sites};
+use crate::world::{ALICE, BOB, World};
 
 fn with(site: u16, protection: call::Protection) -> World {
     let setting = World::at(SiteId(site)).config.setting;
@@ -65,17 +65,6 @@ fn an_application_can_have_the_other_level() {
         let mut home = with(1, call::Protection { is_acknowledged, exceptions: [0].into() });
         assert_eq!(set_up(&mut home).0.contains(&true), !is_acknowledged);
     }
-}
-
-#[test]
-fn nothing_crosses_whole_while_an_engine_of_an_older_release_runs() {
-    let mut home = acknowledged(1);
-    let mut message = sites(SiteState::Serving, &[2], &[2], 0);
-    let GateMessage::Sites { schema, .. } = &mut message else { unreachable!() };
-    *schema = 4;
-    [1, 2].into_iter().for_each(|engine| home.gate(engine, message.clone()));
-    assert_eq!(set_up(&mut home).0, [false; 4]);
-    assert!(home.puts.iter().all(|it| !it.header.is_whole() && !it.header.is_tentative()));
 }
 
 #[test]

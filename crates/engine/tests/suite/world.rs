@@ -223,7 +223,6 @@ impl World {
             alive,
             waiting: Vec::new(),
             steering,
-            schemas: Vec::new(),
         }));
     }
 

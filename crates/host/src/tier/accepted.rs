@@ -95,12 +95,12 @@ impl Tier {
             (Some(Dialler::Replica(_)), TierFrame::ToGate { partition, message: output }) => {
                 pending.for_gate(GateInput::FromReplica { partition, output });
             }
-            (None, TierFrame::Hello { role, name, version, dictionary, schema })
+            (None, TierFrame::Hello { role, name, version, dictionary, schema: _ })
                 if version == PROTOCOL_VERSION =>
             {
                 accepted.dialler = Some(Dialler::Engine(role));
                 accepted.name.clone_from(&name);
-                self.admit_engine(now, link, (role, dictionary, schema), &name, pending);
+                self.admit_engine(now, link, (role, dictionary), &name, pending);
             }
             (Some(Dialler::Engine(engine)), TierFrame::Command { command, .. }) => {
                 pending.for_replica(replica::Input::Command { engine, command });
@@ -178,7 +178,7 @@ impl Tier {
         &mut self,
         now: Instant,
         link: u64,
-        (engine, dictionary, schema): (EngineId, u16, u32),
+        (engine, dictionary): (EngineId, u16),
         name: &str,
         pending: &mut Pending,
     ) {
@@ -195,7 +195,7 @@ impl Tier {
         self.engine_links.insert(engine, link);
         tracing::info!(target: LOG, %engine, name, "an engine is linked");
         pending.for_replica(replica::Input::EngineUp { engine });
-        pending.for_gate(GateInput::EngineUp { engine, dictionary, schema });
+        pending.for_gate(GateInput::EngineUp { engine, dictionary });
     }
 
     fn close(&mut self, now: Instant, link: u64, pending: &mut Pending) {

@@ -547,10 +547,6 @@ impl Site {
     }
 
     fn flush(&mut self, now: Instant) {
-        let file = self.stores.as_mut().and_then(|stores| stores.schema_file.as_mut());
-        if let Some((file, tier)) = file.zip(self.host.tier()) {
-            file.keep(tier.gate.schemas());
-        }
         self.host
             .engine_mut()
             .iter_mut()

@@ -68,7 +68,8 @@ fn serve(stage: &Stage, name: &str, admin_port: u16) -> Node {
     node.serving()
 }
 
-/// Asserts that each record in a table is read, and is written again unchanged.
+/// Asserts that each record in a table is read, and that its content is written again unchanged.
+/// Returns the schemas that the release had given the records.
 fn rewritten_schemas(stage: &Stage, file: &str, table: &str) -> Vec<u32> {
     let database = rusqlite::Connection::open(stage.path(file)).expect("a file");
     let mut query =
@@ -82,7 +83,7 @@ fn rewritten_schemas(stage: &Stage, file: &str, table: &str) -> Vec<u32> {
             call::Call::decode(header.key, header.schema, &crossing, &local, Duration::ZERO, now)
                 .expect("the record is read");
         let again = call.encode(now, &outbox);
-        assert_eq!(again.schema, header.schema);
+        assert_eq!(again.schema, if header.schema == 1 { 1 } else { call::SCHEMA });
         assert_eq!(again.crossing, crossing);
         schemas.push(header.schema);
     }

@@ -32,7 +32,7 @@ impl Partition {
             {
                 cx.counts.old_keeper += 1;
             }
-            SiteInput::Status { view: _, here, alive, waiting, steering, schemas: _ } => {
+            SiteInput::Status { view: _, here, alive, waiting, steering } => {
                 homes.status(cx, calls, outbound, here, &alive, &waiting);
                 homes.steer(cx, calls, outbound, steering);
             }

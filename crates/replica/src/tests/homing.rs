@@ -271,7 +271,7 @@ fn a_superseded_call_yields() {
 fn own_status(bench: &mut Bench, here: SiteState) -> Vec<Output> {
     let (view, alive, waiting) = (ViewNumber::default(), Vec::new(), Vec::new());
     let steering = bench.replica.partition.steering().clone();
-    bench.site(SiteInput::Status { view, here, alive, waiting, steering, schemas: Vec::new() })
+    bench.site(SiteInput::Status { view, here, alive, waiting, steering })
 }
 
 /// A call was given back, woke here and crossed again. The site died with the old batch still on

@@ -307,7 +307,6 @@ fn a_gatekeeper_that_was_replaced_is_not_believed() {
             alive: sites.iter().copied().map(serving).collect(),
             waiting: Vec::new(),
             steering: steering(to),
-            schemas: Vec::new(),
         });
     };
     let knows = |bench: &Bench| {

@@ -63,7 +63,7 @@ fn key_of(partition: PartitionId) -> CallKey {
 #[test]
 fn it_is_closed_until_the_map_names_this_process_and_again_when_it_names_another() {
     let mut bench = shared();
-    bench.input(GateInput::EngineUp { engine: A, dictionary: 0, schema: 2 });
+    bench.input(GateInput::EngineUp { engine: A, dictionary: 0 });
     assert_eq!(bench.input(GateInput::LinkUp { site: THERE }), []);
     assert_eq!(bench.wake.0, Instant::NEVER);
     assert_eq!(bench.map(map([OTHER, ME], [0, 0], 0)), [], "the second primary is no gatekeeper");
@@ -130,11 +130,7 @@ fn what_it_says_of_other_sites_has_the_newest_view_of_its_map() {
 #[test]
 fn a_closed_gate_opens_with_what_the_newest_gatekeeper_told() {
     let steering = |to| Steering { evacuate_to: Some(to), ..Steering::default() };
-    let told = |view, to| GateInput::Steered {
-        view: ViewNumber(view),
-        steering: steering(to),
-        schemas: Vec::new(),
-    };
+    let told = |view, to| GateInput::Steered { view: ViewNumber(view), steering: steering(to) };
     let mut bench = shared();
     bench.input(told(6, THERE));
     bench.input(told(5, THIRD));
@@ -145,7 +141,7 @@ fn a_closed_gate_opens_with_what_the_newest_gatekeeper_told() {
 #[test]
 fn a_site_that_was_lost_whole_returns_and_says_when_it_is_settled() {
     let mut bench = shared();
-    bench.input(GateInput::EngineUp { engine: A, dictionary: 0, schema: 2 });
+    bench.input(GateInput::EngineUp { engine: A, dictionary: 0 });
     // Both partitions began anew, one after the other.
     let said = bench.keep(map([ME, OTHER], [1, 2], 0));
     assert_eq!(told(&said), Some((SiteState::Returning, vec![], 0)));
@@ -160,7 +156,7 @@ fn a_site_that_was_lost_whole_returns_and_says_when_it_is_settled() {
     // The next gatekeeper asks for no keyset. It asks for a sweep, because the queue may have lost
     // batches that its predecessor acknowledged.
     let mut next = shared();
-    next.input(GateInput::EngineUp { engine: A, dictionary: 0, schema: 2 });
+    next.input(GateInput::EngineUp { engine: A, dictionary: 0 });
     let said = next.keep(map([ME, OTHER], [1, 2], 2));
     assert_eq!(told(&said), Some((SiteState::Serving, vec![], 0)));
     let sweep = SiteMessage::Sweep { ask: 0, message: tier_protocol::SweepMessage::Wanted };
@@ -170,7 +166,7 @@ fn a_site_that_was_lost_whole_returns_and_says_when_it_is_settled() {
 #[test]
 fn a_partition_that_begins_anew_stops_nobody_but_no_call_is_denied_meanwhile() {
     let mut bench = shared();
-    bench.input(GateInput::EngineUp { engine: A, dictionary: 0, schema: 2 });
+    bench.input(GateInput::EngineUp { engine: A, dictionary: 0 });
     bench.keep(map([ME, OTHER], [0, 0], 0));
     bench.up(THERE);
     let said = bench.map(map([ME, OTHER], [0, 1], 0));
@@ -235,13 +231,4 @@ fn a_process_that_left_the_map_is_no_longer_linked() {
     assert!(to_site(&said, THERE).is_empty());
     let said = bench.input(GateInput::ReplicaUp { replica: OTHER });
     assert_eq!(to_site(&said, THERE), [SiteMessage::KeysetAsk { cursor: None }]);
-}
-
-#[test]
-fn a_new_gatekeeper_knows_what_a_silent_site_reads() {
-    let mut bench = shared();
-    let (view, steering) = (ViewNumber(6), Steering::default());
-    bench.input(GateInput::Steered { view, steering, schemas: vec![(THERE, 1)] });
-    bench.keep(map([ME, OTHER], [0, 0], 0));
-    assert_eq!(schemas::allowed(&bench.input(up(A))), Some(1));
 }

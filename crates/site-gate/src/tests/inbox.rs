@@ -375,8 +375,8 @@ fn batch_with(id: u64, dictionary: u8) -> SiteMessage {
 #[test]
 fn a_batch_goes_to_an_engine_that_reads_its_dictionary() {
     let mut bench = Bench::new();
-    bench.input(GateInput::EngineUp { engine: A, dictionary: 0, schema: 2 });
-    bench.input(GateInput::EngineUp { engine: B, dictionary: 1, schema: 2 });
+    bench.input(GateInput::EngineUp { engine: A, dictionary: 0 });
+    bench.input(GateInput::EngineUp { engine: B, dictionary: 1 });
     bench.up(THERE);
     let (first, said) = bench.queue(batch_with(1, 1));
     assert_eq!(offered(&said), [(B, first)]);

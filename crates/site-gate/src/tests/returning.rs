@@ -143,7 +143,7 @@ fn a_queue_that_is_away_is_waited_for_but_not_for_ever() {
     let mut config = GateConfig::new(HERE, 2, vec![ONLY], vec![THERE]);
     config.keyset_page_max = 10;
     let mut bench = Bench { gate: Gate::new(Instant(1), config), now: Instant(1), ..Bench::new() };
-    bench.input(GateInput::EngineUp { engine: A, dictionary: 0, schema: 2 });
+    bench.input(GateInput::EngineUp { engine: A, dictionary: 0 });
     bench.up(THERE);
     bench.message(THERE, page(&[], None));
     assert!(!is_serving(&bench), "what is on the queue may be of use");

@@ -142,11 +142,7 @@ fn a_new_gatekeeper_goes_on_with_what_its_replica_was_told() {
     bench.input(GateInput::Map { replica: me, map: map(other) });
     let steering = Steering { evacuate_to: Some(THERE), ..Steering::default() };
     assert_eq!(
-        bench.input(GateInput::Steered {
-            view: ViewNumber(6),
-            steering: steering.clone(),
-            schemas: Vec::new()
-        }),
+        bench.input(GateInput::Steered { view: ViewNumber(6), steering: steering.clone() }),
         []
     );
     let said = bench.input(GateInput::Map { replica: me, map: map(me) });
@@ -156,11 +152,7 @@ fn a_new_gatekeeper_goes_on_with_what_its_replica_was_told() {
         Some(true)
     );
     // What it says itself it does not learn from itself.
-    bench.input(GateInput::Steered {
-        view: ViewNumber(7),
-        steering: Steering::default(),
-        schemas: Vec::new(),
-    });
+    bench.input(GateInput::Steered { view: ViewNumber(7), steering: Steering::default() });
     assert_eq!(bench.stats().steering, steering);
 }
 

@@ -99,7 +99,6 @@ impl Container for Hearing<'_, '_, '_> {
 impl Hearing<'_, '_, '_> {
     fn carry_out(&mut self, action: Action) -> Result<(), Refused> {
         let at = self.at;
-        self.scope().check_schema(&action)?;
         match action {
             Action::Next {} => self.next(false)?,
             Action::Pass {} => self.next(true)?,

@@ -15,7 +15,7 @@ use crate::message::fields::untagged;
 use crate::message::routing::{TargetRoute, at, destination};
 use crate::outgoing::new_leg::{Cause, NewLeg};
 use crate::roles::third_party;
-use crate::setting::{NO_SERVLET, SCHEMA_SOUND, Setting};
+use crate::setting::{NO_SERVLET, Setting};
 use crate::state::chain::{Applications, First, To};
 
 /// In place of the name of a transaction.
@@ -24,8 +24,7 @@ const NO_SERVER_TX: u16 = u16::MAX;
 impl Applications {
     /// Keeps the first request of a caller who is answered here, where there is sound to hear.
     pub(super) fn keep_first_request(&mut self, at: usize, request: &Request, setting: &Setting) {
-        let has_sound = setting.media.is_some() && setting.schema_max >= SCHEMA_SOUND;
-        self.member(at).has_used_sound |= has_sound;
+        let has_sound = setting.media.is_some();
         if let Some(first) = self.member(at).first.as_mut().filter(|_| has_sound) {
             first.keep_answered(request.clone());
         }

@@ -172,9 +172,7 @@ impl Chain<'_, '_> {
     /// Refuses a first request that requires what Rehome does not speak, as it is about to become
     /// the user agent for it (RFC 3261 §8.2.2.3).
     pub(super) fn lacks_extension(&mut self, server_tx: u16, request: &Request) -> bool {
-        unsupported(request, self.step.env.setting)
-            .map(|refusal| self.step.respond(server_tx, refusal))
-            .is_some()
+        unsupported(request).map(|refusal| self.step.respond(server_tx, refusal)).is_some()
     }
 
     fn give_to_servlet(&mut self, offer: &Offer, request: &Request) {

@@ -21,7 +21,7 @@ use crate::io::valid;
 use crate::message::answer::Answer;
 use crate::message::fields::kept_request;
 use crate::roles::third_party;
-use crate::setting::{Env, SCHEMA_FLOWS, SCHEMA_STREAMS, Setting};
+use crate::setting::{Env, Setting};
 use crate::state::chain::{Applications, OpenKind, Waiting};
 
 /// Events and their bytes that may wait for one application before requests and told events are
@@ -342,13 +342,8 @@ impl Hearing<'_, '_, '_> {
         for (index, action) in actions.into_iter().enumerate() {
             let Err(refused) = self.act(action.clone()) else { continue };
             let (kind, reason) = (refused.kind, format!("action {}: {refused}", index + 1));
-            // An older engine could not read a record in which such an action waits.
-            let schema = self.chain.step.env.setting.schema_max;
-            let is_readable = (!action.is_outside_calls() || schema >= SCHEMA_FLOWS)
-                && (!action.needs_schema_5() || schema >= SCHEMA_STREAMS);
-            let event = Happened::Refused { action: action.without_newer_options(), refused };
+            let event = Happened::Refused { action: action.without_secrets(), refused };
             let is_told = hears
-                && is_readable
                 && self.chain.all.has_room(
                     at,
                     &event,

@@ -15,7 +15,7 @@ use crate::io::outbox::Outbox;
 use crate::io::outside::NoticeKind;
 use crate::io::valid::{self, at_most};
 use crate::media::dtmf::DTMF_DIGITS;
-use crate::setting::{Env, SCHEMA_SOUND, SCHEMA_STREAMS};
+use crate::setting::Env;
 use crate::state::chain::{Applications, Member, Waiting};
 use crate::state::crossing::Crossing;
 use crate::state::media::{Doing, Kind, MediaState, OWN};
@@ -87,10 +87,6 @@ impl Scope<'_> {
             return not_now("only the leg of an INVITE has sound");
         } else if self.env.setting.media.is_none() {
             return not_now("there is no relay: add [[media.relays]] to the configuration");
-        } else if self.env.setting.schema_max < SCHEMA_SOUND
-            && !self.all.member(self.at).has_used_sound
-        {
-            return not_now("an engine of some site is too old for sound: upgrade all engines");
         } else if kind != Kind::Collect && what.is_empty() {
             return invalid("the sound, key, URL or room is empty");
         } else if kind == Kind::Collect
@@ -107,7 +103,7 @@ impl Scope<'_> {
         }
         at_most(what.len(), WHAT_BYTES_MAX, "bytes in a sound, key, URL or room")?;
         let member = self.all.member(self.at);
-        (member.has_used_sound, new.member) = (true, member.id);
+        new.member = member.id;
         let sound = self.crossing.sound.get_or_insert_default();
         let rivals = sound.doings.iter().filter(|it| kind == Kind::Play || it.kind != Kind::Play);
         let full = at_most(rivals.count() + 1, VERBS_MAX, "verbs of sound in one call");
@@ -121,18 +117,16 @@ impl Scope<'_> {
             self.leave_unplayed(name, reason);
             return Ok(());
         }
-        let has_many_copies = self.env.setting.schema_max >= SCHEMA_STREAMS;
         let is_like = |it: &Doing| (it.member, &it.name, it.kind) == (new.member, &name, kind);
         let is_replaced = |it: &Doing| match kind {
             Kind::Play => it.repeats && new.repeats,
-            Kind::Copy => !has_many_copies || it.what == what || it.speaks() && new.speaks(),
+            Kind::Copy => it.what == what || it.speaks() && new.speaks(),
             Kind::Collect | Kind::Record | Kind::Join => true,
         };
         if kind == Kind::Copy {
             let stays = |it: &&Doing| is_like(it) && !it.is_stopped && !is_replaced(it);
             let others = sound.doings.iter().filter(stays).count();
             at_most(others + 1, COPIES_MAX, "copies of one leg")?;
-            member.needs_schema_5 |= others > 0;
         }
         for doing in &mut sound.doings {
             doing.is_stopped |= is_like(doing) && is_replaced(doing);
@@ -147,7 +141,6 @@ impl Scope<'_> {
 
     pub(super) fn leave_unplayed(&mut self, leg: String, reason: String) {
         let member = self.all.member(self.at);
-        member.has_used_sound = true;
         let id = member.id;
         let event = Happened::SoundFailed { leg, verb: Verb::Play, reason };
         if member.waiting.iter().all(|waiting| waiting.event != event) {

@@ -11,7 +11,6 @@ use super::dial::Plan;
 use super::scope::Scope;
 use crate::message::answer::Answer;
 use crate::roles::proxy::hang_up;
-use crate::setting::SCHEMA_STREAMS;
 use crate::state::chain::{End, To};
 use crate::state::media::{Doing, Kind, RINGBACK};
 
@@ -21,7 +20,6 @@ impl Scope<'_> {
         self.did.prompted.iter().any(|it| it == leg)
             && !member.is_built_in()
             && !member.is_calling(leg)
-            && self.env.setting.schema_max >= SCHEMA_STREAMS
     }
 
     /// Lets the leg `dialled` wait, if it was dialled after prompts to its new partner.
@@ -48,7 +46,6 @@ impl Scope<'_> {
 
     /// A caller who was answered only for a prompt hears ringing after it, unless it has music.
     pub(super) fn add_ringback(&mut self) -> Result<(), Refused> {
-        self.all.member(self.at).needs_schema_5 = true;
         if self.all.doings(self.at, self.crossing).any(|it| it.repeats && it.name == CALLER) {
             return Ok(());
         }
@@ -83,8 +80,7 @@ impl Hearing<'_, '_, '_> {
         self.chain.all.member(at).stop_timers(&[]);
         for leg in self.chain.all.member(at).leg_names() {
             if self.scope().has_prompted(&leg) {
-                let member = self.chain.all.member(at);
-                (member.is_ending, member.needs_schema_5) = (true, true);
+                self.chain.all.member(at).is_ending = true;
             } else {
                 self.chain.end_by_order(at, &leg, "end");
             }

@@ -10,13 +10,12 @@ use sip_message::{Method, StatusCode};
 use super::Chain;
 use super::actions::{Hearing, not_now};
 use super::questions::TELL_FOR;
-use super::subscriptions::TOO_OLD;
 use crate::io::outbox::Outbox;
 use crate::io::outside::{Notice, NoticeKind, REPLY_BYTES_MAX};
 use crate::io::valid::at_most;
 use crate::message::answer::Answer;
 use crate::records::resource::publication;
-use crate::setting::{Env, SCHEMA_FLOWS};
+use crate::setting::Env;
 use crate::state::chain::{Applications, Open, OpenKind};
 use crate::state::news::Change;
 
@@ -41,17 +40,6 @@ impl Hearing<'_, '_, '_> {
         let setting = self.chain.step.env.setting;
         change.resource = setting.resource_name(&change.resource);
         change.check(setting).map_err(|why| Refused::new(RefusedKind::Invalid, why))?;
-        if setting.schema_max < SCHEMA_FLOWS {
-            // A lamp is no reason to end a call.
-            self.chain.all.notice(
-                self.at,
-                NoticeKind::OlderEngines,
-                TOO_OLD.into(),
-                &self.chain.step.env,
-                &mut self.chain.step.effects,
-            );
-            return Ok(());
-        }
         let member = self.chain.all.member(self.at);
         let (application, origin) = (member.name.clone(), member.origin);
         self.chain.all.tell_change(
@@ -132,9 +120,7 @@ impl Applications {
         env: &Env<'_>,
         effects: &mut Outbox,
     ) {
-        if env.setting.schema_max >= SCHEMA_FLOWS
-            && let Err(refused) = self.tell_change(application, 0, change, env, effects)
-        {
+        if let Err(refused) = self.tell_change(application, 0, change, env, effects) {
             let (key, kind) = (env.key, NoticeKind::Undelivered);
             effects.push(Notice::effect(application, key, kind, refused.reason));
         }

@@ -12,7 +12,6 @@ use sip_message::StatusCode;
 
 use super::Chain;
 use super::events::KEPT_FOR;
-use super::subscriptions::TOO_OLD;
 use crate::container::identity;
 use crate::io::input_output::Effect;
 use crate::io::outbox::Outbox;
@@ -20,7 +19,7 @@ use crate::io::outside::{
     Affinity, CallId, Notice, NoticeKind, Question, QuestionId, Replied, Whom,
 };
 use crate::io::valid::{self, at_most};
-use crate::setting::{Env, SCHEMA_FLOWS, Setting};
+use crate::setting::{Env, Setting};
 use crate::state::chain::{Applications, Member, Open, OpenKind};
 
 /// How long a service is told something before it is given up.
@@ -73,11 +72,6 @@ impl Applications {
         effects: &mut Outbox,
     ) -> Result<(), Refused> {
         valid::name(&name)?;
-        if service == interface::RESOURCES && env.setting.schema_max < SCHEMA_FLOWS {
-            let error = Some(Unanswered::Rejected { reason: TOO_OLD.into() });
-            self.queue(at, Happened::Replied { name, body: Value::Null, error }, env);
-            return Ok(());
-        }
         let member = &mut self.members[at];
         member.check_service(&service, env.setting)?;
         let body = valid::printed(body, "bytes in a question")?;

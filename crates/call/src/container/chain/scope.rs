@@ -3,14 +3,13 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use interface::protocol::Action;
 use interface::{CALLER, EventKind, NEXT, Refused, RefusedKind};
 
 use super::actions::not_now;
 use crate::io::outbox::Outbox;
 use crate::io::valid::{self, at_most};
 use crate::message::header_rules::{Edit, own_contact};
-use crate::setting::{Env, SCHEMA_STREAMS};
+use crate::setting::Env;
 use crate::state::chain::{Applications, End, Member, OpenKind, To, Waiting};
 use crate::state::crossing::Crossing;
 
@@ -65,16 +64,6 @@ impl Scope<'_> {
         within: Duration,
     ) -> Result<(), Refused> {
         self.all.ask_service(self.at, whom, body, within, self.env, self.effects)
-    }
-
-    pub(super) fn check_schema(&mut self, action: &Action) -> Result<(), Refused> {
-        let is_known = self.env.setting.schema_max >= SCHEMA_STREAMS;
-        let member = self.all.member(self.at);
-        if action.needs_schema_5() && !is_known && !member.needs_schema_5 {
-            return not_now("an engine of some site is too old for this: upgrade all engines");
-        }
-        member.needs_schema_5 |= action.needs_schema_5();
-        Ok(())
     }
 
     /// An answered caller who is held is not ended later for a leg that has failed before.

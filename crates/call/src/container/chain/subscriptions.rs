@@ -10,7 +10,6 @@ use super::Chain;
 use super::actions::{Hearing, not_now};
 use super::dial::ANONYMOUS;
 use crate::io::outbox::Outbox;
-use crate::io::outside::NoticeKind;
 use crate::io::valid::{self, at_most};
 use crate::message::answer::Answer;
 use crate::message::fields::MAX_FORWARDS;
@@ -19,7 +18,7 @@ use crate::records::subscription::served::{self, Accepted};
 use crate::records::subscription::subscriber::{self, NewRequest};
 use crate::records::subscription::terms::{Parameters, Refusal, bad, refer_sub, refusal};
 use crate::setting::extensions::unsupported;
-use crate::setting::{Env, SCHEMA_FLOWS, number_of};
+use crate::setting::{Env, number_of};
 use crate::state::chain::{Applications, End, To, Waiting};
 use crate::state::news::Notable;
 use crate::state::subscription::Owed;
@@ -30,8 +29,6 @@ const METHODS: [&str; 6] = ["SUBSCRIBE", "PUBLISH", "REFER", "NOTIFY", "MESSAGE"
 /// RFC 6665 §4.1.3.
 const REASONS: [&str; 7] =
     ["deactivated", "probation", "rejected", "timeout", "giveup", "noresource", "invariant"];
-pub(super) const TOO_OLD: &str =
-    "an engine of some site is too old for subscriptions and resources: upgrade all engines";
 
 fn invalid<T>(reason: String) -> Result<T, Refused> {
     Err(Refused::new(RefusedKind::Invalid, reason))
@@ -50,20 +47,8 @@ impl Hearing<'_, '_, '_> {
     }
 
     /// What speaks against becoming the user agent for a request.
-    pub(super) fn objection(&mut self, request: &Request) -> Result<(), Refusal> {
-        if self.chain.step.env.setting.schema_max < SCHEMA_FLOWS {
-            self.chain.all.notice(
-                self.at,
-                NoticeKind::OlderEngines,
-                TOO_OLD.into(),
-                &self.chain.step.env,
-                &mut self.chain.step.effects,
-            );
-            let status = StatusCode::SERVICE_UNAVAILABLE;
-            return Err(refusal(status, HeaderName::RetryAfter, "60".into()));
-        }
-        unsupported(request, self.chain.step.env.setting)
-            .map_or(Ok(()), |refusal| Err(refusal.into()))
+    pub(super) fn objection(&self, request: &Request) -> Result<(), Refusal> {
+        unsupported(request).map_or(Ok(()), |refusal| Err(refusal.into()))
     }
 
     fn accepted<'r>(&self, server_tx: u16, request: &'r Request) -> Result<Accepted<'r>, Refused> {
@@ -178,8 +163,6 @@ impl Hearing<'_, '_, '_> {
         let is_missing = |name: &&str| !content.0.contains(&HeaderName::parse(name.as_bytes()));
         if let Some(needed) = needed.filter(is_missing) {
             return invalid(format!("a {method} needs the header {needed}"));
-        } else if self.chain.step.env.setting.schema_max < SCHEMA_FLOWS {
-            return not_now(TOO_OLD);
         } else if self.end(name).is_ok() {
             return not_now(format!("there is a leg {name:?} already"));
         } else if method == "SUBSCRIBE" {

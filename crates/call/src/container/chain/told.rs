@@ -167,10 +167,6 @@ impl Applications {
         }
         let at = found.unwrap_or(self.members.len());
         if found.is_none() {
-            if let Some(notice) = setting.older_engines(name, key) {
-                effects.push(notice);
-                return Heard::NotNow;
-            }
             let (name, origin) = (name.clone(), origin_of(hash));
             self.members.push(Member {
                 id: hash,

@@ -270,7 +270,7 @@ fn judge(
     } else if !event.is(it.package()) || !has_id {
         let reason = Some("Dialog Sharing Is Not Supported".into());
         return Err(Answer { reason, ..Answer::new(StatusCode::FORBIDDEN) }.into());
-    } else if let Some(refusal) = unsupported(request, step.env.setting) {
+    } else if let Some(refusal) = unsupported(request) {
         return Err(refusal.into());
     }
     let package = step.env.setting.package_of(&it.resource).map(|(package, _)| package);

@@ -21,8 +21,8 @@ use crate::message::destination::{Destination, TransportAddress};
 use crate::message::routing::Outgoing;
 use crate::outgoing::Launch;
 use crate::outgoing::trunk::named;
+use crate::setting::Env;
 use crate::setting::trunk::{Register, Trunk};
-use crate::setting::{Env, SCHEMA_FLOWS};
 use crate::state::client_transaction::Purpose;
 use crate::state::next_hop::{REGISTER_FALLBACK_T1, Tried};
 use crate::state::trunk::{APPLICATION, Login, Pings, Registration};
@@ -119,7 +119,7 @@ pub(crate) fn drive<T>(
 /// An [`inquiry`] has come.
 pub(crate) fn on_told(step: &mut Stepper<'_>, told: &Told) {
     let (setting, crossing) = (step.env.setting, &mut step.call.crossing);
-    let begins = crossing.is_empty() && setting.schema_max >= SCHEMA_FLOWS;
+    let begins = crossing.is_empty();
     if begins {
         let time = setting.wall_ms(step.env.now).to_be_bytes();
         crossing.registration = Some(Box::new(Registration {

@@ -86,13 +86,10 @@ fn a_bulk_registration_has_the_form_of_rfc_6140() {
 }
 
 #[test]
-fn it_waits_for_older_engines_and_ends_with_its_trunk() {
+fn it_ends_with_its_trunk() {
     let mut world = world();
-    world.setting.schema_max = 3;
-    assert!(world.inquire().is_empty() && world.call.is_over());
-    world.setting.schema_max = 4;
     world.inquire();
-    assert_eq!(world.call.encode(world.now, &[]).schema, 4);
+    assert_eq!(world.call.encode(world.now, &[]).schema, 5);
     world.setting.trunks = Arc::new(Vec::new());
     world.after(secs(60));
     assert!(world.call.is_over());

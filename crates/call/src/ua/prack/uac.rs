@@ -9,7 +9,7 @@ use crate::io::input_output::Effect;
 use crate::message::fields::{kept_message, kept_request, to_tag};
 use crate::message::sdp;
 use crate::outgoing::prack::set_description;
-use crate::setting::rel100::{is_spoken, requires, rseq_of};
+use crate::setting::rel100::{requires, rseq_of};
 use crate::state::client_transaction::{ClientTransaction, Purpose};
 use crate::state::crossing::Crossing;
 use crate::state::local::Local;
@@ -65,7 +65,6 @@ fn is_reliable(step: &Stepper<'_>, index: usize, tag: &Bytes, response: &Respons
         && client_tx.is_pending()
         && has_dialog
         && !tag.is_empty()
-        && is_spoken(step.env.setting)
 }
 
 /// §4: a repetition is discarded, and so is a response whose number is not the next one.

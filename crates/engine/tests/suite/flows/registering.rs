@@ -1,7 +1,6 @@
 //! RFC 5626 §6, and bindings whose flow is gone.
 
 use call::Transport::{Tcp, Ws};
-use tier_protocol::{GateMessage, SiteState};
 
 use super::*;
 
@@ -82,23 +81,4 @@ fn a_registration_stays_decoded_for_the_answer_to_its_ping() {
     office.accept(&ann, Method::Options);
     assert_eq!(office.world.count(|stats| stats.cache_hits), 1);
     assert_eq!(office.world.count(|stats| stats.cached), 0);
-}
-
-#[test]
-fn nothing_begins_on_a_connection_while_an_older_engine_is_about() {
-    let (mut office, mut ann) = (Office::new(), Phone::on("ann", Tcp, 1));
-    let mut sites = crate::world::sites(SiteState::Serving, &[], &[], 0);
-    if let GateMessage::Sites { schema, .. } = &mut sites {
-        *schema = 3;
-    }
-    office.world.gate(1, sites);
-    office.deliver(ann.peer, ann.register(FIRST).print());
-    assert_eq!(office.heard(&ann), "503");
-    // A callee may answer a large INVITE on a connection that an edge has opened.
-    let (mut alice, bob) = (Phone::on_udp("alice", ALICE), Phone::on_udp("bob", BOB));
-    office.dial(&mut alice, "sip:bob@example.com");
-    let invite = requests(office.take(bob.peer)).remove(0);
-    office.deliver(ann.peer.at(BOB), bob.agent.answer(&invite, StatusCode::OK).print());
-    assert_eq!(office.heard(&alice), "100 200");
-    assert!(office.world.puts.iter().all(|record| record.header.schema <= 3));
 }

@@ -17,7 +17,7 @@ fn of_two_flows_one_rings_and_the_other_takes_over() {
     office.register(&mut one, FIRST);
     office.register(&mut two, SECOND);
     let [mut dialog, _] = office.call(&mut alice, ANN, &two);
-    assert_eq!((office.heard(&one), office.world.last_put().header.schema), (String::new(), 4));
+    assert_eq!((office.heard(&one), office.world.last_put().header.schema), (String::new(), 5));
     office.closed.push(two.peer);
     for method in [Info, Bye] {
         office.send(&mut alice, &mut dialog, method.clone());

@@ -80,7 +80,7 @@ fn the_worst_partition_raises_the_alarm_unless_it_has_just_started() {
     for (first, second, age_s, level) in [
         (None, None, 60, Level::Good),
         (None, Some("away"), 3, Level::Good),
-        (None, Some("older_release"), 60, Level::Warning),
+        (None, Some("refill"), 60, Level::Warning),
         (Some("slow"), Some("refill"), 60, Level::Alarm),
     ] {
         let both = [(0, first), (1, second)];

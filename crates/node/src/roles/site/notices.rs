@@ -168,7 +168,6 @@ fn word(kind: NoticeKind) -> &'static str {
         NoticeKind::FlowLost => "flow_lost",
         NoticeKind::WatcherGone => "watcher_gone",
         NoticeKind::PublicationEvicted => "publication_evicted",
-        NoticeKind::OlderEngines => "older_engines",
         NoticeKind::OutsideCall => "outside_call",
         NoticeKind::BoundReached => "bound_reached",
         NoticeKind::NotAllowed => "not_allowed",

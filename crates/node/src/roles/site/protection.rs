@@ -5,7 +5,6 @@ use std::time::Duration;
 use admin_api::{ProtectedLink, ProtectionStatus, Unprotected};
 use node_config::sections::sites::Protection;
 use replica::stats::Unprotected as Cause;
-use tier_protocol::SCHEMA_WHOLE;
 use vocab::{Instant, SiteId};
 
 use super::Site;
@@ -13,8 +12,6 @@ use super::Site;
 /// What the last look at the link found.
 #[derive(Debug, Default)]
 pub(super) struct Watch {
-    /// Since when some site has had an engine of an older release.
-    older_since: Option<Instant>,
     /// The reason that the log has named last, unless the link was protected after it.
     reason: Option<String>,
     lapses: u64,
@@ -62,17 +59,12 @@ impl Site {
             return (is_wanted && self.backup_to(now).is_none())
                 .then(|| ProtectedLink { unprotected, ..ProtectedLink::default() });
         };
-        let older_for = now.since(self.watch.older_since.unwrap_or(now));
         let of_link = stats.unprotected.map(|(time, cause)| {
             let (reason, why) = in_words(cause, site);
-            unprotected(reason, why, time.max(older_for))
-        });
-        let of_release = self.older_site().map(|SiteId(site)| {
-            let why = format!("site {site} has an engine of an older release");
-            unprotected("older_release", why, older_for)
+            unprotected(reason, why, time)
         });
         Some(ProtectedLink {
-            unprotected: of_link.or(of_release),
+            unprotected: of_link,
             lapses: stats.lapses,
             last_lapse: stats.last_lapse.map(|cause| in_words(cause, site).1),
             protected_puts: stats.protected_puts,
@@ -81,14 +73,8 @@ impl Site {
         })
     }
 
-    fn older_site(&self) -> Option<SiteId> {
-        let mut schemas = self.host.tier()?.gate.schemas().iter();
-        schemas.find(|(_, schema)| **schema < SCHEMA_WHOLE).map(|(site, _)| *site)
-    }
-
     /// Logs what has changed. It is called once a second, which bounds the log of a flapping link.
     pub(super) fn watch_protection(&mut self, now: Instant) {
-        self.watch.older_since = self.older_site().map(|_| self.watch.older_since.unwrap_or(now));
         let uptime_ms = self.clock.uptime().as_millis() as u64;
         let link = self.protected_link(now).filter(|link| !link.is_starting(uptime_ms));
         match link.as_ref().and_then(|link| self.watch.look(link)) {

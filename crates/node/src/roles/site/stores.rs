@@ -1,12 +1,11 @@
-//! The stores of a state process: its queue, its database, the coordination store, and the file of
-//! schemas. This module carries out what the host orders, and translates their answers.
+//! The stores of a state process: its queue, its database and the coordination store. This module
+//! carries out what the host orders, and translates their answers.
 
 use std::io;
 
 use host::{QueueNews, QueueOrder};
 use node_stores::database::Database;
 use node_stores::queue::{Command, Queue};
-use node_stores::schema_file::SchemaFile;
 use tokio::sync::mpsc;
 
 use super::coordination::Store;
@@ -26,8 +25,6 @@ pub(crate) struct Stores {
     pub(crate) database: Option<Database>,
     /// Where the replica saves its lasting records.
     pub(crate) lasting: Option<node_stores::lasting::LastingFile>,
-    /// Keeps over restarts what the gate knows of the schemas that sites read.
-    pub(crate) schema_file: Option<SchemaFile>,
     /// Of a state process among several.
     pub(crate) coordination: Option<Store>,
 }
@@ -71,7 +68,6 @@ impl Stores {
             queue_damage: QueueDamage::default(),
             database: None,
             lasting: None,
-            schema_file: None,
             coordination: None,
         }
     }

@@ -56,10 +56,6 @@ fn greet(site: &mut Site) -> Instant {
 }
 
 fn greet_of(site: &mut Site, peer: SiteId) -> Instant {
-    greet_with(site, peer, call::SCHEMA)
-}
-
-fn greet_with(site: &mut Site, peer: SiteId, schema: u32) -> Instant {
     let now = site.clock.now();
     let message = SiteMessage::Hello {
         site: peer,
@@ -67,7 +63,7 @@ fn greet_with(site: &mut Site, peer: SiteId, schema: u32) -> Instant {
         state: SiteState::Serving,
         dictionary: 1,
         course: Course::default(),
-        schema,
+        schema: call::SCHEMA,
         refills: None,
         boot: 0,
         sent_us: 0,

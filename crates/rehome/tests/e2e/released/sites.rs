@@ -155,7 +155,6 @@ fn its_database_opens_and_its_rows_are_read() {
     site.wait_until("has its database", SOON, |status| {
         status.database.as_ref().is_some_and(|it| !it.away) && status.start == 2
     });
-    assert!(!stage.read("state1.log").contains("schemas.json"), "it complains of the file");
 }
 
 #[test]

@@ -36,8 +36,6 @@ struct Process {
 
 pub(super) struct Sites {
     processes: BTreeMap<Unit, Box<Process>>,
-    /// What each host's disk says of the schemas that the sites read.
-    schemas: [BTreeMap<SiteId, u32>; HOSTS.len()],
     pub(super) around: Surroundings,
 }
 
@@ -57,7 +55,7 @@ impl Sites {
             farm: Farm::default(),
             directory,
         };
-        Self { processes: BTreeMap::new(), schemas: Default::default(), around }
+        Self { processes: BTreeMap::new(), around }
     }
 
     pub(super) fn start(&mut self, net: &mut Net, unit: Unit) {
@@ -70,7 +68,6 @@ impl Sites {
         let tier = config.role.has_tier().then(|| {
             let mut gate = cores::gate(config, start);
             gate.boot = net.wall_ms(unit.host);
-            gate.schemas = self.schemas[unit.host].clone().into_iter().collect();
             let among = config.coordination.is_some().then(|| ReplicaId(unique_id(net, unit)));
             host::TierConfig { replica: cores::replica(config, start, among), gate }
         });
@@ -101,11 +98,7 @@ impl Sites {
     }
 
     pub(super) fn kill(&mut self, net: &mut Net, unit: Unit) {
-        if let Some(process) = self.processes.remove(&unit)
-            && let Some(tier) = process.host.tier()
-        {
-            self.schemas[unit.host].clone_from(tier.gate.schemas());
-        }
+        self.processes.remove(&unit);
         self.around.links.bury(net, unit);
         self.around.stores.bury(net.now, unit);
     }

@@ -489,7 +489,7 @@ fn partitions() -> Vec<(&'static str, TierFrame)> {
         SiteStatus { site, state, start: 3, dictionary: 1, course, refills: None, boot: 0 };
     let status_of = |alive, steering| {
         let (view, here, waiting) = (NO_VIEW, SiteState::Serving, vec![SiteId(3)]);
-        SiteInput::Status { view, here, alive, waiting, steering, schemas: Vec::new() }
+        SiteInput::Status { view, here, alive, waiting, steering }
     };
     let (steering, steered) = (Steering::default(), steered(site));
     let course = Course { evacuates: true, backup_to: Some(SiteId(3)), sweeps: false };

@@ -69,15 +69,6 @@ fn a_bot_waits_for_a_prompt_and_stays_beside_a_second_copy() {
 }
 
 #[test]
-fn an_older_engine_is_given_no_record_with_a_bot() {
-    let mut stage = Stage::with_relay(interface::Relay::Never, &["a"]);
-    stage.world.setting.schema_max = 4;
-    stage.call();
-    assert_eq!(stage.hears("a", "begin", &[bot()]), "500>alice");
-    assert!(stage.world.call.schema() <= 4);
-}
-
-#[test]
 fn music_repeats_without_the_application_and_goes_on_after_a_prompt() {
     let mut stage = Stage::alone(&["a"], &[music()]);
     let plays = |stage: &mut Stage, sound: &str| {

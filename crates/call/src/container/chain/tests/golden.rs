@@ -7,7 +7,6 @@ use crate::media::order::{Ends, Order};
 /// Two applications with all that they can keep: one waits for its server, with legs that ring.
 fn chained() -> Stage {
     let mut stage = Stage::called(&["a", "b"]);
-    stage.world.setting.schema_max = 2;
     let (id, step) = stage.step("a").expect("it is asked");
     let actions = json!([
         { "type": "header", "leg": "next", "name": "X-A", "value": "1" },
@@ -46,6 +45,7 @@ fn with_sound() -> Stage {
     stage.relay("Play A", &json!({ "ms": 2_000 }));
     stage.sends("alice", Method::Invite);
     stage.hears("a", "request caller", &[]);
+    stage.world.call.crossing.chain.members[0].has_used_sound = true;
     // That release knew nothing of codecs or of untapped calls, and did not watch for missing RTP.
     let sound = stage.world.call.crossing.sound.as_mut().expect("sound");
     sound.watch = None;

@@ -34,21 +34,11 @@ fn an_application_that_hears_only_the_beginning_leaves_a_plain_call() {
     let mut stage = Stage::called(&["a"]);
     stage.world.setting.chain[0].events = [EventKind::Begin].into();
     let schema = |stage: &Stage| stage.world.call.encode(stage.world.now, &[]).schema;
-    assert_eq!(schema(&stage), 2);
+    assert_eq!(schema(&stage), 5);
     assert_eq!(stage.hears("a", "begin", &[just("next")]), "INVITE>bob");
     assert_eq!(schema(&stage), 1);
     assert_eq!(stage.responds("bob", Method::Invite, 486), "ACK>bob 486>alice");
     assert_eq!(stage.accounts()[0].call, stage.questions()[0].call);
-}
-
-#[test]
-fn nothing_is_written_that_an_older_engine_could_not_read() {
-    let mut stage = Stage::new(&["a"]);
-    stage.world.setting.schema_max = 1;
-    assert_eq!(stage.call(), "503>alice");
-    assert_eq!(stage.tell("a", "order", "1"), Heard::NotNow);
-    assert!(stage.world.call.is_over());
-    assert_eq!(stage.notices(NoticeKind::OlderEngines).len(), 2);
 }
 
 #[test]

@@ -126,14 +126,12 @@ fn changes_of_an_application_count_in_their_order_however_they_arrive() {
 }
 
 #[test]
-fn any_application_may_ask_for_a_resource_once_all_engines_know_them() {
+fn any_application_may_ask_for_a_resource() {
     let body = json!({ "resource": "lamp:bob" });
     let ask =
         [json!({ "type": "ask", "name": "q", "service": RESOURCES, "body": body, "within_ms": 9 })];
-    for (schema_max, schema, is_rejected) in [(4, 4, false), (3, 2, true)] {
-        let mut stage = Stage::called(&["a"]);
-        stage.world.setting.schema_max = schema_max;
-        assert_eq!(stage.hears("a", "begin", &ask), "");
-        assert_eq!((stage.world.call.schema(), stage.step("a").is_some()), (schema, is_rejected));
-    }
+    let mut stage = Stage::called(&["a"]);
+    assert_eq!(stage.hears("a", "begin", &ask), "");
+    assert!(stage.step("a").is_none(), "the question is not rejected");
+    assert!(stage.world.call.crossing.chain.questions.iter().any(|it| it.service == RESOURCES));
 }

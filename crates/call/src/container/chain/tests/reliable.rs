@@ -203,15 +203,11 @@ fn responses_that_wait_for_a_prack_are_bounded() {
 }
 
 #[test]
-fn beside_older_engines_the_extension_is_not_spoken() {
-    for (schema_max, schema, refused) in [(3, 1, "420>alice"), (4, 4, "100>alice INVITE>bob")] {
-        let [mut requiring, mut stage] = [(); 2].map(|()| Stage::new(&[]));
-        (requiring.world.setting.schema_max, stage.world.setting.schema_max) =
-            (schema_max, schema_max);
-        assert_eq!(requiring.call_with(require), refused);
-        stage.call();
-        assert_eq!(stage.text("bob").contains("100rel"), schema == 4);
-        assert_eq!(stage.progresses("bob"), "183>alice");
-        assert_eq!(stage.world.call.encode(stage.world.now, &[]).schema, schema);
-    }
+fn a_call_with_a_reliable_response_is_no_plain_record() {
+    let [mut requiring, mut stage] = [(); 2].map(|()| Stage::new(&[]));
+    assert_eq!(requiring.call_with(require), "100>alice INVITE>bob");
+    stage.call();
+    assert!(stage.text("bob").contains("100rel"));
+    assert_eq!(stage.progresses("bob"), "183>alice");
+    assert_eq!(stage.world.call.encode(stage.world.now, &[]).schema, 5);
 }

@@ -131,7 +131,7 @@ fn no_repetition_shows_the_description_of_a_phone() {
 fn the_session_ends_with_the_call() {
     let mut stage = Stage::relayed();
     assert!(stage.world.call.at_boundary());
-    assert_eq!(stage.world.call.encode(stage.world.now, &[]).schema, 3);
+    assert_eq!(stage.world.call.encode(stage.world.now, &[]).schema, 5);
     assert_eq!(stage.sends("alice", Method::Bye), "200>alice BYE>bob");
     stage.responds("bob", Method::Bye, 200);
     stage.relay("Delete A", &json!({}));
@@ -180,12 +180,9 @@ fn without_a_relay_the_call_is_made_and_gets_one_later() {
 }
 
 #[test]
-fn only_phones_that_cannot_meet_are_relayed_for_nat_and_none_beside_older_engines() {
-    for (named, schema_max, is_relayed) in
-        [("192.0.2.1", 3, false), ("192.168.1.5", 3, true), ("192.168.1.5", 2, false)]
-    {
+fn only_phones_that_cannot_meet_are_relayed_for_nat() {
+    for (named, is_relayed) in [("192.0.2.1", false), ("192.168.1.5", true)] {
         let mut stage = Stage::with_relay(Relay::Nat, &[]);
-        stage.world.setting.schema_max = schema_max;
         let mut invite = stage.world.invite();
         invite.body = format!("v=0\r\nc=IN IP4 {named}\r\nm=audio 4000 RTP/AVP 0\r\n").into();
         assert_eq!(stage.request("alice", &invite) == "100>alice", is_relayed, "{named}");

@@ -124,7 +124,7 @@ fn a_watcher_at_rest_is_small_and_steady_and_no_call() {
     let call = &stage.world.call;
     let stored = call.encode(stage.world.now, &[]);
     assert!(stored.crossing.len() + stored.local.len() < 250, "{stored:?}");
-    assert_eq!((stored.schema, stored.deadline), (4, Some(secs(60))));
+    assert_eq!((stored.schema, stored.deadline), (5, Some(secs(60))));
     assert_eq!((call.veto(), call.crossing.legs.len()), (None, 0));
     assert_eq!(call.hints(), [(crate::number_of("a"), servlet::Hint::Steady)]);
     assert_eq!(stage.after(60), "NOTIFY>alice");
@@ -149,10 +149,6 @@ fn h54_h61_what_cannot_be_served_is_refused_with_the_remedy() {
         assert_eq!(stage.world.call.watching(), None);
     }
     assert_eq!(Stage::for_events().subscribes(&[("Accept", "a/b, Text/*;q=0.5")]), "200>alice");
-    let mut stage = Stage::for_events();
-    stage.world.setting.schema_max = 3;
-    assert_eq!(stage.subscribes(&[]), "503>alice");
-    assert_eq!(stage.world.call.encode(stage.world.now, &[]).schema, 2);
 }
 
 #[test]

@@ -1,7 +1,5 @@
 //! What a state process says of its protection.
 
-use std::time::Duration;
-
 use admin_api::{ProtectedLink, Unprotected};
 
 use super::*;
@@ -21,15 +19,10 @@ fn reason(site: &Site) -> Option<String> {
 }
 
 #[tokio::test(flavor = "current_thread")]
-async fn the_level_holds_once_the_backup_answers_and_is_upgraded() {
+async fn the_level_holds_once_the_backup_answers() {
     let scratch = Scratch::new("protection-holds");
     let mut site = acknowledged(&scratch, "backup_to = 2");
     assert_eq!(reason(&site).as_deref(), Some("away"));
-    let now = greet_with(&mut site, PEER, tier_protocol::SCHEMA_WHOLE - 1);
-    assert_eq!(reason(&site).as_deref(), Some("older_release"));
-    site.watch_protection(now);
-    let later = site.protection(now + Duration::from_secs(7)).unwrap();
-    assert_eq!(later.unprotected().unwrap().for_ms, 7_000);
     greet(&mut site);
     assert_eq!(reason(&site), None);
 }

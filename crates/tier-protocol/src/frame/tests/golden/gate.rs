@@ -14,7 +14,6 @@ pub(super) fn of_gatekeepers_and_sweeps() -> Vec<(&'static str, TierFrame)> {
         alive: Vec::new(),
         waiting: Vec::new(),
         steering: Steering::default(),
-        schemas: Vec::new(),
     };
     let standing = Standing {
         number: 7,
@@ -29,7 +28,6 @@ pub(super) fn of_gatekeepers_and_sweeps() -> Vec<(&'static str, TierFrame)> {
         alive: Vec::new(),
         waiting: Vec::new(),
         steering: Steering { standing, ..Steering::default() },
-        schemas: Vec::new(),
     };
     let going = Progress {
         heard: Some(7),
