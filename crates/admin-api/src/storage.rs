@@ -10,10 +10,10 @@ pub struct StorageStatus {
     pub objects: u64,
     /// Their bytes.
     pub bytes: u64,
-    /// The bound `storage.objects_max`; absent up to release 0.4.0.
-    pub objects_max: Option<u64>,
-    /// The bound `storage.bytes_max`; absent up to release 0.4.0.
-    pub bytes_max: Option<u64>,
+    /// The bound `storage.objects_max`.
+    pub objects_max: u64,
+    /// The bound `storage.bytes_max`.
+    pub bytes_max: u64,
     /// Deletions that are remembered.
     pub deletions: u64,
     /// Objects and deletions that the mirror is not known to have.

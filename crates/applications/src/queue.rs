@@ -20,7 +20,7 @@ use telephone::{Number, Plan};
 use crate::recording::Recordings;
 use crate::team::Strategy;
 
-/// With these, the names of the busy agents fit the line's state and its offer.
+/// With these, the names of the agents fit the line's state and its offer.
 pub const AGENTS_MAX: usize = 50;
 const ASK_WITHIN: Duration = Duration::from_secs(5);
 
@@ -103,7 +103,7 @@ struct Report {
     agent: Option<String>,
     has_left: bool,
     wrap_up_s: u16,
-    /// A caller of release 0.3 sends none.
+    /// `None` when the caller leaves, or its queue has been removed.
     roster: Option<Roster>,
 }
 
@@ -125,9 +125,10 @@ struct Roster {
 enum Offer {
     /// The caller may ring agents.
     Turn {
-        /// Release 0.3 knows only this field, and rings all agents but these.
+        /// Always empty, but a caller at a site of release 0.5 ignores an offer without this field.
         busy: Vec<String>,
-        ring: Option<Vec<String>>,
+        /// The agents to ring.
+        ring: Vec<String>,
         at_ms: Option<u64>,
     },
     Full,

@@ -104,8 +104,6 @@ impl Application for Transfer {
                 call.link_keeping(CALLER, OLD, &[CALLER])?;
                 stop_ringback(call)
             }
-            // Release 0.4 has cancelled the target, and was to dial it again at this timer.
-            Event::Timer(NEW) => self.come_back(call, &order),
             Event::Failed(NEW, _) => self.come_back(call, &order),
             Event::Ended(OLD, _) if order.has_failed => self.come_back(call, &order),
             Event::Timer(OLD) if call.leg(OLD).is_some() => {

@@ -493,7 +493,6 @@ impl Balancer {
     /// A request without a token, or what an engine should answer with 400.
     fn begin(&mut self, now: Instant, message: Message, scan: &Scan<'_>) {
         let source = message.source;
-        let over = source.transport;
         let ip = source.addr.ip();
         let region = of_request(&self.config.regions, ip, scan);
         let sites = self.sites_under(&self.policy, region, ip, scan);
@@ -511,13 +510,13 @@ impl Balancer {
             return self.postpone(message);
         }
         let healthy = |engines: &Engines, sites: &[SiteId]| {
-            sites.iter().copied().find(|&site| engines.takes(site, over))
+            sites.iter().copied().find(|&site| engines.is_healthy(site))
         };
         let heir = self.heir_of(&message, scan.kind, sites.first().copied());
         let chosen = heir.or_else(|| healthy(&self.engines, &sites)).or_else(|| {
             // A policy that gives new calls to nobody, or only to the dead, still serves: any
             // living site is better than silence.
-            self.engines.sites().find(|&site| self.engines.takes(site, over))
+            self.engines.sites().find(|&site| self.engines.is_healthy(site))
         });
         let Some(chosen) = chosen else {
             if self.has_just_resumed(now) && self.engines.may_be_stalled(now) {
@@ -588,7 +587,7 @@ impl Balancer {
 
     fn send_to_site(&mut self, site: SiteId, offered_by: Option<SiteId>, message: Message) {
         let Message { source, bytes, call, copy } = message;
-        let engine = self.engines.pick(site, call, copy, source.transport);
+        let engine = self.engines.pick(site, call, copy);
         self.send_to(engine, source, offered_by, bytes, copy > 0);
     }
 
@@ -638,29 +637,13 @@ impl Balancer {
             return;
         };
         match frame {
-            EdgeFrame::Pong {
-                nonce,
-                engine,
-                serving,
-                knows_flows,
-                reads_verdicts,
-                peers,
-                report,
-            } => {
+            EdgeFrame::Pong { nonce, engine, serving, reads_verdicts, peers, report } => {
                 let is_stuck = report.as_ref().is_some_and(|report| report.is_stuck)
                     && self.planted != Some(Planted::StuckEngineServes);
                 let serving = serving && !(is_stuck && self.has_fitter_engine(from));
                 let shedding = report.as_ref().and_then(|report| report.shedding.clone());
                 let is_slow = report.as_ref().is_some_and(|report| report.is_slow);
-                let pong = Pong {
-                    engine,
-                    serving,
-                    is_stuck,
-                    is_slow,
-                    knows_flows,
-                    reads_verdicts,
-                    shedding,
-                };
+                let pong = Pong { engine, serving, is_stuck, is_slow, reads_verdicts, shedding };
                 let site = self.engines.note_pong(now, from, Instant(nonce), pong);
                 // A site that returns, or an engine that has lost its state tier, hears nobody.
                 if let Some(site) = site.filter(|_| serving) {
@@ -703,14 +686,13 @@ impl Balancer {
         if let Some(token) = token {
             // Its call has moved to `to`. The offer keeps either site from giving it back again.
             let runner = self.policy.runner_of(to);
-            let site =
-                if self.engines.takes(runner, source.transport) { runner } else { token.site };
+            let site = if self.engines.is_healthy(runner) { runner } else { token.site };
             return self.send_to_site(site, Some(site), message);
         }
         let region = of_request(&self.config.regions, source.addr.ip(), &scan);
         let sites = self.sites_under(&self.policy, region, source.addr.ip(), &scan);
         // As for a new request, any living site is better than silence.
-        let takes = |site: &SiteId| self.engines.takes(*site, source.transport);
+        let takes = |site: &SiteId| self.engines.is_healthy(*site);
         let chosen = [to].into_iter().chain(sites).chain(self.engines.sites()).find(takes);
         match chosen {
             Some(site) => {

@@ -52,7 +52,7 @@ const PONG_BYTES: usize = 16;
 const FLAG_OFFERED: u8 = 1;
 /// Of a pong: the engine takes traffic.
 const FLAG_SERVING: u8 = 2;
-/// Of a pong: the engine reads a [`StreamFrame`].
+/// Of a pong: always set, because release 0.5 sends a [`StreamFrame`] only to such an engine.
 const FLAG_FLOWS: u8 = 4;
 /// Of a frame with a message from outside: the same message came before. An older release neither
 /// writes nor reads it.
@@ -118,8 +118,6 @@ pub enum EdgeFrame {
         engine: EngineId,
         /// Whether this engine takes traffic.
         serving: bool,
-        /// Whether it takes messages of connections; an older release does not.
-        knows_flows: bool,
         /// Whether it reads [`Verdict::sites`]; an older release does not.
         reads_verdicts: bool,
         /// Other sites, and whether their messages arrive at this site. Sites of which the engine
@@ -202,13 +200,13 @@ impl EdgeFrame {
                 });
                 (header(PING, flags, length, None), &fields)
             }
-            Self::Pong { nonce, engine, serving, knows_flows, reads_verdicts, peers, report } => {
+            Self::Pong { nonce, engine, serving, reads_verdicts, peers, report } => {
                 fields.put_u64(*nonce);
                 fields.put_u64(engine.0);
                 put_sites(peers, &mut fields);
                 let length = put_tail(report.as_ref(), SiteReport::put, &mut fields);
                 let flags = (u8::from(*serving) * FLAG_SERVING)
-                    | (u8::from(*knows_flows) * FLAG_FLOWS)
+                    | FLAG_FLOWS
                     | (u8::from(*reads_verdicts) * FLAG_VERDICTS);
                 (header(PONG, flags, length, None), &fields)
             }
@@ -380,7 +378,6 @@ fn pong(flags: u8, length: SiteId, payload: &[u8]) -> Option<EdgeFrame> {
         nonce: u64_at(payload, 0)?,
         engine: EngineId(u64_at(payload, 8)?),
         serving: flags & FLAG_SERVING != 0,
-        knows_flows: flags & FLAG_FLOWS != 0,
         reads_verdicts: flags & FLAG_VERDICTS != 0,
         peers: sites_in(payload.get(PONG_BYTES..)?),
         report,

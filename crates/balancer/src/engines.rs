@@ -19,7 +19,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use siphasher::sip::SipHasher13;
-use vocab::{CallKey, EngineId, Instant, SiteId, Transport};
+use vocab::{CallKey, EngineId, Instant, SiteId};
 
 use crate::shedding::Shedding;
 use crate::stats::{EngineStats, Health, SiteStats};
@@ -48,7 +48,6 @@ struct Engine {
     addr: SocketAddr,
     state: State,
     id: Option<EngineId>,
-    knows_flows: bool,
     reads_verdicts: bool,
     /// The engine says that it cannot commit in some partition, or reaches no relay.
     is_stuck: bool,
@@ -71,7 +70,6 @@ pub(crate) struct Pong {
     pub(crate) serving: bool,
     pub(crate) is_stuck: bool,
     pub(crate) is_slow: bool,
-    pub(crate) knows_flows: bool,
     pub(crate) reads_verdicts: bool,
     pub(crate) shedding: Option<Shedding>,
 }
@@ -87,11 +85,11 @@ pub(crate) struct Pinged {
 
 impl Engine {
     fn commits(&self) -> bool {
-        self.takes(Transport::Udp) && !self.is_stuck
+        self.is_up() && !self.is_stuck
     }
 
-    fn takes(&self, over: Transport) -> bool {
-        matches!(self.state, State::Up { .. }) && (self.knows_flows || !over.is_stream())
+    fn is_up(&self) -> bool {
+        matches!(self.state, State::Up { .. })
     }
 }
 
@@ -135,7 +133,6 @@ impl Engines {
                     addr,
                     state: State::Unknown,
                     id: None,
-                    knows_flows: false,
                     reads_verdicts: false,
                     is_stuck: false,
                     is_slow: false,
@@ -166,15 +163,9 @@ impl Engines {
 
     /// The healthy engine of `site` that works `call`. Each further copy of a message, of which
     /// `copy` came before, goes to the engine that would be next if the one before were gone.
-    pub(crate) fn pick(
-        &mut self,
-        site: SiteId,
-        call: CallKey,
-        copy: usize,
-        over: Transport,
-    ) -> Option<SocketAddr> {
+    pub(crate) fn pick(&mut self, site: SiteId, call: CallKey, copy: usize) -> Option<SocketAddr> {
         let here = self.by_site.get(&site)?.iter();
-        let healthy = here.filter(|&&at| self.table[at].takes(over));
+        let healthy = here.filter(|&&at| self.table[at].is_up());
         let mut ranked: Vec<(u64, usize)> =
             healthy.map(|&at| (rank(self.table[at].addr, call), at)).collect();
         let is_prompt = |(_, at): &(u64, usize)| !self.table[*at].is_slow;
@@ -225,7 +216,7 @@ impl Engines {
 
     /// Whether an engine of `site` says that it serves, fenced or not.
     pub(crate) fn answers(&self, site: SiteId) -> bool {
-        self.of(site).any(|engine| engine.takes(Transport::Udp))
+        self.of(site).any(Engine::is_up)
     }
 
     /// Whether an engine of `site` serves and can commit, fenced or not.
@@ -243,25 +234,21 @@ impl Engines {
     /// Whether the engine at `addr` gets no traffic because it cannot commit.
     pub(crate) fn is_passed_over(&self, addr: SocketAddr) -> bool {
         let engine = self.by_addr.get(&addr).map(|at| &self.table[*at]);
-        engine.is_some_and(|engine| engine.is_stuck && !engine.takes(Transport::Udp))
+        engine.is_some_and(|engine| engine.is_stuck && !engine.is_up())
     }
 
+    /// Whether `site` is unfenced, and has a healthy engine.
     pub(crate) fn is_healthy(&self, site: SiteId) -> bool {
-        self.takes(site, Transport::Udp)
-    }
-
-    /// Whether `site` is unfenced, and a healthy engine of it takes messages of this transport.
-    pub(crate) fn takes(&self, site: SiteId, over: Transport) -> bool {
-        !self.fenced.contains(&site) && self.of(site).any(|engine| engine.takes(over))
+        !self.fenced.contains(&site) && self.of(site).any(Engine::is_up)
     }
 
     /// What each serving engine of `site` wants dropped.
     pub(crate) fn sheddings(&self, site: SiteId) -> impl Iterator<Item = Option<&Shedding>> {
-        self.of(site).filter(|engine| engine.takes(Transport::Udp)).map(|it| it.shedding.as_ref())
+        self.of(site).filter(|engine| engine.is_up()).map(|it| it.shedding.as_ref())
     }
 
     pub(crate) fn count_up(&self) -> usize {
-        self.table.iter().filter(|engine| engine.takes(Transport::Udp)).count()
+        self.table.iter().filter(|engine| engine.is_up()).count()
     }
 
     fn of(&self, site: SiteId) -> impl Iterator<Item = &Engine> {
@@ -288,8 +275,7 @@ impl Engines {
         pinged_at: Instant,
         pong: Pong,
     ) -> Option<SiteId> {
-        let Pong { engine: id, serving, is_stuck, is_slow, knows_flows, reads_verdicts, shedding } =
-            pong;
+        let Pong { engine: id, serving, is_stuck, is_slow, reads_verdicts, shedding } = pong;
         let position = *self.by_addr.get(&addr)?;
         let engine = &mut self.table[position];
         let late = pinged_at > now
@@ -300,12 +286,12 @@ impl Engines {
         }
         if late {
             // A late pong proves no health, but it shows that the engine is only busy.
-            if serving && knows_flows && pinged_at <= now {
+            if serving && pinged_at <= now {
                 self.served_at = self.served_at.max(Some(pinged_at));
             }
             return None;
         }
-        (engine.id, engine.knows_flows) = (Some(id), knows_flows);
+        engine.id = Some(id);
         (engine.reads_verdicts, engine.is_silent) = (reads_verdicts, false);
         if let State::Up { proven_at } = engine.state {
             engine.widest_gap = engine.widest_gap.max(pinged_at.since(proven_at));
@@ -325,7 +311,7 @@ impl Engines {
         engine.shedding = shedding;
         engine.is_stuck = is_stuck;
         engine.is_slow = is_slow;
-        if serving && knows_flows {
+        if serving {
             self.served_at = Some(now);
         }
         Some(engine.site)

@@ -105,9 +105,6 @@ impl Process {
     fn post(&self, step: &str, body: &impl Serialize) -> Option<Result<ConfigReply, String>> {
         let said = self.client.as_ref()?.post(&format!("/v1/config/{step}"), body);
         Some(said.map_err(|error| match error {
-            ClientError::Refused { status: 404, .. } => {
-                "its program is too old for `rehome apply`".into()
-            }
             ClientError::Refused { error, .. } => error,
             ClientError::Unreachable { host, error } => match crate::tls::remedy(&error) {
                 Some(remedy) => format!("TLS with {host} fails: {error}; {remedy}"),

@@ -139,7 +139,6 @@ impl<E> EngineSide<E> {
                 && !self.is_draining
                 && !self.hold.is_stale()
                 && !self.is_starved(now),
-            knows_flows: true,
             reads_verdicts: true,
             peers: self
                 .peers

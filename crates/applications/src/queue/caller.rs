@@ -9,7 +9,7 @@ use office::switch::LOGIN;
 use serde::{Deserialize, Serialize};
 
 use super::{ASK_WITHIN, Call, Offer, Queue, Queues, Report, Roster};
-use crate::team::{self, RINGING_MAX};
+use crate::team::{self};
 use crate::waiting::{self, MUSIC, now_ms};
 
 /// It also sets how soon an agent who has logged in rings for a caller who waits already.
@@ -32,8 +32,6 @@ pub(super) struct Caller {
     has_left: bool,
     /// The call that rang for an agent was picked up, and its answer is about to come.
     is_picked_up: bool,
-    /// The place among the agents at which ringing goes on, while release 0.3 runs the line.
-    next_agent: usize,
     /// How often a sound has failed.
     silences: u8,
     /// When the line has made the last offer that named agents.
@@ -193,20 +191,20 @@ impl Caller {
         call.timer("report", REPORT_EVERY)
     }
 
-    /// Asks for further agents. The line of release 0.3 would offer the same ones without end.
+    /// Asks for further agents. Before its first offer, the line makes one without being asked.
     fn report_soon(&self, call: &mut Call) -> Result<(), Refused> {
         if self.offer_ms.is_some() { call.timer("report", GATHER_FOR) } else { Ok(()) }
     }
 
     fn on_offer(&mut self, call: &mut Call, all: &Queues, offer: Offer) -> Result<(), Refused> {
-        let Offer::Turn { busy, ring, at_ms } = offer else {
+        let Offer::Turn { ring, at_ms, .. } = offer else {
             return self.give_up(call, all, "full");
         };
         let Some(queue) = self.queue(all) else { return self.give_up(call, all, "no_agents") };
         self.offer_ms = at_ms;
         let available = self.available(all, queue);
         let time = Duration::from_secs(queue.ring_s.into());
-        for agent in ring.unwrap_or_else(|| self.choose(call, queue, &busy)) {
+        for agent in ring {
             let queue =
                 Through { name: self.number.clone(), needs_idle: true, stays_inside: false };
             let target = team::member_of(queue, &self.uri(&agent));
@@ -215,21 +213,6 @@ impl Caller {
             }
         }
         Ok(())
-    }
-
-    /// The line of release 0.3 names only who is busy, and leaves the choice to its caller.
-    fn choose(&mut self, call: &Call, queue: &Queue, busy: &[String]) -> Vec<String> {
-        let ringing = ringing(call, queue);
-        let agents = queue.agents.iter().enumerate().cycle().skip(self.next_agent);
-        let mut chosen = Vec::new();
-        for (place, agent) in agents.take(queue.agents.len()) {
-            let is_free = !busy.contains(agent) && !ringing.contains(agent);
-            if is_free && chosen.len() + ringing.len() < RINGING_MAX {
-                chosen.push(agent.clone());
-                self.next_agent = place + 1;
-            }
-        }
-        chosen
     }
 
     fn on_answered(&mut self, call: &mut Call, all: &Queues, leg: &str) -> Result<(), Refused> {

@@ -26,12 +26,10 @@ pub(super) struct Line {
     callers: Vec<Entry>,
     /// Until when each agent wraps up.
     resting: BTreeMap<String, u64>,
-    /// The available agents; `None` while only callers of release 0.3 have reported.
+    /// The available agents; `None` until a caller has named them.
     team: Option<Team>,
     /// The time of the last offer. No two offers have the same one.
     offer_ms: u64,
-    /// The last offer without a team: the call, the sequence of its report, and the busy agents.
-    offered: Option<(String, u32, Vec<String>)>,
     settled_ms: u64,
     questions: u32,
     /// The time of the last event, by which the line notices that the clock was set back.
@@ -56,19 +54,16 @@ impl Line {
             Event::TakenOver => {
                 self.callers.iter_mut().for_each(|Entry(.., lease, _)| *lease = now + LEASE_MS);
                 self.settled_ms = now + SETTLE_MS;
-                self.offered = None;
             }
             _ => {}
         }
         self.callers.retain(|Entry(.., lease, _)| *lease > now);
         self.resting.retain(|_, until| *until > now);
-        if now >= self.settled_ms {
-            if let Some(mut team) = self.team.take() {
-                self.share_out(call, &mut team);
-                self.team = Some(team);
-            } else {
-                self.offer_without_team(call);
-            }
+        if now >= self.settled_ms
+            && let Some(mut team) = self.team.take()
+        {
+            self.share_out(call, &mut team);
+            self.team = Some(team);
         }
         if self.team.as_ref().is_some_and(|team| team.strategy == Strategy::LongestIdle) {
             call.remember(IDLE_KEPT_FOR)?;
@@ -159,29 +154,15 @@ impl Line {
             if chosen.is_empty() {
                 continue;
             }
-            let mut others = team.names();
-            others.retain(|agent| !chosen.contains(agent));
             self.offer_ms = now.max(self.offer_ms + 1);
-            let ring = Some(chosen.clone());
-            let offer = Offer::Turn { busy: others, ring, at_ms: Some(self.offer_ms) };
+            let ring = chosen.clone();
+            let offer = Offer::Turn { busy: Vec::new(), ring, at_ms: Some(self.offer_ms) };
             if !self.send(call, &id, &offer) {
                 return;
             }
             for agent in chosen {
                 team.note_ringing(&agent, &id, self.offer_ms);
             }
-        }
-    }
-
-    /// Tells the first caller who is busy, once for each of its reports.
-    fn offer_without_team(&mut self, call: &mut Call) {
-        let first = self.callers.iter().find(|Entry(.., agent)| agent.is_none());
-        let Some(Entry(id, _, sequence, ..)) = first else { return };
-        let offer = (id.clone(), *sequence, Vec::from_iter(self.busy()));
-        if self.offered.as_ref() != Some(&offer) {
-            let turn = Offer::Turn { busy: offer.2.clone(), ring: None, at_ms: None };
-            self.send(call, &offer.0, &turn);
-            self.offered = Some(offer);
         }
     }
 
@@ -204,7 +185,7 @@ fn note_ringing(team: &mut Team, id: &str, roster: Roster, now: u64) {
         if roster.offer_ms >= Some(given.at_ms) {
             missed.push((agent.name.clone(), now));
         } else if Duration::from_millis(now.saturating_sub(given.at_ms)) > ASK_WITHIN {
-            // The offer was lost, or went to a caller of release 0.3, which reports no failures.
+            // The offer was lost.
             missed.push((agent.name.clone(), given.at_ms));
         }
     }

@@ -139,7 +139,7 @@ impl Balancer {
             return self.send_to_site(site, None, message);
         };
         let Message { source, bytes, call, copy } = message;
-        let Some(addr) = self.engines.pick(site, call, copy, source.transport) else {
+        let Some(addr) = self.engines.pick(site, call, copy) else {
             self.drops.no_engine += 1;
             return;
         };
@@ -204,7 +204,7 @@ impl Balancer {
         let likely = first.filter(|site| is_cancel && self.engines.is_silent(*site));
         let likely = likely.map(|site| Pin { site, offered_by: None, changes: self.changes });
         let pin = self.pins.get(message.call).or(likely)?;
-        if self.engines.takes(pin.site, message.source.transport) {
+        if self.engines.is_healthy(pin.site) {
             // After a change, the request is offered to the site of the policy before.
             return (pin.changes == self.changes).then_some(pin);
         }
@@ -230,13 +230,13 @@ impl Balancer {
             return None;
         }
         let site = self.pins.get(message.call).map(|pin| pin.site).or(first)?;
-        let takes = |site: &SiteId| self.engines.takes(*site, message.source.transport);
+        let takes = |site: &SiteId| self.engines.is_healthy(*site);
         self.config.health.backups.get(&site).copied().filter(|it| !takes(&site) && takes(it))
     }
 
     /// A silent site gets the request all the same: it may be stalled, or hear without being heard.
     pub(super) fn send_pinned(&mut self, pin: Pin, message: Message) {
-        if self.engines.takes(pin.site, message.source.transport) {
+        if self.engines.is_healthy(pin.site) {
             return self.send_to_site(pin.site, pin.offered_by, message);
         }
         self.pinned += 1;

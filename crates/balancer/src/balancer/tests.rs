@@ -25,8 +25,6 @@ struct World {
     now: Instant,
     dead: Vec<SocketAddr>,
     not_serving: Vec<SocketAddr>,
-    /// A site whose engines know no connections.
-    older: Option<SiteId>,
     /// What every engine says of other sites.
     hears: Vec<(SiteId, bool)>,
     /// What every engine says of its own site.
@@ -90,7 +88,6 @@ impl World {
             now,
             dead: Vec::new(),
             not_serving: Vec::new(),
-            older: None,
             hears: Vec::new(),
             report: None,
             verdict: None,
@@ -147,7 +144,6 @@ impl World {
         }
         let serving = !self.not_serving.contains(&addr);
         let pong = EdgeFrame::Pong {
-            knows_flows: self.older != Some(site_of(addr)),
             nonce,
             engine: EngineId(addr.port().into()),
             serving,
@@ -370,7 +366,6 @@ fn a_late_or_early_pong_proves_nothing() {
             nonce,
             engine: EngineId(1),
             serving: true,
-            knows_flows: false,
             reads_verdicts: false,
             peers: Vec::new(),
             report: None,

@@ -65,7 +65,6 @@ fn frames() -> Vec<EdgeFrame> {
         EdgeFrame::Ping { nonce: 2, routed: Vec::new(), verdict: Some(missed) },
         EdgeFrame::Ping { nonce: 1, routed: vec![SiteId(1), SiteId(300)], verdict: Some(heard()) },
         EdgeFrame::Pong {
-            knows_flows: true,
             nonce: 7,
             engine: EngineId(9),
             serving: true,
@@ -77,7 +76,6 @@ fn frames() -> Vec<EdgeFrame> {
             nonce: 7,
             engine: EngineId(9),
             serving: false,
-            knows_flows: false,
             peers: Vec::new(),
             reads_verdicts: false,
             report: None,
@@ -133,7 +131,6 @@ fn a_pong_of_the_release_before_tells_of_no_site() {
         nonce: 7,
         engine: EngineId(9),
         serving: true,
-        knows_flows: false,
         reads_verdicts: false,
         peers,
         report: None,

@@ -276,7 +276,7 @@ pub struct Done {
     pub url: String,
     /// The server has closed the copy, or the tap had no room for the end of the recording.
     pub has_ended: bool,
-    /// The tap has followed [`Verb::seat`], which an older one does not.
+    /// The tap has followed [`Verb::seat`]. Only an engine of release 0.5 looks at this.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub knows_seats: bool,
     /// What the relay receives of the parties A and B.

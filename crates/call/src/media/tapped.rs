@@ -77,14 +77,12 @@ impl Media<'_> {
         let ordered = serde_json::from_slice::<Order>(&order.body).ok();
         if ordered.and_then(|it| it.verb?.erase_ms).is_none() {
             return;
-        } else if done.instance == 0 {
-            return self.fail(at, "the tap is too old to pause, so nothing is stored: upgrade it");
         }
         doing.erase_from = None;
         self.tell(member, Happened::Paused { leg });
     }
 
-    pub(super) fn on_join(&mut self, at: usize, is_new: bool, done: &Done) {
+    pub(super) fn on_join(&mut self, at: usize, is_new: bool) {
         let doing = &mut self.sound.doings[at];
         if doing.is_reseated && doing.ordered.is_none() {
             // This reply is about the seat that the leg had before.
@@ -93,12 +91,7 @@ impl Media<'_> {
         let is_reseated = std::mem::take(&mut doing.is_reseated);
         let member = doing.member;
         let leg = doing.name.clone();
-        if doing.seat.is_some() && !done.knows_seats {
-            // Whoever is to be muted must not stay where the others hear it.
-            doing.is_stopped = true;
-            let reason = "the tap is too old to mute or whisper: upgrade it".into();
-            self.tell(member, Happened::SoundFailed { leg, verb: Kind::Join.verb(), reason });
-        } else if is_new || is_reseated {
+        if is_new || is_reseated {
             self.tell(member, Happened::Joined { leg });
         }
     }
@@ -106,9 +99,7 @@ impl Media<'_> {
     pub(super) fn on_copy(&mut self, at: usize, is_new: bool, done: Done) {
         let doing = &mut self.sound.doings[at];
         let (member, leg, is_resumed) = (doing.member, doing.name.clone(), doing.renew(&done));
-        if done.instance == 0 && doing.options.is_some() {
-            return self.fail(at, "the tap is too old for the options of a copy: upgrade it");
-        } else if is_new {
+        if is_new {
             self.tell(member, Happened::Copying { leg: leg.clone() });
         } else if is_resumed && !done.url.is_empty() {
             self.tell(member, Happened::CopyResumed { leg: leg.clone(), to: done.url });

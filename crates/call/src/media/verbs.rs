@@ -284,7 +284,7 @@ impl Media<'_> {
             Kind::Collect => _ = self.on_dtmf(at, &done),
             Kind::Record => self.on_recording(at, order, &done),
             Kind::Copy => self.on_copy(at, is_new, done),
-            Kind::Join => self.on_join(at, is_new, &done),
+            Kind::Join => self.on_join(at, is_new),
         }
     }
 

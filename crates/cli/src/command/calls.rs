@@ -81,11 +81,6 @@ pub(super) fn run_past(
     let path = format!("/v1/history?limit={limit}{sought}{}", past.query());
     let client = target.client()?;
     let recent: HistoryReply = client.get(&path)?;
-    // An older node passes over these options, and lists all its calls as if they matched.
-    if !recent.has_conversations {
-        let why = "this node is of an older version, which keeps no conversations";
-        return Err(ClientError::Declined(why.into()));
-    }
     if let Some(tenant) = &past.tenant
         && recent.attempts.is_empty()
         && let Err(unknown) = refuse_unknown_tenant(&client, tenant)
@@ -111,11 +106,6 @@ pub(super) fn run(
     // Programs get every record, as they always did.
     let parties = if target.json { "" } else { "&parties=true" };
     let held = client.get::<CallsReply>(&format!("{page}{sought}{parties}"));
-    // An older node passes over the number, and lists all its calls as if they had it.
-    if number.is_some() && held.as_ref().is_ok_and(|it| it.partitions == 0) {
-        let why = "this node is of an older version, which cannot search by number";
-        return Err(ClientError::Declined(why.into()));
-    }
     let history = recent.map(|limit| client.get(&format!("/v1/history?limit={limit}{sought}")));
     let (held, recent) = match (held, history) {
         // An engine has a history and no records.

@@ -5,7 +5,7 @@ use std::ops::Range;
 use admin_api::{Gap, GapsReply};
 
 use super::feed::lines::time;
-use crate::client::{Client, ClientError};
+use crate::client::Client;
 
 /// What a command has listed.
 #[derive(Clone, Copy)]
@@ -27,8 +27,6 @@ impl Gaps {
     pub(super) fn warn(&mut self, client: &Client) -> bool {
         let gaps = match client.get::<GapsReply>("/v1/gaps") {
             Ok(reply) => reply.gaps,
-            // Release 0.4 lacks the route, and notes no gaps.
-            Err(ClientError::Refused { status: 403 | 404, .. }) => return true,
             Err(error) => {
                 eprintln!("this list may have gaps: {error}");
                 return false;

@@ -302,8 +302,8 @@ impl Volume {
     pub(super) fn status(&self) -> StorageStatus {
         let state = self.state();
         StorageStatus {
-            objects_max: Some(self.objects_max),
-            bytes_max: Some(self.bytes_max),
+            objects_max: self.objects_max,
+            bytes_max: self.bytes_max,
             mirror: self.mirror.map(|address| address.to_string()),
             mirror_trouble: state.mirror_trouble.clone(),
             full: state.full,

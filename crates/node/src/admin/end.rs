@@ -68,13 +68,11 @@ pub(crate) fn answer_of(heard: &Heard) -> Answer {
         return Body::json(&EndReply { calls, registrations, subscriptions });
     }
     let (status, error) = match heard {
-        Heard::Nobody => (404, "no site holds this record, or its engine is of an older release"),
-        Heard::Invalid => (400, "the order is too long, or new to the engine that got it"),
-        Heard::Taken { .. } | Heard::Full | Heard::NotNow => (
-            503,
-            "not all has ended, because a process is starting, silent or not upgraded: repeat \
-             the order",
-        ),
+        Heard::Nobody => (404, "no site holds this record"),
+        Heard::Invalid => (400, "the order is too long"),
+        Heard::Taken { .. } | Heard::Full | Heard::NotNow => {
+            (503, "not all has ended, because a process is starting or silent: repeat the order")
+        }
     };
     Err(Refusal { status, error: error.into() })
 }

@@ -49,15 +49,6 @@ fn an_invite_stays_with_a_silent_site_for_seconds_or_until_the_route_changes() {
 }
 
 #[test]
-fn engines_of_an_older_release_get_datagrams_only() {
-    let mut world = World::new();
-    world.older = Some(SITE1);
-    world.pass(200);
-    assert_eq!(invite_over_tcp(&mut world), [Sent::In(SITE2, None)]);
-    assert_eq!(world.outside(&INVITE.replace("tag=1", "tag=2")), [Sent::In(SITE1, None)]);
-}
-
-#[test]
 fn a_register_waits_for_stalled_engines_but_not_for_dead_ones() {
     for (silent_ms, sent) in [(1_000, vec![Sent::In(SITE1, None)]), (6_000, vec![])] {
         let mut world = World::new();

@@ -284,7 +284,6 @@ impl Night {
                     nonce,
                     engine,
                     serving: true,
-                    knows_flows: true,
                     reads_verdicts: true,
                     peers,
                     report: None,

@@ -42,8 +42,7 @@ impl Request {
 
 pub(in crate::command) fn adopt(how: &How) -> Result<String, ClientError> {
     let request = Request { route: "/v1/adopt", query: String::new(), body: json!({}) };
-    let trial = request.post(&how.target, true)?;
-    how.target.print(&how.after_trial(&request, trial)?, outcome)
+    how.target.print(&request.post(&how.target, how.dry_run)?, outcome)
 }
 
 impl How {
@@ -51,21 +50,21 @@ impl How {
         self.target.print(&self.make(edit, generates)?, outcome)
     }
 
-    /// Adds a tenant with its login. A hand-made site takes no named token, so there the
-    /// tenant is added without one.
+    /// Adds a tenant with its login. A hand-made site takes no named token, so there the tenant is
+    /// added without one.
     pub(super) fn add_with_login(
         &self,
         tenant: ObjectEdit,
         login: ObjectEdit,
     ) -> Result<String, ClientError> {
         let both = Request::batch(vec![tenant.clone(), login], true);
-        let changed = match both.post(&self.target, true) {
+        let changed = match both.post(&self.target, self.dry_run) {
             Err(ClientError::Refused { status: 400 | 409, error }) => {
                 let mut changed = self.make(tenant, false)?;
                 changed.warnings.push(format!("the tenant gets no login: {error}"));
                 changed
             }
-            trial => self.after_trial(&both, trial?)?,
+            answer => answer?,
         };
         self.target.print(&changed, outcome)
     }
@@ -79,31 +78,18 @@ impl How {
         let request = Request::batch(vec![edit], false);
         let trial = request.post(&self.target, true)?;
         eprint!("{}", describe_loss());
-        if !self.dry_run {
-            for change in &trial.changes {
-                eprint!("{}", headline(change, true));
-            }
-            crate::command::undo::ask().map_err(ClientError::Declined)?;
+        if self.dry_run {
+            return self.target.print(&trial, outcome);
         }
-        self.target.print(&self.after_trial(&request, trial)?, outcome)
+        for change in &trial.changes {
+            eprint!("{}", headline(change, true));
+        }
+        crate::command::undo::ask().map_err(ClientError::Declined)?;
+        self.target.print(&request.post(&self.target, false)?, outcome)
     }
 
     fn make(&self, edit: ObjectEdit, generates: bool) -> Result<ObjectsChanged, ClientError> {
-        let request = Request::batch(vec![edit], generates);
-        let trial = request.post(&self.target, true)?;
-        self.after_trial(&request, trial)
-    }
-
-    /// Makes a change that has passed its dry run.
-    fn after_trial(
-        &self,
-        request: &Request,
-        trial: ObjectsChanged,
-    ) -> Result<ObjectsChanged, ClientError> {
-        if self.dry_run {
-            return Ok(trial);
-        }
-        request.post(&self.target, false)
+        Request::batch(vec![edit], generates).post(&self.target, self.dry_run)
     }
 }
 

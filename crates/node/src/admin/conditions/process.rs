@@ -146,7 +146,6 @@ fn room_in_storage(found: &mut Found, status: &StatusReply) {
         ("bytes_max", storage.bytes, storage.bytes_max),
         ("objects_max", storage.objects, storage.objects_max),
     ] {
-        let Some(bound) = bound else { continue };
         let percent = used.saturating_mul(100) / bound.max(1);
         if percent < SHORT_PERCENT {
             continue;

@@ -66,8 +66,6 @@ fn storage_that_runs_short_is_a_warning_and_then_an_alarm() {
         let status = status(json!({ "storage": storage }));
         assert_eq!(raised(|found| process::look(found, &status)), expected);
     }
-    let of_older_release = status(json!({ "storage": { "bytes": 900 } }));
-    assert_eq!(raised(|found| process::look(found, &of_older_release)), "");
     let with_short_share = status(json!({ "short_shares": ["a.test has used 80 %"] }));
     assert_eq!(raised(|found| process::look(found, &with_short_share)), "ShareShort");
 }

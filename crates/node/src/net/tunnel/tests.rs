@@ -114,7 +114,6 @@ fn pong() -> EdgeFrame {
         nonce: 1,
         engine: EngineId(1),
         serving: true,
-        knows_flows: true,
         reads_verdicts: true,
         peers: Vec::new(),
         report: None,

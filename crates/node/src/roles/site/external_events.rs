@@ -243,10 +243,9 @@ fn answer_of_read(heard: Heard) -> Answer {
             status: 404,
             error: "the application has no state under this key".into(),
         }),
-        Heard::Invalid | Heard::Full | Heard::NotNow => Err(Refusal {
-            status: 503,
-            error: "a site is starting, silent or not upgraded: try again".into(),
-        }),
+        Heard::Invalid | Heard::Full | Heard::NotNow => {
+            Err(Refusal { status: 503, error: "a site is starting or silent: try again".into() })
+        }
     }
 }
 
@@ -256,7 +255,7 @@ fn answer_of_resource(heard: Heard) -> Answer {
         Heard::Nobody => (404, "the engine at the resource's home has no such event package"),
         Heard::Invalid => (400, "a name or the body is empty, too long or has control characters"),
         Heard::Full => (409, "the resource has no room for this part: remove another one"),
-        Heard::NotNow => (503, "not now: a site is starting, silent or not upgraded; try again"),
+        Heard::NotNow => (503, "not now: a site is starting or silent; try again"),
     };
     Err(Refusal { status, error: error.into() })
 }

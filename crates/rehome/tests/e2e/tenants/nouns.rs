@@ -216,12 +216,12 @@ fn add_at_mock(answers: &[(u16, Value)]) -> (Ran, Vec<String>) {
 }
 
 #[test]
-fn a_login_is_left_out_where_the_server_takes_no_named_token() {
+fn a_tenant_is_added_without_a_login_where_named_tokens_are_refused() {
     let done = json!(ObjectsChanged::default());
-    let refusal = json!({ "error": "no tokens here" });
-    let (ran, batches) = add_at_mock(&[(409, refusal), (200, done.clone()), (200, done)]);
-    assert_has(&ran.succeeded(), &["gets no login: no tokens here"]);
-    assert!(batches[0].contains("tokens") && !batches[2].contains("tokens"), "{batches:?}");
+    let refusal = json!({ "error": "no named tokens here" });
+    let (ran, batches) = add_at_mock(&[(409, refusal), (200, done)]);
+    assert_has(&ran.succeeded(), &["gets no login: no named tokens here"]);
+    assert!(batches[0].contains("tokens") && !batches[1].contains("tokens"), "{batches:?}");
 }
 
 /// Runs the commands below a heading of the guide that add or set something. Each trunk gets an

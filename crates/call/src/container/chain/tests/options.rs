@@ -79,19 +79,17 @@ fn no_amount_of_text_ends_a_call() {
 }
 
 #[test]
-fn a_leg_is_muted_where_it_sits_and_leaves_a_tap_that_cannot_mute() {
-    for knows_seats in [true, false] {
-        let done = json!({ "knows_seats": knows_seats });
-        let mut stage = Stage::alone(&["a"], &[join(false)]);
-        stage.tell_call("1");
-        stage.hears("a", "told", &[join(true)]);
-        stage.relay("Join A", &done);
-        assert!(stage.step("a").is_none(), "the tap has confirmed only the first seat");
-        assert_eq!(stage.ordered("join")["verb"]["seat"]["muted"], true);
-        stage.relay("Join A", &done);
-        assert_eq!(stage.orders().iter().any(|order| order.1 == "Leave A"), !knows_seats);
-        stage.hears("a", if knows_seats { "joined caller" } else { "sound_failed caller" }, &[]);
-    }
+fn a_leg_is_muted_where_it_sits() {
+    let done = json!({ "knows_seats": true });
+    let mut stage = Stage::alone(&["a"], &[join(false)]);
+    stage.tell_call("1");
+    stage.hears("a", "told", &[join(true)]);
+    stage.relay("Join A", &done);
+    assert!(stage.step("a").is_none(), "the tap has confirmed only the first seat");
+    assert_eq!(stage.ordered("join")["verb"]["seat"]["muted"], true);
+    stage.relay("Join A", &done);
+    assert!(stage.orders().iter().all(|order| order.1 != "Leave A"));
+    stage.hears("a", "joined caller", &[]);
 }
 
 #[test]
