@@ -12,11 +12,11 @@ pub struct HistoryReply {
     pub attempts: Vec<Attempt>,
     /// Of a trace, or with `local`: the messages, the oldest first.
     pub messages: Vec<SipLine>,
-    /// Only an engine of an older release fills this, with `local`.
+    /// Always empty, because the conversations have replaced it.
     pub cdrs: Vec<CdrLine>,
     /// Some engine has forgotten messages before this time; 0 if none has, or events replace them.
     pub since_ms: u64,
-    /// The store of events was asked. An older release has none, and cannot search by time.
+    /// Whether the store of events was asked.
     pub has_conversations: bool,
     /// There is more than the answer has room for.
     pub is_cut: bool,

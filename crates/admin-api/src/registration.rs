@@ -22,7 +22,8 @@ pub struct RegistrationsReply {
 /// One contact of a user.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RegisteredPhone {
-    /// `name@domain`; absent, like `source` and `since_ms`, if an older version registered it.
+    /// `name@domain`; absent, like `source` and `since_ms`, if the stored registration does not
+    /// have them.
     pub user: Option<String>,
     /// The URI that the phone has registered.
     pub contact: String,

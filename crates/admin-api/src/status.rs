@@ -66,7 +66,7 @@ pub struct StatusReply {
     pub waiters: u64,
     /// By backing site: calls whose newest steady state is not there yet. They would be lost now.
     pub at_risk: BTreeMap<u16, AtRisk>,
-    /// The level of protection; absent from a lone node, and from an older release.
+    /// The level of protection; absent from a lone node.
     pub protection: Option<ProtectionStatus>,
     /// Batches of other sites that wait on the queue or are with an engine.
     pub inbox_batches: u64,
@@ -121,11 +121,11 @@ pub struct StatusReply {
     pub storage: Option<StorageStatus>,
     /// The store of events, if this process has one on a disk.
     pub events: Option<EventsStatus>,
-    /// The secret of the sites; absent from an older release.
+    /// The secret of the sites.
     pub secret: Option<SecretStatus>,
     /// How long the certificate of `[tls]` or `[sites.tls]` is valid still; absent without TLS.
     pub certificate_ends_in_s: Option<u64>,
-    /// Time since the process began to read the file that is in force; absent from release 0.3.
+    /// Time since the process began to read the file that is in force.
     pub file_age_ms: Option<u64>,
     /// The listeners and connections of an edge; absent while it has only spoken UDP.
     pub connections: Option<ConnectionsStatus>,
@@ -168,7 +168,7 @@ pub struct StatusReply {
     /// Requests that were answered with 300 or above, by method and status. Methods of no RFC are
     /// `other`.
     pub refusals: BTreeMap<String, BTreeMap<u16, u64>>,
-    /// What this process finds wrong with itself; absent from an older release.
+    /// What this process finds wrong with itself.
     pub conditions: Option<Vec<crate::Finding>>,
     /// Of an engine behind a balancer: one digest of its users and shared settings.
     pub settings: Option<String>,

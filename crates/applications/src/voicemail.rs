@@ -112,7 +112,7 @@ pub struct Visit {
     counts: u32,
     /// The message that was last marked as heard.
     last_heard: Option<String>,
-    /// The URI of the owner. An older release forgets it.
+    /// The URI of the owner.
     mailbox: Option<String>,
     /// The box takes messages beyond `messages_max`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

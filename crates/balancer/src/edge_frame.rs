@@ -54,8 +54,7 @@ const FLAG_OFFERED: u8 = 1;
 const FLAG_SERVING: u8 = 2;
 /// Of a pong: always set, because release 0.5 sends a [`StreamFrame`] only to such an engine.
 const FLAG_FLOWS: u8 = 4;
-/// Of a frame with a message from outside: the same message came before. An older release neither
-/// writes nor reads it.
+/// Of a frame with a message from outside: the same message came before.
 const FLAG_REPEATED: u8 = 8;
 /// Of a ping: the balancer reads a [`SiteReport`]. Of a pong: the engine reads [`SitesSeen`].
 /// Either ends the payload, and the site field holds its length.
@@ -63,8 +62,7 @@ const FLAG_VERDICTS: u8 = 16;
 /// Of a ping: [`Verdict::is_missed`].
 const FLAG_MISSED: u8 = 32;
 // The flag 64 is retired. Release 0.5 sets it in the plain pings that offer encryption.
-/// Of a repeated frame that is not offered: the place of the offering site holds a delay in ms. An
-/// older release does not look at that place.
+/// Of a repeated frame that is not offered: the place of the offering site holds a delay in ms.
 const FLAG_DELAYED: u8 = 128;
 
 /// What the layer that encrypts frames must know of one.
@@ -105,7 +103,6 @@ pub enum EdgeFrame {
         /// Comes back in the pong.
         nonce: u64,
         /// Other sites that the balancer has lost, and whose calls it sends to the engine's site.
-        /// An older release neither writes nor reads them.
         routed: Vec<SiteId>,
         /// `None` from an older release, which must get no `report`.
         verdict: Option<Verdict>,

@@ -64,7 +64,7 @@ pub struct SiteReport {
     pub merged: Vec<u64>,
     /// The sites that it has taken over from, and has given all their calls back to.
     pub returned: Vec<SiteId>,
-    /// The new calls that the engine wants dropped. An older release does not read so far.
+    /// The new calls that the engine wants dropped.
     pub shedding: Option<Shedding>,
 }
 

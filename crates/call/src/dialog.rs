@@ -40,7 +40,7 @@ pub(crate) struct Dialog {
     /// `CallLimits::routes_max`.
     pub(crate) routes: Vec<Bytes>,
     /// Where requests go in place of the target, when that cannot be reached: where the peer was
-    /// last heard from, or the next hop of its INVITE. An older version forgets it.
+    /// last heard from, or the next hop of its INVITE.
     pub(crate) at: Option<SocketAddr>,
     /// The edge through which the peer was last heard.
     pub(crate) flow: Option<Flow>,

@@ -154,7 +154,7 @@ impl Client {
     }
 
     /// Returns a client that sends `If-Match`, so that the node answers 412 if the resource has
-    /// changed since this ETag was read. Without an ETag, as from an older node, it sends none.
+    /// changed since this ETag was read. Without an ETag, it sends none.
     pub(crate) fn if_match(&self, etag: Option<String>) -> Self {
         Self { condition: etag.map(|etag| ("if-match", etag)), ..self.clone() }
     }

@@ -100,7 +100,7 @@ pub(crate) fn backdate(effects: &mut [Effect], cause: &Arrival, now: Instant) {
     }
 }
 
-/// Gives a CDR its wall time if an older release has stored it without one.
+/// Gives a CDR its wall time if it was stored without one.
 pub(crate) fn date(cdr: &mut Cdr, now: Instant, setting: &Setting) {
     if cdr.ended_ms == 0 {
         let ended_at = std::mem::replace(&mut cdr.ended_at, now);

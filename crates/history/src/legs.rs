@@ -70,7 +70,8 @@ impl<'a> Legs<'a> {
         legs
     }
 
-    /// The beginning of a leg may be unknown: an older release has begun it, or its site has died.
+    /// The beginning of a leg may be unknown: it was stored without a journal, or its site has
+    /// died.
     fn entry(&mut self, event: &'a CallEvent, number: u16) -> &mut Leg<'a> {
         let record = record_of(event);
         let known = self.0.iter().position(|leg| leg.record == record && leg.number == number);

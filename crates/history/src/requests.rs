@@ -1,5 +1,5 @@
-//! Lists the requests of which no event tells, each with its response: those that were refused
-//! before they had a record, and the calls of an engine of an older release.
+//! Lists the requests of which no event tells, each with its response, such as those that were
+//! refused before they had a record.
 //!
 //! All slices of messages are in the order of time.
 

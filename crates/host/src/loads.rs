@@ -1,8 +1,8 @@
 //! Adds up the load of the site: engines and primaries report to the gatekeeper, which sends the
 //! sum to the other sites.
 //!
-//! If a process reports no load, as with an older release, its site has no sum, and it is not
-//! judged whether a takeover by or of that site would fit.
+//! If a process reports no load, its site has no sum, and it is not judged whether a takeover by or
+//! of that site would fit.
 
 mod takeover;
 

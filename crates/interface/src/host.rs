@@ -276,7 +276,8 @@ where
         _ => return S::deserialize(stored),
     };
     S::deserialize(stored).or_else(|error| {
-        // An older version may have written it, without the fields that were added since.
+        // An earlier version of the application may have written it, without the fields that were
+        // added since.
         let Value::Object(mut filled) = serde_json::to_value(S::default())? else {
             return Err(error);
         };

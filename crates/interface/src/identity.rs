@@ -44,7 +44,7 @@ pub const CONNECTED: &str = "Rehome-Connected";
 pub const TRANSFER: &str = "rehome.transfer";
 
 /// Rehome's own parameter of Replaces: the party at the named leg leaves, and all behind that leg
-/// stays. Release 0.4 reads this spelling too.
+/// stays.
 pub const LEAVES: &str = "rehome-consulting";
 
 /// The application that sends MWI to phones which do not subscribe.

@@ -157,8 +157,8 @@ pub fn playable(file: Bytes) -> Result<Playable, String> {
     })
 }
 
-/// The file that is stored for an upload. A call has to decode it only
-/// if it is a very short or a very long MP3.
+/// The file that is stored for an upload. A call has to decode it only if it is a very short or a
+/// very long MP3.
 pub fn for_storage(file: Bytes) -> Result<Bytes, String> {
     let stored = match Format::of(&file).ok_or(UNKNOWN)? {
         Format::Wav => {

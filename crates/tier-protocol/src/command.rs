@@ -58,16 +58,14 @@ message! {
         pub veto: Option<Veto> = 9 as Known,
         /// What the record counts as for an operator; `None` from an older release.
         pub phase: Option<Phase> = 10 as Known,
-        /// The put wakes the record, and no phone's message of one of its dialogs is the cause. An
-        /// older release never says so.
+        /// The put wakes the record, and no phone's message of one of its dialogs is the cause.
         pub wakes_unheard: bool = 11,
         /// The effects promise something, so the primary answers only when the backup site has the
         /// record, or with [`Reply::Unprotected`](crate::Reply::Unprotected).
         pub awaits_backup: bool = 12,
-        /// The record is a registration, and no phone has named a contact in this turn. An older
-        /// release never says so.
+        /// The record is a registration, and no phone has named a contact in this turn.
         pub is_unrefreshed: bool = 13,
-        /// The effects have a bill that the record no longer has. An older release never says so.
+        /// The effects have a bill that the record no longer has.
         pub hands_out_bill: bool = 14,
     }
 }
@@ -103,8 +101,7 @@ message! {
             /// Comes back in the reply.
             turn: u64 = 4,
         },
-        /// Asks the primary for the calls of these labels: answered by `Counted`. An older release
-        /// takes it for [`Self::Confirm`].
+        /// Asks the primary for the calls of these labels: answered by `Counted`.
         Count = 9 with 21 {
             /// View the engine believes in.
             view: ViewNumber = 2,
@@ -116,7 +113,7 @@ message! {
             labels: Vec<Label> = 20 as List,
         },
         /// Asks the primary for the keys of a user's records, dormant ones too: answered by
-        /// `Found`. An older release takes it for [`Self::Confirm`].
+        /// `Found`.
         Find = 9 with 25 {
             /// View the engine believes in.
             view: ViewNumber = 2,
@@ -132,8 +129,7 @@ message! {
             after: Option<CallKey> = 24,
         },
         /// Has each call with one of these labels handed to an engine. Said to everybody of the
-        /// view, so that no change of primary forgets it. No reply. It holds in any view. An older
-        /// release takes it for a [`Self::Confirm`] that no turn waits for.
+        /// view, so that no change of primary forgets it. No reply. It holds in any view.
         Nudge = 9 with 22 {
             /// View the engine believes in.
             view: ViewNumber = 2,
@@ -142,8 +138,7 @@ message! {
             /// What has died.
             labels: Vec<Label> = 20 as List,
         },
-        /// Watchers may be told these versions. No reply. It holds in any view. An older release
-        /// takes it for a [`Self::Confirm`] that no turn waits for.
+        /// Watchers may be told these versions. No reply. It holds in any view.
         Announce = 9 with 57 {
             /// View the engine believes in.
             view: ViewNumber = 2,
@@ -163,7 +158,7 @@ message! {
             editions: Vec<Edition> = 56 as List,
         },
         /// CDRs for the backup site that belong to no put: those of a [`crate::Reply::Lost`]. No
-        /// reply. It holds in any view. An older release takes it for a [`Self::Confirm`].
+        /// reply. It holds in any view.
         CopyCdrs = 9 with 62 {
             /// View the engine believes in.
             view: ViewNumber = 2,

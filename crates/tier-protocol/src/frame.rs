@@ -96,13 +96,13 @@ message! {
         /// From one replica to another.
         Peer(message: PeerMessage = 1 as Parts) = 9,
         /// From an engine: a balancer has just said that it routes the calls of these homes to this
-        /// site. An older release takes it for [`Self::Ping`].
+        /// site.
         Routed = 10 with 1 {
             /// Other sites.
             homes: Vec<SiteId> = 2 as Numbers,
         },
         /// From an engine: what balancers have just said of the sites, and whether deadlines must
-        /// wait. An older release takes it for [`Self::Ping`].
+        /// wait.
         Verdict = 10 with 5 {
             /// Sites that a balancer hears, and this site does not.
             heard: Vec<SiteId> = 6 as Numbers,
@@ -111,7 +111,7 @@ message! {
             /// This site is fenced or merges: no deadline may fire for a moment.
             holds: bool = 8,
         },
-        /// From an engine: what its process carries. An older release takes it for [`Self::Ping`].
+        /// From an engine: what its process carries.
         Load = 10 with 3 {
             /// The numbers.
             load: Load = 4,

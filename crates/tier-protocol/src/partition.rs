@@ -210,7 +210,7 @@ message! {
             /// Whether to send.
             on: bool = 11,
         },
-        /// No order. Version 0.1 can read this number, so no other order may have it.
+        /// No order. Its number is in use on the wire, so no other order may have it.
         Retired = 25 {
             /// The receiving site.
             site: SiteId = 5,
@@ -266,8 +266,7 @@ message! {
         },
         /// Calls that live elsewhere under a higher epoch: this replica yields.
         Superseded(calls: Vec<Superseded> = 7 as List) = 5,
-        /// A site that merges asks for those of its calls that live here. An older release takes it
-        /// for [`Self::KeysetAsk`].
+        /// A site that merges asks for those of its calls that live here.
         MovedAsk = 6 with 30 {
             /// The site that merges.
             site: SiteId = 5,
@@ -285,7 +284,7 @@ message! {
             /// Last key of the page before.
             cursor: Option<CallKey> = 8,
         },
-        /// A site asks to read one call. An older release takes it for [`Self::Pull`].
+        /// A site asks to read one call.
         Read = 7 with 16 {
             /// The asking site.
             site: SiteId = 5,

@@ -269,8 +269,7 @@ message! {
             /// What it holds in the database.
             spilled: Vec<SpilledCall> = 16,
         },
-        /// The backup site has acknowledged the CDRs of these puts. An older release takes it for
-        /// a [`Self::Crossed`] of no call.
+        /// The backup site has acknowledged the CDRs of these puts.
         CdrsCrossed = 10 with 20 {
             /// The site.
             site: SiteId = 12,

@@ -319,7 +319,7 @@ message! {
 
 impl Tombstone {
     /// The stamp of a removal of this site's copy alone, which the call's old home is not to
-    /// follow. No put has the version 0. An older release takes it for an ordinary removal.
+    /// follow. No put has the version 0.
     #[must_use]
     pub fn stamp_of_copy(stamp: Stamp) -> Stamp {
         Stamp { version: Version(0), ..stamp }

@@ -17,11 +17,10 @@ message! {
             /// The engine's number for the turn.
             turn: u64 = 2,
         },
-        /// What one of the call's labels names has died. An older release takes it for
-        /// [`Self::Due`].
+        /// What one of the call's labels names has died.
         Nudged = 2 with 4,
         /// The call is a subscription that is to be told the state of its resource. A dormant one
-        /// wakes for it. An older release takes it for [`Self::Due`].
+        /// wakes for it.
         News = 2 with 57 {
             /// The newest version that the primary knows of; 0 for none.
             version: u64 = 56,
@@ -150,7 +149,7 @@ message! {
             /// is remembered. What begins below it is refused by every site that remembers it too.
             floor: Option<Epoch> = 16,
             /// The call is dormant, or has woken here without its old home knowing, and that site
-            /// may still run it. An older release never says so.
+            /// may still run it.
             doubt: Option<Doubt> = 18 as Known,
         },
         /// The lock is the engine's, and its cached copy is the newest.
@@ -223,8 +222,7 @@ message! {
             /// Whether further keys follow them.
             has_more: bool = 24,
         },
-        /// Versions of the partition's resources, to be passed on to the other partitions. An older
-        /// release takes it for a [`Self::Confirmed`] that no turn waits for.
+        /// Versions of the partition's resources, to be passed on to the other partitions.
         Announce = 11 with 58 {
             /// The first key of the partition.
             key: CallKey = 2,
@@ -233,8 +231,7 @@ message! {
             /// Sites that are to hear of them too, because they get no copies from this one.
             sites: Vec<SiteId> = 57 as List,
         },
-        /// A call from the disk that no site is known to have, for the engine to bill. An older
-        /// release takes it for a [`Self::Confirmed`] that no turn waits for.
+        /// A call from the disk that no site is known to have, for the engine to bill.
         Lost = 11 with 60 {
             /// The call.
             key: CallKey = 2,

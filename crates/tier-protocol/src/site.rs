@@ -99,8 +99,7 @@ pub enum PullAnswer {
     NoSuch,
     /// The answering site cannot tell at the moment.
     AskLater,
-    /// The newest record that the answering site has, for a reader: the call stays where it is. An
-    /// older release takes it for [`Self::Lives`].
+    /// The newest record that the answering site has, for a reader: the call stays where it is.
     Copy(Record),
 }
 
@@ -247,14 +246,12 @@ message! {
             /// The sender's partition.
             partition: PartitionId = 6,
         },
-        /// What the speaker's site carries. An older release takes it for [`Self::Superseded`]
-        /// without any call.
+        /// What the speaker's site carries.
         Load = 5 with 22 {
             /// The sum of its processes.
             load: Load = 23,
         },
-        /// One message of a merge. An older release takes it for [`Self::Superseded`] without any
-        /// call.
+        /// One message of a merge.
         Merge = 5 with 30 {
             /// The message.
             message: MergeMessage = 31,
@@ -276,7 +273,7 @@ message! {
             /// later.
             ask_later: bool = 12,
         },
-        /// Asks to read one call, wherever it lives. An older release takes it for [`Self::Pull`].
+        /// Asks to read one call, wherever it lives.
         Read = 8 with 20 {
             /// The asker's number; comes back.
             ask: u64 = 5,
@@ -326,7 +323,7 @@ message! {
             message: ForwardedMessage = 3,
         },
         /// Ask every other site that is alive for the record of a call, to read it. Exactly one
-        /// `GateMessage::Pulled` follows. An older release takes it for [`Self::Pull`].
+        /// `GateMessage::Pulled` follows.
         Read = 2 with 8 {
             /// The call.
             key: CallKey = 4,
@@ -351,7 +348,7 @@ message! {
             superseded: Vec<Superseded> = 7 as List,
         },
         /// All entries are stored, and the engine can take another batch. This one stays on the
-        /// queue until its CDRs are written. An older release takes it for [`Self::BatchDeferred`].
+        /// queue until its CDRs are written.
         BatchApplied = 4 with 8 {
             /// The queue's number of the batch.
             id: u64 = 6,
@@ -395,7 +392,7 @@ message! {
             /// looks at it.
             schema: u32 = 16,
             /// This site has not finished its return: it lacks the keyset of some site, or has
-            /// calls left to fetch. An older release never says so.
+            /// calls left to fetch.
             is_refilling: bool = 17,
             /// `None` from an older release, which does not merge on demand.
             condition: Option<Box<Condition>> = 20,

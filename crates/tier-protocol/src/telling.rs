@@ -33,15 +33,13 @@ message! {
     /// What engines of two sites say to each other about an event.
     #[derive(Clone, Debug, PartialEq, Eq)]
     pub enum Telling {
-        /// Versions of resources, for all partitions of the site. An older release takes it for an
-        /// event that no application hears.
+        /// Versions of resources, for all partitions of the site.
         Announce = 1 with 57 {
             /// The versions.
             editions: Vec<Edition> = 56 as List,
         },
         /// No event, but a SIP message that its site cannot send, as no balancer hears that site.
-        /// It goes to the `source` of the forwarded message. An older release takes it for an event
-        /// that no application hears.
+        /// It goes to the `source` of the forwarded message.
         Send = 1 with 59 {
             /// The host name by which the address was found; empty if there is none.
             name: Bytes = 60,

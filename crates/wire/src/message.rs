@@ -42,7 +42,7 @@
 /// - The fields of `pub struct Map = 1 { .. }` begin with 2: field 1 is the version of the struct,
 ///   and another one is refused.
 /// - `WhoElse = 8 with 5 { .. }`, declared before `Who`, is a `Who` for those that do not know its
-///   field 5.
+///   field 5. Messages that are declared in this way belong to the protocol of release 0.5.
 /// - Behind an enum, `other Order(SiteOrder)` is a variant that holds another enum, whose variants
 ///   have other numbers.
 #[macro_export]

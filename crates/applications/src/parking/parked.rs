@@ -195,8 +195,8 @@ impl Parked {
         call.header(RECALL, "Referred-By", Some(&self.address()))
     }
 
-    /// A call that knows only the parker's address, as one that release 0.4 has parked by an
-    /// attended transfer, shows the slot.
+    /// A call that knows only the parker's address, as a stored call of an attended transfer may,
+    /// shows the slot.
     fn target(&self, uri: &str) -> interface::Target {
         let target = crate::in_office(uri);
         if self.is_attended { target.caller_id(&self.address()) } else { target }

@@ -1,6 +1,6 @@
 //! The contacts of one user, as a call keeps them: an attribute for each, and a timer of the same
-//! name that ends it. All versions read these. What else is known of a contact is in the
-//! [`servlet::Phone`] of that timer, which a contact of an older version lacks.
+//! name that ends it. What else is known of a contact is in the [`servlet::Phone`] of that timer,
+//! which a stored contact may lack.
 
 use std::cmp::Reverse;
 use std::sync::LazyLock;
@@ -98,7 +98,7 @@ pub(super) fn all(cx: &Cx<'_>) -> Vec<Binding> {
         let name = name(slot);
         let left = cx.timer(name).filter(|left| !left.is_zero())?;
         let mut binding = Binding::read(slot, cx.attribute(name)?, left)?;
-        // An older version may have given the slot to another contact.
+        // In a stored record, the slot may since have gone to another contact.
         let mut phones = (1..).zip(cx.phones());
         let its = phones.find(|(_, it)| it.timer == name && it.contact == binding.uri.as_bytes());
         if let Some((age, phone)) = its {

@@ -214,7 +214,7 @@ struct Json;
 
 impl Form<Happened> for Json {
     fn write(value: &Happened, number: u32, out: &mut Writer<'_>) {
-        // An engine of release 0.3 could not read the event `web`.
+        // The record format has no event `web`, so a waiting one is stored as `told`.
         if let Happened::Web { request } = value {
             return Self::write(&Happened::Told { body: request.to_told() }, number, out);
         }

@@ -17,7 +17,7 @@ use crate::message::destination::Destination;
 use crate::state::journal::{Entry, Journal};
 
 impl Events {
-    /// Appends the events to the packed CDRs of a put, in a field that older releases skip.
+    /// Appends the events to the packed CDRs of a put, in a field of their own.
     pub fn pack(&self, packed: &mut BytesMut) {
         Plain::write(self, 2, &mut Writer::new(packed));
     }

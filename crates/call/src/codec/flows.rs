@@ -1,6 +1,5 @@
 //! What schema 4 adds for connections: which connection leads to a peer, and the state of the
-//! search for a phone whose connection is gone. Also what outlives the loss of an edge, which older
-//! versions carry along unread.
+//! search for a phone whose connection is gone. Also what outlives the loss of an edge.
 
 use std::net::SocketAddr;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Who pays for an outside leg. An older version keeps this with the leg, and does not read it.
+//! Who pays for an outside leg.
 
 use bytes::Bytes;
 use vocab::{Instant, Label};

@@ -5,8 +5,8 @@ use std::sync::OnceLock;
 use bytes::Bytes;
 use interface::identity::Identity;
 
-/// It is stored as the words of `Rehome-Identity`, which older engines read. They are decoded at
-/// the first question, because most turns ask none.
+/// It is stored as the words of `Rehome-Identity`. They are decoded at the first question, because
+/// most turns ask none.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Admitted {
     stored: Bytes,

@@ -46,8 +46,7 @@ pub(crate) struct Leg {
     pub(crate) is_update_allowed: bool,
     /// The shortest session interval that the peer was seen to accept, in seconds; 0: none known.
     pub(crate) min_se_s: u32,
-    /// Its peer asked for credentials, which only the other leg's peer has. An older version
-    /// forgets it.
+    /// Its peer asked for credentials, which only the other leg's peer has.
     pub(crate) is_challenging: bool,
     /// The name of the trunk that its peer is; empty for any other peer.
     pub(crate) trunk: String,
@@ -214,7 +213,7 @@ impl Leg {
             && self.identity().is_some_and(|caller| caller.is_proven && !caller.is_emergency)
     }
 
-    /// Whether its caller withholds the number. Release 0.3 noted `Privacy: user` alone.
+    /// Whether its caller withholds the number. A stored leg may say so only by `Privacy: user`.
     pub(crate) fn withholds_number(&self) -> bool {
         self.identity().is_some_and(|caller| caller.is_private || caller.is_withheld)
     }

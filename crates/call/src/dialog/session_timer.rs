@@ -49,7 +49,6 @@ impl SessionTimer {
     }
 
     /// A timer is suspended (see `doubt`) by a refresh that is due just when the session expires.
-    /// An older release reads that as an expiry.
     pub(crate) fn suspend_until(&mut self, at: Instant) {
         (self.refresh_at, self.expire_at) = (Some(at), at);
     }

@@ -26,7 +26,7 @@ pub struct Cdr {
     /// The leg ended.
     pub ended_at: Instant,
     /// The same moment by the wall clock of the machine that decided the end, in ms since 1970, so
-    /// that every site writes the same times. 0 from an older release.
+    /// that every site writes the same times. It is 0 in a CDR that was stored without it.
     pub ended_ms: u64,
     /// Why.
     pub why: EndReason,

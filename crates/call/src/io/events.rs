@@ -151,8 +151,7 @@ pub struct End {
     pub bill: Option<Box<Bill>>,
 }
 
-/// Moments of a leg, as ages of its record. So they need no common clock of the sites, and stay
-/// true while an older release keeps them unread.
+/// Moments of a leg, as ages of its record. So they need no common clock of the sites.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Times {
     /// When its INVITE came or left.

@@ -17,8 +17,8 @@ pub use crate::state::meter::{Reading, Report};
 /// that SDP, and the session is as it was.
 pub const BAD_SDP: &str = "the SDP is not acceptable: ";
 
-/// The sound that a phone is played while it has no other. To an older engine it is a tone like any
-/// other; its two parts set it apart from the pauses that applications play.
+/// The sound that a phone is played while it has no other. Its two parts set it apart from the
+/// pauses that applications play.
 pub const SILENCE: &str = "tone:0/20000+0/10000";
 
 /// One order.
@@ -37,24 +37,24 @@ pub struct Order {
     /// fingerprint of DTLS. It begins a new handshake only for another one (RFC 8842 §3.1).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub renews_dtls: bool,
-    /// A [`Task::Check`] also asks for [`Done::reception`]. An older engine ignores it.
+    /// A [`Task::Check`] also asks for [`Done::reception`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sound_check: Option<SoundCheck>,
     /// The relays that do not reach a party of the call. A new session asks them last, and a
     /// [`Task::Check`] gives them up if there is a better one. A call does not leave a slow relay
-    /// for one of them. An older engine ignores the list.
+    /// for one of them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub avoids: Vec<String>,
-    /// The names of the trunks that a new session would be for. An older engine ignores the list.
+    /// The names of the trunks that a new session would be for.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub trunks: Vec<String>,
-    /// What the call has found out about another relay. An older engine ignores it.
+    /// What the call has found out about another relay.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unheard: Option<Box<Unheard>>,
-    /// What is known of the phones, for a task with SDP or an end. An older engine ignores it.
+    /// What is known of the phones, for a task with SDP or an end.
     #[serde(flatten)]
     pub ends: Ends,
-    /// What a tap needs beside the task. An older engine or tap ignores it.
+    /// What a tap needs beside the task.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verb: Option<Box<Verb>>,
 }
@@ -123,7 +123,7 @@ pub struct Verb {
     /// How the WebSocket of a copy is opened and watched.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub connection: Option<Connection>,
-    /// Who hears the party in its conference. An older engine names none, which changes nothing.
+    /// Who hears the party in its conference.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub seat: Option<Seat>,
     /// How a text is spoken.

@@ -38,8 +38,8 @@ impl MessageKind {
         }
     }
 
-    /// The kind of a message that Rehome has printed. Records keep no more than that, because
-    /// older releases read and write them too.
+    /// The kind of a message that Rehome has printed. Records keep only the printed bytes, so the
+    /// kind is read from those.
     pub(crate) fn of_printed(message: &[u8]) -> Self {
         let is_reliable = || memchr::memmem::find(message, b"\nRSeq:").is_some();
         let recurring: [&[u8]; 3] = [b"NOTIFY ", b"OPTIONS ", b"\r\n"];

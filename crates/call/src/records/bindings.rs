@@ -1,8 +1,8 @@
 //! The phones that applications keep ([`servlet::Phone`]), and the address or connection at which
 //! each phone is reached.
 //!
-//! The phones are stored beside the application's attributes in the record, in a field that older
-//! versions carry along unread. `keep_alive` pings the phones, so that their NATs stay open.
+//! The phones are stored beside the application's attributes in the record. `keep_alive` pings the
+//! phones, so that their NATs stay open.
 
 pub(crate) mod keep_alive;
 pub(crate) mod reg_event;

@@ -32,7 +32,7 @@ pub struct Registered {
     pub target: Target,
     /// Its preference in thousandths.
     pub q: u16,
-    /// What it said of itself; empty if an older version registered it.
+    /// What it said of itself; empty if the stored registration does not have them.
     pub phone: Phone,
     /// Where its REGISTER came from.
     pub source: Option<SocketAddr>,

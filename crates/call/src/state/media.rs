@@ -26,8 +26,8 @@ pub(crate) struct MediaState {
     pub(crate) doings: Vec<Doing>,
     /// Names sessions, orders and verbs. 0 is never given.
     pub(crate) counter: u32,
-    /// How many of those names went to sessions and orders in which no tap has a part. It is no
-    /// flag, because an older engine would give orders to a tap without setting one.
+    /// How many of those names went to sessions and orders in which no tap has a part. A tap may
+    /// have had a part if this is less than `counter`.
     pub(crate) plain_names: u32,
     /// No relay could be had; none is asked for until then.
     pub(crate) without_until: Option<Instant>,
@@ -307,8 +307,7 @@ impl Ordered {
     }
 }
 
-/// Stands for the member of a verb that the call gives itself, such as music on hold. An older
-/// engine finds no such member, and stops the verb.
+/// Stands for the member of a verb that the call gives itself, such as music on hold.
 pub(crate) const OWN: u64 = u64::MAX;
 
 /// The ringing tone that ITU-T E.180 recommends. With its pause it fits a datagram.

@@ -34,7 +34,7 @@ pub(crate) struct Answered {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Registration {
     pub(crate) trunk: String,
-    /// The address of record that the carrier has accepted. Older releases leave it empty.
+    /// The address of record that the carrier has accepted. A stored record may lack it.
     pub(crate) account: Bytes,
     /// What its Call-ID and From tag are made of.
     pub(crate) id: u64,

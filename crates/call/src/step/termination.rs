@@ -46,8 +46,8 @@ pub struct Order {
     pub contact: Option<String>,
     /// Of the subscriptions, only those to this resource.
     pub resource: Option<String>,
-    /// Only what was made with a password that has one of these fingerprints. 0 stands for what an
-    /// older release has stored, which kept none.
+    /// Only what was made with a password that has one of these fingerprints. 0 stands for a record
+    /// that was stored without a fingerprint.
     pub fingerprints: Option<Vec<u32>>,
 }
 

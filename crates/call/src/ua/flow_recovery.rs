@@ -292,7 +292,7 @@ impl Local {
                 && !is_woken_by_push(&client_tx.request().bytes)
                 && let Some(recovery) = &mut client_tx.flow_recovery
             {
-                // The request counts as having waited its time, which release 0.4 understands too.
+                // The request counts as having waited its time.
                 recovery.sent_at = env.now - env.setting.timers.t1 * WAIT_FIRST;
                 recovery.due_at = Some(env.now);
             }

@@ -376,7 +376,7 @@ impl Sources {
     }
 }
 
-/// `None` from a process without an engine, or of an older version.
+/// `None` from a process without an engine.
 async fn ask_process(remote: &Remote, path: &str) -> Result<Option<HistoryReply>, String> {
     let asked = timeout(ASKED_WITHIN, remote.ask(Method::GET, path, Bytes::new())).await;
     match asked.map_err(|_| "no answer in time")?? {

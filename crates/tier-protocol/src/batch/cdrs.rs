@@ -1,8 +1,7 @@
 //! The CDRs of a batch.
 //!
 //! They stand before the compressed entries in a skippable frame (RFC 8878 §3.1.2), which every
-//! zstd decoder passes over. So an older release applies the calls of such a batch, even if it
-//! finds the batch on its queue after a rollback. A new kind of entry would be poison to it.
+//! zstd decoder passes over.
 //!
 //! The frame holds the length of the CDRs before compression (4 bytes), and one zstd frame.
 

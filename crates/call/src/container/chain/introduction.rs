@@ -105,7 +105,7 @@ impl Parties<'_, '_> {
             {
                 first.new_caller = party.clone();
             }
-            // An older engine could not read this event, so it waits for no unknown application.
+            // The event is stored only for an application that is known to want it.
             let application = self.env.setting.deployed(&member.name);
             if application.is_some_and(|it| it.events.contains(&EventKind::Replaced)) {
                 let party = String::from_utf8_lossy(party).into();

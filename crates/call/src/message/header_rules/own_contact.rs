@@ -5,8 +5,7 @@ use sip_message::{HeaderName, Headers};
 /// Of the user part and the tags together.
 const BYTES_MAX: usize = 512;
 
-/// The name under which a change of our Contact is stored among a leg's headers. An earlier version
-/// sends it as a header of that name, which does no harm.
+/// The name under which a change of our Contact is stored among a leg's headers.
 pub(crate) const EDIT: &str = "Rehome-Contact";
 
 /// Whether an application sets Contact to `USER;TAG` or `;TAG`, with any number of tags.

@@ -55,7 +55,7 @@ pub struct RegistrationStatus {
     pub expires_in_s: Option<u64>,
     /// The address that has taken it.
     pub registrar: Option<String>,
-    /// The transport by which it was taken. It is absent if an older release has registered.
+    /// The transport by which it was taken. A stored record may lack it.
     pub transport: Option<String>,
     /// Time until the next REGISTER.
     pub next_in_s: u64,

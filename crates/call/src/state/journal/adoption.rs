@@ -1,4 +1,5 @@
-//! Brings the journal of a call up to date that wakes after an older release has run it.
+//! Completes the journal of a call that wakes without one. Such a call was stored while events were
+//! off, or by a release that had no journal.
 
 use servlet::Side;
 use sip_message::{Bytes, NameAddr};
@@ -38,7 +39,7 @@ impl Call {
         }
     }
 
-    /// An older release keeps only the time at which the caller was answered.
+    /// A stored call may have only the time at which the caller was answered.
     fn answered_ms(&self, leg: &Leg) -> Option<u64> {
         if leg.state != LegState::Confirmed {
             return None;

@@ -139,7 +139,7 @@ fn nothing_of_the_first_carrier_reaches_the_second_and_the_second_is_billed() {
 }
 
 #[test]
-fn a_call_that_an_older_release_has_connected_is_billed_where_it_wakes() {
+fn a_call_that_was_stored_without_a_journal_is_billed_where_it_wakes() {
     let mut world = three();
     let invite = last(&world.dial_out());
     let at_alice = responses(&world.response(ok(&invite))).remove(0);

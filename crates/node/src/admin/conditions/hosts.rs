@@ -124,7 +124,7 @@ impl Found {
     }
 
     fn lines(&mut self, seen: &Seen, all: &[Seen]) {
-        // Only edges and witnesses are probed, and none of an older release.
+        // Only edges and witnesses are probed.
         let is_probed = |it: &Seen| {
             (it.has_edge() || it.is_witness()) && it.front_error.is_none() && it.machine.is_some()
         };

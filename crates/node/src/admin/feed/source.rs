@@ -18,7 +18,7 @@ use crate::admin::shares;
 
 pub(super) const QUESTION_ROUTE: &str = "/v1/event-store/question";
 pub(super) const CHUNKS_ROUTE: &str = "/v1/event-store/chunks";
-/// The header in which a store tells how long it has worked on an answer. Release 0.4 sends none.
+/// The header in which a store tells how long it has worked on an answer.
 pub(super) const TOOK_US: &str = "rehome-took-us";
 pub(super) const BYTES_MAX: usize = 32 << 20;
 const ANSWER_WITHIN: Duration = Duration::from_secs(4);

@@ -74,7 +74,7 @@ impl Lane {
         self.connection.as_ref().is_some_and(|connection| connection.is_open)
     }
 
-    /// Looks for the other process, unless it is connected. An older release is never found.
+    /// Looks for the other process, unless it is connected.
     pub(super) fn connect(&mut self) {
         // What waits for the last connection must be taken back first, as it may be half written.
         if self.connection.is_some() || self.outbox.wake_at() != Instant::NEVER {

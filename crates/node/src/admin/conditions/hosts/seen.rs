@@ -16,7 +16,7 @@ pub(in crate::admin::conditions) struct Seen {
     /// Why one of its site's processes does not answer.
     pub(super) site_error: Option<String>,
     pub(super) fitness: HostFitness,
-    /// Absent if it is silent, or runs an older release.
+    /// Absent if it is silent.
     pub(super) machine: Option<MachineStatus>,
     pub(super) clock_ahead_ms: Option<i64>,
     /// That of its youngest process.
