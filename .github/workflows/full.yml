@@ -40,7 +40,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          # The tests of upgrades build the older releases from the history.
+          # The tests of upgrades build the previous release from the history.
           fetch-depth: 0
           persist-credentials: false
       - uses: actions/setup-node@v5

@@ -9,10 +9,9 @@ use user_agent::Dialog;
 use crate::harness::agent::Agent;
 use crate::harness::many::{Many, Shape};
 use crate::harness::pair::{End, Pair, T1, Talk};
-use crate::harness::process::PROGRAM;
 use crate::harness::stage::Stage;
 use crate::harness::two_sites::TwoSites;
-use crate::harness::{older, wait_for, wait_until};
+use crate::harness::{wait_for, wait_until};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 const AT_ONCE: &str = "403 Too Many Calls At Once";
@@ -143,27 +142,6 @@ fn wait_for_refusal(site: &mut Many, pair: &mut Pair) {
             .err()
             .filter(|it| it == AT_ONCE && counters(site, "engine_bound_uncounted") == uncounted)
     });
-}
-
-#[test]
-#[ignore = "needs the first release: it builds that, unless REHOME_OLDEST names it"]
-fn older_replicas_count_nothing_and_keep_the_labels_for_their_successors() {
-    // The replicas of later releases count calls.
-    let old = older::oldest();
-    let mut stage = Stage::new("bounds_older");
-    stage.run_as("s", &old);
-    let (callee, engines) = (stage.address(), "[admission]\nsource_calls_max = 1\n".into());
-    let shape = Shape { partitions: 1, engines, ..Shape::default() };
-    let mut site = Many::start(&stage, callee, shape);
-    let pair = &mut Pair::new(&stage, callee, site.edge, T1);
-    let _talks = [(); 2].map(|()| talk(pair, "alice", "030123456"));
-    assert_eq!(counters(&mut site, "engine_bound_uncounted"), [0, 0]);
-    for index in 0..site.states.len() {
-        site.states[index].node.replace(PROGRAM.as_ref(), "-TERM");
-        site.wait_whole(1);
-    }
-    wait_for_refusal(&mut site, pair);
-    stage.say("calls that the first release had stored count after its replacement");
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Versions side by side: D42 to D44 of the fault list.
 //!
-//! The other versions are the releases, which only the full form builds. The short form shows that
+//! The other version is release 0.5, which only the full form builds. The short form shows that
 //! the procedures lose nothing, with this version alone; `released.rs` has what a release wrote.
 
 use std::path::{Path, PathBuf};
@@ -48,11 +48,9 @@ fn a_rolling_restart_loses_no_call() {
 }
 
 #[test]
-#[ignore = "needs the released programs: it builds them, unless REHOME_OLDER names one"]
+#[ignore = "needs the program of release 0.5: it builds that, unless REHOME_OLDER names it"]
 fn d42_d43_a_rolling_upgrade_and_the_way_back_lose_no_call() {
-    for (old, name) in older::released() {
-        roll_there_and_back(old, &name);
-    }
+    roll_there_and_back(older::program(), "release 0.5");
 }
 
 fn roll_there_and_back(old: PathBuf, name: &str) {
@@ -106,10 +104,6 @@ fn roll_there_and_back(old: PathBuf, name: &str) {
     assert_eq!(undecodable + newer, 0);
 }
 
-fn each_release_at_each_site() -> impl Iterator<Item = (&'static str, (PathBuf, String))> {
-    older::released().into_iter().flat_map(|it| [("site1", it.clone()), ("site2", it)])
-}
-
 /// Site 1 dies, returns, and dies for good: its calls cross, are refilled, cross again, and are
 /// hung up at site 2.
 fn lost_and_taken_over(stage: &Stage, calls: u32) -> [u64; 3] {
@@ -138,15 +132,16 @@ fn lost_and_taken_over(stage: &Stage, calls: u32) -> [u64; 3] {
 }
 
 #[test]
-#[ignore = "needs the released programs: it builds them, unless REHOME_OLDER names one"]
+#[ignore = "needs the program of release 0.5: it builds that, unless REHOME_OLDER names it"]
 fn d44_sites_of_two_versions_back_each_other_up() {
     let calls = sized(200, 1_000);
-    for (old_site, (old, older)) in each_release_at_each_site() {
+    let old = older::program();
+    for old_site in ["site1", "site2"] {
         let mut stage = Stage::new("d44");
         stage.run_as(old_site, &old);
         let told = lost_and_taken_over(&stage, calls);
         stage.say(&format!(
-            "{old_site} runs {older}, the other site this version; site 1 with {calls} calls \
+            "{old_site} runs release 0.5, the other site this version; site 1 with {calls} calls \
              killed, returned, killed: {} BYEs answered, {} reached the callee, {} activated",
             told[0], told[1], told[2],
         ));
@@ -181,13 +176,14 @@ fn registered_to_and_fro(stage: &mut Stage, new_site: &'static str) {
 }
 
 #[test]
-#[ignore = "needs the released programs: it builds them, unless REHOME_OLDER names one"]
+#[ignore = "needs the program of release 0.5: it builds that, unless REHOME_OLDER names it"]
 fn d44_registrations_are_read_and_changed_by_both_versions() {
-    for (old_site, (old, name)) in each_release_at_each_site() {
+    let old = older::program();
+    for old_site in ["site1", "site2"] {
         let mut stage = Stage::new("d44_registrations");
         stage.run_as(old_site, &old);
         registered_to_and_fro(&mut stage, if old_site == "site1" { "site2" } else { "site1" });
-        stage.say(&format!("{old_site} runs {name}: registrations went there and back"));
+        stage.say(&format!("{old_site} runs release 0.5: registrations went there and back"));
     }
 }
 

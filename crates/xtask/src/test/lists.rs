@@ -182,7 +182,6 @@ pub(super) const PREREQUISITES: &[(&str, &str)] = &[
     ("package::installed::", "REHOME_DEBIAN"),
     ("deployment::packaged::", "REHOME_DEBIAN"),
     ("sctp::in_a_guest", "REHOME_KERNEL"),
-    ("bounds::older_replicas", "REHOME_OLDEST"),
     ("upgrade::d4", "REHOME_OLDER"),
     ("deployment::upgrade::d4", "REHOME_OLDER"),
     ("deployment::customers::d4", "REHOME_OLDER"),

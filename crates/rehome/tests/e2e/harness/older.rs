@@ -1,38 +1,18 @@
-//! The program as an earlier commit of this repository builds it, for versions side by side.
+//! The program of the previous release, for versions side by side.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use super::process::PROGRAM;
 
-/// The commits that users may run, the oldest first.
-const RELEASED: [&str; 4] = ["29182a7", "93111ba", RELEASE_0_3, RELEASE_0_4];
-pub(crate) const RELEASE_0_3: &str = "90254af";
-pub(crate) const RELEASE_0_4: &str = "7f95643";
-/// The variable that names the program of the first release.
-const OLDEST: &str = "REHOME_OLDEST";
-/// The variable that names the program of any release.
+/// The commit of release 0.5, which is the only one that can run beside this version.
+pub(crate) const RELEASE_0_5: &str = "ca90645a";
+/// The variable that names a program of that release.
 const OLDER: &str = "REHOME_OLDER";
 
-/// The released programs and what to call them: those that the variables name, or else all, which
-/// are built here. That takes minutes.
-pub(crate) fn released() -> Vec<(PathBuf, String)> {
-    let named = [OLDEST, OLDER].into_iter().filter_map(named);
-    let named: Vec<_> = named.map(|it| (it.clone(), it.display().to_string())).collect();
-    if named.is_empty() {
-        return RELEASED.map(|commit| (build(commit), format!("commit {commit}"))).into();
-    }
-    named
-}
-
-/// The program of the first release.
-pub(crate) fn oldest() -> PathBuf {
-    named(OLDEST).unwrap_or_else(|| build(RELEASED[0]))
-}
-
-/// The program of this release, unless `REHOME_OLDER` names another one.
-pub(crate) fn program(commit: &str) -> PathBuf {
-    named(OLDER).unwrap_or_else(|| build(commit))
+/// The program that `REHOME_OLDER` names. Otherwise the release is built here, which takes minutes.
+pub(crate) fn program() -> PathBuf {
+    named(OLDER).unwrap_or_else(|| build(RELEASE_0_5))
 }
 
 fn named(variable: &str) -> Option<PathBuf> {
@@ -47,8 +27,6 @@ fn named(variable: &str) -> Option<PathBuf> {
 fn build(commit: &str) -> PathBuf {
     let ours = Path::new(PROGRAM).parent().expect("cargo puts programs into folders");
     let profile = ours.file_name().and_then(|name| name.to_str()).expect("cargo's own name");
-    // The first releases have no profile `dist`, and all have `release`.
-    let profile = if profile == "dist" { "release" } else { profile };
     let target = ours.parent().expect("the target directory").join("older").join(&commit[..7]);
     let source = target.join("source");
     std::fs::create_dir_all(&source).expect("the target directory is writable");

@@ -1,4 +1,4 @@
-//! The Debian packages of this program and of release 0.4.
+//! The Debian packages of this program and of release 0.5.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -34,10 +34,9 @@ pub(crate) fn provide_new(stage: &Stage) {
     std::fs::copy(package, stage.path("new.deb")).expect("the package is a file");
 }
 
-/// Leaves `old.deb` there, with the program, units, scripts and configuration of release 0.4.
+/// Leaves `old.deb` there, with the program, units, scripts and configuration of release 0.5.
 pub(crate) fn provide_old(stage: &Stage) {
-    let package =
-        pack(&older::program(older::RELEASE_0_4), &stage.path("old"), &["--tag", "v0.4.0-rc1"]);
+    let package = pack(&older::program(), &stage.path("old"), &["--tag", "v0.5.0-rc1"]);
     let lines = r#"dpkg-deb --raw-extract "$0" x
         git -C "$1" archive "$2" deploy | tar -x
         cp deploy/systemd/* x/lib/systemd/system
@@ -46,6 +45,6 @@ pub(crate) fn provide_old(stage: &Stage) {
         rm x/DEBIAN/md5sums
         dpkg-deb -Znone --build x ../old.deb"#;
     let mut shell = Command::new("sh");
-    shell.args(["-ec", lines]).arg(package).arg(repository()).arg(older::RELEASE_0_4);
+    shell.args(["-ec", lines]).arg(package).arg(repository()).arg(older::RELEASE_0_5);
     output(shell.current_dir(stage.path("old")));
 }

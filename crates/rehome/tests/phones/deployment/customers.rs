@@ -11,7 +11,6 @@ use super::machine::Fault;
 use super::upgrade::replace;
 use super::upkeep::{ask, read};
 use super::world::{Recipe, World};
-use crate::harness::program::assert_has;
 use crate::harness::{let_pass, older, wait_for, wait_until};
 use crate::lamps::desk::{Desk, Lamp};
 use crate::network::{self, Line, TRUNK, sip_at};
@@ -350,9 +349,9 @@ fn a_practice_a_desk_and_a_pbx_work_on_when_their_host_dies_at_noon() {
 }
 
 #[test]
-#[ignore = "needs the released programs: it builds them, unless REHOME_OLDER names one"]
+#[ignore = "needs the program of release 0.5: it builds that, unless REHOME_OLDER names it"]
 fn d42_parked_queued_and_transferred_calls_of_the_last_release_outlive_the_upgrade() {
-    let old = older::program(older::RELEASE_0_4);
+    let old = older::program();
     office::test("deployment_customers_upgrade", |stage| {
         let mut world = World::new(stage, Recipe::MovingAddress);
         let new = world.hosts[0].program.clone();
@@ -367,10 +366,9 @@ fn d42_parked_queued_and_transferred_calls_of_the_last_release_outlive_the_upgra
 
         let group = "objects put desk.example/groups/duty members=[202,203] confirm=true";
         replace(&mut world, 1, &new);
-        assert_has(&world.hosts[1].rehome(group).err, &["release 0.4", "upgrade all hosts"]);
+        world.hosts[1].rehome(group).succeeded();
         replace(&mut world, 2, &new);
         replace(&mut world, 0, &new);
-        world.hosts[1].rehome(group).succeeded();
 
         transferred.afternoon().expect("the call is transferred once more");
         support.afternoon(&world).expect("the desk has its afternoon");

@@ -3,7 +3,6 @@
 
 use std::net::UdpSocket;
 use std::path::Path;
-use std::process::Command;
 use std::time::Duration;
 
 use node_config::source::applied::digest;
@@ -88,7 +87,6 @@ impl Customer {
             .stage
             .write("new.toml", &(read(at, "deployment.toml") + &menu + "otherwise = 'away'\n"));
         at.rehome("apply new.toml --wait-s 90").succeeded();
-        // Release 0.3 reports a file as applied before its engines have read it.
         world.wait(host, "drill", |it| it["passed"] == true);
 
         self.leave_message(&format!("50{}", self.rounds));
@@ -125,7 +123,7 @@ impl Customer {
     }
 }
 
-/// Release 0.3 loses a change that is made before the one before it has reached its host.
+/// Waits until a change has reached every host.
 #[track_caller]
 fn settle(world: &World<'_>, text: &str) {
     let has_it = |at: &Machine| read(at, "deployment.toml").contains(text);
@@ -143,21 +141,9 @@ pub(super) fn replace(world: &mut World<'_>, host: usize, program: &Path) {
 }
 
 #[test]
-#[ignore = "needs the released programs: it builds them, unless REHOME_OLDER names one"]
+#[ignore = "needs the program of release 0.5: it builds that, unless REHOME_OLDER names it"]
 fn d42_d43_a_deployment_of_the_last_release_is_upgraded_under_calls_and_rolled_back() {
-    upgrade_and_roll_back(older::RELEASE_0_4);
-}
-
-#[test]
-#[ignore = "needs the released programs: it builds them, unless REHOME_OLDER names one"]
-fn d42_d43_a_deployment_of_release_0_3_is_upgraded_under_calls_and_rolled_back() {
-    upgrade_and_roll_back(older::RELEASE_0_3);
-}
-
-fn upgrade_and_roll_back(commit: &str) {
-    let old = older::program(commit);
-    let version = Command::new(&old).arg("--version").output().expect("the release starts");
-    let lacks_objects = !version.stdout.starts_with(b"rehome 0.4");
+    let old = older::program();
     office::test("deployment_upgrade", |stage| {
         let mut world = World::new(stage, Recipe::MovingAddress);
         let new = world.hosts[0].program.clone();
@@ -166,10 +152,7 @@ fn upgrade_and_roll_back(commit: &str) {
             "[[tenant]]\ndomain = 'acme.test'\nnumbers = ['+49711']\ntoken_sha256 = '{}'\n",
             digest(TOKEN)
         );
-        stage.write(
-            "office.toml",
-            &(stage.read("office.toml").replace("edition = 2027", "") + &tenant),
-        );
+        stage.write("office.toml", &(stage.read("office.toml") + &tenant));
         world.run_commands();
         let mut customer = Customer::new(&world);
         let [caller, callee] = &mut customer.talking;
@@ -183,12 +166,7 @@ fn upgrade_and_roll_back(commit: &str) {
         let object = "objects put acme.test/numbers/600 to=11";
         for host in [1, 0] {
             replace(&mut world, host, &new);
-            let put = world.hosts[host].rehome(object);
-            if lacks_objects {
-                assert_has(&put.err, &["409", "upgrade"]);
-            } else {
-                put.succeeded();
-            }
+            world.hosts[host].rehome(object).succeeded();
             customer.round(&world, 1 - host);
         }
         replace(&mut world, 2, &new);
