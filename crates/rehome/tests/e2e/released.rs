@@ -4,6 +4,7 @@
 //! is what it left: never change a file there. Each process gets the wall clock of that day, so
 //! nothing expires. The other direction needs the older program, and is in `upgrade.rs`.
 
+mod archives;
 mod blackout;
 pub(crate) mod host;
 mod office;
@@ -27,6 +28,7 @@ const RECORDED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/e2e/released"
 const RELEASE_0_2: &str = "93111ba";
 const RELEASE_0_3: &str = "90254af";
 const RELEASE_0_4: &str = "7f95643";
+const RELEASE_0_5: &str = "ca90645a";
 const SOON: Duration = Duration::from_secs(30);
 
 /// The hosts of the recording, which its calls and configurations name.

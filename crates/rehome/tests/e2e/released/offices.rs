@@ -26,7 +26,11 @@ fn covers(new: &Value, old: &Value, ignored: &[&str]) -> bool {
 }
 
 /// Starts the host, and repeats the recorded commands that begin with one of these texts.
-fn assert_answers_as_the_release(host: &Host, beginnings: &[&str], ignored_fields: &[&str]) {
+pub(super) fn assert_answers_as_the_release(
+    host: &Host,
+    beginnings: &[&str],
+    ignored_fields: &[&str],
+) {
     // rtpengine spins under a clock that is turned back, and the host renews its own certificate.
     host.clock.set(0.0);
     let _service = Service::start(host.command(&["serve"]), &host.stage.path("a.log"));

@@ -1,0 +1,118 @@
+//! What release 0.5 has added to the stored formats: the archives of `rehome save`, named tokens,
+//! gaps in the bills, the log of persistent records, and the clock file of a store.
+
+use std::fs;
+use std::process::Command;
+use std::time::Duration;
+
+use node_stores::expiry::ExpiryClock;
+use serde_json::Value;
+
+use super::host::{Host, Service};
+use super::offices::assert_answers_as_the_release;
+use super::{CALLER, RELEASE_0_5, SOON, facts, recorded, serve, sip_at};
+use crate::harness::process::{Node, PROGRAM};
+use crate::harness::program::{self, assert_has};
+use crate::harness::stage::Stage;
+use crate::harness::{wait_for, wait_until};
+use crate::registrar::{self, phone::Phone};
+
+const OBJECTS_AND_HISTORY: [&str; 2] = ["objects list", "objects changes"];
+
+/// Starts the host, and checks the two recorded tokens and the recorded gaps.
+fn assert_keeps_tokens_and_gaps(host: &Host) {
+    let _service = Service::start(host.command(&["serve"]), &host.stage.path("a.log"));
+    let facts = facts(&host.stage);
+    let run_as = |holder: &str, words: &str| {
+        let token = facts["tokens"][holder].as_str().expect("it is recorded");
+        program::run(host.command(&[]).args(words.split(' ')).args(["--token", token]))
+    };
+    wait_until("the token of the role `look` lists all tenants", SOON, || {
+        run_as("look", "objects list").out.contains("adopted.test")
+    });
+    assert_has(&run_as("look", "objects put acme.test/rooms/801").err, &["403"]);
+    assert_has(&run_as("tenant", "objects list acme.test").succeeded(), &["sales"]);
+    assert!(!run_as("tenant", "objects list adopted.test").status.success());
+
+    let gaps = facts["gaps"].as_array().expect("they are recorded");
+    let gaps: Vec<_> = gaps.iter().filter_map(Value::as_str).collect();
+    assert!(gaps.iter().any(|gap| gap.contains("may be missing")), "{gaps:?}");
+    wait_until("the list of events warns of the recorded gaps", SOON, || {
+        let warnings = program::run(&mut host.command(&["events"])).err;
+        gaps.iter().all(|gap| warnings.contains(gap))
+    });
+}
+
+#[test]
+fn its_host_keeps_objects_history_named_tokens_and_gaps() {
+    let host = Host::new(RELEASE_0_5, "released_tokens");
+    assert_answers_as_the_release(&host, &OBJECTS_AND_HISTORY, &[]);
+    assert_keeps_tokens_and_gaps(&host);
+}
+
+#[test]
+fn the_archive_of_its_deployment_is_restored_on_a_new_machine() {
+    let host = Host::new(RELEASE_0_5, "released_archive");
+    let prompts = "a/recordings/tenants/acme.test/prompts";
+    let sounds = || -> Vec<_> {
+        let files = fs::read_dir(host.stage.path(prompts)).expect("the tenant has a prompt");
+        files.map(|file| fs::read(file.expect("it is listed").path()).expect("a file")).collect()
+    };
+    let saved_sounds = sounds();
+    fs::remove_dir_all(host.stage.path("a")).expect("it is recorded");
+    let restore = ["restore", "rehome.tar", "--host", "a", "--no-start"];
+    program::run(&mut host.command(&restore)).succeeded();
+    assert_eq!(sounds(), saved_sounds);
+    assert_answers_as_the_release(&host, &OBJECTS_AND_HISTORY, &[]);
+    assert_keeps_tokens_and_gaps(&host);
+}
+
+fn assert_lists_the_recorded_events(stage: &Stage, server: &Node) {
+    let facts = facts(stage);
+    let expected = facts["events"].as_array().expect("they are recorded");
+    assert!(expected.iter().any(|event| event["type"] == "ended"));
+    let listed: Value = server.admin().get("/v1/events").expect("the server has events");
+    let events = listed["events"].as_array().expect("a list");
+    assert_eq!(events.get(..expected.len()), Some(&expected[..]));
+}
+
+#[test]
+fn the_archive_of_its_single_server_brings_back_users_events_and_cdrs() {
+    let stage = recorded(RELEASE_0_5, "released_server_archive");
+    let cdrs = stage.read("cdrs.jsonl");
+    fs::remove_dir_all(stage.path("site1")).expect("it is recorded");
+    for file in ["site1.toml", "users.toml", "cdrs.jsonl"] {
+        fs::remove_file(stage.path(file)).expect("it is recorded");
+    }
+    // A single server gets its files back at their old paths, which were in /srv.
+    let lines = r#"mount --bind "$0" /srv && exec "$1" restore /srv/server.tar"#;
+    let mut restore = Command::new("unshare");
+    restore.args(["--map-root-user", "--mount", "sh", "-c", lines]);
+    program::run(restore.arg(stage.folder()).arg(PROGRAM)).succeeded();
+
+    assert_eq!(stage.read("cdrs.jsonl"), cdrs);
+    let server = serve(&stage, "site1", 8081);
+    assert_lists_the_recorded_events(&stage, &server);
+    let contacts = Phone::new(&stage, "al", sip_at(super::SERVER)).registers("<sip:new@10.0.0.1>");
+    assert_eq!(contacts, ["new@10.0.0.1"]);
+}
+
+#[test]
+fn a_registration_that_only_its_log_has_returns_after_a_kill() {
+    let stage = recorded(RELEASE_0_5, "released_lasting_log");
+    // A single server has a second copy of its registrations, and the tables have none.
+    fs::remove_file(stage.path("site1/registrations.db")).expect("it is recorded");
+    let server = serve(&stage, "site1", 8081);
+    let kept = wait_for("the registration", SOON, || registrar::listed(&server).pop());
+    assert_eq!(kept.source, Some(sip_at(CALLER).to_string()));
+    assert_lists_the_recorded_events(&stage, &server);
+}
+
+#[test]
+fn its_clock_file_says_which_time_has_surely_come() {
+    let stage = recorded(RELEASE_0_5, "released_clock");
+    let saved_ms: u64 = stage.read("site1/events/events.clock").trim().parse().expect("a number");
+    let mut clock = ExpiryClock::open(Some(&stage.path("site1/events")), "events");
+    let a_year_later_ms = saved_ms + 365 * 86_400_000;
+    assert_eq!(clock.read(a_year_later_ms, Duration::ZERO), saved_ms);
+}
