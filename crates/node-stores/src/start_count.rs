@@ -124,8 +124,8 @@ fn read(path: &Path) -> Found {
     parse(&text).map_or_else(|| Found::Spoilt("is not what was written".into()), Found::Count)
 }
 
-/// `start N check C`, or a number alone, as an operator writes it. The
-/// line break says that nothing of it is cut off.
+/// `start N check C`, or a number alone, as an operator writes it. The line break says that nothing
+/// of it is cut off.
 fn parse(text: &[u8]) -> Option<u64> {
     let line = str::from_utf8(text).ok()?.strip_suffix('\n')?;
     if let Some(rest) = line.strip_prefix("start ") {
@@ -137,11 +137,7 @@ fn parse(text: &[u8]) -> Option<u64> {
 }
 
 pub(crate) fn text_of(count: u64) -> String {
-    format!(
-        "start {count} check {}
-",
-        check_of(count)
-    )
+    format!("start {count} check {}\n", check_of(count))
 }
 
 pub(crate) fn check_of(count: u64) -> String {

@@ -170,8 +170,7 @@ impl Saving<'_> {
         let places = &origin.head.places;
         self.progress.begin("saving settings, users and objects");
         if let Some(folder) = &places.directory {
-            let file = folder.join(node_stores::directory::FILE);
-            self.add_directory(&file)?;
+            self.add_directory(folder)?;
             self.add_offices(folder, &origin.own_domains)?;
         }
         if let Some(file) = &origin.users_database {
@@ -195,10 +194,14 @@ impl Saving<'_> {
 
     /// The sites' secret is left out. A restore makes a new one, and whoever has the present one
     /// can pass for a site of the running deployment.
-    fn add_directory(&mut self, path: &Path) -> Outcome {
-        node_stores::sqlite::copy(path, &self.scratch)?;
+    fn add_directory(&mut self, folder: &Path) -> Outcome {
+        let path = folder.join(node_stores::directory::FILE);
+        // A missing or damaged directory is reported by its own name, and not by that of the copy.
+        path.metadata().about(path.display())?;
+        Store::open(folder)?;
+        node_stores::sqlite::copy(&path, &self.scratch)?;
         node_stores::directory::erase_from_copy(&self.scratch, Secret::PREFIX)?;
-        self.add_scratch(Path::new(archive::DIRECTORY), path)
+        self.add_scratch(Path::new(archive::DIRECTORY), &path)
     }
 
     fn add_database(&mut self, name: &Path, path: &Path) -> Outcome {

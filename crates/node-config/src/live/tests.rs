@@ -33,7 +33,7 @@ fn what_needs_a_restart_is_not_taken_and_is_told_again() {
     assert_eq!(keys(&differences), all);
     let next = merged(&running, &new);
     let admission = next.admission.as_ref().unwrap();
-    assert_eq!((admission.wait_s, admission.peers_only), (9, true));
+    assert_eq!((admission.wait_s, admission.peers_only), (9, Some(true)));
     assert_eq!((next.limits.calls_max, next.limits.drain_s), (None, None));
     assert_eq!(keys(&values.compare(&next, &new).0), cold);
 }

@@ -185,6 +185,11 @@ fn key_in_deck(title: &str) -> Option<&'static str> {
     }
 }
 
+/// Whether a cell labels a row of sums. The sum of the prefixes would pass for a prefix itself.
+fn is_sum(cell: &str) -> bool {
+    SUM_ROWS.iter().any(|word| cell.trim().eq_ignore_ascii_case(word))
+}
+
 /// Reads a table, or with `trunk` a rate deck.
 fn parse(bytes: &[u8], trunk: Option<&str>, plan: Plan) -> Result<Rows, Vec<Flaw>> {
     let remedy = match trunk {
@@ -216,7 +221,7 @@ fn parse(bytes: &[u8], trunk: Option<&str>, plan: Plan) -> Result<Rows, Vec<Flaw
         let country = text_of("country");
         let is_remark = [&cell, &trunks, &country].iter().all(|text| text.trim().is_empty())
             || cell.starts_with('#');
-        if is_remark || SUM_ROWS.iter().any(|word| cell.eq_ignore_ascii_case(word)) {
+        if is_remark || is_sum(&cell) || cells.first().is_some_and(|(_, text)| is_sum(text)) {
             continue;
         }
         if let Some((_, why)) = sheet.cut_off.filter(|(cut_line, _)| cut_line == line) {

@@ -74,7 +74,7 @@ fn a_folder_that_has_seen_a_start_and_lost_its_count_is_none_to_begin_in() {
 fn after(change: impl Fn(&mut Vec<u8>), names: &[&str]) -> io::Result<u64> {
     let scratch = Scratch::in_memory("start_count_damaged");
     for name in FILES {
-        let mut bytes = text_of(name, 41).into_bytes();
+        let mut bytes = text_of(41).into_bytes();
         if names.contains(&name) {
             change(&mut bytes);
         }
@@ -85,19 +85,16 @@ fn after(change: impl Fn(&mut Vec<u8>), names: &[&str]) -> io::Result<u64> {
 
 #[test]
 fn d20_d22_a_flipped_bit_or_a_cut_never_counts_lower() {
-    let lengths = FILES.map(|name| text_of(name, 41).len());
-    let shorter = lengths[0].min(lengths[1]);
-    for (name, length) in FILES.into_iter().zip(lengths) {
-        for at in 0..length {
+    for name in FILES {
+        for at in 0..text_of(41).len() {
             for bit in 0..8 {
                 let flip = |bytes: &mut Vec<u8>| bytes[at] ^= 1 << bit;
                 assert_eq!(after(flip, &[name]).unwrap(), 42, "{name}, byte {at}, bit {bit}");
-                let is_told = at >= shorter || after(flip, &FILES).is_err();
-                assert!(is_told, "byte {at}, bit {bit}");
+                assert!(after(flip, &FILES).is_err(), "byte {at}, bit {bit}");
             }
             let cut = |bytes: &mut Vec<u8>| bytes.truncate(at);
             assert_eq!(after(cut, &[name]).unwrap(), 42, "{name} cut at {at}");
-            assert!(at >= shorter || after(cut, &FILES).is_err(), "cut at {at}");
+            assert!(after(cut, &FILES).is_err(), "cut at {at}");
         }
     }
 }

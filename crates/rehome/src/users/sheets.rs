@@ -89,7 +89,7 @@ pub(super) fn import(
     Ok(Report { text: lines.join("\n"), json, is_good })
 }
 
-/// Says how the file was read, and what was skipped. The export of a PBX has a hundred such columns.
+/// Says how the file was read, and what was skipped. A PBX may export a hundred unused columns.
 fn describe(sheet: &Sheet, file: &Path) -> Vec<String> {
     let mut lines: Vec<_> =
         sheet.notes.iter().map(|note| format!("{}: {note}", file.display())).collect();

@@ -103,8 +103,8 @@ fn text(value: &Value) -> String {
     }
 }
 
-/// RFC 4180 §2. Somebody may open the file in a spreadsheet after all, so a caller's text that would
-/// run as a formula gets an apostrophe. A telephone number stays as it is.
+/// RFC 4180 §2. Somebody may open the file in a spreadsheet after all, so a caller's text that
+/// would run as a formula gets an apostrophe. A telephone number stays as it is.
 fn plain_cell(column: &str, value: &Value) -> String {
     let mut text = text(value);
     let is_number = text.strip_prefix('+').is_some_and(connector::sheet::is_digits);

@@ -105,7 +105,8 @@ const TOKENS: Help = Help {
     name: ("NAME", "The person or program that holds the token, as the history will name it"),
     list: ("Lists the named tokens, without their secrets", &[""]),
     add: (
-        "Makes a token with the role that you name, and prints it once. Without --tenant it opens all offices",
+        "Makes a token with the role that you name, and prints it once. Without --tenant it opens \
+         all offices",
         &["grafana role=look", "ann role=administer --tenant acme.example"],
     ),
     set: ("Changes the role of a token", &["grafana role=operate"]),

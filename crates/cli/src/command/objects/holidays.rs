@@ -35,7 +35,7 @@ impl Holidays {
         self.0.keys().map(String::as_str)
     }
 
-    /// Lists the holidays of the next twelve months, counts their days, and says when the file ends.
+    /// Lists the holidays of the next twelve months, counts their days, and names the last one.
     pub(super) fn describe(&self, today: Date) -> Vec<String> {
         let end = today.saturating_add(1.year());
         let mut lines = Vec::new();

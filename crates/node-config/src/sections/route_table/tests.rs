@@ -85,6 +85,7 @@ fn a_rate_deck_gives_all_its_prefixes_to_its_trunk() {
     for deck in [
         "Rates of May\nCode;Rate\n1-684;0,4\n49170;0,1\n49 171;0,1\n",
         "Origination Prefixes,Destination Prefixes\n,1684\n33,\"49170, 49171\"\n,49170\n",
+        "Name,Code\nSamoa,1684\nMobile,49170\nMobile,49171\nTotal,100025\n",
         "Country Code,Dial Code\nAS,1684\n49,49170; 49171\n",
     ] {
         assert_eq!(rows(deck, Some("a")).unwrap().table, plain, "{deck}");

@@ -89,7 +89,7 @@ fn a_new_tenant_has_routes_bounds_and_a_login_that_can_be_revoked() {
     for roleless in ["tokens add ann", "tokens add ann role:=null --tenant c.test"] {
         refuses(&all, roleless, "a token needs a role");
     }
-    prints(&all, "tokens add ann role=look", &["token ann was added", "role: (none) -> look"]);
+    prints(&all, "tokens add ann role=look", &["token ann was added", "role: look"]);
     prints(&all, "users add 11 --tenant c.test numbers=+497113331 --generate", &["11@c.test"]);
     prints(&all, &format!("numbers add +497113330 to=user:11 --token {token}"), &["of c.test"]);
     let own = format!("numbers list --token {token}");

@@ -9,12 +9,12 @@ use host::{Host, Input, Output, QueueOrder};
 use node_config::offices::Catalog;
 use node_config::{Config, cores};
 use sip_message::Bytes;
-use vocab::{EngineId, Instant, ReplicaId, SiteId, WallTime};
+use vocab::{EngineId, Instant, ReplicaId, WallTime};
 
 use super::ledger;
 use super::links::{Links, Segment};
 use super::net::{Activation, Mail, Net};
-use super::plan::{HOSTS, Unit};
+use super::plan::Unit;
 use super::planted::Mend;
 use super::relays::Desk;
 use super::stores::{Stores, Work};

@@ -67,8 +67,9 @@ fn what_a_spreadsheet_has_spoilt_is_refused_with_its_line() {
 
 #[test]
 fn a_guessed_encoding_is_named_and_is_not_trusted_with_a_secret() {
-    let import = read(&schema(), "", &[], b"name,music\na,\xc8\xe2\xe0\xed\n", false).unwrap();
-    assert_eq!(json!(import.edits[0].fields), json!({ "music": "Иван" }));
+    let sheet = b"name,music\na,\xc8\xe2\xe0\xed \xcf\xe5\xf2\xf0\xee\xe2\n";
+    let import = read(&schema(), "", &[], sheet, false).unwrap();
+    assert_eq!(json!(import.edits[0].fields), json!({ "music": "Иван Петров" }));
     assert!(import.notes[1].contains("windows-1251"), "{:?}", import.notes);
     let mistake = read(&schema(), "", &[], b"name,pin\na,\xc8\xe2\xe0\xed\n", false).unwrap_err();
     assert!(mistake.starts_with("line 2: `pin` has letters beyond ASCII"), "{mistake}");
