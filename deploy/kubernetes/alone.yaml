@@ -50,11 +50,6 @@ spec:
         - name: rehome
           image: rehome:0.5.0  # where you have pushed it
           args: [serve, --config, /etc/rehome/rehome.toml]
-          env:
-            # If [admin] has a token, put it into this secret: commands in the pod need it.
-            - name: REHOME_TOKEN
-              valueFrom:
-                secretKeyRef: {name: rehome, key: admin.token, optional: true}
           readinessProbe:
             httpGet: {host: 127.0.0.1, port: 8080, path: /v1/health}
           resources:

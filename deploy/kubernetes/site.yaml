@@ -67,11 +67,6 @@ spec:
         - name: rehome
           image: rehome:0.5.0  # where you have pushed it
           args: [serve, --config, /etc/rehome/rehome.toml]
-          env:
-            # If [admin] has a token, put it into this secret: preStop needs it.
-            - name: REHOME_TOKEN
-              valueFrom:
-                secretKeyRef: {name: rehome, key: admin.token, optional: true}
           lifecycle:
             preStop:
               exec:

@@ -8,8 +8,9 @@ rule_files:
 
 scrape_configs:
   - job_name: rehome
-    # With tokens, the one of `admin.look_token_file` is enough:
-    # authorization: {credentials_file: /etc/prometheus/rehome-token}
+    # The token of `admin.look_token_file`, or the `look.token` of a deployment's host. In place of
+    # the token itself, `credentials_file` can name a file that holds it.
+    authorization: {credentials: PUT-THE-TOKEN-HERE}
     # With `[tls]`:
     # scheme: https
     # tls_config: {ca_file: /etc/prometheus/rehome-ca.pem}

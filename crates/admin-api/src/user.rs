@@ -12,8 +12,6 @@ pub struct UsersReply {
     pub total: u64,
     /// What is wrong with entries that do not count.
     pub mistakes: Vec<String>,
-    /// Why this process changes no user; absent if it does.
-    pub read_only: Option<String>,
 }
 
 /// One user.

@@ -2,12 +2,13 @@
 
 use std::fmt;
 use std::io;
+use std::net::{SocketAddr, ToSocketAddrs as _};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 use connector::http::{self, Connection};
-use connector::tcp;
+use connector::{local_token, tcp};
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 use serde::Serialize;
@@ -19,6 +20,10 @@ use crate::local::Local;
 
 /// Bytes of an answer; a longer one is refused.
 const ANSWER_BYTES_MAX: usize = 64 * 1024 * 1024;
+
+const WANTS_TOKEN: &str = "the node wants a token: on its machine, run this command with sudo or \
+    as the node's account; elsewhere, give the token that `sudo rehome admin-token` prints there \
+    with --token or REHOME_TOKEN";
 
 struct Answer {
     status: u16,
@@ -102,10 +107,13 @@ impl std::error::Error for ClientError {}
 impl Client {
     /// A client of the node at `url` (`https://host:port`, `http://host:port`, or `host:port`).
     ///
+    /// Without a `token`, it presents the one that this machine has for that node, if any.
+    ///
     /// # Errors
     /// When the address makes no sense, or the files of TLS cannot be read.
     pub fn new(url: &str, token: Option<String>) -> Result<Self, ClientError> {
         let local = url.strip_prefix("https://").and_then(|it| Local::of(it.trim_end_matches('/')));
+        let token = token.filter(|token| !token.is_empty());
         let token = token.or(local.map(|local| local.token.clone()));
         Self::trusting(url, token, local.map(|local| local.ca_file.as_path()))
     }
@@ -139,6 +147,27 @@ impl Client {
             from: None,
             wait: Duration::from_secs(10),
         })
+    }
+
+    /// The token that this client presents.
+    ///
+    /// # Errors
+    /// When it was given none, and this machine has none for that node and this account.
+    pub fn token(&self) -> Result<String, ClientError> {
+        if let Some(token) = &self.token {
+            return Ok(token.clone());
+        }
+        let unreachable = |error| ClientError::Unreachable { host: self.host.clone(), error };
+        for address in self.host.to_socket_addrs().map_err(unreachable)? {
+            if let Some(token) = local_token::fetch(address, self.wait).map_err(unreachable)? {
+                return Ok(token);
+            }
+        }
+        Err(ClientError::Declined(format!(
+            "no node at {} gives this account its token: run this command on the node's machine, \
+             with sudo or as the node's account, and name its `admin.listen` with --admin",
+            self.host
+        )))
     }
 
     /// The same client that waits this long for a connection and as long for the answer.
@@ -266,7 +295,7 @@ impl Client {
             401 => {
                 let error = match self.token {
                     Some(_) => "the token in --token or REHOME_TOKEN is wrong for this request",
-                    None => "the node wants a token; give it with --token or REHOME_TOKEN",
+                    None => WANTS_TOKEN,
                 };
                 Err(ClientError::Refused { status, error: error.into() })
             }
@@ -300,9 +329,21 @@ impl Client {
         answer.map_err(|error| ClientError::Unreachable { host: self.host.clone(), error })
     }
 
+    /// The token for a connection to `peer`. A node on this machine is asked for its token at each
+    /// request, because a restart or a rotation of the secret may have changed it.
+    async fn token_for(&self, peer: SocketAddr) -> io::Result<Option<String>> {
+        if self.token.is_some() {
+            return Ok(self.token.clone());
+        }
+        let wait = self.wait;
+        let fetched = tokio::task::spawn_blocking(move || local_token::fetch(peer, wait));
+        timeout(wait, fetched).await??
+    }
+
     async fn ask(&self, method: &str, path: &str, body: &[u8]) -> io::Result<Answer> {
-        let mut head =
-            http::admin_request(&self.host, self.token.as_deref()).method(method).uri(path);
+        let stream = timeout(self.wait, tcp::connect(&self.host)).await??;
+        let token = self.token_for(stream.peer_addr()?).await?;
+        let mut head = http::admin_request(&self.host, token.as_deref()).method(method).uri(path);
         if let Some(key) = &self.idempotency_key {
             head = head.header("idempotency-key", key);
         }
@@ -313,7 +354,6 @@ impl Client {
             head = head.header("from", person);
         }
         let request = head.body(body.to_owned().into()).map_err(io::Error::other)?;
-        let stream = timeout(self.wait, tcp::connect(&self.host)).await??;
         let answer = async {
             let Some(tls) = self.tls.clone() else {
                 return Connection::over(stream).await?.exchange(request, ANSWER_BYTES_MAX).await;

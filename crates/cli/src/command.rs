@@ -94,6 +94,17 @@ pub enum Command {
     #[command(after_help = "Examples:\n  rehome status\n  \
         rehome status --admin http://10.0.0.5:8080 --json")]
     Status(Target),
+    /// Prints the admin token of a running process, for its console and for other programs.
+    ///
+    /// Run it on the machine of that process, as its account or as root. Other commands find the
+    /// token by themselves there.
+    #[command(after_help = "Examples:\n  rehome admin-token\n  \
+        rehome admin-token --admin http://127.0.9.1:8080")]
+    AdminToken {
+        /// The node's admin address; REHOME_ADMIN when absent.
+        #[arg(long, default_value = crate::address::first_by_default(), value_name = "URL")]
+        admin: String,
+    },
     /// The health of all hosts, with alarms and what to do about them.
     #[command(after_help = "With --json, it prints a line a second.\n\n\
         Examples:\n  rehome watch --admin http://127.0.9.1:8080\n  \
@@ -406,6 +417,7 @@ pub(crate) fn run(command: &Command) -> Result<String, ClientError> {
         Command::Status(target) => {
             target.with_hints(target.get::<StatusReply>("/v1/status", print::status)?)
         }
+        Command::AdminToken { admin } => Ok(Client::new(admin, None)?.token()? + "\n"),
         Command::Watch(arguments) => watch::run(arguments),
         Command::Partitions(arguments) => partitions::run(arguments),
         Command::Sites(target) => target.get::<SitesReply>("/v1/sites", print::sites),

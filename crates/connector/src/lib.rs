@@ -6,6 +6,7 @@
 
 pub mod encoding;
 pub mod http;
+pub mod local_token;
 pub mod sheet;
 pub mod staggered;
 pub mod tcp;

@@ -526,15 +526,8 @@ fn balancer(config: &Resolved, findings: &mut Findings<'_>) {
 }
 
 fn admin(config: &Resolved, findings: &mut Findings<'_>) {
-    let Some(admin) = &config.admin else {
-        return findings.warning(&["role"], "no [admin] section: `rehome status` cannot ask");
-    };
-    if admin.token.is_none() && !admin.listen.ip().is_loopback() {
-        findings.mistake(
-            &["admin", "listen"],
-            format!("{} is open to others and has no token", admin.listen),
-            "bind 127.0.0.1, or add `token_file = \"...\"` (`openssl rand -hex 32`) and [tls]",
-        );
+    if config.admin.is_none() {
+        findings.warning(&["role"], "no [admin] section: `rehome status` cannot ask");
     }
 }
 

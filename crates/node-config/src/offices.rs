@@ -30,7 +30,7 @@ pub use building::Built;
 pub(crate) use building::NOWHERE;
 pub use fields::{Prompt, typed};
 use forwards::Forwards;
-pub use roster::{Holder, NEEDS_TOKEN, Roster};
+pub use roster::{Holder, Roster};
 use trunks::{Mentions, Trunks};
 use updates::Outdated;
 pub use updates::{Ready, Update};

@@ -12,7 +12,7 @@ use toml::de::{DeTable, DeValue};
 
 use crate::file::File;
 use crate::mistake::{self, Lines, Mistake};
-use crate::sections::admin::Admin;
+use crate::sections::admin::{Admin, default_token};
 use crate::source::Source;
 use crate::{Checked, Config, reading};
 
@@ -274,7 +274,7 @@ impl Source {
     /// The URL of the admin API of a process, and its token if this machine has that.
     #[must_use]
     pub fn admin_of(&self, process: &Process) -> Option<(String, Option<String>)> {
-        let Admin { listen, token, .. } = process.config.admin.as_ref()?;
+        let Admin { listen, token, token_file, .. } = process.config.admin.as_ref()?;
         let name = Some(process.name.as_str()).filter(|name| !name.is_empty());
         let values = self.of_process(name).values()?;
         // With `allow_plain`, the process may not have [tls] yet. A certificate need not name an
@@ -297,7 +297,10 @@ impl Source {
             let file = values.get("admin")?.get("token_file")?.as_str()?;
             Some(connector::text_file::read(file).ok()?.trim().to_owned())
         };
-        Some((url, token.clone().map(|token| token.0).or_else(in_file)))
+        // At a loopback address, the command asks the running process for its token.
+        let is_derived = token_file.is_none() && !is_local;
+        let derived = || is_derived.then(|| derived_token(&process.config))?;
+        Some((url, token.clone().map(|token| token.0).or_else(in_file).or_else(derived)))
     }
 
     /// The mistakes come with the name of their process, which is empty for those of the file.
@@ -345,6 +348,16 @@ impl Source {
 
 /// A process whose part is sound, and what an operator should know of it.
 pub type Examined = (Process<Config>, Vec<crate::Warning>);
+
+/// The default admin token of a process, if this machine can read its secret.
+fn derived_token(config: &File) -> Option<String> {
+    let text = match &config.site.secret {
+        Some(secret) => secret.0.clone(),
+        None => connector::text_file::read(config.site.secret_file.as_ref()?).ok()?,
+    };
+    let secret = crate::sections::site::secret::parse(&text).ok()?;
+    Some(default_token(secret.current()))
+}
 
 #[cfg(test)]
 mod tests;

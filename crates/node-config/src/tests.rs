@@ -175,7 +175,6 @@ fn values_that_do_not_fit_together_are_told_at_once() {
     check_golden("many", &text, None);
     check_golden("secret_short", &changed(SECRET, "abcd"), None);
     check_golden("secret_none", &changed(&format!("secret = \"{SECRET}\"\n"), ""), None);
-    check_golden("admin_open", &changed("127.0.0.1:8080", "0.0.0.0:8080"), None);
     check_golden("peer_is_here", &changed("id = 2", "id = 1"), None);
     check_golden("redirect", &changed("id = 2", "id = 2\nredirect = \"sip2 5060\""), None);
     let edge = "edge = { listen = \"127.0.0.1:6060\", balancers = [] }\n[b2bua]";
@@ -425,10 +424,9 @@ fn the_manual_s_examples_can_start() {
             // The tests of `site_file` check each of its parts.
             continue;
         }
-        // The files of the certificate, the token and the secret are the reader's to make.
+        // The files of the certificate and the secret are the reader's to make.
         let text = text.replace("\"sip.pem\"", &format!("{:?}", sip.cert_file));
         let text = text.replace("\"sip.key\"", &format!("{:?}", sip.key_file));
-        let text = text.replace("token_file = \"admin.token\"", &format!("token = \"{SECRET}\""));
         let (file, literal) = ("secret_file = \"secret.hex\"", format!("secret = \"{SECRET}\""));
         let makes_its_own = name.contains("examples/office");
         assert!(makes_its_own || text.contains(file), "{name} names the secret as the manual does");

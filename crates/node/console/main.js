@@ -96,8 +96,9 @@ function signIn() {
       h("p", {}, "Enter the token that your provider has given you."),
       note(
         ["For operators: at a host of ", h("code", {}, "rehome init"), ", the token is in "],
-        [h("code", {}, "/var/lib/rehome/host/admin.token"), ". Elsewhere, "],
-        [h("code", {}, "[admin]"), " in the file of this process names it."],
+        [h("code", {}, "/var/lib/rehome/host/admin.token"), ". Elsewhere, run "],
+        [h("code", {}, "sudo rehome admin-token"), " on the machine of this process. Add "],
+        [h("code", {}, "--admin"), " with its address, unless that is 127.0.0.1:8080."],
       ),
       field("Token", input),
       wasWrong && h("p", { class: "strip alarm", role: "alert" }, "That token is wrong."),

@@ -392,7 +392,7 @@ async fn serve_balancer(config: Config, life: Life) -> Result<(), StartError> {
         tunnels.offer_lane(&member.home, near);
     }
     let core = balancer::Balancer::new(clock.now(), setting);
-    let orders = (Orders::new(balancer, sender.clone()), Runbook::new(&config, balancer));
+    let orders = (Orders::new(&config, balancer, sender.clone()), Runbook::new(&config, balancer));
     let mut shell = BalancerShell::new(core, clock, (outer, inner, sockets), tunnels, orders);
     if let Some(folder) = &config.site.data_dir {
         let file = RouteFile::new(folder, balancer.listen, &node_config::cores::policy(balancer));
@@ -404,7 +404,7 @@ async fn serve_balancer(config: Config, life: Life) -> Result<(), StartError> {
     if let Some(listen) = config.member.as_ref().and_then(|member| member.listen_v6) {
         shell.outer_v6 = Some(bind_udp("public", listen, buffer)?);
     }
-    shell.follow(crate::roles::balancer::policy_sync::follow(balancer));
+    shell.follow(crate::roles::balancer::policy_sync::follow(&config, balancer));
     tracing::info!(role = "balancer", listen = %balancer.listen, "ready");
     run(&mut shell, clock, events, life, Gathering::of(&config)).await;
     Ok(())
@@ -720,7 +720,7 @@ async fn start_admin_with(
     inside.watch(config, mixers.clone());
     admin::snmp::start(config, inside.clone());
     let Some(admin) = &config.admin else { return Ok(()) };
-    let listener = bind_tcp("admin.listen", admin.listen).await?;
+    let listener = bind_admin(config, admin.listen).await?;
     let boxes = admin::Boxes::of(config).map_err(io::Error::other);
     let boxes = boxes.named(|| "[storage] cannot be used".into())?;
     let console = admin::console(config, &inside, Some(keeper), sender);
@@ -728,6 +728,22 @@ async fn start_admin_with(
     let more = more.merge(admin::mail::routes(config));
     admin::start(listener, sender.clone(), more, boxes, admin::Tokens::of(config), config);
     Ok(())
+}
+
+/// Binds the admin API's port, and offers its token to the commands on this machine.
+async fn bind_admin(config: &Config, listen: SocketAddr) -> Result<TcpListener, StartError> {
+    // The socket comes first, so that every command that reaches the port also finds the token.
+    let socket = config.member.is_none().then(|| admin::TokenSocket::bind(listen));
+    let listener = bind_tcp("admin.listen", listen).await?;
+    match socket {
+        Some(Ok(socket)) => drop(tokio::spawn(socket.serve(admin::Credential::own(config)))),
+        // Any account can take the socket's name, and that must not keep calls from being served.
+        Some(Err(error)) => {
+            tracing::error!(%error, "commands on this machine cannot find the admin token");
+        }
+        None => {}
+    }
+    Ok(listener)
 }
 
 fn bind_udp(key: &str, address: SocketAddr, buffer: usize) -> Result<Udp, StartError> {

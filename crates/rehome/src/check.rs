@@ -89,8 +89,11 @@ fn resolve_open_names(
     if config.open_names.is_empty() {
         return Ok(());
     }
+    // A single server whose data folder has no directory yet will start without any object.
+    let has_own_data = config.member.is_none()
+        && config.site.data_dir.as_ref().is_some_and(|folder| folder.read_dir().is_ok());
     if let Ok(offices) = node_stores::offices::Offices::open(config)
-        && offices.has_directory()
+        && (offices.has_directory() || has_own_data)
     {
         let mistakes = offices.catalog.unresolved();
         return if mistakes.is_empty() { Ok(()) } else { Err(mistakes) };

@@ -25,7 +25,8 @@ use layout::{FOLDER, Layout};
 
 pub(crate) const EXAMPLES: &str = "Examples:\n  rehome dev app.py\n  rehome dev npx tsx app.ts\n  \
     rehome dev --ip 192.168.1.10 --add trunk.toml app.py\n\n\
-    The command gets PORT, SIP_DOMAIN and REHOME_ADMIN, and BOT_URLS unless that is set.";
+    The command gets PORT, SIP_DOMAIN, REHOME_ADMIN and REHOME_TOKEN, and BOT_URLS unless \
+    that is set.";
 const LOOK_EVERY: Duration = Duration::from_millis(200);
 const START_WITHIN: Duration = Duration::from_secs(60);
 
@@ -58,11 +59,13 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), String> {
     layout.write(&config, arguments.add.as_deref(), mixer.is_some())?;
     web::start(page, layout.clone()).map_err(|error| format!("the page is not served: {error}"))?;
     echo::start(bot);
-    let mut application = Application::start(&line, &arguments.command, &layout)?;
     let log = File::create(format!("{FOLDER}/rtpengine.log")).map_err(|error| error.to_string())?;
     let mut relay = start(&relay, &layout.relay_options(), log.into(), layout.relay)?;
     let own = std::env::current_exe().map_err(|error| error.to_string())?;
     let mut node = start(&own, &format!("serve --config {config}"), Stdio::piped(), layout.admin)?;
+    let client = cli::Client::new(&layout.admin.to_string(), None);
+    let token = client.and_then(|client| client.token()).map_err(|error| error.to_string())?;
+    let mut application = Application::start(&line, &arguments.command, &layout, &token)?;
     print::welcome(&layout);
     loop {
         std::thread::sleep(LOOK_EVERY);

@@ -1,9 +1,10 @@
-// An author at the page of `rehome dev`. Its arguments are the page, and the file that is run.
+// An author at the page of `rehome dev`. Its arguments are the page, the file that is run, and the
+// admin token.
 
 import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { launch } from "./chromium.mjs";
 
-const [url, file] = process.argv.slice(2);
+const [url, file, token] = process.argv.slice(2);
 const browser = await launch([
   "--use-fake-device-for-media-stream",
   "--use-fake-ui-for-media-stream",
@@ -68,8 +69,11 @@ try {
   await shows("alice", "Talking");
   await hears("alice", 1200);
   const admin = "http://127.0.0.1:8080/v1";
-  const { key } = (await (await fetch(`${admin}/calls`)).json()).calls.find((call) => call.id);
-  await fetch(`${admin}/applications/app/${key}`, { method: "POST", body: '{"person": "bob"}' });
+  const headers = { Authorization: `Bearer ${token}` };
+  const { calls } = await (await fetch(`${admin}/calls`, { headers })).json();
+  const { key } = calls.find((call) => call.id);
+  const body = '{"person": "bob"}';
+  await fetch(`${admin}/applications/app/${key}`, { method: "POST", headers, body });
   await press("bob", "Answer");
   await shows("bob", "Talking");
   await Promise.all([hears("alice", 1500), hears("bob", 1200)]);

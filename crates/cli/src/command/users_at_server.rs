@@ -36,14 +36,6 @@ impl UsersAtServer {
         crate::users_in_force::await_engine(self.0.clone())
     }
 
-    /// Whether the server changes no user, because it has no `admin.token`.
-    ///
-    /// # Errors
-    /// As [`Client::get`].
-    pub fn is_read_only(&self) -> Result<bool, ClientError> {
-        Ok(self.0.get::<UsersReply>("/v1/users?limit=1")?.read_only.is_some())
-    }
-
     /// The fields of each user, and the mistakes of entries that do not count.
     ///
     /// # Errors

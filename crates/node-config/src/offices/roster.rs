@@ -16,11 +16,6 @@ use crate::sections::emergency::routes::Route;
 use crate::sections::switch::Duties;
 use crate::sections::tenant::Tenant;
 
-/// The refusal of a change by a process without a token, with its remedy.
-pub const NEEDS_TOKEN: &str = "this process takes changes only if it has `admin.token`: write a \
-    long random text into a file, name that file in `admin.token_file`, and restart the process; \
-    commands then need the same text in REHOME_TOKEN";
-
 /// A handle that all its copies share. Its lock is held for one tenant at a time, because the
 /// thread that carries SIP takes it too.
 #[derive(Clone, Default)]
@@ -237,8 +232,8 @@ impl Resolved {
             Some("sites with files of their own share no objects: change the files")
         } else if self.users.is_none() || self.registrar.is_none() {
             Some("objects need [users], and [registrar] with a domain of your own")
-        } else if self.admin.as_ref().is_none_or(|admin| admin.token.is_none()) {
-            Some(NEEDS_TOKEN)
+        } else if self.admin.is_none() {
+            Some("objects are changed through the admin API: add [admin], and restart the process")
         } else {
             None
         }

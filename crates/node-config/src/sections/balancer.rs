@@ -95,7 +95,8 @@ pub struct Balancer {
     /// The `admin.listen` of the other balancers that share this one's policy, one or a list.
     #[serde(default)]
     pub peers: Addresses,
-    /// A token of the balancers in `peers` that may look.
+    /// A token of the balancers in `peers` that may look. Default: the token that is derived from
+    /// the site's secret.
     pub peer_token: Option<Secret>,
     /// A file that holds `peer_token`.
     pub peer_token_file: Option<PathBuf>,
@@ -130,7 +131,7 @@ pub struct BalancerSite {
     #[serde(default)]
     pub admin: Addresses,
     /// A token of the processes in `admin`. It must be able to operate, and for changes of users to
-    /// administer.
+    /// administer. Default: the token that is derived from the site's secret.
     pub admin_token: Option<Secret>,
     /// A file that holds `admin_token`.
     pub admin_token_file: Option<PathBuf>,

@@ -17,7 +17,7 @@ use crate::check::{Findings, split_host_port};
 use crate::file::Role;
 use crate::secrets::Secret;
 
-/// A shorter token gets a warning where other machines can try it.
+/// A shorter token can be guessed where other machines can try it.
 const TOKEN_BYTES_MIN: usize = 16;
 
 const READABLE: &str = "name an existing file in PEM that this user may read";
@@ -33,16 +33,9 @@ impl Resolved {
 
 /// Leaves what the files of tokens hold beside their keys.
 pub(crate) fn read_tokens(config: &mut Resolved, findings: &mut Findings<'_>) {
+    let takes_plain_http = config.tls.as_ref().is_none_or(|tls| tls.allow_plain);
     if let Some(admin) = &mut config.admin {
-        let has_all = admin.token.is_some() || admin.token_file.is_some();
         let (look, operate) = (&admin.look_token_file, &admin.operate_token_file);
-        if !has_all && (look.is_some() || operate.is_some()) {
-            findings.mistake(
-                &["admin"],
-                "there is a token with a role, and none that administers".into(),
-                "add `token_file = \"...\"` to [admin]",
-            );
-        }
         for (key, file, token) in [
             ("token_file", &admin.token_file, &mut admin.token),
             ("operate_token_file", operate, &mut admin.operate_token),
@@ -53,11 +46,13 @@ pub(crate) fn read_tokens(config: &mut Resolved, findings: &mut Findings<'_>) {
         let all = [&admin.token, &admin.operate_token, &admin.look_token];
         let is_short = all.into_iter().flatten().any(|token| token.0.len() < TOKEN_BYTES_MIN);
         if is_short && !admin.listen.ip().is_loopback() {
-            let what = format!(
-                "a token of fewer than {TOKEN_BYTES_MIN} characters can be guessed: make one with \
-                 `openssl rand -hex 32`"
-            );
-            findings.warning(&["admin"], &what);
+            let what = format!("a token of fewer than {TOKEN_BYTES_MIN} characters can be guessed");
+            let remedy = "make one with `openssl rand -hex 32`";
+            if takes_plain_http {
+                findings.flaw(&["admin"], what, remedy);
+            } else {
+                findings.warning(&["admin"], &format!("{what}: {remedy}"));
+            }
         }
         if (1..all.len()).any(|at| all[at].is_some() && all[..at].contains(&all[at])) {
             findings.mistake(

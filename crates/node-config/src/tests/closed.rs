@@ -40,10 +40,10 @@ fn a_token_file_holds_one_token_of_its_own() {
     };
     let admin = with(&[("token", "a\r\n"), ("look_token", "b")]).unwrap().0.admin.clone().unwrap();
     assert_eq!((admin.token.unwrap().0, admin.look_token.unwrap().0), ("a".into(), "b".into()));
+    assert!(with(&[("look_token", "b")]).is_ok(), "the default token administers");
     for (keys, said) in [
         (&[("token", "\n")][..], "holds no token"),
         (&[("token", "a\nb")], "holds no token"),
-        (&[("look_token", "b")], "none that administers"),
         (&[("token", "a"), ("operate_token", "a")], "the same token"),
     ] {
         let mistakes = with(keys).unwrap_err();
@@ -75,7 +75,7 @@ fn no_shipped_file_is_an_open_relay_or_opens_the_admin_api() {
 }
 
 #[test]
-fn an_empty_token_is_a_mistake_and_a_short_one_gets_a_warning() {
+fn an_empty_token_is_a_mistake_and_a_short_one_over_plain_http_is_a_flaw() {
     let with = |token: &str| {
         let admin = format!("[admin]\nlisten = '0.0.0.0:8080'\ntoken = '{token}'");
         node_text(&format!("b2bua.next_hop = '127.0.0.1:5080'\n{admin}"))
@@ -83,7 +83,13 @@ fn an_empty_token_is_a_mistake_and_a_short_one_gets_a_warning() {
     for token in ["", " "] {
         assert_mistake(&with(token), 6, "the token is empty");
     }
-    assert_eq!(["a", SECRET].map(|it| warnings(&with(it)).contains("guessed")), [true, false]);
+    let is_flawed = |text: &str| {
+        let (_, warnings) = parse("site.toml", text, None).unwrap();
+        warnings.iter().any(|it| it.what.contains("guessed") && it.remedy.is_some())
+    };
+    assert!(is_flawed(&with("a")));
+    assert!(!is_flawed(&with(SECRET)));
+    assert!(!is_flawed(&with("a").replace("0.0.0.0", "127.0.0.1")));
 }
 
 #[test]

@@ -26,7 +26,9 @@ time_zone = "Berlin"
 hours = "mon-fri 9:00-5:00"
 holidays = [2027-03-26, "25.12."]
 "#;
-    check_golden("menu_wrong", &office(menu), None);
+    // Without [admin] there are no objects, so the file alone decides which menus exist.
+    let text = office(menu).replace("\nadmin = ", "\n# admin = ");
+    check_golden("menu_wrong", &text, None);
     let bare =
         "[voicemail]\nmessages_max = 101\n[[menu]]\nname = \"a\"\nkeys.1 = \"1\"\nhours = []";
     check_golden("voicemail_alone", &(whole() + bare), None);

@@ -12,7 +12,7 @@ use node_config::Config;
 use serde::Deserialize;
 
 use super::remote::Remote;
-use super::{Answer, Ask};
+use super::{Answer, Ask, Credential};
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 
@@ -69,7 +69,7 @@ pub(crate) fn reply(
     question: &Question,
     tried: Option<(Order, Answer)>,
 ) {
-    let token = config.admin.as_ref().and_then(|admin| Some(admin.token.clone()?.0));
+    let token = Some(Credential::own(config));
     let all = config.member.iter().flat_map(|member| &member.processes);
     let others = all.filter(|it| it.role.has_tier() && it.site == config.site.id);
     let others = others.map(|it| Remote { address: it.admin, token: token.clone() }).collect();

@@ -61,7 +61,7 @@ impl Feed {
         if let (Some(member), Some(admin)) = (&config.member, &config.admin) {
             for process in &member.processes {
                 if process.role.has_engine() && process.admin != admin.listen {
-                    let token = admin.token.clone().map(|token| token.0);
+                    let token = Some(super::Credential::own(config));
                     let remote = Remote { address: process.admin, token };
                     sources.push(Source::remote(process.site, remote));
                 }

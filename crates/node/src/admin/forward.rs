@@ -174,7 +174,8 @@ async fn ask(stream: Box<dyn Io>, to: &Remote, head: &Parts, body: Bytes) -> Opt
     headers.clone_from(&head.headers);
     headers.remove(header::TRANSFER_ENCODING);
     if let Some(token) = &to.token {
-        headers.insert(header::AUTHORIZATION, format!("Bearer {token}").parse().ok()?);
+        let bearer = format!("Bearer {}", token.current());
+        headers.insert(header::AUTHORIZATION, bearer.parse().ok()?);
     }
     let mut connection = Connection::over(stream).await.ok()?;
     let answer = connection.exchange(request.body(body.into()).ok()?, BODY_BYTES_MAX).await;

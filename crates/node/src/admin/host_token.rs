@@ -9,7 +9,7 @@ use node_config::Config;
 use node_config::source::applied::digest;
 use tokio::sync::watch;
 
-use super::followed;
+use super::{Credential, followed};
 
 static TOKEN: OnceLock<HostToken> = OnceLock::new();
 
@@ -48,6 +48,6 @@ pub(super) fn current(token: &str) -> Cow<'_, str> {
 }
 
 /// Begins a request to the admin API of another process.
-pub(crate) fn request(to: SocketAddr, token: Option<&str>) -> Builder {
-    connector::http::admin_request(&to.to_string(), token.map(current).as_deref())
+pub(crate) fn request(to: SocketAddr, token: Option<&Credential>) -> Builder {
+    connector::http::admin_request(&to.to_string(), token.map(Credential::current).as_deref())
 }

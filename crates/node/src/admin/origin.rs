@@ -3,9 +3,6 @@
 //! A browser says where a request comes from in `Sec-Fetch-Site` or `Origin`, which no page can
 //! set. Other programs send neither.
 
-use std::net::IpAddr;
-
-use axum::http::uri::Authority;
 use axum::http::{HeaderMap, header};
 
 use super::Refusal;
@@ -21,19 +18,4 @@ pub(super) fn admit(headers: &HeaderMap) -> Result<(), Refusal> {
     };
     let error = "a page of another origin may give no orders: use the console at this address";
     is_own.then_some(()).ok_or_else(|| Refusal { status: 403, error: error.into() })
-}
-
-/// Admits a request to a process without a token. The owner of a name can point it at this machine
-/// after a page has loaded, and what that page then reads looks like the request of any program.
-pub(super) fn admit_host(headers: &HeaderMap) -> Result<(), Refusal> {
-    let is_own = headers.get(header::HOST).is_none_or(|host| host.to_str().is_ok_and(is_literal));
-    let error = "without `admin.token`, name this process by its IP address or `localhost`";
-    is_own.then_some(()).ok_or_else(|| Refusal { status: 403, error: error.into() })
-}
-
-fn is_literal(host: &str) -> bool {
-    host.parse::<Authority>().is_ok_and(|authority| {
-        let name = authority.host();
-        name == "localhost" || name.trim_matches(['[', ']']).parse::<IpAddr>().is_ok()
-    })
 }

@@ -48,8 +48,6 @@ struct Gatherer {
     peers: Vec<Remote>,
     /// The witnesses of a deployment.
     witnesses: Vec<Remote>,
-    /// Without a token of its own, a balancer shows nothing for which it has used one.
-    is_guarded: bool,
     monitor: Arc<Monitor>,
     /// The findings of the last scrape.
     scraped: Mutex<Vec<Finding>>,
@@ -149,10 +147,9 @@ fn word(state: Option<HealthState>) -> &'static str {
 impl Gatherer {
     async fn peer(&self, peer: &Remote) -> ProcessOverview {
         let seen = Source::Remote(peer).look(0, 0).await;
-        let status = seen.status.filter(|_| self.is_guarded || peer.token.is_none());
         let remedy = "it wants its token: set `peer_token_file` in [balancer]";
         let error = seen.error.map(|why| why.replace(remote::WANTS_TOKEN, remedy));
-        ProcessOverview { prefix: String::new(), status, error, ..seen }
+        ProcessOverview { prefix: String::new(), error, ..seen }
     }
 
     async fn others(&self) -> (Overview, Last) {

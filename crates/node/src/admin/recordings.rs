@@ -15,7 +15,7 @@ use node_stores::objects::Storage;
 use serde::Deserialize;
 
 use super::roles::Access;
-use super::{Refusal, Tokens, bounded, origin};
+use super::{Refusal, Tokens, bounded};
 
 /// A part of a file. A long recording is more than an edge passes on in one answer.
 #[derive(Deserialize)]
@@ -49,9 +49,6 @@ async fn fetch(
     if let Err(mut refusal) = tokens.admit(request.headers(), Access::Administer, owner(&key)) {
         refusal.error += "; an application's token opens the keys below `applications/NAME/`";
         return Err(refusal);
-    }
-    if tokens.operator.is_none() {
-        origin::admit_host(request.headers())?;
     }
     bounded::vouch_for(&request);
     let Query(Part { offset, length }) = part.map_err(|error| Refusal::bad(error.body_text()))?;

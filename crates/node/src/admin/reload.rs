@@ -253,15 +253,6 @@ impl Changer {
         }
         let own = running.own_again().map_err(|mistake| Refusal::conflict(mistake.to_string()))?;
         let (copy, is_staged, ticket) = (Applied::of(&own), own.text.0 != text, digest(&text));
-        // Without a token, every user of the machine could make it read files and route calls.
-        if is_staged && self.running.admin.as_ref().is_none_or(|admin| admin.token.is_none()) {
-            let error = format!(
-                "without `admin.token` it takes no other text than that of its own file: change \
-                 {} itself, or give it a token",
-                own.name()
-            );
-            return Err(Refusal { status: 403, error });
-        }
         let path = if is_staged { copy.path.clone() } else { own.path.clone() };
         let source = Source { path, text: Secret(text), ..own };
         let name = source.name();

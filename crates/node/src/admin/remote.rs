@@ -18,19 +18,19 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::any;
 use bytes::Bytes;
 use connector::http;
-use node_config::file::File;
+use node_config::Config;
 use tokio::time::timeout;
 
 use super::scope::Scope;
-use super::{ANSWER_WITHIN, BODY_BYTES_MAX, FILE_BODY_BYTES_MAX, Refusal, host_token};
+use super::{ANSWER_WITHIN, BODY_BYTES_MAX, Credential, FILE_BODY_BYTES_MAX, Refusal, host_token};
 
 /// Bytes of an answer of a site.
 const ANSWER_BYTES_MAX: usize = 4 << 20;
 /// Longer than a site waits for its owner, so that its own refusal arrives.
 const PASSED_WITHIN: Duration = Duration::from_secs(8);
 
-pub(super) const WANTS_TOKEN: &str = "it wants its token: in the edge's file, set \
-    `admin_token` of this site, and `admin.token`";
+pub(super) const WANTS_TOKEN: &str =
+    "it wants its token: in the edge's file, set `admin_token` of this site";
 
 /// Routes that are passed on, without `/v1/`. A `*` stands for one segment.
 const PASSED: &[(&str, &str)] = &[
@@ -65,36 +65,36 @@ pub(super) type Remotes = BTreeMap<u16, Vec<Remote>>;
 /// One process of a site.
 pub(super) struct Remote {
     pub(super) address: SocketAddr,
-    pub(super) token: Option<String>,
+    /// `None` where the token of the caller is passed on.
+    pub(super) token: Option<Credential>,
 }
 
-/// A balancer that asks nobody for a token does not use those of its sites on anybody's behalf.
-pub(super) fn of(config: &File) -> Remotes {
-    let is_guarded = config.admin.as_ref().is_some_and(|admin| admin.token.is_some());
+/// The processes of a balancer's sites.
+pub(super) fn of(config: &Config) -> Remotes {
     let sites = config.balancer.iter().flat_map(|balancer| &balancer.site).map(|site| {
-        let token = site.admin_token.as_ref().filter(|_| is_guarded).map(|token| &token.0);
-        let remote = |address: &SocketAddr| Remote { address: *address, token: token.cloned() };
+        let token = Some(Credential::new(site.admin_token.as_ref(), config));
+        let remote = |address: &SocketAddr| Remote { address: *address, token: token.clone() };
         (site.id, site.admin.0.iter().map(remote).collect())
     });
     sites.collect()
 }
 
 /// The other balancers.
-pub(super) fn peers(config: &File) -> Vec<Remote> {
+pub(super) fn peers(config: &Config) -> Vec<Remote> {
     let Some(balancer) = &config.balancer else { return Vec::new() };
-    let token = balancer.peer_token.as_ref().map(|token| &token.0);
-    balancer.peers.0.iter().map(|&address| Remote { address, token: token.cloned() }).collect()
+    let token = Some(Credential::new(balancer.peer_token.as_ref(), config));
+    balancer.peers.0.iter().map(|&address| Remote { address, token: token.clone() }).collect()
 }
 
 /// The witnesses of a deployment and the taps of its further hosts, which take the edges' token.
-pub(super) fn witnesses(config: &File) -> Vec<Remote> {
+pub(super) fn witnesses(config: &Config) -> Vec<Remote> {
     let Some(balancer) = &config.balancer else { return Vec::new() };
-    let token = balancer.peer_token.as_ref().map(|token| &token.0);
+    let token = Some(Credential::new(balancer.peer_token.as_ref(), config));
     let all = config.member.iter().flat_map(|member| &member.processes);
     let witnesses = all.filter(|process| {
         [node_config::Role::Witness, node_config::Role::Tap].contains(&process.role)
     });
-    witnesses.map(|process| Remote { address: process.admin, token: token.cloned() }).collect()
+    witnesses.map(|process| Remote { address: process.admin, token: token.clone() }).collect()
 }
 
 /// What stands before a route to reach a process through the balancer.
@@ -118,7 +118,7 @@ impl Remote {
         fn said(error: impl Display) -> String {
             error.to_string()
         }
-        let head = host_token::request(self.at(), self.token.as_deref());
+        let head = host_token::request(self.at(), self.token.as_ref());
         let stream = node_tls::own::connect_admin(self.at()).await;
         let stream = stream.map_err(|it| it.get_ref().map_or_else(|| said(it.kind()), said))?;
         let answer =
@@ -164,7 +164,7 @@ async fn pass(
         status: 404,
         error: format!("`admin` in [[balancer.site]] names no process {process} of site {site}"),
     })?;
-    let token = named_token(&request).or_else(|| remote.token.clone());
+    let token = named_token(&request).map(Credential::Written).or_else(|| remote.token.clone());
     let remote = Remote { address: remote.address, token };
     let (head, body) = request.into_parts();
     // The route is judged and sent as it was written, so both ends read the same.

@@ -14,7 +14,7 @@ use call::REPLY_BYTES_MAX;
 use serde_json::Value;
 
 use super::roles::Access;
-use super::{ANSWER_WITHIN, Ask, Owner, Refusal, Tokens, answer_to, bounded, origin};
+use super::{ANSWER_WITHIN, Ask, Owner, Refusal, Tokens, answer_to, bounded};
 
 /// Bytes of a key, and of an idempotency key.
 const KEY_BYTES_MAX: usize = 255;
@@ -43,18 +43,11 @@ pub(crate) struct Posted {
 
 type Names = Result<Path<(String, String)>, PathRejection>;
 
-/// The inner error is that of a page from another origin.
-fn admit(
-    tokens: &Tokens,
-    application: &str,
-    request: &Request,
-) -> Result<Result<(), Refusal>, Refusal> {
-    let headers = request.headers();
-    tokens.admit(headers, Access::Operate, Some(application))?;
+/// The `Origin` is not checked, because a web server may pass on that of its browser.
+fn admit(tokens: &Tokens, application: &str, request: &Request) -> Result<(), Refusal> {
+    tokens.admit(request.headers(), Access::Operate, Some(application))?;
     bounded::vouch_for(request);
-    // A web server may pass on its browser's `Origin`; a token shows that it is meant.
-    let has_token = tokens.operator.is_some() || tokens.of_application(application).is_some();
-    Ok(if has_token { Ok(()) } else { origin::admit_host(headers).and(origin::admit(headers)) })
+    Ok(())
 }
 
 pub(super) async fn state(
@@ -63,7 +56,7 @@ pub(super) async fn state(
     request: Request,
 ) -> Result<Json<Value>, Refusal> {
     let Path((application, key)) = path.map_err(|error| Refusal::bad(error.body_text()))?;
-    admit(&tokens, &application, &request)??;
+    admit(&tokens, &application, &request)?;
     let session = Session { owner, application };
     session.read(&session.resolve(key).await, None).await.map(Json)
 }
@@ -74,10 +67,10 @@ pub(super) async fn tell(
     request: Request,
 ) -> Result<Response, Refusal> {
     let Path((application, key)) = path.map_err(|error| Refusal::bad(error.body_text()))?;
-    let own = admit(&tokens, &application, &request)?;
+    admit(&tokens, &application, &request)?;
     let (session, wait) = (Session { owner, application }, wait_of(request.uri().query())?);
     let posted = read(session.resolve(key).await, request).await;
-    let mut response = match (posted.and_then(|posted| own.map(|()| posted)), wait) {
+    let mut response = match (posted, wait) {
         (Ok(posted), Some(wait)) => session.tell_and_wait(posted, wait).await.into_response(),
         (posted, _) => {
             session.ask(posted).await.map(|it| (StatusCode::ACCEPTED, Json(it))).into_response()
@@ -190,8 +183,8 @@ async fn read(key: String, request: Request) -> Result<Posted, Refusal> {
     Ok(Posted { key, idempotency_key, body })
 }
 
-/// Any web page can make a browser post a form or plain text to a loopback address, which may have
-/// no token. It cannot make it post JSON.
+/// Any web page can make a browser post a form or plain text to a proxy that adds the token.
+/// It cannot make it post JSON.
 fn may_be_forged(headers: &HeaderMap) -> bool {
     let is_json = |value: &HeaderValue| value.as_bytes().starts_with(b"application/json");
     headers.contains_key(header::ORIGIN) && !headers.get(header::CONTENT_TYPE).is_some_and(is_json)

@@ -10,6 +10,14 @@ use super::*;
 const DIALOG: &str =
     "<dialog-info><dialog id='shown'><rehome-caller>to-tag</rehome-caller></dialog></dialog-info>";
 
+/// The default token of the tests' configuration.
+static DEFAULT_TOKEN: std::sync::LazyLock<String> =
+    std::sync::LazyLock::new(|| Credential::own(&node_config::fixtures::node_config("")).current());
+
+fn admitted() -> Option<&'static str> {
+    Some(&DEFAULT_TOKEN)
+}
+
 fn feed_in_memory() -> feed::Feed {
     let config = node_config::fixtures::node_config("");
     let settings = node_stores::events::Settings::of(&config).unwrap();
@@ -17,11 +25,16 @@ fn feed_in_memory() -> feed::Feed {
 }
 
 /// A server whose owner has a state for every resource, and answers all else with `{}`.
+/// Without a `token`, it has the default one.
 async fn server(token: Option<&str>) -> std::net::SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     let (owner, mut events) = crate::event::channel();
     let config = node_config::fixtures::node_config("");
+    let mut tokens = Tokens::of(&config);
+    if let Some(token) = token {
+        tokens.operator = Credential::Written(token.into());
+    }
     let mixers = node_media::tap::Mixers::of(&config).unwrap();
     let console =
         console(&config, &Inside::of(&config, address, &owner, feed_in_memory()), None, &owner);
@@ -30,7 +43,7 @@ async fn server(token: Option<&str>) -> std::net::SocketAddr {
         owner,
         crate::admin::conferences::routes(mixers).merge(console),
         None,
-        Tokens { operator: token.map(str::to_owned), ..Tokens::default() },
+        tokens,
         &node_config::fixtures::node_config(""),
     );
     tokio::spawn(async move {
@@ -135,18 +148,18 @@ async fn every_route_of_the_document_is_served() {
         } else {
             "{}"
         };
-        let status = ask_http(address, &method.to_uppercase(), &path, None, body).await;
+        let status = ask_http(address, &method.to_uppercase(), &path, admitted(), body).await;
         assert_eq!(status, success, "{method} {path}");
         if *method == "post" && success == 200 {
             let asked = format!("{path}?force=true");
-            assert_eq!(ask_http(address, "POST", &asked, None, body).await, 400, "{asked}");
+            assert_eq!(ask_http(address, "POST", &asked, admitted(), body).await, 400, "{asked}");
             let mut more: Value = body.parse().unwrap();
             more["forse"] = true.into();
-            let status = ask_http(address, "POST", &path, None, &more.to_string()).await;
+            let status = ask_http(address, "POST", &path, admitted(), &more.to_string()).await;
             assert_eq!(status, 400, "{path} ignores a field");
         }
     }
-    assert_eq!(ask_http(address, "GET", "/v1/nothing", None, "").await, 404);
+    assert_eq!(ask_http(address, "GET", "/v1/nothing", admitted(), "").await, 404);
 }
 
 #[tokio::test(flavor = "current_thread")]
@@ -165,16 +178,21 @@ async fn bad_requests_are_told_so() {
         ("POST", "/v1/backup/activate", "not json", 400),
         ("DELETE", "/v1/status", "", 405),
     ] {
-        assert_eq!(ask_http(address, method, path, None, body).await, want, "{method} {path}");
+        assert_eq!(
+            ask_http(address, method, path, admitted(), body).await,
+            want,
+            "{method} {path}"
+        );
     }
 }
 
 #[tokio::test(flavor = "current_thread")]
-async fn a_node_with_a_token_wants_it() {
+async fn a_written_token_replaces_the_default_one() {
     let address = server(Some("open sesame")).await;
     assert_eq!(ask_http(address, "GET", "/v1/status", None, "").await, 401);
     assert_eq!(ask_http(address, "GET", "/v1/voicemail/bob", None, "").await, 401);
     assert_eq!(ask_http(address, "GET", "/v1/status", Some("open sesam"), "").await, 401);
+    assert_eq!(ask_http(address, "GET", "/v1/status", admitted(), "").await, 401);
     assert_eq!(ask_http(address, "GET", "/v1/status", Some("open sesame"), "").await, 200);
 }
 

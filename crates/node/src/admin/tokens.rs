@@ -1,7 +1,8 @@
 //! Checks the bearer tokens of requests to the admin API.
 //!
-//! `admin.token` opens every route. A token with a role opens the routes of that role (see
-//! `roles`). An application's token opens only its events and its recordings.
+//! `admin.token`, or the default token in its place, opens every route. A token with a role opens
+//! the routes of that role (see `roles`). An application's token opens only its events and its
+//! recordings.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -17,7 +18,7 @@ use tokio::sync::watch;
 
 use super::roles::{self, Access};
 use super::scope::Scope;
-use super::{Refusal, bounded, followed, host_token, origin, shares, strict};
+use super::{Credential, Refusal, bounded, followed, host_token, origin, shares, strict};
 
 /// Requests without a valid token.
 pub(super) static REFUSED_TOKEN: AtomicU64 = AtomicU64::new(0);
@@ -25,15 +26,14 @@ pub(super) static REFUSED_TOKEN: AtomicU64 = AtomicU64::new(0);
 pub(super) static REFUSED_ROLE: AtomicU64 = AtomicU64::new(0);
 
 /// The bearer tokens of a process.
-#[derive(Default)]
 pub(crate) struct Tokens {
-    /// It administers. Without it there is no token with a role.
-    pub(super) operator: Option<String>,
+    /// The token that administers.
+    pub(super) operator: Credential,
     pub(super) by_role: Vec<(Access, String)>,
     /// The digests that admit the hosts of a deployment. They change when one is replaced.
     pub(super) of_hosts: Vec<(Access, watch::Receiver<String>)>,
     /// It has the tokens of tenants and applications, which come and go.
-    pub(super) config: Option<Config>,
+    pub(super) config: Config,
 }
 
 impl Tokens {
@@ -42,15 +42,15 @@ impl Tokens {
             [(Access::Operate, &admin.operate_token), (Access::Look, &admin.look_token)]
         });
         Self {
-            operator: config.admin.as_ref().and_then(|admin| Some(admin.token.clone()?.0)),
+            operator: Credential::own(config),
             by_role: lesser.filter_map(|(role, token)| Some((role, token.clone()?.0))).collect(),
-            config: Some(config.clone()),
+            config: config.clone(),
             of_hosts: follow_digests(config),
         }
     }
 
     pub(super) fn of_application(&self, name: &str) -> Option<String> {
-        self.config.as_ref()?.with_current(|config| {
+        self.config.with_current(|config| {
             let entry = config.installed.0.iter().find(|entry| entry.name == name)?;
             Some(entry.common.token.clone()?.0)
         })
@@ -63,14 +63,14 @@ impl Tokens {
 
     /// The role of a named token of the operator.
     fn role_by_name(&self, headers: &HeaderMap) -> Option<Access> {
-        match Scope::of_token(self.config.as_ref()?, headers)? {
+        match Scope::of_token(&self.config, headers)? {
             (role, Scope::Named(_)) => Some(role),
             (_, Scope::All | Scope::Tenant { .. }) => None,
         }
     }
 
     /// Admits a request whose token has the role `needed` or a higher one, or is that of
-    /// `application`, and says its role. Where no such token exists, it admits all.
+    /// `application`, and says its role.
     pub(super) fn admit(
         &self,
         headers: &HeaderMap,
@@ -80,11 +80,7 @@ impl Tokens {
         let given = headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok());
         let given = given.and_then(|value| value.strip_prefix("Bearer ")).unwrap_or_default();
         let own = application.and_then(|name| self.of_application(name));
-        if self.operator.is_none() && own.is_none() {
-            return Ok(Access::Administer);
-        }
-        let operator =
-            self.operator.as_deref().map(|token| host_token::current(token).into_owned());
+        let operator = self.operator.accepted();
         let valid = (operator.iter().map(|token| (Access::Administer, token)))
             .chain(self.by_role.iter().map(|(role, token)| (*role, token)))
             .chain(own.iter().map(|token| (needed, token)));
@@ -147,21 +143,17 @@ pub(super) async fn want_operator(
 /// Admits the request of an operator or a tenant, and says what its token is good for.
 pub(super) fn check(tokens: &Tokens, request: &Request) -> Result<(Access, Scope), Refusal> {
     let needed = roles::needed(request.method(), request.uri().path());
-    let (role, scope) =
-        match tokens.config.as_ref().and_then(|it| Scope::of_token(it, request.headers())) {
-            Some((role, named @ Scope::Named(_))) => (suffices(role, needed)?, named),
-            Some((role, tenant)) => {
-                tenant.admit_tenant(request.uri().path()).inspect_err(|_| {
-                    REFUSED_ROLE.fetch_add(1, Ordering::Relaxed);
-                })?;
-                suffices(role, needed)?;
-                (needed, tenant)
-            }
-            None => (tokens.admit(request.headers(), needed, None)?, Scope::All),
-        };
-    if tokens.operator.is_none() {
-        origin::admit_host(request.headers())?;
-    }
+    let (role, scope) = match Scope::of_token(&tokens.config, request.headers()) {
+        Some((role, named @ Scope::Named(_))) => (suffices(role, needed)?, named),
+        Some((role, tenant)) => {
+            tenant.admit_tenant(request.uri().path()).inspect_err(|_| {
+                REFUSED_ROLE.fetch_add(1, Ordering::Relaxed);
+            })?;
+            suffices(role, needed)?;
+            (needed, tenant)
+        }
+        None => (tokens.admit(request.headers(), needed, None)?, Scope::All),
+    };
     if !request.method().is_safe() {
         origin::admit(request.headers())?;
     }

@@ -1,7 +1,4 @@
 //! `/v1/users`: lists and changes users in the same files and database as `rehome users`.
-//!
-//! Changes need `admin.token`. Without one, every account on the machine may use the admin API, and
-//! could make itself a user who calls at the operator's cost.
 
 mod condition;
 mod phones;
@@ -32,8 +29,6 @@ use crate::offices::{Keeper, REPLICATED_WITHIN};
 use condition::{Condition, etag};
 
 const PASSWORD_BYTES_MAX: usize = 256;
-const READ_ONLY: &str = "users are changed here only when this process has `admin.token`; \
-    `rehome users add` works without";
 
 /// Where the users of this process are kept.
 pub(super) struct Users {
@@ -41,7 +36,6 @@ pub(super) struct Users {
     /// The operator's requests read one at a time, as those of each tenant do.
     reading: Arc<Mutex<()>>,
     owner: Owner,
-    may_change: bool,
     /// The users are in the directory of a deployment.
     are_replicated: bool,
     /// The offices that users are checked against.
@@ -52,12 +46,10 @@ impl Users {
     pub(super) fn of(config: &Config, keeper: Option<Keeper>, owner: &Owner) -> Option<Self> {
         let keeper = keeper?;
         let is_of_site = config.role.has_engine() || config.role == Role::State;
-        let may_change = config.admin.as_ref().is_some_and(|admin| admin.token.is_some());
         (is_of_site && config.users.is_some()).then(|| Self {
             config: Arc::new(config.clone()),
             reading: Arc::default(),
             owner: owner.clone(),
-            may_change,
             are_replicated: config.member.is_some()
                 && config.users.as_ref().is_some_and(|users| users.url.is_none()),
             keeper,
@@ -161,14 +153,9 @@ pub(super) fn routes<S>(users: Option<Users>) -> Router<S> {
         .with_state(users.map(Arc::new))
 }
 
-fn readable(State(users): Shared) -> Result<Arc<Users>, Refusal> {
+fn available(State(users): Shared) -> Result<Arc<Users>, Refusal> {
     let users = users.filter(|users| users.config.role.has_engine());
     users.ok_or_else(|| Refusal::wrong_role("only an engine with [users] knows users"))
-}
-
-fn writable(users: Shared) -> Result<Arc<Users>, Refusal> {
-    let users = Some(readable(users)?).filter(|users| users.may_change);
-    users.ok_or_else(|| Refusal { status: 403, error: READ_ONLY.into() })
 }
 
 #[derive(Deserialize)]
@@ -184,16 +171,15 @@ async fn list(
     query: Result<Query<Search>, QueryRejection>,
 ) -> Result<Json<UsersReply>, Refusal> {
     let Query(Search { search, limit }) = query.map_err(|it| Refusal::bad(it.body_text()))?;
-    let (users, search) = (readable(users)?, search.to_lowercase());
+    let (users, search) = (available(users)?, search.to_lowercase());
     let limit = limit.unwrap_or(PAGE).clamp(1, PAGE_MAX);
-    let read_only = (!users.may_change).then(|| READ_ONLY.to_owned());
     let listed = users.read(scope, move |manager, _, scope| {
         let listing = match scope.tenant() {
             Some(domain) => manager.list_of(domain),
             None => manager.list(),
         };
         let listing = listing.map_err(|why| scope.unreadable(why))?;
-        let mut reply = UsersReply { read_only, ..UsersReply::default() };
+        let mut reply = UsersReply::default();
         for user in listing
             .users_of(scope.tenant())
             .map(|it| line(it, &scope))
@@ -217,7 +203,7 @@ async fn one(
     users: Shared,
     Path(user): Path<String>,
 ) -> Result<Response, Refusal> {
-    let (users, user) = (readable(users)?, scope.user(&user)?);
+    let (users, user) = (available(users)?, scope.user(&user)?);
     let found = users.read(scope, move |manager, _, scope| {
         let found = shown(manager, &user, &scope)?;
         found.ok_or_else(|| Refusal { status: 404, error: format!("there is no user `{user}`") })
@@ -309,7 +295,7 @@ async fn set(
     headers: HeaderMap,
     body: Given,
 ) -> Result<Response, Refusal> {
-    let (users, UserOrder { settings, password }) = (writable(users)?, given(body)?);
+    let (users, UserOrder { settings, password }) = (available(users)?, given(body)?);
     if password.as_ref().is_some_and(|it| !(1..=PASSWORD_BYTES_MAX).contains(&it.len())) {
         return Err(Refusal::bad(format!("give a password of 1 to {PASSWORD_BYTES_MAX} bytes")));
     }
@@ -371,7 +357,7 @@ async fn remove(
     Path(user): Path<String>,
     headers: HeaderMap,
 ) -> Result<Response, Refusal> {
-    let (users, user) = (writable(users)?, scope.user(&user)?);
+    let (users, user) = (available(users)?, scope.user(&user)?);
     let named = user.clone();
     let removed = users.change(&named, scope, move |manager, _, scope| {
         manager.by = scope.author(&headers);

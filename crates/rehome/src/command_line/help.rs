@@ -23,7 +23,8 @@ const GROUPS: [Group; 6] = [
     Group {
         title: "Servers",
         common: "init serve apply watch",
-        rare: "join invite check hosts status save restore renew rotate-token test-mail",
+        rare: "join invite check hosts status save restore renew admin-token rotate-token \
+            test-mail",
     },
     Group {
         title: "Failover",

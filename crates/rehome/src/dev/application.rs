@@ -56,12 +56,18 @@ pub(super) struct Application {
 }
 
 impl Application {
-    pub(super) fn start(line: &str, words: &[String], layout: &Layout) -> Result<Self, String> {
+    pub(super) fn start(
+        line: &str,
+        words: &[String],
+        layout: &Layout,
+        token: &str,
+    ) -> Result<Self, String> {
         let mut command = process_group::command(line);
         command.env_remove("REHOME_APPLICATION_SECRET").envs([
             ("PORT", layout.application.port().to_string()),
             ("SIP_DOMAIN", layout.sip.ip().to_string()),
             ("REHOME_ADMIN", format!("http://{}", layout.admin)),
+            ("REHOME_TOKEN", token.into()),
             ("BOT_URLS", std::env::var("BOT_URLS").unwrap_or(format!("ws://{}/", layout.bot))),
             ("REHOME_APPLICATION", "app".into()),
             ("PYTHONUNBUFFERED", "1".into()),

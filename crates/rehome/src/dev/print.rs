@@ -20,7 +20,8 @@ pub(super) fn welcome(layout: &Layout) {
     println!("  other phones  {} at {sip}, password {password}", USERS.join(", "));
     println!("  its own pages http://{}/app/", layout.web);
     println!("  post events   http://{admin}/v1/applications/app/KEY");
-    println!("  console       http://{admin}/\n");
+    println!("  console       http://{admin}/");
+    println!("  their token   rehome admin-token --admin {admin}\n");
 }
 
 pub(super) fn notice(text: &str) {

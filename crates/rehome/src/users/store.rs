@@ -64,7 +64,7 @@ impl Store<'_> {
     ) -> Result<Written, String> {
         let server = match self {
             Self::Direct(users, _) => return users.put(user, exists, fields, password),
-            Self::Server(server) => writable(server)?,
+            Self::Server(server) => server,
         };
         let password = match password()? {
             Password::Set(password) => Some(password),
@@ -95,7 +95,7 @@ impl Store<'_> {
             Self::Direct(users, _) => users.remove(user),
             Self::Server(server) => {
                 let written = written_at(server, user);
-                let warning = writable(server)?.remove(user).map_err(told)?;
+                let warning = server.remove(user).map_err(told)?;
                 Ok(Written { warning, ..written })
             }
         }
@@ -112,13 +112,6 @@ pub(super) fn complete(user: &mut Value, users: &Manager) -> Result<(), String> 
         user["forward_all"] = forward.to.into();
     }
     Ok(())
-}
-
-fn writable(server: &UsersAtServer) -> Result<&UsersAtServer, String> {
-    if server.is_read_only().map_err(told)? {
-        return Err(format!("without `admin.token`, {NEEDS_FILE}"));
-    }
-    Ok(server)
 }
 
 /// Says where a server keeps a user. A failure here must not hide a password that was just set.

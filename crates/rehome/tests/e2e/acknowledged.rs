@@ -13,7 +13,7 @@ use crate::harness::program::{assert_has, rehome_at};
 use crate::harness::sipp::{Load, Sipp, Steps, clock, pass_until};
 use crate::harness::stage::Stage;
 use crate::harness::two_sites::Addresses;
-use crate::harness::{config, sized, try_wait_for, wait_for, wait_until};
+use crate::harness::{sized, try_wait_for, wait_for, wait_until};
 use crate::resources::{STATE, http};
 
 const SOON: Duration = Duration::from_secs(30);

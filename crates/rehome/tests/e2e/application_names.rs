@@ -10,6 +10,7 @@ use admin_api::{Application, ApplicationState, ApplicationsReply, OrderReply, To
 use serde_json::{Value, json};
 use sip_message::Method;
 
+use crate::harness::admin::Admin;
 use crate::harness::config::{self, Intake};
 use crate::harness::direct_site::wait_linked;
 use crate::harness::pair::{End, Pair, T1};
@@ -129,7 +130,7 @@ fn an_event_needs_a_token_and_is_taken_once_and_at_a_bounded_rate() {
 
     let large = Value::from("x".repeat(32 * 1024)).to_string();
     for (path, headers, body, status) in [
-        ("click/k", "", &*order, 401),
+        ("click/k", "Authorization: Bearer\r\n", &*order, 401),
         ("click/k", "Authorization: Bearer for-consent\r\n", &order, 401),
         ("nobody/k", OWN, &order, 401),
         ("nobody/k", "Authorization: Bearer operator\r\n", &order, 404),
@@ -223,9 +224,13 @@ fn tell(admin: SocketAddr, path: &str, headers: &str, body: &str) -> (u16, Strin
     })
 }
 
-/// The status and the whole text of the answer.
+/// The status and the whole text of the answer. The admin token is sent unless `headers` has one.
 fn http(admin: SocketAddr, line: &str, headers: &str, body: &str) -> (u16, String) {
     let mut stream = TcpStream::connect(admin).expect("the node listens");
+    let mut headers = headers.to_owned();
+    if !headers.contains("Authorization:") {
+        headers += &Admin { address: admin, host: None }.authorization().expect("it answers");
+    }
     let request =
         format!("{line} HTTP/1.0\r\n{headers}Content-Length: {}\r\n\r\n{body}", body.len());
     stream.set_read_timeout(Some(PATIENCE)).expect("the time is not zero");

@@ -26,7 +26,12 @@ fn mistakes_are_told_with_line_and_remedy() {
     let sip = "[sip]\nadvertise = \"127.0.0.1:5060\"\nlisten = \"127.0.0.1:5060\"\n";
     let cases: [(String, &str, &str, &str); 6] = [
         (format!("{good}[sip]\nadvertize = \"x:1\"\n"), ":6", "advertize", "advertise"),
-        (format!("{good}{sip}[admin]\nlisten = \"0.0.0.0:80\"\n"), ":9", "token", "127.0.0.1"),
+        (
+            format!("{good}{sip}[admin]\nlisten = \"0.0.0.0:80\"\ntoken = \"t\"\n"),
+            ":8",
+            "token",
+            "openssl",
+        ),
         (format!("{good}{sip}[timers]\nt1_ms = \"x\"\n"), ":9", "invalid type", "t1_ms = 500"),
         (
             format!("{good}{sip}[sites]\nlisten = \"127.0.0.1:1\"\nbackup_to = 2\n"),

@@ -73,7 +73,7 @@ fn rehome(words: &str) -> String {
 }
 
 fn only_what_the_console_needs_is_passed_on(front: &str, balancer: &Client) {
-    let stranger = Client::new(front, None).expect("it is an address");
+    let stranger = Client::new(front, Some("a-guess".into())).expect("it is an address");
     for (client, method, path, expected) in [
         (&stranger, "GET", "/v1/overview", 401),
         (&stranger, "GET", "/v1/sites/1/0/v1/calls", 401),

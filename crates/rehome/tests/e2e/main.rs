@@ -9,6 +9,7 @@
 mod accounting;
 mod acknowledged;
 mod activation;
+mod admin_token;
 mod admission;
 mod any_site;
 mod application_names;

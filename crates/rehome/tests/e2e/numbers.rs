@@ -48,8 +48,10 @@ fn printed(admin: &Admin, arguments: &[&str]) -> String {
 fn scraped(stage: &Stage, admin: &Admin) -> String {
     use std::io::{Read, Write};
     let mut stream = std::net::TcpStream::connect(admin.address).expect("it listens");
+    let token = admin.authorization().expect("it answers");
     // The scrape configurations of release 0.5 may still have this parameter.
-    let request = "GET /metrics?old_names=false HTTP/1.0\r\nAccept: text/plain\r\n\r\n";
+    let request =
+        format!("GET /metrics?old_names=false HTTP/1.0\r\n{token}Accept: text/plain\r\n\r\n");
     let mut answer = String::new();
     let read =
         stream.write_all(request.as_bytes()).and_then(|()| stream.read_to_string(&mut answer));

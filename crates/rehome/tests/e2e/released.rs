@@ -62,8 +62,6 @@ fn clock_offset_s(stage: &Stage) -> f64 {
 fn serve(stage: &Stage, name: &str, admin_port: u16) -> Node {
     let text = stage.read(&format!("{name}.toml"));
     let text = text.replace("./", &format!("{}/", stage.folder().display()));
-    // The harness sends no token to an address of loopback.
-    let text = text.replace(", token = \"the-token-of-the-recording\"", "");
     let mut node = Node::new(None, stage, name, &text, (SERVER, admin_port).into());
     node.clock().set(clock_offset_s(stage));
     node.start_again();

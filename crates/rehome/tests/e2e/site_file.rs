@@ -169,7 +169,7 @@ fn a_repetition_heals(rig: &mut Rig) {
 }
 
 #[test]
-fn a_lone_node_takes_its_own_file_and_with_a_token_any_other() {
+fn a_lone_node_takes_its_own_file_and_any_other() {
     let mut rig = Rig::new("site_file_lone");
     // With an application in Rust, the engine has a thread of its own.
     let file = |hop: u8, more: &str| {
@@ -185,7 +185,7 @@ fn a_lone_node_takes_its_own_file_and_with_a_token_any_other() {
     rig.start("lone");
     assert_eq!(rig.call("1"), 0);
     rig.stage.write("other.toml", &file(3, &token));
-    assert_says(rig.run("apply other.toml"), 1, &["without `admin.token`"]);
+    assert_says(rig.run("apply other.toml"), 1, &["is wrong for this request"]);
     rig.stage.write("site.toml", &file(2, "limits.message_bytes_max = 200"));
     assert_says(rig.run("apply site.toml"), 0, &["limits.message_bytes_max = 200, new"]);
     assert_eq!(rig.try_call("1"), Err(513));

@@ -18,7 +18,6 @@ use crate::scenarios::{self, DAILY_LIFE, People};
 
 const OFFICE: &str = include_str!("../../../../docs/operating/examples/office.toml");
 const PAGE: &str = include_str!("../../../../docs/guide/office.md");
-const TOKEN: &str = "the-token-of-the-first-office-0123456789";
 /// The host of the trunk.
 const TRUNK: u8 = 20;
 const OUTSIDE: &str = "030987654";
@@ -74,7 +73,6 @@ pub(crate) fn start(stage: &Stage, trunk: IpAddr, more: &str) -> Node {
     let text = OFFICE
         .replace("127.0.0.1:5060", &EDGE.to_string())
         .replace("\"127.0.0.1\"", &format!("\"{}\"", EDGE.ip()))
-        .replace("\"admin.token\"", &format!("{:?}", stage.write("admin.token", TOKEN)))
         .replace("\"data/office\"", &format!("{:?}", stage.path("office")));
     let admin = "127.0.0.1:8080".parse().expect("it is an address");
     let site = Node::start(stage, "office", &(text + more), admin);
@@ -96,7 +94,7 @@ pub(crate) fn run(line: &str) -> Ran {
         let user = adding.split(' ').nth(3).expect("the command names a user");
         line = format!("echo change-me-{user} | {adding} --password-stdin");
     }
-    program::run(Command::new("sh").args(["-c", &line]).env("REHOME_TOKEN", TOKEN))
+    program::run(Command::new("sh").args(["-c", &line]))
 }
 
 /// Alice calls Bob, who has the `other` kind of phone, and transfers him to Carol and to the trunk.

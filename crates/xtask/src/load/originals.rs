@@ -44,14 +44,19 @@ pub fn request(admin: SocketAddr, method: &str, path: &str, body: &str) -> Resul
 fn exchange(admin: SocketAddr, method: &str, path: &str, body: &str) -> std::io::Result<String> {
     let mut stream = TcpStream::connect_timeout(&admin, ANSWER)?;
     stream.set_read_timeout(Some(ANSWER))?;
+    let token = connector::local_token::fetch(admin, ANSWER)?;
+    let token = token.unwrap_or_default();
     let request = format!(
-        "{method} {path} HTTP/1.0\r\nHost: {admin}\r\nContent-Type: application/json\r\n\
-         Content-Length: {}\r\n\r\n{body}",
+        "{method} {path} HTTP/1.0\r\nHost: {admin}\r\nAuthorization: Bearer {token}\r\n\
+         Content-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
         body.len()
     );
     stream.write_all(request.as_bytes())?;
     let mut answer = String::new();
     stream.read_to_string(&mut answer)?;
+    if answer.split(' ').nth(1) == Some("401") {
+        return Err(std::io::Error::other("run this on its machine, as its account or as root"));
+    }
     let body = answer.split_once("\r\n\r\n").map(|(_, body)| body.to_owned());
     body.ok_or_else(|| std::io::Error::other("an answer without a body"))
 }

@@ -282,7 +282,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     ),
     ("features", &["rehome", "test-support"]),
     // Its loads and benches speak to state processes as an engine does.
-    ("xtask", &["vocab", "tier-protocol"]),
+    ("xtask", &["connector", "vocab", "tier-protocol"]),
     ("benches", &["vocab", "tier-protocol", "xtask"]),
 ];
 

@@ -69,8 +69,6 @@ impl Tenant {
             ("this is no SHA-256 hash", "write the digits of `printf %s TOKEN | sha256sum`")
         } else if !taken.tokens.insert(hash.clone()) {
             ("two tenants have this token", "make each with `openssl rand -hex 32`")
-        } else if config.admin.as_ref().is_some_and(|admin| admin.token.is_none()) {
-            ("the admin API is open to all", "add `token_file` to [admin]")
         } else {
             return;
         };

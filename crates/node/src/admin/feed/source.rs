@@ -179,7 +179,7 @@ impl Source {
         path: &str,
         body: Bytes,
     ) -> io::Result<(StatusCode, Bytes)> {
-        let request = crate::admin::host_token::request(remote.at(), remote.token.as_deref())
+        let request = crate::admin::host_token::request(remote.at(), remote.token.as_ref())
             .method(Method::POST)
             .uri(path)
             .body(body.into())

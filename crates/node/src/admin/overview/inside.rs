@@ -42,7 +42,6 @@ impl Inside {
             peers,
             witnesses: remote::witnesses(config),
             counted: Mutex::default(),
-            is_guarded: config.admin.as_ref().is_some_and(|admin| admin.token.is_some()),
             monitor: Monitor::new(config, address.to_string(), owner),
             scraped: Mutex::default(),
             gathered: Mutex::default(),

@@ -7,20 +7,22 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use balancer::Policy;
+use node_config::Config;
 use node_config::sections::balancer::Balancer;
 use node_stores::route_file::Route;
 use tokio::sync::mpsc;
 
+use crate::admin::Credential;
 use crate::roles::balancer::site_client::poller::Poller;
 
 /// Time between two questions to another balancer.
 const ASK_EVERY: Duration = Duration::from_millis(500);
 
 /// Asks each of `balancer.peers` for as long as the process lives, and returns their answers.
-pub(crate) fn follow(balancer: &Balancer) -> mpsc::Receiver<Policy> {
+pub(crate) fn follow(config: &Config, balancer: &Balancer) -> mpsc::Receiver<Policy> {
     let (sender, policies) = mpsc::channel(balancer.peers.0.len().max(1));
     for &address in &balancer.peers.0 {
-        let token = balancer.peer_token.as_ref().map(|token| token.0.clone());
+        let token = Credential::new(balancer.peer_token.as_ref(), config);
         tokio::spawn(follow_one(address, Poller::new(address, token), sender.clone()));
     }
     policies

@@ -12,12 +12,14 @@ use admin_api::{ActivateOrder, BackupReply, DormantOfSite, ErrorReply, OrderRepl
 use bytes::Bytes;
 use connector::http;
 use hyper::Method;
+use node_config::Config;
 use node_config::sections::balancer::Balancer;
 use serde::de::DeserializeOwned;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 use vocab::SiteId;
 
+use crate::admin::Credential;
 use crate::event::Event;
 
 /// Bytes of an answer.
@@ -41,14 +43,14 @@ pub(crate) struct Orders {
 pub(crate) struct Whom {
     /// Of all its processes: who keeps the site's gate takes the order.
     pub(crate) addresses: Vec<SocketAddr>,
-    pub(crate) token: Option<String>,
+    pub(crate) token: Credential,
 }
 
 impl Orders {
-    pub(crate) fn new(balancer: &Balancer, events: mpsc::Sender<Event>) -> Self {
+    pub(crate) fn new(config: &Config, balancer: &Balancer, events: mpsc::Sender<Event>) -> Self {
         let whom = |site: &node_config::sections::balancer::BalancerSite| Whom {
             addresses: site.admin.0.clone(),
-            token: site.admin_token.as_ref().map(|token| token.0.clone()),
+            token: Credential::new(site.admin_token.as_ref(), config),
         };
         let sites = balancer.site.iter().map(|site| (SiteId(site.id), whom(site))).collect();
         Self { events, sites }
@@ -107,7 +109,7 @@ impl Whom {
                 let token = self.token.clone();
                 let what = (method.clone(), path, body.clone());
                 asked.spawn(async move {
-                    let answer = exchange(address, token.as_deref(), what);
+                    let answer = exchange(address, &token, what);
                     let answer = tokio::time::timeout(ANSWER_WITHIN, answer).await;
                     (address, answer.unwrap_or_else(|_| Err("no answer".into())))
                 });
@@ -126,14 +128,14 @@ impl Whom {
 
 async fn exchange<T: DeserializeOwned>(
     address: SocketAddr,
-    token: Option<&str>,
+    token: &Credential,
     (method, path, body): (Method, &str, Bytes),
 ) -> Result<T, String> {
     fn said(error: impl Display) -> String {
         error.to_string()
     }
     let stream = node_tls::own::connect_admin(address).await.map_err(said)?;
-    let head = crate::admin::host_token::request(address, token).method(method).uri(path);
+    let head = crate::admin::host_token::request(address, Some(token)).method(method).uri(path);
     let (status, body) = http::once(stream, head, body, ANSWER_BYTES_MAX).await.map_err(said)?;
     read_answer(status, &body)
 }

@@ -77,6 +77,7 @@ fn six_reasons_are_found_by_the_command_in_a_trace_and_in_chromium() {
     assert!(saved.contains("response=\"xxxx") && !saved.contains(&proof));
 
     let mut browser = node("test/failed-calls.mjs");
-    browser.args([&admin, "alice", &serde_json::json!(FAILURES).to_string()]);
+    let token = judged.sites.balancer.admin().token();
+    browser.args([&admin, &token, "alice", &serde_json::json!(FAILURES).to_string()]);
     program::run(&mut browser).succeeded();
 }

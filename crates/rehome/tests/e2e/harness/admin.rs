@@ -81,6 +81,22 @@ impl Admin {
         serde_json::from_slice(body).map_err(|error| told(error.to_string()))
     }
 
+    /// The header line with the token, found as commands find it unless the harness has written
+    /// one. It is empty for a server that offers no token, such as that of an application.
+    pub(crate) fn authorization(&self) -> std::io::Result<String> {
+        let fetch = || connector::local_token::fetch(self.address, TIMEOUT);
+        let token = match token_at(self.address) {
+            Some(written) => Some(written.to_owned()),
+            None => netns::on(self.host.as_ref(), fetch)?,
+        };
+        Ok(token.map(|token| format!("Authorization: Bearer {token}\r\n")).unwrap_or_default())
+    }
+
+    /// The process's token, for a browser or a script.
+    pub(crate) fn token(&self) -> String {
+        super::program::rehome_at(self, &["admin-token"]).succeeded().trim().to_owned()
+    }
+
     /// The answer as it came, with its head.
     pub(crate) fn exchange(
         &self,
@@ -92,8 +108,7 @@ impl Admin {
         let mut stream = netns::on(self.host.as_ref(), connect)?;
         stream.set_read_timeout(Some(TIMEOUT))?;
         stream.set_write_timeout(Some(TIMEOUT))?;
-        let token = token_at(self.address).map(|it| format!("Authorization: Bearer {it}\r\n"));
-        let token = token.unwrap_or_default();
+        let token = self.authorization()?;
         let request = format!(
             "{method} {path} HTTP/1.1\r\nHost: {}\r\nConnection: close\r\n{token}\
              Content-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",

@@ -80,7 +80,8 @@ pub(crate) fn head(role: &str, site: u16, data: Option<&Path>, admin: SocketAddr
     )
 }
 
-/// The token of an admin API at this address. One that other hosts of a network reach needs it.
+/// The token that is written for an admin API which other hosts of a network reach. At a loopback
+/// address, processes have their default token.
 pub(crate) fn token_at(admin: SocketAddr) -> Option<&'static str> {
     (!admin.ip().is_loopback()).then_some("the-token-of-a-test-network")
 }

@@ -91,9 +91,12 @@ fn play(stage: &Stage) -> Outcome {
 /// Returns the status.
 fn put(resource: &str, content_type: &str, body: &str) -> String {
     let mut stream = TcpStream::connect(ADMIN).expect("the site listens");
+    let address = ADMIN.parse().expect("it is an address");
+    let admin = crate::harness::admin::Admin { address, host: None };
+    let token = admin.authorization().expect("the site answers");
     let request = format!(
         "PUT /v1/resources/{resource}/state HTTP/1.1\r\nHost: {ADMIN}\r\nConnection: close\r\n\
-         Content-Type: {content_type}\r\nContent-Length: {}\r\n\r\n{body}",
+         {token}Content-Type: {content_type}\r\nContent-Length: {}\r\n\r\n{body}",
         body.len()
     );
     let mut answer = String::new();

@@ -38,12 +38,13 @@ fn play(stage: &Stage, bot: fn() -> Command) -> Outcome {
     let section = format!("[application.agent]\nurl = \"http://{server}/\"\nwithin_ms = 20000\n");
     let (mut office, mut relays) = super::office(stage, &[("alice", ""), ("bob", "")], &section);
     let admin = format!("http://{}", office.sites.two.admin().address);
+    let token = office.sites.two.admin().token();
     let [mut one, two] =
         [("one", first, "1000"), ("two", second, "1600")].map(|(name, at, hertz)| {
             Script::serve(
                 stage,
                 &format!("bot-{name}"),
-                bot().env("HERTZ", hertz).env("REHOME_ADMIN", &admin),
+                bot().env("HERTZ", hertz).env("REHOME_ADMIN", &admin).env("REHOME_TOKEN", &token),
                 at,
             )
         });

@@ -28,4 +28,6 @@ def hear(is_positive: Sequence[bool]) -> None:
 
 def hand_over(call: str) -> None:
     url = f"{os.environ['REHOME_ADMIN']}/v1/applications/agent/{call}"
-    urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url, b'{"person": "bob"}')
+    headers = {"Authorization": f"Bearer {os.environ['REHOME_TOKEN']}"}
+    request = urllib.request.Request(url, b'{"person": "bob"}', headers)
+    urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request)

@@ -28,7 +28,9 @@ fn a_browser_calls_a_file_that_changes_in_mid_call() {
         let mut dev = Script::start(stage, "dev", &mut command);
         let page = "http://127.0.0.1:3000/";
         wait_for("the page", PATIENCE, || dev.has_said(page).then_some(()));
-        run(node("test/dev.mjs").args([page, "app.py"]).current_dir(stage.folder())).succeeded();
+        let token = run(Command::new(PROGRAM).arg("admin-token")).succeeded();
+        let mut browser = node("test/dev.mjs");
+        run(browser.args([page, "app.py", token.trim()]).current_dir(stage.folder())).succeeded();
         let shown =
             [r#"collected digits="7""#, "Farewell, alice", r#"state {"who""#, "has said `end`"];
         assert_has(&stage.read("dev.log"), &shown);

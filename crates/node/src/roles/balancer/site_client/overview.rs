@@ -13,6 +13,7 @@ use hyper::Method;
 use tokio::sync::oneshot;
 
 use super::{Orders, exchange};
+use crate::admin::Credential;
 use crate::admin::{Answer, Body};
 
 /// Who asks in a disaster must not wait for these numbers.
@@ -30,7 +31,7 @@ impl Orders {
             // Of the processes of a site, only the gatekeeper answers.
             let asked =
                 sites.iter().filter(|(site, _)| is_healthy(site.0)).flat_map(|(_, whom)| {
-                    let ask = |address: &SocketAddr| get(*address, whom.token.as_deref());
+                    let ask = |address: &SocketAddr| get(*address, &whom.token);
                     whom.addresses
                         .iter()
                         .map(move |at| tokio::time::timeout(ANSWER_WITHIN, ask(at)))
@@ -48,6 +49,6 @@ impl Orders {
     }
 }
 
-async fn get(address: SocketAddr, token: Option<&str>) -> Option<SitesReply> {
+async fn get(address: SocketAddr, token: &Credential) -> Option<SitesReply> {
     exchange(address, token, (Method::GET, "/v1/sites", Bytes::new())).await.ok()
 }

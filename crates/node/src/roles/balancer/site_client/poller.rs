@@ -9,19 +9,20 @@ use serde::de::DeserializeOwned;
 use tokio::time::{Instant, timeout};
 
 use super::{ANSWER_BYTES_MAX, ANSWER_WITHIN, read_answer};
+use crate::admin::Credential;
 
 /// After this time the process has to show its certificate again, as its host may be shut out.
 const KEPT_FOR: Duration = Duration::from_secs(5);
 
 pub(crate) struct Poller {
     address: SocketAddr,
-    token: Option<String>,
+    token: Credential,
     /// The connection of the last answer, and when it was opened.
     kept: Option<(Connection, Instant)>,
 }
 
 impl Poller {
-    pub(crate) fn new(address: SocketAddr, token: Option<String>) -> Self {
+    pub(crate) fn new(address: SocketAddr, token: Credential) -> Self {
         Self { address, token, kept: None }
     }
 
@@ -41,7 +42,7 @@ impl Poller {
                 (Connection::over(stream).await?, Instant::now())
             }
         };
-        let head = crate::admin::host_token::request(address, self.token.as_deref()).uri(path);
+        let head = crate::admin::host_token::request(address, Some(&self.token)).uri(path);
         let request: http::Request = head.body(Default::default()).map_err(io::Error::other)?;
         let (head, body) = connection.exchange(request, ANSWER_BYTES_MAX).await?.into_parts();
         let body = body.ok_or_else(|| io::Error::other("the answer is too long"))?;

@@ -54,6 +54,7 @@ class Office:
         self.more = more
         self.program = program
         self.folder = folder
+        self.token = ""
         self.processes: dict[str, subprocess.Popen[bytes]] = {}
         self.phone = Party("alice", "127.0.0.7")
         self.carrier = Party("carrier", "127.0.0.8")
@@ -102,7 +103,13 @@ class Office:
 
     def get(self, path: str, port: int = 8080) -> bytes:
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        return opener.open(f"http://127.0.0.1:{port}{path}", timeout=30).read()
+        url = f"http://127.0.0.1:{port}"
+        if not self.token:
+            # All processes have the same secret, and so the same token.
+            command = [self.program, "admin-token", "--admin", url]
+            self.token = subprocess.run(command, capture_output=True, text=True).stdout.strip()
+        opener.addheaders = [("Authorization", f"Bearer {self.token}")]
+        return opener.open(url + path, timeout=30).read()
 
     def is_ready(self) -> bool:
         for name, process in self.processes.items():
