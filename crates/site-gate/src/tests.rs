@@ -634,11 +634,16 @@ fn superseded_calls_go_to_their_partition() {
 #[test]
 fn sites_and_engines_of_release_0_5_hear_that_schema_5_is_read() {
     let mut bench = Bench::new();
-    let greetings = to_site(&bench.input(GateInput::LinkUp { site: THERE }), THERE);
-    assert!(matches!(greetings[..], [SiteMessage::Hello { schema: 5, .. }, ..]), "{greetings:?}");
-    let schemas = bench.input(up(A)).into_iter().filter_map(|output| match output {
-        GateOutput::ToEngine { message: GateMessage::Sites { schema, .. }, .. } => Some(schema),
+    let mut said = bench.input(GateInput::LinkUp { site: THERE });
+    said.extend(bench.input(up(A)));
+    let schemas = said.into_iter().filter_map(|output| match output {
+        GateOutput::ToSite { message: SiteMessage::Hello { schema, .. }, .. } => {
+            Some(("site", schema))
+        }
+        GateOutput::ToEngine { message: GateMessage::Sites { schema, .. }, .. } => {
+            Some(("engine", schema))
+        }
         _ => None,
     });
-    assert_eq!(schemas.collect::<BTreeSet<_>>(), [5].into());
+    assert_eq!(schemas.collect::<BTreeSet<_>>(), [("engine", 5), ("site", 5)].into());
 }

@@ -78,6 +78,7 @@ fn check_warns_of_a_closed_mixer_and_refuses_a_sound_with_which_a_server_still_s
     assert!(said.contains("`absent.wav` cannot be played: put the file"), "{said}");
     assert!(!said.contains("good.wav") && !said.contains("mixer"), "{said}");
 
+    let text = format!("{text}[admission]\npeers_only = true\n");
     let file = scratch.write("site.toml", &text);
     let source = || crate::source::Source::open(&file, None, None, &Compiled::default()).unwrap();
     let mistakes = crate::examine_source(source()).unwrap_err();

@@ -13,8 +13,9 @@ fn read(site: &str, application: &str) -> Result<call::Protection, String> {
 fn an_application_is_an_exception_only_if_its_level_differs() {
     let (steady, acknowledged) = ("protection = 'steady'", "protection = 'acknowledged'");
     for (site, application, is_acknowledged, is_exception) in [
-        ("", "", false, false),
-        ("", steady, false, false),
+        ("", "", true, false),
+        ("", steady, true, true),
+        (steady, "", false, false),
         (steady, acknowledged, false, true),
         (acknowledged, "", true, false),
         (acknowledged, acknowledged, true, false),

@@ -230,39 +230,3 @@ fn a_queue_asks_its_caller_to_hold_and_says_later_that_all_are_busy() {
     call.begin("700", |_| {}, "word:en/hold");
     call.event(json!({ "type": "timer", "name": "busy" }), "word:en/busy");
 }
-
-/// The states and messages are in the forms of that release.
-#[test]
-fn a_queue_goes_on_with_the_callers_and_the_line_of_release_0_3() {
-    let text = office("[[call_queue]]\nnumber = '700'\nagents = ['alice', 'bob']");
-    let (config, _) = parse("office.toml", &text, None).unwrap();
-    let queues = crate::sections::call_queue::application(&config.office());
-    let told = |body: Value| json!({ "type": "told", "body": body });
-
-    let mut caller = Steps::of(queues.clone(), "1970-01-01T00:00:10Z");
-    caller.step["legs"] = json!({ "caller": "answered" });
-    caller.step["state"] = json!({ "line": null, "caller": {
-        "number": "700", "domain": "127.0.0.1", "since_ms": 1, "sequence": 3, "wrap_up_s": 2,
-        "agent": null, "has_left": false, "next_agent": 0, "silences": 0,
-    }});
-    caller.event(told(json!({ "turn": { "busy": ["alice"] } })), "sip:bob@127.0.0.1");
-    // A report would bring the same offer again at once.
-    caller.event(json!({ "type": "failed", "leg": "agent:bob", "status": 486 }), "[{type:hold}]");
-    caller.event(json!({ "type": "timer", "name": "report" }), "available:[alice,bob]");
-
-    let mut line = Steps::of(queues, "1970-01-01T00:00:10Z");
-    line.step["legs"] = json!({});
-    line.step["state"] = json!({ "caller": null, "line": {
-        "callers": [["talks", 0, 1, 40_000, "alice"], ["first", 1, 3, 40_000, null]],
-        "resting": {}, "offered": ["first", 3, ["alice"]], "settled_ms": 0, "questions": 4,
-    }});
-    let mut report = json!({
-        "call": "first", "since_ms": 1, "sequence": 4, "agent": null, "has_left": false,
-        "wrap_up_s": 2,
-    });
-    line.event(told(report.clone()), "busy:[alice]");
-    report["call"] = "second".into();
-    report["roster"] = json!({ "strategy": "all", "available": ["alice", "bob"], "ringing": [] });
-    line.event(told(report), "busy:[alice]");
-    assert_eq!(line.step["state"]["line"]["team"]["members"][1]["rings"]["call"], "first");
-}

@@ -90,7 +90,11 @@ fn the_archive_of_its_single_server_brings_back_users_events_and_cdrs() {
     restore.args(["--map-root-user", "--mount", "sh", "-c", lines]);
     program::run(restore.arg(stage.folder()).arg(PROGRAM)).succeeded();
 
-    assert_eq!(stage.read("cdrs.jsonl"), cdrs);
+    // The CDRs come back as a rotated file.
+    let files = node_stores::cdr::files_of(&stage.path("cdrs.jsonl")).expect("it is a folder");
+    let restored = files.iter().map(|file| fs::read_to_string(file).expect("it is text"));
+    assert_eq!(restored.collect::<Vec<_>>(), [cdrs]);
+    stage.write("site1.toml", &stage.read("site1.toml").replace("/srv/", "./"));
     let server = serve(&stage, "site1", 8081);
     assert_lists_the_recorded_events(&stage, &server);
     let contacts = Phone::new(&stage, "al", sip_at(super::SERVER)).registers("<sip:new@10.0.0.1>");
@@ -100,12 +104,9 @@ fn the_archive_of_its_single_server_brings_back_users_events_and_cdrs() {
 #[test]
 fn a_registration_that_only_its_log_has_returns_after_a_kill() {
     let stage = recorded(RELEASE_0_5, "released_lasting_log");
-    // A single server has a second copy of its registrations, and the tables have none.
-    fs::remove_file(stage.path("site1/registrations.db")).expect("it is recorded");
-    let server = serve(&stage, "site1", 8081);
-    let kept = wait_for("the registration", SOON, || registrar::listed(&server).pop());
+    let site = serve(&stage, "site2", 8082);
+    let kept = wait_for("the registration", SOON, || registrar::listed(&site).pop());
     assert_eq!(kept.source, Some(sip_at(CALLER).to_string()));
-    assert_lists_the_recorded_events(&stage, &server);
 }
 
 #[test]

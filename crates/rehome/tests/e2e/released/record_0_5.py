@@ -28,7 +28,7 @@ SERVER = f"""edition = 2027
 {record.SIP}{REGISTRAR}
 site = {{ id = 1, data_dir = "./site1" }}
 users = {{ file = "./users.toml", home_prefixes = ["+44"] }}
-accounting = {{ file = "./cdrs.jsonl" }}
+accounting = {{ file = "{FOLDER}/cdrs.jsonl" }}
 """
 
 
@@ -97,9 +97,8 @@ def call(caller: Phone, callee: Phone) -> None:
     caller.hear("SIP/2.0 200")
 
 
-def server() -> dict[str, object]:
-    """A single server bills a call and is saved. It is killed soon after al has registered."""
-    caller, callee = Phone(record.CALLER), Phone(CALLEE)
+def server(caller: Phone, callee: Phone) -> dict[str, object]:
+    """A single server bills a call and is saved."""
     record.configure("site1", 8081, SERVER)
     rehome(f"{ADD_AL} --config site1.toml")
     # A server writes its first clock file after an hour, but replaces an old one after 5 minutes.
@@ -115,19 +114,35 @@ def server() -> dict[str, object]:
         wait("the leg's end", lambda: "ended" in json.dumps(admin(8081, "events")))
         events = admin(8081, "events")["events"]
         rehome("save server.tar --config site1.toml")
-        log = Path("site1/lasting.sqlite-log")
-        before = log.read_bytes()
-        caller.log_in("REGISTER", "sip:home.test", "<sip:al@home.test>")
-        wait("the registration in the log", lambda: log.read_bytes() != before)
-    rows = "saved WHERE instr(body, CAST('REGISTER' AS BLOB))"
-    assert count("site1/lasting.sqlite", rows) == 0, "the log was folded"
+    config = Path("site1.toml")
+    config.write_text(config.read_text().replace(f"{FOLDER}/", "./"))
     return {"events": events}
+
+
+def killed_site(caller: Phone, callee: Phone) -> None:
+    """A site whose peer is away bills a call, and is killed soon after al has registered."""
+    text = f"""edition = 2027
+{record.state(2, 1, 7201)}{record.SIP}{REGISTRAR}
+users = {{ file = "./users.toml", home_prefixes = ["+44"] }}
+"""
+    with cleanup:
+        serve("site2", 8082, text)
+        call(caller, callee)
+        log = Path("site2/lasting.sqlite-log")
+        caller.log_in("REGISTER", "sip:home.test", "<sip:al@home.test>")
+        wait("the registration in the log", lambda: b"REGISTER" in log.read_bytes())
+    rows = "saved WHERE instr(body, CAST('REGISTER' AS BLOB))"
+    assert count("site2/lasting.sqlite", rows) == 0, "the log was folded"
 
 
 def main() -> None:
     subprocess.check_call(["mount", "-t", "tmpfs", "recording", FOLDER])
     os.chdir(FOLDER)
-    facts = {**deployment(), **server(), "ended_s": time.time()}
+    facts = deployment()
+    phones = Phone(record.CALLER), Phone(CALLEE)
+    facts |= server(*phones)
+    killed_site(*phones)
+    facts["ended_s"] = time.time()
     Path("facts.json").write_text(json.dumps(facts, indent=2) + "\n")
     # Closing a database moves its log into it, which takes far less room.
     for file in Path().rglob("*.sqlite"):
