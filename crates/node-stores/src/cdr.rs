@@ -54,9 +54,10 @@ pub fn files_of(own: &Path) -> io::Result<Vec<PathBuf>> {
 }
 
 fn is_current(path: &Path, own: &Path) -> bool {
-    let path = path.as_os_str().as_encoded_bytes();
-    let rest = path.strip_prefix(own.as_os_str().as_encoded_bytes());
-    rest.is_some_and(|rest| rest.is_empty() || rest == COPIES.as_bytes())
+    // Paths compare by their components, so that `/data/./cdrs` is the same as `/data/cdrs`.
+    let mut copies = own.as_os_str().to_owned();
+    copies.push(COPIES);
+    path == own || path == Path::new(&copies)
 }
 
 /// Whether a file is what `own` or its copies once were.

@@ -332,3 +332,14 @@ fn an_erasure_takes_the_parties_out_of_one_customers_lines_and_moves_no_line() {
     let erased: Vec<_> = cdrs.iter().map(|cdr| cdr.rest.contains_key("erased")).collect();
     assert_eq!(erased, [false, true, true, false]);
 }
+
+#[test]
+fn the_files_are_found_when_the_configured_path_has_a_dot() {
+    let scratch = Scratch::new("cdr_dotted_path");
+    let mut written = ["cdrs", "cdrs-copies", "cdrs.17"].map(|name| scratch.write(name, ""));
+    scratch.write("other", "");
+    let mut found = super::files_of(&scratch.path().join("./cdrs")).unwrap();
+    found.sort();
+    written.sort();
+    assert_eq!(found, written);
+}
