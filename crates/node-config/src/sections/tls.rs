@@ -107,7 +107,7 @@ fn read_token(
 pub(crate) fn check(config: &Resolved, findings: &mut Findings<'_>) {
     match &config.tls {
         Some(section) => certificate(config, section, findings),
-        None => plain_links(config, findings),
+        None => plain_requests(config, findings),
     }
     plain_servers(config, findings);
 }
@@ -150,18 +150,10 @@ fn certificate(config: &Resolved, section: &Section, findings: &mut Findings<'_>
     }
 }
 
-/// One warning for the links that `[tls]` would encrypt. Those between sites have their own.
-fn plain_links(config: &Resolved, findings: &mut Findings<'_>) {
+/// One warning for the requests to admin APIs, which only `[tls]` encrypts.
+fn plain_requests(config: &Resolved, findings: &mut Findings<'_>) {
     let is_far = |addresses: &[SocketAddr]| addresses.iter().any(|it| !it.ip().is_loopback());
     let mut open: Vec<(&[&str], &str)> = Vec::new();
-    if let Some(tier) = &config.tier {
-        if config.role == Role::State && is_far(tier.listen.as_slice()) {
-            open.push((&["tier", "listen"], "the links of engines and replicas"));
-        }
-        if config.role == Role::Engine && is_far(&tier.connect.0) {
-            open.push((&["tier", "connect"], "the links to the state processes"));
-        }
-    }
     if config.admin.as_ref().is_some_and(|admin| is_far(&[admin.listen])) {
         open.push((&["admin", "listen"], "the requests to the admin API, with their tokens"));
     }

@@ -1,4 +1,5 @@
-//! TLS 1.3 for the storage channel, with raw public keys (RFC 7250) in place of certificates.
+//! TLS 1.3 for the storage channel and for links, with raw public keys (RFC 7250) in place of
+//! certificates.
 //!
 //! Each end shows the Ed25519 key that is derived from the site's secret, and accepts only such a
 //! key. So the channel needs no CA, and follows a rotation of the secret.
@@ -22,7 +23,7 @@ use rustls::{
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 use vocab::{SigningKey, TokenSecret};
 
-const STRANGER: &str = "the other end is no storage with the same `site.secret`";
+const STRANGER: &str = "the other end has another `site.secret`";
 const PURPOSE: &[u8] = b"rehome storage 2";
 /// What precedes the 32 bytes of an Ed25519 key in PKCS #8.
 const PKCS8: &[u8] = b"\x30\x2e\x02\x01\x00\x30\x05\x06\x03\x2b\x65\x70\x04\x22\x04\x20";

@@ -2,7 +2,7 @@
 //!
 //! **Authentication.** Both ends prove that they know the secret of the deployment before the first
 //! message, with a challenge each way. If TLS is configured, this happens inside of it (`secure`).
-//! Otherwise nothing is encrypted, and links belong on a private network.
+//! Otherwise TLS begins after the proofs, with keys that come from the secret (`derived_keys`).
 //!
 //! **Sending and reading.** The owner gathers the messages of one turn and writes them at once. A
 //! task for each link reads, cuts the stream into frames, and sends events to the owner. A link
@@ -16,6 +16,7 @@
 //! **Between sites, the sender connects.** Each site connects to every other one, and sends on the
 //! link that it made. So there is never a question of which of two links counts.
 
+mod derived_keys;
 mod half_open;
 mod lease;
 mod room;
@@ -41,6 +42,7 @@ use tokio::sync::{Notify, Semaphore, mpsc};
 use vocab::{SigningKey, SiteId};
 
 use crate::event::Event;
+use derived_keys::Next;
 use half_open::HalfOpen;
 pub(crate) use lease::lapsed;
 use lease::{Grant, Lease, Leases};
@@ -118,10 +120,10 @@ pub(crate) struct Outbox {
 /// Where an outbox writes.
 #[derive(Debug)]
 enum To {
-    /// Straight to the socket.
+    /// Straight to the socket, for a peer of release 0.5 without `[tls]`.
     Plain { stream: Arc<TcpStream>, stuck: Arc<Notify>, is_stuck: bool },
     /// To the link's task, which encrypts. `named`: the sites that the peer's certificate names.
-    Secure { pipe: Arc<Pipe>, named: Vec<SiteId> },
+    Secure { pipe: Arc<Pipe>, named: Option<Vec<SiteId>> },
 }
 
 /// The peer does not take its messages: the link is to be given up.
@@ -138,11 +140,11 @@ impl Outbox {
         matches!(self.to, To::Secure { .. })
     }
 
-    /// The sites that the peer's certificate names; `None` without TLS.
+    /// The sites that the peer's certificate names; `None` without `[tls]`.
     pub(crate) fn named(&self) -> Option<Vec<SiteId>> {
         match &self.to {
             To::Plain { .. } => None,
-            To::Secure { named, .. } => Some(named.clone()),
+            To::Secure { named, .. } => named.clone(),
         }
     }
 
@@ -206,7 +208,7 @@ pub(crate) struct Links {
     pub(crate) secret: Keyring,
     pub(crate) leases: Arc<Leases>,
     pub(crate) bytes_max: usize,
-    /// `None` for links that are not encrypted.
+    /// `None` for links without certificates.
     pub(crate) tls: Option<Arc<Tls>>,
     pub(crate) failures: Arc<LinkFailures>,
     /// The changes of users, where this site shares them with others.
@@ -300,12 +302,20 @@ impl Links {
         link: LinkId,
         lease: &Lease,
     ) -> Result<Proven, Failed> {
-        self.prove(&mut stream, link, lease).await?;
-        Ok(Proven::Plain(stream))
+        match self.prove(&mut stream, link, lease, Next::Handshake).await? {
+            Next::Handshake => self.connect_derived(stream).await,
+            Next::Frames => Ok(Proven::Plain(stream)),
+        }
     }
 
-    /// The hello of the end that dials.
-    async fn prove<S>(&self, stream: &mut S, link: LinkId, lease: &Lease) -> Result<(), Failed>
+    /// The hello of the end that dials. Returns what both ends do next.
+    async fn prove<S>(
+        &self,
+        stream: &mut S,
+        link: LinkId,
+        lease: &Lease,
+        wanted: Next,
+    ) -> Result<Next, Failed>
     where
         S: AsyncRead + AsyncWrite + Unpin,
     {
@@ -315,9 +325,10 @@ impl Links {
         let said = within("the hello", async {
             let mut theirs = [0; NONCE];
             stream.read_exact(&mut theirs).await?;
-            let ours = nonce();
+            let next = wanted.agreed_with(&theirs);
+            let ours = next.nonce();
             let mut hello = ours.to_vec();
-            hello.extend(proof_of(&key, link, &side, &theirs));
+            hello.extend(proof_of(&key, link, &next.bound_to(&side), &theirs));
             stream.write_all(&hello).await?;
             stream.flush().await?;
             let mut proof = [0; PROOF];
@@ -326,7 +337,7 @@ impl Links {
         });
         let name = said.await.map_err(|error| secure::failed(&error))?.ok_or_else(stranger)?;
         lease.set(Grant { name: renewed.map_or(name, |grant| grant.name), key });
-        Ok(())
+        Ok(wanted.agreed_with(&name))
     }
 
     /// Takes links from `listener` for ever, at most `links_max` at a time.
@@ -397,16 +408,24 @@ impl Links {
         {
             return self.admit_secure(tls, stream, link, lease).await;
         }
-        self.challenge(&mut stream, link, lease).await?;
-        Ok(Proven::Plain(stream))
+        match self.challenge(&mut stream, link, lease, Next::Handshake).await? {
+            Next::Handshake => self.accept_derived(stream).await,
+            Next::Frames => Ok(Proven::Plain(stream)),
+        }
     }
 
-    /// The hello of the end that was dialled.
-    async fn challenge<S>(&self, stream: &mut S, link: LinkId, lease: &Lease) -> Result<(), Failed>
+    /// The hello of the end that was dialled. Returns what both ends do next.
+    async fn challenge<S>(
+        &self,
+        stream: &mut S,
+        link: LinkId,
+        lease: &Lease,
+        wanted: Next,
+    ) -> Result<Next, Failed>
     where
         S: AsyncRead + AsyncWrite + Unpin,
     {
-        let ours = nonce();
+        let ours = wanted.nonce();
         let said = within("the hello", async {
             stream.write_all(&ours).await?;
             stream.flush().await?;
@@ -416,8 +435,9 @@ impl Links {
             Ok((theirs, proof))
         });
         let (theirs, proof) = said.await.map_err(|error| secure::failed(&error))?;
+        let next = wanted.agreed_with(&theirs);
         let key = self.secret.get().accepted().copied().find(|key| {
-            let is_proven = |side: &[u8]| proof == proof_of(key, link, side, &ours);
+            let is_proven = |side: &[u8]| proof == proof_of(key, link, &next.bound_to(side), &ours);
             if is_proven(b"users") {
                 lease.dedicate_to_users();
             }
@@ -438,7 +458,8 @@ impl Links {
             stream.write_all(&proof_of(&key, link, b"listens", &theirs)).await?;
             stream.flush().await
         });
-        answered.await.map_err(|error| secure::failed(&error))
+        answered.await.map_err(|error| secure::failed(&error))?;
+        Ok(next)
     }
 
     async fn run<F: Carried>(&self, proven: Proven, link: LinkId, lease: &Lease) -> Closed {

@@ -70,16 +70,7 @@ pub(crate) fn check(config: &Resolved, findings: &mut Findings<'_>) {
             );
         }
     }
-    let Some(files) = &sites.tls else {
-        if config.tls.is_none() && !sites.listen.ip().is_loopback() {
-            findings.warning(
-                &["sites", "listen"],
-                "the links between sites are authenticated and not encrypted: add [tls] with \
-                 `cert_file`, `key_file` and `ca_file`, or keep them in a VPN",
-            );
-        }
-        return;
-    };
+    let Some(files) = &sites.tls else { return };
     match Material::read(files) {
         Ok(material) => {
             let examined = examine(&material, UnixTime::now());

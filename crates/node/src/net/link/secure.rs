@@ -21,8 +21,8 @@ use tokio_rustls::TlsStream;
 use vocab::SiteId;
 
 use super::{
-    Broken, Carried, Closed, FRAME_BYTES_MAX, Failed, Lease, LinkId, LinkMessage, Links, Outbox,
-    Proven, READ_BYTES, To, within,
+    Broken, Carried, Closed, FRAME_BYTES_MAX, Failed, Lease, LinkId, LinkMessage, Links, Next,
+    Outbox, Proven, READ_BYTES, To, within,
 };
 
 /// The first byte of a TLS record that holds a handshake.
@@ -39,12 +39,15 @@ pub(super) struct Secured {
     pub(super) stream: TlsStream<TcpStream>,
     /// The same socket: it can be asked how it is while the stream is read and written.
     socket: OwnedFd,
-    /// The sites that the peer may be.
-    pub(super) named: Vec<SiteId>,
+    /// The sites that the peer may be, if it has shown a certificate.
+    pub(super) named: Option<Vec<SiteId>>,
 }
 
 impl Secured {
-    fn prove(stream: TlsStream<TcpStream>, named: Vec<SiteId>) -> Result<Proven, Failed> {
+    pub(super) fn prove(
+        stream: TlsStream<TcpStream>,
+        named: Option<Vec<SiteId>>,
+    ) -> Result<Proven, Failed> {
         let socket = stream.get_ref().0.as_fd().try_clone_to_owned();
         let socket = socket.map_err(|error| failed(&error))?;
         Ok(Proven::Secure(Box::new(Self { stream, socket, named })))
@@ -187,9 +190,9 @@ impl Links {
                 _ => Failed { why, what },
             }
         })?;
-        self.prove(&mut stream, link, lease).await?;
+        self.prove(&mut stream, link, lease, Next::Frames).await?;
         let named = super::dialled_site(link).into_iter().collect();
-        Secured::prove(stream.into(), named)
+        Secured::prove(stream.into(), Some(named))
     }
 
     pub(super) async fn admit_secure(
@@ -217,8 +220,8 @@ impl Links {
         let mut stream = stream.map_err(|error| failed(&error))?;
         let shown = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
         let named = shown.map(|certificate| tls.named_by(certificate)).unwrap_or_default();
-        self.challenge(&mut stream, link, lease).await?;
-        Secured::prove(stream.into(), named)
+        self.challenge(&mut stream, link, lease, Next::Frames).await?;
+        Secured::prove(stream.into(), Some(named))
     }
 
     pub(super) async fn run_secure<F: Carried>(

@@ -1,5 +1,6 @@
 //! Links on loopback: messages arrive, strangers are refused, and a break is reported at once.
 
+mod derived_keys;
 mod silence;
 mod tls;
 
@@ -118,10 +119,10 @@ async fn a_peer_with_another_secret_is_refused_by_both_ends() {
 }
 
 #[tokio::test(flavor = "current_thread")]
-async fn a_link_that_was_full_goes_on_when_the_peer_reads() {
+async fn a_plain_link_that_was_full_goes_on_when_the_peer_reads() {
     let (there, mut inbox_there) = links(7);
     let (here, mut inbox_here) = links(7);
-    let address = listen(&there).await;
+    let address = derived_keys::listen_as_release_0_5(there).await;
     let _dialling = here.dial::<SiteFrame>(address, LinkId::ToSite(SiteId(2), 0));
     let mut outbox = next_up(&mut inbox_here).await;
     // 16 MiB are more than the kernel's buffers take at once.

@@ -69,7 +69,9 @@ async fn send(stream: &mut dyn Io, message: &Message) -> io::Result<()> {
 fn stream_of(proven: Proven) -> io::Result<Box<dyn Io>> {
     match proven {
         Proven::Plain(stream) => Ok(Box::new(stream)),
-        Proven::Secure(it) if it.named.is_empty() => Err(io::ErrorKind::PermissionDenied.into()),
+        Proven::Secure(it) if it.named.as_ref().is_some_and(Vec::is_empty) => {
+            Err(io::ErrorKind::PermissionDenied.into())
+        }
         Proven::Secure(it) => Ok(Box::new(it.stream)),
     }
 }
