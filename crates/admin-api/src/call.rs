@@ -151,11 +151,3 @@ pub struct CrossedMark {
     /// Nothing more of the state held here is to cross to it.
     pub newest: bool,
 }
-
-/// Body of `POST /v1/test/forget`: removes one dormant record, as a fault. Only where the
-/// configuration allows it.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ForgetOrder {
-    /// The call; any dormant one when absent.
-    pub key: Option<String>,
-}

@@ -51,9 +51,7 @@ pub use application::{Application, ApplicationState, ApplicationsReply, Callback
 pub use backup::{
     ActivateOrder, BackupOrder, BackupReply, DormantOfSite, OrderReply, ReplicationOrder, StopOrder,
 };
-pub use call::{
-    CallLeg, CallLine, CallStory, CallsReply, CrossedMark, ForgetOrder, HintDecision, HintLine,
-};
+pub use call::{CallLeg, CallLine, CallStory, CallsReply, CrossedMark, HintDecision, HintLine};
 pub use cdr::{CdrEpoch, CdrIds, CdrLine, CdrQuery, CdrsReply};
 pub use conference::{ConferenceRoom, ConferencesReply, MixerStatus};
 pub use config::{
@@ -213,7 +211,6 @@ pub const ROUTES: &[(&str, &str)] = &[
     ("post", "/v1/config/abort"),
     ("get", "/v1/route"),
     ("post", "/v1/route"),
-    ("post", "/v1/test/forget"),
     ("get", "/v1/openapi.json"),
     ("get", "/metrics"),
 ];

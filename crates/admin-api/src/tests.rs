@@ -118,7 +118,6 @@ fn the_schemas_have_the_fields_of_the_types() {
     check("HintDecision", &HintDecision::default());
     check("CrossedMark", &CrossedMark::default());
     check("CancelOrder", &CancelOrder::default());
-    check("ForgetOrder", &ForgetOrder::default());
     check("QuarantineLine", &QuarantineLine::default());
     check("QuarantineReply", &QuarantineReply::default());
     check("QuarantineStory", &QuarantineStory::default());

@@ -197,34 +197,6 @@ pub fn check(config: &Resolved, findings: &mut Findings<'_>) {
              the loss of this process only at the site named by `sites.backup_to`",
         );
     }
-    if config.test.allow_forget {
-        findings.warning(&["test", "allow_forget"], "anyone with the admin API can lose a call");
-    }
-    for (key, header) in [("panic_on", &config.test.panic_on), ("block_on", &config.test.block_on)]
-    {
-        if let Some(header) = header {
-            fault(config, key, header, findings);
-        }
-    }
-}
-
-fn fault(config: &Resolved, key: &str, header: &str, findings: &mut Findings<'_>) {
-    if !config.test.allow_faults {
-        findings.mistake(
-            &["test", key],
-            "it makes calls fail on purpose".into(),
-            "take it out, or add `allow_faults = true` to [test] where nobody depends on the calls",
-        );
-    }
-    let is_token = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
-    if header.is_empty() || !header.bytes().all(is_token) {
-        findings.mistake(
-            &["test", key],
-            format!("`{header}` is not the name of a header"),
-            &format!("write for example `{key} = \"X-Panic\"`"),
-        );
-    }
-    findings.warning(&["test", key], "whoever sends this header makes its call fail");
 }
 
 fn site(config: &Resolved, findings: &mut Findings<'_>) {

@@ -1,6 +1,5 @@
 //! Translates the configuration file into the configuration of the cores.
 
-pub(crate) mod blocking;
 pub(crate) mod built_in;
 
 use std::collections::BTreeMap;
@@ -9,7 +8,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use applications::b2bua::{B2bua, Domain, Match, Route};
-use applications::faulty::Faulty;
 use applications::registrar::Registrar;
 use bytes::Bytes;
 use call::media::{MediaSetting, RouteMedia};
@@ -403,8 +401,8 @@ fn redirects(config: &Resolved) -> BTreeMap<SiteId, Edge> {
 
 /// Adds the applications of the program and of the file.
 fn install(config: &Resolved, setting: &mut Setting) {
-    let block_on = config.test.block_on.clone().filter(|_| config.test.allow_faults);
-    setting.chain.extend(block_on.map(blocking::Blocking).map(interface::host::Deployed::of));
+    #[cfg(feature = "faults")]
+    config.test.install(setting);
     setting.skipped_in_emergency = crate::sections::emergency::skipped_applications(config);
     setting.dial_of_applications = crate::sections::spending::dial_of_applications(config);
     for entry in &config.installed.0 {
@@ -448,12 +446,9 @@ fn applications(office: &Office<'_>) -> Vec<Arc<dyn Application>> {
         settings.has_push = office.ring.as_ref().is_some_and(|ring| ring.push.is_some());
         Arc::new(Registrar::new(settings))
     }));
-    if !office.file.test.allow_faults {
-        return all;
-    }
-    let Some(header) = office.file.test.panic_on.as_deref() else { return all };
-    let faulty = |inner| -> Arc<dyn Application> { Arc::new(Faulty::new(inner, header)) };
-    all.into_iter().map(faulty).collect()
+    #[cfg(feature = "faults")]
+    office.file.test.wrap(&mut all);
+    all
 }
 
 /// What the B2BUA is told of the routes of an office.

@@ -23,7 +23,6 @@ use crate::sections::sip::Sip;
 use crate::sections::site::Site;
 use crate::sections::sites::Sites;
 use crate::sections::spill::Spill;
-use crate::sections::test::Test;
 use crate::sections::tier::Tier;
 use crate::sections::timers::{SessionTimer, Timers};
 use crate::sections::users::{User, Users};
@@ -246,6 +245,8 @@ pub struct File {
     /// Rehome derives this from `[deployment]`, for the processes of a host. Do not write it.
     pub member: Option<crate::sections::member::Member>,
     /// Faults that tests may ask for.
+    #[cfg(feature = "faults")]
+    #[cfg_attr(test, schemars(skip))]
     #[serde(default)]
-    pub test: Test,
+    pub test: crate::faults::Faults,
 }

@@ -12,6 +12,8 @@
 pub mod check;
 mod checked;
 pub mod cores;
+#[cfg(feature = "faults")]
+pub mod faults;
 pub mod file;
 pub mod fixtures;
 #[cfg(test)]

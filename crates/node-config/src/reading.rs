@@ -25,7 +25,7 @@ const READINGS_MAX: usize = 500;
 const STAND_INS: [&str; 5] = ["\"127.0.0.1:1\"", "1", "[]", "{}", "false"];
 /// Sections on whose values no check of another section depends. A stand-in in any other one could
 /// make a sound section look wrong.
-const SELF_CONTAINED: [&str; 11] = [
+const SELF_CONTAINED: [&str; 10] = [
     "accounting",
     "admin",
     "balancer",
@@ -34,7 +34,6 @@ const SELF_CONTAINED: [&str; 11] = [
     "queue",
     "region",
     "session_timer",
-    "test",
     "timers",
     "witness",
 ];

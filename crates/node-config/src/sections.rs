@@ -52,7 +52,6 @@ pub mod storage;
 pub mod switch;
 pub mod tap;
 pub mod tenant;
-pub mod test;
 pub mod tier;
 pub mod timers;
 pub mod tls;

@@ -398,16 +398,6 @@ fn a_witness_says_whom_it_probes_and_whom_it_tells() {
 }
 
 #[test]
-fn faults_on_purpose_are_refused_unless_they_are_allowed() {
-    let with = |text: &str| format!("{}[test]\n{text}\n", whole());
-    check_golden("panic_on", &with("panic_on = \"X-Panic\""), None);
-    check_golden("panic_on_nothing", &with("allow_faults = true\npanic_on = \"a b\""), None);
-    let (_, warnings) =
-        parse("site.toml", &with("allow_faults = true\npanic_on = \"X-Panic\""), None).unwrap();
-    assert!(!warnings.is_empty(), "it is told at every start");
-}
-
-#[test]
 fn the_manual_s_examples_can_start() {
     let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/operating/examples");
     let mut roles = Vec::new();
@@ -518,9 +508,8 @@ fn certificates_that_no_peer_would_take_are_told() {
 }
 
 #[test]
-fn a_name_without_certificates_and_open_links_are_told() {
+fn a_name_without_certificates_is_told() {
     let named =
         changed("address = \"127.0.0.1:9200\"", "address = \"127.0.0.1:9200\"\ntls_name = \"x\"");
     check_golden("tls_name_alone", &named, None);
-    check_golden("sites_open", &changed("\"127.0.0.1:9100\"", "\"10.0.0.1:9100\""), None);
 }

@@ -48,9 +48,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use admin_api::{
-    ActivateOrder, BackupOrder, CancelOrder, EndOrder, ErrorReply, EvacuateOrder, ForgetOrder,
-    MoveOrder, ReplicationOrder, RetargetOrder, ReturnOrder, RouteOrder, RouteReply, StopOrder,
-    SweepOrder,
+    ActivateOrder, BackupOrder, CancelOrder, EndOrder, ErrorReply, EvacuateOrder, MoveOrder,
+    ReplicationOrder, RetargetOrder, ReturnOrder, RouteOrder, RouteReply, StopOrder, SweepOrder,
 };
 use axum::body::Body as HttpBody;
 use axum::extract::rejection::QueryRejection;
@@ -96,10 +95,18 @@ pub(crate) enum Ask {
     Status,
     Metrics,
     Sites,
-    Calls { cursor: Option<CallKey>, limit: usize, marked: bool, number: Option<String> },
+    Calls {
+        cursor: Option<CallKey>,
+        limit: usize,
+        marked: bool,
+        number: Option<String>,
+    },
     Call(CallKey),
     History(history::Request),
-    Registrations { cursor: Option<CallKey>, limit: usize },
+    Registrations {
+        cursor: Option<CallKey>,
+        limit: usize,
+    },
     Phones(Vec<String>),
     Resources(resources::Listing),
     Resource(Box<resources::Access>),
@@ -126,7 +133,8 @@ pub(crate) enum Ask {
     Refound,
     Route,
     SetRoute(RouteOrder),
-    Forget(Option<CallKey>),
+    #[cfg(feature = "faults")]
+    Forget,
 }
 
 /// What the owner says.
@@ -260,6 +268,8 @@ pub(crate) fn start(
 
 fn router(owner: Owner, more: Router<Owner>, boxes: Option<Boxes>, tokens: Arc<Tokens>) -> Router {
     let storage = boxes.as_ref().map(|boxes| boxes.storage.clone());
+    #[cfg(feature = "faults")]
+    let more = more.route("/v1/test/forget", post(forget));
     Router::new()
         .route("/v1/sites", get(sites))
         .route("/v1/calls", get(calls))
@@ -289,7 +299,6 @@ fn router(owner: Owner, more: Router<Owner>, boxes: Option<Boxes>, tokens: Arc<T
         .route("/v1/partitions/refound", post(refound))
         .route("/v1/route", get(route).post(set_route))
         .route("/v1/bgp", axum::routing::put(bgp))
-        .route("/v1/test/forget", post(forget))
         .route("/v1/openapi.json", get(openapi::document))
         .route("/v1/kinds", get(openapi::kinds))
         .route("/v1/token", get(scope::holder))
@@ -538,9 +547,10 @@ async fn set_route(State(owner): State<Owner>, mut body: Given) -> Result<Respon
     Ok(ask(&owner, Ask::SetRoute(given(body)?)).await)
 }
 
-async fn forget(State(owner): State<Owner>, body: Given) -> Result<Response, Refusal> {
-    let key = given::<ForgetOrder>(body)?.key.as_deref().map(key).transpose()?;
-    Ok(ask(&owner, Ask::Forget(key)).await)
+/// Loses one dormant call, for the end-to-end tests.
+#[cfg(feature = "faults")]
+async fn forget(State(owner): State<Owner>) -> Response {
+    ask(&owner, Ask::Forget).await
 }
 
 async fn unknown(request: Request) -> Refusal {

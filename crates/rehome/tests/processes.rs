@@ -251,7 +251,7 @@ fn a_call_is_lost_on_purpose_only_where_the_configuration_says_so() {
     status_until(&first, |status| status.peers[&2].alive);
     call.set_up();
     status_until(&second, |status| status.calls_dormant.get(&1) == Some(&1));
-    let order = admin_api::ForgetOrder::default();
+    let order = serde_json::json!({});
     let refused = first.client().post::<OrderReply>("/v1/test/forget", &order);
     assert!(matches!(refused, Err(cli::ClientError::Refused { status: 403, .. })), "{refused:?}");
     second.client().post::<OrderReply>("/v1/test/forget", &order).unwrap();

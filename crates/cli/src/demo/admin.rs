@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use admin_api::{ForgetOrder, OrderReply, RouteOrder, RouteReply, StatusReply};
+use admin_api::{BackupOrder, OrderReply, RouteOrder, RouteReply, StatusReply};
 
 use super::problem::Problem;
 use crate::client::{Client, ClientError};
@@ -27,9 +27,10 @@ impl Admin {
         self.ask("update", |client| client.text("PUT", "/v1/resources/firmware/state", state))
     }
 
-    /// A fault on purpose: any one dormant call is removed.
-    pub(super) fn forget(self) -> Result<OrderReply, Problem> {
-        self.ask("forget", |client| client.post("/v1/test/forget", &ForgetOrder::default()))
+    /// Deletes the copies of the calls of `site`, as `rehome backup delete --force` does.
+    pub(super) fn delete_copies(self, site: u16) -> Result<OrderReply, Problem> {
+        let order = BackupOrder { site, force: true };
+        self.ask("deletion", |client| client.post("/v1/backup/delete", &order))
     }
 
     fn ask<T>(

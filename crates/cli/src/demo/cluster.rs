@@ -23,8 +23,6 @@ const START_PATIENCE: Duration = Duration::from_secs(15);
 pub(super) struct Setting {
     /// Session-Expires, in seconds; half of it passes between two refreshes.
     pub(super) session_expires_s: u32,
-    /// Lets site 2 forget a call on demand.
-    pub(super) allow_forget: bool,
 }
 
 /// The balancer and both sites.
@@ -246,7 +244,7 @@ impl Ports {
     ) -> String {
         let other = 3 - site;
         let (here, there) = (&self.sites[index(site)], &self.sites[index(other)]);
-        let Setting { session_expires_s, allow_forget } = setting;
+        let Setting { session_expires_s } = setting;
         format!(
             "role = \"all\"\n\n\
              [site]\nid = {site}\ndata_dir = {:?}\nsecret = \"{secret}\"\n\n\
@@ -263,8 +261,7 @@ impl Ports {
              [sites]\nlisten = \"{}\"\nbackup_to = {other}\nreturn_wait_s = 10\n\
              heartbeat_ms = 200\nsilent_after_ms = 800\n\n\
              [[sites.peer]]\nid = {other}\naddress = \"{}\"\nactivation = \"on_message\"\n\n\
-             [admin]\nlisten = \"{}\"\n\n\
-             [test]\nallow_forget = {allow_forget}\n",
+             [admin]\nlisten = \"{}\"\n",
             data.display().to_string(),
             self.edge,
             here.edge,

@@ -56,7 +56,6 @@ impl<'a> Story<'a> {
         progress.begin("starts an edge and two sites");
         let setting = Setting {
             session_expires_s: u32::try_from(plan.session_expires.as_secs()).unwrap_or(u32::MAX),
-            allow_forget: options.break_promise,
         };
         let mut cluster = Cluster::start(directory, callee_addr, setting)?;
         cluster.wait_until_ready(&stop)?;
@@ -166,7 +165,7 @@ impl<'a> Story<'a> {
         let killed_at = Instant::now();
         let two = self.cluster.site(2);
         if self.break_promise {
-            two.forget()?;
+            two.delete_copies(1)?;
         }
         let noticed = self.stop.wait_for(PATIENCE, || {
             let alive = two.status()?.peers.get(&1).is_some_and(|peer| peer.alive);
@@ -265,7 +264,7 @@ impl<'a> Story<'a> {
         let held = self.answered().filter(|&call| !Plan::is_ended_away(call)).count();
         self.report.held = number(held);
         self.progress.begin(format!("waits until {held} calls are home, the untouched ones too"));
-        // The call that was forgotten on purpose may be among them, and would never come.
+        // Calls whose copies were deleted on purpose would never come.
         let patience = if self.break_promise { self.plan.refresh_after() } else { PATIENCE };
         let home = self.wait_counting(patience, number(held), |_| {
             let status = one.status()?;

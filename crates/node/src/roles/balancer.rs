@@ -358,8 +358,9 @@ impl BalancerShell {
             | Ask::Sweep(_)
             | Ask::Evacuate(_)
             | Ask::RoundTrip(_)
-            | Ask::Return(_)
-            | Ask::Forget(_) => Err(Refusal::wrong_role("an edge keeps no calls")),
+            | Ask::Return(_) => Err(Refusal::wrong_role("an edge keeps no calls")),
+            #[cfg(feature = "faults")]
+            Ask::Forget => Err(Refusal::wrong_role("an edge keeps no calls")),
         }
     }
 

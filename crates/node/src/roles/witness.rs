@@ -136,10 +136,11 @@ impl WitnessShell {
             | Ask::Sweep(_)
             | Ask::Evacuate(_)
             | Ask::RoundTrip(_)
-            | Ask::Return(_)
-            | Ask::Forget(_) => Err(Refusal::wrong_role(
+            | Ask::Return(_) => Err(Refusal::wrong_role(
                 "a witness probes, and does nothing else: see `rehome status`; edges judge",
             )),
+            #[cfg(feature = "faults")]
+            Ask::Forget => Err(Refusal::wrong_role("a witness keeps no calls")),
         }
     }
 

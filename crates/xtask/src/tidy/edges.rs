@@ -280,7 +280,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
             "user-agent",
         ],
     ),
-    ("features", &["rehome", "test-support"]),
+    ("features", &["node", "rehome", "test-support"]),
     // Its loads and benches speak to state processes as an engine does.
     ("xtask", &["connector", "vocab", "tier-protocol"]),
     ("benches", &["vocab", "tier-protocol", "xtask"]),

@@ -8,7 +8,7 @@ use crate::demo::problem::Problem;
 use crate::demo::report::UnderWay;
 
 impl Story<'_> {
-    /// `--break-promise` has none, because a forgotten call that rings would be awaited for long.
+    /// `--break-promise` has none, because a lost call that rings would be awaited for long.
     fn under_way(&self) -> [Range<u32>; 3] {
         if self.break_promise { Default::default() } else { self.plan.under_way() }
     }

@@ -44,7 +44,6 @@ pub(super) const TUNING: &[&str] = &[
     "sites.return_wait_s",
     "sites.silent_after_ms",
     "spill",
-    "test",
     "timers.t1_ms",
     "timers.t2_ms",
     "timers.t4_ms",

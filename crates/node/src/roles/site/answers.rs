@@ -75,11 +75,13 @@ impl Site {
             Ask::StopActivating(site) => reply(self.host.stop_activating(now, site)),
             Ask::Delete(order) => reply(self.host.delete(now, order)),
             Ask::Replication(site, on) => reply(self.host.replicate(now, site, on)),
-            Ask::Forget(_) if self.host.tier().is_some() && !self.config.test.allow_forget => {
+            #[cfg(feature = "faults")]
+            Ask::Forget if self.host.tier().is_some() && !self.config.test.allow_forget => {
                 let error = "set `allow_forget = true` in [test] to lose calls on purpose";
                 Err(Refusal { status: 403, error: error.into() })
             }
-            Ask::Forget(key) => reply(self.host.forget(now, key)),
+            #[cfg(feature = "faults")]
+            Ask::Forget => reply(self.host.forget(now, None)),
             Ask::Partitions => {
                 let is_store_away = self.stores.as_ref().is_some_and(Stores::is_store_away);
                 Body::json(&self.tier()?.partitions(now, is_store_away))

@@ -44,7 +44,7 @@ impl Admin {
 
     /// `POST /v1/test/forget`: one dormant call is lost, as a fault.
     pub(crate) fn forget(&self) -> Result<OrderReply, String> {
-        self.post("/v1/test/forget", &admin_api::ForgetOrder::default())
+        self.post("/v1/test/forget", &serde_json::json!({}))
     }
 
     /// The answer to `GET /metrics`.

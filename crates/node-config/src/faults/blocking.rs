@@ -1,5 +1,5 @@
 //! The application behind `test.block_on`: its callback sleeps for as many milliseconds as a header
-//! of the request says. It shows an operator, and the tests, what a callback that hangs does.
+//! of the request says. It shows the tests what a callback that hangs does.
 
 use std::time::Duration;
 
