@@ -140,7 +140,7 @@ pub(crate) struct State {
     pub(crate) runs: String,
     /// The release that the host runs.
     #[serde(flatten)]
-    pub(crate) release: crate::gate::Release,
+    pub(crate) release: Release,
     /// The digest of the secret that all its processes have.
     pub(crate) secret: String,
     /// Calls or subscriptions there need the second line of that secret.
@@ -151,10 +151,29 @@ pub(crate) struct State {
     pub(crate) crashes: Vec<Crash>,
 }
 
+/// What a host reports of its release, as a part of its [`State`].
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Release {
+    /// The minor number of the release. Release 0.5 reports none, which reads as 0.
+    #[serde(rename = "release")]
+    pub(crate) number: u16,
+    // Release 0.5 refuses changes while any host lacks one of these three fields.
+    newest_edition: u16,
+    knows_keys_after_0_4: bool,
+    reads_objects: bool,
+}
+
+impl Release {
+    /// The release of this program.
+    pub(crate) const OWN: Self =
+        Self { number: 6, newest_edition: 2027, knows_keys_after_0_4: true, reads_objects: true };
+}
+
 impl State {
     /// The state of a host that has not served yet, which says only which release it runs.
     pub(crate) fn of_this_release() -> Self {
-        Self { release: crate::gate::Release::OWN, ..Self::default() }
+        Self { release: Release::OWN, ..Self::default() }
     }
 }
 

@@ -6,35 +6,16 @@
 
 use directory::Message;
 use node_stores::directory::Store;
-use serde::{Deserialize, Serialize};
 
 use crate::Outcome;
-use crate::entries::{Kind as _, Member, State};
-
-/// What a host reports of its release, as a part of its [`State`].
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub(crate) struct Release {
-    /// The minor number of the release. Release 0.5 reports none, which reads as 0.
-    release: u16,
-    // Release 0.5 refuses changes while any host lacks one of these three fields.
-    newest_edition: u16,
-    knows_keys_after_0_4: bool,
-    reads_objects: bool,
-}
-
-impl Release {
-    /// The release of this program.
-    pub(crate) const OWN: Self =
-        Self { release: 6, newest_edition: 2027, knows_keys_after_0_4: true, reads_objects: true };
-}
+use crate::entries::{Kind as _, Member, Release, State};
 
 /// The hosts that keep the gate closed. A host that is away counts as it last reported, and one
 /// that has not joined does not count.
 pub(crate) fn hosts_of_0_5(store: &Store) -> Outcome<Vec<String>> {
     let mut older = Vec::new();
     for name in Member::all(store)?.into_keys() {
-        if State::get(store, &name)?.unwrap_or_default().release.release < Release::OWN.release {
+        if State::get(store, &name)?.unwrap_or_default().release.number < Release::OWN.number {
             older.push(name);
         }
     }

@@ -198,7 +198,7 @@ async function users() {
     await dialog.getByLabel("Destination").last().selectOption("outside number");
     await type("Outside number", target);
   }
-  await type("Password of the phone", "second");
+  await type("Password of the phone", "the second one");
   await confirm("Save");
   await see(region("User ann"), "No answer → Number +4930123");
   await press(region("User bob"), "Disconnect");

@@ -134,13 +134,9 @@ pub(super) fn propose(
         emergency_users::refuse(&users, &after)?;
     }
     let differences = differences((old, &before), (new, &after));
-    let (known, mut text) = (old.warnings(&before), String::new());
+    let known = old.warnings(&before);
     new.warnings(&after).difference(&known).for_each(|warning| eprintln!("warning: {warning}"));
-    for ConfigDifference { key, before, after, needs_restart, .. } in &differences {
-        let [before, after] = [before, after].map(|it| it.as_deref().unwrap_or("(none)"));
-        let how = if *needs_restart { " (restarts one host after the other)" } else { "" };
-        text += &format!("{key}: {before} -> {after}{how}\n");
-    }
+    let mut text: String = differences.iter().map(line_of).collect();
     text += &super::next_steps::new_relays(&Layout::of(&old.settings)?, &layout);
     let Some(wait_s) = wait_s else {
         let json = json!({ "outcome": "dry_run", "differences": differences });
@@ -175,6 +171,13 @@ pub(super) fn propose(
     };
     let json = json!({ "outcome": outcome, "differences": differences, "problems": hosts });
     Ok(Report { text: text + last, json, status })
+}
+
+fn line_of(difference: &ConfigDifference) -> String {
+    let ConfigDifference { key, before, after, needs_restart, .. } = difference;
+    let [before, after] = [before, after].map(|it| it.as_deref().unwrap_or("(none)"));
+    let how = if *needs_restart { " (restarts one host after the other)" } else { "" };
+    format!("{key}: {before} -> {after}{how}\n")
 }
 
 fn await_host(home: &Home, store: &Store, name: &str, edition: &str, wait_s: u64) -> Outcome {

@@ -44,8 +44,8 @@ pub struct Users {
     pub calls_max: u32,
     /// Calls a minute of a user whose entry does not say.
     pub calls_per_minute: u32,
-    /// Minutes a day through trunks of a user whose entry does not say. Default: `1000` for your own
-    /// users. A tenant's users share the limit of their tenant.
+    /// Minutes a day through trunks of a user whose entry does not say. Default: `1000` for your
+    /// own users. A tenant's users share the limit of their tenant.
     pub outside_minutes_per_day: Option<u32>,
     /// The file that this section stands in, whose `[[user]]` entries are watched, too.
     #[serde(skip)]

@@ -51,7 +51,7 @@ impl Host {
         host.make(json!({
             "a.test": { "numbers": ["030 111"], "time_zone": "Europe/Berlin", "keep_days": 7 },
             "a.test/users/11": {
-                "password": "sesame", "numbers": ["+493011111"], "forward": ["queue:700"],
+                "password": "open sesame", "numbers": ["+493011111"], "forward": ["queue:700"],
             },
             "a.test/queues/700": { "agents": ["11"] },
             "a.test/menus/main": { "number": "500", "otherwise": "11" },
@@ -199,7 +199,7 @@ fn a_tenants_token_gains_no_right_by_an_object() {
     let own = json!({
         "a.test/schedules/day": { "hours": "tue 08:00-12:00", "closed": "0170 1234567" },
         "a.test/queues/700": { "agents": ["11", "user:12"] },
-        "a.test/users/12": { "password": "another" },
+        "a.test/users/12": { "password": "yet another" },
     });
     host.ask(Some("a.test"), &own).unwrap();
     let history = json!(host.offices.changes("a.test", |_| true, None, 100).unwrap()).to_string();

@@ -26,7 +26,7 @@ const CHOICES: [&[&str]; 5] = [
         "b2bua.routes = [{ user_prefix = '+', next_hop = '127.0.8.1:5060' }]",
         "b2bua.routes = [{ domain = 'far.test', next_hop = '127.0.8.1:5060' }]",
         "b2bua.next_hop = 'out'\ntrunk = [{ name = 'out', domain = '127.0.8.1:5060' }]",
-        "b2bua.next_hop = 'out'\nnext_hops = [{ name = 'out', hops = ['127.0.8.1:5060'] }]",
+        "b2bua.next_hop = 'out'\nnext_hops = [{ name = 'out', to = ['127.0.8.1:5060'] }]",
     ],
     &[
         "",

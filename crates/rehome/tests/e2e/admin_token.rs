@@ -83,7 +83,7 @@ fn an_edge_reaches_its_sites_at_each_step_of_a_rotation_of_the_secret() {
     let stage = Stage::new("admin_token_rotation");
     let at = Addresses::new(&stage, stage.address());
     let text = config::with_balancer_keys(&at.balancer(0), config::PATIENT);
-    let text = at.judging(&text, false, [PATIENCE, Duration::from_secs(1)]);
+    let text = at.judging(&text, false, [PATIENCE; 2]);
     let edge = Node::start(&stage, "balancer", &text, at.balancer_admin);
     let [one, two] = [1, 2].map(|id| at.start_site(&stage, id, &at.sites(id, "operator")));
     let mut nodes = [("balancer", edge), ("site1", one), ("site2", two)];

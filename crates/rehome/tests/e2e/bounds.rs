@@ -31,6 +31,7 @@ password = "a long password"
 calls_per_minute = 1
 [admission]
 emergency_strangers_calls_max = 1
+emergency_strangers_per_minute = 100
 "#;
 
 /// The INVITE as the callee gets it, or the refusal.

@@ -71,6 +71,7 @@ fn check_says_what_each_level_loses_and_advises_only_who_has_not_chosen() {
     let stage = Stage::new("cli_protection");
     let [admin, sip, link, far] = stage.addresses();
     let text = config::lone(stage.folder(), admin, sip, far) + &config::sites(link, 2, far);
+    let text = config::open_to_callers(&text);
     for (key, level, loses) in [
         ("", "acknowledged", "nothing"),
         ("protection = 'steady'", "steady", "calls that ring"),

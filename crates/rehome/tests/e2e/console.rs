@@ -100,7 +100,7 @@ fn both_sites_have_the_changed_users(stage: &Stage) {
             json!([users[0]["user"], users[0]["forward"], users[0]["ring_s"], users[1]]),
             json!(["ann@office.example", ["+4930123", "carol"], 9, null])
         );
-        let password = std::fs::File::open(stage.write("password", "second"));
+        let password = std::fs::File::open(stage.write("password", "the second one"));
         let mut check = Command::new(PROGRAM);
         check.args(["users", "check", "ann", "--password-stdin", "--config", &file]);
         program::run(check.stdin(password.expect("it was written"))).succeeded();

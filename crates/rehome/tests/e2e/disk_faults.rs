@@ -33,7 +33,9 @@ fn wait_crossing_from_memory(sites: &mut TwoSites) {
 
 #[test]
 fn d15_d16_a_slow_disk_and_a_full_one_at_the_queue_harm_no_call() {
-    let stage = Stage::new("disk_faults");
+    let mut stage = Stage::new("disk_faults");
+    // At the default level, batches are applied before they could wait for the disk.
+    stage.is_steady = true;
     let seconds = sized(18_u32, 120);
     let callee_at = stage.address();
     let at = Addresses::new(&stage, callee_at);

@@ -9,7 +9,7 @@ sip = { listen = '127.0.0.1:5060', advertise = '127.0.0.1:5060' }
 registrar.domains = ['d.test']
 users.home_prefixes = ['+49', '!0900']
 user = [
-    { name = 'ann', login = 'x7', password = 'secret', numbers = ['+4930123451', '11'] },
+    { name = 'ann', login = 'x7', password = 'a long password', numbers = ['+4930123451', '11'] },
     { name = 'bob', numbers = ['+4930123452'], forward = ['11', '01705550000'] },
 ]
 b2bua = { next_hop = 'carrier', routes = [{ user_prefix = '+4940', next_hop = '127.0.0.2:5060' }] }

@@ -48,7 +48,8 @@ fn documented(stage: &Stage, page: &str, section: &str, url: &str) -> String {
 /// `rehome check --reach` for this configuration: whether it succeeded, and what it printed.
 fn reach(stage: &Stage, text: &str) -> (bool, String) {
     let mut check = Command::new(stage.program("check"));
-    check.args(["check", "--reach", "--config"]).arg(stage.write("check.toml", text));
+    let file = stage.write("check.toml", &config::open_to_callers(text));
+    check.args(["check", "--reach", "--config"]).arg(file);
     let ran = program::run(&mut check);
     (ran.status.success(), ran.printed())
 }

@@ -135,7 +135,7 @@ fn a_lone_server_has_its_registrations_again_after_it_was_killed() {
 #[test]
 fn pings_do_not_cross_go_on_at_the_backup_site_and_notice_a_dead_flow() {
     let mut stage = Stage::new("registrar_pings");
-    stage.configure("site", section("keep_alive_s = 1"));
+    stage.configure("site", section("keep_alive_s = 1\nkeep_alive_all = false"));
     let mut sites = TwoSites::start(&stage, stage.address());
     let [mut hidden, mut open] = [(); 2].map(|()| Phone::new(&stage, "al", sites.edge));
     open.registers(&format!("<sip:al@{}>", open.at));

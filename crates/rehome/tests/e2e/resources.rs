@@ -235,5 +235,7 @@ fn boxes_that_rest_in_databases_miss_no_update_when_their_site_restarts_or_dies(
         assert!(heard.iter().map(|(_, state)| state).eq(["1", "2", "3"]), "{heard:?}");
     }
     let answer = http(&sites.two.admin(), "DELETE", "/v1/resources/firmware@boxes.test/state", "");
-    assert!(answer.contains("\"changed\":false,\"warning\":\"probably nobody"), "{answer}");
+    for part in [r#""changed":false"#, r#""warning":"probably nobody"#] {
+        assert!(answer.contains(part), "{answer}");
+    }
 }

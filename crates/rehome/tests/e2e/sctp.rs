@@ -30,7 +30,7 @@ fn listener(transport: &str, listen: SocketAddr) -> String {
 fn the_check_says_whether_this_kernel_has_what_the_file_needs() {
     let stage = Stage::new("sctp_check");
     let [admin, listen, hop] = stage.addresses();
-    let plain = config::lone(stage.folder(), admin, listen, hop);
+    let plain = config::open_to_callers(&config::lone(stage.folder(), admin, listen, hop));
     let sctp = Some(socket2::Protocol::from(nix::libc::IPPROTO_SCTP));
     let lacks = socket2::Socket::new(socket2::Domain::IPV4, socket2::Type::STREAM, sctp).is_err();
     // TCP and SCTP may have the same port.

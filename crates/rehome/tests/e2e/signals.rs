@@ -43,7 +43,7 @@ impl Lone {
             config::lone(&stage.path(&format!("data{name}")), admin, sip, call.callee_address())
                 + "[registrar]\ndomains = ['example.com']\n"
                 + more;
-        let file = stage.write(&format!("{name}.toml"), &text);
+        let file = stage.write(&format!("{name}.toml"), &config::open_to_callers(&text));
         let [log, socket] = ["log", "socket"].map(|end| file.with_extension(end));
         let manager = UnixDatagram::bind(&socket).expect("the folder is ours");
         manager.set_read_timeout(Some(PATIENCE)).expect("it is not zero");

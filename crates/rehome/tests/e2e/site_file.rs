@@ -177,6 +177,7 @@ fn a_lone_node_takes_its_own_file_and_any_other() {
             "site = {{ id = 1, data_dir = 'data', secret_file = 'secret.hex' }}\n\
              sip = {{ listen = '127.0.9.1:5060', advertise = '127.0.9.1:5060' }}\n\
              test = {{ allow_faults = true, block_on = 'X-Block' }}\n\
+             admission.peers_only = false\n\
              b2bua.next_hop = '127.0.8.{hop}:5060'\nadmin.listen = '127.0.9.1:8080'\n{more}\n"
         )
     };

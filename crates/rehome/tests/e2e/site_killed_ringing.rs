@@ -22,7 +22,8 @@ const ALL_TIMERS: Duration = Duration::from_secs(32 + 13);
 
 #[test]
 fn site_killed_while_ringing() {
-    let stage = Stage::new("site_killed_while_ringing");
+    let mut stage = Stage::new("site_killed_while_ringing");
+    stage.is_steady = true;
     let calls = sized(40, 200);
     let callee_at = stage.address();
     let mut sites = TwoSites::start_behind(&stage, callee_at, "");

@@ -211,7 +211,7 @@ fn the_check_names_each_wrong_key_and_a_daemon_that_is_away() {
     let stage = Stage::new("snmp_check");
     let [admin, listen, next_hop] = stage.addresses();
     let check = |section: &str| {
-        let text = config::lone(stage.folder(), admin, listen, next_hop);
+        let text = config::open_to_callers(&config::lone(stage.folder(), admin, listen, next_hop));
         let file = stage.write("site.toml", &format!("{text}[snmp]\n{section}\n"));
         let output = rehome(&["check", "--reach", "--config", &file.to_string_lossy()]);
         assert!(!output.status.success(), "{section}");

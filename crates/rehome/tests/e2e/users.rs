@@ -75,22 +75,29 @@ fn users_are_added_changed_and_removed_while_the_server_runs() {
     assert!(!users(&stage, "add ann", "first\n").0, "there is no terminal");
     assert!(!users(&stage, "add ann --password-stdin", "\n").0, "the password is empty");
     assert!(
-        users(&stage, "add ann --password-stdin --dial +44,001 --ring-s 9 --no-wait", "first\r\n")
-            .0
+        users(
+            &stage,
+            "add ann --password-stdin --dial +44,001 --ring-s 9 --no-wait",
+            "first-of-all\r\n"
+        )
+        .0
     );
     let (_, bob) = users(&stage, "add bob --generate", "");
     wait_if_warned(&mut node, &bob);
     let bobs = bob["password"].as_str().expect("the password is told");
     assert!(logs_in(&stage, sip, "bob", bobs), "the command returns when the user counts: {bob}");
-    assert!(logs_in(&stage, sip, "ann", "first"));
+    assert!(logs_in(&stage, sip, "ann", "first-of-all"));
 
     let (is_changed, said) =
-        users(&stage, "add ann --change --password-stdin --unset ring_s", "second");
+        users(&stage, "add ann --change --password-stdin --unset ring_s", "second-of-all");
     assert!(is_changed, "{said}");
     wait_if_warned(&mut node, &said);
-    assert!(!logs_in(&stage, sip, "ann", "first"), "the engine has forgotten the old password");
-    assert!(users(&stage, "check ann --password-stdin", "second").0);
-    assert!(!users(&stage, "check ann --password-stdin", "first").0);
+    assert!(
+        !logs_in(&stage, sip, "ann", "first-of-all"),
+        "the engine has forgotten the old password"
+    );
+    assert!(users(&stage, "check ann --password-stdin", "second-of-all").0);
+    assert!(!users(&stage, "check ann --password-stdin", "first-of-all").0);
     assert!(users(&stage, "remove bob --no-wait", "").0);
     let removed = time_until_refused(&stage, sip, "bob", bobs);
     wait_for("their registrations to end", PATIENCE, || {
@@ -109,7 +116,7 @@ fn users_are_added_changed_and_removed_while_the_server_runs() {
 
     std::fs::rename(stage.write("broken", "[[user]\n"), stage.path("users.toml")).expect("a file");
     node.wait_until("sees the mistake", PATIENCE, |status| status.directory[1].trouble.is_some());
-    assert!(logs_in(&stage, sip, "ann", "second"));
+    assert!(logs_in(&stage, sip, "ann", "second-of-all"));
     assert!(users(&stage, "check", "").1["error"].to_string().contains("users.toml:1:"));
     let down = format!("rehome_directory_up{{source={:?}}} 0", stage.path("users.toml"));
     assert!(node.admin().metrics().expect("it serves").contains(&down));

@@ -36,9 +36,9 @@ fn users_of_the_configuration_need_no_restart_either() {
     office.write("ann", "second\r\n");
     let second = Some(account::hashes("ann", "a.example", "second").0);
     wait(|| matches!(directory.find("ann", "a.example"), Found::User(_, ann) if ann.md5 == second));
-    let password = || Ok(Password::Set("third".into()));
+    let password = || Ok(Password::Set("the third one".into()));
     office.manager().put("ann", true, Default::default(), password).expect("ann exists");
-    assert_eq!(office.manager().has_password("ann", "third"), Ok(true));
+    assert_eq!(office.manager().has_password("ann", "the third one"), Ok(true));
 
     office.manager().remove("ann").expect("ann exists");
     assert!(office.config().users.is_some(), "the registrar would be open to everybody");

@@ -2,7 +2,7 @@
 
 use super::*;
 
-const STAFF: &str = "name,password,numbers\nzoë,sesame,\"+49 30 123456, 11\"\n102,open,\n";
+const STAFF: &str = "name,password,numbers\nzoë,sesame-7q,\"+49 30 123456, 11\"\n102,barley-4z,\n";
 
 pub(super) fn import(office: &Office, bytes: impl AsRef<[u8]>, is_dry_run: bool) -> Imported {
     import_with(office, bytes, ImportOptions { is_dry_run, lifts_locks: false })
@@ -17,7 +17,7 @@ fn import_with(office: &Office, bytes: impl AsRef<[u8]>, options: ImportOptions)
 fn each_way_of_saving_a_sheet_gives_the_same_users() {
     let office = Office::new("import-forms", "users.file = 'FOLDER/users.toml'");
     assert_eq!(import(&office, STAFF, false).added, ["zoë@a.example", "102@a.example"]);
-    let tabs = "Name\tPassword\tNumbers\r\nzoë\tsesame\t030 123456; 11\r\n102\topen\r\n";
+    let tabs = "Name\tPassword\tNumbers\r\nzoë\tsesame-7q\t030 123456; 11\r\n102\tbarley-4z\r\n";
     let wide = |text: &str| text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<u8>>();
     for form in [
         format!("\u{feff}{STAFF},,\n").into_bytes(),
@@ -37,18 +37,18 @@ fn one_mistake_names_its_line_and_changes_nothing() {
         let office = Office::new("import-mistakes", store);
         let count = || office.manager().list().unwrap().users().len();
         for (line, cause) in [
-            ("bob,x,4.93E+10", "has lost digits"),
-            ("bob,x,30123457", "may have lost its +"),
-            ("bob,x,\"4,930,123,457\"", "one number or several"),
-            ("bob,x,030123456", "belongs to both zoë@a.example and bob@a.example"),
-            ("bob,x,102", "belongs to both"),
+            ("bob,millet-2k,4.93E+10", "has lost digits"),
+            ("bob,millet-2k,30123457", "may have lost its +"),
+            ("bob,millet-2k,\"4,930,123,457\"", "one number or several"),
+            ("bob,millet-2k,030123456", "belongs to both zoë@a.example and bob@a.example"),
+            ("bob,millet-2k,102", "belongs to both"),
             ("bob,#NAME?,", "the error of a formula"),
-            ("１００,x,", "digits that no phone dials"),
-            ("102,x,", "is also in line 3"),
+            ("１００,millet-2k,", "digits that no phone dials"),
+            ("102,millet-2k,", "is also in line 3"),
             ("Total,,", "a row of sums"),
-            (",x,12", "the name is empty"),
-            ("bob,x,12,13", "more cells"),
-            ("bob@c.example,x,", "is not served here"),
+            (",millet-2k,12", "the name is empty"),
+            ("bob,millet-2k,12,13", "more cells"),
+            ("bob@c.example,millet-2k,", "is not served here"),
         ] {
             let mistakes = import(&office, format!("{STAFF}\n{line}\n"), false).mistakes;
             assert!(matches!(&mistakes[..], [(5, why)] if why.contains(cause)), "{mistakes:?}");
@@ -57,7 +57,7 @@ fn one_mistake_names_its_line_and_changes_nothing() {
         import(&office, STAFF, false);
         let swap = import(&office, "name,numbers\n102,11\nzoë,\nbob,12\n", false);
         assert_eq!((swap.changed.len(), swap.without_password, count()), (2, 1, 3), "{swap:?}");
-        assert!(office.manager().has_password("zoë", "sesame").unwrap());
+        assert!(office.manager().has_password("zoë", "sesame-7q").unwrap());
         assert_eq!(import(&office, "name\n12\n", false).mistakes.len(), 1);
     }
 }
@@ -66,11 +66,11 @@ fn one_mistake_names_its_line_and_changes_nothing() {
 fn a_cut_off_sheet_and_a_password_in_a_guessed_encoding_change_nothing() {
     let office = Office::new("import-damaged", "users.file = 'FOLDER/users.toml'");
     for (row, cause) in [
-        (&b"bob,sesame,\"+4"[..], "a quote is never closed"),
-        (b"bob,ses", "the last row lacks cells"),
-        (b"bob,s\xe9same,\n", "save the file as UTF-8"),
+        (&b"bob,sesame-7q,\"+4"[..], "a quote is never closed"),
+        (b"bob,sesame-7", "the last row lacks cells"),
+        (b"bob,s\xe9same-7q,\n", "save the file as UTF-8"),
     ] {
-        let sheet = [b"name,password,dial\nann,sesame,\n", row].concat();
+        let sheet = [b"name,password,dial\nann,sesame-7q,\n", row].concat();
         let mistakes = import(&office, sheet, false).mistakes;
         assert!(matches!(&mistakes[..], [(3, why)] if why.contains(cause)), "{mistakes:?}");
         assert_eq!(office.manager().list().unwrap().users().len(), 0);
@@ -90,9 +90,10 @@ fn weak_passwords_are_refused_or_else_counted() {
         "import-weak",
         "users = { file = 'FOLDER/users.toml', allow_weak_passwords = true }",
     );
-    assert_eq!(import(&office, STAFF, true).weak_passwords, 2);
+    let sheet = "name,password\nzoë,sesame\n102,open\n";
+    assert_eq!(import(&office, sheet, true).weak_passwords, 2);
     office.configure("users.file = 'FOLDER/users.toml'");
-    assert_eq!(import(&office, STAFF, false).mistakes.len(), 2);
+    assert_eq!(import(&office, sheet, false).mistakes.len(), 2);
     let weak = || Ok(Password::Set("201".into()));
     let added = office.manager().put("201", false, Default::default(), weak);
     assert!(added.is_err_and(|why| why.contains("easy to guess")));
@@ -103,24 +104,25 @@ fn the_exports_of_other_pbxs_keep_their_passwords() {
     for (export, key, value) in [
         (
             "extension,password,name,ringtimer,tech,dial,user,secret\n\
-             201,,Desk,15,pjsip,PJSIP/201,201,sesame\n202,4711,Lab,0,pjsip,PJSIP/202,202,open\n",
+             201,,Desk,15,pjsip,PJSIP/201,201,sesame-7q\n\
+             202,4711,Lab,0,pjsip,PJSIP/202,202,barley-4z\n",
             "ring_s",
             "15",
         ),
         (
             "action,extension,name,ringtimer,password,tech,devinfo_secret,email\n\
-             edit,201,Desk,0,,sip,sesame,desk@d.test\nadd,202,Lab,0,4711,sip,open,\n",
+             edit,201,Desk,0,,sip,sesame-7q,desk@d.test\nadd,202,Lab,0,4711,sip,barley-4z,\n",
             "email",
             r#""desk@d.test""#,
         ),
         (
             "Number,FirstName,AuthID,AuthPassword,Disabled,DID\n\
-             201,Desk,a1B2,sesame,0,+4930123456:4930123457\n202,Lab,c3D4,open,0,\n",
+             201,Desk,a1B2,sesame-7q,0,+4930123456:4930123457\n202,Lab,c3D4,barley-4z,0,\n",
             "numbers",
             r#"["+4930123456","+4930123457"]"#,
         ),
         (
-            "extension,number_alias,password,enabled\n201,21,sesame,true\n202,,open,WAHR\n",
+            "extension,number_alias,password,enabled\n201,21,sesame-7q,true\n202,,barley-4z,WAHR\n",
             "numbers",
             r#"["21"]"#,
         ),
@@ -128,8 +130,8 @@ fn the_exports_of_other_pbxs_keep_their_passwords() {
         let office = Office::new("import-exports", "users.file = 'FOLDER/users.toml'");
         let done = import(&office, export, false);
         assert_eq!((done.added.len(), done.locked.len()), (2, 0), "{done:?}");
-        assert!(office.manager().has_password("201", "sesame").unwrap());
-        assert!(office.manager().has_password("202", "open").unwrap());
+        assert!(office.manager().has_password("201", "sesame-7q").unwrap());
+        assert!(office.manager().has_password("202", "barley-4z").unwrap());
         assert_eq!(office.manager().find("201").unwrap().unwrap()[key].to_string(), value);
         assert_eq!(import(&office, export.replace(',', ";"), false).unchanged, 2);
     }
@@ -155,7 +157,7 @@ fn an_extension_that_was_turned_off_or_barred_is_not_set_free_in_silence() {
 fn an_export_loses_its_thousands_and_keeps_its_choice_of_mail() {
     let office = Office::new("import-mail", "users.file = 'FOLDER/users.toml'");
     let export = "Number;Auth Password;Email Address;VM Email Options\n\
-                  8.001;a;ann@example.com;2\n8 002;b;bob@example.com;0\n";
+                  8.001;sesame-7q;ann@example.com;2\n8 002;barley-4z;bob@example.com;0\n";
     assert_eq!(import(&office, export, false).added, ["8001@a.example", "8002@a.example"]);
     let email = |name| office.manager().find(name).unwrap().unwrap()["email"].take();
     assert_eq!(email("8001"), "ann@example.com");

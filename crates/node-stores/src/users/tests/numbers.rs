@@ -40,8 +40,9 @@ fn an_old_table_gets_the_new_columns(office: &Office, execute: impl Fn(&str)) {
     assert!(office.manager().has_password("old", "open sesame").unwrap());
     let refusal = office.change("old", json!({ "login": "x7" })).unwrap_err();
     assert!(refusal.contains("needs the password again"), "{refusal}");
-    assert_eq!(import(office, "name,numbers,login,password\nold,11,x7,new\n", false).mistakes, []);
-    assert!(office.manager().has_password("old", "new").unwrap());
+    let sheet = "name,numbers,login,password\nold,11,x7,barley-4z\n";
+    assert_eq!(import(office, sheet, false).mistakes, []);
+    assert!(office.manager().has_password("old", "barley-4z").unwrap());
     assert_eq!(owner(&mut office.open(), "11", "a.example"), "old@a.example");
     assert!(office.add("11").unwrap_err().contains("belongs to both"));
 }

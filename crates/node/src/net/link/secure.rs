@@ -110,7 +110,7 @@ impl Pipe {
         self.written.notify_one();
     }
 
-    async fn drained(&self) {
+    pub(super) async fn drained(&self) {
         while self.waiting().bytes > 0 {
             self.written.notified().await;
         }

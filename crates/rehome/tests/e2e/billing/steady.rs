@@ -15,6 +15,7 @@ use crate::harness::{try_wait_for, within_ms};
 #[test]
 fn a_call_crosses_when_all_its_applications_say_that_it_is_steady() {
     let mut stage = Stage::new("billing_steady");
+    stage.is_steady = true;
     let [callee_at, caller_at, billing_at] = stage.addresses();
     Billing::default().open(billing_at);
     stage.run_as("", &example::program());

@@ -102,6 +102,7 @@ impl Node {
         admin: SocketAddr,
     ) -> Self {
         let text = super::config::open_to_callers(&(text.to_owned() + &stage.more(name)));
+        let text = if stage.is_steady { super::config::steady(&text) } else { text };
         let config = stage.write(&format!("{name}.toml"), &text);
         let log = stage.path(&format!("{name}.log"));
         let host = host.cloned();

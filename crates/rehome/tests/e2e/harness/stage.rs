@@ -38,6 +38,8 @@ pub(crate) struct Stage {
     /// Processes whose names begin so have a wall clock of the test's making.
     clocks: Vec<&'static str>,
     keeps_messages: bool,
+    /// Sites have the level `steady`, for the tests of what is particular to that level.
+    pub(crate) is_steady: bool,
     /// What each `rehome serve` of the test finds in its environment.
     pub(crate) environment: Vec<(&'static str, &'static str)>,
     _turn: MutexGuard<'static, ()>,
@@ -60,6 +62,7 @@ impl Stage {
             more: Vec::new(),
             clocks: Vec::new(),
             keeps_messages: false,
+            is_steady: false,
             environment: Vec::new(),
             _turn: turn,
         }

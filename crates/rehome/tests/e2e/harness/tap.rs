@@ -5,8 +5,11 @@
 //! Other replicas reach the state process through it, too. Their messages pass, until it has
 //! stopped.
 
+mod decrypting;
+
 use std::io::{Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
+use std::os::unix::net::UnixStream;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 
@@ -15,8 +18,6 @@ use tier_protocol::frame::{Decoder, TierFrame};
 use tier_protocol::{Command, Reply};
 use vocab::LockToken;
 
-/// What each end says first, before any message: a challenge of 16 bytes and a proof of 8.
-const HANDSHAKE: usize = 24;
 const FRAME_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 /// A message of a turn.
@@ -52,7 +53,7 @@ struct Control {
     stop_at: Option<TurnMessage>,
     is_stopped: bool,
     keep: Option<Keep>,
-    kept: Vec<(Arc<Mutex<TcpStream>>, BytesMut)>,
+    kept: Vec<(Arc<Mutex<UnixStream>>, BytesMut)>,
     /// The engine of the first message that was kept or at which the links stopped.
     caught: Option<String>,
     puts: Vec<SaidPut>,
@@ -67,8 +68,8 @@ struct Keep {
 
 /// One way of a link.
 struct Way {
-    from: TcpStream,
-    to: Arc<Mutex<TcpStream>>,
+    from: UnixStream,
+    to: Arc<Mutex<UnixStream>>,
     /// The engine's name, once it has said it; both ways share it.
     engine: Arc<Mutex<String>>,
 }
@@ -82,7 +83,8 @@ impl Tap {
         // It ends with the test's process.
         thread::spawn(move || {
             for engine in listener.incoming().flatten() {
-                if let Ok(state) = TcpStream::connect(state) {
+                let ends = TcpStream::connect(state).and_then(|it| decrypting::open(engine, it));
+                if let Ok([engine, state]) = ends {
                     join(&theirs, &engine, &state);
                 }
             }
@@ -157,11 +159,10 @@ fn lock<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
     shared.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-fn join(control: &Arc<Mutex<Control>>, engine: &TcpStream, state: &TcpStream) {
+fn join(control: &Arc<Mutex<Control>>, engine: &UnixStream, state: &UnixStream) {
     let name = Arc::new(Mutex::new(String::new()));
     for (from, to) in [(engine, state), (state, engine)] {
         let (Ok(from), Ok(to)) = (from.try_clone(), to.try_clone()) else { return };
-        let _slower = to.set_nodelay(true);
         let way = Way { from, to: Arc::new(Mutex::new(to)), engine: Arc::clone(&name) };
         let control = Arc::clone(control);
         thread::spawn(move || way.forward(&control));
@@ -173,15 +174,11 @@ impl Way {
         let mut decoder: Decoder<TierFrame> = Decoder::new(FRAME_BYTES_MAX);
         let mut buffer = vec![0_u8; 64 * 1024];
         let mut out = BytesMut::new();
-        let mut handshake = HANDSHAKE;
         while let Ok(length) = self.from.read(&mut buffer) {
             if length == 0 {
                 break;
             }
-            let (proof, messages) = buffer[..length].split_at(handshake.min(length));
-            handshake -= proof.len();
-            out.extend_from_slice(proof);
-            decoder.push(messages);
+            decoder.push(&buffer[..length]);
             while let Ok(Some(frame)) = decoder.poll() {
                 if lock(control).may_pass(&frame, &self) {
                     frame.encode_into(&mut out);

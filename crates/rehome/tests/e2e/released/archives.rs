@@ -60,7 +60,7 @@ fn the_archive_of_its_deployment_is_restored_on_a_new_machine() {
     };
     let saved_sounds = sounds();
     fs::remove_dir_all(host.stage.path("a")).expect("it is recorded");
-    let restore = ["restore", "rehome.tar", "--host", "a", "--no-start"];
+    let restore = ["restore", "rehome.tar", "--host", "a", "--no-start", "--also", "tokens"];
     program::run(&mut host.command(&restore)).succeeded();
     assert_eq!(sounds(), saved_sounds);
     assert_answers_as_the_release(&host, &OBJECTS_AND_HISTORY, &[]);

@@ -42,7 +42,7 @@ fn a_locked_user_of_a_suspended_tenant_is_called_back_until_the_password_changes
     let mut all = Provider::start("emergency_locked", true);
     let main = "+493011110";
     all.await_ringing(main, &[A101]);
-    all.set_user("100@a.test", "100@a.test", true);
+    all.set_user("100@a.test", &super::provider::password_of("100@a.test"), true);
     wait_until("the lock", PATIENCE, || all.ask(A100, "INVITE sip:101@a.test", "") == 403);
     all.make("patch a.test suspended:=true b2bua:=null --adopt");
     all.await_ringing(main, &[]);

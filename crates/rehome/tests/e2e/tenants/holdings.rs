@@ -54,7 +54,7 @@ fn the_history_has_what_came_by_file_by_the_older_routes_and_by_spreadsheet() {
     let trunk = r#"{"settings": {"user": "u"}, "password": "sesame"}"#;
     all.client("operator").text("PUT", "/v1/trunks/b", trunk).expect("it is sound");
     all.client("b")
-        .text("PUT", "/v1/users/100", r#"{"settings": {}, "password": "sesame"}"#)
+        .text("PUT", "/v1/users/100", r#"{"settings": {}, "password": "open sesame"}"#)
         .expect("it is sound");
     let sheet = all.stage.write("numbers.csv", "Name;To\r\n600;user:100\r\n601;user:101\r\n");
     let import = format!("import b.test/numbers {}", sheet.display());

@@ -67,7 +67,7 @@ fn a_tenant_is_made_called_suspended_exported_and_erased() {
     all.make(&format!("put c.test/trunks/of-c domain={} format=+e164 watch_s:=0", all.at(A100)));
     all.make("put c.test/routes/mobile user_prefix=017 next_hop=of-c");
     all.objects("c", "put c.test/numbers/+497113330 to=01701234567").succeeded();
-    all.objects("c", "put c.test/users/11 password=sesame numbers=[+497113331]").succeeded();
+    all.objects("c", "put c.test/users/11 password=open-sesame numbers=[+497113331]").succeeded();
     assert_eq!(all.ask(Shared, "INVITE sip:497113330@far.test", ""), 486);
     assert_has(&all.heard[0].1, &["INVITE sip:+491701234567@"]);
     assert_has(&all.objects("b", "delete c.test/users/11").err, &["403"]);

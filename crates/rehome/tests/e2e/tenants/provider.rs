@@ -29,6 +29,11 @@ pub(super) enum Party {
 use Party::{A100, A101, B100, B101, CarrierOfA, CarrierOfB, PbxOfA, Shared};
 const ALL: [Party; 8] = [A100, A101, CarrierOfA, Shared, CarrierOfB, B100, B101, PbxOfA];
 
+/// The password that the user with this address has at first.
+pub(super) fn password_of(address: &str) -> String {
+    format!("open sesame for {address}")
+}
+
 impl Party {
     fn address(self) -> &'static str {
         match self {
@@ -125,7 +130,8 @@ impl Provider {
         let phones =
             [(A100, &["+493011111"][..]), (A101, &[]), (B100, &["+494022221"]), (B101, &[])];
         for (phone, numbers) in phones {
-            let body = json!({ "password": phone.address(), "settings": { "numbers": numbers } });
+            let password = password_of(phone.address());
+            let body = json!({ "password": password, "settings": { "numbers": numbers } });
             let path = format!("/v1/users/{}", phone.address());
             wait_until("the user", PATIENCE, || {
                 operator.text("PUT", &path, &body.to_string()).is_ok()
@@ -170,7 +176,8 @@ impl Provider {
         let challenge =
             ["WWW-Authenticate", "Proxy-Authenticate"].map(|it| header(&response, it)).concat();
         let challenge = challenge.replace("a.test", domain).replace("own.test", domain);
-        if let Some(proof) = ::admission::answer(&challenge, name, who.address(), method, uri, 1) {
+        let password = password_of(who.address());
+        if let Some(proof) = ::admission::answer(&challenge, name, &password, method, uri, 1) {
             response = self.exchange(who, from, line, &format!("{more}Authorization: {proof}\r\n"));
         }
         self.answer.clone_from(&response);

@@ -59,8 +59,9 @@ fn a_successor_with_the_same_phone_gets_no_message_greeting_or_lamp() {
 
     b.text("DELETE", "/v1/users/101", "").expect("the user is its own");
     assert_has(&listed(), &["left_ms", r#""has_greeting":true"#]);
-    let successor = r#"{"settings": {}, "password": "101@b.test"}"#;
-    b.text("PUT", "/v1/users/101", successor).expect("the name is free");
+    let password = super::provider::password_of("101@b.test");
+    let successor = serde_json::json!({ "settings": {}, "password": password }).to_string();
+    b.text("PUT", "/v1/users/101", &successor).expect("the name is free");
     assert_has(&listed(), &[r#""messages":[]"#, r#""has_greeting":false"#]);
     assert_has(&lamp(), &["Voice-Message: 0/0"]);
 

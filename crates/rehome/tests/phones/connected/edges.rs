@@ -111,6 +111,8 @@ impl Edges {
         json!({
             "transport": transport, "edges": edges, "resolver": self.resolver,
             "ca": self.files.ca_file, "certificate": self.files.cert_file,
+            // A page can examine only the newest stream, which is the music after a hold.
+            "speaker": kind == Kind::Browser,
         })
     }
 

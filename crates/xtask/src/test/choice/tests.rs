@@ -59,7 +59,7 @@ fn each_step_is_in_a_scheduled_workflow_that_a_release_needs() {
     scheduled.sort_unstable();
     scheduled.dedup();
     assert_eq!(scheduled, steps);
-    assert!(RELEASE.contains("needs: [test, full, simulate, package]"));
+    assert!(RELEASE.contains("needs: [test, full, simulate, advisories, package]"));
 }
 
 #[test]

@@ -274,7 +274,7 @@ fn a_sound_has_stopped_before_its_phone_is_offered_another_address() {
     let mut stage = Stage::alone(&["app"], &[play()]);
     stage.relay("Play A", &json!({ "ms": 1_000 }));
     stage.after(1);
-    stage.hears("app", "played caller", &[play(), dial("desk"), link("caller", "desk")]);
+    stage.hears("app", "played caller", &[dial("desk"), link("caller", "desk"), play()]);
     stage.relay("Play A", &json!({ "ms": 20_000 }));
     assert_eq!(stage.responds("desk", Method::Invite, 200), "");
     assert_eq!(stage.orders().len(), 1);

@@ -25,7 +25,8 @@ fn play(hosts: &mut [Host; 2], moves: &[Move]) {
         let edits = match what {
             0 | 1 => json!({ domain: { "numbers": [BLOCKS[value]] } }),
             2 => {
-                json!({ user: { "password": format!("p{}", moves.len()), "display_name": domain } })
+                let password = format!("sesame number {}", moves.len());
+                json!({ user: { "password": password, "display_name": domain } })
             }
             3 => json!({ user: { "numbers": [format!("{}1{value}", BLOCKS[value])] } }),
             4 => json!({ user: null }),

@@ -71,7 +71,9 @@ async fn a_peer_that_does_not_read_for_a_while_keeps_its_link() {
     while came < messages + BATCHES {
         tokio::select! {
             () = &mut closed_for_long, if !reads => {
-                assert!(matches!(outbox.to, To::Plain { is_stuck: true, .. }));
+                let To::Secure { pipe, .. } = &outbox.to else { panic!("it is not encrypted") };
+                let is_drained = tokio::time::timeout(Duration::ZERO, pipe.drained()).await.is_ok();
+                assert!(!is_drained, "the peer's window is closed");
                 reads = true;
             }
             (_, message) = next(&mut inbox_there), if reads => {
@@ -79,11 +81,7 @@ async fn a_peer_that_does_not_read_for_a_while_keeps_its_link() {
                 came += 1;
                 last = Some(frame);
             }
-            (_, message) = next(&mut inbox_here) => {
-                assert!(matches!(message, LinkMessage::Writable), "the link broke");
-                outbox.note_writable();
-                outbox.flush().unwrap();
-            }
+            _ = next(&mut inbox_here) => panic!("the link broke"),
         }
     }
     assert_eq!(last, Some(batch(BATCHES - 1, 1 << 20)));

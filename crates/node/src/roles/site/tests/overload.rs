@@ -56,7 +56,7 @@ struct World {
 impl World {
     fn new(filters: bool) -> Self {
         let text = node_config::fixtures::node_text(&format!(
-            "b2bua.next_hop = '{PHONES}'\nlimits.backlog_ms = 100"
+            "b2bua.next_hop = '{PHONES}'\nadmission.peers_only = false\nlimits.backlog_ms = 100"
         ));
         let behind = format!("edge = {{ listen = '{ENGINE}', balancers = ['{EDGE}'] }}");
         let text = text.replace("listen = '127.0.0.1:5060'", &behind);

@@ -5,9 +5,10 @@ use admin_api::{ProtectedLink, Unprotected};
 use super::*;
 use crate::roles::site::protection::{Change, Watch};
 
-fn acknowledged(scratch: &Scratch, backup: &str) -> Site {
+/// A site whose `[sites]` has these further keys.
+fn site_with(scratch: &Scratch, keys: &str) -> Site {
     let sites = format!(
-        "[sites]\nlisten = '127.0.0.1:9100'\nprotection = 'acknowledged'\n{backup}\n\
+        "[sites]\nlisten = '127.0.0.1:9100'\n{keys}\n\
          [[sites.peer]]\nid = 2\naddress = '127.0.0.1:9200'\n"
     );
     started(state_config(1, scratch.path(), &sites), None)
@@ -21,7 +22,7 @@ fn reason(site: &Site) -> Option<String> {
 #[tokio::test(flavor = "current_thread")]
 async fn the_level_holds_once_the_backup_answers() {
     let scratch = Scratch::new("protection-holds");
-    let mut site = acknowledged(&scratch, "backup_to = 2");
+    let mut site = site_with(&scratch, "backup_to = 2");
     assert_eq!(reason(&site).as_deref(), Some("away"));
     greet(&mut site);
     assert_eq!(reason(&site), None);
@@ -30,9 +31,9 @@ async fn the_level_holds_once_the_backup_answers() {
 #[tokio::test(flavor = "current_thread")]
 async fn a_site_without_a_backup_is_unprotected_and_a_steady_one_never_is() {
     let scratch = Scratch::new("protection-alone");
-    assert_eq!(reason(&acknowledged(&scratch, "")).as_deref(), Some("no_backup"));
+    assert_eq!(reason(&site_with(&scratch, "")).as_deref(), Some("no_backup"));
     let scratch = Scratch::new("protection-steady");
-    let site = site(&scratch, "");
+    let site = site_with(&scratch, "backup_to = 2\nprotection = 'steady'");
     let status = site.protection(site.clock.now()).unwrap();
     assert_eq!((status.level.as_str(), status.link), ("steady", None));
 }
