@@ -14,6 +14,8 @@ pub struct HostFitness {
     pub heard: bool,
     /// SIP for the moving address arrives at this host.
     pub holds_address: bool,
+    /// The program `move` has taken the host out of the DNS.
+    pub out_of_dns: bool,
     /// Beacons pass the host's line, but the SIP of its phones or of the moving address does not.
     pub misses_sip: bool,
     /// The host stands still again and again.

@@ -236,6 +236,7 @@ impl Fitness {
             site: host.member.site,
             is_heard: echo.is_some(),
             holds_address: false,
+            out_of_dns: false,
             misses_sip: false,
             starves: false,
             unprobed_trunks: Vec::new(),

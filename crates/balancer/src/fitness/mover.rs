@@ -96,6 +96,13 @@ impl Fitness {
         self.mover.failed_at = if has_succeeded { None } else { Some(now) };
     }
 
+    /// Whether the last run has left this member's edge out of the DNS records.
+    pub(super) fn is_out_of_dns(&self, member: usize) -> bool {
+        let published = self.mover.last_run.map_or(0, |(_, published)| published);
+        let is_known = !self.config.shares_address && published != 0;
+        is_known && EDGES.contains(&member) && published & bits(&[member]) == 0
+    }
+
     /// Whether a provider may still be carrying a run out.
     pub(super) fn is_move_under_way(&self) -> bool {
         self.is_within(self.mover.last_run.map(|(at, _)| at), MOVES_WITHIN)

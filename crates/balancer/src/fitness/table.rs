@@ -31,6 +31,8 @@ pub struct Row {
     pub is_heard: bool,
     /// SIP for the moving address arrives at this host.
     pub holds_address: bool,
+    /// The program `move` has taken the host out of the DNS.
+    pub out_of_dns: bool,
     /// Beacons pass the host's line, but the SIP of its phones or of the moving address does not.
     pub misses_sip: bool,
     /// The host stands still again and again.
@@ -71,6 +73,7 @@ impl Fitness {
             site,
             is_heard: report.is_some(),
             holds_address: self.holder() == Some(member),
+            out_of_dns: self.is_out_of_dns(member),
             misses_sip: report.is_some_and(|report| report.parts.misses_sip),
             starves: self.report(member).is_some_and(|report| {
                 report.parts.starves && self.is_within(Some(report.at), self.times.lasting)

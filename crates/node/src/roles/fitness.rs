@@ -227,6 +227,7 @@ fn host_fitness(row: Row) -> HostFitness {
         site: row.site.0,
         heard: row.is_heard,
         holds_address: row.holds_address,
+        out_of_dns: row.out_of_dns,
         misses_sip: row.misses_sip,
         starves: row.starves,
         unprobed_trunks: row.unprobed_trunks.iter().map(ToString::to_string).collect(),

@@ -33,7 +33,8 @@ use world::{OLD_MESSAGE, Recipe, World};
 /// Enough for a very busy machine.
 const SOON: Duration = Duration::from_secs(60);
 /// Conditions that tell of the last minutes, or of the machine that runs the tests.
-const PASSING: [&str; 10] = [
+const PASSING: [&str; 11] = [
+    "OutOfDns",
     "LineInDoubt",
     "Crashes",
     "DiskSlow",

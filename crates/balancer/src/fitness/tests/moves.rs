@@ -42,7 +42,10 @@ fn a_dead_edge_leaves_the_records_at_once_and_returns_after_its_probation() {
     assert_eq!(runs(&mut hosts, 5, &[B], true), []);
     hosts.stopped.clear();
     assert_eq!(runs(&mut hosts, 25, &EDGES, true), []);
+    let out_of_dns = |hosts: &Hosts| EDGES.map(|edge| hosts.cores[B].table()[edge].out_of_dns);
+    assert_eq!(out_of_dns(&hosts), [true, false]);
     assert_eq!(runs(&mut hosts, 60, &EDGES, true), [(A, vec![A, B], vec![])]);
+    assert_eq!(out_of_dns(&hosts), [false, false]);
 }
 
 #[test]

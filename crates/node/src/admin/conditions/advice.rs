@@ -87,6 +87,7 @@ impl Situation<'_> {
             C::LineInDoubt => {
                 "Incoming calls can take 4 s longer, and a failover to this host may fail."
             }
+            C::OutOfDns => "Nothing now. But phones would be slow to find this host in a failover.",
             C::HostAway => "Calls go on, but changes of users and settings may not reach it.",
             C::ClockWrong => "Calls go on, but the times in CDRs can be wrong.",
             C::ProbeNeverWorked => "Nothing now. But if that path fails, calls will not avoid it.",
@@ -180,6 +181,7 @@ fn next_step(condition: C, level: Level, host: &HostOverview) -> Option<String> 
         ),
         C::LinkDown => format!("Check the VPN or route to {address}, its firewall and its MTU."),
         C::LineInDoubt => format!("Check that routers and firewall let SIP and RTP reach {name}."),
+        C::OutOfDns => format!("Wait until {name} is back before you restart the other host."),
         C::HostAway => format!("Check the unit rehome-host at {name}, and TCP port 7400 there."),
         C::LineDown => format!("Check the uplink of {name}, its router and its firewall."),
         C::EdgeDown | C::SiteUnfit | C::RelayUnfit => format!(

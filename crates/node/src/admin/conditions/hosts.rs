@@ -42,8 +42,14 @@ pub(super) fn look(all: &[Seen]) -> Vec<Finding> {
             && seen.fitness.heard
             && seen.fitness.link_loss_percent >= LOSS_PERCENT;
         if !seen.is_silent || is_lossy && !is_cut_off {
+            let found_before = found.all.len();
             found.programs(seen, is_lossy);
             found.lines(seen, all);
+            // A fault of the host explains by itself why the host is not in the DNS.
+            if seen.fitness.out_of_dns && found.all.len() == found_before {
+                let detail = "It is put back when it has worked for `balancer.healthy_after_ms`.";
+                found.warn(C::OutOfDns, "is not in the DNS", detail);
+            }
             found.disk(seen);
             found.clock(seen, all);
         } else if !is_cut_off {

@@ -45,7 +45,7 @@ conditions! {
         SecretDiffers TrunkRefuses TrunkPoor MoveFails EventsNotStored MailFails
         SilentCalls HostDown LinkDown LineDown EdgeDown SiteUnfit RelayUnfit DiskFails DiskSlow
         PacketLoss ClockWrong ProbeNeverWorked LineInDoubt Blackout PasswordsGuessed CallsBarred
-        BoundReached TrunkFull StorageShort ShareShort EventsShort
+        BoundReached TrunkFull StorageShort ShareShort EventsShort OutOfDns
     }
     // The crate `deployment` finds these.
     of_hosts { HostAway HostFails DrillFails Crashes HostedApplicationFails }

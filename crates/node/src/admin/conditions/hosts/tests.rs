@@ -64,7 +64,17 @@ fn a_line_is_judged_only_while_its_probes_can_work() {
     assert_eq!(with(Grade::Unfit, |all| all[A].front_error = Some("refused".into())), "EdgeDown:a");
     assert_eq!(with(Grade::Unknown, |_| {}), "ProbeNeverWorked:a");
     assert_eq!(with(Grade::Unknown, |all| all[B].uptime_ms = 0), "");
-    assert_eq!(with(Grade::Unknown, |all| all[A].machine = None), "", "it has an older release");
+    assert_eq!(with(Grade::Unknown, |all| all[A].machine = None), "", "it has not answered");
+}
+
+#[test]
+fn a_host_that_is_out_of_the_dns_is_named_unless_a_fault_explains_it() {
+    assert_eq!(after(|all| all[A].fitness.out_of_dns = true), "OutOfDns:a");
+    let with_dead_line = after(|all| {
+        all[A].fitness.out_of_dns = true;
+        all[A].fitness.line = Grade::Unfit;
+    });
+    assert_eq!(with_dead_line, "LineDown:a");
 }
 
 #[test]
