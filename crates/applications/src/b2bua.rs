@@ -22,7 +22,7 @@ use telephone::{Number, Plan};
 
 pub use table::Table;
 pub use target::Domain;
-pub use trunks::{PrefixTable, TrunkList};
+pub use trunks::{PrefixTable, TrunkList, put_foreign_trunks_last};
 
 /// The methods that this application understands, for `Allow`.
 pub const ALLOW: &str = "INVITE, ACK, CANCEL, BYE, OPTIONS, UPDATE, INFO, MESSAGE, REFER, NOTIFY";
@@ -36,6 +36,10 @@ pub trait TrunkDomains: Debug + Send + Sync {
     fn domain_of(&self, trunk: &str) -> Option<Domain>;
     /// Whether the trunk of this name may carry the emergency calls of the office.
     fn carries_emergency_calls(&self, trunk: &str) -> bool;
+    /// Whether the trunk of this name leads to the emergency services of another country.
+    fn is_abroad(&self, _trunk: &str) -> bool {
+        false
+    }
 }
 
 /// How requests are routed.
@@ -221,6 +225,7 @@ impl B2bua {
         let Some(caller) = emergency else { return self.config.choice(place, uri, trunks) };
         let mut choice =
             self.config.emergency_choice(place, |trunk| trunks.carries_emergency_calls(trunk));
+        put_foreign_trunks_last(&mut choice, |trunk| trunks.is_abroad(trunk));
         let next_hop = self.config.next_hop_at(place).filter(|hop| !leads_nowhere(hop));
         let leads_to_address = next_hop.is_some_and(|hop| self.domain_at(hop).is_none());
         if choice.listed.is_empty() && choice.spare.is_empty() && !leads_to_address {

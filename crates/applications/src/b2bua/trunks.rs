@@ -67,6 +67,20 @@ impl fmt::Debug for PrefixTable {
     }
 }
 
+/// Makes an emergency call try the trunks of its own country first. The others stay, because a
+/// carrier may serve several countries.
+pub fn put_foreign_trunks_last(choice: &mut TrunkChoice, is_abroad: impl Fn(&str) -> bool) {
+    let mut names = choice.listed.iter().map(|trunk| &trunk.name).chain(&choice.spare);
+    if names.all(|name| is_abroad(name)) {
+        return;
+    }
+    let foreign = choice.listed.extract_if(.., |trunk| is_abroad(&trunk.name));
+    let mut spare: Vec<String> = foreign.map(|trunk| trunk.name).collect();
+    spare.append(&mut choice.spare);
+    spare.sort_by_key(|name| is_abroad(name));
+    choice.spare = spare;
+}
+
 impl Config {
     /// The choice of an ordinary call on the route at `place`; `None` if that has one next hop.
     pub(super) fn choice(

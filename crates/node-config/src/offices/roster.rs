@@ -133,7 +133,9 @@ impl Roster {
             lists.without_route.insert(tenant.into());
         }
         let has_numbers = !routes.is_empty();
-        if let Some(missing) = routes.into_iter().find(|route| route.via.is_empty()) {
+        if let Some(missing) =
+            routes.into_iter().find(|route| route.via.is_empty() || route.is_lost)
+        {
             lists.unrouted.insert(tenant.into(), missing);
         } else if has_numbers {
             lists.routed.insert(tenant.into());

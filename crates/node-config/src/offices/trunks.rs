@@ -32,8 +32,15 @@ pub(super) struct Trunks {
 }
 
 /// All that the checks of an office read of a trunk that it names. Calls look up the rest.
-pub(super) fn outline(trunk: &Trunk) -> (Serves, bool, bool) {
-    (trunk.serves(), trunk.is_international(), trunk.carries_emergency_calls())
+pub(super) fn outline(trunk: &Trunk) -> (Serves, bool, bool, Option<bool>, Option<String>) {
+    let Trunk { emergency, number, .. } = trunk;
+    (
+        trunk.serves(),
+        trunk.is_international(),
+        trunk.carries_emergency_calls(),
+        *emergency,
+        number.clone(),
+    )
 }
 
 /// All that a tenant without a route reads of a trunk; `None` if that trunk is of no use to it.

@@ -99,7 +99,8 @@ pub struct Trunk {
     /// The statuses after which a call tries the next trunk of its route. Default:
     /// `[402, 403, 408, 500, 502, 503, 504]`.
     pub move_on: Option<Vec<u16>>,
-    /// Whether emergency calls may try it. Default: `true`.
+    /// Whether emergency calls may try it. With `true`, it also counts as a route for tenants in
+    /// other countries. Default: they may, but those of another country try it last.
     pub emergency: Option<bool>,
     /// When the media of calls to it is relayed. Default: as the route says.
     #[cfg_attr(test, schemars(with = "Option<crate::foreign::Relay>"))]

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use applications::b2bua::B2bua;
+use applications::b2bua::{B2bua, put_foreign_trunks_last};
 use serde::Serialize;
 use sip_message::Uri;
 
@@ -16,6 +16,10 @@ use crate::{Office, cores};
 /// What an operator can do about an emergency number without a route.
 pub(crate) const REMEDY: &str =
     "add a route to a trunk that carries it, or list others in `admission.emergency`";
+
+const WRONG_COUNTRY: &str = "would reach another country: add a route to a trunk in the tenant's \
+    country, or set `emergency = true` on a trunk whose carrier serves that country too";
+const NO_NUMBER: &str = "would show no number to call back: give the tenant `numbers`";
 
 /// `rehome check` prints so many routes; with `--json` it has all.
 const LINES_MAX: usize = 20;
@@ -39,7 +43,10 @@ pub struct Route {
     /// The national number that each foreign one leaves as.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub leave_as: BTreeMap<String, String>,
-    /// Nothing takes these calls, although their office is a customer's or makes other calls.
+    /// Why the calls would not bring help although they have a route, with the remedy.
+    #[serde(skip)]
+    defect: Option<&'static str>,
+    /// No sound route takes these calls, although their office is a tenant's or makes other calls.
     #[serde(skip)]
     pub(crate) is_lost: bool,
     /// The missing route fails the drill. The office stays valid.
@@ -62,6 +69,9 @@ impl Route {
             return format!("{text}have no route: {REMEDY}");
         }
         text += &format!("leave by {}", self.via.join(", then "));
+        if let Some(defect) = self.defect {
+            return format!("{text}, and {defect}");
+        }
         for (dialled, national) in &self.leave_as {
             text += &format!("; {dialled} is sent as {national}");
         }
@@ -130,10 +140,12 @@ impl Office<'_> {
                 let known = routes.iter().position(|it| it.domain == *domain && it.via == via);
                 let place = known.unwrap_or(routes.len());
                 if known.is_none() {
+                    let defect = self.defect_of(&via).filter(|_| is_expected);
                     routes.push(Route {
                         domain: domain.clone(),
                         applications: applications.clone(),
-                        is_lost: is_expected && via.is_empty(),
+                        is_lost: is_expected && via.is_empty() || defect.is_some(),
+                        defect,
                         via,
                         ..Route::default()
                     });
@@ -166,10 +178,28 @@ impl Office<'_> {
         let mut hops = hop.map(|hop| hop.texts().to_vec()).unwrap_or_default();
         hops.retain(|name| name != NOWHERE && self.trunk(name).is_none());
         let may_carry = |name: &str| self.trunk(name).is_some_and(Trunk::carries_emergency_calls);
-        let choice = table.config().emergency_choice(place, may_carry);
+        let mut choice = table.config().emergency_choice(place, may_carry);
+        put_foreign_trunks_last(&mut choice, |name| self.is_abroad(name));
         hops.extend(choice.listed.into_iter().map(|trunk| trunk.name));
         hops.extend(choice.spare);
         hops
+    }
+
+    /// What is wrong with a tenant's emergency calls that leave by these hops.
+    fn defect_of(&self, via: &[String]) -> Option<&'static str> {
+        let tenant = self.tenant.as_ref().filter(|_| !via.is_empty())?;
+        let is_shared = |hop: &String| self.trunk(hop).is_some_and(|trunk| trunk.shared);
+        if via.iter().all(|hop| self.is_abroad(hop)) {
+            Some(WRONG_COUNTRY)
+        } else if tenant.shown_number().is_none() && via.iter().all(is_shared) {
+            Some(NO_NUMBER)
+        } else {
+            None
+        }
+    }
+
+    fn is_abroad(&self, hop: &str) -> bool {
+        self.trunk(hop).is_some_and(|trunk| trunk.is_abroad_for(self.plan, self.file.plan))
     }
 
     /// The shared trunks that take a tenant's emergency calls if its routes do not. The tenant has

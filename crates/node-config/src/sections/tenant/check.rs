@@ -8,7 +8,7 @@ use telephone::{Number, Plan};
 use super::Tenant;
 use crate::Resolved;
 use crate::check::Findings;
-use crate::sections::{next_hops, registrar};
+use crate::sections::registrar;
 
 /// Reads the keys that tell tenants apart. The users are checked against these.
 pub(crate) fn read(config: &mut Resolved, findings: &mut Findings<'_>) {
@@ -151,13 +151,6 @@ pub(crate) fn install(config: &mut Resolved, findings: &mut Findings<'_>) {
         office.check(findings);
         findings.tenant = None;
         crate::sections::trunk::pbx::check_in_file(&office, findings);
-        let is_shared = |name: &String| office.trunk(name).is_some_and(|trunk| trunk.shared);
-        let hops = || office.b2bua.iter().flat_map(next_hops::hops);
-        if tenant.numbers.is_empty() && hops().any(|(_, hop, _)| hop.texts().iter().any(is_shared))
-        {
-            let what = format!("{} has no `numbers` to show in an emergency call", tenant.domain);
-            findings.warning(&["tenant", &index.to_string(), "domain"], &what);
-        }
         checked.extend(office.into_tenant());
     }
     config.tenant = checked;

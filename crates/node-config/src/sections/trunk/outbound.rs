@@ -3,6 +3,7 @@
 use call::trunk::{Outbound, may_edit_header};
 use interface::Relay;
 use sip_message::HeaderName;
+use telephone::Plan;
 
 use super::Trunk;
 use crate::Resolved;
@@ -17,6 +18,19 @@ impl Trunk {
     /// Whether an emergency call may try this trunk.
     pub(crate) fn carries_emergency_calls(&self) -> bool {
         self.emergency != Some(false) && !self.is_pbx()
+    }
+
+    /// Whether this trunk is in another country than a tenant that dials by `plan`. A trunk is in
+    /// the country of its `number`, or else in that of its owner. With `emergency = true`, the
+    /// operator says that it serves every country.
+    pub(crate) fn is_abroad_for(&self, plan: Plan, operator: Plan) -> bool {
+        if self.emergency.is_some() || !operator.has_country() || plan.code() == operator.code() {
+            return false;
+        }
+        match self.number.as_ref().filter(|number| number.starts_with('+')) {
+            Some(number) => !number.starts_with(&format!("+{}", plan.code())),
+            None => self.shared,
+        }
     }
 
     pub(super) fn outbound(&self) -> Outbound {

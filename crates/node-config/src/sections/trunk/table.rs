@@ -181,6 +181,7 @@ impl Table {
             tenant: office.tenant_domain().map(Into::into),
             number: office.tenant.as_ref().and_then(|tenant| tenant.shown_number()),
             plan: office.plan,
+            plan_of_operator: office.file.plan,
         })
     }
 }
@@ -218,6 +219,7 @@ pub(crate) struct View {
     tenant: Option<String>,
     number: Option<String>,
     plan: Plan,
+    plan_of_operator: Plan,
 }
 
 impl View {
@@ -273,5 +275,11 @@ impl TrunkDomains for View {
         self.table.read().trunks.get(trunk).is_some_and(|entry| {
             entry.peer.serves.has(self.tenant.as_deref()) && entry.section.carries_emergency_calls()
         })
+    }
+
+    fn is_abroad(&self, trunk: &str) -> bool {
+        let lists = self.table.read();
+        let entry = lists.trunks.get(trunk);
+        entry.is_some_and(|entry| entry.section.is_abroad_for(self.plan, self.plan_of_operator))
     }
 }

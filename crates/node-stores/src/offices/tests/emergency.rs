@@ -87,6 +87,50 @@ fn a_tenant_without_a_route_takes_the_shared_trunks_of_its_country() {
 }
 
 #[test]
+fn a_tenant_abroad_needs_a_trunk_of_its_country_and_tries_it_first() {
+    let mut host = Host::new("emergency-abroad");
+    let lost = |host: &mut Host| {
+        updates(host);
+        host.offices.catalog.file().roster.emergency_routes(10).lost
+    };
+    let others = lost(&mut host);
+    host.make(json!({
+        "-/trunks/german": { "domain": "german.test", "shared": true },
+        "-/trunks/french": { "domain": "french.test", "shared": true, "number": "+33199000000" },
+        "fr.test": { "country": "FR", "numbers": ["+331999"] },
+        "fr.test/routes/all": { "user_prefix": "", "next_hop": "german" },
+    }));
+    assert_eq!(host.emergency_trunks("fr.test"), ["german"], "it is still tried");
+    assert_eq!(lost(&mut host), others + 1);
+
+    host.make(json!({ "-/trunks/german": { "emergency": true } }));
+    assert_eq!(lost(&mut host), others);
+
+    host.make(json!({
+        "-/trunks/german": { "emergency": null },
+        "fr.test/routes/home": { "user_prefix": "+33", "next_hop": "french" },
+    }));
+    assert_eq!(host.emergency_trunks("fr.test"), ["french", "german"]);
+    assert_eq!(lost(&mut host), others);
+}
+
+#[test]
+fn a_shared_trunk_is_no_emergency_route_for_a_tenant_without_a_number() {
+    let mut host = Host::new("emergency-no-number");
+    let failure = |host: &Host| {
+        let Routes(all) = Routes::of(&host.offices.catalog);
+        all.iter().find(|route| route.domain == "new.test" && route.fails).map(|it| it.sentence())
+    };
+    host.make(json!({
+        "new.test": {},
+        "new.test/routes/all": { "user_prefix": "", "next_hop": "carrier" },
+    }));
+    assert!(failure(&host).is_some_and(|it| it.contains("give the tenant `numbers`")));
+    host.make(json!({ "new.test": { "numbers": ["+4930222"] } }));
+    assert_eq!(failure(&host), None);
+}
+
+#[test]
 fn a_name_that_is_an_emergency_number_is_told_and_stays_valid() {
     let mut host = Host::with_customer("emergency-names");
     host.make(json!({ "ch.test": { "country": "CH", "home_prefixes": ["+41"] } }));
