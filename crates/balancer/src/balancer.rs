@@ -637,13 +637,13 @@ impl Balancer {
             return;
         };
         match frame {
-            EdgeFrame::Pong { nonce, engine, serving, reads_verdicts, peers, report } => {
+            EdgeFrame::Pong { nonce, engine, serving, peers, report } => {
                 let is_stuck = report.as_ref().is_some_and(|report| report.is_stuck)
                     && self.planted != Some(Planted::StuckEngineServes);
                 let serving = serving && !(is_stuck && self.has_fitter_engine(from));
                 let shedding = report.as_ref().and_then(|report| report.shedding.clone());
                 let is_slow = report.as_ref().is_some_and(|report| report.is_slow);
-                let pong = Pong { engine, serving, is_stuck, is_slow, reads_verdicts, shedding };
+                let pong = Pong { engine, serving, is_stuck, is_slow, shedding };
                 let site = self.engines.note_pong(now, from, Instant(nonce), pong);
                 // A site that returns, or an engine that has lost its state tier, hears nobody.
                 if let Some(site) = site.filter(|_| serving) {

@@ -56,8 +56,8 @@ const FLAG_SERVING: u8 = 2;
 const FLAG_FLOWS: u8 = 4;
 /// Of a frame with a message from outside: the same message came before.
 const FLAG_REPEATED: u8 = 8;
-/// Of a ping: the balancer reads a [`SiteReport`]. Of a pong: the engine reads [`SitesSeen`].
-/// Either ends the payload, and the site field holds its length.
+/// Of a ping or pong: always set, because release 0.5 sends a [`SiteReport`] or [`SitesSeen`] only
+/// to such a peer. Either ends the payload, and the site field holds its length.
 const FLAG_VERDICTS: u8 = 16;
 /// Of a ping: [`Verdict::is_missed`].
 const FLAG_MISSED: u8 = 32;
@@ -104,8 +104,8 @@ pub enum EdgeFrame {
         nonce: u64,
         /// Other sites that the balancer has lost, and whose calls it sends to the engine's site.
         routed: Vec<SiteId>,
-        /// `None` from an older release, which must get no `report`.
-        verdict: Option<Verdict>,
+        /// What the balancer says of this engine and of the sites.
+        verdict: Verdict,
     },
     /// Engine to balancer.
     Pong {
@@ -115,12 +115,10 @@ pub enum EdgeFrame {
         engine: EngineId,
         /// Whether this engine takes traffic.
         serving: bool,
-        /// Whether it reads [`Verdict::sites`]; an older release does not.
-        reads_verdicts: bool,
         /// Other sites, and whether their messages arrive at this site. Sites of which the engine
         /// knows nothing are left out.
         peers: Vec<(SiteId, bool)>,
-        /// `None` from a site whose engine or gate is of an older release.
+        /// `None` until the engine has heard from its gate.
         report: Option<SiteReport>,
     },
     /// Engine to balancer: an offered message of no call that this site knows.
@@ -190,21 +188,16 @@ impl EdgeFrame {
             Self::Ping { nonce, routed, verdict } => {
                 fields.put_u64(*nonce);
                 routed.iter().take(SITES_MAX).for_each(|home| fields.put_u16(home.0));
-                let sites = verdict.as_ref().and_then(|verdict| verdict.sites.as_ref());
-                let length = put_tail(sites, SitesSeen::put, &mut fields);
-                let flags = verdict.as_ref().map_or(0, |verdict| {
-                    FLAG_VERDICTS | (u8::from(verdict.is_missed) * FLAG_MISSED)
-                });
+                let length = put_tail(verdict.sites.as_ref(), SitesSeen::put, &mut fields);
+                let flags = FLAG_VERDICTS | (u8::from(verdict.is_missed) * FLAG_MISSED);
                 (header(PING, flags, length, None), &fields)
             }
-            Self::Pong { nonce, engine, serving, reads_verdicts, peers, report } => {
+            Self::Pong { nonce, engine, serving, peers, report } => {
                 fields.put_u64(*nonce);
                 fields.put_u64(engine.0);
                 put_sites(peers, &mut fields);
                 let length = put_tail(report.as_ref(), SiteReport::put, &mut fields);
-                let flags = (u8::from(*serving) * FLAG_SERVING)
-                    | FLAG_FLOWS
-                    | (u8::from(*reads_verdicts) * FLAG_VERDICTS);
+                let flags = (u8::from(*serving) * FLAG_SERVING) | FLAG_FLOWS | FLAG_VERDICTS;
                 (header(PONG, flags, length, None), &fields)
             }
             Self::Bounce { source, to, bytes } => (header(BOUNCE, 0, *to, Some(*source)), bytes),
@@ -362,11 +355,7 @@ fn ping(flags: u8, length: SiteId, payload: &[u8]) -> Option<EdgeFrame> {
     let homes = payload[8..].as_chunks::<2>().0.iter().take(SITES_MAX);
     let routed = homes.map(|home| SiteId(u16::from_be_bytes(*home))).collect();
     let verdict = Verdict { is_missed: flags & FLAG_MISSED != 0, sites };
-    Some(EdgeFrame::Ping {
-        nonce,
-        routed,
-        verdict: (flags & FLAG_VERDICTS != 0).then_some(verdict),
-    })
+    Some(EdgeFrame::Ping { nonce, routed, verdict })
 }
 
 fn pong(flags: u8, length: SiteId, payload: &[u8]) -> Option<EdgeFrame> {
@@ -375,7 +364,6 @@ fn pong(flags: u8, length: SiteId, payload: &[u8]) -> Option<EdgeFrame> {
         nonce: u64_at(payload, 0)?,
         engine: EngineId(u64_at(payload, 8)?),
         serving: flags & FLAG_SERVING != 0,
-        reads_verdicts: flags & FLAG_VERDICTS != 0,
         peers: sites_in(payload.get(PONG_BYTES..)?),
         report,
     })

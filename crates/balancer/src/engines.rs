@@ -48,7 +48,6 @@ struct Engine {
     addr: SocketAddr,
     state: State,
     id: Option<EngineId>,
-    reads_verdicts: bool,
     /// The engine says that it cannot commit in some partition, or reaches no relay.
     is_stuck: bool,
     is_slow: bool,
@@ -70,7 +69,6 @@ pub(crate) struct Pong {
     pub(crate) serving: bool,
     pub(crate) is_stuck: bool,
     pub(crate) is_slow: bool,
-    pub(crate) reads_verdicts: bool,
     pub(crate) shedding: Option<Shedding>,
 }
 
@@ -80,7 +78,6 @@ pub(crate) struct Pinged {
     pub(crate) site: SiteId,
     pub(crate) addr: SocketAddr,
     pub(crate) is_missed: bool,
-    pub(crate) reads_verdicts: bool,
 }
 
 impl Engine {
@@ -133,7 +130,6 @@ impl Engines {
                     addr,
                     state: State::Unknown,
                     id: None,
-                    reads_verdicts: false,
                     is_stuck: false,
                     is_slow: false,
                     shedding: None,
@@ -275,7 +271,7 @@ impl Engines {
         pinged_at: Instant,
         pong: Pong,
     ) -> Option<SiteId> {
-        let Pong { engine: id, serving, is_stuck, is_slow, reads_verdicts, shedding } = pong;
+        let Pong { engine: id, serving, is_stuck, is_slow, shedding } = pong;
         let position = *self.by_addr.get(&addr)?;
         let engine = &mut self.table[position];
         let late = pinged_at > now
@@ -292,7 +288,7 @@ impl Engines {
             return None;
         }
         engine.id = Some(id);
-        (engine.reads_verdicts, engine.is_silent) = (reads_verdicts, false);
+        engine.is_silent = false;
         if let State::Up { proven_at } = engine.state {
             engine.widest_gap = engine.widest_gap.max(pinged_at.since(proven_at));
         }
@@ -393,9 +389,7 @@ impl Engines {
     pub(crate) fn pinged(&self) -> impl Iterator<Item = Pinged> + '_ {
         self.table.iter().map(|engine| {
             let is_missed = matches!(engine.state, State::Down | State::Unknown);
-            // An older release may have been started at the address of an engine that is down.
-            let reads_verdicts = engine.reads_verdicts && !is_missed;
-            Pinged { site: engine.site, addr: engine.addr, is_missed, reads_verdicts }
+            Pinged { site: engine.site, addr: engine.addr, is_missed }
         })
     }
 

@@ -85,7 +85,7 @@ pub enum Input {
         peers: Vec<(SiteId, bool)>,
         /// How long that is worth anything without being said again.
         valid_for: Duration,
-        /// How it stands itself; `None` from an older release.
+        /// What the site reports of itself; `None` until its engine has heard from its gate.
         report: Option<SiteReport>,
     },
     /// The policy in force is another.

@@ -1,8 +1,5 @@
 //! What a ping and its pong say beyond the health of one engine: the balancer's verdict about the
 //! sites, and the site's report about itself.
-//!
-//! An older release would misread both, so each side sends its part only to a process whose last
-//! frame said that it reads it.
 
 use std::time::Duration;
 

@@ -134,7 +134,7 @@ impl Reader {
             Answer::Got(None) => self.ask_members(to),
             Answer::Confirmed(from) => self.note_confirmed(to, from),
             Answer::Sites(PullAnswer::NoSuch) => Some(Found::Nothing),
-            // A site of an older release says where the call is, and lets nobody read it.
+            // This is an answer to a pull. It says where the call is, and has no record.
             Answer::Sites(PullAnswer::Lives(_)) => Some(Found::Unknown),
             Answer::Busy | Answer::Sites(PullAnswer::AskLater) => {
                 self.stage = Stage::Pause;

@@ -563,7 +563,7 @@ impl Job<'_> {
             call.step_over(self.setting);
         }
         let before = call.clone();
-        // An older release trims a record, and leaves the hint.
+        // A record that a release before 0.5 has stored may be trimmed and still have the hint.
         if !record.header.is_whole() || record.local.is_empty() {
             let step = self.step(&mut call, Some(&before), call::Input::Activate);
             return Ok((call, step));

@@ -171,21 +171,16 @@ impl Edges {
     }
 
     /// Returns whether the ping came from an edge of the configuration.
-    pub(crate) fn note_ping(
-        &mut self,
-        now: Instant,
-        from: SocketAddr,
-        verdict: Option<&Verdict>,
-    ) -> bool {
+    pub(crate) fn note_ping(&mut self, now: Instant, from: SocketAddr, verdict: &Verdict) -> bool {
         let Some(seen) = self.all.iter_mut().find(|seen| seen.address == from) else {
             self.bad_frames += 1;
             return false;
         };
         seen.heard_at = Some(now);
-        if verdict.is_none_or(|verdict| !verdict.is_missed) {
+        if !verdict.is_missed {
             seen.in_touch_at = Some(now);
         }
-        if let Some(sites) = verdict.and_then(|verdict| verdict.sites.clone()) {
+        if let Some(sites) = verdict.sites.clone() {
             seen.sites_heard_at.extend(sites.heard.iter().map(|site| (*site, now)));
             if !sites.advice.valid_for.is_zero() {
                 self.timeout = sites.advice.valid_for;

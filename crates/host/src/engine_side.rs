@@ -91,7 +91,7 @@ pub(crate) struct EngineSide<E> {
     pub(crate) verdicts: (Vec<SiteId>, Vec<Fenced>),
     pub(crate) here: SiteId,
     pub(crate) backup_to: Option<SiteId>,
-    /// What the gate last said; `None` of an older release.
+    /// What the gate last said; `None` until it has spoken.
     pub(crate) condition: Option<Box<Condition>>,
     pub(crate) is_refilling: bool,
     pub(crate) hold: Hold,

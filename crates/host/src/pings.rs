@@ -42,14 +42,13 @@ impl<E> EngineSide<E> {
                 inbound(source.by(from), offered_by, bytes);
             }
             Ok(EdgeFrame::Ping { nonce, routed, verdict }) => {
-                let is_return = |verdict| edges.is_return(now, from, verdict);
-                if verdict.as_ref().is_some_and(is_return) {
+                if edges.is_return(now, from, &verdict) {
                     if self.doubt.is_alone() && !edges.are_together(now) {
                         self.hold.come_back(now);
                     }
                     self.doubt.note_missed(pending);
                 }
-                if !edges.note_ping(now, from, verdict.as_ref()) {
+                if !edges.note_ping(now, from, &verdict) {
                     return;
                 }
                 for input in edges.review_edges(now) {
@@ -57,13 +56,8 @@ impl<E> EngineSide<E> {
                         pending.for_engine(input);
                     }
                 }
-                self.note_verdict(
-                    now,
-                    from,
-                    routed,
-                    verdict.as_ref().and_then(|it| it.sites.as_ref()),
-                );
-                self.answer_ping(now, from, (nonce, verdict.is_some()), pending);
+                self.note_verdict(now, from, routed, verdict.sites.as_ref());
+                self.answer_ping(now, from, nonce, pending);
             }
             Ok(
                 EdgeFrame::Outbound { .. }
@@ -107,16 +101,10 @@ impl<E> EngineSide<E> {
         }
     }
 
-    fn answer_ping(
-        &mut self,
-        now: Instant,
-        to: SocketAddr,
-        (nonce, reads_reports): (u64, bool),
-        pending: &mut Pending,
-    ) {
+    fn answer_ping(&mut self, now: Instant, to: SocketAddr, nonce: u64, pending: &mut Pending) {
         let Some(edges) = &self.edges else { return };
         let lacks_replicas = self.uplinks.as_mut().is_some_and(|uplinks| uplinks.is_stuck(now));
-        let report = self.condition.as_ref().filter(|_| reads_reports).map(|condition| {
+        let report = self.condition.as_ref().map(|condition| {
             let (misses_balancer, heard_by_others) = edges.others(now, to);
             SiteReport {
                 is_whole: !self.is_refilling && !condition.evacuates,
@@ -139,7 +127,6 @@ impl<E> EngineSide<E> {
                 && !self.is_draining
                 && !self.hold.is_stale()
                 && !self.is_starved(now),
-            reads_verdicts: true,
             peers: self
                 .peers
                 .iter()

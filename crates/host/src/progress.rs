@@ -19,8 +19,8 @@ pub struct Whole {
     pub active: u64,
     /// Those of them with which nothing is lost: probes, and what is over for every site.
     pub(crate) over: u64,
-    /// Of each partition; `None` of one that is of an older release.
-    pub(crate) censuses: Vec<Option<Census>>,
+    /// The sum of the partitions' censuses.
+    census: Census,
     /// Copies that have yet to be sent again.
     pub refills: u64,
     /// Calls of other homes that live here.
@@ -48,8 +48,7 @@ impl Whole {
 
     /// `None` unless each of the partitions has told its own.
     fn census(&self, partitions: u64) -> Option<Census> {
-        let add = |sum: Census, one: &Option<Census>| Some(sum.plus((*one)?));
-        self.censuses.iter().try_fold(Census::default(), add).filter(|_| self.told >= partitions)
+        (self.told >= partitions).then_some(self.census)
     }
 
     fn add(&mut self, one: Progress) {
@@ -70,7 +69,7 @@ impl Whole {
             load: _,
             returned: _,
         } = one;
-        self.censuses.push(census);
+        self.census = self.census.plus(census.unwrap_or_default());
         self.over += over;
         self.activating.extend(activating);
         self.deleting.extend(deleting);

@@ -69,7 +69,7 @@ impl Transit {
     }
 
     fn lateness(&mut self, now: Instant, sent_us: u64) -> Duration {
-        // An older release names no clock.
+        // The message was not stamped when it left.
         if sent_us == 0 {
             return Duration::ZERO;
         }

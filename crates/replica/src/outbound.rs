@@ -332,13 +332,11 @@ impl Outbound {
 
     /// Sends the newest removals again to a site that has restarted empty. Its queue may still hold
     /// a record whose removal it had applied, and has now forgotten. That includes the
-    /// removals that the site made itself. An older release does not get those, because it would
-    /// end what has begun there under the same key since.
+    /// removals that the site made itself.
     pub(crate) fn repeat_removals(&mut self, cx: &Context, calls: &Calls, site: SiteId) {
-        let takes_its_own = cx.sites.get(&site).is_some_and(|status| status.refills.is_some());
         for tombstone in calls.removals().newest(REPEATED_REMOVALS) {
             let home = tombstone.epoch().site;
-            let is_wanted = home == cx.config.here || home == site && takes_its_own;
+            let is_wanted = home == cx.config.here || home == site;
             let is_over = calls.brief(tombstone.key).is_none_or(|call| call.has_ended);
             if is_wanted && is_over {
                 self.note_removal(cx, site, tombstone);

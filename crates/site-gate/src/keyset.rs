@@ -10,7 +10,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use tier_protocol::{KeysetEntry, KeysetKind, MergeMessage, SiteMessage, SiteState};
+use tier_protocol::{KeysetEntry, MergeMessage, SiteMessage, SiteState};
 use vocab::{CallKey, Instant, PartitionId, SiteId};
 
 use crate::Planted;
@@ -264,9 +264,7 @@ impl Gate {
             let Some(ask) = asked.merge else {
                 return self.say_as_gatekeeper(To::Site(asked.site), Held::Page { entries, next });
             };
-            // A partition of an older release lists its dormant copies, too.
-            let moved = entries.iter().filter(|entry| entry.kind == KeysetKind::Moved);
-            let calls = moved.map(|it| (it.key, it.epoch)).collect();
+            let calls = entries.iter().map(|it| (it.key, it.epoch)).collect();
             self.tell_merge(asked.site, MergeMessage::Page { ask, next, calls });
         }
     }

@@ -32,7 +32,6 @@ impl Gate {
         Course {
             evacuates: evacuate_to.is_some(),
             backup_to: backup_to.filter(|_| self.is_backed_up),
-            sweeps: true,
         }
     }
 

@@ -67,7 +67,7 @@ fn up(engine: EngineId) -> GateInput {
 }
 
 /// What a site that was ordered nothing says it does.
-const SWEEPS: Course = Course { evacuates: false, backup_to: None, sweeps: true };
+const USUAL: Course = Course { evacuates: false, backup_to: None };
 
 /// The greeting of a site.
 fn hello_of(
@@ -275,7 +275,7 @@ fn a_site_answers_from_its_greeting_until_it_falls_silent() {
     bench.input(up(A));
     assert_eq!(told(&bench.said), Some((SiteState::Serving, vec![], 0)));
     let said = bench.input(GateInput::LinkUp { site: THERE });
-    let hello = hello_of(HERE, 1, SiteState::Serving, dictionary::NEWEST, SWEEPS);
+    let hello = hello_of(HERE, 1, SiteState::Serving, dictionary::NEWEST, USUAL);
     assert_eq!(said, [GateOutput::ToSite { site: THERE, message: hello }]);
     let said = bench.hello(THERE, 1, SiteState::Serving);
     assert_eq!(told(&said), Some((SiteState::Serving, vec![THERE], 0)));

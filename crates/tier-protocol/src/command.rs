@@ -56,7 +56,7 @@ message! {
         /// Why it should wait all the same, or is not at a boundary. `None` without a boundary: the
         /// reason is one that only a newer version knows.
         pub veto: Option<Veto> = 9 as Known,
-        /// What the record counts as for an operator; `None` from an older release.
+        /// What the record counts as for an operator. Without it, the header decides.
         pub phase: Option<Phase> = 10 as Known,
         /// The put wakes the record, and no phone's message of one of its dialogs is the cause.
         pub wakes_unheard: bool = 11,

@@ -272,13 +272,7 @@ impl Frame for TierFrame {
         if !Self::knows(kind) {
             return Err(FrameError::UnknownKind { kind });
         }
-        match Self::read_variant(kind.into(), &Reader::new(&body.into())) {
-            // Older replicas tell an engine that its ask waits: a sign of life, and no more.
-            Err(DecodeError::Unknown { what: Reply::NAME, value: 3 }) => {
-                Ok(Self::Pong { sent_us: 0 })
-            }
-            read => Ok(read?),
-        }
+        Ok(Self::read_variant(kind.into(), &Reader::new(&body.into()))?)
     }
 
     fn knows(kind: u8) -> bool {

@@ -27,7 +27,7 @@ message! {
         pub dictionary: u16 = 4,
         /// What it does with its calls.
         pub course: Course = 5 as Parts,
-        /// How many of its calls it has yet to fetch; `None` of an older release.
+        /// How many of its calls it has yet to fetch.
         pub refills: Option<u64> = 8 as OneMore,
         /// The boot number of its greeting.
         pub boot: u64 = 9,
@@ -150,7 +150,7 @@ message! {
         pub activating: Vec<SiteId> = 10 as List,
         /// Homes whose copies are being forgotten.
         pub deleting: Vec<SiteId> = 11 as List,
-        /// The calls of `active` by phase; `None` from an older release.
+        /// The calls of `active` by phase.
         pub census: Option<Census> = 12,
         /// Those of `active` that are over for every site, so that nothing is lost with them.
         pub over: u64 = 13,

@@ -44,7 +44,7 @@ pub struct CopiedState {
     pub is_torn_down: bool,
     /// Why the newest put should not cross, if the engine said so.
     pub veto: Option<Veto>,
-    /// What the record counts as for an operator; `None` from an older release.
+    /// What the record counts as for an operator. Without it, the header decides.
     pub phase: Option<Phase>,
 }
 

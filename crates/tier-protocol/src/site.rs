@@ -44,8 +44,7 @@ message! {
         /// An operator chose this site to keep copies of its calls, and it has all of them: what
         /// any other keeps for it is void.
         pub backup_to: Option<SiteId> = 2,
-        /// Always set, because older releases sweep only a site that sets it. This one ignores it.
-        pub sweeps: bool = 3,
+        // Field 3 is retired. Release 0.5 sets it, and ignores it.
     }
 }
 
@@ -209,12 +208,11 @@ message! {
             /// it.
             schema: u32 = 21,
             /// How many of its calls it has yet to fetch, or [`REFILLS_UNKNOWN`] while it lacks
-            /// the listener's keyset; `None` from an older release.
+            /// the listener's keyset. `None` in the greeting of the end that was dialled.
             refills: Option<u64> = 25 as OneMore,
-            /// Tells a site that was set up anew from one with the same start count; 0 from an
-            /// older release.
+            /// Tells a site that was set up anew from one with the same start count.
             boot: u64 = 26,
-            /// The sender's clock in microseconds; 0 from an older release.
+            /// The sender's clock in microseconds.
             sent_us: u64 = 33,
         },
         /// A batch for the receiver's durable queue.
@@ -227,7 +225,7 @@ message! {
             view: ViewNumber = 7,
             /// Compressed entries, see `batch`.
             bytes: Bytes = 8,
-            /// The sender's clock in microseconds; 0 from an older release.
+            /// The sender's clock in microseconds.
             sent_us: u64 = 33,
             /// How long the batch was held up on its way, which the receiver fills in.
             waited: Duration = 34,
@@ -280,7 +278,7 @@ message! {
             /// The call.
             key: CallKey = 10,
             /// The asker looks for a call that another site has begun under this key. One that has
-            /// ended is answered with a stub of its last epoch, except by older releases.
+            /// ended is answered with a stub of its last epoch.
             for_twin: bool = 32,
         },
         /// Asks for one call.
@@ -394,7 +392,7 @@ message! {
             /// This site has not finished its return: it lacks the keyset of some site, or has
             /// calls left to fetch.
             is_refilling: bool = 17,
-            /// `None` from an older release, which does not merge on demand.
+            /// What the gate says of merges and of the return.
             condition: Option<Box<Condition>> = 20,
         },
         /// Answer to `EngineMessage::Pull`, after all asked sites answered or fell silent.

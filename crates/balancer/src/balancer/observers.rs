@@ -26,8 +26,8 @@ impl Balancer {
             advice: self.consulted.advice.clone(),
         };
         for engine in self.engines.pinged() {
-            let sites = engine.reads_verdicts.then(|| seen.clone());
-            let verdict = Some(Verdict { is_missed: engine.is_missed, sites });
+            let sites = (!engine.is_missed).then(|| seen.clone());
+            let verdict = Verdict { is_missed: engine.is_missed, sites };
             // The nonce is the moment of sending: the answer proves the engine alive since.
             let ping = EdgeFrame::Ping { nonce: now.0, routed: self.lost_to(engine.site), verdict };
             let bytes = ping.encode(&self.config.secret);

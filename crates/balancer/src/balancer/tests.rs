@@ -107,7 +107,7 @@ impl World {
                 Output::ToEngine { addr, bytes } => {
                     match EdgeFrame::decode(&bytes, &secret()).expect("a frame of ours") {
                         EdgeFrame::Ping { nonce, routed, verdict } => {
-                            self.verdict = verdict;
+                            self.verdict = Some(verdict);
                             self.routed.insert(site_of(addr), routed);
                             self.answer_ping(addr, nonce);
                         }
@@ -147,7 +147,6 @@ impl World {
             nonce,
             engine: EngineId(addr.port().into()),
             serving,
-            reads_verdicts: true,
             peers: self.hears.clone(),
             report: self.report.clone(),
         };
@@ -366,7 +365,6 @@ fn a_late_or_early_pong_proves_nothing() {
             nonce,
             engine: EngineId(1),
             serving: true,
-            reads_verdicts: false,
             peers: Vec::new(),
             report: None,
         };

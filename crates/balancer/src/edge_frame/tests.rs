@@ -61,15 +61,14 @@ fn frames() -> Vec<EdgeFrame> {
             bytes: bytes.clone(),
         },
         EdgeFrame::Outbound { to: addr("192.0.2.1:1"), bytes: Bytes::new() },
-        EdgeFrame::Ping { nonce: u64::MAX, routed: Vec::new(), verdict: None },
-        EdgeFrame::Ping { nonce: 2, routed: Vec::new(), verdict: Some(missed) },
-        EdgeFrame::Ping { nonce: 1, routed: vec![SiteId(1), SiteId(300)], verdict: Some(heard()) },
+        EdgeFrame::Ping { nonce: u64::MAX, routed: Vec::new(), verdict: Default::default() },
+        EdgeFrame::Ping { nonce: 2, routed: Vec::new(), verdict: missed },
+        EdgeFrame::Ping { nonce: 1, routed: vec![SiteId(1), SiteId(300)], verdict: heard() },
         EdgeFrame::Pong {
             nonce: 7,
             engine: EngineId(9),
             serving: true,
             peers: vec![(SiteId(2), true), (SiteId(65_535), false)],
-            reads_verdicts: true,
             report: Some(report),
         },
         EdgeFrame::Pong {
@@ -77,7 +76,6 @@ fn frames() -> Vec<EdgeFrame> {
             engine: EngineId(9),
             serving: false,
             peers: Vec::new(),
-            reads_verdicts: false,
             report: None,
         },
         EdgeFrame::Report(Report {
@@ -127,14 +125,8 @@ fn a_pong_of_the_release_before_tells_of_no_site() {
     let payload = [7_u64.to_be_bytes(), 9_u64.to_be_bytes()].concat();
     let read = EdgeFrame::decode(&framed(PONG, &payload), &secret());
     let peers = Vec::new();
-    let pong = EdgeFrame::Pong {
-        nonce: 7,
-        engine: EngineId(9),
-        serving: true,
-        reads_verdicts: false,
-        peers,
-        report: None,
-    };
+    let pong =
+        EdgeFrame::Pong { nonce: 7, engine: EngineId(9), serving: true, peers, report: None };
     assert_eq!(read, Ok(pong));
 }
 

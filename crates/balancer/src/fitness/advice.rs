@@ -247,7 +247,7 @@ impl Fitness {
     }
 
     fn relay_choice(&self, edge: usize) -> RelayChoice {
-        // A host that has never sent a beacon may run an older release.
+        // Nothing speaks against a host whose first beacon has not arrived yet.
         let Some(report) = self.report(edge) else { return RelayChoice::Usual };
         // The tap runs in the edge's process, and falls silent with it.
         let is_suspect = self.heard(edge).is_none()

@@ -300,9 +300,7 @@ impl Judge {
                 .fenced_since
                 .is_some_and(|at| now.since(at) >= BACKUP_HEARD_FOR)
             && !reports[0].is_some_and(|it| it.heard_by_others.contains(&fence.by));
-        // A site of an older release does not merge on demand, but replication does it in time.
-        let can_merge = reports.iter().all(Option::is_some);
-        let wait = if can_merge { self.config.healthy_after } else { Duration::ZERO };
+        let wait = self.config.healthy_after;
         has_merged || is_needed || self.in_touch_for(now, home).is_some_and(|it| it >= wait)
     }
 

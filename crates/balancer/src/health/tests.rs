@@ -276,7 +276,7 @@ fn a_death_moves_the_route_fences_the_site_and_orders_its_calls_to_wake() {
     let advice = world.advice(S1).expect("it is told");
     assert!(advice.what.ends_with("waking them was ordered"), "{}", advice.what);
     assert!(advice.steps.is_empty());
-    // A site of an older release does not say that it is refilled, so an operator must.
+    // This site never reports that it is refilled, so only an operator sends its calls home.
     for _ in 0..3 {
         world.revive(S1);
         world.pass(40 * SECOND);

@@ -8,7 +8,7 @@ use sip_message::{HeaderName, Message, Method, Request, Response, StatusCode};
 use vocab::{Instant, Peer};
 
 use crate::message::fields::kept_message;
-use crate::setting::{Env, PROXY};
+use crate::setting::Env;
 use crate::state::server_transaction::{ServerMachine, ServerTransaction};
 use crate::transaction::invite_server::State;
 
@@ -36,10 +36,6 @@ impl ServerTransaction {
     /// Stops the ringback timer if it is due, and returns whether the caller needs the 180.
     pub(crate) fn take_due_ringback(&mut self, now: Instant) -> bool {
         if self.ringback_at.take_if(|at| *at <= now).is_none() {
-            return false;
-        }
-        // An engine of release 0.4 proxies and responds without stopping the timer.
-        if self.application == PROXY {
             return false;
         }
         if let ServerMachine::Invite(machine) = &self.machine

@@ -181,7 +181,7 @@ fn only_when_every_site_denies_it_there_is_no_such_call() {
     let (key, turn) = asked(&mut world);
     world.gate(1, GateMessage::Pulled { key, turn, answer: PullAnswer::NoSuch });
     assert_eq!(names(&world.take(DAVE)), ["481"]);
-    // A site of an older release says no more than where it is.
+    // This answer says no more than where the call is.
     world.deliver(1, DAVE, invite);
     let (key, turn) = asked(&mut world);
     let answer = PullAnswer::Lives(Epoch::of_start(SiteId(1), 1));

@@ -32,7 +32,7 @@ fn chosen(use_of_near_edge: EdgeUse, peer: SocketAddr) -> SocketAddr {
     };
     let sites = SitesSeen { advice, ..SitesSeen::default() };
     let mut edges = Edges::new(now, config);
-    edges.note_ping(now, edge(1), Some(&Verdict { is_missed: false, sites: Some(sites) }));
+    edges.note_ping(now, edge(1), &Verdict { is_missed: false, sites: Some(sites) });
     let (edge, _frame) = edges.frame(now, peer.into(), None, Bytes::new()).unwrap();
     edge
 }

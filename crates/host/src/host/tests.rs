@@ -116,7 +116,8 @@ fn link(mut host: Host<Played>) -> Host<Played> {
 
 /// Whether the answer to a ping from this port says that the engine serves.
 fn pong(host: &mut Host<Played>, port: u16) -> Option<bool> {
-    let bytes = EdgeFrame::Ping { nonce: 7, routed: Vec::new(), verdict: None }.encode(&secret());
+    let bytes = EdgeFrame::Ping { nonce: 7, routed: Vec::new(), verdict: Default::default() }
+        .encode(&secret());
     give(host, Input::Edge { from: at(port), bytes }).into_iter().find_map(|output| {
         let Output::Edge { bytes, .. } = output else { return None };
         let EdgeFrame::Pong { serving, .. } = EdgeFrame::decode(&bytes, &secret()).ok()? else {

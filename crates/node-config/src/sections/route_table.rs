@@ -289,7 +289,7 @@ impl Rows {
 
     fn add_of_table(&mut self, line: u64, cell: &str, trunks: String) -> Result<(), Flaw> {
         let prefix = prefixes::read_one(cell, self.plan)?;
-        // Release 0.4 has taken such a cell, so it cannot be a mistake.
+        // A cell such as `4930 12` may well be one prefix, so this is only a warning.
         if prefixes::may_be_several(cell) && self.remarks.warnings.len() < FLAWS_MAX {
             self.remarks.warnings.push(format!(
                 "line {line}: {cell:.40?} is read as the one prefix {prefix}: write it so, or \

@@ -25,7 +25,7 @@ pub struct Object {
     pub bytes: u64,
     /// The folder has a mirror, which is not known to have this object.
     pub at_risk: bool,
-    /// When it was stored, in ms since 1970. The folder of release 0.3 does not say.
+    /// When it was stored, in ms since 1970. An S3 server may not say.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stored_ms: Option<u64>,
 }
@@ -35,8 +35,7 @@ pub struct Object {
 pub struct Page {
     pub(crate) objects: Vec<Object>,
     pub(crate) has_more: bool,
-    /// The storage has no room for a message. The folder of release 0.4 does not say.
-    #[serde(default)]
+    /// The storage has no room for a message.
     pub(crate) is_full: bool,
 }
 

@@ -104,9 +104,8 @@ async function objects(office, kind) {
 /** @type {(office: Office) => Promise<Thing[]>} */
 async function routesInForce(office) {
   const query = office.domain === OWN ? "" : `?tenant=${encodeURIComponent(office.domain)}`;
-  /** @type {{ in_force?: { route: OfficeObject, hidden_by: string | null }[] }} */
+  /** @type {{ in_force: { route: OfficeObject, hidden_by: string | null }[] }} */
   const { in_force } = await get(office, `/v1/dial-plan${query}`);
-  if (!in_force) throw new Error("A server of an older release has answered, without the routes.");
   return in_force.map((it) => ({ ...thingOf("route", it.route), hiddenBy: it.hidden_by }));
 }
 

@@ -55,7 +55,7 @@ export async function batch(office, edits, flags) {
 
 /**
  * Makes the edits, and returns the warnings that were not shown yet. The operator first sees those
- * of a dry run, because a change can close the way back to an older release.
+ * of a dry run, and can still leave everything as it is.
  * @type {(office: Office, edits: object[], flags: string[]) => Promise<string[]>}
  */
 export async function commit(office, edits, flags) {

@@ -74,11 +74,10 @@ impl Found {
         }
     }
 
-    /// Adds what a process has found. One of an older release finds nothing itself.
+    /// Adds what a process has found.
     fn take_from(&mut self, status: &StatusReply) {
-        match &status.conditions {
-            Some(findings) => findings.iter().for_each(|finding| self.add(finding.clone())),
-            None => process::look(self, status),
+        for finding in status.conditions.iter().flatten() {
+            self.add(finding.clone());
         }
     }
 }

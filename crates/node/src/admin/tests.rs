@@ -21,8 +21,9 @@ fn admitted() -> Option<&'static str> {
 fn feed_in_memory() -> feed::Feed {
     // An engine without a file of CDRs has no folder for its events.
     let text = node_config::fixtures::node_text("role = 'engine'\ntier.connect = '127.0.0.1:9000'");
-    let (config, _) = node_config::parse("engine.toml", &text, None).unwrap();
-    let settings = node_stores::events::Settings::of(&config).unwrap();
+    let (engine, _) = node_config::parse("engine.toml", &text, None).unwrap();
+    let settings = node_stores::events::Settings::of(&engine).unwrap();
+    let config = node_config::fixtures::node_config("");
     feed::Feed::start(&config, node_stores::events::EventStore::start(settings).ok())
 }
 

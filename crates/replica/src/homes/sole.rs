@@ -6,8 +6,6 @@
 
 use std::collections::BTreeMap;
 
-use tier_protocol::SiteState;
-use tier_protocol::site::REFILLS_UNKNOWN;
 use vocab::{Instant, SLOTS, SiteId};
 
 use crate::calls::Calls;
@@ -16,10 +14,9 @@ use crate::homes::Homes;
 use crate::input_output::SiteStatus;
 use crate::stats::OutboundStats;
 
-/// How many of its own calls a site lacks. An older release says only whether it is returning.
+/// How many of its own calls a site lacks.
 fn lacked_by(status: &SiteStatus) -> u64 {
-    let by_state = if status.state == SiteState::Returning { REFILLS_UNKNOWN } else { 0 };
-    status.refills.unwrap_or(by_state)
+    status.refills.unwrap_or_default()
 }
 
 /// The sole copies of this partition, by their home.

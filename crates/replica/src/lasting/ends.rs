@@ -46,9 +46,7 @@ impl Ends {
                     continue;
                 }
                 let Some(stamp) = calls.removals().tombstone(key) else { continue };
-                // An older release would end what has begun there under the same key since.
-                let is_its_own = stamp.epoch.site == status.site && status.refills.is_some();
-                if stamp.epoch.site == cx.config.here || is_its_own {
+                if [cx.config.here, status.site].contains(&stamp.epoch.site) {
                     outbound.note_removal(cx, status.site, Tombstone { key, stamp });
                 }
             }

@@ -198,7 +198,7 @@ impl Partition {
     /// the newest record.
     pub(super) fn replace(&mut self, record: Record, is_stub: bool) {
         let key = record.header.key;
-        // An older release drops the mark of a billed call, which must not return from the disk.
+        // A billed call must not return from the disk once a record without that mark replaces it.
         let stays_saved =
             |call: &Call| call.is_saved() && !call.header().is_some_and(RecordHeader::is_billed);
         let is_to_save = is_lasting(&record.header) || self.calls.get(key).is_some_and(stays_saved);

@@ -495,8 +495,8 @@ fn copies_are_at_risk_until_their_restarted_home_has_fetched_them() {
         let stats = bench.stats().outbound.remove(&THERE).unwrap_or_default();
         (stats.at_risk, stats.behind, stats.oldest)
     };
-    assert_eq!(hear(SiteState::Returning, None), (30, 30, ms(1_000)), "of an older release");
     let unknown = Some(tier_protocol::site::REFILLS_UNKNOWN);
+    assert_eq!(hear(SiteState::Returning, unknown), (30, 30, ms(1_000)));
     assert_eq!(hear(SiteState::Serving, unknown), (30, 30, ms(2_000)));
     assert_eq!(hear(SiteState::Serving, Some(12)), (12, 12, ms(3_000)));
     assert_eq!(hear(SiteState::Serving, Some(0)), (0, 0, ms(0)));

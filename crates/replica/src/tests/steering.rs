@@ -4,7 +4,7 @@ use super::*;
 use crate::Progress;
 use tier_protocol::Return;
 
-const AWAY: Course = Course { evacuates: true, backup_to: None, sweeps: false };
+const AWAY: Course = Course { evacuates: true, backup_to: None };
 
 /// What the gate tells with its next status.
 pub(super) fn steer(bench: &mut Bench, steering: Steering) -> Vec<Output> {

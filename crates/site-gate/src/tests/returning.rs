@@ -39,7 +39,7 @@ fn a_returning_site_fetches_all_pages_before_it_serves() {
     let said = bench.message(THERE, page(&[3], None));
     assert!(is_serving(&bench));
     assert_eq!(told(&said).map(|told| told.0), Some(SiteState::Serving));
-    let hello = hello_of(HERE, 2, SiteState::Serving, 1, SWEEPS);
+    let hello = hello_of(HERE, 2, SiteState::Serving, 1, USUAL);
     assert!(said.contains(&GateOutput::ToSite { site: THERE, message: hello }));
 }
 

@@ -89,17 +89,6 @@ fn a_balancer_without_peers_acts_on_its_disk_after_a_second() {
 }
 
 #[test]
-fn a_site_of_an_older_release_is_let_in_when_its_backup_hears_it() {
-    let mut world = taken_over();
-    world.report = None;
-    world.start(SITE1);
-    assert!(!passes(&mut world, "BYE"));
-    world.hears = vec![(SITE1, true)];
-    world.pass(200);
-    assert!(passes(&mut world, "BYE"));
-}
-
-#[test]
 fn a_route_between_living_sites_fences_nobody() {
     let mut world = World::with(acting());
     world.pass(6_000);

@@ -155,7 +155,6 @@ fn answer_late(world: &mut World, serving: bool) {
         nonce: world.now.0,
         engine: vocab::EngineId(1),
         serving,
-        reads_verdicts: true,
         peers: Vec::new(),
         report: None,
     };

@@ -280,14 +280,7 @@ impl Night {
                 let hears =
                     Instant(self.now) < Instant(self.heard_at[site]) + self.timing.silent_after;
                 let (engine, peers) = (EngineId(1), vec![(SITES[1 - site], hears)]);
-                EdgeFrame::Pong {
-                    nonce,
-                    engine,
-                    serving: true,
-                    reads_verdicts: true,
-                    peers,
-                    report: None,
-                }
+                EdgeFrame::Pong { nonce, engine, serving: true, peers, report: None }
             }
             EdgeFrame::Inbound { source, bytes, .. } => {
                 let probe = String::from_utf8_lossy(&bytes);

@@ -81,7 +81,7 @@ impl Rig {
             fences: fenced.iter().map(fence).collect(),
             ..SitesSeen::default()
         });
-        let verdict = Some(Verdict { is_missed: false, sites });
+        let verdict = Verdict { is_missed: false, sites };
         let bytes = EdgeFrame::Ping { nonce: 7, routed: Vec::new(), verdict }.encode(&secret());
         self.give(Input::Edge { from: at(port), bytes })
     }
@@ -276,7 +276,7 @@ fn a_connection_at_a_balancer_out_of_touch_is_reached_through_a_site_that_can_do
         let mut rig = Rig::started(&[8, 9]);
         rig.tell_of(&[2], Condition { detours, ..Condition::default() });
         let sites = Some(SitesSeen { heard: vec![SiteId(2)], ..SitesSeen::default() });
-        let verdict = Some(Verdict { is_missed: false, sites });
+        let verdict = Verdict { is_missed: false, sites };
         let bytes = EdgeFrame::Ping { nonce: 7, routed: Vec::new(), verdict }.encode(&secret());
         rig.give(Input::Edge { from: at(9), bytes });
         let flow = Some(vocab::Flow { edge: at(edge), connection: vocab::Connection::new(1) });
@@ -297,7 +297,7 @@ fn a_route_is_passed_on_as_soon_as_no_balancer_vouches_for_the_silent_home() {
         let home_if = |holds: bool| holds.then_some(SiteId(2)).into_iter().collect();
         let dead_after = Duration::from_millis(DEAD_AFTER_MS);
         let sites = Some(SitesSeen { dead_after, heard: home_if(hears), ..SitesSeen::default() });
-        let verdict = Some(Verdict { is_missed: false, sites });
+        let verdict = Verdict { is_missed: false, sites };
         let bytes =
             EdgeFrame::Ping { nonce: 7, routed: home_if(!hears), verdict }.encode(&secret());
         let mut said = rig.give(Input::Edge { from: at(port), bytes });

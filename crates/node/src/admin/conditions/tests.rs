@@ -113,7 +113,7 @@ fn a_part_that_is_down_is_a_warning_and_the_last_of_its_kind_an_alarm() {
                 .into(),
             ..Default::default()
         };
-        assert_eq!(raised(|found| found.take_from(&status)), expected, "{states:?}");
+        assert_eq!(raised(|found| process::look(found, &status)), expected, "{states:?}");
     }
 }
 
@@ -121,20 +121,20 @@ fn a_part_that_is_down_is_a_warning_and_the_last_of_its_kind_an_alarm() {
 fn a_customer_without_an_emergency_route_is_an_alarm_and_an_intercom_is_none() {
     for (lost, expected) in [(1, "NoEmergencyRoute!"), (0, "")] {
         let status = status(json!({ "emergency_routes": { "missing": ["none"], "lost": lost } }));
-        assert_eq!(raised(|found| found.take_from(&status)), expected);
+        assert_eq!(raised(|found| process::look(found, &status)), expected);
     }
 }
 
 #[test]
 fn a_locked_user_who_is_called_back_is_an_alarm() {
     let status = status(json!({ "locked_users_called_back": ["al@a.test"] }));
-    assert_eq!(raised(|found| found.take_from(&status)), "LockedUserRings!");
+    assert_eq!(raised(|found| process::look(found, &status)), "LockedUserRings!");
 }
 
 #[test]
 fn an_extension_with_an_emergency_number_is_an_alarm() {
     let status = status(json!({ "emergency_numbers_taken": ["110 reaches a user"] }));
-    assert_eq!(raised(|found| found.take_from(&status)), "EmergencyNumberTaken!");
+    assert_eq!(raised(|found| process::look(found, &status)), "EmergencyNumberTaken!");
 }
 
 #[test]

@@ -88,7 +88,10 @@ impl Pair {
     /// A ping after 100 ms, and a message each way; says whether all got through.
     fn round(&mut self) -> bool {
         (self.now, self.pongs) = (self.now + Duration::from_millis(100), 0);
-        self.send(BALANCER, &EdgeFrame::Ping { nonce: 1, routed: Vec::new(), verdict: None });
+        self.send(
+            BALANCER,
+            &EdgeFrame::Ping { nonce: 1, routed: Vec::new(), verdict: Default::default() },
+        );
         self.messages = 0;
         (0..2).for_each(|end| self.say(end));
         self.pongs > 0 && self.messages == 2
@@ -114,7 +117,6 @@ fn pong() -> EdgeFrame {
         nonce: 1,
         engine: EngineId(1),
         serving: true,
-        reads_verdicts: true,
         peers: Vec::new(),
         report: None,
     }
@@ -206,7 +208,7 @@ fn a_signed_plain_frame_is_refused_and_a_plain_ping_starts_a_handshake() {
     }
     assert!(pair.wire.is_empty());
 
-    let ping = EdgeFrame::Ping { nonce: 1, routed: Vec::new(), verdict: None };
+    let ping = EdgeFrame::Ping { nonce: 1, routed: Vec::new(), verdict: Default::default() };
     pair.arrive(ENGINE, ping.encode(&secret));
     assert_eq!((pair.pongs, pair.messages), (0, 0));
     for end in [BALANCER, ENGINE] {
@@ -236,7 +238,10 @@ fn a_rotation_loses_no_frame_and_ends_the_sessions_of_the_old_secret() {
 fn frames_that_cannot_leave_are_counted() {
     let mut pair = Pair::far();
     (0..=HELD_MAX).for_each(|_| pair.say(ENGINE));
-    pair.send(BALANCER, &EdgeFrame::Ping { nonce: 1, routed: Vec::new(), verdict: None });
+    pair.send(
+        BALANCER,
+        &EdgeFrame::Ping { nonce: 1, routed: Vec::new(), verdict: Default::default() },
+    );
     for length in [65_439, 65_440] {
         pair.send(ENGINE, &EdgeFrame::Outbound { to: pair.peer, bytes: vec![0; length].into() });
     }

@@ -492,7 +492,7 @@ fn partitions() -> Vec<(&'static str, TierFrame)> {
         SiteInput::Status { view, here, alive, waiting, steering }
     };
     let (steering, steered) = (Steering::default(), steered(site));
-    let course = Course { evacuates: true, backup_to: Some(SiteId(3)), sweeps: false };
+    let course = Course { evacuates: true, backup_to: Some(SiteId(3)) };
     let on_course = vec![SiteStatus { course, ..status }];
     let progress = Progress {
         active: 7,
@@ -607,8 +607,7 @@ fn sites() -> Vec<(&'static str, SiteFrame)> {
     };
     let greeting = |state, dictionary| on_course(state, dictionary, Course::default());
     let hello = |state| greeting(state, 0);
-    let course = Course { evacuates: true, backup_to: Some(SiteId(1)), sweeps: false };
-    let sweeps = Course { sweeps: true, ..Course::default() };
+    let course = Course { evacuates: true, backup_to: Some(SiteId(1)) };
     let mut refilling = hello(SiteState::Serving);
     if let SiteMessage::Hello { refills, .. } = &mut refilling {
         *refills = Some(12);
@@ -644,7 +643,6 @@ fn sites() -> Vec<(&'static str, SiteFrame)> {
         ("forward", SiteMessage::Forward(message("192.0.2.1:5060"))),
         ("forward_told", told()),
         ("forward_heard", heard()),
-        ("hello_sweeps", on_course(SiteState::Serving, 1, sweeps)),
         ("sweep_digest", sweep(SweepMessage::Digest { slot, calls: 3, digest: 9 })),
         ("sweep_same", sweep(SweepMessage::Same { slot })),
         ("sweep_differs", sweep(SweepMessage::Differs { slot })),
@@ -751,11 +749,10 @@ fn site_messages_keep_their_bytes() {
     check("site.txt", sites(), SiteFrame::encode_into);
 }
 
-/// Older builds say more in some messages, and one that nobody needs any more.
+/// Older builds say more in some messages.
 #[test]
 fn what_older_builds_say_is_read() {
-    let queued = [("queued", TierFrame::Pong { sent_us: 0 })];
-    let messages = [replies(), partitions(), links()].into_iter().flatten().chain(queued);
+    let messages = [replies(), partitions(), links()].into_iter().flatten();
     let messages: BTreeMap<_, _> = messages.collect();
     let between_sites: BTreeMap<_, _> = sites().into_iter().collect();
     for (name, frame) in golden("older.txt", &[]) {

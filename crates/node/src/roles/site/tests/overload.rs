@@ -151,7 +151,6 @@ impl World {
             nonce,
             engine: EngineId(2),
             serving: true,
-            reads_verdicts: true,
             peers: Vec::new(),
             report: None,
         };
