@@ -194,7 +194,8 @@ pub(super) const OF_CORPORA: &[&str] =
 
 /// Folders of crates whose tests compute for long and read no clock. They run beside the other
 /// unit tests, most of which wait.
-pub(super) const COMPUTING: &[&str] = &["balancer", "call", "engine", "replica", "sim", "testkit"];
+pub(super) const COMPUTING: &[&str] =
+    &["balancer", "call", "engine", "lease", "replica", "sim", "testkit"];
 
 /// Unit tests that `--quick` leaves out, and what they need.
 pub(super) const NOT_QUICK: &[(&str, &str)] = &[

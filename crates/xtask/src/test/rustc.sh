@@ -3,7 +3,7 @@
 # except for those named here: they compute for long, or judge audio in real time. A profile of
 # cargo cannot tell a library from its tests.
 case "$CARGO_CRATE_NAME" in
-balancer | replica | two_sites | spilled_ram | sim | phones) ;;
+balancer | lease | replica | two_sites | spilled_ram | sim | phones) ;;
 *) case " $* " in *" --test "*) exec "$@" -C opt-level=0 ;; esac ;;
 esac
 exec "$@"

@@ -48,6 +48,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     ("connector", &[]),
     ("directory", &[]),
     ("supervision", &["vocab"]),
+    ("lease", &["vocab"]),
     ("history", &["admin-api", "sip-message", "vocab"]),
     (
         "deployment",
@@ -293,6 +294,7 @@ pub(crate) const CORES: &[&str] = &[
     "history",
     "directory",
     "supervision",
+    "lease",
     "vocab",
     "wire",
     "sip-message",
