@@ -503,15 +503,12 @@ fn copies_are_at_risk_until_their_restarted_home_has_fetched_them() {
 }
 
 #[test]
-fn a_site_that_came_back_empty_hears_of_its_own_removals_unless_it_is_older() {
-    for refills in [Some(0), None] {
-        let mut bench = Bench::linked();
-        let tombstone = Tombstone { key: key(1), stamp: stamp(65_540, THERE, 13) };
-        bench.apply(Entry::Tombstone(tombstone));
-        bench.hear_of(vec![SiteStatus { start: 2, refills, ..serving(THERE) }]);
-        let repeated = Vec::from_iter(refills.map(|_| Entry::Tombstone(tombstone)));
-        assert_eq!(bench.crossed(ms(100)), repeated);
-    }
+fn a_site_that_came_back_empty_hears_of_its_own_removals() {
+    let mut bench = Bench::linked();
+    let tombstone = Tombstone { key: key(1), stamp: stamp(65_540, THERE, 13) };
+    bench.apply(Entry::Tombstone(tombstone));
+    bench.hear_of(vec![SiteStatus { start: 2, ..serving(THERE) }]);
+    assert_eq!(bench.crossed(ms(100)), [Entry::Tombstone(tombstone)]);
 }
 
 #[test]

@@ -105,6 +105,8 @@ fn a_cut_before_the_route_is_home_fences_the_site_again() {
     let mut world = World::new(true);
     world.fail_over(S1);
     world.revive(S1);
+    let merged = vec![world.judge.policy.failover.fences[&S1].id];
+    world.report(S2, SiteReport { merged, ..whole() });
     world.pass(SECOND);
     assert!(!world.judge.policy.is_fenced(S1));
     world.acts.clear();
