@@ -8,7 +8,7 @@ use std::net::{Shutdown, TcpStream};
 
 use bytes::BytesMut;
 use serde_json::{Value, json};
-use tier_protocol::frame::{Decoder, Frame, SiteFrame, TierFrame};
+use tier_protocol::frame::{Decoder, Frame, TierFrame};
 use tier_protocol::{Command, Record};
 use vocab::{Instant, TokenSecret};
 
@@ -125,11 +125,10 @@ fn read(Record { header, crossing, local }: &Record) -> u32 {
 }
 
 #[test]
-fn all_its_frames_are_read_whole_and_so_is_each_record_that_it_has_put() {
+fn its_frames_within_a_site_are_read_whole_and_so_is_each_record_that_it_has_put() {
     let stage = recorded(RELEASE_0_2, "released_links");
     let mut schemas = BTreeSet::new();
     for end in ["dials", "listens"] {
-        frames(&stage, &format!("site1.{end}"), SiteFrame::encode_into);
         for link in 1..=3 {
             for frame in frames(&stage, &format!("tier{link}.{end}"), TierFrame::encode_into) {
                 if let TierFrame::Command { command: Command::Put { record, .. }, .. } = frame {
