@@ -59,6 +59,8 @@ pub use reader::Reader;
 pub use view::{Filter, Viewer};
 use writer::{Job, Writer};
 
+use crate::migrate::is_from_earlier_release;
+
 /// The steps of calls whose events may wait for a slow disk.
 const WAITING_MAX: u64 = 131_072;
 /// Questions that may wait for the reading thread.
@@ -78,7 +80,7 @@ pub struct Settings {
     has_peers: bool,
     /// The folder of the directory, in which losses are noted.
     directory: Option<PathBuf>,
-    /// The process has found CDRs at its start.
+    /// The process has found CDRs at its start, or the data folder of an earlier release.
     has_had_calls: bool,
     /// Gives the domains that have had an earlier tenant.
     lives: Box<dyn Fn() -> BTreeMap<String, Life> + Send + Sync>,
@@ -131,6 +133,8 @@ impl Settings {
         let processes = config.member.iter().flat_map(|member| &member.processes);
         let engines = processes.filter(|process| process.role.has_engine()).count();
         let cdrs = config.accounting.as_ref().and_then(|it| it.file.metadata().ok());
+        // Without `edition`, release 0.5 has kept its events only in memory.
+        let is_upgraded = config.site.data_dir.as_deref().is_some_and(is_from_earlier_release);
         Some(Self {
             site: config.site.id,
             keep_ms: section.keep_days.map_or(90, |days| u64::from(days.get())) * DAY_MS,
@@ -142,7 +146,7 @@ impl Settings {
             has_peers: folder.is_some() && engines > 1,
             folder,
             directory: crate::directory::folder(config),
-            has_had_calls: cdrs.is_some_and(|file| file.len() > 0),
+            has_had_calls: is_upgraded || cdrs.is_some_and(|file| file.len() > 0),
             lives: Box::new(move || roster.later_lives()),
         })
     }

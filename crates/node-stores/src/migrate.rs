@@ -17,6 +17,8 @@ use std::{fmt, fs, io};
 
 use node_base::files::{atomic, private};
 
+use crate::start_count;
+
 /// The format that this release writes.
 const FORMAT: u32 = 1;
 const FORMAT_FILE: &str = "format";
@@ -57,6 +59,17 @@ impl From<io::Error> for MigrateError {
 /// Converts a data folder. It must run before anything else reads the folder.
 pub fn data_folder(data_dir: &Path) -> Result<(), MigrateError> {
     run(&mut Folder { path: data_dir.into(), changes_left: usize::MAX })
+}
+
+/// Whether an earlier release has used this folder, and this one has not converted it yet.
+#[must_use]
+pub fn is_pending(data_dir: &Path) -> bool {
+    data_dir.join(start_count::FILE).exists() && !data_dir.join(FORMAT_FILE).exists()
+}
+
+/// Whether an earlier release has used this folder. That is known for as long as the copies stay.
+pub(crate) fn is_from_earlier_release(data_dir: &Path) -> bool {
+    is_pending(data_dir) || data_dir.join(COPIES).exists()
 }
 
 fn run(folder: &mut Folder) -> Result<(), MigrateError> {

@@ -69,6 +69,7 @@ pub(crate) fn run(
         routes = emergency::routes(config);
         probed = probe::probe(config, options.reach);
         warnings.append(&mut probed.warnings);
+        warnings.extend(legs_in_memory(config));
     }
     // A file is often checked on another machine, or by another user, than it is meant for.
     let passes =
@@ -79,6 +80,19 @@ pub(crate) fn run(
         Err(mistakes) => return complain(mistakes),
     }
     if passes { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+/// Warns of a server of release 0.5 whose restart would lose its trunk legs.
+fn legs_in_memory(config: &node_config::Config) -> Option<Warning> {
+    let is_old = node_stores::migrate::is_pending(config.site.data_dir.as_deref()?);
+    let has_no_store = config.folder_of_events().is_some_and(|folder| !folder.exists());
+    let what = "the earlier release keeps this server's trunk legs only in memory: save them with \
+                its `rehome legs --csv` before you restart the server";
+    (is_old && has_no_store && config.role.has_engine() && config.has_events()).then(|| Warning {
+        line: 0,
+        what: what.into(),
+        remedy: None,
+    })
 }
 
 /// Looks the names that a file leaves open up among the objects, or says that it cannot.

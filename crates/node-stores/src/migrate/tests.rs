@@ -7,7 +7,6 @@ use test_support::scratch::Scratch;
 
 use super::*;
 use crate::lasting::{KEPT_AT, LOG};
-use crate::start_count;
 
 /// A folder after seven starts. The last `starts_of_0_4` of them have passed the log over.
 fn old_folder(name: &str, starts_of_0_4: u64) -> Scratch {
@@ -57,6 +56,19 @@ fn a_migration_that_stops_at_any_point_is_completed_by_the_next_start() {
         data_folder(stopped.path()).unwrap();
         assert_eq!(files_in(stopped.path()), files_in(whole.path()), "after {changes_left}");
     }
+}
+
+#[test]
+fn only_a_folder_that_an_earlier_release_has_used_counts_as_one() {
+    let old = old_folder("migrate-earlier", 0);
+    assert!(is_pending(old.path()) && is_from_earlier_release(old.path()));
+    data_folder(old.path()).unwrap();
+    assert!(!is_pending(old.path()) && is_from_earlier_release(old.path()));
+
+    let new = Scratch::in_memory("migrate-new");
+    data_folder(new.path()).unwrap();
+    start_count::count(new.path()).unwrap();
+    assert!(!is_from_earlier_release(new.path()));
 }
 
 #[test]

@@ -102,6 +102,30 @@ fn the_archive_of_its_single_server_brings_back_users_events_and_cdrs() {
 }
 
 #[test]
+fn legs_that_it_kept_only_in_memory_are_warned_of_and_then_reported_as_a_gap() {
+    let stage = recorded(RELEASE_0_5, "released_legs_in_memory");
+    // Without `edition` and a token, it had neither of these folders.
+    for entry in fs::read_dir(stage.path("site1")).expect("it is recorded") {
+        let path = entry.expect("it is listed").path();
+        if path.is_dir() {
+            fs::remove_dir_all(path).expect("the folder is ours");
+        }
+    }
+    fs::remove_file(stage.path("cdrs.jsonl")).expect("it is recorded");
+    let rehome = |words: &[&str]| {
+        program::run(Command::new(PROGRAM).args(words).current_dir(stage.folder()))
+    };
+    let check = ["check", "--config", "site1.toml"];
+    assert_has(&rehome(&check).printed(), &["only in memory"]);
+
+    let server = serve(&stage, "site1", 8081);
+    let legs = rehome(&["legs", "--from", "1h", "--admin", &server.admin().address.to_string()]);
+    assert_eq!(legs.status.code(), Some(3), "{}", legs.printed());
+    assert_has(&legs.err, &["kept no events yet"]);
+    assert!(!rehome(&check).printed().contains("only in memory"));
+}
+
+#[test]
 fn a_registration_that_only_its_log_has_returns_after_a_kill() {
     let stage = recorded(RELEASE_0_5, "released_lasting_log");
     let site = serve(&stage, "site2", 8082);
