@@ -190,7 +190,8 @@ pub fn check(config: &Resolved, findings: &mut Findings<'_>) {
     crate::sections::witness::check(config, findings);
     admin(config, findings);
     addresses(config, findings);
-    if config.role == Role::All {
+    // A deployment chooses the roles of its processes itself.
+    if config.role == Role::All && config.member.is_none() {
         findings.warning(
             &["role"],
             "role `all` keeps one copy of each call in the engine's own process: a call survives \

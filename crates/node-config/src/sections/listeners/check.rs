@@ -53,7 +53,8 @@ fn without_edge(config: &Resolved, findings: &mut Findings<'_>) {
     } else if !config.listener.is_empty() {
         findings.warning(&["listener"], unused);
     }
-    if config.connections != Connections::default() {
+    // A deployment has one file for all its processes, and its edges use this section.
+    if config.connections != Connections::default() && config.member.is_none() {
         findings.warning(&["connections"], unused);
     }
 }
