@@ -32,6 +32,7 @@ enum Denial {
     DirectoryAway,
     Calls(Reached),
     NoMinutes,
+    NoOutsideCalls,
 }
 
 impl Denial {
@@ -44,6 +45,7 @@ impl Denial {
             Self::Calls(Reached::AtOnce) => "Too Many Outside Calls At Once",
             Self::Calls(Reached::Rate) => "Too Many Outside Calls A Minute",
             Self::NoMinutes => "No Outside Minutes Left",
+            Self::NoOutsideCalls => "Outside Calls Not Allowed",
         }
     }
 }
@@ -221,9 +223,13 @@ impl Spending<'_> {
         }
         paid.labels.push(label);
         let Some(minutes_per_day) = minutes_per_day else { return Ok(()) };
+        // A limit of 0 is a bar, as for a weak password, so no alarm says that it was used up.
+        if minutes_per_day == 0 {
+            return Err(Denial::NoOutsideCalls);
+        }
         let spent = label_of_spent(payer, minutes_per_day.into());
         let any = Bounds { calls_max: Some(1), calls_per_minute: None };
-        if minutes_per_day == 0 || self.reached(spent, any).is_some() {
+        if self.reached(spent, any).is_some() {
             self.report(&describe(payer), MINUTES_KEY);
             return Err(Denial::NoMinutes);
         }

@@ -47,7 +47,8 @@ pub(super) fn of(layout: &Layout, file: &Value) -> String {
     let senders: Vec<_> = layout.edges().chain(layout.further_relays()).map(Host::public).collect();
     let senders = senders.join(" and ");
     parts.push(format!(
-        "At the carrier, enter and allow {}.\nRTP comes from {senders}.",
+        "At the carrier, enter and allow {}.\nFor TLS, take the port of the listener instead. \
+         Relayed RTP comes from {senders}.",
         sip.join(", and as the next address ")
     ));
     if layout.address.is_some() {

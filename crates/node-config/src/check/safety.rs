@@ -10,7 +10,8 @@ use crate::Resolved;
 
 /// What is wrong with a trunk in a file that names no country.
 pub const NO_COUNTRY: &str = "a trunk needs the key `country`, without which national emergency \
-                              numbers such as 110 or 999 are ordinary numbers";
+                              numbers such as 110 or 999, and costly numbers in their national \
+                              form, are ordinary numbers";
 /// What to do about [`NO_COUNTRY`].
 pub const ADD_COUNTRY: &str = "add a line like `country = \"DE\"` at the top of the file";
 

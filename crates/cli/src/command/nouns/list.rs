@@ -35,7 +35,9 @@ fn columns(noun: Noun) -> &'static str {
     match noun {
         Noun::Tenant => "display_name numbers calls_max outside_minutes_per_day suspended in_file",
         Noun::Number => "tenant to",
-        Noun::Trunk => "tenant domain registers_as blocks user register format shared in_file",
+        Noun::Trunk => {
+            "tenant domain transport registers_as blocks user register format shared in_file"
+        }
         Noun::Route => "tenant next_hop table ask host name hidden_by in_file",
         Noun::Token => "tenant role",
     }

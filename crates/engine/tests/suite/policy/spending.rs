@@ -167,6 +167,13 @@ fn minutes_end_a_running_call_and_come_back_with_a_higher_bound_or_after_a_day()
 }
 
 #[test]
+fn a_user_without_any_minutes_is_not_told_that_they_are_used_up() {
+    let mut tenant = Tenant::new(ALLOWED, &terms(|it| it.user.outside_minutes_per_day = Some(0)));
+    assert!(tenant.call(Cause::Phone).is_none());
+    assert_eq!(tenant.office.response_at(ANN).reason, "Outside Calls Not Allowed");
+}
+
+#[test]
 fn a_leg_keeps_its_payer_and_its_bars_behind_a_service_and_a_full_trunk() {
     let mut terms = terms(|it| it.has_detour = true);
     terms.user.bounds.calls_per_minute = Some(1);

@@ -25,7 +25,8 @@ pub(super) fn look(found: &mut Found, status: &StatusReply) {
     bounds(found, status);
     certificates(found, status);
     if !status.unsafe_settings.is_empty() {
-        let detail = format!("{}.", status.unsafe_settings.join(". "));
+        let settings = status.unsafe_settings.join(". ");
+        let detail = format!("{settings}. When the file is corrected, run `rehome apply`.");
         found.alarm(C::UnsafeSettings, "has a file that `rehome check` refuses", detail);
     }
     if let Some(why) = status.balancer.as_ref().and_then(|it| it.move_failure.as_ref()) {
@@ -80,7 +81,7 @@ fn bounds(found: &mut Found, status: &StatusReply) {
             found.warn(C::TrunkFull, &format!("has found the {who} full"), detail);
         } else {
             let detail = format!(
-                "{reached} Look at `rehome cdrs`. If the calls are a thief's, lock the user; \
+                "{reached} Look at `rehome legs`. If the calls are a thief's, lock the user; \
                  otherwise raise the bound."
             );
             found.alarm(C::BoundReached, &format!("has stopped calls of the {who}"), detail);
