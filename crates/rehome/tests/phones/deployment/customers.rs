@@ -358,6 +358,8 @@ fn d42_parked_queued_and_transferred_calls_of_the_last_release_outlive_the_upgra
         for host in &mut world.hosts {
             host.program.clone_from(&old);
         }
+        // Release 0.5 has feature codes only with this line.
+        stage.write("office.toml", &format!("edition = 2027\n{}", stage.read("office.toml")));
         let _smtp = start_provider(&mut world);
         let practice = Practice::morning(&world).expect("the practice has its morning");
         let support = Support::morning(&world).expect("the desk has its morning");
