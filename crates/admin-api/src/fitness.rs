@@ -51,6 +51,10 @@ pub struct BgpOrder {
     pub stand_back_s: Option<u64>,
     /// In place of the session: the host's relay is about to stop, so calls are to leave it.
     pub drain: bool,
+    /// In place of the session: the edge is about to stop, so the other one is to take its parties.
+    pub edge_stops: bool,
+    /// In place of the session: the host's site is about to stop, so its calls are to leave it.
+    pub site_stops: bool,
 }
 
 /// Answer to `PUT /v1/bgp`.
@@ -63,6 +67,8 @@ pub struct BgpReply {
     pub outbids: bool,
     /// The other host's relay can take the calls of this one's.
     pub can_drain: bool,
+    /// The other host is still taking over from the edge or the site that is about to stop.
+    pub hands_over: bool,
 }
 
 /// How well a part of a host does its job.

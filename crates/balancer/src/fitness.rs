@@ -15,6 +15,7 @@
 mod advice;
 mod beacon;
 mod further;
+mod handover;
 mod lead;
 mod line;
 mod mover;
@@ -39,6 +40,7 @@ use vocab::{Instant, SiteId, TokenSecret};
 pub use advice::{Advice, EdgeUse, HostAdvice, RelayAdvice, RelayChoice, RelayProof};
 pub(crate) use beacon::Traffic;
 use beacon::{Beacon, Parts, Report, Signed as _, Stamp, StreamTrunk};
+pub use handover::Stopping;
 pub use lead::{Announce, Shortfall};
 use line::Line;
 pub use mover::Move;
@@ -53,7 +55,7 @@ pub use verdict::Verdict;
 
 /// What is known of a party, or of a closed SIP port, is forgotten after this time.
 const REMEMBERED_FOR: Duration = Duration::from_mins(10);
-/// A request to drain holds for so long, which covers the stop of the relay that follows it.
+/// A request to drain or to hand over holds for so long, which covers the stop that follows it.
 const DRAINS_FOR: Duration = Duration::from_secs(3);
 /// The two edges are the first of [`Config::members`].
 const EDGES: [usize; 2] = [0, 1];
@@ -75,6 +77,8 @@ pub struct Config {
     pub shares_address: bool,
     /// A program of the operator moves that address, or else keeps the edges' DNS records.
     pub moves: bool,
+    /// Resolvers may keep those DNS records for so long.
+    pub dns_ttl: Duration,
     /// The relays are those of the hosts, and have their names.
     pub runs_relays: bool,
     /// Phones can connect by TCP, TLS or WebSocket.
@@ -145,6 +149,9 @@ pub enum Input {
     StandBack(Duration),
     /// This host's relay is about to stop, so calls are to leave it if [`Fitness::can_drain`].
     Drain,
+    /// These programs are about to stop, so the other host is to take their work. The service
+    /// repeats this while [`Fitness::is_handing_over`].
+    HandOver(Stopping),
     /// The moment of [`Output::WakeAt`] has come. An edge calls [`crate::Balancer::consult`].
     Wake,
 }
@@ -201,6 +208,9 @@ pub struct Fitness {
     missed_sip_at: Option<Instant>,
     stands_back_until: Instant,
     drains_until: Instant,
+    handover: Option<handover::Handover>,
+    /// When a site last said that calls still need the host that stops.
+    sites_busy_at: Option<Instant>,
     mover: Mover,
     tick_at: Instant,
     /// The datagrams that were no beacons of this deployment.
@@ -244,6 +254,8 @@ impl Fitness {
             missed_sip_at: None,
             stands_back_until: now,
             drains_until: now,
+            handover: None,
+            sites_busy_at: None,
             mover: Mover::default(),
             tick_at: now,
             refused: 0,
@@ -262,6 +274,7 @@ impl Fitness {
             Input::Moved(has_succeeded) => self.end_move(has_succeeded),
             Input::StandBack(span) => self.stands_back_until = now + span,
             Input::Drain => self.drains_until = now + DRAINS_FOR,
+            Input::HandOver(stopping) => self.ask_for_handover(now, stopping),
             Input::Wake if self.is_due(now) => self.tick(now, Traffic::default()),
             Input::Wake => {}
         }
@@ -322,6 +335,7 @@ impl Fitness {
         self.own.parts.drains = now < self.drains_until && self.can_drain();
         self.own.hearing = self.neighbours.iter().map(Neighbour::hearing).collect();
         if EDGES.contains(&self.config.me) {
+            self.judge_handover();
             self.judge_parties();
             self.judge_lines();
             self.judge_peer();

@@ -19,6 +19,8 @@ const PAUSED: u8 = 2;
 const MISSES_BALANCER: u8 = 4;
 const STUCK: u8 = 8;
 const SLOW: u8 = 16;
+const STOPPING: u8 = 32;
+const HANDING_OVER: u8 = 64;
 
 /// What a balancer tells an engine with each ping.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -55,6 +57,10 @@ pub struct SiteReport {
     pub is_stuck: bool,
     /// The engine's link to the replicas loses packets, so other engines of its site go first.
     pub is_slow: bool,
+    /// The site is about to stop, and gives its calls to its backup site.
+    pub is_stopping: bool,
+    /// Calls still need the site or the edge that is about to stop.
+    pub is_handing_over: bool,
     /// The sites that other balancers hear.
     pub heard_by_others: Vec<SiteId>,
     /// The fences, by [`Fence::id`], whose site has merged.
@@ -106,7 +112,9 @@ impl SiteReport {
                 | (u8::from(self.is_return_paused) * PAUSED)
                 | (u8::from(self.misses_balancer) * MISSES_BALANCER)
                 | (u8::from(self.is_stuck) * STUCK)
-                | (u8::from(self.is_slow) * SLOW),
+                | (u8::from(self.is_slow) * SLOW)
+                | (u8::from(self.is_stopping) * STOPPING)
+                | (u8::from(self.is_handing_over) * HANDING_OVER),
         );
         put_list(&self.heard_by_others, out, |site, out| out.put_u16(site.0));
         put_list(&self.merged, out, |id, out| out.put_u64(*id));
@@ -124,6 +132,8 @@ impl SiteReport {
             misses_balancer: flags & MISSES_BALANCER != 0,
             is_stuck: flags & STUCK != 0,
             is_slow: flags & SLOW != 0,
+            is_stopping: flags & STOPPING != 0,
+            is_handing_over: flags & HANDING_OVER != 0,
             heard_by_others: list(&mut from, site)?,
             merged: list(&mut from, |from| from.try_get_u64().ok())?,
             returned: list(&mut from, site).unwrap_or_default(),

@@ -234,8 +234,10 @@ impl<'a> Expansion<'a> {
         let services = Service::all(file).into_iter();
         let services: Vec<_> =
             services.filter_map(|it| Some(format!("{}:{}", it.prefix()?, it.port))).collect();
+        let dns_ttl_s = layout.dns_ttl_s.unwrap_or(crate::layout::DNS_TTL_S);
         Some(json!({
             "program": layout.mover.as_ref()?,
+            "dns_ttl_s": dns_ttl_s,
             "edges": layout.edges().map(word).collect::<Vec<_>>(),
             "environment": {
                 "REHOME_HOST": host.name,
@@ -243,6 +245,7 @@ impl<'a> Expansion<'a> {
                 "REHOME_FLOATING": host.floating,
                 "REHOME_DOMAIN": records::domain(file),
                 "REHOME_SERVICES": services.join(" "),
+                "REHOME_TTL": dns_ttl_s.to_string(),
             },
         }))
     }

@@ -45,6 +45,7 @@ pub(crate) mod port {
 pub(crate) const SITES: [u16; 2] = [1, 2];
 /// Each host has a thread and a connection for each other one.
 const HOSTS_MAX: usize = 32;
+pub(crate) const DNS_TTL_S: u32 = 10;
 
 #[derive(Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -55,6 +56,9 @@ pub(crate) struct Layout {
     /// runs it, or else makes the DNS name the fit edges.
     #[serde(rename = "move")]
     pub(crate) mover: Option<String>,
+    /// The TTL of the DNS records that `move` writes. Before a planned stop, an edge leaves the DNS
+    /// and waits so long, but at most 50 s. Default: 10.
+    pub(crate) dns_ttl_s: Option<u32>,
     /// The machines, up to 32.
     pub(crate) hosts: Vec<Spanned<Host>>,
     /// By the number of a site: sections that only its engines and state processes get.

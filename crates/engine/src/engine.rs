@@ -205,6 +205,7 @@ impl Engine {
                 self.sites.note_doubt(now, may);
             }
             Input::EdgesLost(lost) => self.lose_edges(now, &lost),
+            Input::EdgeStops(edge) => self.config.setting.update(|it| it.edges.stopping = edge),
             Input::PathsCut(cuts) => {
                 self.config.setting.update(|it| it.edges.cuts.clone_from(&cuts))
             }

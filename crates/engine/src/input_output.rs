@@ -120,6 +120,8 @@ pub enum Input {
     MayBeReplaced(bool),
     /// These edges are given up, and no others: see [`call::Edges::lost`].
     EdgesLost(Vec<SocketAddr>),
+    /// The edge that is about to stop, if one is: see [`call::Edges::stopping`].
+    EdgeStops(Option<SocketAddr>),
     /// The trunks that one host does not reach now; see [`call::Edges::cuts`].
     PathsCut(Vec<call::CutPath>),
     /// The names of all relays that are given up now.

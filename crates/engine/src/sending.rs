@@ -61,7 +61,7 @@ fn send_to(engine: &mut Engine, name: Bytes, at: TransportAddress, bytes: Bytes)
 
 /// Only here is the address behind a name known, and so whether it may see asserted identities.
 fn transmit(engine: &mut Engine, mut to: Peer, name: Option<Bytes>, mut bytes: Bytes) {
-    engine.config.setting.leave_lost_edge(&mut to);
+    engine.config.setting.leave_lost_edge(&mut to, &bytes);
     if let Some(rules) = &engine.config.admission {
         bytes = rules.peers.shown_to(to.addr, bytes);
     }

@@ -38,6 +38,7 @@ impl Standby {
             | Input::Clock(_)
             | Input::MayBeReplaced(_)
             | Input::EdgesLost(_)
+            | Input::EdgeStops(_)
             | Input::PathsCut(_)
             | Input::RelaysLost(_)
             | Input::Changed(_)

@@ -136,8 +136,20 @@ impl Edges {
         }
         // A trunk has no other edge to go to while one is useless.
         let cuts = if useless.is_empty() { cuts_in(advice) } else { Vec::new() };
+        let still_works = |seen: &&EdgeSeen| {
+            is_within(seen.in_touch_at, self.timeout, now)
+                && advice.iter().any(|it| {
+                    it.edge == seen.address && it.is_stopping && it.edge_use != EdgeUse::Nothing
+                })
+        };
+        let stopping = self.all.iter().find(still_works).map(|seen| seen.address);
         let lost = if self.have_own_addresses { useless } else { Vec::new() };
-        self.lost.review(now, lost, cuts)
+        self.lost.review(now, lost, stopping, cuts)
+    }
+
+    /// Whether the edges say that `site` is about to stop.
+    pub(crate) fn is_stopping(&self, now: Instant, site: SiteId) -> bool {
+        self.believed(now).is_some_and(|advice| advice.stopping_site == Some(site))
     }
 
     /// Whether the edges confirm that the host of the other site is gone.

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use bytes::Bytes;
-use call::Heard;
+use call::{Heard, NoticeKind};
 use engine::Engine;
 use site_gate::GateInput;
 use tier_protocol::frame::TierFrame;
@@ -16,6 +16,7 @@ use crate::LOG;
 use crate::config::{EngineConfig, SiteConfig};
 use crate::doubt::HomeDoubt;
 use crate::edges::Edges;
+use crate::handover::Handover;
 use crate::input_output::{LinkEvent, Output};
 use crate::pause::Hold;
 use crate::pending::Pending;
@@ -95,6 +96,7 @@ pub(crate) struct EngineSide<E> {
     pub(crate) condition: Option<Box<Condition>>,
     pub(crate) is_refilling: bool,
     pub(crate) hold: Hold,
+    pub(crate) handover: Handover,
     pub(crate) doubt: HomeDoubt,
     /// Messages that left through another site, and that were sent for another one.
     pub(crate) detoured: [u64; 2],
@@ -134,6 +136,7 @@ impl<E: EngineCore> EngineSide<E> {
             condition: None,
             is_refilling: false,
             hold: Hold::default(),
+            handover: Handover::default(),
             doubt: HomeDoubt::default(),
             detoured: [0; 2],
             planted: None,
@@ -313,6 +316,9 @@ impl<E: EngineCore> EngineSide<E> {
                 if !self.send_by_detour(now, (to, &name, &bytes), pending) {
                     return Some(self.transmit(now, to, name, bytes, pending));
                 }
+            }
+            engine::Output::Notice(notice) if notice.kind == NoticeKind::NeedsStoppingEdge => {
+                self.handover.note_edge_needed(now);
             }
             engine::Output::WakeAt(at, _) => (self.wake_at, self.is_busy) = (at, false),
             output => return Some(Output::Engine(output)),

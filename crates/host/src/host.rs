@@ -91,6 +91,7 @@ impl<E: EngineCore> Host<E> {
                 self.unframe(now, from, &bytes, |input| came.push(input));
                 self.pass_routes_on();
                 self.hold(now);
+                self.follow_handover(now);
                 came.into_iter().for_each(|input| self.handle_input(now, Input::Engine(input)));
             }
             (Input::Tier(LinkId::State(link), event), Some(side), _) => {
@@ -172,6 +173,7 @@ impl<E: EngineCore> Host<E> {
         }
         self.pass_routes_on();
         self.hold(now);
+        self.follow_handover(now);
         if let Some(tier) = &mut self.tier {
             tier.wake(now, &mut self.pending);
         }

@@ -27,6 +27,7 @@ mod edges;
 mod engine_side;
 pub mod events;
 mod expiry;
+mod handover;
 mod host;
 mod input_output;
 mod loads;

@@ -13,7 +13,7 @@ use vocab::{Instant, Label, LabelKind};
 use crate::LOG;
 
 /// A call ignores a nudge within a second of another engine's.
-const PAUSE_MIN: Duration = Duration::from_millis(1_100);
+pub(crate) const PAUSE_MIN: Duration = Duration::from_millis(1_100);
 const PAUSE_MAX: Duration = Duration::from_secs(5);
 /// The calls of a host are nudged so often for a trunk, since most of them have nothing to do.
 const NUDGES_FOR_CUT: u8 = 4;
@@ -22,6 +22,8 @@ const NUDGES_FOR_CUT: u8 = 4;
 #[derive(Default)]
 pub(crate) struct LostEdges {
     lost: Vec<SocketAddr>,
+    /// The lost edge that still works, and is left only because it is about to stop.
+    stopping: Option<SocketAddr>,
     cuts: Vec<CutPath>,
     since: Instant,
     nudge_at: Instant,
@@ -35,12 +37,19 @@ impl LostEdges {
         &mut self,
         now: Instant,
         lost: Vec<SocketAddr>,
+        stopping: Option<SocketAddr>,
         cuts: Vec<CutPath>,
     ) -> Vec<engine::Input> {
         let nudge = |edge: &SocketAddr| engine::Input::Nudge(call::Edges::label(*edge));
         let mut inputs = Vec::new();
+        if stopping != self.stopping {
+            inputs.push(engine::Input::EdgeStops(stopping));
+        }
         if lost != self.lost {
             match lost.first() {
+                Some(edge) if stopping == Some(*edge) => {
+                    tracing::info!(target: LOG, %edge, "calls leave an edge that is about to stop");
+                }
                 Some(edge) => tracing::warn!(target: LOG, %edge, "calls leave a lost edge"),
                 None => tracing::info!(target: LOG, "no edge is lost any more"),
             }
@@ -54,7 +63,7 @@ impl LostEdges {
             inputs.push(engine::Input::PathsCut(cuts.clone()));
         }
         if !inputs.is_empty() {
-            *self = Self { lost, cuts, since: now, nudge_at: now, nudges: 0 };
+            *self = Self { lost, stopping, cuts, since: now, nudge_at: now, nudges: 0 };
         }
         if self.nudge_at <= now {
             inputs.extend(self.lost.iter().map(nudge));
@@ -62,7 +71,9 @@ impl LostEdges {
                 self.nudges += 1;
                 inputs.extend(self.labels_of_cuts().into_iter().map(engine::Input::Nudge));
             }
-            self.nudge_at = now + (now.since(self.since) / 4).clamp(PAUSE_MIN, PAUSE_MAX);
+            // A stop waits for the calls that answer these nudges, so their pause must not grow.
+            let longest = if self.stopping.is_some() { PAUSE_MIN } else { PAUSE_MAX };
+            self.nudge_at = now + (now.since(self.since) / 4).clamp(PAUSE_MIN, longest);
         }
         inputs
     }

@@ -51,7 +51,12 @@ impl<E> EngineSide<E> {
                 if !edges.note_ping(now, from, &verdict) {
                     return;
                 }
+                self.handover.is_asked = edges.is_stopping(now, self.here);
                 for input in edges.review_edges(now) {
+                    // The calls have yet to be nudged, and to say whether they need that edge.
+                    if matches!(input, engine::Input::EdgeStops(Some(_))) {
+                        self.handover.note_edge_needed(now);
+                    }
                     if let Some(input) = self.hold.admit(input) {
                         pending.for_engine(input);
                     }
@@ -112,6 +117,8 @@ impl<E> EngineSide<E> {
                 misses_balancer,
                 is_stuck: lacks_replicas || self.lacks_relay,
                 is_slow: self.uplinks.as_ref().is_some_and(|uplinks| uplinks.is_slow(now)),
+                is_stopping: self.handover.evacuates,
+                is_handing_over: self.handover.is_busy(now),
                 heard_by_others,
                 merged: condition.merged.clone(),
                 returned: condition.returned.clone(),

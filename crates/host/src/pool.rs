@@ -156,6 +156,7 @@ impl<E: EngineCore> EngineCore for Pool<E> {
             | Input::Registered { .. }
             | Input::MayBeReplaced(_)
             | Input::EdgesLost(_)
+            | Input::EdgeStops(_)
             | Input::PathsCut(_)
             | Input::RelaysLost(_)
             | Input::StoodStill

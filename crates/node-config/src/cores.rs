@@ -631,6 +631,7 @@ pub fn fitness(config: &Config, incarnation: u64) -> Option<balancer::fitness::C
     let failover_after = config.site.failover_after_ms.map(Duration::from_millis);
     let pings = config.registrar.as_ref().and_then(|section| section.phones(config).keep_alive);
     let beacons = section.probers[me].public;
+    let mover = config.member.as_ref()?.mover.as_ref();
     Some(balancer::fitness::Config {
         failover_after: failover_after.unwrap_or(balancer::FAILOVER_AFTER),
         sip: section.moving_address.unwrap_or_else(|| sip_source(config, me, beacons)),
@@ -640,7 +641,8 @@ pub fn fitness(config: &Config, incarnation: u64) -> Option<balancer::fitness::C
         incarnation,
         secret: secret(config),
         shares_address: section.shares_address,
-        moves: config.member.as_ref()?.mover.is_some(),
+        moves: mover.is_some(),
+        dns_ttl: Duration::from_secs(mover.map_or(0, |mover| mover.dns_ttl_s)),
         runs_relays: section.runs_relays,
         has_listeners: !config.listener.is_empty(),
         pings_phones: pings.is_some_and(|pings| pings.asks),

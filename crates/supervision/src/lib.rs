@@ -4,10 +4,10 @@
 //! The shell gives a [`Supervisor`] an [`Input::Tick`] every [`TICK`], and carries out its outputs.
 //! This crate knows no process, file or socket, so nothing that hangs can hold a decision up.
 
-mod drain;
 pub mod hosted;
 pub mod incarnation;
 mod life;
+mod planned_stop;
 mod supervisor;
 
 use std::collections::BTreeSet;
@@ -19,6 +19,9 @@ pub use supervisor::Supervisor;
 pub const TICK: Duration = Duration::from_millis(100);
 /// A probe that has no answer after this time is [`Answer::Silent`] or [`Answer::Busy`].
 pub const PROBE_WITHIN: Duration = Duration::from_secs(2);
+/// The longest wait for a handover. `TimeoutStopSec` of the unit leaves the programs their time to
+/// stop after it.
+pub const HANDOVER_MAX: Duration = Duration::from_secs(50);
 
 /// A program that the service runs. Programs that stop together end in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -71,6 +74,8 @@ pub enum Input {
     Want(BTreeSet<Program>),
     /// These programs are to end in order, and to start again if they are still wanted.
     Restart(BTreeSet<Program>),
+    /// This program is to start again without a handover, because its state cannot be trusted.
+    RestartAtOnce(Program),
     /// The process is gone, or could not be started. No answer of that process may follow.
     Ended {
         /// Whose process it was.
@@ -87,14 +92,25 @@ pub enum Input {
     },
     /// The result of an [`Output::Drain`].
     Drained(Progress),
+    /// The result of an [`Output::HandOver`].
+    HandedOver(Progress),
 }
 
-/// How far the calls have got in leaving this host's relay.
+/// Which of the programs that can hand their work over are about to stop.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Stopping {
+    /// The edge stops.
+    pub edge: bool,
+    /// The site's process stops.
+    pub site: bool,
+}
+
+/// How far the calls have got in leaving a program of this host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Progress {
-    /// The relay has sessions, and the other host's relay is taking them.
+    /// The program still has calls, and the other host is taking them.
     CallsLeave,
-    /// The relay has no session, or its calls cannot move.
+    /// The program has no calls, or its calls cannot move.
     NothingToWaitFor,
 }
 
@@ -131,6 +147,9 @@ pub enum Output {
     /// Ask the edge to have calls leave the relay, and the relay whether any are left. One
     /// [`Input::Drained`] follows, unless the relay ends first.
     Drain,
+    /// Ask the edge to hand the work of these programs to the other host. One
+    /// [`Input::HandedOver`] follows, unless the edge ends first.
+    HandOver(Stopping),
     /// Ask the program how it does. One [`Input::Probed`] follows, unless the process ends first.
     Probe {
         /// Whom to ask.

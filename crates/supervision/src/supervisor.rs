@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use vocab::Instant;
 
-use crate::drain::Drain;
 use crate::life::Life;
+use crate::planned_stop::PlannedStop;
 use crate::{Answer, Bgp, Crashes, Input, Output, Problem, Program, Route};
 
 /// An edge that has been silent for so long loses the address.
@@ -45,7 +45,7 @@ pub struct Supervisor {
     lives: BTreeMap<Program, Life>,
     edge: Edge,
     session: Session,
-    drain: Option<Drain>,
+    planned_stop: Option<PlannedStop>,
     outputs: VecDeque<Output>,
 }
 
@@ -60,7 +60,7 @@ impl Supervisor {
             lives: BTreeMap::new(),
             edge: Edge::Unready("it is starting".into()),
             session: Session::Unwanted,
-            drain: None,
+            planned_stop: None,
             outputs: VecDeque::new(),
         }
     }
@@ -69,28 +69,27 @@ impl Supervisor {
     pub fn handle_input(&mut self, now: Instant, input: Input) {
         self.clock = self.clock + now.since(self.last_input_at).min(PAUSE_MAX);
         self.last_input_at = now;
-        if self.drain.is_none() && would_end_relay(&input) {
-            self.drain = Some(Drain::new(self.clock));
+        if matches!(input, Input::Want(_) | Input::Restart(_)) {
+            let mut stop = self.planned_stop.take().unwrap_or_default();
+            stop.hold(self.clock, input, |program| self.stays(program));
+            self.planned_stop = Some(stop);
+        } else {
+            self.apply(input);
         }
-        match (&mut self.drain, input) {
-            (Some(drain), order @ (Input::Want(_) | Input::Restart(_))) => drain.held.push(order),
-            (_, input) => self.apply(input),
-        }
-        self.advance_drain();
+        self.advance_planned_stop();
         self.judge_address();
         self.advance();
     }
 
-    fn advance_drain(&mut self) {
-        let Some(mut drain) = self.drain.take() else { return };
-        let stays = |program| self.lives.get(&program).is_some_and(Life::stays);
-        let can_tell_sites = stays(Program::Edge) || stays(Program::Tap);
-        if can_tell_sites && stays(Program::Relay) && !drain.is_over(self.clock) {
-            self.outputs.extend(drain.advance(self.clock));
-            self.drain = Some(drain);
+    fn advance_planned_stop(&mut self) {
+        let Some(mut stop) = self.planned_stop.take() else { return };
+        stop.review(|program| self.stays(program));
+        if !stop.is_over(self.clock) {
+            self.outputs.extend(stop.questions(self.clock));
+            self.planned_stop = Some(stop);
             return;
         }
-        for order in drain.held {
+        for order in stop.held {
             self.apply(order);
         }
     }
@@ -110,6 +109,7 @@ impl Supervisor {
                     self.life(program).order_restart();
                 }
             }
+            Input::RestartAtOnce(program) => self.life(program).order_restart(),
             Input::Ended { program, cause } => self.life(program).ended(now, cause),
             Input::Probed { program, answer } => {
                 let has_bird = self.wanted.contains(&Program::Bird);
@@ -122,8 +122,13 @@ impl Supervisor {
                 }
             }
             Input::Drained(progress) => {
-                if let Some(drain) = &mut self.drain {
-                    drain.note(now, progress);
+                if let Some(stop) = &mut self.planned_stop {
+                    stop.note_drain(now, progress);
+                }
+            }
+            Input::HandedOver(progress) => {
+                if let Some(stop) = &mut self.planned_stop {
+                    stop.note_handover(now, progress);
                 }
             }
         }
@@ -156,11 +161,15 @@ impl Supervisor {
     /// Whether a program is being stopped in order, and still has time to end by itself.
     #[must_use]
     pub fn is_stopping(&self) -> bool {
-        self.drain.is_some() || self.lives.values().any(Life::is_stopping)
+        self.planned_stop.is_some() || self.lives.values().any(Life::is_stopping)
     }
 
     fn life(&mut self, program: Program) -> &mut Life {
         self.lives.entry(program).or_insert_with(|| Life::new(program))
+    }
+
+    fn stays(&self, program: Program) -> bool {
+        self.lives.get(&program).is_some_and(Life::stays)
     }
 
     /// An edge damps its own verdict, so a refusal counts at once.
@@ -243,14 +252,6 @@ impl Supervisor {
                 self.outputs.extend(life.start(now));
             }
         }
-    }
-}
-
-fn would_end_relay(input: &Input) -> bool {
-    match input {
-        Input::Want(programs) => !programs.contains(&Program::Relay),
-        Input::Restart(programs) => programs.contains(&Program::Relay),
-        _ => false,
     }
 }
 

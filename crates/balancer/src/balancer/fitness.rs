@@ -40,6 +40,8 @@ pub(super) struct Consulted {
     /// The other edge is silent, and this one has an address of its own. When a cut ends, SIP can
     /// then arrive before the policy that the other edge has made meanwhile.
     pub(super) may_lack_policy: bool,
+    /// When a site last said that calls still need the host that stops.
+    pub(super) sites_busy_at: Option<Instant>,
     /// How many connections have yet to be closed for a cut link; `None` while there is no cut.
     to_send_away: Option<usize>,
 }
@@ -176,6 +178,7 @@ impl Balancer {
         for (at, party, bytes) in self.consulted.responses.drain(..) {
             fitness.take_response(at, party, &bytes);
         }
+        fitness.note_busy_sites(self.consulted.sites_busy_at);
         fitness.tick(now, self.consulted.traffic.clone());
 
         let peer = fitness.peer_traffic();

@@ -77,6 +77,9 @@ impl Balancer {
     ) {
         let peers = peers.into_iter().filter(|(site, _)| *site != of).collect();
         let valid_for = PEER_MESSAGE_VALID_FOR;
+        if report.as_ref().is_some_and(|report| report.is_handing_over) {
+            self.consulted.sites_busy_at = Some(now);
+        }
         self.judge(now, health::Input::Reported { site: of, peers, valid_for, report });
     }
 

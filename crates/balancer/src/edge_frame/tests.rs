@@ -31,6 +31,7 @@ fn frames() -> Vec<EdgeFrame> {
     let missed = Verdict { is_missed: true, sites: None };
     let report = SiteReport {
         is_slow: true,
+        is_handing_over: true,
         is_whole: true,
         misses_balancer: true,
         heard_by_others: vec![SiteId(1)],

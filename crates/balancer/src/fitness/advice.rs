@@ -39,6 +39,8 @@ message! {
         pub is_together: bool = 9,
         /// The site whose edge loses packets to all hosts, while the other edge does not.
         pub lossy_edge: Option<SiteId> = 10,
+        /// The site that is about to stop, and is to give its calls to its backup site.
+        pub stopping_site: Option<SiteId> = 11,
     }
 }
 
@@ -75,6 +77,8 @@ message! {
         pub cut_trunks: Vec<SocketAddr> = 7,
         /// Whoever has a way through the other edge is to take it, while the rest stay at this one.
         pub is_left: bool = 8,
+        /// The edge is left only because it is about to stop, so it still passes all messages.
+        pub is_stopping: bool = 9,
     }
 }
 
@@ -155,6 +159,7 @@ impl Fitness {
             is_link_lossy: self.link_loss_percent() >= LOSSY_PERCENT
                 || self.loss_percent(self.config.me, Path::Private) >= Some(LOSSY_PERCENT),
             lossy_edge: self.lossy_edge(),
+            stopping_site: self.stopping_site(),
         }
     }
 
@@ -188,6 +193,7 @@ impl Fitness {
 
     fn advice_on(&self, edge: usize) -> Option<HostAdvice> {
         let member = &self.config.members[edge];
+        let is_failing = self.has_lost_parties(edge) || self.is_left_for_loss(edge);
         Some(HostAdvice {
             relay: self.config.runs_relays.then(|| member.name.clone()),
             edge: member.edge?,
@@ -196,9 +202,14 @@ impl Fitness {
             relay_choice: self.relay_choice(edge),
             relay_proof: self.relay_proof(edge),
             cut_trunks: self.cut_trunks(edge),
-            is_left: !self.config.shares_address
-                && (self.has_lost_parties(edge) || self.is_left_for_loss(edge)),
+            is_left: !self.config.shares_address && is_failing || self.is_left_for_stop(edge),
+            is_stopping: self.is_left_for_stop(edge) && !is_failing,
         })
+    }
+
+    /// Parties of a moving address follow that address, and need not be told of a stop.
+    fn is_left_for_stop(&self, edge: usize) -> bool {
+        !self.config.shares_address && self.stopping_at(edge).edge
     }
 
     /// Whether phones are to leave an edge whose line loses packets. They stay while their flows
@@ -240,7 +251,7 @@ impl Fitness {
         match self.lines[edge].state {
             State::Down => EdgeUse::Nothing,
             _ if self.has_lost_address(edge) => EdgeUse::Connections,
-            _ if self.has_lost_parties(edge) => EdgeUse::Flows,
+            _ if self.has_lost_parties(edge) || self.is_left_for_stop(edge) => EdgeUse::Flows,
             State::Late | State::Lossy => EdgeUse::Flows,
             State::Unproven | State::Fit | State::Recovering { .. } => EdgeUse::All,
         }

@@ -179,10 +179,14 @@ pub(super) struct Parts {
     /// No SIP has arrived since the edge last claimed the address in vain, or it is cut from its
     /// parties.
     pub(super) misses_sip: bool,
-    /// A drill has asked the edge to yield.
+    /// The edge yields for a drill, or because it is about to stop.
     pub(super) stands_back: bool,
     /// The relay is about to stop, and the other one can take its calls.
     pub(super) drains: bool,
+    /// The edge is about to stop, and the other one can take its parties.
+    pub(super) edge_stops: bool,
+    /// The site's process is about to stop, and the other site can take its calls.
+    pub(super) site_stops: bool,
     /// When a phone or a carrier last answered this host.
     pub(super) answered_at: Option<Instant>,
     /// No request to a party since that answer is overdue.
@@ -211,6 +215,8 @@ message! {
         starves: bool = 12,
         drains: bool = 14,
         knows_lines: bool = 15,
+        edge_stops: bool = 16,
+        site_stops: bool = 17,
     }
 }
 

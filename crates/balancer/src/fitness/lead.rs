@@ -28,8 +28,8 @@ pub enum Announce {
 /// Why an edge is less fit than it could be, the mildest first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Shortfall {
-    /// A drill has asked it to yield.
-    Drill,
+    /// It yields for a drill, or because it is about to stop.
+    StandsBack,
     /// Its public line loses packets.
     Loss,
     /// The edge's process pauses repeatedly, because its host lacks CPU time.
@@ -106,7 +106,7 @@ impl Fitness {
         } else if self.is_relieved_of_loss(edge) {
             Some(Shortfall::Loss)
         } else if report.parts.stands_back {
-            Some(Shortfall::Drill)
+            Some(Shortfall::StandsBack)
         } else {
             None
         }

@@ -103,9 +103,14 @@ impl Fitness {
         is_known && EDGES.contains(&member) && published & bits(&[member]) == 0
     }
 
+    /// When either edge last began or ended a run.
+    pub(super) fn moved_at(&self) -> Option<Instant> {
+        self.mover.last_run.map(|(at, _)| at)
+    }
+
     /// Whether a provider may still be carrying a run out.
     pub(super) fn is_move_under_way(&self) -> bool {
-        self.is_within(self.mover.last_run.map(|(at, _)| at), MOVES_WITHIN)
+        self.is_within(self.moved_at(), MOVES_WITHIN)
     }
 
     pub(super) fn judge_move(&mut self) {

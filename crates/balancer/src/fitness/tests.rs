@@ -1,6 +1,7 @@
 //! Two edges and a witness on a network whose paths fail one by one.
 
 mod further;
+mod handover;
 mod moves;
 mod parties;
 
@@ -47,6 +48,7 @@ fn config(me: usize, incarnation: u64) -> Config {
         secret: TokenSecret::new([7; 32]),
         shares_address: true,
         moves: false,
+        dns_ttl: Duration::from_secs(10),
         runs_relays: true,
         has_listeners: false,
         pings_phones: true,

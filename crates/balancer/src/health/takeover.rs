@@ -1,7 +1,7 @@
 //! What the judge does about a death, and how it undoes that.
 //!
 //! ```text
-//!              dead, no doubt            its calls are back
+//!         dead, or about to stop         its calls are back
 //!    AtHome ──────────────────► TakenOver ─────────────────► Returned
 //!    ▲ ▲  ▲                      │ │   ▲                      │   │
 //!    │ │  │                      │ │lost│merged          dead │   │
@@ -12,6 +12,9 @@
 //!    └─── order ──────────────► SentAway ────────────► Fenced
 //!                                        ◄── merged ──
 //! ```
+//! A site that is about to stop is taken over like a dead one, but moves its calls itself. It needs
+//! neither a fence nor an activation while it runs, and its calls come back after its restart.
+//!
 //! The [`Phase`] is read from the policy and stored nowhere else, because an operator's order or
 //! the policy of another balancer can put a site into any phase.
 
@@ -61,10 +64,12 @@ enum Phase {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Transition {
     TakeOver { to: SiteId },
+    HandOver { to: SiteId },
     EndOverruling,
     Fence,
     Unfence,
     NoteReturn,
+    ForgetReturn,
     GiveBack,
 }
 
@@ -135,6 +140,7 @@ impl Judge {
     fn transition(&self, now: Instant, home: SiteId) -> Option<Transition> {
         use Phase::{AtHome, Fenced, Overruled, Returned, SentAway, TakenOver};
         match self.phase(home) {
+            AtHome if let Some(to) = self.successor(now, home) => Some(Transition::HandOver { to }),
             AtHome => self.heir(now, home).map(|to| Transition::TakeOver { to }),
             Overruled if self.heard_for(now, home).is_some() => Some(Transition::EndOverruling),
             Fenced(fence) if self.may_lift(now, home, fence) => Some(Transition::Unfence),
@@ -143,6 +149,7 @@ impl Judge {
             SentAway | TakenOver | Returned if self.needs_fence(now, home) => {
                 Some(Transition::Fence)
             }
+            Returned if self.successor(now, home).is_some() => Some(Transition::ForgetReturn),
             TakenOver | Returned if self.may_go_home(now, home) => Some(Transition::GiveBack),
             TakenOver if self.has_calls_back(now, home) => Some(Transition::NoteReturn),
             Overruled | Fenced(_) | SentAway | TakenOver | Returned => None,
@@ -156,6 +163,7 @@ impl Judge {
         let failover = &mut self.policy.failover;
         match transition {
             Transition::TakeOver { to } => self.take_over(now, home, to),
+            Transition::HandOver { to } => self.policy.take_over(home, to),
             Transition::EndOverruling => {
                 failover.overruled.remove(&home);
                 failover.revision += 1;
@@ -171,6 +179,10 @@ impl Judge {
             }
             Transition::NoteReturn => {
                 failover.returned.insert(home);
+                failover.revision += 1;
+            }
+            Transition::ForgetReturn => {
+                failover.returned.remove(&home);
                 failover.revision += 1;
             }
             Transition::GiveBack => {
@@ -207,6 +219,20 @@ impl Judge {
             return None;
         }
         Some(to)
+    }
+
+    /// The site to which `home` is giving its calls before a planned stop.
+    fn successor(&self, now: Instant, home: SiteId) -> Option<SiteId> {
+        let is_stopping = |site| self.report(site).is_some_and(|report| report.is_stopping);
+        if !self.config.auto_failover || !is_stopping(home) {
+            return None;
+        }
+        let to = *self.config.backups.get(&home)?;
+        let is_ready = self.heard_for(now, home).is_some()
+            && self.heard_for(now, to) >= Some(BACKUP_HEARD_FOR)
+            && !self.policy.is_fenced(to)
+            && !is_stopping(to);
+        is_ready.then_some(to)
     }
 
     fn take_over(&mut self, now: Instant, home: SiteId, to: SiteId) {

@@ -193,6 +193,8 @@ pub enum NoticeKind {
     ByeChallenged,
     /// An answered leg was ended, because its application gave it nothing to wait for.
     LeftOver,
+    /// The call would suffer if the edge that is about to stop did so now.
+    NeedsStoppingEdge,
 }
 
 /// One version of the state of a resource. The default says that the resource has no record.

@@ -35,6 +35,9 @@ pub struct Edges {
     pub all: Vec<FixedEdge>,
     /// The [`FixedEdge::inner`] of each edge that is given up.
     pub lost: Vec<SocketAddr>,
+    /// The lost edge that still passes all messages, and is left only because it is about to stop.
+    /// Requests that have left through it get their responses there, and need no recovery.
+    pub stopping: Option<SocketAddr>,
     /// The paths that are given up. Where the edges share an address, they concern only relays.
     pub cuts: Vec<CutPath>,
 }
@@ -108,8 +111,16 @@ impl super::Setting {
     ///
     /// A message for a connection leaves an edge that is cut from the peer. The other edge does
     /// not know that connection, so the message goes on as after the loss of any connection.
-    pub fn leave_lost_edge(&self, to: &mut Peer) {
+    ///
+    /// A CANCEL or an ACK stays with an edge that is merely about to stop, because its receiver
+    /// finds the INVITE by the Via of that edge (RFC 3261 §17.2.3).
+    pub fn leave_lost_edge(&self, to: &mut Peer, message: &[u8]) {
         let Some(flow) = to.flow else { return };
+        if self.edges.stopping == Some(flow.edge)
+            && (message.starts_with(b"CANCEL ") || message.starts_with(b"ACK "))
+        {
+            return;
+        }
         let must_leave = if to.transport.is_stream() {
             self.edges.is_cut(flow.edge, to.addr.ip())
         } else {

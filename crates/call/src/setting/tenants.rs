@@ -39,6 +39,7 @@ impl Setting {
         self.wall = running.wall;
         self.watch.clone_from(&running.watch);
         self.edges.lost.clone_from(&running.edges.lost);
+        self.edges.stopping = running.edges.stopping;
         self.edges.cuts.clone_from(&running.edges.cuts);
         self.lost_relays.clone_from(&running.lost_relays);
         self.bye_challengers.clone_from(&running.bye_challengers);

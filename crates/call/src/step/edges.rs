@@ -42,4 +42,5 @@ pub(super) fn follow(step: &mut Stepper<'_>, input: Input<'_>) {
     if let Some(leg) = step.call.leg_to_retarget(is_nudged, &step.env) {
         step.refresh(leg);
     }
+    step.call.hold_stopping_edge(&step.env, &mut step.effects);
 }

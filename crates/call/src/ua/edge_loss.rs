@@ -4,6 +4,9 @@
 //! is taken to accept both edges. Then a re-INVITE tells the peer where to send its own requests
 //! (RFC 3261 §12.2). A peer that refuses that, or does not answer, is left as it is.
 //!
+//! An edge that is about to stop is left in the same way, but a leg first awaits the responses to
+//! the requests that it has sent through that edge. So a callee goes on ringing.
+//!
 //! Deliberately absent: deadlines, because a record is nudged for as long as its edge is lost; and
 //! proxied calls, whose route set cannot change.
 
@@ -53,7 +56,28 @@ impl Call {
 
     fn lost_edge_of(&self, leg: &Leg, env: &Env<'_>) -> Option<SocketAddr> {
         let edge = self.flow_of(leg)?.edge;
-        self.is_lost_to(leg, edge, env).then_some(edge)
+        let waits = env.setting.edges.stopping == Some(edge) && self.awaits_response(leg);
+        (!waits && self.is_lost_to(leg, edge, env)).then_some(edge)
+    }
+
+    fn awaits_response(&self, leg: &Leg) -> bool {
+        self.local.client_txs.iter().any(|it| it.leg == leg.id && it.is_pending())
+    }
+
+    /// Makes a host that is about to stop wait for this call, while a message of the call may still
+    /// come to its edge, or a peer is being asked to use the other edge.
+    pub(crate) fn hold_stopping_edge(&self, env: &Env<'_>, effects: &mut Outbox) {
+        let Some(stopping) = env.setting.edges.stopping else { return };
+        let needs_edge = |leg: &Leg| {
+            let uses_edge = self.flow_of(leg).is_some_and(|flow| flow.edge == stopping)
+                || leg.dialogs[0].stale_target.as_ref().is_some_and(|it| it.edge == stopping);
+            uses_edge
+                && (self.awaits_response(leg) || self.local.open_invite_from(leg.id).is_some())
+        };
+        let may_ring_there = self.local.client_txs.iter().any(|it| it.has_unknown_edge());
+        if may_ring_there || self.crossing.legs.iter().any(needs_edge) {
+            effects.push(Notice::effect("", env.key, NoticeKind::NeedsStoppingEdge, String::new()));
+        }
     }
 
     fn is_lost_to(&self, leg: &Leg, edge: SocketAddr, env: &Env<'_>) -> bool {

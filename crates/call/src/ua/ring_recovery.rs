@@ -128,7 +128,8 @@ impl Call {
     /// Takes an INVITE that names no edge to have left through the lost one, if another process
     /// has sent it. That edge may be lost only after the call has woken here.
     pub(crate) fn suspect_lost_rings(&mut self, wakes: bool, env: &Env<'_>) {
-        let Some(&lost) = env.setting.edges.lost.first() else { return };
+        let edges = &env.setting.edges;
+        let Some(&lost) = edges.lost.iter().find(|it| Some(**it) != edges.stopping) else { return };
         for index in 0..self.local.client_txs.len() {
             let invite = &self.local.client_txs[index];
             if invite.has_unknown_edge() && (wakes || !self.was_sent_here(invite, env)) {

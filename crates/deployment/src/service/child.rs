@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::{SigSet, Signal, kill};
 use nix::unistd::Pid;
 use node_base::log::output::Stderr;
-use supervision::{Answer, Bgp, Input, Program, Progress, Route};
+use supervision::{Answer, Bgp, Input, Program, Progress, Route, Stopping};
 
 use super::probe::Probe;
 use crate::{About as _, Outcome};
@@ -42,6 +42,7 @@ pub fn become_child(words: &[OsString]) -> Outcome {
 pub(super) enum Question {
     Probe(Option<Bgp>, Route),
     Drain,
+    HandOver(Stopping),
 }
 
 /// What the threads of a child report.
@@ -49,6 +50,7 @@ enum Report {
     Started(io::Result<std::process::Child>),
     Probed(Answer),
     Drained(Progress),
+    HandedOver(Progress),
     LastLine(String),
 }
 
@@ -127,6 +129,7 @@ impl Child {
                 }
                 Report::Probed(answer) => return Some(Input::Probed { program, answer }),
                 Report::Drained(progress) => return Some(Input::Drained(progress)),
+                Report::HandedOver(progress) => return Some(Input::HandedOver(progress)),
                 Report::LastLine(line) => self.last_line = Some(line),
             }
         }
@@ -174,6 +177,7 @@ fn attend(
         reporter.send(match question {
             Question::Probe(bgp, route) => Report::Probed(probe.ask(pid, bgp, route)),
             Question::Drain => Report::Drained(probe.drain()),
+            Question::HandOver(stopping) => Report::HandedOver(probe.hand_over(stopping)),
         });
     }
 }

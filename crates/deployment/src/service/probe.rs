@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use admin_api::{Announce, BgpOrder, BgpReply, BgpSession};
 use cli::ClientError;
 use serde_json::json;
-use supervision::{Answer, Bgp, PROBE_WITHIN, Program, Progress, Route};
+use supervision::{Answer, Bgp, PROBE_WITHIN, Program, Progress, Route, Stopping};
 
 use crate::home::Home;
 use crate::install::Installed;
@@ -120,12 +120,22 @@ impl Probe {
     /// Has the calls leave the relay that this probe asks.
     pub(super) fn drain(&self) -> Progress {
         if let Self::Relay { control, edge: Some(edge) } = self
-            && edge.ask_to_drain()
+            && edge.order(&BgpOrder { drain: true, ..BgpOrder::default() }).can_drain
             && ng::ask(*control, LIST_ONE).is_ok_and(|reply| !reply.contains(EMPTY_LIST))
         {
             return Progress::CallsLeave;
         }
         Progress::NothingToWaitFor
+    }
+
+    /// Has the edge that this probe asks give the work of its host to the other one.
+    pub(super) fn hand_over(&self, stopping: Stopping) -> Progress {
+        let Stopping { edge: edge_stops, site: site_stops } = stopping;
+        let order = BgpOrder { edge_stops, site_stops, ..BgpOrder::default() };
+        match self {
+            Self::Edge { admin, .. } if admin.order(&order).hands_over => Progress::CallsLeave,
+            _ => Progress::NothingToWaitFor,
+        }
     }
 
     /// rtpengine answers on any of its threads, and the other programs on their first.
@@ -146,11 +156,10 @@ impl Admin {
         self.client().text("GET", path, "").map(|_| Answer::Ready)
     }
 
-    /// Returns whether the edge has another relay for the calls.
-    fn ask_to_drain(&self) -> bool {
-        let order = json!(BgpOrder { drain: true, ..BgpOrder::default() }).to_string();
-        let Ok(reply) = self.client().text("PUT", "/v1/bgp", &order) else { return false };
-        serde_json::from_str::<BgpReply>(&reply).is_ok_and(|reply| reply.can_drain)
+    /// Prepares an edge for a stop. One that does not answer gives no reason to wait.
+    fn order(&self, order: &BgpOrder) -> BgpReply {
+        let reply = self.client().text("PUT", "/v1/bgp", &json!(order).to_string());
+        reply.ok().and_then(|reply| serde_json::from_str(&reply).ok()).unwrap_or_default()
     }
 
     fn ask_edge(&self, bgp: Option<Bgp>) -> Result<Answer, ClientError> {

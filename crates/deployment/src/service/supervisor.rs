@@ -129,6 +129,9 @@ impl Supervisor {
                 shared.child(program).ask(Question::Probe(bgp, route))
             }
             Output::Drain => shared.child(Program::Relay).ask(Question::Drain),
+            Output::HandOver(stopping) => {
+                shared.child(Program::Edge).ask(Question::HandOver(stopping));
+            }
         }
     }
 
@@ -226,7 +229,7 @@ impl Supervisor {
     }
 
     pub(super) fn restart_site(&self) {
-        self.lock().give(Input::Restart([Program::Site].into()));
+        self.lock().give(Input::RestartAtOnce(Program::Site));
     }
 
     pub(super) fn problems(&self, installed: &Installed) -> Vec<String> {

@@ -25,6 +25,7 @@ fn chosen(use_of_near_edge: EdgeUse, peer: SocketAddr) -> SocketAddr {
         relay_proof: Default::default(),
         cut_trunks: Vec::new(),
         is_left: false,
+        is_stopping: false,
     };
     let advice = Advice {
         hosts: vec![advice_on(1, use_of_near_edge), advice_on(2, EdgeUse::All)],

@@ -126,6 +126,7 @@ fn advice(proofs: &[RelayProof]) -> Advice {
         relay_proof: *proof,
         cut_trunks: Vec::new(),
         is_left: false,
+        is_stopping: false,
     };
     Advice { hosts: proofs.iter().zip(1..).map(host).collect(), ..Advice::default() }
 }

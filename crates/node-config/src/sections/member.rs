@@ -154,4 +154,7 @@ pub struct Mover {
     pub environment: BTreeMap<String, String>,
     /// The word for each edge in the lists of fit and unfit ones.
     pub edges: Vec<String>,
+    /// The seconds for which resolvers may keep the DNS records that the program writes.
+    #[serde(default)]
+    pub dns_ttl_s: u64,
 }

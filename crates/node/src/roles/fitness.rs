@@ -11,7 +11,9 @@ use std::time::Duration;
 
 use admin_api::{BgpOrder, BgpReply, BgpSession, HostFitness, StatusReply};
 use balancer::Balancer;
-use balancer::fitness::{Announce, Fitness, Grade, Input, Output, Path, Row, Shortfall, Verdict};
+use balancer::fitness::{
+    Announce, Fitness, Grade, Input, Output, Path, Row, Shortfall, Stopping, Verdict,
+};
 use bytes::Bytes;
 use node_config::Config;
 use node_media::relays::beside::{self, Beside};
@@ -65,6 +67,7 @@ impl FitnessShell {
     pub(crate) fn change(&mut self, config: &Config) {
         if let Some(setting) = node_config::cores::fitness(config, 0) {
             self.core.set_secret(setting.secret);
+            self.core.set_dns_ttl(setting.dns_ttl);
             self.core.readdress(setting.members);
             self.core.readdress_further(setting.further);
         }
@@ -151,7 +154,7 @@ impl FitnessShell {
     /// Why SIP should rather go to the other edge.
     pub(crate) fn why_unready(&self) -> Option<String> {
         let why = match self.core.yields()? {
-            Shortfall::Drill => "stands back for a drill",
+            Shortfall::StandsBack => "stands back for a drill or a planned stop",
             Shortfall::Loss => "loses packets on its public line",
             Shortfall::NoCpu => "stands still again and again: its host lacks CPU time",
             Shortfall::NoCarrier => "does not reach a carrier: `rehome watch` names it",
@@ -174,6 +177,9 @@ impl FitnessShell {
         let input = match order.stand_back_s {
             Some(seconds) => Input::StandBack(Duration::from_secs(seconds.min(STAND_BACK_S_MAX))),
             None if order.drain => Input::Drain,
+            None if order.edge_stops || order.site_stops => {
+                Input::HandOver(Stopping { edge: order.edge_stops, site: order.site_stops })
+            }
             None => Input::Bgp(stands),
         };
         self.core.handle_input(now, input);
@@ -183,7 +189,8 @@ impl FitnessShell {
             Announce::Nothing => admin_api::Announce::Nothing,
         };
         let outbids = self.core.announcement() == Announce::First;
-        BgpReply { announce, outbids, can_drain: self.core.can_drain() }
+        let hands_over = self.core.is_handing_over();
+        BgpReply { announce, outbids, can_drain: self.core.can_drain(), hands_over }
     }
 
     pub(crate) fn report(&self, status: &mut StatusReply) {

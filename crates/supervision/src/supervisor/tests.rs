@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::Program::{Bird, Edge, Relay, Site};
-use crate::{PROBE_WITHIN, Progress, TICK};
+use crate::{PROBE_WITHIN, Progress, Stopping, TICK};
 
 const ALL: [Program; 4] = [Bird, Edge, Relay, Site];
 
@@ -18,6 +18,10 @@ struct Host {
     told: Option<Bgp>,
     route: Route,
     progress: Progress,
+    handover: Progress,
+    /// What the edge was last asked to hand over.
+    stopping: Option<Stopping>,
+    drained_at: Instant,
     done: Vec<Output>,
 }
 
@@ -32,6 +36,9 @@ impl Host {
             told: None,
             route: Route::Last,
             progress: Progress::NothingToWaitFor,
+            handover: Progress::NothingToWaitFor,
+            stopping: None,
+            drained_at: Instant(0),
             done: Vec::new(),
         };
         host.give(Input::Want(ALL.into()));
@@ -43,7 +50,7 @@ impl Host {
     fn give(&mut self, input: Input) {
         self.core.handle_input(self.now, input);
         while let Some(output) = self.core.poll_output() {
-            if !matches!(output, Output::Probe { .. } | Output::Drain) {
+            if !matches!(output, Output::Probe { .. } | Output::Drain | Output::HandOver(_)) {
                 self.done.push(output);
             }
             match output {
@@ -53,7 +60,14 @@ impl Host {
                 }
                 Output::Stop(program) if self.answers[&program] == Answer::Silent => {}
                 Output::Stop(program) | Output::Kill(program) => self.end(program),
-                Output::Drain => self.give(Input::Drained(self.progress)),
+                Output::Drain => {
+                    self.drained_at = self.now;
+                    self.give(Input::Drained(self.progress));
+                }
+                Output::HandOver(stopping) => {
+                    self.stopping = Some(stopping);
+                    self.give(Input::HandedOver(self.handover));
+                }
                 Output::Probe { program, bgp, route } => {
                     assert_eq!(self.probes.insert(program, self.now + PROBE_WITHIN), None);
                     if program == Edge {
@@ -244,4 +258,47 @@ fn calls_that_stay_hold_a_restart_up_for_eight_seconds() {
     host.give(Input::Restart([Relay].into()));
     assert_eq!(host.pass(7_900), []);
     assert_eq!(host.pass(100), [Output::Stop(Relay), Output::Start(Relay)]);
+}
+
+#[test]
+fn nothing_ends_until_the_handover_is_over_and_the_relay_stays_drained_meanwhile() {
+    let mut host = Host::serving();
+    host.handover = Progress::CallsLeave;
+    host.give(Input::Want([].into()));
+    assert_eq!(host.pass(20_000), []);
+    assert_eq!(host.stopping, Some(Stopping { edge: true, site: true }));
+    assert_eq!(host.drained_at, host.now);
+    host.handover = Progress::NothingToWaitFor;
+    assert_eq!(host.pass(100), ALL.map(Output::Stop));
+}
+
+#[test]
+fn a_handover_takes_at_most_fifty_seconds_and_a_stop_widens_that_of_a_restart() {
+    let mut host = Host::serving();
+    host.handover = Progress::CallsLeave;
+    host.give(Input::Restart([Site].into()));
+    assert_eq!(host.pass(1_000), []);
+    assert_eq!(host.stopping, Some(Stopping { edge: false, site: true }));
+    host.give(Input::Want([].into()));
+    assert_eq!(host.pass(48_900), []);
+    assert_eq!(host.stopping, Some(Stopping { edge: true, site: true }));
+    assert_eq!(host.pass(100), ALL.map(Output::Stop));
+}
+
+#[test]
+fn a_stop_waits_for_no_edge_that_has_ended() {
+    let mut host = Host::serving();
+    host.handover = Progress::CallsLeave;
+    host.give(Input::Want([].into()));
+    host.end(Edge);
+    assert_eq!(host.pass(0), [Bird, Relay, Site].map(Output::Stop));
+}
+
+#[test]
+fn a_site_with_untrusted_state_hands_nothing_over() {
+    let mut host = Host::serving();
+    host.handover = Progress::CallsLeave;
+    host.give(Input::RestartAtOnce(Site));
+    assert_eq!(host.pass(0), [Output::Stop(Site), Output::Start(Site)]);
+    assert_eq!(host.stopping, None);
 }

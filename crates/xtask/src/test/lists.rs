@@ -120,6 +120,8 @@ pub(super) const LONG: &[(&str, &str)] = &[
     ("deployment::rented::two_flows", "connected::edge_dies"),
     ("deployment::rented::one_flow", "connected::edge_dies"),
     ("deployment::rented::floating_", "deployment::mover::the_scripts"),
+    // These tests add real phones to the planned stops of the simulator.
+    ("deployment::rented::reboot::", THE_GUIDE),
     // These tests add hosts that are frozen or cut off, programs that hang, and options of BGP.
     ("deployment::dns_", THE_GUIDE),
     ("deployment::moving_address_", THE_PAGE),

@@ -80,7 +80,7 @@ const FULL: &[&str] = &[
     "--world hosts --scenario paths --from 0 --excused-max 19",
     "--world hosts --scenario no-witness --from 0 --excused-max 35",
     "--world hosts --scenario going-back --from 0 --excused-max 27",
-    "--world hosts --scenario stops --from 0 --excused-max 1",
+    "--world hosts --scenario stops --from 0 --excused-max 0",
     "--world hosts --scenario flaps --from 0 --excused-max 2",
     "--world hosts --scenario twins --from 0 --excused-max 661",
     "--world hosts --scenario reboots --from 0 --excused-max 1256",

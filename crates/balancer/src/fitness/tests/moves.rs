@@ -5,7 +5,7 @@ use super::*;
 /// A run as its host, its fit edges and its unfit ones.
 type Run = (usize, Vec<usize>, Vec<usize>);
 
-fn moving(shares_address: bool) -> Hosts {
+pub(super) fn moving(shares_address: bool) -> Hosts {
     let mut hosts = Hosts::starting();
     for (core, traffic) in hosts.cores.iter_mut().zip(&mut hosts.traffic) {
         core.config.moves = true;
@@ -16,7 +16,12 @@ fn moving(shares_address: bool) -> Hosts {
 }
 
 /// Lets time pass while SIP arrives at some edges. Each run ends at once.
-fn runs(hosts: &mut Hosts, seconds: u64, sip_at: &[usize], has_succeeded: bool) -> Vec<Run> {
+pub(super) fn runs(
+    hosts: &mut Hosts,
+    seconds: u64,
+    sip_at: &[usize],
+    has_succeeded: bool,
+) -> Vec<Run> {
     let mut all = Vec::new();
     for _ in 0..10 * seconds {
         for edge in sip_at {

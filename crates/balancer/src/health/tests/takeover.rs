@@ -251,3 +251,17 @@ fn new_calls_follow_the_registrations_when_the_link_stays_cut() {
     world.pass(2 * SECOND);
     assert_eq!((world.judge.policy.serves(S1), world.judge.policy.is_fenced(S1)), (S1, false));
 }
+
+#[test]
+fn a_site_that_is_about_to_stop_loses_its_route_without_a_fence_or_an_activation() {
+    let mut world = World::new(true);
+    world.pass(SECOND);
+    world.report(S1, SiteReport { is_stopping: true, ..SiteReport::default() });
+    world.pass(40 * SECOND);
+    assert_eq!(world.judge.policy.runner_of(S1), S2);
+    assert!(!world.judge.policy.has_share(S1) && !world.judge.policy.is_fenced(S1));
+    assert!(!world.acts.iter().any(|act| matches!(act, Output::Activate { .. })));
+    assert_eq!(world.judge.takeovers(), 0);
+    world.report(S1, whole());
+    assert_eq!(world.judge.policy.serves(S1), S1);
+}

@@ -151,8 +151,8 @@ impl Situation<'_> {
             ),
             None => format!(
                 "Calls go on through host {}, if it reaches their phones. Phones and carriers that \
-                 know only {} cannot call. With `move`, the DNS leads them away from it, unless the \
-                 witness has failed at the same time.",
+                 know only {} cannot call. With `move`, the DNS leads them away from it, unless \
+                 the witness has failed at the same time.",
                 other.name,
                 host.public.as_deref().unwrap_or(&host.address)
             ),

@@ -126,6 +126,7 @@ mod tests {
             program: "nsupdate".into(),
             environment: given.map(|(name, value)| (name.into(), value.into())).into(),
             edges: vec!["1,a".into(), "2,b".into()],
+            dns_ttl_s: 10,
         };
         let wanted = Move { began_at: vocab::Instant::default(), fit: vec![1], unfit: vec![0] };
         let all = variables(&section, &wanted);

@@ -173,6 +173,7 @@ fn word(kind: NoticeKind) -> &'static str {
         NoticeKind::NotAllowed => "not_allowed",
         NoticeKind::ByeChallenged => "bye_challenged",
         NoticeKind::LeftOver => "leg_left_over",
+        NoticeKind::NeedsStoppingEdge => "needs_stopping_edge",
     }
 }
 

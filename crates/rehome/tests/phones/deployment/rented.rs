@@ -9,6 +9,7 @@ pub(super) mod guide;
 mod keepalived;
 mod pair;
 mod partition;
+mod reboot;
 mod upkeep;
 
 use std::thread;

@@ -10,7 +10,7 @@ use edge::{SocketEvent, SocketOrder};
 use node_config::cores;
 use node_config::sections::balancer::Balancer as Section;
 use sip_message::Bytes;
-use supervision::{Answer, Bgp};
+use supervision::{Answer, Bgp, Stopping};
 use vocab::Connection;
 
 use super::beacons::Beacons;
@@ -112,6 +112,14 @@ impl Edges {
         let edge = self.running[host].as_mut().expect("the edge runs");
         edge.beacons.core.handle_input(net.clock(edge.unit), fitness::Input::Drain);
         edge.beacons.core.can_drain()
+    }
+
+    /// Asks an edge that runs to hand over, and returns whether that is still under way.
+    pub(super) fn hand_over(&mut self, net: &Net, host: usize, stopping: Stopping) -> bool {
+        let edge = self.running[host].as_mut().expect("the edge runs");
+        let stopping = fitness::Stopping { edge: stopping.edge, site: stopping.site };
+        edge.beacons.core.handle_input(net.clock(edge.unit), fitness::Input::HandOver(stopping));
+        edge.beacons.core.is_handing_over()
     }
 
     /// The run of the `move` program that an edge wants.

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use supervision::{Answer, Bgp, Input, Output, PROBE_WITHIN, Program, Progress, Route, Supervisor};
+use supervision::{
+    Answer, Bgp, Input, Output, PROBE_WITHIN, Program, Progress, Route, Stopping, Supervisor,
+};
 
 use super::net::Net;
 use super::plan::{Part, Unit};
@@ -30,6 +32,8 @@ pub(super) enum Order {
     Kill(Unit),
     /// The calls are to leave the relay. [`Service::note_drain`] takes the result.
     Drain,
+    /// The edge is to hand over. [`Service::note_handover`] takes the result.
+    HandOver(Stopping),
 }
 
 /// A question of the service to one of its children.
@@ -84,13 +88,19 @@ impl Service {
 
     pub(super) fn restart_site(&mut self, net: &Net) {
         if let Some(supervisor) = &mut self.supervisor {
-            supervisor.handle_input(net.clock(self.unit), Input::Restart([Program::Site].into()));
+            supervisor.handle_input(net.clock(self.unit), Input::RestartAtOnce(Program::Site));
         }
     }
 
     pub(super) fn note_drain(&mut self, net: &Net, progress: Progress) {
         if let Some(supervisor) = &mut self.supervisor {
             supervisor.handle_input(net.clock(self.unit), Input::Drained(progress));
+        }
+    }
+
+    pub(super) fn note_handover(&mut self, net: &Net, progress: Progress) {
+        if let Some(supervisor) = &mut self.supervisor {
+            supervisor.handle_input(net.clock(self.unit), Input::HandedOver(progress));
         }
     }
 
@@ -143,6 +153,7 @@ impl Service {
                     self.probes.push(Probe { program, bgp, route, asked_at: net.now });
                 }
                 Some(Output::Drain) => orders.push(Order::Drain),
+                Some(Output::HandOver(stopping)) => orders.push(Order::HandOver(stopping)),
                 None if self.is_ending && !supervisor.is_stopping() => {
                     return vec![Order::Stop(self.unit)];
                 }

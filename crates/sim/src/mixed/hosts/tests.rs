@@ -123,6 +123,18 @@ fn a_rolling_restart_ends_no_relay_under_its_calls() {
 }
 
 #[test]
+fn a_planned_stop_harms_no_call_and_needs_no_excuse() {
+    for name in ["dns/a.service.stops", "dns/b.service.stops@0+20", "floating/a.service.stops@0+20"]
+    {
+        let Outcome { complaints, report, .. } = run(&name.parse().unwrap(), 0, None, None);
+        assert_eq!(complaints, [], "{name}");
+        for excuse in Excuse::ALL {
+            assert_eq!(report.counted(excuse.counter()), 0, "{name}: {report}");
+        }
+    }
+}
+
+#[test]
 fn a_quiet_edge_takes_new_calls_after_the_other_edge_and_the_witness_are_lost() {
     assert_eq!(play("dns/a.service.dies,w.host.hangs@3.2+35").complaints, []);
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::calls::{Call, Kind};
 use super::detour::{Application, Detour};
 use super::plan::Shape;
-use super::scenario::{Episode, FAULTS_FROM, Scenario};
+use super::scenario::{Episode, FAULTS_FROM, Harm, Scenario};
 use crate::mixed::faults::OPENING;
 use crate::mixed::talk::Course;
 use crate::rng::Rng;
@@ -18,6 +18,8 @@ const EMERGENCY_RINGS_FOR: Duration = Duration::from_secs(5);
 struct Cast<'a> {
     rng: &'a mut Rng,
     shape: Shape,
+    /// The only faults are stops in order, for which no callee may ring anew.
+    is_planned: bool,
     moments: Vec<Duration>,
     /// When the long calls end.
     closing: Duration,
@@ -53,7 +55,8 @@ impl<'a> Cast<'a> {
         }
         // The longer wait sees the route go home.
         let closing = scenario.mended_at() + Duration::from_secs(rng.pick(&[12, 12, 12, 45]));
-        Self { rng, shape: scenario.shape, moments, closing, calls: Vec::new() }
+        let is_planned = scenario.episodes.iter().all(|it| it.fault.harm == Harm::Stops);
+        Self { rng, shape: scenario.shape, is_planned, moments, closing, calls: Vec::new() }
     }
 
     fn add_ordinary_calls(&mut self) {
@@ -128,6 +131,7 @@ impl<'a> Cast<'a> {
         let course = Course { begins_at, ends_at, holds, hangs_up: self.rng.below(2) as usize };
         let number = self.calls.len();
         self.calls.push(Call::new(self.rng, number, kind, self.shape, course));
+        self.calls[number].talk.may_ring_again &= !self.is_planned;
         &mut self.calls[number]
     }
 

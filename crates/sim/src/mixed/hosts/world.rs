@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use supervision::{Answer, Program, Progress, TICK};
+use supervision::{Answer, Program, Progress, Stopping, TICK};
 
 use super::calls::Call;
 use super::edges::Edges;
@@ -168,6 +168,7 @@ impl World {
                 Order::Stop(process) if self.net.runs(process) => self.kill(process),
                 Order::Stop(_) => {}
                 Order::Drain => self.drain(host),
+                Order::HandOver(stopping) => self.hand_over(host, stopping),
                 Order::Kill(process) => {
                     self.net.report.count("hung processes that were replaced");
                     self.kill(process);
@@ -189,6 +190,17 @@ impl World {
             Progress::NothingToWaitFor
         };
         self.services[host].note_drain(net, progress);
+    }
+
+    fn hand_over(&mut self, host: usize, stopping: Stopping) {
+        let net = &self.net;
+        let progress = if net.runs(Part::Edge.at(host)) && self.edges.hand_over(net, host, stopping)
+        {
+            Progress::CallsLeave
+        } else {
+            Progress::NothingToWaitFor
+        };
+        self.services[host].note_handover(net, progress);
     }
 
     fn lose_witness(&mut self) {

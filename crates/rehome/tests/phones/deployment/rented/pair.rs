@@ -140,7 +140,7 @@ impl Pair {
         Ok(())
     }
 
-    fn answer(&mut self) -> Outcome {
+    pub(super) fn answer(&mut self) -> Outcome {
         self.user.tell("answer", self.users_call)?;
         self.outsider.wait(Event::Talking, self.outsiders_call)
     }
@@ -175,7 +175,7 @@ impl Pair {
         self.user.wait(Event::Ended, self.users_call)
     }
 
-    fn longest_silence(&self) -> Outcome<Duration> {
+    pub(super) fn longest_silence(&self) -> Outcome<Duration> {
         // One more packet ends a silence that still lasts.
         let gap = |who: &Phone, whom: &Phone| {
             let packets = who.ear.heard(whom.tone).packets + 1;

@@ -1,0 +1,121 @@
+//! Each host in turn is shut down in order, while people ring, call and are called. No call may
+//! fail or ring twice, a key that is pressed as the host goes off must work, and each bill must be
+//! right.
+
+use std::sync::OnceLock;
+use std::thread;
+use std::time::{Duration, Instant, SystemTime};
+
+use super::cloud::{Account, Cloud, Recipe};
+use super::pair::{ACTS, Act, Pair};
+use super::{A, B, BILL_OFF_MAX, Plan, REACTS_WITHIN, RINGS_WITHIN, TTL, TWO_ADDRESSES, bills};
+use crate::deployment::SOON;
+use crate::harness::{let_pass, try_wait_for, wait_until};
+use crate::office;
+use crate::phone::{Kind, Outcome};
+
+/// A move to another relay may interrupt the sound for so long.
+const SILENCE_MAX: Duration = Duration::from_secs(1);
+/// People make new calls for so long after the host has gone off.
+const CALLS_GO_ON_FOR: Duration = Duration::from_secs(3);
+/// The pause between two such calls of a pair.
+const PAUSE: Duration = Duration::from_secs(1);
+
+/// Plays the act of one pair. `off_at` is set when the host has gone off.
+fn play(pair: &mut Pair, off_at: &OnceLock<Instant>) -> Outcome {
+    let within = |took: Duration, bound: Duration| {
+        if took <= bound { Ok(()) } else { Err(format!("{took:.1?} are more than {bound:?}")) }
+    };
+    match pair.act {
+        Act::Silence => {
+            let_pass((*off_at.wait() + CALLS_GO_ON_FOR).saturating_duration_since(Instant::now()));
+            within(pair.longest_silence()?, SILENCE_MAX)?;
+            pair.user_hangs_up()
+        }
+        Act::Hold | Act::UserHangsUp | Act::CarrierHangsUp => {
+            within(pair.play(*off_at.wait(), Duration::ZERO)?, REACTS_WITHIN)
+        }
+        Act::PickedUp => pair.play(Instant::now(), RINGS_WITHIN).map(drop),
+        // The phone rings for longer than the host needs to leave the DNS, and must not ring anew.
+        Act::Ringing => {
+            let_pass(TTL + RINGS_WITHIN);
+            pair.answer()?;
+            pair.talk()?;
+            pair.user_hangs_up()
+        }
+        Act::Incoming | Act::Outgoing => {
+            while off_at.get().is_none_or(|at| at.elapsed() < CALLS_GO_ON_FOR) {
+                pair.play(Instant::now(), PAUSE)?;
+            }
+            Ok(())
+        }
+    }
+}
+
+fn reboot(cloud: &mut Cloud<'_>, host: usize, pairs: &mut [Pair; 8]) {
+    cloud.carrier.forget();
+    let since = SystemTime::now();
+    for pair in pairs.iter_mut() {
+        pair.prepare().expect("calls work before the stop");
+        pair.outsider.ear.forget();
+        pair.user.ear.forget();
+    }
+    let off_at = OnceLock::new();
+    let began_at = Instant::now();
+    let outcomes = thread::scope(|scope| {
+        let off_at = &off_at;
+        let threads = pairs.each_mut().map(|pair| scope.spawn(move || play(pair, off_at)));
+        cloud.hosts[host].stop();
+        cloud.power_off(host);
+        off_at.get_or_init(Instant::now);
+        threads.map(|thread| thread.join().expect("it does not panic"))
+    });
+    let name = cloud.hosts[host].name;
+    let failed: Vec<_> = ACTS.iter().zip(outcomes).filter(|(_, it)| it.is_err()).collect();
+    assert!(failed.is_empty(), "host {name}: {failed:?}");
+
+    // The last two pairs have made many calls, and the comparison takes one for each pair.
+    let living = if host == A { B } else { A };
+    let compare = || bills::worst_error(cloud, living, &pairs[..Act::Incoming as usize], since);
+    let error = try_wait_for(RINGS_WITHIN, || compare().ok()).map_or_else(compare, Ok);
+    let error = error.expect("each call has one bill");
+    let took = off_at.wait().duration_since(began_at);
+    cloud.stage.say(&format!("{name} stops in {took:.1?} | bills are off by {error:.1?}"));
+    assert!(error <= BILL_OFF_MAX, "a bill is off by {error:?}");
+    cloud.power_on(host);
+}
+
+fn reboot_each_host(name: &'static str, plan: Plan) {
+    office::test(name, |stage| {
+        let mut cloud = Cloud::as_printed(stage, plan.recipe);
+        let mut pairs = ACTS.map(|act| Pair::new(&cloud, plan.account, act));
+        for host in [A, B] {
+            wait_until("both sites, and the flows of each phone", 3 * SOON, || {
+                let_pass(Duration::from_secs(1));
+                plan.is_ready(&cloud)
+            });
+            reboot(&mut cloud, host, &mut pairs);
+        }
+    });
+}
+
+#[test]
+fn baresip_on_udp() {
+    reboot_each_host("reboot_baresip", TWO_ADDRESSES);
+}
+
+#[test]
+fn linphone_on_udp() {
+    let plan = Plan { account: Account::Udp(Kind::Linphone), ..TWO_ADDRESSES };
+    reboot_each_host("reboot_linphone", plan);
+}
+
+#[test]
+fn two_flows_over_tls() {
+    reboot_each_host("reboot_tls", Plan { account: Account::TlsAtBothEdges, ..TWO_ADDRESSES });
+}
+
+#[test]
+fn a_floating_address() {
+    reboot_each_host("reboot_floating", Plan { recipe: Recipe::Keepalived, ..TWO_ADDRESSES });
+}
