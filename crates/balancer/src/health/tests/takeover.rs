@@ -105,9 +105,9 @@ fn a_cut_before_the_route_is_home_fences_the_site_again() {
     let mut world = World::new(true);
     world.fail_over(S1);
     world.revive(S1);
+    world.pass(SECOND);
     let merged = vec![world.judge.policy.failover.fences[&S1].id];
     world.report(S2, SiteReport { merged, ..whole() });
-    world.pass(SECOND);
     assert!(!world.judge.policy.is_fenced(S1));
     world.acts.clear();
     world.set(S1, Says { peer: Some(false), ..ALL_HEAR });
