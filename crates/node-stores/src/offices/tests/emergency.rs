@@ -95,8 +95,10 @@ fn a_tenant_abroad_needs_a_trunk_of_its_country_and_tries_it_first() {
     };
     let others = lost(&mut host);
     host.make(json!({
-        "-/trunks/german": { "domain": "german.test", "shared": true },
-        "-/trunks/french": { "domain": "french.test", "shared": true, "number": "+33199000000" },
+        "-/trunks/german": { "domain": "german.test", "shared": true, "format": "+e164" },
+        "-/trunks/french": {
+            "domain": "french.test", "shared": true, "format": "+e164", "number": "+33199000000",
+        },
         "fr.test": { "country": "FR", "home_prefixes": ["+33"], "numbers": ["+331999"] },
         "fr.test/routes/all": { "user_prefix": "", "next_hop": "german" },
     }));
