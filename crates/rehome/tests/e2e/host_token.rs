@@ -141,3 +141,14 @@ fn a_hosts_token_is_changed_only_by_its_command_and_a_named_one_stays() {
     assert_has(&hosts.run("a", "rotate-token").err, &["nothing was changed", "host w"]);
     assert_eq!(hosts.own_tokens(), new);
 }
+
+#[test]
+fn init_calls_no_setting_unused_that_the_edges_need() {
+    let hosts = Hosts { services: Vec::new(), stage: Stage::new("init_warnings") };
+    hosts.stage.write("first.toml", &format!("connections.outward_max = 50\n{FILE}"));
+    let ran = hosts.run("a", "init first.toml --host a --no-start");
+    assert!(ran.status.success(), "{}", ran.err);
+    for false_warning in ["this section is not used", "role `all`"] {
+        assert!(!ran.err.contains(false_warning), "{}", ran.err);
+    }
+}
