@@ -119,7 +119,9 @@ fn legs_that_it_kept_only_in_memory_are_warned_of_and_then_reported_as_a_gap() {
     assert_has(&rehome(&check).printed(), &["only in memory"]);
 
     let server = serve(&stage, "site1", 8081);
-    let legs = rehome(&["legs", "--from", "1h", "--admin", &server.admin().address.to_string()]);
+    // The server's clock stands at the time of the recording, so the period is not a relative one.
+    let admin = server.admin().address.to_string();
+    let legs = rehome(&["legs", "--from", "2026-01-01", "--admin", &admin]);
     assert_eq!(legs.status.code(), Some(3), "{}", legs.printed());
     assert_has(&legs.err, &["kept no events yet"]);
     assert!(!rehome(&check).printed().contains("only in memory"));
