@@ -24,6 +24,8 @@ pub(crate) struct PlannedStop {
     has_seen_calls: bool,
     /// The wait for the edge and the site to hand over.
     handover: Option<Wait>,
+    /// The edge's last answer was that the handover of `stopping` is complete.
+    has_handed_over: bool,
     stopping: Stopping,
 }
 
@@ -58,6 +60,7 @@ impl PlannedStop {
         if ends(Program::Edge) || ends(Program::Site) {
             self.stopping.edge |= ends(Program::Edge);
             self.stopping.site |= ends(Program::Site);
+            self.has_handed_over = false;
             self.handover.get_or_insert(Wait::new(now, HANDOVER_MAX));
         }
         self.held.push(order);
@@ -78,9 +81,7 @@ impl PlannedStop {
     pub(crate) fn note_handover(&mut self, now: Instant, progress: Progress) {
         let Some(handover) = &mut self.handover else { return };
         handover.ask_at = now + TICK;
-        if progress == Progress::NothingToWaitFor {
-            handover.ends_at = handover.ends_at.min(now);
-        }
+        self.has_handed_over = progress == Progress::NothingToWaitFor;
     }
 
     /// Gives up each wait for which a program is missing.
@@ -108,7 +109,8 @@ impl PlannedStop {
     }
 
     pub(crate) fn is_over(&self, now: Instant) -> bool {
-        self.drain.iter().chain(&self.handover).all(|wait| now >= wait.ends_at)
+        let has_ended = |wait: &Option<Wait>| wait.as_ref().is_none_or(|it| now >= it.ends_at);
+        has_ended(&self.drain) && (self.has_handed_over || has_ended(&self.handover))
     }
 }
 

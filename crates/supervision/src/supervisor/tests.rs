@@ -302,3 +302,14 @@ fn a_site_with_untrusted_state_hands_nothing_over() {
     assert_eq!(host.pass(0), [Output::Stop(Site), Output::Start(Site)]);
     assert_eq!(host.stopping, None);
 }
+
+#[test]
+fn a_stop_waits_for_the_edge_although_the_site_has_handed_over_for_a_restart() {
+    let mut host = Host::serving();
+    host.progress = Progress::CallsLeave;
+    host.give(Input::Restart([Relay, Site].into()));
+    assert_eq!(host.pass(1_000), []);
+    host.handover = Progress::CallsLeave;
+    host.give(Input::Want([].into()));
+    assert_eq!(host.pass(20_000), []);
+}
