@@ -149,8 +149,8 @@ pub enum Input {
     StandBack(Duration),
     /// This host's relay is about to stop, so calls are to leave it if [`Fitness::can_drain`].
     Drain,
-    /// These programs are about to stop, so the other host is to take their work. The service
-    /// repeats this while [`Fitness::is_handing_over`].
+    /// This host's edge or site is about to stop, so the other host is to take over its work. The
+    /// host's service repeats this request while [`Fitness::is_handing_over`].
     HandOver(Stopping),
     /// The moment of [`Output::WakeAt`] has come. An edge calls [`crate::Balancer::consult`].
     Wake,

@@ -96,22 +96,24 @@ impl<E: EngineCore> Host<E> {
     /// Begins, follows and ends the evacuation before a stop. A site of several processes needs
     /// none, because its other processes go on.
     pub(crate) fn follow_handover(&mut self, now: Instant) {
-        let (Some(side), Some(tier)) = (&mut self.engine, &self.tier) else { return };
+        let Some(side) = &mut self.engine else { return };
+        let Some(tier) = &self.tier else { return };
         let handover = &mut side.handover;
         if !handover.is_asked && !handover.evacuates || tier.is_shared() {
             return;
         }
         let gate = tier.gate.stats(now);
-        let is_ordered = !handover.evacuates && gate.steering.evacuate_to.is_some();
+        let is_operators_order = !handover.evacuates && gate.steering.evacuate_to.is_some();
         let backup = tier.backup_to(now).filter(|site| gate.wanting.contains(site));
-        let to = backup.filter(|_| handover.is_asked && !is_ordered);
+        let to = if handover.is_asked && !is_operators_order { backup } else { None };
         handover.has_records = to.is_some_and(|to| {
             let progress = tier.progress(now);
             progress.living() > 0 || of_site(&progress.at_risk, to) > 0
         });
-        if std::mem::replace(&mut handover.evacuates, to.is_some()) == to.is_some() {
+        if handover.evacuates == to.is_some() {
             return;
         }
+        handover.evacuates = to.is_some();
         match to {
             Some(to) => tracing::info!(target: LOG, to = to.0, "the calls leave before a stop"),
             None => tracing::info!(target: LOG, "the handover of the calls has ended"),

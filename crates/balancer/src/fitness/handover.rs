@@ -47,8 +47,10 @@ impl Fitness {
     pub(super) fn judge_handover(&mut self) {
         let now = self.own.at;
         self.handover.take_if(|handover| now.since(handover.asked_at) >= DRAINS_FOR);
-        let has_successor = self.handover.is_some() && self.has_successor();
-        if let Some(handover) = self.handover.as_mut().filter(|_| has_successor) {
+        if self.handover.is_some()
+            && self.has_successor()
+            && let Some(handover) = &mut self.handover
+        {
             handover.possible_at = Some(now);
         }
         let stopping = self.running_handover().map(|it| it.stopping).unwrap_or_default();
@@ -109,8 +111,8 @@ impl Fitness {
         !self.is_out_of_dns(me) || is_cached
     }
 
-    /// What the host of an edge hands over. This outlasts the end of that edge, because the other
-    /// programs of its host end after it.
+    /// Which programs are about to stop at the host of `edge`. The edge's last beacon still counts
+    /// for a while after the edge has ended, because the site's process ends later.
     pub(super) fn stopping_at(&self, edge: usize) -> Stopping {
         let report = self.report(edge).filter(|it| self.is_within(Some(it.at), self.times.lasting));
         report.map_or_else(Stopping::default, |report| Stopping {

@@ -28,7 +28,7 @@ pub enum Announce {
 /// Why an edge is less fit than it could be, the mildest first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Shortfall {
-    /// It yields for a drill, or because it is about to stop.
+    /// The edge yields for a drill, or because it is about to stop.
     StandsBack,
     /// Its public line loses packets.
     Loss,
