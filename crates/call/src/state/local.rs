@@ -67,8 +67,8 @@ impl Local {
     }
 
     /// Makes room for one more transaction: of those that merely linger, the oldest answer goes
-    /// that is not an INVITE's. A repetition of its request would be refused as one that is out of
-    /// order. `false` when all that are there still wait for something.
+    /// that is not an INVITE's, and then the oldest finished re-INVITE. A repetition of its request
+    /// would be refused as one that is out of order. `false` when all still wait for something.
     pub(crate) fn make_room(&mut self, max: usize) -> bool {
         while self.transactions() >= max {
             let lingers =
@@ -81,11 +81,23 @@ impl Local {
                     && matches!(&client_tx.machine, ClientMachine::Invite(machine)
                         if matches!(machine.state, State::Completed { .. }))
             };
+            let is_served_reinvite = |server_tx: &ServerTransaction| {
+                !server_tx.is_initial
+                    && !server_tx.is_pending()
+                    && server_tx.unacknowledged.is_none()
+            };
+            let is_finished_reinvite = |client_tx: &ClientTransaction| {
+                client_tx.is_in_dialog && client_tx.is_invite() && !client_tx.is_open_invite()
+            };
             if let Some(at) = self.server_txs.iter().position(lingers) {
                 self.server_txs.remove(at);
             } else if let Some(at) = self.client_txs.iter().position(answered) {
                 self.client_txs.remove(at);
             } else if let Some(at) = self.client_txs.iter().position(is_refused_call) {
+                self.client_txs.remove(at);
+            } else if let Some(at) = self.server_txs.iter().position(is_served_reinvite) {
+                self.server_txs.remove(at);
+            } else if let Some(at) = self.client_txs.iter().position(is_finished_reinvite) {
                 self.client_txs.remove(at);
             } else {
                 return false;

@@ -120,6 +120,18 @@ fn transactions_are_bounded() {
 }
 
 #[test]
+fn finished_reinvites_make_room_for_further_ones() {
+    let mut world = World::new();
+    let (answered, _) = world.answered();
+    for _ in 0..100 {
+        let to_bob = requests(&world.sends(Method::Invite, &answered)).remove(0);
+        assert_eq!(told(&world.response(ok(&to_bob))), "200/INVITE>alice");
+        assert_eq!(told(&world.sends(Method::Ack, &answered)), "ACK>bob");
+        assert!(world.call.local.transactions() <= world.setting.limits.transactions_max + 1);
+    }
+}
+
+#[test]
 fn a_peer_of_rfc_2543_is_served() {
     let mut world = World::new();
     let mut invite = world.invite();
