@@ -12,6 +12,7 @@ use sim::mixed::hosts::Scenario;
 const HEADER: &str = "\
 # Faults of the product that `cargo xtask sim --world hosts` finds; `--accept CAUSE` writes this.
 # Below each `= cause` are its scenarios with their seeds, and the complaints of each such run.
+# Lines that begin with `>` explain the cause. The causes are model-labelled.
 ";
 
 /// The name of a scenario, and the seed of its calls.
@@ -29,7 +30,11 @@ struct Entry {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct KnownFaults(BTreeMap<Run, Entry>);
+pub(crate) struct KnownFaults {
+    entries: BTreeMap<Run, Entry>,
+    /// The lines that explain each cause. A cause with such lines stays even if no run shows it.
+    notes: BTreeMap<String, Vec<String>>,
+}
 
 /// How a run compares with the list.
 #[derive(Debug, PartialEq, Eq)]
@@ -77,12 +82,15 @@ pub(crate) fn read_cause(text: &str) -> Result<String, &'static str> {
 impl KnownFaults {
     pub(crate) fn parse(text: &str) -> io::Result<Self> {
         let mut entries = BTreeMap::new();
-        let mut cause = None;
+        let mut notes: BTreeMap<String, Vec<String>> = BTreeMap::new();
+        let mut cause: Option<&str> = None;
         let mut entry: Option<&mut Entry> = None;
         for (index, line) in text.lines().map(str::trim_end).enumerate() {
             let mistake = |what: &str| io::Error::other(format!("line {}: {what}", index + 1));
             if let Some(words) = line.strip_prefix("= ") {
                 cause = Some(words);
+            } else if let (Some(note), Some(cause)) = (line.strip_prefix("> "), cause) {
+                notes.entry(cause.to_owned()).or_default().push(note.to_owned());
             } else if line.starts_with([' ', '\t']) {
                 let entry = entry.as_mut().ok_or_else(|| mistake("name a scenario first"))?;
                 entry.symptoms.0.insert(line.trim_start().into());
@@ -102,16 +110,16 @@ impl KnownFaults {
         if let Some(((name, _), _)) = entries.iter().find(|(_, it)| it.symptoms.0.is_empty()) {
             return Err(io::Error::other(format!("{name} has no complaint: remove it")));
         }
-        Ok(Self(entries))
+        Ok(Self { entries, notes })
     }
 
     pub(crate) fn runs(&self) -> impl Iterator<Item = &Run> {
-        self.0.keys()
+        self.entries.keys()
     }
 
     pub(crate) fn judge<'a>(&'a self, run: &Run, seen: &'a Symptoms) -> Verdict<'a> {
         static NONE: Symptoms = Symptoms(BTreeSet::new());
-        let entry = self.0.get(run);
+        let entry = self.entries.get(run);
         let listed = entry.map_or(&NONE, |entry| &entry.symptoms);
         if listed == seen {
             return entry.map_or(Verdict::Clean, |entry| Verdict::Known(&entry.cause));
@@ -124,9 +132,9 @@ impl KnownFaults {
 
     /// Makes the list agree with a run. A run that is listed already keeps its cause.
     pub(crate) fn accept(&mut self, run: Run, symptoms: Symptoms, cause: &str) {
-        let cause = self.0.remove(&run).map_or(cause.to_owned(), |entry| entry.cause);
+        let cause = self.entries.remove(&run).map_or(cause.to_owned(), |entry| entry.cause);
         if !symptoms.0.is_empty() {
-            self.0.insert(run, Entry { cause, symptoms });
+            self.entries.insert(run, Entry { cause, symptoms });
         }
     }
 }
@@ -134,10 +142,16 @@ impl KnownFaults {
 impl fmt::Display for KnownFaults {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(HEADER)?;
-        let causes: BTreeSet<&String> = self.0.values().map(|entry| &entry.cause).collect();
+        let of_runs = self.entries.values().map(|entry| &entry.cause);
+        let causes: BTreeSet<&String> = of_runs.chain(self.notes.keys()).collect();
         for cause in causes {
             writeln!(f, "\n= {cause}")?;
-            for ((name, seed), entry) in self.0.iter().filter(|(_, entry)| entry.cause == *cause) {
+            for note in self.notes.get(cause).into_iter().flatten() {
+                writeln!(f, "> {note}")?;
+            }
+            for ((name, seed), entry) in
+                self.entries.iter().filter(|(_, entry)| entry.cause == *cause)
+            {
                 writeln!(f, "{name} {seed}")?;
                 for complaint in &entry.symptoms.0 {
                     writeln!(f, "  {complaint}")?;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use sim::mixed::{Complaint, Rule};
 
-use super::{KnownFaults, Run, Symptoms, Verdict};
+use super::{HEADER, KnownFaults, Run, Symptoms, Verdict};
 
 const LINE: &str = "NoService: user got 487 to INVITE [plain]";
 const COMPLAINT: &str = "call 3: user3 got 487 to INVITE; after 2 s";
@@ -64,4 +64,10 @@ fn a_mistake_is_refused_with_its_line() {
         let refusal = KnownFaults::parse(text).unwrap_err().to_string();
         assert!(refusal.contains(words), "{refusal}");
     }
+}
+
+#[test]
+fn an_explained_cause_is_written_back_without_any_run() {
+    let text = format!("{HEADER}\n= open bug: rare\n> No listed seed\n> shows it.\n");
+    assert_eq!(KnownFaults::parse(&text).unwrap().to_string(), text);
 }
