@@ -451,6 +451,10 @@ impl Balancer {
             }
             Kind::Response | Kind::NotSip | Kind::Request { .. } => {}
         }
+        if self.consulted.is_muted && !observers::is_of_options(&scan) {
+            self.drops.fenced += 1;
+            return;
+        }
         let copy = self.copies.note(&bytes);
         self.repeated += u64::from(copy > 0);
         let call = self.call_of(&scan, token, &bytes);
@@ -637,7 +641,7 @@ impl Balancer {
             return;
         };
         match frame {
-            EdgeFrame::Pong { nonce, engine, serving, peers, report } => {
+            EdgeFrame::Pong { nonce, engine, serving, peers, mut report } => {
                 let is_stuck = report.as_ref().is_some_and(|report| report.is_stuck)
                     && self.planted != Some(Planted::StuckEngineServes);
                 let serving = serving && !(is_stuck && self.has_fitter_engine(from));
@@ -645,6 +649,11 @@ impl Balancer {
                 let is_slow = report.as_ref().is_some_and(|report| report.is_slow);
                 let pong = Pong { engine, serving, is_stuck, is_slow, shedding };
                 let site = self.engines.note_pong(now, from, Instant(nonce), pong);
+                if let Some(site) = site
+                    && let Some(lease) = report.as_mut().and_then(|it| it.lease.as_mut())
+                {
+                    self.consulted.note_lease(now, site, lease);
+                }
                 // A site that returns, or an engine that has lost its state tier, hears nobody.
                 if let Some(site) = site.filter(|_| serving) {
                     self.take_site_report(now, site, peers, report);

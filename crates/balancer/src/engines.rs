@@ -215,6 +215,11 @@ impl Engines {
         self.of(site).any(Engine::is_up)
     }
 
+    /// Whether an engine of `site` answers pings, even if it does not serve.
+    pub(crate) fn is_pinged_back(&self, site: SiteId) -> bool {
+        self.pinged().any(|engine| engine.site == site && !engine.is_missed)
+    }
+
     /// Whether an engine of `site` serves and can commit, fenced or not.
     pub(crate) fn commits(&self, site: SiteId) -> bool {
         self.of(site).any(Engine::commits)

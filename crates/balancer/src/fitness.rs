@@ -2,21 +2,26 @@
 //!
 //! Both edges and the witnesses run this core. Ten times a second each sends the others a *beacon*
 //! with what it observes, over its public *line* and over the private *link*. So all derive the
-//! same table while any path joins them, also one through a third host or through a phone.
+//! same table while any path joins them, also one through a third host.
 //!
 //! ```text
 //! beacons ─► neighbour ─► line ──┐    ┌► lead, mover ─► BGP, `/v1/ready`, the `move` program
 //! SIP ─► probing ─► parties ─────┼────┼► advice ─► pings ─► a site's edge, relay and doubt
-//! reflection ─► verdict ─────────┘    └► table ─► status, alarms
+//! the sites' lease ─► verdict ───┘    └► table ─► status, alarms
 //! ```
 //! Fitness is a preference. A part yields only to a strictly fitter one, so a fault that hits both
-//! hosts, a silent prober and a probe that never worked change nothing.
+//! hosts, a silent prober and a probe that never worked change nothing. The crate `lease` keeps
+//! two sites from acting in one call, and the beacons only carry its messages.
 
 mod advice;
 mod beacon;
+mod beside_0_5;
 mod further;
 mod handover;
+mod introductions;
+mod isolation;
 mod lead;
+mod lease_mail;
 mod line;
 mod mover;
 mod neighbour;
@@ -24,7 +29,6 @@ mod options;
 mod parties;
 mod party_path;
 mod probing;
-mod reflection;
 mod responder;
 mod table;
 mod times;
@@ -47,7 +51,7 @@ pub use mover::Move;
 use mover::{Mover, Stance};
 use neighbour::Neighbour;
 pub(crate) use options::{is_of_edge, is_refusal};
-pub(crate) use parties::{Owner, Seen};
+pub(crate) use parties::{Owner, Seen, Terms};
 pub use responder::Responder;
 pub use table::{Grade, Row};
 pub use times::Times;
@@ -186,9 +190,13 @@ pub struct Fitness {
     further: further::Hosts,
     parties: parties::Parties,
     probing: probing::Probing,
-    reflection: reflection::Reflection,
+    mail: lease_mail::Mail,
+    reflection: beside_0_5::Reflection,
     verdict: Verdict,
     verdict_since: Instant,
+    silence: isolation::Silence,
+    /// The time of the tick before the present one.
+    ticked_at: Instant,
     started_at: Instant,
     /// When this process started or last went on after a pause.
     awake_at: Instant,
@@ -202,6 +210,8 @@ pub struct Fitness {
     unserved_at: Instant,
     /// When this edge last had a reason to yield.
     unfit_at: Option<Instant>,
+    /// When SIP for the moving address last arrived only at this edge.
+    held_address_at: Option<Instant>,
     /// Since when SIP for the moving address should have been arriving at this edge.
     expects_sip_since: Instant,
     /// When this edge last waited for that SIP in vain.
@@ -228,7 +238,7 @@ impl Fitness {
             number: 0,
             at: now,
             hearing: Vec::new(),
-            parts: Parts::default(),
+            parts: Parts { knows_lease: true, ..Parts::default() },
             traffic: Traffic::default(),
             stance: Stance::default(),
         };
@@ -240,9 +250,12 @@ impl Fitness {
             times: Times::of(config.failover_after),
             parties: Default::default(),
             probing: Default::default(),
+            mail: lease_mail::Mail::new(now, &config),
             reflection: Default::default(),
             verdict: Verdict::Together,
             verdict_since: now,
+            silence: Default::default(),
+            ticked_at: now,
             started_at: now,
             awake_at: now,
             stalls: [None; 3],
@@ -250,6 +263,7 @@ impl Fitness {
             parted_at: now,
             unserved_at: now,
             unfit_at: None,
+            held_address_at: None,
             expects_sip_since: now,
             missed_sip_at: None,
             stands_back_until: now,
@@ -306,7 +320,7 @@ impl Fitness {
     pub fn counters(&self) -> [(&'static str, u64); 4] {
         [
             ("beacons_refused", self.refused),
-            ("beacons_reflected", self.reflection.received),
+            ("beacons_reflected", self.probing.introduced),
             ("parties_probed", self.probing.sent),
             ("trunks_not_compared", self.parties.untracked),
         ]
@@ -326,7 +340,7 @@ impl Fitness {
 
     /// Judges all anew, and sends the beacons. `traffic` is what this host's balancer observes.
     pub(crate) fn tick(&mut self, now: Instant, traffic: Traffic) {
-        self.own.at = now;
+        self.ticked_at = std::mem::replace(&mut self.own.at, now);
         self.note_pause(now.since(self.tick_at));
         self.tick_at = now + self.times.tick;
         self.own.number += 1;
@@ -339,6 +353,7 @@ impl Fitness {
             self.judge_parties();
             self.judge_lines();
             self.judge_peer();
+            self.judge_silence();
             self.judge_lead();
             self.probe_further();
         }
@@ -349,7 +364,8 @@ impl Fitness {
             }
         }
         if EDGES.contains(&self.config.me) {
-            self.reflect();
+            self.reflect_beside_0_5();
+            self.introduce_phones();
         }
     }
 
@@ -376,6 +392,7 @@ impl Fitness {
             sightings: Vec::new(),
             paths: Vec::new(),
             stream_trunks: Vec::new(),
+            lease: Vec::new(),
         }
     }
 
@@ -387,6 +404,9 @@ impl Fitness {
         };
         let relayed = self.others().filter_map(|member| self.heard(member)).filter(is_news);
         let mut beacon = Beacon { relayed: relayed.cloned().collect(), ..self.bare_beacon(to) };
+        let mail = self.mail.take(to);
+        let mut bundles = mail.chunks(lease_mail::IN_ONE_BEACON).map(<[_]>::to_vec);
+        beacon.lease = bundles.next().unwrap_or_default();
         if EDGES.contains(&to) {
             let is_standby = self.config.shares_address && !self.parties.is_standby;
             let probation = self.config.probation;
@@ -396,6 +416,13 @@ impl Fitness {
             let servers = beacon.paths.iter().filter_map(|it| self.parties.stream_to(it.address));
             beacon.stream_trunks = servers.cloned().map(StreamTrunk::from).collect();
         }
+        self.send_on_both_paths(to, &beacon);
+        for lease in bundles {
+            self.send_on_both_paths(to, &Beacon { lease, ..self.bare_beacon(to) });
+        }
+    }
+
+    fn send_on_both_paths(&mut self, to: usize, beacon: &Beacon) {
         let bytes = beacon.seal(self.own.at, &self.config.secret);
         let public = self.neighbours[to].public_address;
         self.outputs.push_back(Output::Send {
@@ -432,6 +459,9 @@ impl Fitness {
         }
         for trunk in beacon.stream_trunks {
             self.parties.learn_stream(trunk.into());
+        }
+        for message in beacon.lease {
+            self.take_lease_message(now, message);
         }
         for report in beacon.relayed {
             if let Some(author) = self.neighbour_mut(report.member) {

@@ -46,6 +46,6 @@ pub use shedding::Shedding;
 pub use stats::{Detour, Drops, EngineStats, Health, RegionStats, SiteStats, Stats};
 pub use stream_frame::StreamFrame;
 pub use timers::{FAILOVER_AFTER, Timers};
-pub use verdict::{SiteReport, SitesSeen, Verdict};
+pub use verdict::{LeaseMail, LeaseReport, SiteReport, SitesSeen, Verdict};
 pub use waiting::races_timer;
 pub use witness::Witness;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use vocab::SiteId;
-use wire::{Message as _, Reader, Writer};
+use wire::{Message, Reader, Writer, message};
 
 use crate::fitness::Advice;
 use crate::policy::Fence;
@@ -21,6 +21,7 @@ const STUCK: u8 = 8;
 const SLOW: u8 = 16;
 const STOPPING: u8 = 32;
 const HANDING_OVER: u8 = 64;
+const WITH_LEASE: u8 = 128;
 
 /// What a balancer tells an engine with each ping.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -42,6 +43,65 @@ pub struct SitesSeen {
     pub fences: Vec<(SiteId, Fence)>,
     /// Which edges and relays the sites are to use.
     pub advice: Advice,
+    /// What the edge of a deployment has for the site's lease.
+    pub lease: Option<LeaseMail>,
+}
+
+/// The part of a ping that is for the lease.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct LeaseMail {
+    /// The time from which the durations of the lease derive.
+    pub failover_after: Duration,
+    /// Whether the deployment has a witness.
+    pub has_witness: bool,
+    /// A voter runs release 0.5, so the sites have to do without the lease.
+    pub is_beside_0_5: bool,
+    /// The other site answers the edge, whether it is fenced or not.
+    pub does_peer_answer: bool,
+    /// The requests and replies for this site.
+    pub messages: Vec<lease::Message>,
+}
+
+// The fields follow those of the advice in one protocol buffer.
+message! {
+    impl struct LeaseMail {
+        failover_after: Duration = 40,
+        has_witness: bool = 41,
+        is_beside_0_5: bool = 42,
+        messages: Vec<lease::Message> = 43,
+        does_peer_answer: bool = 44,
+    }
+}
+
+/// The part of a pong that comes from the lease. It answers only a ping with a [`LeaseMail`].
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct LeaseReport {
+    /// The site holds the lease on its own calls.
+    pub holds_own: bool,
+    /// The site has held that lease, and has lost it.
+    pub is_lost: bool,
+    /// The site holds the lease on the other site's calls.
+    pub holds_other: bool,
+    /// One voter is on record as away, so the site goes on even if it loses the other one.
+    pub needs_no_vote: bool,
+    /// The witness is that voter.
+    pub is_witness_away: bool,
+    /// The site acts only under the lease. That is not so beside release 0.5.
+    pub is_enforced: bool,
+    /// The requests and replies for the other voters.
+    pub messages: Vec<lease::Message>,
+}
+
+message! {
+    impl struct LeaseReport {
+        holds_own: bool = 1,
+        holds_other: bool = 2,
+        needs_no_vote: bool = 3,
+        is_witness_away: bool = 4,
+        is_enforced: bool = 5,
+        messages: Vec<lease::Message> = 6,
+        is_lost: bool = 7,
+    }
 }
 
 /// What a site tells a balancer with each pong.
@@ -69,11 +129,13 @@ pub struct SiteReport {
     pub returned: Vec<SiteId>,
     /// The new calls that the engine wants dropped.
     pub shedding: Option<Shedding>,
+    /// How the engine's lease stands.
+    pub lease: Option<LeaseReport>,
 }
 
 impl SitesSeen {
     /// ```text
-    /// dead_after (ms, 4)|count|sites (2 each)|count|site (2), by (2), id (8) each|advice
+    /// dead_after (ms, 4)|count|sites (2 each)|count|site (2), by (2), id (8) each|advice, lease
     /// ```
     pub(crate) fn put(&self, out: &mut Vec<u8>) {
         out.put_u32(u32::try_from(self.dead_after.as_millis()).unwrap_or(u32::MAX));
@@ -83,9 +145,10 @@ impl SitesSeen {
             out.put_u16(fence.by.0);
             out.put_u64(fence.id);
         });
-        let mut advice = BytesMut::new();
-        self.advice.write(&mut Writer::new(&mut advice));
-        out.put(advice);
+        out.put(encoded(&self.advice));
+        if let Some(lease) = &self.lease {
+            out.put(encoded(lease));
+        }
     }
 
     /// The advice is a protocol buffer, to which a later release can add fields. Advice that cannot
@@ -98,13 +161,16 @@ impl SitesSeen {
         })?;
         let rest = Bytes::copy_from_slice(from).into();
         let advice = Advice::read_fields(&Reader::new(&rest)).unwrap_or_default();
-        Some(Self { dead_after, heard, fences, advice })
+        let mail = LeaseMail::read_fields(&Reader::new(&rest)).ok();
+        let lease = mail.filter(|mail| !mail.failover_after.is_zero());
+        Some(Self { dead_after, heard, fences, advice, lease })
     }
 }
 
 impl SiteReport {
     /// ```text
-    /// flags|count|sites (2 each)|count|ids (8 each)|count|sites (2 each)|shedding, if any
+    /// flags|count|sites (2 each)|count|ids (8 each)|count|sites (2 each)|
+    /// length (2) and lease, if flagged|shedding, if any
     /// ```
     pub(crate) fn put(&self, out: &mut Vec<u8>) {
         out.put_u8(
@@ -114,11 +180,16 @@ impl SiteReport {
                 | (u8::from(self.is_stuck) * STUCK)
                 | (u8::from(self.is_slow) * SLOW)
                 | (u8::from(self.is_stopping) * STOPPING)
-                | (u8::from(self.is_handing_over) * HANDING_OVER),
+                | (u8::from(self.is_handing_over) * HANDING_OVER)
+                | (u8::from(self.lease.is_some()) * WITH_LEASE),
         );
         put_list(&self.heard_by_others, out, |site, out| out.put_u16(site.0));
         put_list(&self.merged, out, |id, out| out.put_u64(*id));
         put_list(&self.returned, out, |site, out| out.put_u16(site.0));
+        if let Some(lease) = self.lease.as_ref().map(encoded) {
+            out.put_u16(u16::try_from(lease.len()).expect("the mail of a ping is bounded"));
+            out.put(lease);
+        }
         if let Some(shedding) = &self.shedding {
             shedding.put(out);
         }
@@ -137,9 +208,22 @@ impl SiteReport {
             heard_by_others: list(&mut from, site)?,
             merged: list(&mut from, |from| from.try_get_u64().ok())?,
             returned: list(&mut from, site).unwrap_or_default(),
+            lease: if flags & WITH_LEASE == 0 { None } else { Some(lease_report(&mut from)?) },
             shedding: Shedding::read(&mut from),
         })
     }
+}
+
+fn encoded(message: &impl Message) -> BytesMut {
+    let mut bytes = BytesMut::new();
+    message.write(&mut Writer::new(&mut bytes));
+    bytes
+}
+
+fn lease_report(from: &mut &[u8]) -> Option<LeaseReport> {
+    let length = usize::from(from.try_get_u16().ok()?);
+    let fields = Bytes::copy_from_slice(from.split_off(..length)?).into();
+    LeaseReport::read_fields(&Reader::new(&fields)).ok()
 }
 
 fn put_list<T>(all: &[T], out: &mut Vec<u8>, put: impl Fn(&T, &mut Vec<u8>)) {

@@ -69,6 +69,7 @@ pub use outgoing::stir_shaken::telephone_number;
 pub use outgoing::weights::draw_by_weight;
 pub use query::census::{Answered, Parties, Phase, Statuses};
 pub use query::forked_invite::asked_for;
+pub use query::lease::WithoutLease;
 pub use query::named_dialog::{forget_names, is_for_a_dialog, named_call};
 pub use query::status::Watching;
 pub use query::summary::{LegSummary, Summary};

@@ -4,6 +4,7 @@ pub(crate) mod census;
 pub(crate) mod challenged_invite;
 pub(crate) mod forked_invite;
 pub(crate) mod labels;
+pub(crate) mod lease;
 pub(crate) mod matching;
 pub(crate) mod named_dialog;
 pub(crate) mod prack;

@@ -99,6 +99,9 @@ pub struct Setting {
     /// Since when this site may have been replaced. A timeout then ends no answered call that is
     /// older, or has woken here: another site may have a copy that it has never acknowledged.
     pub site_in_doubt_since: Option<Instant>,
+    /// Since when this site has lacked the lease that it had. Its phones may have gone over to the
+    /// other site meanwhile.
+    pub lease_lost_since: Option<Instant>,
     /// The site that stored the record which is stepped. The engine sets this for each step.
     pub stored_by: SiteId,
     /// The hosts that have challenged a BYE but not its INVITE. The engine learns them.
@@ -229,6 +232,7 @@ impl Setting {
             wall: (Instant(0), WallTime(0)),
             may_be_replaced: false,
             site_in_doubt_since: None,
+            lease_lost_since: None,
             stored_by: here,
             bye_challengers: Vec::new(),
             early: BTreeSet::new(),

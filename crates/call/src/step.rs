@@ -132,6 +132,9 @@ impl Call {
         effects.extend(accounts.map(|account| Effect::Cdr(Box::new(account))));
         let tell = |events| effects.push(Effect::Events(events));
         stepper.call.take_events(&stepper.env, stepper.is_of_former_customer, tell);
+        if let Some(ended_at) = stepper.ended_at {
+            backdate(&mut effects, ended_at, stepper.env.now);
+        }
         self.local.prune();
         let changed = before.map_or(Changed::Crossing, |it| self.changed_since(it, setting));
         Step { effects, changed }
@@ -149,6 +152,17 @@ impl Call {
             Changed::Local
         } else {
             Changed::Crossing
+        }
+    }
+}
+
+/// Moves the ends of calls among the effects back to `ended_at`.
+fn backdate(effects: &mut [Effect], ended_at: Instant, now: Instant) {
+    for effect in effects {
+        if let Effect::Cdr(cdr) = effect {
+            cdr.backdate(ended_at);
+        } else if let Effect::Events(events) = effect {
+            events.backdate(now.since(ended_at));
         }
     }
 }

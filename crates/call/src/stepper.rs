@@ -48,6 +48,8 @@ pub(crate) struct Stepper<'a> {
     pub(crate) accounts: Vec<Cdr>,
     /// Who has ended them; empty if that follows from the input.
     pub(crate) ended_by: Bytes,
+    /// When they really ended, if that was before this step.
+    pub(crate) ended_at: Option<Instant>,
     /// Callers whose first INVITE was refused in this step: their legs end, if they have not.
     pub(crate) refused: Vec<(u16, StatusCode)>,
     /// The request was refused because it met another offer. It has a transaction, but says nothing
@@ -103,6 +105,7 @@ pub(crate) fn stepper<'a>(call: &'a mut Call, now: Instant, setting: &'a Setting
         ended: Vec::new(),
         accounts: Vec::new(),
         ended_by: Bytes::new(),
+        ended_at: None,
         refused: Vec::new(),
         has_glared: false,
         may_be_replaced,

@@ -266,8 +266,8 @@ pub enum BackupCommand {
         /// The home of the calls.
         #[arg(long)]
         site: u16,
-        /// Although the site answers. Its calls are taken from it, and nothing goes home from here
-        /// until `rehome return start`.
+        /// Takes the calls although the site answers, or although the witness cannot confirm that
+        /// it is down. Nothing goes home from here until `rehome return start`.
         #[arg(long)]
         force: bool,
         /// Ends the order: no more calls are woken, and those that are stay so.

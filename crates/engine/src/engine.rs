@@ -24,6 +24,7 @@ use crate::find_call::second_key;
 use crate::held::Grant;
 use crate::ingress::{self, Ingress};
 use crate::input_output::{Input, Output, Reason};
+use crate::leases::Leases;
 use crate::lookups::Lookups;
 use crate::news::{self, Newsstand};
 use crate::next_hops::Hops;
@@ -64,6 +65,7 @@ pub struct Engine {
     pub(crate) entrance: Option<Entrance>,
     pub(crate) tier: Tier,
     pub(crate) sites: Sites,
+    pub(crate) leases: Leases,
     pub(crate) inbox: SiteInbox,
     pub(crate) cache: Cache,
     /// When the cache was last looked through for calls that are overdue.
@@ -105,6 +107,7 @@ impl Engine {
             entrance: config.admission.clone().map(|it| Entrance::new(it, &config.setting.secret)),
             tier: Tier::new(&config.views, config.limits.tier_patience),
             sites: Sites::new(config.here, config.start),
+            leases: Leases::ALL,
             inbox: SiteInbox::default(),
             cache: Cache::new(config.limits.cache_calls_max),
             cache_pruned_at: Instant(0),
@@ -204,6 +207,7 @@ impl Engine {
                 }
                 self.sites.note_doubt(now, may);
             }
+            Input::Leases(leases) => self.note_leases(now, leases),
             Input::EdgesLost(lost) => self.lose_edges(now, &lost),
             Input::EdgeStops(edge) => self.config.setting.update(|it| it.edges.stopping = edge),
             Input::PathsCut(cuts) => {
@@ -280,6 +284,7 @@ impl Engine {
         config.share_rules();
         let own_rules = config.admission.clone();
         config.succeed(&mut self.config);
+        config.setting.lease_lost_since = self.config.setting.lease_lost_since;
         let Config { setting, admission, limits, next_hops, .. } = config;
         let old = &mut self.config;
         self.hops.set_secret(&setting.secret);

@@ -118,6 +118,8 @@ pub enum Input {
     },
     /// From now on, or no longer: see [`call::Setting::may_be_replaced`].
     MayBeReplaced(bool),
+    /// The site's leases have changed. An engine that is never told needs none.
+    Leases(crate::Leases),
     /// These edges are given up, and no others: see [`call::Edges::lost`].
     EdgesLost(Vec<SocketAddr>),
     /// The edge that is about to stop, if one is: see [`call::Edges::stopping`].

@@ -34,6 +34,7 @@ mod held;
 mod homing;
 mod ingress;
 mod input_output;
+mod leases;
 mod lookups;
 mod metering;
 mod news;
@@ -74,6 +75,7 @@ pub use admission::Name as UserName;
 pub use config::{Backlog, Config, Limits, Tenant};
 pub use engine::{Engine, OnStep};
 pub use input_output::{Input, Login, Output, Reason};
+pub use leases::Leases;
 pub use overload::Flood;
 #[doc(hidden)]
 pub use planted::Planted;

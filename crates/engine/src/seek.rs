@@ -228,11 +228,15 @@ impl Engine {
         self.ask(now, key, turn);
     }
 
-    /// Whether a balancer of ours has sent the message on a detour, while another one may still
-    /// hear the site of its dialog. A 481 or a BYE would end a call that goes on there.
+    /// Whether the site of the message's dialog cannot be asked, but may still run: a balancer of
+    /// ours has sent the message on a detour, or a partition is just healing. A 481 or a BYE would
+    /// end a call that goes on there.
     fn may_live_behind_cut(&self, arrival: &Arrival) -> bool {
         let site = arrival.balanced_to(&self.config.setting.secret);
-        site.is_some_and(|site| self.sites.doubts_death_of(site))
+        let is_unlinked = |site| site != self.config.here && !self.sites.is_alive(site);
+        site.is_some_and(|site| {
+            self.sites.doubts_death_of(site) || self.leases.is_peer_running && is_unlinked(site)
+        })
     }
 
     /// Ends a message that belongs to no call that is known.

@@ -171,11 +171,15 @@ impl Sites {
         self.in_doubt_since
     }
 
-    /// Whether another site may be running a call in this one's place. That needs a copy, which a
-    /// call lacks that began here and has never crossed.
+    /// Whether another site may be running a call in this one's place.
     pub(crate) fn may_be_replaced(&self, header: &RecordHeader) -> bool {
-        let has_stayed = || header.origin == self.here && header.stamp.epoch == self.first_epoch();
-        self.is_in_doubt() && !(header.crossed.is_empty() && has_stayed())
+        self.is_in_doubt() && self.may_have_copy(header)
+    }
+
+    /// Whether another site may have a call. It lacks one that began here and has never crossed.
+    pub(crate) fn may_have_copy(&self, header: &RecordHeader) -> bool {
+        let has_stayed = header.origin == self.here && header.stamp.epoch == self.first_epoch();
+        !has_stayed || !header.crossed.is_empty()
     }
 
     /// Whether a site that can be asked may have begun one of the calls that are in set-up here.

@@ -37,6 +37,7 @@ impl Standby {
             | Input::NewView(_)
             | Input::Clock(_)
             | Input::MayBeReplaced(_)
+            | Input::Leases(_)
             | Input::EdgesLost(_)
             | Input::EdgeStops(_)
             | Input::PathsCut(_)

@@ -376,6 +376,18 @@ pub(crate) fn age_of_false_start(key: CallKey, start: Start<'_>, now: Instant) -
     age.ok().flatten()
 }
 
+/// What may be done with a call without a lease. One that cannot be read is left alone.
+pub(crate) fn without_lease(key: CallKey, start: Start<'_>, now: Instant) -> call::WithoutLease {
+    let allowed = catch_unwind(AssertUnwindSafe(|| match start {
+        Start::Active(record) | Start::Wake(record) => {
+            decode(key, record, now).ok().map(|(call, _)| call.without_lease())
+        }
+        Start::Cached(cached) => Some(cached.call.without_lease()),
+        Start::Begin { .. } | Start::Ghost | Start::Lent(_) => None,
+    }));
+    allowed.ok().flatten().unwrap_or(call::WithoutLease::End)
+}
+
 /// Whether the record is of a call that rings. One that cannot be read does not.
 pub(crate) fn rings(key: CallKey, record: &Record, now: Instant) -> bool {
     let rings = catch_unwind(AssertUnwindSafe(|| {

@@ -222,7 +222,7 @@ impl Engine {
         record: &Record,
     ) {
         let resumes = grant.resume || grant.cause == Cause::Resume;
-        match self.cache.take(key, record.header.stamp) {
+        match self.take_cached(key, record.header.stamp) {
             Some(cached) if !resumes => self.work_cached(now, key, turn, grant, &cached),
             Some(_) | None => self.step(now, key, turn, grant, Start::Active(record)),
         }
@@ -253,7 +253,7 @@ impl Engine {
         mut turn: Turn,
         grant: Grant,
     ) {
-        let kept = grant.base.and_then(|stamp| self.cache.take(key, stamp));
+        let kept = grant.base.and_then(|stamp| self.take_cached(key, stamp));
         match kept {
             Some(cached) if is_moved_on(&cached.call, &turn, self.sites.may_have_twins(now)) => {
                 self.stats.cache_hits += 1;
@@ -277,8 +277,9 @@ impl Engine {
     }
 
     /// Reads what the turn needs of other records, and then steps its call.
-    fn step(&mut self, now: Instant, key: CallKey, turn: Turn, grant: Grant, start: Start<'_>) {
+    fn step(&mut self, now: Instant, key: CallKey, mut turn: Turn, grant: Grant, start: Start<'_>) {
         let active = start.is_active();
+        let Some(grant) = self.apply_lease(now, key, &mut turn, grant, start) else { return };
         let resume = active && (grant.resume || grant.cause == Cause::Resume);
         let expires = || step::expiry_in_doubt(key, start, now, &self.config.setting);
         let (due, is_in_doubt) =

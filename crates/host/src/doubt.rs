@@ -1,9 +1,9 @@
 //! Decides whether this site may have been replaced. The engine then ends no call for a timeout.
 //!
-//! That is so while it is fenced or out of date after a pause, and while another site is silent and
-//! nobody vouches for this one. Balancers of ours vouch if all of them hear it, and the edge of a
-//! deployment also by its verdict that the other host is gone. Without balancers only an
-//! operator's order to wake that site's calls says as much.
+//! That is so while it is fenced, lacks its lease or is stale after a pause, and while another
+//! site is silent and nobody vouches for this one. Balancers of ours vouch if all of them hear it,
+//! and the edge of a deployment also if the witness confirms that the other host is gone. Without
+//! balancers only an operator's order to wake that site's calls says as much.
 //!
 //! ```text
 //!   Sure ── a cause ──► Doubting ── no cause ──► Lingering ── `LINGERS_FOR` ──► Sure
@@ -87,7 +87,8 @@ impl<E> EngineSide<E> {
         let is_silent = self.greeted_by == Instant::NEVER && silent.clone().next().is_some();
         doubt.silent_since = is_silent.then(|| doubt.silent_since.unwrap_or(now));
         doubt.was_parted &= is_silent;
-        if self.hold.refuses_events() || condition.is_merging && doubt.state != State::Sure {
+        let is_merging = condition.is_merging && doubt.state != State::Sure;
+        if self.hold.refuses_events() || is_merging || !self.lease.held(now).own {
             return true;
         }
         if doubt.silent_since.is_none_or(|since| now.since(since) >= DOUBTED_FOR) {

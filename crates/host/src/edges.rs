@@ -152,6 +152,12 @@ impl Edges {
         self.believed(now).is_some_and(|advice| advice.stopping_site == Some(site))
     }
 
+    /// Whether the last ping of each edge has said that all voters know the lease.
+    pub(crate) fn enforce_lease(&self) -> bool {
+        let mut verdicts = self.all.iter().filter_map(|seen| seen.verdict.as_ref());
+        verdicts.all(|(said, _)| said.lease.as_ref().is_some_and(|mail| !mail.is_beside_0_5))
+    }
+
     /// Whether the edges confirm that the host of the other site is gone.
     pub(crate) fn is_survivor(&self, now: Instant) -> bool {
         self.believed(now).is_some_and(|advice| advice.is_survivor)
@@ -314,14 +320,15 @@ impl Edges {
         Some(self.told.clone())
     }
 
-    /// The edge that has the moving address, if `peer` gets datagrams from that address.
+    /// The edge that has the moving address, if `peer` gets datagrams or a new connection from that
+    /// address.
     ///
     /// No other edge may send them. The holder gives up a site that it does not hear, and whatever
     /// that site said meanwhile would contradict its backup.
     fn holder_for(&self, now: Instant, peer: Peer) -> Option<SocketAddr> {
         let hosts = self.advice(now);
         let other = hosts.iter().find(|host| host.edge_use == EdgeUse::Connections)?;
-        if peer.transport.is_stream() || runs_on(other, peer) {
+        if peer.connection().is_some() || runs_on(other, peer) {
             return None;
         }
         hosts.iter().find(|host| host.edge_use < EdgeUse::Connections).map(|host| host.edge)

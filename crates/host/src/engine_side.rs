@@ -18,6 +18,7 @@ use crate::doubt::HomeDoubt;
 use crate::edges::Edges;
 use crate::handover::Handover;
 use crate::input_output::{LinkEvent, Output};
+use crate::leasing::Lease;
 use crate::pause::Hold;
 use crate::pending::Pending;
 use crate::planted::Planted;
@@ -98,6 +99,7 @@ pub(crate) struct EngineSide<E> {
     pub(crate) hold: Hold,
     pub(crate) handover: Handover,
     pub(crate) doubt: HomeDoubt,
+    pub(crate) lease: Lease,
     /// Messages that left through another site, and that were sent for another one.
     pub(crate) detoured: [u64; 2],
     pub(crate) planted: Option<Planted>,
@@ -115,9 +117,11 @@ impl<E: EngineCore> EngineSide<E> {
         has_tier: bool,
         pending: &mut Pending,
     ) -> Self {
+        let is_of_deployment = edge.as_ref().is_some_and(|edge| edge.near.is_some());
         Self {
             core,
             id,
+            lease: Lease::new(is_of_deployment && site.backup_to.is_some()),
             uplinks: (!has_tier).then(|| Uplinks::new(now, id, name, &connect, pending)),
             edges: edge.map(|edge| Edges::new(now, edge)),
             is_serving: false,
@@ -224,6 +228,11 @@ impl<E: EngineCore> EngineSide<E> {
                 ..
             }) => {
                 self.is_serving = *here == SiteState::Serving;
+                if let (Some(old), Some(new)) = (&self.condition, condition)
+                    && new.takeovers_commanded > old.takeovers_commanded
+                {
+                    self.lease.take_over(now);
+                }
                 (self.is_refilling, self.condition) = (*is_refilling, condition.clone());
                 self.note_alive(alive);
                 self.renew_doubt(now, pending);
@@ -248,6 +257,9 @@ impl<E: EngineCore> EngineSide<E> {
                 return self.hold.keep_forwarded(input, pending);
             }
             _ => {}
+        }
+        if let Some(leases) = self.lease.change(now) {
+            self.core.handle_input(now, engine::Input::Leases(leases));
         }
         match nth {
             0 => self.core.handle_input(now, input),

@@ -286,6 +286,12 @@ impl<E: EngineCore> Host<E> {
         [("sent_through_peer", out), ("sent_for_peer", for_others)]
     }
 
+    /// In which calls the engine may act at this moment; `None` if it needs no vote for that.
+    #[must_use]
+    pub fn voted_leases(&self, now: Instant) -> Option<engine::Leases> {
+        self.engine.as_ref()?.lease.voted(now)
+    }
+
     /// Whether the engine reaches a replica.
     #[must_use]
     pub fn is_tier_up(&self) -> bool {

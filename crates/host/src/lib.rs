@@ -30,6 +30,7 @@ mod expiry;
 mod handover;
 mod host;
 mod input_output;
+mod leasing;
 mod loads;
 mod lost_edges;
 mod orders;

@@ -55,12 +55,22 @@ impl<E: EngineCore> Host<E> {
     }
 
     /// Wakes the calls that are kept for a site. By force they are taken from one that answers:
-    /// they would go straight back to it, so nothing goes home from then on.
+    /// they would go straight back to it, so nothing goes home from then on. For a silent site,
+    /// force replaces the vote of the witness.
     pub fn activate(&mut self, now: Instant, order: ActivateOrder) -> Ordered {
         let ActivateOrder { site, force } = order;
         let site = SiteId(site);
         self.may_activate(now, site, force)?;
         let is_alive = self.state()?.gate.stats(now).alive.contains_key(&site);
+        if force && !is_alive {
+            self.steer(now, Steer::TakeLease);
+        } else if !is_alive && self.engine.as_ref().is_some_and(|it| !it.lease.held(now).copies) {
+            return Err(Refusal::Conflict(format!(
+                "the witness does not confirm that site {0} is down. If you have made sure of \
+                 that, use `--force`. If site {0} still runs, both sites then act in its calls",
+                site.0
+            )));
+        }
         let force = force && is_alive;
         let mut what = "activation has begun";
         if force {

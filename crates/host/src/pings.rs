@@ -3,7 +3,7 @@
 
 use std::net::SocketAddr;
 
-use balancer::{EdgeFrame, Fence, SiteReport, SitesSeen, StreamFrame};
+use balancer::{EdgeFrame, Fence, LeaseReport, SiteReport, SitesSeen, StreamFrame};
 use bytes::Bytes;
 use edge::Remote;
 use tier_protocol::Fenced;
@@ -11,6 +11,7 @@ use vocab::{Instant, SiteId};
 
 use crate::engine_side::EngineSide;
 use crate::input_output::Output;
+use crate::leasing::Claimant;
 use crate::pending::Pending;
 use crate::planted::Planted;
 
@@ -62,7 +63,8 @@ impl<E> EngineSide<E> {
                     }
                 }
                 self.note_verdict(now, from, routed, verdict.sites.as_ref());
-                self.answer_ping(now, from, nonce, pending);
+                let lease = self.exchange_votes(now, nonce, verdict.sites.as_ref());
+                self.answer_ping(now, from, nonce, lease, pending);
             }
             Ok(
                 EdgeFrame::Outbound { .. }
@@ -106,7 +108,36 @@ impl<E> EngineSide<E> {
         }
     }
 
-    fn answer_ping(&mut self, now: Instant, to: SocketAddr, nonce: u64, pending: &mut Pending) {
+    /// Gives the lease what a ping has for it, and returns what the pong is to carry.
+    fn exchange_votes(
+        &mut self,
+        now: Instant,
+        nonce: u64,
+        seen: Option<&SitesSeen>,
+    ) -> Option<LeaseReport> {
+        let edges = self.edges.as_ref()?;
+        if !edges.enforce_lease() {
+            self.lease.suspend();
+        }
+        let claimant = Claimant {
+            engine: self.id,
+            here: self.here,
+            peer: self.backup_to?,
+            is_sole: self.uplinks.is_none(),
+        };
+        // Only the gate's condition makes a pong carry a report.
+        self.condition.as_ref()?;
+        Some(self.lease.exchange(now, claimant, edges, seen?.lease.as_ref()?, nonce))
+    }
+
+    fn answer_ping(
+        &mut self,
+        now: Instant,
+        to: SocketAddr,
+        nonce: u64,
+        lease: Option<LeaseReport>,
+        pending: &mut Pending,
+    ) {
         let Some(edges) = &self.edges else { return };
         let lacks_replicas = self.uplinks.as_mut().is_some_and(|uplinks| uplinks.is_stuck(now));
         let report = self.condition.as_ref().map(|condition| {
@@ -123,6 +154,7 @@ impl<E> EngineSide<E> {
                 merged: condition.merged.clone(),
                 returned: condition.returned.clone(),
                 shedding: self.shedding.clone(),
+                lease,
             }
         });
         // A site that has restarted may wait in vain for its backup, while a third one hears it.

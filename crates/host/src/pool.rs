@@ -155,6 +155,7 @@ impl<E: EngineCore> EngineCore for Pool<E> {
             | Input::Refused(_)
             | Input::Registered { .. }
             | Input::MayBeReplaced(_)
+            | Input::Leases(_)
             | Input::EdgesLost(_)
             | Input::EdgeStops(_)
             | Input::PathsCut(_)

@@ -6,7 +6,7 @@
 //! only on the clocks running at nearly the same speed, and nothing is written to a disk.
 //!
 //! [`Holder`] is a site's part, and [`Witness`] is the witness's. Begin with `votes`, which has the
-//! rules that all three voters share. No process uses this crate yet.
+//! rules that all three voters share. Decision 79 says how the processes use them.
 
 mod holder;
 mod message;
@@ -15,15 +15,13 @@ mod witness;
 
 use std::time::Duration;
 
-pub use holder::{Config, Holder, Input, Output};
-pub use message::{Epoch, PeerState, Reply, Request, Site, Stamp, Voter};
+pub use holder::{Config, Holder, Input};
+pub use message::{Epoch, Message, PeerState, Reply, Request, Site, Stamp, Voter};
 pub use witness::Witness;
 
 /// The durations of the protocol, which must be the same at all voters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timing {
-    /// The pause between two requests of a site.
-    pub renew_every: Duration,
     /// How long a lease lasts, counted from the sending of its request.
     pub lease: Duration,
     /// How long a voter keeps a promise. Its excess over `lease` is the margin for clock drift.
@@ -33,14 +31,13 @@ pub struct Timing {
     pub settle: Duration,
 }
 
-impl Default for Timing {
-    fn default() -> Self {
-        Self {
-            renew_every: Duration::from_millis(100),
-            lease: Duration::from_millis(1_000),
-            takeover_after: Duration::from_millis(1_100),
-            settle: Duration::from_millis(300),
-        }
+impl Timing {
+    /// The durations with which a takeover is complete when a site is declared dead. The last third
+    /// of `failover_after` is left for the messages.
+    #[must_use]
+    pub fn of(failover_after: Duration) -> Self {
+        let period = failover_after / 15;
+        Self { lease: 9 * period, takeover_after: 10 * period, settle: 3 * period }
     }
 }
 

@@ -3,6 +3,7 @@
 use std::ops::{Index, IndexMut};
 
 use vocab::Instant;
+use wire::{DecodeError, Form, Number, Plain, Reader, Value, Writer, choice, message};
 
 /// One of the two sites that back each other up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -106,8 +107,6 @@ pub struct Request {
     pub claims: [Option<Epoch>; 2],
     /// What the witness is to record about the other site.
     pub peer: PeerState,
-    /// The site has not heard the witness for the time of a takeover.
-    pub misses_witness: bool,
 }
 
 /// A voter's answer to one request.
@@ -123,4 +122,144 @@ pub struct Reply {
     pub grants: [Option<Epoch>; 2],
     /// The witness has the other site on record as absent.
     pub is_peer_absent: bool,
+    /// The witness hears the other site.
+    pub is_peer_heard: bool,
+    /// The site that answers has not heard the witness for the time of a takeover.
+    pub misses_witness: bool,
+}
+
+/// What one voter sends to another one. It may be lost, late or repeated.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Message {
+    /// A site asks a voter.
+    Request {
+        /// Who is asked.
+        voter: Voter,
+        /// What is asked.
+        request: Request,
+    },
+    /// A voter answers.
+    Reply {
+        /// The site that has asked.
+        to: Site,
+        /// Who answers.
+        voter: Voter,
+        /// The answer.
+        reply: Reply,
+    },
+}
+
+impl Message {
+    /// The site to which the message goes; `None` for the witness.
+    #[must_use]
+    pub fn receiver(&self) -> Option<Site> {
+        match *self {
+            Self::Request { voter: Voter::Witness, .. } => None,
+            Self::Request { voter: Voter::Peer, request } => Some(request.from.other()),
+            Self::Reply { to, .. } => Some(to),
+        }
+    }
+
+    /// Whether this message belongs to the same exchange as `other`, and is no older. Only the
+    /// newest message of an exchange is worth sending.
+    #[must_use]
+    pub fn replaces(&self, other: &Self) -> bool {
+        let exchange = |message: &Self| match *message {
+            Self::Request { voter, request } => (true, voter, request.sent),
+            Self::Reply { voter, reply, .. } => (false, voter, reply.request),
+        };
+        let (is_request, voter, asked) = exchange(self);
+        let (other_is_request, other_voter, other_asked) = exchange(other);
+        (is_request, voter, asked.incarnation)
+            == (other_is_request, other_voter, other_asked.incarnation)
+            && asked.at >= other_asked.at
+    }
+}
+
+choice! { impl Site { First = 0, Second = 1 } }
+choice! { impl Voter { Peer = 0, Witness = 1 } }
+choice! { impl PeerState { Present = 0, Silent = 1, Absent = 2, Returned = 3 } }
+
+message! {
+    impl struct Stamp {
+        incarnation: u64 = 1,
+        at: Instant = 2 as Reading,
+    }
+}
+
+message! {
+    impl struct Request {
+        from: Site = 1,
+        sent: Stamp = 2,
+        echo: Option<Stamp> = 3,
+        epochs: [Epoch; 2] = 4 as BySite,
+        claims: [Option<Epoch>; 2] = 5 as BySite,
+        peer: PeerState = 6,
+    }
+}
+
+message! {
+    impl struct Reply {
+        request: Stamp = 1,
+        sent: Stamp = 2,
+        epochs: [Epoch; 2] = 3 as BySite,
+        grants: [Option<Epoch>; 2] = 4 as BySite,
+        is_peer_absent: bool = 5,
+        is_peer_heard: bool = 6,
+        misses_witness: bool = 7,
+    }
+}
+
+message! {
+    impl enum Message {
+        Request = 1 { voter: Voter = 2, request: Request = 3 },
+        Reply = 2 { to: Site = 2, voter: Voter = 3, reply: Reply = 4 }
+    }
+}
+
+impl Number for Epoch {
+    fn number(&self) -> u64 {
+        self.0
+    }
+
+    fn of(number: u64) -> Result<Self, DecodeError> {
+        Ok(Self(number))
+    }
+}
+
+/// A time is sent as its clock read it, because only that clock's process compares it.
+struct Reading;
+
+impl Form<Instant> for Reading {
+    fn write(value: &Instant, number: u32, out: &mut Writer<'_>) {
+        out.number(number, value.0);
+    }
+
+    fn read(value: Value<'_>, _from: &Reader<'_>) -> Result<Instant, DecodeError> {
+        value.number().map(Instant)
+    }
+
+    fn absent() -> Result<Instant, DecodeError> {
+        Ok(Instant(0))
+    }
+}
+
+/// An array with an element for each site is sent as a pair.
+struct BySite;
+
+impl<T: Copy + Default> Form<[T; 2]> for BySite
+where
+    Plain: Form<T>,
+{
+    fn write(value: &[T; 2], number: u32, out: &mut Writer<'_>) {
+        out.message(number, |out| wire::Message::write(&<(T, T)>::from(*value), out));
+    }
+
+    fn read(value: Value<'_>, from: &Reader<'_>) -> Result<[T; 2], DecodeError> {
+        <(T, T) as wire::Message>::read_fields(&from.within(value)?).map(Into::into)
+    }
+
+    fn absent() -> Result<[T; 2], DecodeError> {
+        Ok(Default::default())
+    }
 }

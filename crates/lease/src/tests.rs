@@ -6,10 +6,12 @@ use std::time::Duration;
 
 use Site::{First as A, Second as B};
 use vocab::Instant;
+use wire::Message as _;
 
 use super::*;
 
 const STEP_MS: u64 = 10;
+const ASKS_EVERY_MS: u64 = 100;
 
 /// The end of a path: a site, or the witness.
 type End = Option<Site>;
@@ -25,18 +27,27 @@ struct Network {
     cuts: Vec<(End, End)>,
 }
 
-fn ready_site(now: Instant, config: Config) -> Holder {
-    let mut holder = Holder::new(now, config);
-    holder.handle_input(now, Input::Ready(true));
-    holder
+fn start(now: Instant, site: Site, incarnation: u64, has_witness: bool, timing: Timing) -> Holder {
+    Holder::new(now, Config { site, incarnation, has_witness, is_sole: true, timing })
+}
+
+fn timing() -> Timing {
+    Timing::of(Duration::from_millis(1_500))
+}
+
+/// The message as its receiver reads it.
+fn transmitted(message: Message) -> Message {
+    let mut bytes = bytes::BytesMut::new();
+    message.write(&mut wire::Writer::new(&mut bytes));
+    Message::read_fields(&wire::Reader::new(&bytes.freeze().into())).unwrap()
 }
 
 impl Network {
     /// Returns when each site acts in its own calls.
     fn new(has_witness: bool) -> Self {
-        let (now, timing) = (Instant(0), Timing::default());
-        let start = |site| ready_site(now, Config { site, incarnation: 0, has_witness, timing });
-        let (sites, witness) = (Site::BOTH.map(start), Witness::new(now, timing, 0));
+        let now = Instant(0);
+        let sites = Site::BOTH.map(|site| start(now, site, 0, has_witness, timing()));
+        let witness = Witness::new(now, timing(), 0);
         let mut network = Self { now, sites, witness, has_witness, starts: 0, cuts: Vec::new() };
         network.pass(2_000);
         assert_eq!(network.actors(), [Some(A), Some(B)]);
@@ -45,24 +56,20 @@ impl Network {
 
     fn input(&mut self, site: Site, input: Input) {
         self.sites[site].handle_input(self.now, input);
-        loop {
-            let (here, there) = (Some(site), Some(site.other()));
-            match self.sites[site].poll_output() {
-                Output::Request(Voter::Peer, request) if self.passes(here, there) => {
-                    self.input(site.other(), Input::Request(request));
-                }
-                Output::Request(Voter::Witness, request) if self.passes(here, W) => {
-                    let reply = self.witness.handle_request(self.now, &request);
-                    if self.passes(W, here) {
-                        self.input(site, Input::Reply(Voter::Witness, reply));
-                    }
-                }
-                Output::Reply(reply) if self.passes(here, there) => {
-                    self.input(site.other(), Input::Reply(Voter::Peer, reply));
-                }
-                Output::Request(..) | Output::Reply(_) => {}
-                Output::Timeout(_) => return,
-            }
+        while let Some(message) = self.sites[site].poll_output() {
+            self.send(Some(site), message);
+        }
+    }
+
+    fn send(&mut self, from: End, message: Message) {
+        if !self.passes(from, message.receiver()) {
+            return;
+        }
+        let message = transmitted(message);
+        if let Some(site) = message.receiver() {
+            self.input(site, Input::Message(message));
+        } else if let Some(reply) = self.witness.answer(self.now, &message) {
+            self.send(W, reply);
         }
     }
 
@@ -82,20 +89,18 @@ impl Network {
 
     fn restart(&mut self, end: End) {
         self.starts += 1;
-        let (incarnation, has_witness, timing) = (self.starts, self.has_witness, Timing::default());
         match end {
             Some(site) => {
-                let config = Config { site, incarnation, has_witness, timing };
-                self.sites[site] = ready_site(self.now, config);
+                self.sites[site] = start(self.now, site, self.starts, self.has_witness, timing());
             }
-            None => self.witness = Witness::new(self.now, timing, incarnation),
+            None => self.witness = Witness::new(self.now, timing(), self.starts),
         }
     }
 
     /// The site that acts in the calls of each home.
     fn actors(&self) -> [Option<Site>; 2] {
         Site::BOTH.map(|home| {
-            let acts = |site: &Site| self.sites[*site].acting_epoch(self.now, home).is_some();
+            let acts = |site: &Site| self.sites[*site].may_act(self.now, home);
             let mut acting = Site::BOTH.into_iter().filter(acts);
             let actor = acting.next();
             assert_eq!(acting.next(), None, "both sites act in the calls of {home:?}");
@@ -108,8 +113,10 @@ impl Network {
         let (mut changes, mut actors) = (Vec::new(), self.actors());
         for step in 1..=ms / STEP_MS {
             self.now = self.now + Duration::from_millis(STEP_MS);
-            for site in Site::BOTH {
-                self.input(site, Input::Timeout);
+            if (self.now.0 / 1_000_000).is_multiple_of(ASKS_EVERY_MS) {
+                for site in Site::BOTH {
+                    self.input(site, Input::Ask);
+                }
             }
             if self.actors() != actors {
                 actors = self.actors();
@@ -135,7 +142,7 @@ fn a_site_that_is_cut_off_stops_and_the_other_one_takes_over() {
     assert!(network.ms_until_all_are_at(B) <= 1_200);
     network.cuts.clear();
     assert_eq!(network.pass(5_000), [], "the calls stay until they are handed over");
-    assert_eq!(network.sites[A].known_epoch(A), Epoch(1));
+    assert_eq!(network.sites[A].votes.epochs[A], Epoch(1));
 }
 
 #[test]
@@ -171,12 +178,12 @@ fn a_short_lapse_is_resumed_in_the_same_epoch() {
     let mut network = Network::new(true);
     network.isolate(Some(A));
     network.cut(Some(B), W);
-    network.pass(1_050);
+    network.pass(950);
     assert_eq!(network.actors(), [None, None]);
     network.cuts.clear();
     network.pass(300);
     assert_eq!(network.actors(), [Some(A), Some(B)]);
-    assert_eq!(network.sites[A].acting_epoch(network.now, A), Some(Epoch(0)));
+    assert_eq!(network.sites[A].votes.epochs[A], Epoch(0));
 }
 
 #[test]
@@ -209,21 +216,21 @@ fn a_survivor_outlives_the_witness_and_the_absent_site_cannot_take_over() {
 }
 
 #[test]
-fn without_the_witness_a_site_takes_over_only_when_sip_reaches_it() {
+fn without_the_witness_a_site_takes_over_only_from_a_silent_one_that_is_given_up() {
     for has_witness in [true, false] {
         let mut network = Network::new(has_witness);
         network.isolate(W);
         assert_eq!(network.pass(2_000), []);
         assert!(network.sites[B].is_witness_away());
-        network.input(B, Input::SipArrived);
+        network.input(B, Input::PeerGivenUp);
         assert_eq!(network.actors(), [Some(A), Some(B)], "the peer is still heard");
 
         network.isolate(Some(A));
-        network.input(A, Input::Ready(false));
+        network.restart(Some(A));
         network.pass(2_000);
-        assert_eq!(network.actors(), [None, Some(B)]);
-        network.input(B, Input::SipArrived);
-        assert_eq!(network.actors(), [Some(B); 2]);
+        assert!(!network.sites[B].may_act(network.now, A));
+        network.input(B, Input::PeerGivenUp);
+        assert!(network.sites[B].may_act(network.now, A));
     }
 }
 
@@ -233,10 +240,54 @@ fn after_two_voters_fail_together_only_a_command_resumes_the_calls() {
     network.isolate(Some(A));
     network.isolate(W);
     network.pass(5_000);
-    network.input(B, Input::SipArrived);
+    network.input(B, Input::PeerGivenUp);
     assert_eq!(network.actors(), [None, None]);
     network.input(B, Input::TakeOverByCommand);
     assert_eq!(network.actors(), [Some(B); 2]);
     network.cuts.clear();
     assert_eq!(network.pass(5_000), []);
+}
+
+#[test]
+fn a_site_that_has_taken_over_alone_stays_in_charge_when_the_witness_returns() {
+    let mut network = Network::new(true);
+    network.isolate(W);
+    network.pass(2_000);
+    network.isolate(Some(A));
+    network.restart(Some(A));
+    network.pass(2_000);
+    network.input(B, Input::PeerGivenUp);
+    network.restart(W);
+    network.cuts.retain(|cut| ![(Some(B), W), (W, Some(B))].contains(cut));
+    assert_eq!(network.pass(5_000), []);
+    assert_eq!(network.actors(), [Some(B); 2]);
+}
+
+#[test]
+fn a_site_that_restarts_at_once_keeps_its_calls() {
+    let mut network = Network::new(true);
+    network.restart(Some(A));
+    assert_eq!(network.pass(5_000), [(200, [Some(A), Some(B)])]);
+}
+
+#[test]
+fn one_of_several_holders_of_a_site_gives_no_vote() {
+    let mut network = Network::new(true);
+    let config =
+        Config { site: A, incarnation: 1, has_witness: true, is_sole: false, timing: timing() };
+    network.sites[A] = Holder::new(network.now, config);
+    network.cut(Some(B), W);
+    network.pass(3_000);
+    assert!(!network.sites[B].may_act(network.now, B));
+}
+
+#[test]
+fn the_witness_tells_a_site_that_it_hears_the_other_one() {
+    let mut network = Network::new(true);
+    network.cut(Some(A), Some(B));
+    network.pass(2_000);
+    assert!(network.sites[B].is_peer_heard(network.now));
+    network.cut(Some(A), W);
+    network.pass(1_000);
+    assert!(!network.sites[B].is_peer_heard(network.now));
 }

@@ -52,6 +52,11 @@ impl Votes {
         now >= self.silent_from[site]
     }
 
+    /// Whether a site has just sent a request. One that is neither heard nor silent may be either.
+    pub(crate) fn is_heard(&self, now: Instant, site: Site) -> bool {
+        self.newest[site].is_some() && now + self.timing.lease / 2 < self.silent_from[site]
+    }
+
     /// Whether this voter's vote on the calls of `home` may go to `site`.
     pub(crate) fn is_free_for(&self, now: Instant, home: Site, site: Site) -> bool {
         self.promises[home].is_none_or(|it| now >= it.until || it.epoch.owner(home) == site)
@@ -64,19 +69,22 @@ impl Votes {
         }
     }
 
-    /// Takes a request, and returns whether it may change anything but the epochs.
-    ///
-    /// It must echo a recent reply, so that a site that has gone deaf loses its lease. It must also
-    /// be the newest one of its site, so that a late request cannot undo a later one.
+    /// Whether this request or a later one has been accepted. It is then ignored, so that a late
+    /// request cannot undo a later one.
+    pub(crate) fn is_overtaken(&self, request: &Request) -> bool {
+        self.newest[request.from].is_some_and(|newest| {
+            newest.incarnation == request.sent.incarnation && newest.at >= request.sent.at
+        })
+    }
+
+    /// Takes a request, and returns whether it may change anything but the epochs. It must echo a
+    /// recent reply, so that a site that has gone deaf loses its lease.
     pub(crate) fn accept(&mut self, now: Instant, request: &Request) -> bool {
         self.learn(request.epochs);
         let is_recent = request.echo.is_some_and(|echo| {
             echo.incarnation == self.incarnation && now.since(echo.at) <= self.timing.lease / 2
         });
-        let is_overtaken = self.newest[request.from].is_some_and(|newest| {
-            newest.incarnation == request.sent.incarnation && newest.at >= request.sent.at
-        });
-        if !is_recent || is_overtaken {
+        if !is_recent {
             return false;
         }
         self.newest[request.from] = Some(request.sent);
@@ -104,7 +112,14 @@ impl Votes {
     }
 
     pub(crate) fn reply(&self, now: Instant, to: &Request, grants: [Option<Epoch>; 2]) -> Reply {
-        let (sent, epochs) = (self.stamp(now), self.epochs);
-        Reply { request: to.sent, sent, epochs, grants, is_peer_absent: false }
+        Reply {
+            request: to.sent,
+            sent: self.stamp(now),
+            epochs: self.epochs,
+            grants,
+            is_peer_absent: false,
+            is_peer_heard: false,
+            misses_witness: false,
+        }
     }
 }

@@ -3,7 +3,7 @@
 use vocab::Instant;
 
 use crate::votes::Votes;
-use crate::{Epoch, PeerState, Reply, Request, Site, Timing};
+use crate::{Epoch, Message, PeerState, Reply, Request, Site, Timing, Voter};
 
 /// The witness. It stores nothing, and learns the epochs and records from the sites at each start.
 #[derive(Clone, Debug)]
@@ -23,8 +23,12 @@ impl Witness {
         Self { votes, has_reported: [false; 2], is_absent: [false; 2] }
     }
 
-    /// Returns the reply that is to be sent to the site of `request`.
-    pub fn handle_request(&mut self, now: Instant, request: &Request) -> Reply {
+    /// Takes a message, and returns the reply that is to be sent, if there is one.
+    pub fn answer(&mut self, now: Instant, message: &Message) -> Option<Message> {
+        let Message::Request { voter: Voter::Witness, request } = message else { return None };
+        if self.votes.is_overtaken(request) {
+            return None;
+        }
         let mut grants = [None; 2];
         if self.votes.accept(now, request) {
             // An earlier request may be older than a record that the previous process confirmed.
@@ -33,8 +37,13 @@ impl Witness {
             grants = Site::BOTH.map(|home| self.vote(now, home, request));
             self.record(now, request, grants);
         }
-        let is_peer_absent = self.is_absent[request.from.other()];
-        Reply { is_peer_absent, ..self.votes.reply(now, request, grants) }
+        let peer = request.from.other();
+        let reply = Reply {
+            is_peer_absent: self.is_absent[peer],
+            is_peer_heard: self.votes.is_heard(now, peer),
+            ..self.votes.reply(now, request, grants)
+        };
+        Some(Message::Reply { to: request.from, voter: Voter::Witness, reply })
     }
 
     fn vote(&mut self, now: Instant, home: Site, request: &Request) -> Option<Epoch> {

@@ -328,6 +328,7 @@ pub fn setting_of(office: &Office<'_>, stir: &StirShaken) -> Setting {
     }
     setting.phones = config.registrar.as_ref().map(|it| it.phones(config)).unwrap_or_default();
     setting.edges.all = fixed_edges(config);
+    setting.edges.near = config.member.as_ref().and_then(|member| member.edge);
     let timers = &config.timers;
     setting.timers = SipTimers {
         t1: Duration::from_millis(timers.t1_ms),

@@ -114,6 +114,8 @@ pub enum Steer {
     ServeWithoutKeyset,
     /// This site keeps the copies of the calls that live here, in place of the configured one.
     BackUpTo(SiteId),
+    /// The other site is down, so the engines are to take its lease without a second vote.
+    TakeLease,
 }
 
 /// One batch on the durable queue.

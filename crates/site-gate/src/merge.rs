@@ -69,6 +69,7 @@ pub(super) struct Merges {
     /// The fences of other sites, each with the end of its validity.
     of_others: VecDeque<(Fenced, Instant)>,
     merged: VecDeque<u64>,
+    pub(super) takeovers_commanded: u64,
 }
 
 impl Merges {
@@ -329,6 +330,7 @@ impl Gate {
                 .filter(|(_, is_back)| **is_back)
                 .map(|(site, _)| *site)
                 .collect(),
+            takeovers_commanded: self.merges.takeovers_commanded,
             is_merging: self.merges.with.values().any(is_awaited),
             merged: self.merges.merged.iter().copied().collect(),
             is_return_paused: !self.returns(),

@@ -44,6 +44,7 @@ impl Gate {
                 self.state = SiteState::Serving;
                 self.keyset.stop_waiting(now);
             }
+            Steer::TakeLease => self.merges.takeovers_commanded += 1,
             Steer::BackUpTo(site) if self.steering.backup_to == Some(site) => {}
             Steer::BackUpTo(site) => {
                 self.steering.backup_to = Some(site);

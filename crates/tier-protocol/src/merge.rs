@@ -2,7 +2,7 @@
 //! woken at another site.
 
 use vocab::{CallKey, Epoch, SiteId};
-use wire::{List, element, message};
+use wire::{List, UnlessDefault, element, message};
 
 element! {
     /// A balancer drops the call traffic of `site` until that has merged with `by`.
@@ -76,5 +76,7 @@ message! {
         pub detours: Vec<SiteId> = 10 as List,
         /// The other sites that are fenced in favour of a third one.
         pub fenced: Vec<SiteId> = 11 as List,
+        /// How often an operator has told this gate to take over without a second vote.
+        pub takeovers_commanded: u64 = 12 as UnlessDefault,
     }
 }

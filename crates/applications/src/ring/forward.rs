@@ -46,6 +46,11 @@ impl Turn<'_, '_> {
 
     /// The present target does not take the call, which goes on to the next one.
     pub(super) fn missed(&mut self, miss: Miss) -> Result<(), Refused> {
+        if self.hunt.is_cut_off && matches!(miss, Miss::NotRegistered | Miss::Unreachable) {
+            // The caller's carrier then tries the other edge, where the phone may be.
+            let refusal = interface::Reply::new(503).reason("Phone Not Reachable From Here");
+            return self.call.answer(CALLER, refusal);
+        }
         self.hunt.miss = self.hunt.miss.max(miss);
         let has_one_target = self.hunt.is_message || self.hunt.is_call_back;
         if has_one_target || !(self.hunt.next_stop() || self.go_to_last()) {

@@ -72,6 +72,9 @@ pub struct Hunt {
     pub(super) ahead: Vec<Stop>,
     /// The directory did not say whether `at` is a user.
     pub(super) is_unsure: bool,
+    /// This host has lost the other hosts, at which the phones may be registered by now.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_cut_off: bool,
     pub(super) is_in_order: bool,
     /// The phones of `at` that were rung. Their whole addresses would not fit into the state.
     pub(super) rung: Vec<u32>,

@@ -38,6 +38,7 @@ impl Turn<'_, '_> {
     }
 
     pub(super) fn on_phones(&mut self, found: &Value) -> Result<(), Refused> {
+        self.hunt.is_cut_off = found["is_cut_off"] == true;
         let found = found["phones"].as_array().into_iter().flatten();
         let is_registered = found.clone().next().is_some();
         let is_secure = |phone: &&Value| matches!(phone["transport"].as_str(), Some("tls" | "wss"));

@@ -1,17 +1,19 @@
 //! What a balancer tells the [`Fitness`] of its host, and what it does with the result.
 
 use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
 
 use bytes::Bytes;
 use edge::scan::{Kind, Scan, lines_called, parameter};
 use edge::{Aim, Outgoing, Remote};
-use vocab::{Instant, Token, TokenKind, TokenSecret};
+use vocab::{Instant, SiteId, Token, TokenKind, TokenSecret};
 
 use super::{Balancer, Input};
 use crate::fitness::{
-    Advice, EdgeUse, Fitness, Owner, RelayChoice, RelayProof, Seen, Traffic, is_of_edge, is_refusal,
+    Advice, EdgeUse, Fitness, Owner, RelayChoice, RelayProof, Seen, Terms, Traffic, is_of_edge,
+    is_refusal,
 };
-use crate::{Planted, health};
+use crate::{LeaseMail, LeaseReport, Planted, health};
 
 /// Connections that one consultation closes, so that the handshakes at the other edge are spread.
 const SENT_AWAY_AT_ONCE: usize = 500;
@@ -29,6 +31,10 @@ pub(super) struct Consulted {
     responses: Vec<(Instant, SocketAddr, Bytes)>,
     /// The public address of this host. SIP from there, as of a drill, has passed no router.
     own_ip: Option<IpAddr>,
+    /// The site of this host.
+    own_site: Option<SiteId>,
+    /// The edge has just lost both other hosts, and passes nothing but OPTIONS.
+    pub(super) is_muted: bool,
     /// The private address of this host, while its link loses packets.
     lossy_link_at: Option<IpAddr>,
     /// What the pings pass on to the sites.
@@ -44,6 +50,12 @@ pub(super) struct Consulted {
     pub(super) sites_busy_at: Option<Instant>,
     /// How many connections have yet to be closed for a cut link; `None` while there is no cut.
     to_send_away: Option<usize>,
+    /// What each ping says of the lease, without the messages.
+    pub(super) lease: Option<LeaseMail>,
+    /// The messages of the lease that pongs have brought since the last consultation.
+    mail_from_sites: Vec<lease::Message>,
+    /// The messages that the next pings carry.
+    pub(super) mail_for_sites: Vec<(SiteId, lease::Message)>,
 }
 
 /// Whether a message accepts a REGISTER, and leaves its user with a binding.
@@ -56,7 +68,8 @@ fn is_registration(bytes: &[u8]) -> bool {
 /// What the response to a site's ping with this token shows.
 fn trunk_pong(token: &Token) -> Seen {
     let is_of_operator = token.ordinal == Token::OPERATORS_HOP;
-    Seen::TrunkPong(if is_of_operator { Owner::Operator } else { Owner::Tenant })
+    let owner = if is_of_operator { Owner::Operator } else { Owner::Tenant };
+    Seen::TrunkPong(Terms { owner, watch_every: Duration::from_secs(token.salt.into()) })
 }
 
 impl Consulted {
@@ -149,6 +162,18 @@ impl Consulted {
         }
     }
 
+    /// Takes the messages out of a pong of `site`, and notes how its lease stands.
+    pub(super) fn note_lease(&mut self, now: Instant, site: SiteId, report: &mut LeaseReport) {
+        let Some(own_site) = self.own_site else { return };
+        self.mail_from_sites.append(&mut report.messages);
+        if site != own_site {
+            self.traffic.far_pong_at = Some(now);
+        }
+        if report.needs_no_vote {
+            self.traffic.needs_no_vote_at = Some(now);
+        }
+    }
+
     /// Whether the way to an engine passes a link that loses packets.
     pub(super) fn is_behind_loss(&self, engine: SocketAddr) -> bool {
         self.lossy_link_at.is_some_and(|own| own != engine.ip())
@@ -179,10 +204,15 @@ impl Balancer {
             fitness.take_response(at, party, &bytes);
         }
         fitness.note_busy_sites(self.consulted.sites_busy_at);
+        for message in self.consulted.mail_from_sites.drain(..) {
+            fitness.pass_on(message, |site| self.engines.is_pinged_back(site));
+        }
         fitness.tick(now, self.consulted.traffic.clone());
 
         let peer = fitness.peer_traffic();
         self.consulted.own_ip = Some(fitness.config().own().public.ip());
+        self.consulted.own_site = Some(fitness.config().own().site);
+        self.consulted.is_muted = fitness.is_muted();
         self.consulted.peer_serves = peer.is_some_and(|peer| !peer.serving().is_empty());
         self.consulted.may_move = self.consulted.peer_serves && fitness.config().shares_address;
         self.consulted.may_lack_policy = peer.is_none() && !fitness.config().shares_address;
@@ -206,7 +236,23 @@ impl Balancer {
             self.edge.handle_input(now, edge::Input::Send(outgoing));
         }
         self.make_up_for_loss(now, fitness);
+        self.ping_with_mail(now, fitness);
         self.drain_edge(now);
+    }
+
+    /// Pings at once, so that the messages of the lease do not wait for another round. The usual
+    /// round is put off a little, and so takes place only if the next consultation is late.
+    fn ping_with_mail(&mut self, now: Instant, fitness: &mut Fitness) {
+        self.consulted.lease = Some(LeaseMail {
+            failover_after: fitness.config().failover_after,
+            has_witness: fitness.has_witness(),
+            is_beside_0_5: fitness.is_beside_0_5(),
+            ..LeaseMail::default()
+        });
+        self.consulted.mail_for_sites = fitness.take_mail_for_sites();
+        self.ping_at = self.ping_at.min(now);
+        self.wake(now);
+        self.ping_at = self.ping_at + self.config.ping_every / 4;
     }
 
     /// Notes which paths lose packets, and sends the copies that are due on them.
@@ -222,13 +268,14 @@ impl Balancer {
         }
     }
 
-    /// Closes the connections that a cut link parts from their calls, so that the phones connect
-    /// to the other edge. It does so once, because a phone that comes back has no other edge.
+    /// Closes the connections that a cut parts from their calls, so that the phones connect to the
+    /// other edge. It does so once, because a phone that comes back has no other edge.
     fn send_phones_to_their_calls(&mut self, now: Instant, fitness: &Fitness) {
         let running_at = self.policy.runner_of(fitness.config().members[0].site);
-        if self.consulted.traffic.reached.contains(&running_at) {
+        let is_given_up = fitness.have_phones_to_leave();
+        if self.consulted.traffic.reached.contains(&running_at) && !is_given_up {
             self.consulted.to_send_away = None;
-        } else if fitness.is_cut_from_calls(running_at) {
+        } else if is_given_up || fitness.is_cut_from_calls(running_at) {
             let left = self.consulted.to_send_away.unwrap_or_else(|| self.accepted_connections());
             let count = left.min(SENT_AWAY_AT_ONCE);
             self.consulted.to_send_away = Some(left - count);

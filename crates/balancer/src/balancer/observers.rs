@@ -10,12 +10,17 @@ use vocab::{Instant, SiteId};
 use super::{Balancer, Output};
 use crate::edge_frame::{EdgeFrame, Report};
 use crate::health::{self, Observer};
-use crate::verdict::{SiteReport, SitesSeen, Verdict};
+use crate::verdict::{LeaseMail, SiteReport, SitesSeen, Verdict};
 
 /// A site's judgement of another is worth something for so long; it comes with each pong.
 const PEER_MESSAGE_VALID_FOR: Duration = Duration::from_secs(2);
 /// Witnesses that are listened to, the first ones that speak.
 pub(super) const WITNESSES_MAX: usize = 16;
+
+/// Whether a message is an OPTIONS or a response to one.
+pub(super) fn is_of_options(scan: &Scan<'_>) -> bool {
+    scan.cseq.is_some_and(|cseq| cseq.trim_ascii_end().ends_with(b"OPTIONS"))
+}
 
 impl Balancer {
     pub(super) fn ping(&mut self, now: Instant) {
@@ -24,9 +29,17 @@ impl Balancer {
             heard: self.engines.sites().filter(|site| self.engines.is_healthy(*site)).collect(),
             fences: self.policy.failover.fences.iter().map(|(site, it)| (*site, *it)).collect(),
             advice: self.consulted.advice.clone(),
+            lease: None,
         };
+        let mail = std::mem::take(&mut self.consulted.mail_for_sites);
         for engine in self.engines.pinged() {
-            let sites = (!engine.is_missed).then(|| seen.clone());
+            let for_site = mail.iter().filter(|(site, _)| *site == engine.site);
+            let messages = for_site.map(|(_, message)| *message).collect();
+            let mut others = self.engines.sites().filter(|site| *site != engine.site);
+            let does_peer_answer = others.any(|site| self.engines.answers(site));
+            let terms = self.consulted.lease.clone();
+            let lease = terms.map(|terms| LeaseMail { messages, does_peer_answer, ..terms });
+            let sites = (!engine.is_missed).then(|| SitesSeen { lease, ..seen.clone() });
             let verdict = Verdict { is_missed: engine.is_missed, sites };
             // The nonce is the moment of sending: the answer proves the engine alive since.
             let ping = EdgeFrame::Ping { nonce: now.0, routed: self.lost_to(engine.site), verdict };
@@ -49,19 +62,20 @@ impl Balancer {
             self.engines.sites().any(|known| known == *home)
                 && !self.engines.is_healthy(*home)
                 && self.policy.runner_of(*home) == site
+                && !self.judge.awaits_lease(*home)
         });
         homes
     }
 
-    /// Whether a message that an engine sends is dropped, because its site is fenced. OPTIONS and
-    /// their responses pass: witnesses must see the site, and the site its next hops.
+    /// Whether a message that an engine sends is dropped, because its site is fenced or this edge
+    /// is muted. OPTIONS and their responses pass: witnesses must see the site, and the site its
+    /// next hops.
     ///
     /// The 503 of an engine that cannot commit is dropped too, because a fitter engine will serve
     /// the repetition of its request.
     pub(super) fn is_fenced_off(&mut self, engine: SocketAddr, message: &[u8]) -> bool {
-        let is_options = |cseq: &[u8]| cseq.trim_ascii_end().ends_with(b"OPTIONS");
-        let is_dropped = self.engines.is_fenced(engine)
-            && !Scan::of(message).cseq.is_some_and(is_options)
+        let is_silenced = self.engines.is_fenced(engine) || self.consulted.is_muted;
+        let is_dropped = is_silenced && !is_of_options(&Scan::of(message))
             || message.starts_with(b"SIP/2.0 503") && self.engines.is_passed_over(engine);
         self.drops.fenced += u64::from(is_dropped);
         is_dropped

@@ -18,6 +18,11 @@ fn heard() -> Verdict {
         dead_after: Duration::from_millis(800),
         heard: vec![SiteId(2), SiteId(300)],
         fences: vec![(SiteId(1), crate::Fence { by: SiteId(2), id: u64::MAX })],
+        lease: Some(crate::LeaseMail {
+            failover_after: Duration::from_millis(1_500),
+            has_witness: true,
+            ..Default::default()
+        }),
     };
     Verdict { is_missed: false, sites: Some(sites) }
 }
@@ -37,6 +42,7 @@ fn frames() -> Vec<EdgeFrame> {
         heard_by_others: vec![SiteId(1)],
         merged: vec![3, u64::MAX],
         returned: vec![SiteId(2)],
+        lease: Some(crate::LeaseReport { holds_own: true, ..Default::default() }),
         shedding: crate::Shedding::new(0.25, &["112".into(), "15".into()]),
         ..SiteReport::default()
     };

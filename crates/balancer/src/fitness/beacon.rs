@@ -35,6 +35,8 @@ pub(super) struct Beacon {
     pub(super) paths: Vec<PathReport>,
     /// The trunks of those paths that take connections.
     pub(super) stream_trunks: Vec<StreamTrunk>,
+    /// The messages of the lease that the receiver is to answer or to pass on.
+    pub(super) lease: Vec<lease::Message>,
 }
 
 message! {
@@ -46,6 +48,7 @@ message! {
         sightings: Vec<Sighting> = 9,
         paths: Vec<PathReport> = 10,
         stream_trunks: Vec<StreamTrunk> = 11,
+        lease: Vec<lease::Message> = 12,
     }
 }
 
@@ -197,6 +200,8 @@ pub(super) struct Parts {
     pub(super) misses_carrier: bool,
     /// The process has stood still several times within a few seconds.
     pub(super) starves: bool,
+    /// The author's release is newer than 0.5.
+    pub(super) knows_lease: bool,
 }
 
 message! {
@@ -217,6 +222,7 @@ message! {
         knows_lines: bool = 15,
         edge_stops: bool = 16,
         site_stops: bool = 17,
+        knows_lease: bool = 18,
     }
 }
 
@@ -242,6 +248,10 @@ pub(crate) struct Traffic {
     pub(crate) policy: Option<Policy>,
     /// The SIP probes of a witness have reached this edge at some time.
     pub(crate) was_probed: bool,
+    /// When a site last said that it goes on without the other two voters.
+    pub(crate) needs_no_vote_at: Option<Instant>,
+    /// When the site of the other host last answered a ping.
+    pub(crate) far_pong_at: Option<Instant>,
 }
 
 message! {
@@ -255,6 +265,8 @@ message! {
         policy: Option<Policy> = 7,
         was_probed: bool = 8,
         stream_at: Option<Instant> = 9,
+        needs_no_vote_at: Option<Instant> = 10,
+        far_pong_at: Option<Instant> = 11,
     }
 }
 

@@ -71,10 +71,11 @@ impl Fitness {
         if self.config.me == first {
             return false;
         }
-        // A silent host may still serve its phones, unless only its edge is silent.
-        let has_lost_edge = self.is_firmly(Verdict::Survivor)
-            && self.own.traffic.reached.contains(&self.config.members[first].site);
-        has_lost_edge || self.shortfall(first) >= Some(Shortfall::NoSip)
+        // Without the witness, a silent host may still serve, unless only its edge is silent.
+        let is_confirmed = self.has_majority_without_peer() && !self.is_beside_0_5()
+            || self.own.traffic.reached.contains(&self.config.members[first].site);
+        self.is_firmly(Verdict::Survivor) && is_confirmed
+            || self.shortfall(first) >= Some(Shortfall::NoSip)
     }
 
     /// Why this edge yields, if it hears a strictly fitter one.
@@ -150,10 +151,14 @@ impl Fitness {
         if !reports.any(|report| report.traffic.served_at == Some(report.at)) {
             self.unserved_at = self.own.at;
         }
+        if self.holder() == Some(me) {
+            self.held_address_at = Some(self.own.at);
+        }
         self.judge_sip();
         self.own.parts.leads = match self.heard(peer_of(me)) {
             Some(peer) => self.leads_beside(peer),
             None if self.is_within(Some(self.awake_at), self.times.silent) => led,
+            None if self.has_given_up() => false,
             None => self.has_outlived_peer() || self.may_offer_route(),
         };
         let is_cut_off = self.others().all(|other| self.heard(other).is_none());
@@ -261,8 +266,9 @@ impl Fitness {
 
     /// Whether this edge has given the address up, and SIP arrives at the other one.
     pub(crate) fn has_handed_over(&self) -> bool {
+        let has_just_held = self.is_within(self.held_address_at, self.times.lasting);
         !self.own.parts.leads
-            && (!self.own.parts.is_steady || self.yields().is_some())
+            && (!self.own.parts.is_steady || self.yields().is_some() || has_just_held)
             && self.holder() == Some(peer_of(self.config.me))
     }
 

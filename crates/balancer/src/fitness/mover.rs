@@ -172,7 +172,8 @@ impl Fitness {
         };
         let fit = fit.unwrap_or_default();
         let has_started_alone = self.others().all(|other| self.report(other).is_none());
-        let removes = !has_started_alone && self.verdict != Verdict::Second;
+        let may_be_cut_off = self.verdict == Verdict::CutOff && !self.needs_no_majority();
+        let removes = !has_started_alone && !may_be_cut_off;
         let unfit: Vec<_> =
             EDGES.into_iter().filter(|edge| !fit.contains(edge) && removes).collect();
         let wish = [bits(&fit), bits(&unfit)];
@@ -296,14 +297,22 @@ impl Fitness {
 
     fn may_act_alone(&self) -> bool {
         if !self.config.shares_address {
-            return self.is_alone()
-                && (self.is_firmly(Verdict::Survivor) || self.is_firmly(Verdict::Second));
+            return self.is_alone() && (self.is_firmly(Verdict::Survivor) || self.may_add_itself());
         }
         // No SIP reaches an edge without the address, but one that is cut off reaches no provider
         // either. Only the edge that had the older SIP asks, so nobody takes the address back.
         let peer_sip_at = self.report(peer_of(self.config.me)).and_then(|it| it.traffic.sip_at);
-        let has_outlived = self.is_firmly(Verdict::Survivor) || self.has_lost_others_in_turn();
+        let has_outlived = self.is_firmly(Verdict::Survivor) || self.needs_no_majority();
         self.is_alone() && has_outlived && peer_sip_at > self.own.traffic.sip_at
+    }
+
+    /// Whether a host that is cut off has to put itself into the DNS, because it may be the last
+    /// one. If it was there already, the others may have removed it since, and must prevail.
+    fn may_add_itself(&self) -> bool {
+        let published = self.mover.last_run.map_or(0, |(_, published)| published);
+        self.is_firmly(Verdict::CutOff)
+            && self.has_outlived_peer()
+            && published & bits(&[self.config.me]) == 0
     }
 
     fn is_alone(&self) -> bool {

@@ -1,10 +1,10 @@
 //! The OPTIONS requests that an edge writes itself, and what it reads of their responses.
 //!
-//! A *probe* asks for any response (RFC 3261 §11). A *reflection* carries a beacon to the peer
-//! edge: its top Via leads the response there (§18.2.2), and the Vias below hold the beacon,
+//! A *probe* asks for any response (RFC 3261 §11). An *introduction* makes a phone answer at
+//! the peer edge: its top Via leads the response there (§18.2.2), and the Vias below hold a beacon,
 //! because a response repeats them all (§8.2.6.2).
 //!
-//! **Deviation** from §18.2.1: a reflection has `received` already, as linphone ignores `maddr`.
+//! **Deviation** from §18.2.1: an introduction has `received`, as linphone ignores `maddr`.
 
 use std::net::SocketAddr;
 
@@ -39,7 +39,7 @@ impl Sender<'_> {
     }
 
     /// A request to `to`, whose response takes a beacon to `peer`.
-    pub(super) fn reflection(&self, to: SocketAddr, peer: SocketAddr, beacon: &[u8]) -> Bytes {
+    pub(super) fn introduction(&self, to: SocketAddr, peer: SocketAddr, beacon: &[u8]) -> Bytes {
         let sent_by = SocketAddr::new(self.address.ip(), peer.port());
         let mut vias = format!(
             "Via: SIP/2.0/UDP {sent_by};branch=z9hG4bK{};maddr={};received={}\r\n",

@@ -5,6 +5,7 @@
 //! sample of them stands, because a single phone may be switched off at any time. Only
 //! phones on UDP are in the sample, since no other edge could use a phone's connection.
 
+mod budget;
 mod sample;
 
 use std::collections::BTreeMap;
@@ -16,6 +17,7 @@ use vocab::Instant;
 
 use super::party_path::{PartyPath, PathReport, PathState};
 use super::{REMEMBERED_FOR, Times};
+use budget::Budget;
 
 /// So many addresses of trunks are compared. The calls of any further one stay with their host.
 const TRUNKS_MAX: usize = 4_096;
@@ -35,6 +37,14 @@ pub(crate) enum Owner {
     Tenant,
 }
 
+/// What the pings of a site say of a trunk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Terms {
+    pub(crate) owner: Owner,
+    /// The trunk's `watch_s`, which also bounds the edge's probes. Release 0.5 leaves it zero.
+    pub(crate) watch_every: Duration,
+}
+
 /// What an edge has seen of one message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Seen {
@@ -45,7 +55,7 @@ pub(crate) enum Seen {
     /// A site has sent an INVITE.
     Invite,
     /// A trunk has answered the ping of a site.
-    TrunkPong(Owner),
+    TrunkPong(Terms),
     /// A phone has answered the ping of a site.
     PhonePong,
     /// A party has answered a probe of this edge.
@@ -90,7 +100,8 @@ pub(super) struct Party {
 struct Trunk {
     party: Party,
     path: PartyPath,
-    owner: Owner,
+    terms: Terms,
+    budget: Budget,
     /// A standby follows the next ping after so many `retry` times. At a fixed pace, it could miss
     /// each gap of a path that fails in bursts.
     delay_steps: u32,
@@ -105,8 +116,6 @@ pub(super) struct Parties {
     pub(super) to_phones: PartyPath,
     /// When any party has last answered.
     pub(super) answered_at: Option<Instant>,
-    /// When a party has last answered over UDP.
-    pub(super) datagram_answered_at: Option<Instant>,
     /// When the first request since the last answer left.
     pub(super) unanswered_since: Option<Instant>,
     /// The moving address is elsewhere, so probes leave from the public socket for beacons.
@@ -158,7 +167,7 @@ impl Parties {
                 }
                 return;
             }
-            Seen::TrunkPong(owner) => self.learn_trunk(address, at, owner),
+            Seen::TrunkPong(terms) => self.learn_trunk(address, at, terms),
             Seen::PhonePong => self.learn_phone(Party::new(address, at, true)),
             Seen::Response => self.learn_phone(Party::new(address, at, false)),
             Seen::ProbeAnswer | Seen::Refusal | Seen::OwnBeacon => {}
@@ -188,9 +197,6 @@ impl Parties {
 
     fn note_answer(&mut self, at: Instant, address: SocketAddr, seen: Seen) {
         self.answered_at = Some(at);
-        if self.stream_to(address).is_none() {
-            self.datagram_answered_at = Some(at);
-        }
         self.unanswered_since = None;
         // A trunk may challenge each OPTIONS, and gets those of the sites in any case.
         let may_ban = self.is_standby || !self.trunks.contains_key(&address);
@@ -224,19 +230,24 @@ impl Parties {
         Some((phone, &mut self.to_phones))
     }
 
-    pub(super) fn learn_trunk(&mut self, address: SocketAddr, pinged_at: Instant, owner: Owner) {
+    pub(super) fn learn_trunk(&mut self, address: SocketAddr, pinged_at: Instant, terms: Terms) {
         if let Some(trunk) = self.trunks.get_mut(&address) {
             if pinged_at > trunk.party.pinged_at {
                 trunk.party.pinged_at = pinged_at;
-                trunk.owner = owner;
+                trunk.terms = terms;
             }
         } else if self.trunks.len() < TRUNKS_MAX {
             let party = Party::new(address, pinged_at, true);
             self.phones.retain(|phone| phone.address != address);
-            self.trunks.insert(
-                address,
-                Trunk { party, path: PartyPath::default(), owner, delay_steps: 0, follow_at: None },
-            );
+            let trunk = Trunk {
+                party,
+                path: PartyPath::default(),
+                terms,
+                budget: Budget::default(),
+                delay_steps: 0,
+                follow_at: None,
+            };
+            self.trunks.insert(address, trunk);
         } else {
             self.untracked += 1;
         }
@@ -266,7 +277,8 @@ impl Parties {
     pub(super) fn note_peer(&mut self, now: Instant, mut report: PathReport) {
         if !report.is_phone {
             let owner = if report.is_of_operator { Owner::Operator } else { Owner::Tenant };
-            self.learn_trunk(report.address, report.pinged_at, owner);
+            let terms = Terms { owner, watch_every: report.watch_every };
+            self.learn_trunk(report.address, report.pinged_at, terms);
             if let Some(trunk) = self.trunks.get_mut(&report.address) {
                 trunk.path.note_peer(now, report);
             }
@@ -341,7 +353,8 @@ impl Parties {
             self.to_phones.end_probation(now, times);
         }
         let mut probed = self.phones_to_probe(now, times);
-        for Trunk { party, path, delay_steps, follow_at, .. } in self.trunks.values_mut() {
+        for Trunk { party, path, terms, budget, delay_steps, follow_at } in self.trunks.values_mut()
+        {
             if self.is_standby && party.pinged_at > party.asked_at {
                 follow_at.get_or_insert(party.pinged_at + times.retry * *delay_steps);
             }
@@ -353,7 +366,14 @@ impl Parties {
             let has_rested = now.since(party.asked_at) >= REMEMBERED_FOR;
             party.has_refused &= !has_rested;
             let may_be_probed = party.may_be_probed() || has_rested || path.state == PathState::Cut;
-            if may_be_probed && (follows_ping || path.take_probe(now, times)) {
+            if !may_be_probed {
+                continue;
+            }
+            let is_affordable = budget.allows(now, terms.watch_every);
+            if follows_ping {
+                probed.push(party.address);
+            } else if is_affordable && path.take_probe(now, times) {
+                budget.spend(now, terms.watch_every);
                 probed.push(party.address);
             }
         }
@@ -389,6 +409,22 @@ impl Parties {
         [two_of(self.phones.iter().collect()), two_of(self.trunks().collect())].concat()
     }
 
+    /// Those of [`Self::likeliest`] that may be probed now, which is counted.
+    pub(super) fn take_likeliest(&mut self, now: Instant) -> Vec<SocketAddr> {
+        let mut parties = self.likeliest();
+        parties.retain(|address| {
+            let Some(Trunk { budget, terms, .. }) = self.trunks.get_mut(address) else {
+                return true;
+            };
+            let is_affordable = budget.allows(now, terms.watch_every);
+            if is_affordable {
+                budget.spend(now, terms.watch_every);
+            }
+            is_affordable
+        });
+        parties
+    }
+
     /// What the next beacon tells the peer edge. A standby also needs to hear of each ping.
     pub(super) fn take_reports(
         &mut self,
@@ -418,14 +454,18 @@ impl Parties {
             self.trunks.values_mut().filter(|it| is_news(&it.party, &it.path)).collect();
         trunks.sort_by_key(|it| (!it.path.is_urgent(now, times), it.path.told_at));
         let mut places = 0;
-        for Trunk { party, path, owner, .. } in trunks {
+        for Trunk { party, path, terms, .. } in trunks {
             if places >= REPORTS_MAX {
                 break;
             }
             let name = party.stream.as_ref().and_then(|server| server.name.as_ref());
             places += 1 + name.map_or(0, |name| name.len().div_ceil(REPORT_BYTES));
             let report = path.report(now, party.address, party.pinged_at, probation);
-            reports.push(PathReport { is_of_operator: *owner == Owner::Operator, ..report });
+            reports.push(PathReport {
+                is_of_operator: terms.owner == Owner::Operator,
+                watch_every: terms.watch_every,
+                ..report
+            });
             path.told_at = now;
         }
         reports
@@ -442,7 +482,7 @@ impl Parties {
 
     /// Whether a carrier of the operator answers only the peer edge.
     pub(super) fn misses_carrier(&self) -> bool {
-        self.cut_trunks(true).any(|address| self.trunks[&address].owner == Owner::Operator)
+        self.cut_trunks(true).any(|address| self.trunks[&address].terms.owner == Owner::Operator)
     }
 
     /// The carriers of the operator that ignore or refuse this standby, and so cannot be compared.
@@ -450,7 +490,7 @@ impl Parties {
     pub(super) fn unprobed_carriers(&self) -> Vec<SocketAddr> {
         let is_unprobed = |trunk: &&Trunk| {
             self.is_standby
-                && trunk.owner == Owner::Operator
+                && trunk.terms.owner == Owner::Operator
                 && trunk.path.state != PathState::Cut
                 && !trunk.party.may_be_probed()
                 && (trunk.party.has_refused || trunk.party.misses > MISSES_MAX)
@@ -488,7 +528,8 @@ mod tests {
             let mut sent = 0;
             for _ in 0..seconds {
                 now = now + Duration::from_secs(1);
-                parties.learn_trunk(carrier, now, Owner::Operator);
+                let terms = Terms { owner: Owner::Operator, watch_every: Duration::from_secs(1) };
+                parties.learn_trunk(carrier, now, terms);
                 for party in parties.judge(now, &Times::default(), Duration::ZERO, true) {
                     parties.note(now, party, Seen::Ping);
                     sent += 1;

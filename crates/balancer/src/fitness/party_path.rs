@@ -59,6 +59,8 @@ pub(super) struct PathReport {
     pub(super) is_of_operator: bool,
     /// The phone has just taken a beacon for the receiver, and has not sent it back.
     pub(super) is_introduced: bool,
+    /// The pause between two pings of the trunk.
+    pub(super) watch_every: Duration,
 }
 
 message! {
@@ -72,6 +74,7 @@ message! {
         pinged_at: Instant = 7,
         is_of_operator: bool = 8,
         is_introduced: bool = 9,
+        watch_every: Duration = 10,
     }
 }
 
@@ -204,9 +207,11 @@ impl PartyPath {
         } else {
             self.outdone_since = None;
         }
-        // The peer has to get answers for a while, since the party may have only just returned.
+        // The peer has to get answers for a while, since the party may have only just returned. If
+        // a trunk allows it no second probe, the retransmissions of a call have to fail instead.
         let fails = self.outdone_since.is_some_and(|since| {
-            now.since(since) >= 2 * times.retry && peer_answered_at > Some(since)
+            let is_confirmed = peer_answered_at > Some(since);
+            now.since(since) >= if is_confirmed { 2 * times.retry } else { 2 * times.down }
         });
         // An overdue answer stands for two lost probes, which count for good when the gap ends.
         let pending = if is_overdue { 2 * LOSS_PER_PROBE } else { 0 };
@@ -298,6 +303,7 @@ impl PartyPath {
             pinged_at,
             is_of_operator: false,
             is_introduced: false,
+            watch_every: Duration::ZERO,
         }
     }
 }

@@ -19,6 +19,8 @@ use crate::resends::LossyPaths;
 #[derive(Debug, Default)]
 pub(super) struct Probing {
     pub(super) sent: u64,
+    /// The responses that the peer edge's introductions have led here.
+    pub(super) introduced: u64,
     /// The requests that are to leave from the SIP socket.
     outbox: Vec<(SocketAddr, Bytes)>,
     /// The requests that are to leave on connections.
@@ -63,8 +65,8 @@ impl Fitness {
         if self.config.shares_address {
             return;
         }
-        if let (Seen::TrunkPong(owner), Some(server)) = (seen, server) {
-            self.parties.learn_trunk(party, at, owner);
+        if let (Seen::TrunkPong(terms), Some(server)) = (seen, server) {
+            self.parties.learn_trunk(party, at, terms);
             self.parties.learn_stream(server);
         }
         if self.parties.stream_to(party).is_some() {
@@ -88,7 +90,7 @@ impl Fitness {
         }
         match options::beacon_in(bytes) {
             Some(beacon) if token.site != self.config.own().site => {
-                self.take_reflection(at, from, &beacon)
+                self.take_introduction(at, from, &beacon)
             }
             Some(_) => self.parties.note(at, from, Seen::OwnBeacon),
             None if options::is_refusal(bytes) => self.parties.note(at, from, Seen::Refusal),
@@ -160,7 +162,7 @@ impl Fitness {
         let mut probed = self.parties.judge(now, &self.times, self.config.probation, has_line);
         if self.is_line_check_due() {
             self.probing.checked_at = now;
-            probed.extend(self.parties.likeliest());
+            probed.extend(self.parties.take_likeliest(now));
             probed.sort_unstable();
             probed.dedup();
         }

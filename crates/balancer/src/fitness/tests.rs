@@ -2,6 +2,7 @@
 
 mod further;
 mod handover;
+mod isolation;
 mod moves;
 mod parties;
 
@@ -16,6 +17,8 @@ struct Hosts {
     now: Instant,
     cores: Vec<Fitness>,
     traffic: [Traffic; 3],
+    /// When each member last heard both others.
+    all_heard_at: [Instant; 3],
     /// Whether engines answer each member.
     engines_answer: [bool; 3],
     /// The members whose process does not run.
@@ -65,6 +68,7 @@ impl Hosts {
             now,
             cores: [A, B, W].map(|me| Fitness::new(now, config(me, 100))).into(),
             traffic: Default::default(),
+            all_heard_at: [now; 3],
             engines_answer: [true; 3],
             stopped: Vec::new(),
             cuts: Vec::new(),
@@ -107,6 +111,7 @@ impl Hosts {
             self.traffic[member].engine_at = Some(now);
             self.traffic[member].served_at = Some(now);
         }
+        self.note_absent_voter(member);
         self.cores[member].handle_input(now, Input::Relay(true));
         self.cores[member].tick(now, self.traffic[member].clone());
         self.serve_parties(member);
@@ -129,6 +134,22 @@ impl Hosts {
                 self.recorded.push(input.clone());
             }
             self.cores[to].handle_input(now, input);
+        }
+    }
+
+    /// Stands in for a site's lease. Two voters record the absence of the third, and that record
+    /// holds until all are in touch again.
+    fn note_absent_voter(&mut self, member: usize) {
+        let core = &self.cores[member];
+        let heard = core.others().filter(|other| core.heard(*other).is_some()).count();
+        let needs_no_vote_at = &mut self.traffic[member].needs_no_vote_at;
+        if heard == 2 {
+            self.all_heard_at[member] = self.now;
+            *needs_no_vote_at = None;
+        }
+        let is_recorded = heard == 1 && self.now.since(self.all_heard_at[member]) >= 5 * TICK;
+        if is_recorded || needs_no_vote_at.is_some() {
+            *needs_no_vote_at = Some(self.now);
         }
     }
 
@@ -215,11 +236,10 @@ fn calls_leave_the_relay_beside_a_lost_edge_unless_phones_depend_on_that_edge() 
 }
 
 #[test]
-fn a_silent_edge_is_outbid_only_while_its_site_answers() {
-    for (site, expected) in [(1, Announce::First), (2, Announce::Usual)] {
-        let mut hosts = Hosts::well();
-        hosts.traffic[B].reached = vec![SiteId(site)];
-        hosts.stopped = vec![A];
+fn a_silent_edge_is_outbid_only_if_the_witness_misses_it_too() {
+    for (stopped, expected) in [(vec![A], Announce::First), (vec![A, W], Announce::Last)] {
+        let mut hosts = Hosts { stopped, ..Hosts::well() };
+        hosts.traffic[B].reached = vec![SiteId(2)];
         hosts.pass(2_000);
         assert_eq!(hosts.announced()[B], expected);
     }
@@ -350,7 +370,7 @@ fn a_host_that_starts_alone_announces_the_longest_path() {
     // Its clock has been set back as well.
     hosts.cores[A] = Fitness::new(hosts.now, config(A, 5));
     hosts.pass(60_000);
-    assert_eq!(hosts.announced(), [Announce::Last, Announce::Usual]);
+    assert_eq!(hosts.announced(), [Announce::Last, Announce::First]);
     hosts.cuts.clear();
     hosts.pass(1_000);
     assert_eq!(hosts.announced(), [Announce::Usual, Announce::Last]);
@@ -372,7 +392,7 @@ fn only_the_holder_of_the_address_sends_and_gives_sites_up() {
     assert_eq!(hosts.cores[B].served_elsewhere(), None, "b may be cut off itself");
     hosts.traffic[B].sip_at = Some(hosts.now);
     hosts.pass(100);
-    assert_eq!(hosts.cores[B].served_elsewhere(), Some(vec![]));
+    assert_eq!(hosts.cores[B].served_elsewhere(), None, "SIP is no vote");
 }
 
 #[test]
@@ -400,7 +420,7 @@ fn a_host_that_loses_everybody_at_once_takes_no_call_from_the_other_relay() {
     assert_eq!(hosts.relays(A)[B], RelayProof::Carries);
     hosts.traffic[A].sip_at = Some(hosts.now);
     hosts.pass(100);
-    assert_eq!(hosts.relays(A)[B], RelayProof::None, "a phone shows that it is not cut off");
+    assert_eq!(hosts.relays(A)[B], RelayProof::Carries, "phones may reach both hosts");
 }
 
 #[test]

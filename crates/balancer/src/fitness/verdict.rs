@@ -1,19 +1,19 @@
 //! The one verdict on whether this host may act in place of the peer edge's host.
 //!
 //! ```text
-//!              the peer falls silent          a witness, or parties that pass beacons on
+//!              the peer falls silent          the witness confirms that, or is on record as away
 //!   Together ────────────────────────► CutOff ─────────────────────────────────────► Survivor
-//!      ▲                                 │ other parties                                ▲
-//!      └── the peer is heard, from any   └────────────────► Second ── after `lasting` ──┘
+//!      ▲                                                                                │
+//!      └──────────────────────────── the peer is heard ─────────────────────────────────┘
 //! ```
-//! The takeover of a site, the move of calls to this host's relay, the `move` program and the end
-//! of a site's doubt all follow from it.
+//! The move of calls to this host's relay, the `move` program and the end of a site's doubt follow
+//! from it. A wrong verdict splits no call, because a site also needs its lease.
 
 use vocab::{Instant, SiteId};
 
 use super::beacon::Traffic;
 use super::line::State;
-use super::{Fitness, Path, Shortfall, lags, peer_of};
+use super::{Fitness, Shortfall, lags, peer_of};
 
 /// What an edge concludes from the silence of its peer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -21,12 +21,9 @@ pub enum Verdict {
     /// The peer is heard, so the two hosts are compared part by part.
     #[default]
     Together,
-    /// Nobody has reached this host since the peer fell silent, or else only connections, while
-    /// the peer may be together with a witness.
+    /// Nobody has reached this host since the peer fell silent, or the peer may be together with
+    /// the witness. So this host takes nothing over, and removes nobody from the DNS.
     CutOff,
-    /// Parties reach this host, but cannot tell whether they reach the peer too. The other hosts
-    /// may be taking over, so this one moves no call and removes nobody from the DNS.
-    Second,
     /// This host serves alone.
     Survivor,
 }
@@ -54,31 +51,20 @@ impl Fitness {
         if self.has_majority_without_peer() && self.has_outlived_peer() {
             return Verdict::Survivor;
         }
-        let knows_witness = self.witnesses().any(|it| self.report(it).is_some());
-        let datagram_at = self.own.traffic.sip_at.max(self.parties.datagram_answered_at);
-        if !self.is_reached_since_silence(datagram_at) {
-            // No party passes a beacon on over a connection, so such SIP cannot tell a partition
-            // from a death. It counts if the peer cannot be taking over together with a witness.
-            let is_peer_alone = !knows_witness || self.has_lost_others_in_turn();
-            if is_peer_alone && self.is_reached_since_silence(self.own.traffic.stream_at) {
-                return Verdict::Survivor;
-            }
-            return Verdict::CutOff;
-        }
-        let has_waited = !self.is_within(Some(self.verdict_since), self.times.lasting);
-        // Parties of a moving address reach only its holder, and a standby has nothing to wait for.
-        let has_turn = if self.config.shares_address {
-            !self.parties.is_standby
-        } else {
-            // Without a witness, the peer has no majority with which it could go first.
-            self.verdict == Verdict::Second && has_waited || !knows_witness
-        };
-        let is_first = has_turn || self.has_reflector() || self.has_lost_others_in_turn();
-        if is_first || self.verdict == Verdict::Survivor {
+        let sip_at = self.own.traffic.any_sip_at().max(self.parties.answered_at);
+        if self.needs_no_majority() && self.is_reached_since_silence(sip_at) {
             Verdict::Survivor
         } else {
-            Verdict::Second
+            Verdict::CutOff
         }
+    }
+
+    /// Whether a voter was on record as away before this host lost the other one too.
+    pub(super) fn needs_no_majority(&self) -> bool {
+        if self.is_beside_0_5() {
+            return self.is_last_beside_0_5();
+        }
+        self.is_within(self.own.traffic.needs_no_vote_at, self.times.late)
     }
 
     /// Whether a verdict has stood for a while. When a cut ends, parties and witnesses may be heard
@@ -88,7 +74,7 @@ impl Fitness {
     }
 
     /// Witnesses pass on each report that they hear, so they miss a silent peer too.
-    fn has_majority_without_peer(&self) -> bool {
+    pub(super) fn has_majority_without_peer(&self) -> bool {
         let in_touch = 1 + self.witnesses().filter(|it| self.heard(*it).is_some()).count();
         2 * in_touch > self.config.members.len()
     }
@@ -110,37 +96,27 @@ impl Fitness {
             && (self.own.parts.is_answered || self.is_within(sip_at, self.times.lasting))
     }
 
-    /// Whether the paths to the others fell silent at different times. One cut between this host
-    /// and the rest would have ended them all at once.
-    pub(super) fn has_lost_others_in_turn(&self) -> bool {
-        let me = self.config.me;
-        let paths = |other| [Path::Public, Path::Private].map(|path| self.arrival(other, me, path));
-        let arrivals = || self.others().flat_map(paths).flatten();
-        lags(arrivals().min(), arrivals().max(), self.times.silent)
-    }
-
     /// Whether running calls are to stay at the relays of silent hosts. The re-INVITEs of a host
     /// that is cut off would reach the phones when the other site has taken over.
     pub(super) fn keeps_silent_relays(&self) -> bool {
         match self.verdict {
             Verdict::Together | Verdict::Survivor => false,
-            Verdict::Second => true,
             Verdict::CutOff if self.others().any(|other| self.heard(other).is_some()) => false,
             Verdict::CutOff if self.own.parts.bgp == Some(false) => true,
             // An edge whose phones all have connections has no party to ask.
             Verdict::CutOff => {
                 let has_router = self.own.parts.bgp == Some(true)
                     && !self.is_within(Some(self.verdict_since), self.times.gone);
-                !has_router && !self.has_lost_others_in_turn()
+                !has_router && !self.needs_no_majority()
             }
         }
     }
 
-    /// Whether a witness or the parties confirm that no other host speaks for this one's calls.
+    /// Whether a witness confirms that no other host speaks for this one's calls.
     pub(super) fn is_confirmed_survivor(&self) -> bool {
-        self.is_firmly(Verdict::Survivor)
-            && !self.parties.is_standby
-            && (self.has_majority_without_peer() || self.has_reflector())
+        let is_confirmed =
+            self.has_majority_without_peer() || self.is_beside_0_5() && self.has_reflector();
+        self.is_firmly(Verdict::Survivor) && !self.parties.is_standby && is_confirmed
     }
 
     /// Whether no message has come on any transport since the peer fell silent. `outside_at` is
@@ -180,7 +156,7 @@ impl Fitness {
         let is_fittest = self.yields().is_none() && !is_outdone;
         // The address cannot go to a fitter edge whose host has no BGP session.
         let keeps_address = is_fittest || self.shortfall(peer_of(me)) == Some(Shortfall::NoBgp);
-        if self.holder() == Some(me) && keeps_address {
+        if self.holder() == Some(me) && keeps_address && self.verdict != Verdict::CutOff {
             return Some(Vec::new());
         }
         self.peer_traffic().map(Traffic::serving)

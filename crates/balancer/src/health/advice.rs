@@ -37,6 +37,13 @@ pub enum Step {
         /// Who keeps its copies.
         at: SiteId,
     },
+    /// Order `at` to take the lease on the calls of `home` without a second vote, and to wake them.
+    TakeLease {
+        /// The silent site.
+        home: SiteId,
+        /// Who keeps its copies.
+        at: SiteId,
+    },
 }
 
 pub(super) fn of(judge: &Judge, now: Instant, site: SiteId) -> Option<Advice> {
@@ -48,6 +55,12 @@ pub(super) fn of(judge: &Judge, now: Instant, site: SiteId) -> Option<Advice> {
         return Some(done(site, *to, order));
     }
     let (number, by) = (site.0, served_by.0);
+    let backup = judge.config.backups.get(&site).copied();
+    if let Some(at) = backup.filter(|backup| judge.has_lost_lease(*backup))
+        && standing == Standing::Dead
+    {
+        return Some(without_majority(site, at));
+    }
     match standing {
         Standing::Dead if judge.is_served_elsewhere(site) => Some(Advice {
             // The verdict on the other host follows a moment after this one on its site.
@@ -58,13 +71,10 @@ pub(super) fn of(judge: &Judge, now: Instant, site: SiteId) -> Option<Advice> {
             steps: Vec::new(),
         }),
         Standing::Dead if served_by == site => Some(fail_over(judge, now, site)),
-        Standing::Dead => {
-            let backup = judge.config.backups.get(&site);
-            Some(Advice {
-                what: format!("site {number} is dead; its calls are served by site {by}"),
-                steps: backup.map(|&at| Step::Activate { home: site, at }).into_iter().collect(),
-            })
-        }
+        Standing::Dead => Some(Advice {
+            what: format!("site {number} is dead; its calls are served by site {by}"),
+            steps: backup.map(|at| Step::Activate { home: site, at }).into_iter().collect(),
+        }),
         _ if judge.policy.is_fenced(site) => Some(Advice {
             what: format!(
                 "site {number} is fenced, and its calls are served by site {by}: phones hear \
@@ -97,6 +107,16 @@ pub(super) fn of(judge: &Judge, now: Instant, site: SiteId) -> Option<Advice> {
             Some(Advice { what, steps: Vec::new() })
         }
     }
+}
+
+fn without_majority(home: SiteId, at: SiteId) -> Advice {
+    let (silent, here) = (home.0, at.0);
+    let what = format!(
+        "site {here} has lost both site {silent} and the witness, so it takes only new calls. If \
+         you have made sure that site {silent} is down and not merely cut off, run `rehome backup \
+         activate --site {silent} --force` on the host of site {here}"
+    );
+    Advice { what, steps: vec![Step::TakeLease { home, at }] }
 }
 
 fn fail_over(judge: &Judge, now: Instant, site: SiteId) -> Advice {
@@ -139,6 +159,9 @@ fn done(home: SiteId, to: SiteId, order: &Order) -> Advice {
     let (more, steps) = match order {
         Order::Impossible => {
             ("they wake with their first message, or by order".to_owned(), activate())
+        }
+        Order::AwaitsLease => {
+            ("which waits for the vote of the witness before it wakes them".to_owned(), Vec::new())
         }
         Order::Asked { .. } => ("waking them is being ordered".to_owned(), Vec::new()),
         Order::Again { why, .. } => (format!("waking them is ordered again: {why}"), Vec::new()),

@@ -80,10 +80,12 @@ impl Judge {
     }
 
     /// A balancer and the site beside it cannot tell the death of the other data centre from a cut
-    /// line. The beacons of the other edge can, and so can a witness that hears the backup.
+    /// line. The lease, the other edge's beacons, or a witness that hears the backup can.
     pub(super) fn is_in_doubt(&self, now: Instant, home: SiteId, backup: SiteId) -> bool {
         let Some(report) = self.report(backup) else { return false };
-        if self.planted == Some(Planted::NoDoubt) {
+        let is_decided =
+            self.holds_other_lease(backup) == Some(true) && !self.is_served_elsewhere(home);
+        if self.planted == Some(Planted::NoDoubt) || is_decided {
             return false;
         }
         let may_serve_others = match &self.served_elsewhere {

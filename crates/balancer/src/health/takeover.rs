@@ -213,7 +213,8 @@ impl Judge {
         let failover = &self.policy.failover;
         let to = *self.config.backups.get(&home)?;
         let is_ready = self.heard_for(now, to).is_some_and(|lasted| lasted >= BACKUP_HEARD_FOR)
-            && failover.fences.get(&to).is_none_or(|fence| fence.by == home);
+            && failover.fences.get(&to).is_none_or(|fence| fence.by == home)
+            && !self.has_lost_lease(to);
         let is_spent = self.planted == Some(Planted::NeverRearms) && !failover.takeovers.is_empty();
         if !is_ready || is_spent || self.is_in_doubt(now, home, to) {
             return None;

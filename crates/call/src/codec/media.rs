@@ -52,6 +52,7 @@ message! {
         is_asked: bool = 3,
         packets: Packets = 4,
         probed_at: Option<Instant> = 6,
+        heard_at: Option<Instant> = 7,
     }
 }
 

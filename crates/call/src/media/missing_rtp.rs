@@ -3,6 +3,9 @@
 //! The phone may be muted, dead, or behind a NAT that has given it a new port. So missing RTP only
 //! causes a *probe*, a request without an offer, and only a probe that fails ends the call. The
 //! questions to the relay are not kept in the record: the next round replaces one that is lost.
+//!
+//! The BYE of a phone whose only connection led to a lost edge cannot arrive. So its RTP is counted
+//! more often, and its probe does not wait for a new connection.
 
 use std::time::Duration;
 
@@ -18,8 +21,12 @@ use crate::message::sdp::reader::Sdp;
 use crate::state::media::{Aim, DIRECT, Session, Watch, Watched};
 
 const COUNT_EVERY: Duration = Duration::from_secs(10);
-/// The pause while the relay drops a stream.
+/// The pause while the relay drops a stream, or a phone's edge is lost.
 const HURRY: Duration = Duration::from_secs(2);
+/// A party counts as quiet only after this time, however often it is counted.
+const QUIET_AFTER: Duration = Duration::from_secs(5);
+/// A muted phone sends RTCP within this time (RFC 3550 §6.2, §6.3.1).
+const REPORTS_WITHIN: Duration = Duration::from_secs(7);
 /// So many dropped packets in one round are a stream, and no stray ones.
 const STREAM_MIN: u64 = 40;
 /// A phone that stays quiet is probed in the first round after this. With the 32 s of a request,
@@ -70,9 +77,12 @@ impl Media<'_> {
             self.sound.watch = None;
             return Vec::new();
         };
+        let is_urgent = legs.iter().any(|leg| self.is_cut_off(leg));
         let watch = self.sound.watch.get_or_insert(Watch { at: next_at, phones: Vec::new() });
         if watch.at > now {
-            watch.at = watch.at.min(next_at);
+            // The time of a question that is still open is derived from that of the next round.
+            let hurries = is_urgent && !watch.phones.iter().any(|it| it.is_asked);
+            watch.at = watch.at.min(if hurries { now + HURRY } else { next_at });
             return Vec::new();
         }
         let before = std::mem::replace(watch, Watch { at: next_at, phones: Vec::new() });
@@ -90,6 +100,29 @@ impl Media<'_> {
         }
         self.sound.watch = Some(Watch { at: next_at, phones });
         probed
+    }
+
+    /// Whether a relayed phone talks, and has its connection at an edge that is lost.
+    fn is_cut_off(&self, leg: &Leg) -> bool {
+        let peer_flow = leg.dialogs.first().and_then(|dialog| dialog.peer_flow.as_ref());
+        peer_flow.is_some_and(|it| !it.user.is_empty() && self.env.setting.edges.has_lost(it.peer))
+            && leg.state == LegState::Confirmed
+            && self.sound.sessions.iter().any(|it| it.legs().any(|id| id == leg.id))
+            && self.is_talking(leg.id)
+            && self.may_be_probed(leg.id)
+    }
+
+    /// A phone that is cut off, whose probe has found no connection, and whose RTP has stopped.
+    pub(crate) fn vanished_phone(&self) -> Option<u16> {
+        let watch = self.sound.watch.as_ref()?;
+        let has_vanished = |watched: &&Watched| {
+            watched.probed_at.is_some()
+                && watched.heard_at.is_some_and(|at| self.env.now.since(at) >= REPORTS_WITHIN)
+                && self.crossing.leg(watched.leg).is_some_and(|leg| self.is_cut_off(leg))
+                && self.local.client_txs.iter().any(|it| it.leg == watched.leg && it.is_lost())
+        };
+        let mut counted = watch.phones.iter().filter(|watched| !watched.is_asked);
+        counted.find(has_vanished).map(|watched| watched.leg)
     }
 
     /// Whether a user's phone talks past all relays with a party that is no user. Such a call may
@@ -145,8 +178,14 @@ impl Media<'_> {
             let Some([of_a, of_b]) = done.packets else { continue };
             let packets = if session.a == watched.leg { of_a } else { of_b };
             let of_partner = if session.a == watched.leg { of_b } else { of_a };
-            self.leave_if_unheard(&session, watched, packets, of_partner);
+            let is_quiet = watched.heard_at.is_none_or(|at| self.env.now.since(at) >= QUIET_AFTER);
+            if is_quiet {
+                self.leave_if_unheard(&session, watched, packets, of_partner);
+            }
             let before = std::mem::replace(&mut watched.packets, packets);
+            if packets.accepted > before.accepted || packets.reports > before.reports {
+                watched.heard_at = Some(self.env.now);
+            }
             let is_dropped = packets.rejected.saturating_sub(before.rejected) >= STREAM_MIN;
             let may_have_new_port =
                 is_dropped && packets.accepted > 0 && self.is_talking(watched.leg);
@@ -159,7 +198,8 @@ impl Media<'_> {
                 self.find_again(watched.leg, &session);
             } else if packets.reports > before.reports {
                 watched.probed_at = None;
-            } else if self.may_be_probed(watched.leg)
+            } else if is_quiet
+                && self.may_be_probed(watched.leg)
                 && self.is_missed(watched, &session)
                 && self.takes_probe(watched)
             {

@@ -76,6 +76,8 @@ pub fn reply(question: &Question, call: Option<&Call>, now: Instant, setting: &S
             affinity: None,
         };
     }
+    let nearer = call.and_then(|call| on_near_connections(call, now, &setting.edges));
+    let call = nearer.as_ref().or(call);
     let result = request_for(question).map(|request| {
         let asked = call.zip(setting.serving(&request.uri).servlet(REGISTRAR));
         let found = asked.and_then(|(call, registrar)| contacts(&request, call, now, registrar));
@@ -93,7 +95,11 @@ pub fn reply(question: &Question, call: Option<&Call>, now: Instant, setting: &S
         loop {
             let contacts: Vec<_> = found.iter().map(|it| &it.target.uri).collect();
             let phones: Vec<_> = found.iter().map(Registered::told).collect();
-            let text = json!({ "contacts": contacts, "phones": phones }).to_string();
+            let mut reply = json!({ "contacts": contacts, "phones": phones });
+            if setting.lease_lost_since.is_some() {
+                reply["is_cut_off"] = true.into();
+            }
+            let text = reply.to_string();
             if text.len() <= REPLY_BYTES_MAX {
                 return text.into();
             }
@@ -134,15 +140,33 @@ fn on_living_flows(call: &Call, now: Instant, edges: &Edges) -> Option<Call> {
     Some(copy)
 }
 
-/// A device that has registered at both edges rings once, through an edge that is not lost.
+/// A copy of a user's record in which each phone with two connections uses the nearer one.
+fn on_near_connections(call: &Call, now: Instant, edges: &Edges) -> Option<Call> {
+    let nearer = |kept: &Binding| {
+        let exchanged = kept.on_second_connection(edges)?;
+        (Some(exchanged.flow?.edge) == edges.near).then_some(exchanged)
+    };
+    of_registrar(call)?.phones.iter().find_map(nearer)?;
+    let mut copy = remaining(call, now)?;
+    for kept in copy.crossing.applications.iter_mut().flat_map(|state| &mut state.phones) {
+        if let Some(exchanged) = nearer(kept) {
+            *kept = exchanged;
+        }
+    }
+    Some(copy)
+}
+
+/// A device that has registered at both edges rings once, through an edge that is not lost. The
+/// near edge is preferred, so that the call does not depend on the link between the sites.
 fn one_for_each_device(all: Vec<Registered>, edges: &Edges) -> Vec<Registered> {
-    let is_lost = |it: &Registered| {
-        it.binding.as_ref().is_some_and(|kept| edges.lost_of(kept.flow).is_some())
+    let drawbacks = |it: &Registered| {
+        let flow = it.binding.as_ref().and_then(|kept| kept.flow);
+        (edges.lost_of(flow).is_some(), flow.map(|flow| flow.edge) != edges.near)
     };
     let mut chosen: Vec<Registered> = Vec::new();
     for contact in all {
         match chosen.iter_mut().find(|it| it.is_same_device(&contact)) {
-            Some(twin) if is_lost(twin) => *twin = contact,
+            Some(twin) if drawbacks(&contact) < drawbacks(twin) => *twin = contact,
             Some(_) => {}
             None => chosen.push(contact),
         }

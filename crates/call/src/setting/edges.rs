@@ -33,6 +33,8 @@ pub struct CutPath {
 pub struct Edges {
     /// The edges of the configuration.
     pub all: Vec<FixedEdge>,
+    /// The [`FixedEdge::inner`] of the edge in this data centre.
+    pub near: Option<SocketAddr>,
     /// The [`FixedEdge::inner`] of each edge that is given up.
     pub lost: Vec<SocketAddr>,
     /// The lost edge that still passes all messages, and is left only because it is about to stop.

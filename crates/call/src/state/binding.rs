@@ -170,6 +170,22 @@ impl Binding {
         if edges.lost_of(self.flow).is_none() && !self.phone.is_silent {
             return None;
         }
+        self.exchange_flows(living)
+    }
+
+    /// The binding with its flows exchanged, if the second one is a connection at a living edge.
+    pub(crate) fn on_second_connection(&self, edges: &Edges) -> Option<Self> {
+        let second = self.second_peer()?;
+        let has_answered = self.second.as_ref()?.misses == 0;
+        if !second.transport.is_stream() || !has_answered || edges.lost_of(second.flow).is_some() {
+            return None;
+        }
+        let mut exchanged = self.clone();
+        exchanged.exchange_flows(second)?;
+        Some(exchanged)
+    }
+
+    fn exchange_flows(&mut self, living: Peer) -> Option<()> {
         let first = self.peer();
         let second = self.second.as_mut()?;
         if self.phone.is_silent && second.misses > 0 {

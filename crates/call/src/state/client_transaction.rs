@@ -9,6 +9,7 @@ use super::next_hop::{Fallback, Tried};
 use super::prack::ReliableReceiver;
 use super::trunk::Login;
 use crate::message::destination::Destination;
+use crate::message::flow::connected;
 use crate::transaction::invite_client::State;
 use crate::transaction::{Client, ClientKey, InviteClient, Packet};
 
@@ -157,6 +158,14 @@ impl ClientTransaction {
             ClientMachine::Invite(machine) => machine.is_pending(),
             ClientMachine::Other(machine) => machine.is_pending(),
         }
+    }
+
+    /// Whether the request has nowhere to go at the moment, because its connection is gone.
+    pub(crate) fn is_lost(&self) -> bool {
+        self.flow_recovery.as_ref().is_some_and(|recovery| {
+            self.is_pending()
+                && connected(&self.request().to).is_some_and(|to| recovery.has_left(to))
+        })
     }
 
     /// Whether it is an INVITE without a final response, or without an ACK of its 2xx.

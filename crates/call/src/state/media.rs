@@ -63,6 +63,8 @@ pub(crate) struct Watched {
     pub(crate) packets: Packets,
     /// When the wait for the next probe began; `None` while the phone is heard.
     pub(crate) probed_at: Option<Instant>,
+    /// When the relay's counts of the phone were last seen to rise.
+    pub(crate) heard_at: Option<Instant>,
 }
 
 /// Stands for the session of a watched phone whose sound passes no relay.
@@ -417,6 +419,12 @@ impl MediaState {
     pub(crate) fn misses_rtp_of(&self, leg: u16) -> bool {
         let mut watched = self.watch.iter().flat_map(|watch| &watch.phones);
         watched.any(|it| it.leg == leg && it.session != DIRECT && it.probed_at.is_some())
+    }
+
+    /// When the relay was last seen to get RTP or RTCP of a phone.
+    pub(crate) fn last_rtp_of(&self, leg: u16) -> Option<Instant> {
+        let watched = self.watch.iter().flat_map(|watch| &watch.phones);
+        watched.filter(|it| it.leg == leg).filter_map(|it| it.heard_at).max()
     }
 
     /// When the sound between two legs is relayed: by an application, their routes, or as usual.

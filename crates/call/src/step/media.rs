@@ -62,6 +62,10 @@ pub(crate) fn around(step: &mut Stepper<'_>, input: Input<'_>, sip: impl FnOnce(
         && !is_in_doubt
     {
         quiet = stage.media().on_counted(replied);
+        if let Some(leg) = stage.media().vanished_phone() {
+            stage.step.ended_at = stage.sound.last_rtp_of(leg);
+            stage.step.end_pair(leg, EndReason::Lost);
+        }
     }
     stage.media().expire();
     stage.settle();

@@ -119,7 +119,8 @@ impl Sought {
         });
         let newer = phones.iter().take(known.unwrap_or(usize::MAX));
         let alike = newer.filter(|it| self.may_guess && sought.is_empty() && self.resembles(it));
-        let found = same.iter().copied().chain(alike).find_map(|kept| {
+        let seconds: Vec<_> = same.iter().filter_map(|it| it.on_second_connection(edges)).collect();
+        let found = same.iter().copied().chain(&seconds).chain(alike).find_map(|kept| {
             let peer_flow =
                 kept.peer_flow().filter(|it| self.peer_flow.allows(it.peer.transport))?;
             let is_gone = number(peer_flow.peer).is_some_and(|it| self.gone.contains(&it));

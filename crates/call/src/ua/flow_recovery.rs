@@ -41,14 +41,6 @@ const WAIT_FIRST: u32 = 20;
 /// Connections that one request tries.
 const TRIES_MAX: usize = 16;
 
-/// Whether a request has nowhere to go at the moment.
-fn is_lost(client_tx: &ClientTransaction) -> bool {
-    client_tx.flow_recovery.as_ref().is_some_and(|recovery| {
-        client_tx.is_pending()
-            && connected(&client_tx.request().to).is_some_and(|to| recovery.has_left(to))
-    })
-}
-
 impl ClientTransaction {
     /// Sees a response before its transaction does. `true`: it is no answer of the peer.
     pub(crate) fn absorbs_flow_failure(
@@ -68,7 +60,7 @@ impl ClientTransaction {
                 return false;
             }
             let to = connected(&self.request().to).filter(|to| number(*to) == number(from));
-            if let Some(to) = to.filter(|_| self.is_pending() && !is_lost(self)) {
+            if let Some(to) = to.filter(|_| self.is_pending() && !self.is_lost()) {
                 self.on_flow_gone(to, crossing, env, effects);
             }
             return true;
@@ -144,7 +136,7 @@ impl ClientTransaction {
         env: &Env<'_>,
         effects: &mut Outbox,
     ) -> Option<()> {
-        if !is_lost(self) {
+        if !self.is_lost() {
             return None;
         }
         let recovery = self.flow_recovery.as_ref()?;
@@ -193,9 +185,9 @@ impl ClientTransaction {
             WAIT_FIRST
         };
         let waits_until = recovery.sent_at + env.setting.timers.t1 * wait;
-        if !is_lost(self) || env.now < waits_until && self.cancel == Cancel::No {
+        if !self.is_lost() || env.now < waits_until && self.cancel == Cancel::No {
             if is_owed_bye
-                && is_lost(self)
+                && self.is_lost()
                 && let ClientMachine::Other(machine) = &mut self.machine
                 && let State::Trying { give_up_at, .. } = &mut machine.state
             {
@@ -216,7 +208,7 @@ impl ClientTransaction {
     /// Asks the registrar for a user's phone. Any other peer is tried at its Contact.
     fn look_for_flow(&mut self, env: &Env<'_>, effects: &mut Outbox) -> Option<()> {
         let (now, t1, id) = (env.now, env.setting.timers.t1, self.question_id(env));
-        let (is_lost, request) = (is_lost(self), kept_request(&self.request().bytes));
+        let (is_lost, request) = (self.is_lost(), kept_request(&self.request().bytes));
         let recovery = self
             .flow_recovery
             .as_mut()
@@ -245,7 +237,7 @@ impl ClientTransaction {
 
     /// RFC 3261 §12.2.1.1: the request goes to its first route, or else to the peer's Contact.
     fn try_contact(&mut self, setting: &Setting, effects: &mut Outbox) -> Option<()> {
-        if !is_lost(self) {
+        if !self.is_lost() {
             return None;
         }
         let request = kept_request(&self.request().bytes)?;
@@ -288,7 +280,7 @@ impl Local {
             if leg.is_opening_callee()
                 && leg.peer == refusing.peer
                 && leg.remote == refusing.remote
-                && is_lost(client_tx)
+                && client_tx.is_lost()
                 && !is_woken_by_push(&client_tx.request().bytes)
                 && let Some(recovery) = &mut client_tx.flow_recovery
             {

@@ -151,6 +151,7 @@ impl Stepper<'_> {
         let Some(leg) = self.call.crossing.leg(id) else { return };
         let was_news = leg.has_news;
         if self.call.crossing.has_vanished(leg, response) {
+            self.ended_at = self.call.crossing.sound.as_ref().and_then(|it| it.last_rtp_of(id));
             return end_for_silence(self, id, EndReason::Lost);
         }
         if method == Method::Options {

@@ -121,7 +121,7 @@ impl Watch {
         }
         *number += 1;
         let ordinal = if self.is_of_operator { Token::OPERATORS_HOP } else { 0 };
-        let asked = options(asker, *number, &self.label, ordinal);
+        let asked = options(asker, *number, &self.label, ordinal, self.every);
         let bytes = asked.bytes.clone();
         (self.asked, self.is_answered) = (Some(asked), false);
         self.next_at = now + self.every;
@@ -167,13 +167,15 @@ impl Watch {
     }
 }
 
-/// The `number`th OPTIONS of this engine, to `label`.
-fn options(asker: &Asker, number: u64, label: &str, ordinal: u16) -> Asked {
+/// The `number`th OPTIONS of this engine, to `label`. The token's salt tells the edge the pace of
+/// these pings, which bounds its own probes.
+fn options(asker: &Asker, number: u64, label: &str, ordinal: u16, every: Duration) -> Asked {
     let Asker { secret, site, engine, edge } = asker;
     let mut key = [0; 16];
     key[..8].copy_from_slice(&engine.0.to_be_bytes());
     key[8..].copy_from_slice(&number.to_be_bytes());
-    let token = Token { key: CallKey(key), site: *site, kind: TokenKind::Probe, salt: 0, ordinal };
+    let salt = u16::try_from(every.as_secs()).unwrap_or(u16::MAX).into();
+    let token = Token { key: CallKey(key), site: *site, kind: TokenKind::Probe, salt, ordinal };
     let branch = format!("{COOKIE}{}", secret.mint(&token));
     let derived = |what: &[u8]| format!("{:016x}", secret.authenticate(&[b"watch", what, &key]));
     let (tag, call_id) = (derived(b"tag"), derived(b"call"));

@@ -13,6 +13,7 @@ mod early;
 mod flows;
 mod forked;
 mod inbox;
+mod leases;
 mod limits;
 mod missing;
 mod next_hops;

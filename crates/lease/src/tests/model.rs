@@ -17,7 +17,6 @@ use crate::holder::PeerRecord;
 
 const TICK: Duration = Duration::from_secs(1);
 const TIMING: Timing = Timing {
-    renew_every: TICK,
     lease: Duration::from_secs(2),
     takeover_after: Duration::from_secs(3),
     // A longer time would only leave some of the claims out.
@@ -42,18 +41,14 @@ struct Budget {
     returns: u8,
 }
 
-#[derive(Clone, Copy, Debug)]
-enum Message {
-    Request(Voter, Request),
-    Reply(Site, Voter, Reply),
-}
-
 #[derive(Clone, Debug)]
 struct World {
     sites: [Holder; 2],
     witness: Witness,
     /// The clocks of the two sites and of the witness.
     clocks: [Instant; 3],
+    /// When each site may ask again, which is once in a tick.
+    asks_at: [Instant; 2],
     /// The messages that have just been sent, and whose fate is chosen next.
     sent: Vec<Message>,
     delayed: Vec<Message>,
@@ -83,11 +78,11 @@ impl World {
     /// A deployment in which each site holds the lease on its own calls.
     fn running(timing: Timing, budget: Budget) -> Self {
         let now = Instant(0);
-        let config = |site| Config { site, incarnation: 0, has_witness: true, timing };
         let mut world = Self {
-            sites: Site::BOTH.map(|site| ready_site(now, config(site))),
+            sites: Site::BOTH.map(|site| start(now, site, 0, true, timing)),
             witness: Witness::new(now, timing, 0),
             clocks: [now; 3],
+            asks_at: [now; 2],
             sent: Vec::new(),
             delayed: Vec::new(),
             budget,
@@ -110,31 +105,19 @@ impl World {
     }
 
     fn acts(&self, site: Site, home: Site) -> bool {
-        self.sites[site].acting_epoch(self.now(Some(site)), home).is_some()
+        self.sites[site].may_act(self.now(Some(site)), home)
     }
 
     fn input(&mut self, site: Site, input: Input) {
         let now = self.now(Some(site));
         self.sites[site].handle_input(now, input);
-        loop {
-            self.sent.push(match self.sites[site].poll_output() {
-                Output::Request(voter, request) => Message::Request(voter, request),
-                Output::Reply(reply) => Message::Reply(site.other(), Voter::Peer, reply),
-                Output::Timeout(_) => return,
-            });
-        }
+        self.sent.extend(std::iter::from_fn(|| self.sites[site].poll_output()));
     }
 
     fn deliver(&mut self, message: Message) {
-        match message {
-            Message::Request(Voter::Peer, request) => {
-                self.input(request.from.other(), Input::Request(request));
-            }
-            Message::Request(Voter::Witness, request) => {
-                let reply = self.witness.handle_request(self.now(W), &request);
-                self.sent.push(Message::Reply(request.from, Voter::Witness, reply));
-            }
-            Message::Reply(to, voter, reply) => self.input(to, Input::Reply(voter, reply)),
+        match message.receiver() {
+            Some(site) => self.input(site, Input::Message(message)),
+            None => self.sent.extend(self.witness.answer(self.now(W), &message)),
         }
     }
 
@@ -143,8 +126,8 @@ impl World {
         if let Some(site) = end {
             self.budget.site_restarts -= 1;
             let incarnation = self.sites[site].votes.incarnation + 1;
-            self.sites[site] =
-                ready_site(now, Config { site, incarnation, has_witness: true, timing });
+            self.sites[site] = start(now, site, incarnation, true, timing);
+            self.asks_at[site] = now;
         } else {
             self.budget.witness_restarts -= 1;
             self.witness = Witness::new(now, timing, self.witness.votes.incarnation + 1);
@@ -159,7 +142,10 @@ impl World {
                     self.clocks[clock_of(end)] = self.now(end) + TICK;
                 }
             }
-            Action::Ask(site) => self.input(site, Input::Timeout),
+            Action::Ask(site) => {
+                self.asks_at[site] = self.now(Some(site)) + TICK;
+                self.input(site, Input::Ask);
+            }
             Action::Deliver => {
                 let message = self.sent.pop().expect("a message was sent");
                 self.deliver(message);
@@ -215,7 +201,7 @@ impl Model for Scenario {
         }
         for site in Site::BOTH {
             let holder = &world.sites[site];
-            offer(Action::Ask(site), world.now(Some(site)) >= holder.asks_at);
+            offer(Action::Ask(site), world.now(Some(site)) >= world.asks_at[site]);
             offer(Action::Restart(Some(site)), budget.site_restarts > 0);
             offer(Action::HandOver(site), budget.handovers > 0 && holder.votes.owner(A) == site);
             let has_record = holder.peer_record == PeerRecord::Absent;

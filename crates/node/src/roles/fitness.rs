@@ -136,7 +136,6 @@ impl FitnessShell {
             let words = match verdict {
                 Verdict::Together => "the other edge is heard",
                 Verdict::CutOff => "the other edge is silent, and this host may be cut off",
-                Verdict::Second => "the other edge is silent, and may be taking over",
                 Verdict::Survivor => "the other edge is silent, and this host serves alone",
             };
             tracing::info!("{words}");
@@ -153,6 +152,11 @@ impl FitnessShell {
 
     /// Why SIP should rather go to the other edge.
     pub(crate) fn why_unready(&self) -> Option<String> {
+        if self.core.is_giving_up() {
+            return Some(
+                "this host has lost both other hosts, which may serve in its place".into(),
+            );
+        }
         let why = match self.core.yields()? {
             Shortfall::StandsBack => "stands back for a drill or a planned stop",
             Shortfall::Loss => "loses packets on its public line",

@@ -19,7 +19,7 @@ use super::truth::Truth;
 use crate::rng::Rng;
 use crate::trace::Trace;
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Datagram {
     pub(super) from: SocketAddr,
     pub(super) to: SocketAddr,

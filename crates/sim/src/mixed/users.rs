@@ -18,6 +18,9 @@ use super::talk::{Phase, Talk};
 /// A REGISTER that is refused with 503 is sent again after this time, and so often.
 const AGAIN_AFTER: Duration = Duration::from_secs(5);
 const TRIES_MAX: u8 = 6;
+/// This word marks the requests of a phone's second registration.
+pub(super) const SECOND_FLOW: &str = "second";
+const SECOND_AFTER: Duration = Duration::from_millis(200);
 
 pub(super) fn cast(cast: &mut Cast<'_>) {
     (0..2).for_each(|_| cast.add(Users::new));
@@ -189,6 +192,8 @@ pub(super) struct Binding {
     tries: u8,
     pub(super) is_bound: bool,
     pub(super) has_failed: bool,
+    /// The phone also registers at another edge, so a failure of this registration is no harm.
+    is_one_of_two: bool,
 }
 
 impl Binding {
@@ -200,19 +205,34 @@ impl Binding {
     ) -> Self {
         let mut agent = UserAgent::new(user, local, EDGE);
         agent.seed = format!("binding{}", local.port());
-        let address = format!("sip:{user}@{DOMAIN}");
+        Self::of(agent, Cover::shared(seat.side), at, expires)
+    }
+
+    /// The same phone's registration at a second edge, whose Call-ID has [`SECOND_FLOW`] in it.
+    pub(super) fn add_second_flow(&mut self) -> Self {
+        let mut agent = self.agent.clone();
+        agent.seed += SECOND_FLOW;
+        self.is_one_of_two = true;
+        let second =
+            Self::of(agent, self.cover.clone(), self.asked_at + SECOND_AFTER, self.expires);
+        Self { is_one_of_two: true, ..second }
+    }
+
+    fn of(mut agent: UserAgent, cover: Cover, at: Duration, expires: Duration) -> Self {
+        let address = format!("sip:{}@{DOMAIN}", agent.name);
         let mut dialog = Dialog::outgoing(&mut agent, &address, &address);
         dialog.target = format!("sip:{DOMAIN}").parse().expect("the domain is a host");
         Self {
             agent,
             dialog,
-            cover: Cover::shared(seat.side),
+            cover,
             expires,
             next_at: Some(at),
             asked_at: at,
             tries: 0,
             is_bound: false,
             has_failed: false,
+            is_one_of_two: false,
         }
     }
 
@@ -260,7 +280,9 @@ impl Binding {
 
     fn fail(&mut self, stage: &mut Stage<'_>, code: u16) {
         let what = format!("{} got {code} to REGISTER", self.agent.name);
-        stage.complain(&self.cover, Rule::NoService, what);
+        if !self.is_one_of_two {
+            stage.complain(&self.cover, Rule::NoService, what);
+        }
         self.has_failed = true;
     }
 

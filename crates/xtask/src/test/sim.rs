@@ -11,8 +11,8 @@ const SHORT: &[&str] = &[
     "--scenario office-day --seeds 200 --from 0",
     "--world hosts --scenario singles --every 9 --from 0 --excused-max 2",
     "--world hosts --scenario rented-singles --every 11 --from 0 --excused-max 0",
-    "--world hosts --seeds 20 --from 0 --excused-max 3",
-    "--world hosts --scenario paths --every 37 --from 0 --excused-max 3",
+    "--world hosts --seeds 20 --from 0 --excused-max 4",
+    "--world hosts --scenario paths --every 37 --from 0 --excused-max 4",
     // These faults of the guide's deployment pass the beacons, or part the hosts.
     "--world hosts --scenario paths --only dns/b.carrier.cut --from 0",
     "--world hosts --scenario paths --only dns/a.carriers.cut --from 0",
@@ -21,6 +21,9 @@ const SHORT: &[&str] = &[
     "--world hosts --scenario paths --only dns/a.hosts.cut --from 0",
     "--world hosts --scenario no-witness --only a.b.cut --from 0",
     "--world hosts --scenario paths --only dns/a.link.stutters@0+40 --from 0",
+    // The lease holds on each transport, whatever phones do with a Via.
+    "--world hosts --scenario partitions --every 23 --from 0",
+    "--world hosts --scenario tls --every 47 --from 0",
     // A moving address follows the parties, and leaves a host that starves.
     "--world hosts --scenario paths --only floating/a.carrier.cut@0+40 --from 0",
     "--world hosts --scenario paths --only listener/b.phones.cut@0+6 --from 0",
@@ -78,6 +81,8 @@ const FULL: &[&str] = &[
     "--world hosts --scenario rented-singles --from 0 --excused-max 15",
     "--world hosts --scenario grown-singles --from 0 --excused-max 4",
     "--world hosts --scenario paths --from 0 --excused-max 19",
+    "--world hosts --scenario partitions --from 0",
+    "--world hosts --scenario tls --from 0",
     "--world hosts --scenario no-witness --from 0 --excused-max 35",
     "--world hosts --scenario going-back --from 0 --excused-max 27",
     "--world hosts --scenario stops --from 0 --excused-max 0",

@@ -23,6 +23,7 @@ const CIRCLES: &[(&str, &[&str], &str)] = &[
             "counting",
             "engine",
             "entering",
+            "leases",
             "order",
             "quarantine",
             "reading",

@@ -62,7 +62,11 @@ impl Parties {
 
     /// A party has brought a beacon, and has thereby opened its NAT for this edge.
     /// Returns whether it is a phone that has yet to answer this edge.
-    pub(in crate::fitness) fn note_reflector(&mut self, now: Instant, address: SocketAddr) -> bool {
+    pub(in crate::fitness) fn note_introduced(
+        &mut self,
+        now: Instant,
+        address: SocketAddr,
+    ) -> bool {
         let needs_phones = self.is_standby || self.to_phones.state != PathState::Works;
         if !needs_phones || self.trunks.contains_key(&address) {
             return false;

@@ -86,8 +86,10 @@ fn a_run_ends_when_its_host_loses_the_majority_before_the_other_begins() {
 fn without_a_witness_a_host_needs_fresh_sip_and_one_that_started_alone_only_adds() {
     let adds = (B, vec![B], vec![]);
     let removes = (B, vec![B], vec![A]);
-    for (together_s, expected) in [(5, vec![adds.clone(), removes]), (0, vec![adds])] {
+    for (together_s, expected) in [(5, [removes]), (0, [adds])] {
         let mut hosts = moving(false);
+        runs(&mut hosts, together_s, &EDGES, true);
+        hosts.stopped = vec![W];
         runs(&mut hosts, together_s, &EDGES, true);
         hosts.stopped = vec![A, W];
         assert_eq!(runs(&mut hosts, 20, &[], true), []);
@@ -95,6 +97,14 @@ fn without_a_witness_a_host_needs_fresh_sip_and_one_that_started_alone_only_adds
         hosts.stopped.clear();
         assert_eq!(runs(&mut hosts, 35, &EDGES, true).last(), Some(&(A, vec![A, B], vec![])));
     }
+}
+
+#[test]
+fn a_host_that_loses_both_others_at_once_leaves_the_records_alone() {
+    let mut hosts = moving(false);
+    runs(&mut hosts, 5, &EDGES, true);
+    hosts.stopped = vec![A, W];
+    assert_eq!(runs(&mut hosts, 60, &[B], true), []);
 }
 
 #[test]

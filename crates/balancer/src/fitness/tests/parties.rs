@@ -26,6 +26,10 @@ pub(super) struct Party {
     server: Option<Aim>,
 }
 
+fn trunk_pong(owner: Owner) -> Seen {
+    Seen::TrunkPong(Terms { owner, watch_every: Duration::from_secs(1) })
+}
+
 impl Party {
     fn new(octet: u8, port: u16, pong: Seen) -> Self {
         Self {
@@ -51,7 +55,7 @@ impl Hosts {
             hosts.cores[me] = Fitness::new(hosts.now, config);
             hosts.traffic[me].reached = vec![SiteId(1), SiteId(2)];
         }
-        hosts.parties.push(Party::new(1, 5060, Seen::TrunkPong(Owner::Operator)));
+        hosts.parties.push(Party::new(1, 5060, trunk_pong(Owner::Operator)));
         hosts.parties.push(Party::new(2, 5060, Seen::PhonePong));
         hosts.pass(5_000);
         let now = hosts.now;
@@ -63,7 +67,7 @@ impl Hosts {
     /// The only party is a trunk on TLS.
     fn with_tls_trunk() -> Self {
         let mut hosts = Self::with_parties(|_| ());
-        let mut trunk = Party::new(3, 5061, Seen::TrunkPong(Owner::Operator));
+        let mut trunk = Party::new(3, 5061, trunk_pong(Owner::Operator));
         let name = Some("carrier.example".into());
         trunk.server = Some(Aim { transport: vocab::Transport::Tls, addr: trunk.address, name });
         hosts.parties = vec![trunk];
@@ -125,6 +129,14 @@ impl Hosts {
     fn partition(&mut self, host: usize) {
         self.cut(host, Path::Public);
         self.cut(host, Path::Private);
+    }
+
+    /// The witness has not been upgraded yet, so the edges do without the lease.
+    fn beside_0_5() -> Self {
+        let mut hosts = Self::with_parties(|_| ());
+        hosts.cores[W].own.parts.knows_lease = false;
+        hosts.pass(500);
+        hosts
     }
 
     fn verdicts(&self) -> [Verdict; 2] {
@@ -381,7 +393,7 @@ fn the_phone_of_a_drill_is_no_evidence() {
 fn only_a_trunk_of_the_operator_is_a_reason_to_move_an_address() {
     for owner in [Owner::Operator, Owner::Tenant] {
         let mut hosts = Hosts::with_parties(|_| ());
-        hosts.parties[TRUNK].pong = Seen::TrunkPong(owner);
+        hosts.parties[TRUNK].pong = trunk_pong(owner);
         hosts.pass(4_000);
         hosts.parties[TRUNK].reaches[A] = false;
         hosts.pass(4_000);
@@ -400,9 +412,9 @@ fn a_pbx_that_refuses_a_probe_gets_no_other() {
 }
 
 #[test]
-fn one_phone_joins_the_hosts_of_a_partition_until_one_of_them_dies() {
+fn beside_0_5_one_phone_joins_the_hosts_of_a_partition_until_one_of_them_dies() {
     for lone in EDGES {
-        let mut hosts = Hosts::with_parties(|_| ());
+        let mut hosts = Hosts::beside_0_5();
         hosts.partition(lone);
         for _ in 0..200 {
             hosts.pass_calmly(100);
@@ -418,7 +430,7 @@ fn one_phone_joins_the_hosts_of_a_partition_until_one_of_them_dies() {
 
 #[test]
 fn a_phone_cannot_keep_a_dead_host_alive_with_a_beacon_that_it_has_held_back() {
-    let mut hosts = Hosts::with_parties(|_| ());
+    let mut hosts = Hosts::beside_0_5();
     hosts.partition(A);
     hosts.pass(1_000);
     hosts.stopped = vec![B];
@@ -433,18 +445,37 @@ fn a_phone_cannot_keep_a_dead_host_alive_with_a_beacon_that_it_has_held_back() {
 }
 
 #[test]
-fn without_such_a_phone_the_lone_host_goes_second() {
-    let mut hosts = Hosts::with_parties(|_| ());
-    hosts.parties[PHONE].follows_via = false;
-    hosts.partition(A);
-    hosts.pass(6_000);
-    assert_eq!(hosts.verdicts(), [Verdict::Second, Verdict::Survivor]);
-    assert_eq!(hosts.relays(A), [RelayProof::Carries; 2]);
-    let run = hosts.cores[A].wanted_move().unwrap();
-    assert_eq!((&run.fit[..], &run.unfit[..]), (&[A][..], &[][..]));
-    hosts.pass(6_000);
-    assert_eq!(hosts.verdicts(), [Verdict::Survivor; 2]);
-    assert!(!hosts.cores[A].advice().is_survivor, "its site stays in doubt");
+fn the_lone_host_of_a_partition_takes_nothing_over_whatever_its_phones_do() {
+    for follows_via in [true, false] {
+        let mut hosts = Hosts::with_parties(|_| ());
+        hosts.parties[PHONE].follows_via = follows_via;
+        hosts.partition(A);
+        for _ in 0..10 {
+            hosts.pass(6_000);
+            assert_eq!(hosts.verdicts(), [Verdict::CutOff, Verdict::Survivor]);
+            assert!(hosts.cores[A].wanted_move().is_none());
+        }
+        assert_eq!(hosts.cores[B].wanted_move().unwrap().unfit, [A]);
+    }
+}
+
+#[test]
+fn a_trunk_that_is_seldom_watched_gets_few_probes_in_any_fault() {
+    let faults: [fn(&mut Hosts); 3] = [
+        |hosts| hosts.parties[TRUNK].reaches = [false; 2],
+        |hosts| hosts.parties[TRUNK].reaches[A] = false,
+        |hosts| hosts.partition(A),
+    ];
+    for (case, fault) in faults.into_iter().enumerate() {
+        let mut hosts = Hosts::with_parties(|_| ());
+        let terms = Terms { owner: Owner::Operator, watch_every: Duration::from_secs(400) };
+        hosts.parties[TRUNK].pong = Seen::TrunkPong(terms);
+        hosts.pass(4_000);
+        fault(&mut hosts);
+        hosts.pass(300_000);
+        let probes = hosts.parties[TRUNK].requests;
+        assert!(probes <= 2 * EDGES.len(), "case {case}: {probes}");
+    }
 }
 
 #[test]

@@ -53,7 +53,7 @@ impl World {
             lease.filter(|(_, until)| now < *until).map(|(of, until)| (of, ticks_until(now, until)))
         });
         (leases, ticks_until(now, holder.witness_silent_from)).hash(state);
-        (now >= holder.asks_at, holder.is_witness_away()).hash(state);
+        (now >= self.asks_at[site], holder.is_witness_away()).hash(state);
         let record = match holder.peer_record {
             PeerRecord::None => 0,
             PeerRecord::Absent => 1,
@@ -69,8 +69,8 @@ impl World {
     fn hash_message<H: Hasher>(&self, message: &Message, state: &mut H) {
         let end_of = |site: Site, voter| (voter == Voter::Peer).then(|| site.other());
         match *message {
-            Message::Request(voter, request) => {
-                let Request { from, sent, epochs, claims, peer, misses_witness, echo } = request;
+            Message::Request { voter, request } => {
+                let Request { from, sent, epochs, claims, peer, echo } = request;
                 let to = end_of(from, voter);
                 (0, voter, from, epochs).hash(state);
                 self.hash_request_stamp(from, voter, sent, state);
@@ -79,14 +79,16 @@ impl World {
                     newest.is_some_and(|it| it.incarnation == sent.incarnation && it.at >= sent.at);
                 let is_of_this_process = sent.incarnation == self.votes(Some(from)).incarnation;
                 let echo = self.echo(to, echo).filter(|_| !is_overtaken);
-                echo.map(|it| (it, is_of_this_process, claims, peer, misses_witness)).hash(state);
+                is_overtaken.hash(state);
+                echo.map(|it| (it, is_of_this_process, claims, peer)).hash(state);
             }
-            Message::Reply(to, voter, reply) => {
+            Message::Reply { to, voter, reply } => {
                 (1, voter, to, reply.epochs).hash(state);
                 self.hash_request_stamp(to, voter, reply.request, state);
                 let is_current = self.age(Some(to), reply.request, self.lease_ticks()).is_some();
                 let echo = self.echo(end_of(to, voter), Some(reply.sent));
-                is_current.then_some((echo, reply.grants, reply.is_peer_absent)).hash(state);
+                let says = (reply.grants, reply.is_peer_absent, reply.misses_witness);
+                is_current.then_some((echo, says)).hash(state);
             }
         }
     }

@@ -94,7 +94,10 @@ impl Found {
             let detail = format!("It is heard at its public address, but not at {address}.");
             self.say(C::LinkDown, level, "is not reached over the private link", detail);
         } else {
-            let detail = format!("None of its processes answers at {address}: {why}.");
+            let mut detail = format!("None of its processes answers at {address}: {why}.");
+            if seen.is_witness() {
+                detail += " Until it is back, a cut between the other hosts can split calls.";
+            }
             self.say(C::HostDown, level, "is down or cut off", detail);
         }
     }

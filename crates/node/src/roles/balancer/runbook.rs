@@ -103,7 +103,8 @@ impl Runbook {
     pub(crate) fn steps(&self, one: &health::SiteHealth) -> Vec<Step> {
         let step = |step: &health::Step| match step {
             health::Step::Route { serves, weights } => Some(self.route(one.site, serves, weights)),
-            health::Step::Activate { home, at } => self.activate(*home, *at),
+            health::Step::Activate { home, at } => self.activate(*home, *at, false),
+            health::Step::TakeLease { home, at } => self.activate(*home, *at, true),
         };
         one.advice.iter().flat_map(|advice| &advice.steps).filter_map(step).collect()
     }
@@ -153,15 +154,15 @@ impl Runbook {
         }
     }
 
-    fn activate(&self, home: SiteId, at: SiteId) -> Option<Step> {
+    fn activate(&self, home: SiteId, at: SiteId, force: bool) -> Option<Step> {
         let copies = self.copies.get(&home);
-        if copies.is_some_and(|copies| copies.need_no_order) {
+        if !force && copies.is_some_and(|copies| copies.need_no_order) {
             return None;
         }
         let gatekeeper = copies.and_then(|copies| copies.gatekeeper);
         let address = gatekeeper.or_else(|| self.sites.get(&at).copied());
         let (home, at) = (home.0, at.0);
-        let order = ActivateOrder { site: home, force: false };
+        let order = ActivateOrder { site: home, force };
         Some(Step {
             title: format!("Wake the calls of site {home} at site {at}"),
             effect: format!(
@@ -172,7 +173,8 @@ impl Runbook {
             path: "/v1/backup/activate".into(),
             body: serde_json::to_string(&order).expect("it is plain data"),
             command: format!(
-                "rehome backup activate --site {home} --admin {}",
+                "rehome backup activate --site {home}{} --admin {}",
+                if force { " --force" } else { "" },
                 url(address, self.ca_file.as_deref(), &format!("SITE_{at}"))
             ),
         })

@@ -64,6 +64,9 @@ const FLOATING: Plan = Plan { losses: &[Some(A), None, Some(B), Some(WITNESS)], 
 /// The loss of a comes last, because it leaves calls behind that nobody can end.
 const BEYOND_THE_PROMISE: Plan =
     Plan { losses: &[Some(B), Some(A)], promised: &[Act::Silence], ..TWO_ADDRESSES };
+const ONE_FLOW: Plan = Plan { account: Account::TlsAtOneEdge(Kind::Baresip), ..BEYOND_THE_PROMISE };
+const ONE_FLOW_OF_LINPHONE: Plan =
+    Plan { account: Account::TlsAtOneEdge(Kind::Linphone), ..BEYOND_THE_PROMISE };
 
 impl Plan {
     /// How long after the loss an act begins, and the largest figure that it may have.
@@ -87,14 +90,14 @@ impl Plan {
 
     fn is_ready(&self, cloud: &Cloud<'_>) -> bool {
         let seen = cloud.json(WITNESS, "watch --once");
-        if [A, B].iter().any(|site| seen["sites"][site]["state"] != "healthy") {
+        if !guide::are_sites_healthy(&seen) {
             return false;
         }
         if self.recipe != Recipe::Dns {
             return true;
         }
         let has_flows = |host: usize| match self.account {
-            Account::TlsAtOneEdge => true,
+            Account::TlsAtOneEdge(_) => true,
             // baresip connects again up to a minute after a host is back.
             Account::TlsAtBothEdges => cloud.hosts[host].connections_at(5061) >= ACTS.len(),
             Account::Udp(_) | Account::Proxied => {
@@ -138,7 +141,7 @@ impl Plan {
         let transferred = talking.transfer_to(&mut colleague.user).map(|()| lost_at.elapsed());
         row.add("Transfer", transferred, is_all_promised.then_some(Duration::MAX));
         if self.is_partition {
-            partition::end(cloud);
+            partition::end(cloud, lost_at);
         }
         let living = if lost == Some(A) && !self.is_partition { B } else { A };
         let compare = || bills::worst_error(cloud, living, pairs, since);
@@ -212,10 +215,14 @@ outages! {
     pjsip_in_a_partition: Plan { account: Account::Udp(Kind::Pjsip), ..PARTITION };
     linphone_in_a_partition: Plan { account: Account::Udp(Kind::Linphone), ..PARTITION };
     two_flows_over_tls: Plan { account: Account::TlsAtBothEdges, ..TWO_ADDRESSES };
+    two_flows_in_a_partition: Plan { account: Account::TlsAtBothEdges, ..PARTITION };
     floating_in_3_s: Plan { recipe: Recipe::Floating(3), ..FLOATING };
     floating_in_20_s: Plan { recipe: Recipe::Floating(20), ..FLOATING };
     floating_by_keepalived: Plan { recipe: Recipe::Keepalived, ..FLOATING };
-    one_flow_over_tls: Plan { account: Account::TlsAtOneEdge, ..BEYOND_THE_PROMISE };
+    one_flow_over_tls: ONE_FLOW;
+    one_flow_in_a_partition: Plan { is_partition: true, ..ONE_FLOW };
+    one_flow_of_linphone: ONE_FLOW_OF_LINPHONE;
+    one_flow_of_linphone_in_a_partition: Plan { is_partition: true, ..ONE_FLOW_OF_LINPHONE };
     proxied: Plan { account: Account::Proxied, ..BEYOND_THE_PROMISE };
     keys_at_once: Plan { keys_after: Duration::from_millis(300), ..BEYOND_THE_PROMISE };
 }

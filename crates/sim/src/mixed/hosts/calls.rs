@@ -51,8 +51,8 @@ pub(super) struct Call {
     pub(super) lamp: Option<Lamp>,
     /// The callee of an outbound call at the carrier that was not the last one to be tried.
     at_other_carrier: Option<Line>,
-    /// The address of the phone that uses TCP.
-    pub(super) connected: Option<SocketAddr>,
+    /// The addresses of the phones that have a single connection.
+    pub(super) connected: Vec<SocketAddr>,
     pub(super) is_relayed: bool,
 }
 
@@ -91,7 +91,7 @@ impl Call {
         shape: Shape,
         course: Course,
     ) -> Self {
-        if kind == Kind::Connected && !shape.has_listener() {
+        if kind == Kind::Connected && (!shape.has_listener() || shape.is_tls()) {
             kind = Kind::Inbound;
         }
         let seat = Seat { number, side: 0 };
@@ -102,7 +102,8 @@ impl Call {
             user.agent.transport = "tcp";
         }
         let mut bindings = Vec::new();
-        if kind.is_inbound() || kind == Kind::Emergency || shape == Shape::Dns {
+        let needs_flows = shape.has_two_addresses() || shape.is_tls();
+        if kind.is_inbound() || kind == Kind::Emergency || needs_flows {
             bindings.push(binding_of(&user, seat, shape, rng));
         }
         let dialled = kind.dialled(number);
@@ -127,8 +128,14 @@ impl Call {
             bindings.push(binding_of(&colleague, seat, shape, rng));
             talk.lines.push(colleague);
         }
+        if shape.is_tls() {
+            let lines = talk.lines.iter_mut().chain(&mut at_other_carrier);
+            lines.for_each(|line| line.agent.transport = "tls");
+            bindings.iter_mut().for_each(|binding| binding.agent.transport = "tls");
+        }
+        let connected = flows_of(&mut bindings, shape);
         talk.outlasts_complaints = true;
-        talk.may_ring_again = shape == Shape::Dns;
+        talk.may_ring_again = shape.has_two_addresses();
         talk.kind = kind.counter();
         Self {
             talk,
@@ -137,7 +144,7 @@ impl Call {
             bindings,
             lamp: None,
             at_other_carrier,
-            connected: (kind == Kind::Connected).then_some(user_at),
+            connected,
             is_relayed: kind.is_inbound() || kind == Kind::Emergency || is_route_relayed(number),
         }
     }
@@ -173,7 +180,7 @@ impl Call {
 
     pub(super) fn hear(&mut self, stage: &mut Stage<'_>, at: SocketAddr, bytes: &Bytes) {
         if has_method(bytes, "REGISTER") {
-            if let Some(binding) = self.bindings.iter_mut().find(|it| it.agent.local == at) {
+            for binding in self.bindings.iter_mut().filter(|it| it.agent.local == at) {
                 binding.hear(stage, bytes);
             }
         } else if let Some(lamp) = &mut self.lamp
@@ -187,9 +194,9 @@ impl Call {
         }
     }
 
-    /// The phone on TCP has learnt that its connection is gone.
-    pub(super) fn reconnect(&mut self, now: Duration) {
-        for binding in &mut self.bindings {
+    /// The phone at this address has learnt that a connection is gone.
+    pub(super) fn reconnect(&mut self, now: Duration, phone: SocketAddr) {
+        for binding in self.bindings.iter_mut().filter(|it| it.agent.local == phone) {
             binding.start_over(now);
         }
     }
@@ -247,8 +254,20 @@ fn line_at_carrier(rng: &mut Rng, call: usize, carrier: usize, phone: u16) -> Li
     line
 }
 
+/// Gives each phone with a connection a second one, if the edges have addresses of their own.
+/// Returns the phones that are left with one.
+fn flows_of(bindings: &mut Vec<Binding>, shape: Shape) -> Vec<SocketAddr> {
+    let connected = bindings.iter_mut().filter(|binding| binding.agent.transport != "udp");
+    if !shape.has_two_addresses() {
+        return connected.map(|binding| binding.agent.local).collect();
+    }
+    let seconds: Vec<Binding> = connected.map(Binding::add_second_flow).collect();
+    bindings.extend(seconds);
+    Vec::new()
+}
+
 fn binding_of(line: &Line, seat: Seat, shape: Shape, rng: &mut Rng) -> Binding {
-    let is_brief = shape.has_listener() || shape == Shape::Dns;
+    let is_brief = shape.has_listener() || shape.has_two_addresses();
     let expires = if is_brief { 2 * REFRESH_EVERY } else { Duration::from_hours(1) };
     let first_at = OPENING + rng.between_us(0, 500_000);
     let mut binding = Binding::new(&line.agent.name, line.agent.local, seat, (first_at, expires));

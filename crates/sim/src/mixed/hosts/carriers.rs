@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use sip_message::{Bytes, Limits, Message, Method, Request, StatusCode, parse_datagram};
 use user_agent::UserAgent;
 
+use super::flows::Flows;
 use super::net::Net;
 use super::parties::TENANT_PREFIX;
 use crate::mixed::net::Datagram;
@@ -20,7 +21,12 @@ impl Carriers {
     }
 
     /// Finds the call of a datagram for a carrier, and answers a request that belongs to none.
-    pub(super) fn receive(&mut self, net: &mut Net, datagram: &Datagram) -> Option<usize> {
+    pub(super) fn receive(
+        &mut self,
+        net: &mut Net,
+        flows: &mut Flows,
+        datagram: &Datagram,
+    ) -> Option<usize> {
         let message = parse_datagram(&datagram.bytes, &Limits::default()).ok()?;
         let call_id = message.headers().call_id().ok()?.clone();
         if let Some(call) = self.0.get(&call_id) {
@@ -41,7 +47,12 @@ impl Carriers {
         };
         let Datagram { from: edge, to: own, .. } = *datagram;
         let bytes = UserAgent::new("carrier", own, edge).answer(&request, status).print();
-        net.send_from_party(Datagram { from: own, to: edge, bytes, speaker: None });
+        let response = Datagram { from: own, to: edge, bytes, speaker: None };
+        if net.plan.shape.is_tls() {
+            flows.write_to_edge(net, response);
+        } else {
+            net.send_from_party(response);
+        }
         None
     }
 }

@@ -47,11 +47,17 @@ pub enum List {
     /// A disk goes back or a clock is wrong, in those deployments. Then a host dies, to show that
     /// its calls have a copy.
     GoingBack,
+    /// Each single fault and each fault of a path, with only TLS. With a moving address, those of
+    /// the paths to the parties are left out, because only its holder has connections.
+    Tls,
+    /// Each cut between the hosts, briefly and for long, with each kind of address and transport.
+    /// No phone honours `maddr`.
+    Partitions,
 }
 
 impl List {
     /// Each list with its name on the command line.
-    pub const ALL: [(Self, &str); 12] = [
+    pub const ALL: [(Self, &str); 14] = [
         (Self::Singles, "singles"),
         (Self::Flaps, "flaps"),
         (Self::Twins, "twins"),
@@ -64,6 +70,8 @@ impl List {
         (Self::Paths, "paths"),
         (Self::NoWitness, "no-witness"),
         (Self::GoingBack, "going-back"),
+        (Self::Tls, "tls"),
+        (Self::Partitions, "partitions"),
     ];
 
     /// The scenarios. Each pair has another order or offset in each of 16 successive seeds.
@@ -72,12 +80,14 @@ impl List {
         let mut all = Vec::new();
         let is_rented = matches!(self, Self::RentedSingles | Self::RentedPairs);
         let is_listed = |shape: &Shape| match self {
-            Self::Stops => true,
+            Self::Stops => !shape.is_tls() || shape.has_two_addresses(),
+            Self::Tls => shape.is_tls(),
+            Self::Partitions => !matches!(shape, Shape::Large | Shape::Grown),
             Self::Paths | Self::NoWitness | Self::GoingBack => {
                 matches!(shape, Shape::Listener | Shape::Dns | Shape::Floating)
             }
             Self::GrownSingles => *shape == Shape::Grown,
-            _ => *shape != Shape::Grown && shape.has_bgp() != is_rented,
+            _ => *shape != Shape::Grown && !shape.is_tls() && shape.has_bgp() != is_rented,
         };
         for shape in Shape::ALL.into_iter().filter(is_listed) {
             let faults = Fault::all(shape);
@@ -89,6 +99,8 @@ impl List {
                     Fault::stops(shape).into_iter().flat_map(alone).map(|it| vec![it]).collect()
                 }
                 Self::Paths => Fault::of_paths(shape).into_iter().flat_map(on_path).collect(),
+                Self::Tls => on_tls(shape, &faults),
+                Self::Partitions => partitions(shape),
                 Self::NoWitness => without_witness(&[faults, Fault::of_paths(shape)].concat()),
                 Self::GoingBack => Fault::of_time(shape).into_iter().flat_map(going_back).collect(),
                 Self::Flaps => faults.iter().flat_map(|fault| flapping(*fault)).collect(),
@@ -110,6 +122,33 @@ fn alone(fault: Fault) -> [Episode; 2] {
 
 fn on_path(fault: Fault) -> [Vec<Episode>; 2] {
     [REROUTING, LONG].map(|lasts| vec![fault.during(Duration::ZERO, lasts)])
+}
+
+fn on_tls(shape: Shape, faults: &[Fault]) -> Vec<Vec<Episode>> {
+    let singles = faults.iter().flat_map(|it| alone(*it)).map(|it| vec![it]);
+    let is_compared = |fault: &Fault| {
+        let leads_to_parties =
+            matches!(fault.unit.part, Part::ToCarrier(_) | Part::ToCarriers | Part::ToPhones);
+        shape.has_two_addresses() || !leads_to_parties
+    };
+    singles
+        .chain(Fault::of_paths(shape).into_iter().filter(is_compared).flat_map(on_path))
+        .collect()
+}
+
+fn partitions(shape: Shape) -> Vec<Vec<Episode>> {
+    let mut all = Vec::new();
+    for fault in Fault::of_paths(shape) {
+        let parts_hosts = matches!(fault.unit.part, Part::ToHost(_) | Part::ToHosts);
+        if parts_hosts && matches!(fault.harm, Harm::Cut | Harm::Deaf | Harm::Mute) {
+            for lasts in [HICCUP, LONG] {
+                all.push(
+                    [Fault::NO_MADDR, fault].map(|it| it.during(Duration::ZERO, lasts)).into(),
+                );
+            }
+        }
+    }
+    all
 }
 
 fn without_witness(faults: &[Fault]) -> Vec<Vec<Episode>> {

@@ -11,11 +11,12 @@ use node_config::cores;
 use node_config::sections::balancer::Balancer as Section;
 use sip_message::Bytes;
 use supervision::{Answer, Bgp, Stopping};
-use vocab::Connection;
+use vocab::{Connection, Transport};
 
 use super::beacons::Beacons;
 use super::flows::Flows;
 use super::net::{Activation, Mail, Net, TO_PHONE};
+use super::parties::Far;
 use super::plan::{Part, Unit};
 use super::planted::Mend;
 use super::scenario::FAULTS_FROM;
@@ -42,7 +43,7 @@ struct Edge {
     unit: Unit,
     section: &'static Section,
     balancer: Balancer,
-    /// The source of each phone's connection.
+    /// The far end of each connection.
     connections: BTreeMap<Connection, SocketAddr>,
     /// The policy that waits for the disk.
     unwritten: Option<Policy>,
@@ -62,6 +63,10 @@ impl Edges {
         let mut setting = cores::balancer(config, section);
         setting.edge.life = net.rng.next();
         setting.edge.listeners = config.listener.iter().map(|it| it.advertised()).collect();
+        if net.plan.shape.is_tls() {
+            // The file names TCP, because TLS would need a certificate, which no core ever reads.
+            setting.edge.listeners.iter_mut().for_each(|it| it.transport = Transport::Tls);
+        }
         let now = net.clock(unit);
         let mut balancer = Balancer::new(now, setting);
         if let Some(Mend::OfEdges(planted)) = net.bug.map(|bug| bug.mend) {
@@ -216,6 +221,13 @@ impl Edge {
                     self.ask_next(net, Activation { by: unit, home, at, asked: 0 })
                 }
                 Output::Socket(id, order) => {
+                    if let SocketOrder::Connect { addr, transport: Transport::Tls, .. } = order
+                        && matches!(Far::party_at(addr.ip()), Some(Far::Carrier(_)))
+                    {
+                        self.connections.insert(id, addr);
+                        flows.connect(net, unit, id, addr);
+                        continue;
+                    }
                     let event = self.obey(net, flows, speaker, id, order);
                     net.give_edge(TO_PHONE, unit, Input::Edge(edge::Input::Socket(id, event)));
                 }
@@ -286,7 +298,7 @@ impl Edge {
         if let SocketOrder::Write(bytes) = order {
             let length = bytes.len();
             let message = Datagram { from: self.section.listen, to, bytes, speaker };
-            if flows.write_to_phone(net, self.unit, message) {
+            if flows.write_to_party(net, self.unit, message) {
                 return SocketEvent::Written(length);
             }
         }

@@ -1,70 +1,144 @@
-//! The TCP connections of phones to the moving address.
+//! The connections between the edges and the phones and carriers.
 //!
-//! A phone is behind NAT, so no edge can connect to it. It learns that its connection is gone from
-//! the kernel of a killed edge, or when a host that does not know the connection gets a packet of
-//! it. It then connects again, and sends there what was not acknowledged.
+//! A phone is behind NAT, so no edge can connect to it. A party learns that its connection is gone
+//! from the kernel of a killed edge, or when a host that does not know the connection gets a packet
+//! of it. It then connects again, and sends there what was not acknowledged. A carrier also accepts
+//! connections, and sends its responses on those.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
+
+use edge::SocketEvent;
+use vocab::Connection;
 
 use super::net::{Event, Mail, Net, TO_PHONE};
 use super::parties::Far;
 use super::plan::{Part, Unit};
 use crate::mixed::net::Datagram;
 
+/// The handshakes of TCP and TLS take so many packets in a row.
+const HANDSHAKE_PACKETS: u32 = 4;
+/// A party gives a message up with its transaction, if it could not connect for so long.
+const GIVEN_UP_AFTER: Duration = Duration::from_secs(32);
+
+/// Names a connection of a party.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Way {
+    /// The party's own address.
+    party: SocketAddr,
+    /// The host at whose own address the connection ends; `None` for the moving address.
+    host: Option<usize>,
+    /// The edge has opened the connection.
+    is_outward: bool,
+}
+
 #[derive(Default)]
 struct Flow {
-    /// The edge that has accepted the connection, and its life then.
+    /// The edge at the other end, and its life then.
     far: Option<(Unit, u64)>,
-    /// The port that the NAT has given to the connection.
+    /// The party's port, as the edge sees it.
     port: u16,
-    to_edge: Vec<Datagram>,
-    to_phone: Vec<Datagram>,
+    /// The messages that no host has acknowledged, and when each was written.
+    to_edge: Vec<(Duration, Datagram)>,
+    to_party: Vec<Datagram>,
     /// When the last segment arrives. No later one overtakes it.
     arrives_at: Duration,
 }
 
-/// The connection of each phone that has written, by the phone's own address.
 #[derive(Default)]
-pub(super) struct Flows(BTreeMap<SocketAddr, Flow>);
+pub(super) struct Flows {
+    all: BTreeMap<Way, Flow>,
+    /// The connections that edges are opening, each with the life of its edge.
+    opening: Vec<(Unit, u64, Connection, SocketAddr)>,
+    /// How many ports the parties have used.
+    ports: u16,
+}
+
+impl Way {
+    fn far(self) -> Far {
+        Far::party_at(self.party.ip()).expect("only parties have connections")
+    }
+
+    /// The host that gets the party's packets.
+    fn leads_to(self, net: &Net) -> Option<usize> {
+        self.host.or(net.holder)
+    }
+
+    fn is_open_at(self, net: &Net, host: usize) -> bool {
+        net.damage.carries_tcp(Part::Line.at(host), self.far())
+    }
+}
+
+/// An edge connects from its host's own address, even if it serves a moving one.
+fn outward_way(edge: Unit, party: SocketAddr) -> Way {
+    Way { party, host: Some(edge.host), is_outward: true }
+}
 
 impl Flows {
     pub(super) fn write_to_edge(&mut self, net: &mut Net, message: Datagram) {
-        let phone = message.from;
-        let flow = self.0.entry(phone).or_default();
-        flow.to_edge.push(message);
-        flow.flush(net, phone);
+        let host = net.plan.way_to(message.to.ip()).map(|way| way.host);
+        let own = Way { party: message.from, host, is_outward: false };
+        let is_response = message.bytes.starts_with(b"SIP/");
+        let way = if is_response { self.last_outward(own).unwrap_or(own) } else { own };
+        self.all.entry(way).or_default().to_edge.push((net.now, message));
+        self.flush(net, way);
     }
 
-    /// Returns `false` if the phone resets the connection, because it has left that one.
-    pub(super) fn write_to_phone(&mut self, net: &mut Net, edge: Unit, message: Datagram) -> bool {
-        let Some((phone, flow)) = self.behind(message.to) else {
-            return net.holder != Some(edge.host);
+    /// Of the connections that edges have opened in place of `own`, the one that was used last.
+    fn last_outward(&self, own: Way) -> Option<Way> {
+        let outward = self.all.iter().filter(|(way, _)| {
+            way.is_outward && way.party == own.party && (own.host.is_none() || way.host == own.host)
+        });
+        outward.max_by_key(|(_, flow)| flow.arrives_at).map(|(way, _)| *way)
+    }
+
+    /// Returns `false` if the party resets the connection, because it has left that one.
+    pub(super) fn write_to_party(&mut self, net: &mut Net, edge: Unit, message: Datagram) -> bool {
+        let Some((way, flow)) = self.behind(edge, message.to) else {
+            return !net.plan.shape.has_two_addresses() && net.holder != Some(edge.host);
         };
-        flow.to_phone.push(Datagram { to: phone, ..message });
-        flow.flush(net, phone);
+        flow.to_party.push(Datagram { to: way.party, ..message });
+        self.flush(net, way);
         true
+    }
+
+    /// An edge begins to open a connection to a carrier.
+    pub(super) fn connect(&mut self, net: &mut Net, edge: Unit, id: Connection, to: SocketAddr) {
+        self.opening.push((edge, net.life(edge), id, to));
+        self.open(net);
     }
 
     /// An edge, or its kernel, closes the connection that comes from `source`.
     pub(super) fn close(&mut self, net: &mut Net, edge: Unit, source: SocketAddr) {
-        if net.damage.carries_tcp(Part::Line.at(edge.host), Far::Phones)
-            && let Some((phone, flow)) = self.behind(source)
+        self.opening.retain(|(by, _, _, to)| (*by, *to) != (edge, source));
+        if let Some((way, _)) = self.behind(edge, source)
+            && way.is_open_at(net, edge.host)
         {
-            flow.reset(net, phone);
+            self.reset(net, way);
+        }
+    }
+
+    /// A carrier gives up a request for which it has got no connection.
+    pub(super) fn take_back(&mut self, request: &Datagram) {
+        for flow in self.all.values_mut().filter(|flow| flow.far.is_none()) {
+            flow.to_edge.retain(|(_, message)| message.bytes != request.bytes);
         }
     }
 
     pub(super) fn tick(&mut self, net: &mut Net) {
-        for (phone, flow) in &mut self.0 {
-            flow.flush(net, *phone);
+        self.open(net);
+        let waiting = self.all.iter().filter(|(_, it)| it.to_edge.len() + it.to_party.len() > 0);
+        for way in waiting.map(|(way, _)| *way).collect::<Vec<_>>() {
+            self.flush(net, way);
         }
     }
 
-    /// The host at which a phone's connection ends, if nothing that is written there reaches it.
+    /// The host at which a phone's only connection ends, if nothing that is written there reaches
+    /// the phone.
     pub(super) fn dead_end(&self, net: &Net, phone: SocketAddr) -> Option<usize> {
-        let (edge, life) = self.0.get(&phone)?.far?;
+        let (edge, life) =
+            self.all.get(&Way { party: phone, host: None, is_outward: false })?.far?;
         let works = net.runs(edge)
             && net.life(edge) == life
             && net.holder == Some(edge.host)
@@ -72,61 +146,86 @@ impl Flows {
         (!works).then_some(edge.host)
     }
 
-    fn behind(&mut self, source: SocketAddr) -> Option<(SocketAddr, &mut Flow)> {
-        let (phone, flow) = self.0.iter_mut().find(|(phone, _)| phone.ip() == source.ip())?;
-        (flow.far.is_some() && flow.port == source.port()).then_some((*phone, flow))
+    fn behind(&mut self, edge: Unit, source: SocketAddr) -> Option<(Way, &mut Flow)> {
+        let (way, flow) = self.all.iter_mut().find(|(way, flow)| {
+            SocketAddr::new(way.party.ip(), flow.port) == source
+                && flow.far.is_some_and(|(far, _)| far == edge)
+        })?;
+        Some((*way, flow))
     }
-}
 
-impl Flow {
-    fn flush(&mut self, net: &mut Net, phone: SocketAddr) {
-        let mut sends_packet = !self.to_edge.is_empty();
-        if let Some((edge, life)) = self.far
-            && net.life(edge) == life
-            && net.exists(edge)
-            && net.damage.carries_tcp(Part::Line.at(edge.host), Far::Phones)
-        {
-            for message in std::mem::take(&mut self.to_phone) {
-                let at = self.next_arrival(net, edge.host);
-                net.at(at, Event::AtPhone(message));
-                // The phone's kernel acknowledges the message.
-                sends_packet = true;
+    /// Completes the handshakes of those connections whose packets pass.
+    fn open(&mut self, net: &mut Net) {
+        for (edge, life, id, to) in std::mem::take(&mut self.opening) {
+            let way = outward_way(edge, to);
+            if !way.is_open_at(net, edge.host) {
+                self.opening.push((edge, life, id, to));
+            } else if net.life(edge) == life {
+                self.reset(net, way);
+                let flow = Flow { far: Some((edge, life)), port: to.port(), ..Flow::default() };
+                self.all.insert(way, flow);
+                let opened = edge::Input::Socket(id, SocketEvent::Opened { names: Vec::new() });
+                net.give_edge(HANDSHAKE_PACKETS * TO_PHONE, edge, balancer::Input::Edge(opened));
             }
         }
-        let Some(host) = net.holder else { return };
-        if !sends_packet || !net.damage.carries_tcp(Part::Line.at(host), Far::Phones) {
+    }
+
+    fn flush(&mut self, net: &mut Net, way: Way) {
+        let Some(flow) = self.all.get_mut(&way) else { return };
+        let has_delivered = flow.deliver(net, way);
+        let Some(host) = way.leads_to(net) else { return };
+        flow.to_edge.retain(|(at, _)| flow.far.is_some() || net.now < *at + GIVEN_UP_AFTER);
+        if flow.to_edge.is_empty() && !has_delivered || !way.is_open_at(net, host) {
             return;
         }
         let edge = Part::Edge.at(host);
         let listener = net.exists(edge).then(|| (edge, net.life(edge)));
-        if self.far.is_some() && self.far != listener {
-            self.reset(net, phone);
+        if flow.far.is_some() && flow.far != listener {
+            self.reset(net, way);
         }
-        if listener.is_none() {
-            return;
+        let Some(flow) = self.all.get_mut(&way).filter(|_| listener.is_some()) else { return };
+        if flow.far.is_none() {
+            flow.far = listener;
+            self.ports += 1;
+            flow.port = 40_000 + self.ports;
         }
-        if self.far.is_none() {
-            self.far = listener;
-            self.port = self.port.max(40_000) + 1;
-        }
-        for message in std::mem::take(&mut self.to_edge) {
-            let after = self.next_arrival(net, host) - net.now;
-            let from = SocketAddr::new(phone.ip(), self.port);
+        for (_, message) in std::mem::take(&mut flow.to_edge) {
+            let after = flow.next_arrival(net, way, host) - net.now;
+            let from = SocketAddr::new(way.party.ip(), flow.port);
             net.give(after, edge, Mail::Stream(Datagram { from, ..message }));
         }
     }
 
-    fn next_arrival(&mut self, net: &mut Net, host: usize) -> Duration {
-        let delay = TO_PHONE + net.repairs(Part::Line.at(host), Far::Phones);
-        self.arrives_at = self.arrives_at.max(net.now + delay);
-        self.arrives_at
+    /// The party learns that its connection is gone. What was not acknowledged goes onto its next
+    /// one, except for a REGISTER, which the phone writes anew.
+    fn reset(&mut self, net: &mut Net, way: Way) {
+        let Some(Flow { mut to_edge, .. }) = self.all.remove(&way) else { return };
+        to_edge.retain(|(_, message)| !message.bytes.starts_with(b"REGISTER "));
+        let host = if net.plan.shape.has_two_addresses() { way.host } else { None };
+        let own = Way { party: way.party, host, is_outward: false };
+        self.all.entry(own).or_default().to_edge.extend(to_edge);
+        net.at(net.now + 2 * TO_PHONE, Event::Reset(way.party));
+    }
+}
+
+impl Flow {
+    /// Takes the edge's messages to the party, and returns whether its kernel acknowledges any.
+    fn deliver(&mut self, net: &mut Net, way: Way) -> bool {
+        let Some((edge, life)) = self.far else { return false };
+        let can_send = net.life(edge) == life && net.exists(edge) && way.is_open_at(net, edge.host);
+        if !can_send || self.to_party.is_empty() {
+            return false;
+        }
+        for message in std::mem::take(&mut self.to_party) {
+            let at = self.next_arrival(net, way, edge.host);
+            net.at(at, Event::AtPhone(message));
+        }
+        true
     }
 
-    fn reset(&mut self, net: &mut Net, phone: SocketAddr) {
-        self.far = None;
-        self.to_phone.clear();
-        // The phone registers anew, in place of a REGISTER that was under way.
-        self.to_edge.retain(|message| !message.bytes.starts_with(b"REGISTER "));
-        net.at(net.now + 2 * TO_PHONE, Event::Reset(phone));
+    fn next_arrival(&mut self, net: &mut Net, way: Way, host: usize) -> Duration {
+        let delay = TO_PHONE + net.repairs(Part::Line.at(host), way.far());
+        self.arrives_at = self.arrives_at.max(net.now + delay);
+        self.arrives_at
     }
 }

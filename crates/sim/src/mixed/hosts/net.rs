@@ -14,7 +14,7 @@ use super::Bug;
 use super::damage::{ALL_LOST, Damage, Direction};
 use super::links::Segment;
 use super::parties::Far;
-use super::plan::{HOSTS, Part, Plan, Shape, Unit};
+use super::plan::{HOSTS, Part, Plan, Unit};
 use super::planted::Mend;
 use super::scenario::{Fault, Harm};
 use crate::mixed::Report;
@@ -35,7 +35,7 @@ pub(super) const RETRANSMIT_AFTER: Duration = Duration::from_millis(200);
 /// What arrives at a process.
 pub(super) enum Mail {
     Datagram(Datagram),
-    /// A phone has written on its connection.
+    /// A party has written on its connection.
     Stream(Datagram),
     Host(Box<host::Input>),
     Balancer(Box<balancer::Input>),
@@ -75,6 +75,8 @@ pub(super) enum Event {
     Snapshot(usize),
     /// The witness dies for good.
     LoseWitness,
+    /// The carrier of a call may have to send its INVITE to the next address.
+    NextAddress(usize, SocketAddr),
     /// Services, routers, stores and the judge look around.
     Tick,
 }
@@ -188,7 +190,7 @@ impl Net {
     pub(super) fn send(&mut self, from: Unit, datagram: Datagram) {
         let to = datagram.to;
         let is_forged = datagram.from.ip() == EDGE.ip() && self.holder != Some(from.host);
-        if is_forged && self.plan.shape == Shape::Floating {
+        if is_forged && self.plan.shape.has_floating_address() {
             return;
         }
         if let Some(party) = Far::party_at(to.ip()) {

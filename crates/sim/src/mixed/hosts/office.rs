@@ -14,6 +14,7 @@ use super::detour::{Application, KEY, SLOT};
 use super::parties::{
     CARRIERS, DIRECT_PREFIX, TENANT_PREFIX, carrier_address, colleague_of, number_of_user, user_of,
 };
+use super::plan::Shape;
 use crate::directories::Disk;
 use crate::mixed::layout::DOMAIN;
 use crate::mixed::setup::Setup;
@@ -36,10 +37,10 @@ impl office::Judge for Checks<'_> {
 }
 
 /// The offices of a process with an engine.
-pub(super) fn catalog(config: &Config) -> Catalog {
+pub(super) fn catalog(config: &Config, shape: Shape) -> Catalog {
     let mut catalog = Catalog::new(config, Vec::new());
     let mut disk = Disk::with_id(1);
-    let order = Order { edits: edits(), ..Order::default() };
+    let order = Order { edits: edits(shape), ..Order::default() };
     let Ok(changed) = office::change(&mut disk, catalog.claims(), &mut Checks(&catalog), &order);
     changed.expect("the objects have no mistake");
     for tenant in [OPERATOR, DOMAIN] {
@@ -65,12 +66,16 @@ pub(super) fn directory(calls: usize) -> Setup {
     directory
 }
 
-fn edits() -> Vec<Edit> {
+fn edits(shape: Shape) -> Vec<Edit> {
     let user = |application: Application| format!("user:{}", user_of(application.call()));
     let colleague = |application: Application| format!("user:{}", colleague_of(application.call()));
-    let spare = json!({
+    let mut spare = json!({
         "domain": carrier_address(1).ip(), "format": "+e164", "shared": true, "watch_s": 1,
     });
+    if shape.is_tls() {
+        spare["transport"] = json!("tls");
+        spare["to"] = json!([carrier_address(1)]);
+    }
     let direct = json!({ "user_prefix": DIRECT_PREFIX, "next_hop": CARRIERS, "relay": "never" });
     let tenant = json!({
         "numbers": [TENANT_PREFIX],

@@ -14,7 +14,7 @@ use super::flows::Flows;
 use super::judge::{Case, Judge, SILENCE_MAX, wrong_bill};
 use super::net::{Event, Net};
 use super::parties::{Far, call_of_user_at};
-use super::plan::{Part, Shape};
+use super::plan::Part;
 use super::sound::Seats;
 use super::street::{Filters, Street};
 use crate::mixed::actor::{Deed, Stage};
@@ -55,6 +55,8 @@ pub(super) struct Phones {
     /// Actors consult the judge of the mixed world. It hears of no fault, and its word is ignored.
     calm: Truth,
     violations: Vec<Complaint>,
+    /// All phones ignore `maddr` in the OPTIONS of an edge, and not only a third of them.
+    ignore_maddr: bool,
     /// Some disk has had a fault, and may lack what its site had.
     has_bad_disk: bool,
 }
@@ -99,7 +101,7 @@ fn answer_at_source(datagram: &mut Datagram) {
 }
 
 impl Phones {
-    pub(super) fn new(net: &mut Net, calls: Vec<Call>) -> Self {
+    pub(super) fn new(net: &mut Net, calls: Vec<Call>, ignore_maddr: bool) -> Self {
         let follow = |call| Followed {
             call,
             case: Case::default(),
@@ -120,6 +122,7 @@ impl Phones {
             calls: calls.into_iter().map(follow).collect(),
             calm: Truth::new(Layout::draw(&mut Rng::new(0))),
             violations: Vec::new(),
+            ignore_maddr,
             has_bad_disk: false,
         };
         for number in 0..phones.calls.len() {
@@ -138,16 +141,17 @@ impl Phones {
     }
 
     pub(super) fn hear(&mut self, net: &mut Net, mut datagram: Datagram) {
-        let found = call_of_user_at(datagram.to).or_else(|| self.carriers.receive(net, &datagram));
+        let found = call_of_user_at(datagram.to)
+            .or_else(|| self.carriers.receive(net, &mut self.flows, &datagram));
         let Some(number) = found else { return };
         let Some(it) = self.calls.get_mut(number) else {
             let what = format!("a carrier got a wrong caller ID; {}", gist(&datagram.bytes));
             return self.violations.push(Complaint { at: net.now, rule: Rule::NoService, what });
         };
-        if number.is_multiple_of(3) {
+        if self.ignore_maddr || number.is_multiple_of(3) {
             answer_at_source(&mut datagram);
         }
-        let admitted = if net.plan.shape == Shape::Dns {
+        let admitted = if net.plan.shape.has_two_addresses() {
             self.street.let_in(net, number, datagram)
         } else {
             self.filters.let_in(net, datagram)
@@ -179,7 +183,14 @@ impl Phones {
         let Some(number) = call_of_user_at(address) else { return };
         net.note(format_args!("#{number} has lost its connection"));
         net.report.count("connections of phones that broke");
-        self.play(net, number, None, |call, stage| call.reconnect(stage.now));
+        self.play(net, number, None, |call, stage| call.reconnect(stage.now, address));
+    }
+
+    pub(super) fn try_next_address(&mut self, net: &mut Net, number: usize, carrier: SocketAddr) {
+        if let Some(invite) = self.street.take_invite(number, carrier) {
+            self.flows.take_back(&invite);
+            self.send(net, number, invite, net.plan.shape.is_tls());
+        }
     }
 
     pub(super) fn wake(&mut self, net: &mut Net, number: usize) {
@@ -222,7 +233,7 @@ impl Phones {
             (0..net.plan.hosts.len()).any(|host| !net.damage.is_sound(Part::Disk.at(host)));
         for number in 0..self.calls.len() {
             let it = &mut self.calls[number];
-            let dead_end = it.call.connected.and_then(|phone| self.flows.dead_end(net, phone));
+            let dead_end = it.call.connected.iter().find_map(|it| self.flows.dead_end(net, *it));
             self.judge.follow(now, &mut it.case, dead_end);
             let Some(why) = it.silence(net, farm) else {
                 it.silent_since = None;
@@ -316,7 +327,7 @@ impl Phones {
                 }
                 Deed::Billable(bill) => {
                     let it = &mut self.calls[number];
-                    it.case.has_lost_its_bye = it.call.connected == Some(bill.hung_up_by)
+                    it.case.has_lost_its_bye = it.call.connected.contains(&bill.hung_up_by)
                         && it.call.talk.phase == Phase::Broken;
                     it.bill = Some(bill);
                 }
@@ -340,7 +351,7 @@ impl Phones {
         } else {
             it.books.note_from_user(net.now, bytes);
         }
-        if net.plan.shape == Shape::Dns
+        if net.plan.shape.has_two_addresses()
             && let Some(pressed) = self.street.lead_out(net, number, &mut datagram)
         {
             it.case.pressed.push((net.now, pressed));

@@ -33,6 +33,12 @@ pub(super) enum Shape {
     Floating,
     /// As `Listener`, with host c for media at site 1 and d at site 2. Only relay c is large.
     Grown,
+    /// As `Dns`, with all phones and carriers on TLS. Each phone registers at both edges.
+    TlsDns,
+    /// As `Floating`, with all phones and carriers on TLS.
+    TlsFloating,
+    /// As `Plain`, with all phones and carriers on TLS.
+    TlsBgp,
 }
 
 /// What can fail at a host.
@@ -87,8 +93,17 @@ pub(super) struct Plan {
 }
 
 impl Shape {
-    pub(super) const ALL: [Self; 6] =
-        [Self::Plain, Self::Listener, Self::Large, Self::Dns, Self::Floating, Self::Grown];
+    pub(super) const ALL: [Self; 9] = [
+        Self::Plain,
+        Self::Listener,
+        Self::Large,
+        Self::Dns,
+        Self::Floating,
+        Self::Grown,
+        Self::TlsDns,
+        Self::TlsFloating,
+        Self::TlsBgp,
+    ];
 
     pub(super) fn name(self) -> &'static str {
         match self {
@@ -98,33 +113,54 @@ impl Shape {
             Self::Dns => "dns",
             Self::Floating => "floating",
             Self::Grown => "grown",
+            Self::TlsDns => "tls-dns",
+            Self::TlsFloating => "tls-floating",
+            Self::TlsBgp => "tls-bgp",
         }
     }
 
     pub(super) fn has_listener(self) -> bool {
-        matches!(self, Self::Listener | Self::Large | Self::Grown)
+        matches!(self, Self::Listener | Self::Large | Self::Grown) || self.is_tls()
     }
 
     pub(super) fn has_bgp(self) -> bool {
-        !matches!(self, Self::Dns | Self::Floating)
+        !self.has_two_addresses() && !self.has_floating_address()
+    }
+
+    pub(super) fn has_two_addresses(self) -> bool {
+        matches!(self, Self::Dns | Self::TlsDns)
+    }
+
+    pub(super) fn has_floating_address(self) -> bool {
+        matches!(self, Self::Floating | Self::TlsFloating)
+    }
+
+    pub(super) fn is_tls(self) -> bool {
+        matches!(self, Self::TlsDns | Self::TlsFloating | Self::TlsBgp)
     }
 
     pub(super) fn plan(self) -> &'static Plan {
-        static PLANS: [OnceLock<Plan>; 6] = [const { OnceLock::new() }; 6];
+        static PLANS: [OnceLock<Plan>; 9] = [const { OnceLock::new() }; 9];
         PLANS[self as usize].get_or_init(|| Plan::expand(self, ""))
     }
 
     fn file(self) -> String {
         let trunk = CARRIERS[0];
-        let carrier = carrier_address(0).ip();
+        let server = carrier_address(0);
+        let carrier = server.ip();
+        let way = if self.is_tls() {
+            format!(", transport = 'tls', to = ['{server}']")
+        } else {
+            "".into()
+        };
         let mut text = format!(
             "country = 'DE'\nregistrar.domains = ['{OPERATOR_DOMAIN}']\n\
              users.home_prefixes = ['+49']\nb2bua.next_hop = '{trunk}'\n\
              accounting.file = 'calls.jsonl'\n\
              trunk = [{{ name = '{trunk}', domain = '{carrier}', format = '+e164', \
-             shared = true, watch_s = 1 }}]\n"
+             shared = true, watch_s = 1{way} }}]\n"
         );
-        if self != Self::Dns {
+        if !self.has_two_addresses() {
             // The phones of these shapes have no NAT, which would ask for the relay.
             text += "media.relay = 'always'\n";
         }
@@ -132,7 +168,7 @@ impl Shape {
             text += "listener = [{ transport = 'tcp', listen = '0.0.0.0:5060' }]\n";
         }
         text += "[deployment]\n";
-        if self != Self::Dns {
+        if !self.has_two_addresses() {
             text += &format!("address = '{}'\n", EDGE.ip());
         }
         if !self.has_bgp() {
@@ -246,7 +282,7 @@ impl Plan {
             if let Some(config) = hosts[unit.host].configs.get(unit.part.name())
                 && config.role.has_engine()
             {
-                catalogs.insert(*unit, office::catalog(config));
+                catalogs.insert(*unit, office::catalog(config, shape));
             }
         }
         Self { shape, hosts, units, catalogs }

@@ -10,7 +10,7 @@ use balancer::fitness::Move;
 
 use super::edges::Edges;
 use super::net::Net;
-use super::plan::{HOSTS, Part, Shape};
+use super::plan::{HOSTS, Part};
 use crate::mixed::{Complaint, Rule};
 
 const RUNS_FOR: Duration = Duration::from_millis(300);
@@ -69,7 +69,7 @@ impl Provider {
             return;
         }
         let before = self.named.first().copied();
-        self.named.retain(|it| net.plan.shape == Shape::Dns && !run.unfit.contains(it));
+        self.named.retain(|it| net.plan.shape.has_two_addresses() && !run.unfit.contains(it));
         self.named.extend(run.fit);
         match self.named.first().copied() {
             None => self.complain(net, "the DNS names no edge"),

@@ -44,6 +44,9 @@ pub(super) enum Harm {
     Starves,
     /// The witness has died before the calls began, which the judge does not count as a fault.
     Away,
+    /// No phone sends the response to an edge's OPTIONS to the `maddr` of its Via. The judge does
+    /// not count that as a fault either.
+    IgnoreMaddr,
     /// A host loses its power, and its disk goes back to what it was before the first fault.
     Reverts,
     /// The wall clock of a host is an hour ahead or behind, which the judge counts as no fault.
@@ -103,6 +106,7 @@ impl Harm {
             Self::Full => "full",
             Self::Starves => "starves",
             Self::Away => "away",
+            Self::IgnoreMaddr => "ignore-maddr",
             Self::Reverts => "reverts",
             Self::Ahead => "ahead",
             Self::Behind => "behind",
@@ -113,6 +117,9 @@ impl Harm {
 impl Fault {
     pub(super) const WITNESS_AWAY: Self =
         Self { unit: Unit { host: 2, part: Part::Host }, harm: Harm::Away };
+
+    pub(super) const NO_MADDR: Self =
+        Self { unit: Unit { host: 0, part: Part::ToPhones }, harm: Harm::IgnoreMaddr };
 
     /// Every fault of a whole part of a host.
     pub(super) fn all(shape: Shape) -> Vec<Self> {
@@ -221,6 +228,10 @@ impl Episode {
 }
 
 impl Scenario {
+    pub(super) fn has(&self, fault: Fault) -> bool {
+        self.episodes.iter().any(|episode| episode.fault == fault)
+    }
+
     /// When the last fault is over.
     pub(super) fn mended_at(&self) -> Duration {
         self.episodes.iter().map(Episode::ends_at).max().unwrap_or(FAULTS_FROM)
@@ -237,7 +248,7 @@ impl FromStr for Scenario {
         faults.extend(Fault::stops(shape));
         faults.extend(Fault::of_paths(shape));
         faults.extend(Fault::of_time(shape));
-        faults.push(Fault::WITNESS_AWAY);
+        faults.extend([Fault::WITNESS_AWAY, Fault::NO_MADDR]);
         let episodes = episodes.split_terminator(',').map(|text| Episode::parse(text, &faults));
         Ok(Self { shape, episodes: episodes.collect::<Result<_, _>>()? })
     }

@@ -32,6 +32,8 @@ struct Process {
     desk: Option<Desk>,
     /// The last opening of the queue.
     opening: u64,
+    /// What the trace has last said of its leases.
+    leases: Option<engine::Leases>,
 }
 
 pub(super) struct Sites {
@@ -93,7 +95,10 @@ impl Sites {
             net.bind(unit, address);
         }
         let desk = config.role.has_engine().then(|| Desk::new(net, unit));
-        self.processes.insert(unit, Box::new(Process { unit, host, address, desk, opening: 0 }));
+        self.processes.insert(
+            unit,
+            Box::new(Process { unit, host, address, desk, opening: 0, leases: None }),
+        );
         self.take(net, unit, Mail::Wake);
     }
 
@@ -122,6 +127,23 @@ impl Sites {
                 desk.probe(net, &mut self.around.farm, &mut process.host);
             }
         }
+        self.check_leases(net);
+    }
+
+    /// No site may wake the calls of a site that holds its own lease, unless the witness is away.
+    fn check_leases(&mut self, net: &mut Net) {
+        let mut holders = [[false; 2]; 2];
+        for process in self.processes.values_mut() {
+            let leases = process.host.voted_leases(net.clock(process.unit));
+            if std::mem::replace(&mut process.leases, leases) != leases {
+                net.note(format_args!("{} has {leases:?}", process.unit));
+            }
+            let Some(leases) = leases.filter(|_| net.runs(process.unit)) else { continue };
+            let site = net.plan.site_of(process.unit.host);
+            holders[site][site] |= leases.own;
+            holders[1 - site][site] |= leases.copies;
+        }
+        assert!(!holders.contains(&[true; 2]), "both sites hold one lease at {:?}", net.now);
     }
 
     pub(super) fn take(&mut self, net: &mut Net, unit: Unit, mail: Mail) {

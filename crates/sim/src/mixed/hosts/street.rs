@@ -2,8 +2,9 @@
 //!
 //! As real stacks do, a phone sends a request to the Contact of its dialog or else by the DNS, and
 //! never takes a transaction elsewhere. Only a REGISTER follows the DNS, and a carrier's first
-//! INVITE goes to the next address after 4 s, or after a 503 of the edge (RFC 3263 §4.3). That
-//! INVITE gets the timers of a new transaction, but keeps its branch.
+//! INVITE goes to the next address after 4 s, or after a 503 (RFC 3263 §4.3). That
+//! INVITE gets the timers of a new transaction, but keeps its branch. A phone on TLS registers at
+//! both edges.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -12,9 +13,10 @@ use std::time::Duration;
 use sip_message::{Bytes, Limits, Message, Method, parse_datagram};
 
 use super::calls::has_method;
-use super::net::Net;
+use super::net::{Event, Net};
 use super::parties::{Far, call_of_user_at};
 use crate::mixed::net::Datagram;
+use crate::mixed::users::SECOND_FLOW;
 
 /// A NAT admits an edge for so long after the phone has sent something there.
 const OPEN_FOR: Duration = Duration::from_secs(30);
@@ -31,6 +33,10 @@ struct Phone {
     target: Option<usize>,
     /// The first edge has refused the INVITE of this carrier.
     was_refused: bool,
+    /// An edge has sent something in this call.
+    has_heard: bool,
+    /// The first INVITE of this carrier, until it goes to the next address.
+    invite: Option<Datagram>,
     /// When the INVITE of this carrier first went to the next address.
     moved_at: Option<Duration>,
     /// By its branch, where each request went first, and when.
@@ -89,18 +95,29 @@ impl Street {
         self.0.get(&(call, carrier)).is_some_and(|phone| phone.moved_at == Some(now))
     }
 
+    /// The INVITE that a carrier sends to its next address, if the first has refused or ignored it.
+    pub(super) fn take_invite(&mut self, call: usize, carrier: SocketAddr) -> Option<Datagram> {
+        let phone = self.0.get_mut(&(call, carrier))?;
+        if phone.has_heard && !phone.was_refused { None } else { phone.invite.take() }
+    }
+
     /// Gives a phone's datagram its edge, and the source that this edge sees.
     pub(super) fn lead_out(
         &mut self,
-        net: &Net,
+        net: &mut Net,
         call: usize,
         datagram: &mut Datagram,
     ) -> Option<Pressed> {
         let own = datagram.from;
+        let is_stream = net.plan.shape.is_tls();
         let phone = self.0.entry((call, own)).or_default();
         let mut pressed = None;
         let host = match parse_datagram(&datagram.bytes, &Limits::default()).ok()? {
-            Message::Request(request) if request.method == Method::Register => net.holder?,
+            Message::Request(request) if request.method == Method::Register => {
+                let call_id = String::from_utf8_lossy(request.headers.call_id().ok()?);
+                let own_edge = usize::from(call_id.contains(SECOND_FLOW));
+                if is_stream { own_edge } else { net.holder? }
+            }
             Message::Request(request) => {
                 let branch = request.headers.top_branch().ok()??;
                 let is_new_call = phone.target.is_none();
@@ -115,6 +132,13 @@ impl Street {
                 let has_given_up = phone.was_refused || since + NEXT_ADDRESS_AFTER <= net.now;
                 if is_of_carrier && has_given_up && request.method == Method::Invite {
                     phone.moved_at.get_or_insert(net.now);
+                    phone.invite = None;
+                } else if is_of_carrier && request.method == Method::Invite && since == net.now {
+                    phone.invite = Some(datagram.clone());
+                    // A connection carries no retransmission that could take the next address.
+                    if is_stream {
+                        net.at(net.now + NEXT_ADDRESS_AFTER, Event::NextAddress(call, own));
+                    }
                 }
                 if is_of_carrier && has_given_up { 1 } else { host }
             }
@@ -131,7 +155,7 @@ impl Street {
         };
         phone.sent_at[host] = Some(net.now);
         datagram.to = SocketAddr::new(net.plan.hosts[host].public, 5060);
-        datagram.from = seen_by(host, own);
+        datagram.from = if is_stream { own } else { seen_by(host, own) };
         if is_user(own) {
             let text = String::from_utf8_lossy(&datagram.bytes);
             let text = text.replace(&format!("{own};branch"), &format!("{own};rport;branch"));
@@ -144,7 +168,7 @@ impl Street {
     /// Takes an edge's datagram to its phone. `None` if a NAT drops it.
     pub(super) fn let_in(
         &mut self,
-        net: &Net,
+        net: &mut Net,
         call: usize,
         mut datagram: Datagram,
     ) -> Option<Datagram> {
@@ -153,14 +177,17 @@ impl Street {
         datagram.to.set_port(5060 + (seen.port() - 5060) % OTHER_PORT);
         let phone = self.0.entry((call, datagram.to)).or_default();
         let is_open = phone.sent_at[host].is_some_and(|at| net.now < at + OPEN_FOR);
-        if is_user(datagram.to) && !(is_open && seen == seen_by(host, datagram.to)) {
+        let is_filtered = is_user(datagram.to) && !net.plan.shape.is_tls();
+        if is_filtered && !(is_open && seen == seen_by(host, datagram.to)) {
             return None;
         }
-        let is_refusal = datagram.speaker.is_none() && datagram.bytes.starts_with(b"SIP/2.0 503");
-        if is_refusal && host == 0 && phone.target.is_none() && !is_user(datagram.to) {
+        let is_refusal = host == 0 && datagram.bytes.starts_with(b"SIP/2.0 503");
+        if is_refusal && !is_user(datagram.to) && (phone.target.is_none() || phone.was_refused) {
             phone.was_refused = true;
+            net.at(net.now, Event::NextAddress(call, datagram.to));
             return None;
         }
+        phone.has_heard = true;
         if refreshes_target(&datagram.bytes) {
             phone.target = Some(host);
         }

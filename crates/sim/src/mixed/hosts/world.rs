@@ -60,6 +60,9 @@ impl World {
                 net.at(OPENING, Event::LoseWitness);
                 continue;
             }
+            if episode.fault == Fault::NO_MADDR {
+                continue;
+            }
             if episode.fault.harm == Harm::Reverts {
                 net.at(SNAPSHOT_AT, Event::Snapshot(episode.fault.unit.host));
             }
@@ -74,7 +77,7 @@ impl World {
             services: hosts
                 .map(|host| Service::new(host, net.rng.between_us(0, 300_000)))
                 .collect(),
-            phones: Phones::new(&mut net, calls),
+            phones: Phones::new(&mut net, calls, scenario.has(Fault::NO_MADDR)),
             sites: Sites::new(net.rng.fork(), directory),
             edges: Edges::default(),
             witness: None,
@@ -96,6 +99,9 @@ impl World {
                 Event::Arrive(process, life, mail) => self.arrive(process, life, mail),
                 Event::AtPhone(datagram) => self.phones.hear(&mut self.net, datagram),
                 Event::Reset(phone) => self.phones.reset(&mut self.net, phone),
+                Event::NextAddress(number, carrier) => {
+                    self.phones.try_next_address(&mut self.net, number, carrier);
+                }
                 Event::WakeCall(number) => self.phones.wake(&mut self.net, number),
                 Event::Start(process) => self.start(process),
                 Event::Begin(fault) => self.begin(fault),
@@ -235,6 +241,7 @@ impl World {
             | Harm::Lossy
             | Harm::Starves
             | Harm::Away
+            | Harm::IgnoreMaddr
             | Harm::Ahead
             | Harm::Behind
             | Harm::Full => {}

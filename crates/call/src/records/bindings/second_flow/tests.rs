@@ -252,3 +252,18 @@ fn a_flow_does_not_count_if_only_its_edge_is_refused() {
         assert_eq!(user.after(1_800).is_some(), counts, "a PBX bans an edge that keeps asking");
     }
 }
+
+#[test]
+fn only_a_connection_at_a_living_edge_is_offered_beside_the_first_flow() {
+    let User { mut setting, mut states, .. } = User::with_both_flows();
+    let kept = &mut states[0].phones[0];
+    assert_eq!(kept.on_second_connection(&setting.edges), None, "the second flow is UDP");
+
+    let flow = Some(Flow { edge: inner(2), connection: vocab::Connection::new(7) });
+    let connected = Peer { transport: vocab::Transport::Tls, flow, ..phone_at(2) };
+    kept.second.as_mut().unwrap().peer = Some(connected);
+    assert_eq!(kept.on_second_connection(&setting.edges).unwrap().peer(), Some(connected));
+
+    setting.edges.lost = vec![inner(2)];
+    assert_eq!(kept.on_second_connection(&setting.edges), None);
+}

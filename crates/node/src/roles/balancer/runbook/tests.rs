@@ -30,14 +30,14 @@ fn a_step_says_the_same_to_people_programs_and_shells() {
         step.command,
         "rehome route set 1=2 --weights 1=0,2=2,3=1 --admin 'http://[2001:db8::9]:8080'"
     );
-    let unknown = runbook().activate(TWO, ONE).unwrap();
+    let unknown = runbook().activate(TWO, ONE, false).unwrap();
     assert_eq!(unknown.command, "rehome backup activate --site 2 --admin ADMIN_ADDRESS_OF_SITE_1");
 }
 
 #[test]
 fn the_order_to_wake_goes_to_the_gatekeeper_until_it_is_carried_out() {
     let mut runbook = runbook();
-    let first = runbook.activate(ONE, TWO).unwrap();
+    let first = runbook.activate(ONE, TWO, false).unwrap();
     assert!(first.command.ends_with("--admin http://192.0.2.2:8080"), "{first:?}");
     // Calls, `activating`, `activated`, and whether the order is due then.
     for (calls, activating, activated, is_due) in [
@@ -50,7 +50,7 @@ fn the_order_to_wake_goes_to_the_gatekeeper_until_it_is_carried_out() {
         let kept = DormantOfSite { calls, activating, activated, ..DormantOfSite::default() };
         runbook.copies.entry(ONE).or_default().note(at("192.0.2.3:8080"), &kept);
         let due = "rehome backup activate --site 1 --admin http://192.0.2.3:8080";
-        let command = runbook.activate(ONE, TWO).map(|step| step.command);
+        let command = runbook.activate(ONE, TWO, false).map(|step| step.command);
         assert_eq!(command.as_deref(), is_due.then_some(due), "{kept:?}");
     }
 }
@@ -59,7 +59,7 @@ fn the_order_to_wake_goes_to_the_gatekeeper_until_it_is_carried_out() {
 fn with_tls_a_command_names_https_and_the_ca() {
     let runbook = Runbook { ca_file: Some("/etc/our ca.pem".into()), ..runbook() };
     assert_eq!(
-        runbook.activate(ONE, TWO).unwrap().command,
+        runbook.activate(ONE, TWO, false).unwrap().command,
         "rehome backup activate --site 1 --admin https://192.0.2.2:8080 --ca '/etc/our ca.pem'"
     );
 }

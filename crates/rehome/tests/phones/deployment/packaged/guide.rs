@@ -77,7 +77,7 @@ fn three_vms(cloud: &mut Cloud<'_>) {
     wait_until_all_is_well(cloud);
     assert_has(&cloud.hosts[2].rehome("drill --move").succeeded(), &["has left the records"]);
     // The two phones stay registered meanwhile.
-    let _spare_carrier = first_customer(cloud, 2);
+    let _spare_carrier = first_customer(cloud, SOFTPHONE, 2);
     wait_until_all_is_well(cloud);
 }
 

@@ -40,7 +40,7 @@ fn phones_voicemail_and_the_bill_outlive_all_three_hosts() {
         let account = cloud.hosts[A].rehome(&add).succeeded();
         let mut outsider = cloud.outsider("+49405551234");
         leave_message(&mut outsider);
-        let mut desk = guide::log_in(&cloud, "11", &account);
+        let mut desk = guide::log_in(&cloud, guide::SOFTPHONE, "11", &account);
         let call = connect(&mut desk, "0405551234", &mut outsider);
         hang_up(&mut desk, &mut outsider, call);
         drop(desk);
@@ -74,7 +74,7 @@ fn phones_voicemail_and_the_bill_outlive_all_three_hosts() {
         assert!(!cloud.hosts[A].home.exists());
         follow(&cloud, PAGE, "Restore");
 
-        let mut desk = guide::log_in(&cloud, "11", &account);
+        let mut desk = guide::log_in(&cloud, guide::SOFTPHONE, "11", &account);
         let call = desk.call("*97").expect("it dials");
         desk.wait(Event::Talking, call).expect("the mailbox answers");
         desk.ear.wait(outsider.tone, PACKETS).expect("the old message plays");

@@ -60,8 +60,8 @@ pub(crate) enum Account {
     Udp(Kind),
     /// baresip, with the two servers that `init` names.
     TlsAtBothEdges,
-    /// baresip, with the domain as its server.
-    TlsAtOneEdge,
+    /// A phone with the domain as its only server.
+    TlsAtOneEdge(Kind),
     /// baresip on UDP, whose incoming calls an application proxies. It has no NAT, because such a
     /// call has no relay.
     Proxied,
@@ -274,15 +274,13 @@ impl<'a> Cloud<'a> {
                 Kind::Baresip
             }
             Account::Udp(kind) => kind,
-            Account::TlsAtBothEdges | Account::TlsAtOneEdge => {
-                let mut servers = vec![server];
-                if account == Account::TlsAtBothEdges {
-                    servers.push("edge2.example.net");
-                }
-                settings["transport"] = "tls".into();
-                settings["edges"] =
-                    servers.iter().map(|it| format!("sip:{it};transport=tls")).collect();
+            Account::TlsAtBothEdges => {
+                use_tls(&mut settings, &[server, "edge2.example.net"]);
                 Kind::Baresip
+            }
+            Account::TlsAtOneEdge(kind) => {
+                use_tls(&mut settings, &[server]);
+                kind
             }
         };
         let line = if account == Account::Proxied { Line::Open } else { Line::BehindSymmetricNat };
@@ -304,4 +302,9 @@ impl<'a> Cloud<'a> {
         phone.shows(Event::Registered).expect("it logs in");
         phone
     }
+}
+
+fn use_tls(settings: &mut serde_json::Value, servers: &[&str]) {
+    settings["transport"] = "tls".into();
+    settings["edges"] = servers.iter().map(|it| format!("sip:{it};transport=tls")).collect();
 }

@@ -29,20 +29,32 @@ const COLLEAGUE_NUMBER: &str = "+493055501";
 fn a_customer_with_two_carriers_outlives_host_a_and_gets_a_right_bill() {
     office::test("rented_guide", |stage| {
         let mut cloud = Cloud::as_printed(stage, Recipe::Dns);
-        first_customer(&mut cloud, 0);
+        first_customer(&mut cloud, SOFTPHONE, 0);
+    });
+}
+
+#[test]
+fn so_does_a_customer_whose_phones_use_tls() {
+    office::test("rented_guide_tls", |stage| {
+        let mut cloud = Cloud::as_printed(stage, Recipe::Dns);
+        first_customer(&mut cloud, Account::TlsAtBothEdges, 0);
     });
 }
 
 /// Plays "Your first customer". One call in each direction outlives host a, and one in each
 /// direction begins without host a, through the second carrier. `other_phones` counts the phones
 /// that are registered already. Returns the second carrier, which the hosts go on watching.
-pub(crate) fn first_customer(cloud: &mut Cloud<'_>, other_phones: usize) -> Kamailio {
+pub(crate) fn first_customer(
+    cloud: &mut Cloud<'_>,
+    account: Account,
+    other_phones: usize,
+) -> Kamailio {
     let spare = cloud::start_carrier(cloud.stage, "spare", TRUNK, cloud::EDGES);
     let at_spare = Ear::at(TRUNK.ip());
     follow(cloud, CUSTOMER, "1. Add a second carrier");
-    let mut desk = log_in(cloud, "11", &follow(cloud, CUSTOMER, "2. Add the customer"));
+    let mut desk = log_in(cloud, account, "11", &follow(cloud, CUSTOMER, "2. Add the customer"));
     let add = format!("users add 12@acme.example --numbers {COLLEAGUE_NUMBER} --generate");
-    let mut colleague = log_in(cloud, "12", &cloud.hosts[A].rehome(&add).succeeded());
+    let mut colleague = log_in(cloud, account, "12", &cloud.hosts[A].rehome(&add).succeeded());
     let mut callee = cloud.outsider("+49405551234");
     let mut caller = cloud.outsider("+49405551235");
     let mut spare_callee = cloud.outsider_at(TRUNK, "+49405551236");
@@ -50,10 +62,24 @@ pub(crate) fn first_customer(cloud: &mut Cloud<'_>, other_phones: usize) -> Kama
 
     let outgoing = connect(&mut desk, "0405551234", &mut callee);
     let incoming = connect(&mut caller, COLLEAGUE_NUMBER, &mut colleague);
-    wait_until_phones_would_outlive_host_a(cloud, other_phones + 2);
+    let is_on_udp = account == SOFTPHONE;
+    if is_on_udp {
+        wait_until_phones_would_outlive_host_a(cloud, other_phones + 2);
+    } else {
+        wait_until("both sites, and both connections of each phone", 3 * SOON, || {
+            let_pass(LOOK_EVERY);
+            are_sites_healthy(&cloud.json(WITNESS, "watch --once"))
+                && [A, B].iter().all(|host| cloud.hosts[*host].connections_at(5061) >= 2)
+        });
+    }
     desk.ear.forget();
     cloud.power_off(A);
-    desk.ear.wait_sip(&["INVITE sip:", "edge2.example.net"]).expect("it is pointed to host b");
+    if is_on_udp {
+        desk.ear.wait_sip(&["INVITE sip:", "edge2.example.net"]).expect("it is pointed to host b");
+    } else {
+        // The test cannot read that re-INVITE, but it leaves before the DNS has changed.
+        wait_until_dns_names_only_host_b();
+    }
     hang_up(&mut desk, &mut callee, outgoing);
     wait_until_dns_names_only_host_b();
     hang_up(&mut caller, &mut colleague, incoming);
@@ -85,9 +111,9 @@ pub(crate) fn first_customer(cloud: &mut Cloud<'_>, other_phones: usize) -> Kama
 }
 
 /// Starts a phone of the customer, with the password that `users add` has printed.
-pub(super) fn log_in(cloud: &Cloud<'_>, user: &str, printed: &str) -> Phone {
+pub(super) fn log_in(cloud: &Cloud<'_>, account: Account, user: &str, printed: &str) -> Phone {
     let password = last_words(printed, "password").concat();
-    let mut phone = cloud.log_in(SOFTPHONE, user, "acme.example", &password);
+    let mut phone = cloud.log_in(account, user, "acme.example", &password);
     phone.patience = SOON;
     phone
 }
@@ -98,9 +124,13 @@ fn wait_until_phones_would_outlive_host_a(cloud: &Cloud<'_>, phones: usize) {
     wait_until("both sites, and the flows of each phone", 3 * SOON, || {
         let_pass(LOOK_EVERY);
         let seen = cloud.json(WITNESS, "watch --once");
-        let are_healthy = [A, B].iter().all(|site| seen["sites"][site]["state"] == "healthy");
-        are_healthy && seen["deployment"]["hosts"][A].to_string().contains(&all)
+        are_sites_healthy(&seen) && seen["deployment"]["hosts"][A].to_string().contains(&all)
     });
+}
+
+/// `seen` is the output of `rehome watch --json`.
+pub(super) fn are_sites_healthy(seen: &serde_json::Value) -> bool {
+    [A, B].iter().all(|site| seen["sites"][site]["state"] == "healthy")
 }
 
 /// Asks the phones' resolver, because its cache keeps a record that the zone has already lost.

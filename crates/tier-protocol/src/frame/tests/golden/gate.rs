@@ -76,7 +76,6 @@ fn reports_of_takeovers_keep_their_bytes() {
     let taken_over = Condition {
         activated: vec![SiteId(2)],
         outranks: vec![SiteId(3)],
-        fenced: Vec::new(),
         returned: vec![SiteId(4)],
         restarts: vec![Epoch::of_start(SiteId(5), 2)],
         ..Condition::default()

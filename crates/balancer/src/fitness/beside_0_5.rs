@@ -1,19 +1,17 @@
-//! Beacons that phones and carriers pass on between two edges which have lost each other.
+//! What an edge does in place of the lease while a voter runs release 0.5. It goes with the next
+//! release.
 //!
-//! Two hosts can harm a call only if its parties reach both. Such parties can then also carry
-//! beacons, which turns the partition into a cut link: each host knows that the other one lives,
-//! and takes nothing from it (decision 74). A party can drop a beacon, but cannot forge one.
+//! Two edges that have lost each other send their beacons through phones and carriers, which turns
+//! a partition into a cut link. That works only with parties on UDP that honour `maddr`.
 
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use bytes::Bytes;
 use vocab::Instant;
 
-use super::beacon::{Beacon, Signed as _};
+use super::beacon::Beacon;
 use super::parties::Party;
-use super::party_path::PathState;
-use super::{Fitness, Path, peer_of};
+use super::{Fitness, Path, lags, peer_of};
 
 /// So many parties get each beacon while the peer is heard, in case one of them is switched off.
 const COPIES: usize = 2;
@@ -29,48 +27,47 @@ pub(super) struct Reflection {
     came_at: Option<Instant>,
     /// How many parties have had their turn.
     turns: usize,
-    pub(super) received: u64,
 }
 
 impl Fitness {
+    /// Whether the newest report of any member is from release 0.5.
+    pub(crate) fn is_beside_0_5(&self) -> bool {
+        self.others().any(|other| self.report(other).is_some_and(|it| !it.parts.knows_lease))
+    }
+
+    /// Whether a host that hears no other one may conclude that the peer has no majority.
+    pub(super) fn is_last_beside_0_5(&self) -> bool {
+        let knows_witness = self.witnesses().any(|it| self.report(it).is_some());
+        let holds_address = self.config.shares_address && !self.parties.is_standby;
+        !knows_witness || holds_address || self.has_reflector() || self.has_lost_others_in_turn()
+    }
+
+    /// Whether the paths to the others fell silent at different times. One cut between this host
+    /// and the rest would have ended them all at once.
+    fn has_lost_others_in_turn(&self) -> bool {
+        let me = self.config.me;
+        let paths = |other| [Path::Public, Path::Private].map(|path| self.arrival(other, me, path));
+        let arrivals = || self.others().flat_map(paths).flatten();
+        lags(arrivals().min(), arrivals().max(), self.times.silent)
+    }
+
     /// Sends this edge's beacon through some parties, if that is due.
-    pub(super) fn reflect(&mut self) {
+    pub(super) fn reflect_beside_0_5(&mut self) {
         let now = self.own.at;
         let peer = peer_of(self.config.me);
-        if self.is_joined_by_hosts() {
+        if !self.is_beside_0_5() || self.is_joined_by_hosts() {
             self.reflection.needed_since = None;
-            // A peer that was cut from the phones needs them to open their NATs for it again.
-            if self.heard(peer).is_some_and(|report| report.parts.is_cut_from_parties) {
-                self.send_reflections(self.times.lasting, COPIES);
-            }
-            return self.introduce_phones();
+            return;
         }
         let since = *self.reflection.needed_since.get_or_insert(now);
         let is_new = self.is_within(Some(since), self.times.gone);
         let is_answered = self.is_within(self.reflection.came_at, self.times.settled);
         // Parties may take nothing from a standby, which then listens without being heard.
         let holds_alone =
-            self.config.shares_address && !self.parties.is_standby && !self.has_witness();
+            self.config.shares_address && !self.parties.is_standby && !self.hears_witness();
         let is_heeded = is_new || is_answered || holds_alone || self.heard(peer).is_some();
         let pause = if is_heeded { self.times.retry } else { self.times.lasting };
         self.send_reflections(pause, if is_new { FIRST_COPIES } else { COPIES });
-    }
-
-    /// Has phones open their NATs for a peer edge that lacks phones to prove its path with: its own
-    /// may be switched off, and none sends to the standby of a moving address.
-    fn introduce_phones(&mut self) {
-        let now = self.own.at;
-        let path = &self.parties.to_phones;
-        let pause = if path.state == PathState::Works && path.is_in_doubt_at_peer(now, &self.times)
-        {
-            self.times.settled
-        } else if self.holder() == Some(self.config.me) {
-            6 * self.times.lasting
-        } else {
-            return;
-        };
-        let phones = self.parties.take_introductions(now, pause);
-        self.send_beacon_through(phones);
     }
 
     fn send_reflections(&mut self, pause: Duration, copies: usize) {
@@ -79,22 +76,7 @@ impl Fitness {
         }
         self.reflection.sent_at = self.own.at;
         let parties = self.take_reflectors(copies);
-        self.send_beacon_through(parties);
-    }
-
-    fn send_beacon_through(&mut self, parties: Vec<SocketAddr>) {
-        if parties.is_empty() {
-            return;
-        }
-        let peer = peer_of(self.config.me);
-        let beacon = self.bare_beacon(peer).seal(self.own.at, &self.config.secret);
-        let mut target = self.config.members[peer].public;
-        if !self.config.shares_address {
-            target.set_port(self.config.sip.port());
-        }
-        for party in parties {
-            self.send_request(party, |sender| sender.reflection(party, target, &beacon));
-        }
+        self.introduce(parties);
     }
 
     /// Whether beacons pass between the edges in both directions, or through a witness.
@@ -109,7 +91,7 @@ impl Fitness {
         is_direct || self.witnesses().any(joins)
     }
 
-    fn has_witness(&self) -> bool {
+    fn hears_witness(&self) -> bool {
         self.witnesses().any(|it| self.are_in_touch(self.config.me, it, self.times.silent))
     }
 
@@ -145,25 +127,20 @@ impl Fitness {
         self.parties.phones().chain(self.parties.trunks()).any(reflects)
     }
 
-    pub(super) fn take_reflection(&mut self, now: Instant, from: SocketAddr, bytes: &Bytes) {
-        let Some(beacon) = Beacon::open(now, bytes, &self.config.secret) else {
-            self.refused += 1;
-            return;
-        };
+    /// Takes the report of a beacon that a party has brought, and returns whether it is recent.
+    pub(super) fn take_reflection(&mut self, now: Instant, beacon: Beacon) -> bool {
         self.reflection.came_at = Some(now);
-        self.reflection.received += 1;
         let is_echoed = self.is_echoed(now, &beacon);
         let delay_max = self.times.gone;
-        let Some(sender) = self.neighbour_mut(beacon.report.member) else { return };
+        let Some(sender) = self.neighbour_mut(beacon.report.member) else { return false };
         sender.note_stamp(beacon.stamp);
         if is_echoed {
             sender.note_clock(now, beacon.stamp);
         }
-        if sender.is_recent(now, beacon.stamp, delay_max) {
+        let is_recent = sender.is_recent(now, beacon.stamp, delay_max);
+        if is_recent {
             sender.note_report(beacon.report);
-            if self.parties.note_reflector(now, from) {
-                self.probe(now, from);
-            }
         }
+        is_recent
     }
 }
