@@ -43,12 +43,15 @@ const SHORT: &[&str] = &[
     "--world hosts --scenario plain/a.line.cut@0+40,a.link.cut@3.2+35 --from 0",
     "--world hosts --scenario plain/a.link.lossy@0+40,a.site.dies@6+35 --from 0",
     "--world hosts --scenario dns/a.edge.dies@0+40,b.edge.hangs@1.7+35 --from 0",
-    "--world hosts --scenario listener/b.link.cut@0+40,a.line.blackhole@6+35 --from 0",
     "--world hosts --scenario large/c.link.lossy@0+40,d.host.dies@6+35 --from 0",
     "--world hosts --scenario large/d.link.lossy@0+40,a.site.dies@0+35 --from 0",
     "--world hosts --scenario large/b.disk.hangs@0+40,a.link.lossy@3.2+35 --from 0",
     "--world hosts --scenario large/b.relay.dies@0+40,d.engine.hangs@0.3+35 --from 0",
     "--world hosts --scenario large/b.host.cut@0+40,c.host.dies@0+35 --from 0",
+    // The witness has no public address, so a host without its link cannot get that vote.
+    "--world hosts --scenario listener/b.link.cut@0+40,a.line.blackhole@6+35 --from 0",
+    "--world hosts --scenario dns/a.line.cut,b.link.cut@0.9+35 --from 0",
+    "--world hosts --scenario floating/b.link.cut,a.relay.hangs@1.7+35 --from 0",
     // SIP passes a lossy link, and phones stay at a lossy edge while the other one is new to them.
     "--world hosts --scenario plain/a.site.dies@0+40,b.link.lossy@0.3+35 --from 0",
     "--world hosts --scenario dns/a.line.lossy@0+40,b.host.dies@0.3+35 --from 0",

@@ -51,6 +51,8 @@ pub(super) struct Flows {
     all: BTreeMap<Way, Flow>,
     /// The connections that edges are opening, each with the life of its edge.
     opening: Vec<(Unit, u64, Connection, SocketAddr)>,
+    /// The connections of edges on which carriers have got requests, by the branch of each.
+    asked_on: BTreeMap<Vec<u8>, Way>,
     /// How many ports the parties have used.
     ports: u16,
 }
@@ -75,22 +77,26 @@ fn outward_way(edge: Unit, party: SocketAddr) -> Way {
     Way { party, host: Some(edge.host), is_outward: true }
 }
 
+/// The branch of the first Via of a message.
+fn branch_of(message: &[u8]) -> Vec<u8> {
+    let text = String::from_utf8_lossy(message);
+    let rest = text.split_once("branch=").map_or("", |(_, rest)| rest);
+    rest.split([';', '\r']).next().unwrap_or_default().into()
+}
+
 impl Flows {
     pub(super) fn write_to_edge(&mut self, net: &mut Net, message: Datagram) {
         let host = net.plan.way_to(message.to.ip()).map(|way| way.host);
         let own = Way { party: message.from, host, is_outward: false };
-        let is_response = message.bytes.starts_with(b"SIP/");
-        let way = if is_response { self.last_outward(own).unwrap_or(own) } else { own };
+        let mut way = own;
+        if message.bytes.starts_with(b"SIP/")
+            && let Some(asked_on) = self.asked_on.get(&branch_of(&message.bytes))
+            && self.all.contains_key(asked_on)
+        {
+            way = *asked_on;
+        }
         self.all.entry(way).or_default().to_edge.push((net.now, message));
         self.flush(net, way);
-    }
-
-    /// Of the connections that edges have opened in place of `own`, the one that was used last.
-    fn last_outward(&self, own: Way) -> Option<Way> {
-        let outward = self.all.iter().filter(|(way, _)| {
-            way.is_outward && way.party == own.party && (own.host.is_none() || way.host == own.host)
-        });
-        outward.max_by_key(|(_, flow)| flow.arrives_at).map(|(way, _)| *way)
     }
 
     /// Returns `false` if the party resets the connection, because it has left that one.
@@ -98,7 +104,11 @@ impl Flows {
         let Some((way, flow)) = self.behind(edge, message.to) else {
             return !net.plan.shape.has_two_addresses() && net.holder != Some(edge.host);
         };
+        let branch = branch_of(&message.bytes);
         flow.to_party.push(Datagram { to: way.party, ..message });
+        if way.is_outward {
+            self.asked_on.insert(branch, way);
+        }
         self.flush(net, way);
         true
     }

@@ -168,9 +168,7 @@ fn a_floating_address_leaves_a_host_without_a_line_while_the_witness_is_away() {
 
 #[test]
 fn an_edge_that_fails_behind_a_cut_link_gives_no_site_up() {
-    for name in ["dns/b.link.cut,a.host.cut@10+35", "floating/b.link.cut,a.relay.hangs@1.7+35"] {
-        assert_eq!(play(name).complaints, [], "{name}");
-    }
+    assert_eq!(play("dns/b.link.cut,a.host.cut@10+35").complaints, []);
 }
 
 #[test]
