@@ -43,7 +43,7 @@ impl Bug {
         },
         Self {
             name: "no-resend",
-            found_by: "plain/a.line.lossy@0+40,b.host.dies@8+2",
+            found_by: "dns/a.line.lossy@0+40,b.host.dies@0.3+35",
             mend: Mend::OfEdges(Planted::NoResend),
         },
         Self {
