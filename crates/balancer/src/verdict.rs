@@ -82,10 +82,8 @@ pub struct LeaseReport {
     pub is_lost: bool,
     /// The site holds the lease on the other site's calls.
     pub holds_other: bool,
-    /// One voter is on record as away, so the site goes on even if it loses the other one.
+    /// The witness or the other site is recorded as absent, so this site needs no second vote.
     pub needs_no_vote: bool,
-    /// The witness is that voter.
-    pub is_witness_away: bool,
     /// The site acts only under the lease. That is not so beside release 0.5.
     pub is_enforced: bool,
     /// The requests and replies for the other voters.
@@ -97,7 +95,6 @@ message! {
         holds_own: bool = 1,
         holds_other: bool = 2,
         needs_no_vote: bool = 3,
-        is_witness_away: bool = 4,
         is_enforced: bool = 5,
         messages: Vec<lease::Message> = 6,
         is_lost: bool = 7,

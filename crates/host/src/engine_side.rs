@@ -228,7 +228,8 @@ impl<E: EngineCore> EngineSide<E> {
                 ..
             }) => {
                 self.is_serving = *here == SiteState::Serving;
-                if let (Some(old), Some(new)) = (&self.condition, condition)
+                if let Some(old) = &self.condition
+                    && let Some(new) = condition
                     && new.takeovers_commanded > old.takeovers_commanded
                 {
                     self.lease.take_over(now);

@@ -23,7 +23,7 @@ pub(crate) struct Lease {
     has_held: bool,
     /// Until then an edge's word counts that the other site answers it.
     peer_runs_until: Instant,
-    /// What the engine has last been told.
+    /// The leases that the engine was last given.
     told: Leases,
 }
 
@@ -93,7 +93,6 @@ impl Lease {
             is_lost: self.has_held && !holds_own,
             holds_other: holder.may_act(now, site.other()),
             needs_no_vote: holder.needs_no_vote(),
-            is_witness_away: holder.is_witness_away(),
             is_enforced: self.is_enforced,
             messages: std::iter::from_fn(|| holder.poll_output()).collect(),
         }
@@ -125,13 +124,13 @@ impl Lease {
         Leases { own, copies, is_lost: self.has_held && !own, is_peer_running }
     }
 
-    /// The same, unless the engine does without the witness or without the lease.
+    /// The leases that rest on votes; `None` if the witness is away or no lease is enforced.
     pub(crate) fn voted(&self, now: Instant) -> Option<Leases> {
         let has_witness = self.holder.as_ref().is_some_and(|holder| !holder.is_witness_away());
         (self.is_enforced && has_witness).then(|| self.held(now))
     }
 
-    /// What the engine has to be told before its next input.
+    /// Returns the leases if they have changed. The engine must get them before its next input.
     pub(crate) fn change(&mut self, now: Instant) -> Option<Leases> {
         let held = self.held(now);
         let before = std::mem::replace(&mut self.told, held);

@@ -135,7 +135,7 @@ pub enum Message {
     Request {
         /// Who is asked.
         voter: Voter,
-        /// What is asked.
+        /// The site's claims and epochs.
         request: Request,
     },
     /// A voter answers.

@@ -89,7 +89,9 @@ impl KnownFaults {
             let mistake = |what: &str| io::Error::other(format!("line {}: {what}", index + 1));
             if let Some(words) = line.strip_prefix("= ") {
                 cause = Some(words);
-            } else if let (Some(note), Some(cause)) = (line.strip_prefix("> "), cause) {
+            } else if let Some(note) = line.strip_prefix("> ")
+                && let Some(cause) = cause
+            {
                 notes.entry(cause.to_owned()).or_default().push(note.to_owned());
             } else if line.starts_with([' ', '\t']) {
                 let entry = entry.as_mut().ok_or_else(|| mistake("name a scenario first"))?;

@@ -50,7 +50,7 @@ pub(super) struct Consulted {
     pub(super) sites_busy_at: Option<Instant>,
     /// How many connections have yet to be closed for a cut link; `None` while there is no cut.
     to_send_away: Option<usize>,
-    /// What each ping says of the lease, without the messages.
+    /// The lease's settings, which every ping carries. Each site's messages are added to a copy.
     pub(super) lease: Option<LeaseMail>,
     /// The messages of the lease that pongs have brought since the last consultation.
     mail_from_sites: Vec<lease::Message>,

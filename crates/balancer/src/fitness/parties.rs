@@ -37,7 +37,7 @@ pub(crate) enum Owner {
     Tenant,
 }
 
-/// What the pings of a site say of a trunk.
+/// The settings of a trunk that an edge learns from a site's pings to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Terms {
     pub(crate) owner: Owner,
@@ -409,7 +409,7 @@ impl Parties {
         [two_of(self.phones.iter().collect()), two_of(self.trunks().collect())].concat()
     }
 
-    /// Those of [`Self::likeliest`] that may be probed now, which is counted.
+    /// The parties of [`Self::likeliest`] that may be probed now. Each trunk's budget is charged.
     pub(super) fn take_likeliest(&mut self, now: Instant) -> Vec<SocketAddr> {
         let mut parties = self.likeliest();
         parties.retain(|address| {

@@ -65,7 +65,9 @@ impl Fitness {
         if self.config.shares_address {
             return;
         }
-        if let (Seen::TrunkPong(terms), Some(server)) = (seen, server) {
+        if let Seen::TrunkPong(terms) = seen
+            && let Some(server) = server
+        {
             self.parties.learn_trunk(party, at, terms);
             self.parties.learn_stream(server);
         }

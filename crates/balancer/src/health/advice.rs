@@ -110,7 +110,8 @@ pub(super) fn of(judge: &Judge, now: Instant, site: SiteId) -> Option<Advice> {
 }
 
 fn without_majority(home: SiteId, at: SiteId) -> Advice {
-    let (silent, here) = (home.0, at.0);
+    let silent = home.0;
+    let here = at.0;
     let what = format!(
         "site {here} has lost both site {silent} and the witness, so it takes only new calls. If \
          you have made sure that site {silent} is down and not merely cut off, run `rehome backup \

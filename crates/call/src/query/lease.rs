@@ -3,7 +3,7 @@
 use crate::dialog::leg::LegState;
 use crate::state::call::Call;
 
-/// What a site may do with a replicated record while it has no lease.
+/// The inputs of a replicated record that a site may process while it has no lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WithoutLease {
     /// Everything. The record is a registration or has no parties, or it is an emergency call whose

@@ -60,7 +60,10 @@ impl ClientTransaction {
                 return false;
             }
             let to = connected(&self.request().to).filter(|to| number(*to) == number(from));
-            if let Some(to) = to.filter(|_| self.is_pending() && !self.is_lost()) {
+            if let Some(to) = to
+                && self.is_pending()
+                && !self.is_lost()
+            {
                 self.on_flow_gone(to, crossing, env, effects);
             }
             return true;
@@ -208,7 +211,8 @@ impl ClientTransaction {
     /// Asks the registrar for a user's phone. Any other peer is tried at its Contact.
     fn look_for_flow(&mut self, env: &Env<'_>, effects: &mut Outbox) -> Option<()> {
         let (now, t1, id) = (env.now, env.setting.timers.t1, self.question_id(env));
-        let (is_lost, request) = (self.is_lost(), kept_request(&self.request().bytes));
+        let is_lost = self.is_lost();
+        let request = kept_request(&self.request().bytes);
         let recovery = self
             .flow_recovery
             .as_mut()

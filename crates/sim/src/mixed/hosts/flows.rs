@@ -49,7 +49,7 @@ struct Flow {
 #[derive(Default)]
 pub(super) struct Flows {
     all: BTreeMap<Way, Flow>,
-    /// The connections that edges are opening, each with the life of its edge.
+    /// The connections that edges are opening, each with the start count of its edge.
     opening: Vec<(Unit, u64, Connection, SocketAddr)>,
     /// The connections of edges on which carriers have got requests, by the branch of each.
     asked_on: BTreeMap<Vec<u8>, Way>,
@@ -193,7 +193,10 @@ impl Flows {
         if flow.far.is_some() && flow.far != listener {
             self.reset(net, way);
         }
-        let Some(flow) = self.all.get_mut(&way).filter(|_| listener.is_some()) else { return };
+        if listener.is_none() {
+            return;
+        }
+        let Some(flow) = self.all.get_mut(&way) else { return };
         if flow.far.is_none() {
             flow.far = listener;
             self.ports += 1;

@@ -33,11 +33,11 @@ pub(super) enum Shape {
     Floating,
     /// As `Listener`, with host c for media at site 1 and d at site 2. Only relay c is large.
     Grown,
-    /// As `Dns`, with all phones and carriers on TLS. Each phone registers at both edges.
+    /// Each edge has its own address, all parties use TLS, and phones register at both edges.
     TlsDns,
-    /// As `Floating`, with all phones and carriers on TLS.
+    /// The hosts share a floating address, and all phones and carriers use TLS.
     TlsFloating,
-    /// As `Plain`, with all phones and carriers on TLS.
+    /// The hosts announce one address by BGP, and all phones and carriers use TLS.
     TlsBgp,
 }
 

@@ -138,7 +138,10 @@ impl Sites {
             if std::mem::replace(&mut process.leases, leases) != leases {
                 net.note(format_args!("{} has {leases:?}", process.unit));
             }
-            let Some(leases) = leases.filter(|_| net.runs(process.unit)) else { continue };
+            if !net.runs(process.unit) {
+                continue;
+            }
+            let Some(leases) = leases else { continue };
             let site = net.plan.site_of(process.unit.host);
             holders[site][site] |= leases.own;
             holders[1 - site][site] |= leases.copies;
