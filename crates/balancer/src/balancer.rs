@@ -451,13 +451,16 @@ impl Balancer {
             }
             Kind::Response | Kind::NotSip | Kind::Request { .. } => {}
         }
+        let call = self.call_of(&scan, token, &bytes);
         if self.consulted.is_muted && !observers::is_of_options(&scan) {
             self.drops.fenced += 1;
+            if bytes.starts_with(b"BYE ") {
+                self.byes.note(now, call, None);
+            }
             return;
         }
         let copy = self.copies.note(&bytes);
         self.repeated += u64::from(copy > 0);
-        let call = self.call_of(&scan, token, &bytes);
         let message = Message { source, bytes: bytes.clone(), call, copy };
         match (probed, token) {
             (Some(site), _) => self.send_probe(site, message),
@@ -648,11 +651,18 @@ impl Balancer {
                 let shedding = report.as_ref().and_then(|report| report.shedding.clone());
                 let is_slow = report.as_ref().is_some_and(|report| report.is_slow);
                 let pong = Pong { engine, serving, is_stuck, is_slow, shedding };
+                let up_before = self.engines.count_up();
                 let site = self.engines.note_pong(now, from, Instant(nonce), pong);
+                let mut is_back = self.engines.count_up() > up_before;
                 if let Some(site) = site
                     && let Some(lease) = report.as_mut().and_then(|it| it.lease.as_mut())
                 {
                     self.consulted.note_lease(now, site, lease);
+                    is_back |= self.consulted.ends_lapse(from, lease);
+                }
+                // At their usual pace, all repetitions could fall into the gaps of a stutter.
+                if is_back {
+                    self.edge.hurry(now);
                 }
                 // A site that returns, or an engine that has lost its state tier, hears nobody.
                 if let Some(site) = site.filter(|_| serving) {

@@ -51,7 +51,7 @@ pub use mover::Move;
 use mover::{Mover, Stance};
 use neighbour::Neighbour;
 pub(crate) use options::{is_of_edge, is_refusal};
-pub(crate) use parties::{Owner, Seen, Terms};
+pub(crate) use parties::{Owner, Seen, Stream, Terms};
 pub use responder::Responder;
 pub use table::{Grade, Row};
 pub use times::Times;
@@ -413,7 +413,7 @@ impl Fitness {
             beacon.sightings = self.further.sightings();
             beacon.paths =
                 self.parties.take_reports(self.own.at, &self.times, probation, is_standby);
-            let servers = beacon.paths.iter().filter_map(|it| self.parties.stream_to(it.address));
+            let servers = beacon.paths.iter().filter_map(|it| self.parties.server_at(it.address));
             beacon.stream_trunks = servers.cloned().map(StreamTrunk::from).collect();
         }
         self.send_on_both_paths(to, &beacon);
@@ -458,7 +458,7 @@ impl Fitness {
             self.parties.note_peer(now, report);
         }
         for trunk in beacon.stream_trunks {
-            self.parties.learn_stream(trunk.into());
+            self.parties.learn_server(trunk.into());
         }
         for message in beacon.lease {
             self.take_lease_message(now, message);

@@ -267,7 +267,7 @@ pub enum BackupCommand {
         #[arg(long)]
         site: u16,
         /// Takes the calls although the site answers, or although the witness cannot confirm that
-        /// it is down. Nothing goes home from here until `rehome return start`.
+        /// it is down. If it answers, nothing goes home from here until `rehome return start`.
         #[arg(long)]
         force: bool,
         /// Ends the order: no more calls are woken, and those that are stay so.

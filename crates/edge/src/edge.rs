@@ -4,8 +4,8 @@
 mod reading;
 mod sending;
 
-use std::collections::VecDeque;
-use std::net::SocketAddr;
+use std::collections::{BTreeSet, VecDeque};
+use std::net::{IpAddr, SocketAddr};
 use std::num::NonZeroU64;
 use std::time::Duration;
 
@@ -107,10 +107,28 @@ impl Edge {
         }
     }
 
+    /// Closes all connections with these peers, which have answered nothing for long.
+    pub fn close_unanswered(&mut self, now: Instant, peers: &BTreeSet<IpAddr>) {
+        if peers.is_empty() {
+            return;
+        }
+        let mut ids: Vec<Connection> = self.links.ids().collect();
+        ids.retain(|id| self.links.get(*id).is_some_and(|it| peers.contains(&it.remote.addr.ip())));
+        for id in ids {
+            self.close(now, id, Closing::Unanswered);
+        }
+    }
+
     /// The server that a connection leads to, if the edge has opened it or has granted it an alias.
     #[must_use]
     pub fn aim_of(&self, id: Connection) -> Option<&Aim> {
         self.links.aim_of(id)
+    }
+
+    /// Whether a connection still exists.
+    #[must_use]
+    pub fn has_connection(&self, id: Connection) -> bool {
+        self.links.contains(id)
     }
 
     /// Whether all connections are closed after [`Input::Leave`].

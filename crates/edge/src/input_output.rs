@@ -62,7 +62,7 @@ pub enum SocketOrder {
     },
     /// Write one message, or a keep-alive.
     Write(Bytes),
-    /// Give what is unwritten a short moment, and close it.
+    /// Give what is unwritten a short moment, and close it. The rest must never be delivered.
     Close(Closing),
 }
 

@@ -54,6 +54,9 @@ pub(crate) struct Link {
     pub(crate) open_by: Option<Instant>,
     /// Set while a message has arrived in part.
     pub(crate) read_by: Option<Instant>,
+    /// Set while the peer has sent nothing since an INVITE was written. The connection is closed
+    /// then, or TCP could deliver that INVITE after a long outage, and ring a callee for nobody.
+    pub(crate) answer_by: Option<Instant>,
     /// When the last message passed.
     pub(crate) used_at: Instant,
     pub(crate) pinged_at: Instant,
@@ -81,6 +84,7 @@ impl Link {
             standing,
             open_by: Some(now + open_within),
             read_by: None,
+            answer_by: None,
             used_at: now,
             pinged_at: now,
             framer: Framer::default(),
@@ -116,6 +120,7 @@ impl Link {
         let all = [
             self.open_by.map(|at| close(at, self.failure())),
             self.read_by.map(|at| close(at, Closing::SlowMessage)),
+            self.answer_by.map(|at| close(at, Closing::Unanswered)),
             idle.map(|idle| close(self.used_at + idle, Closing::Idle)),
             self.is(Standing::Outward).then_some((ping_at, Chore::Ping)),
         ];
@@ -155,6 +160,18 @@ impl Links {
 
     pub(crate) fn get(&mut self, id: Connection) -> Option<&mut Link> {
         self.links.get_mut(&id).map(Box::as_mut)
+    }
+
+    pub(crate) fn contains(&self, id: Connection) -> bool {
+        self.links.contains_key(&id)
+    }
+
+    /// An INVITE has been written, so the peer has to send something by that time.
+    pub(crate) fn expect_answer(&mut self, id: Connection, by: Instant) {
+        if let Some(link) = self.get(id) {
+            link.answer_by.get_or_insert(by);
+        }
+        self.arm(id);
     }
 
     /// Adds a connection. Returns the one that has to go for it.

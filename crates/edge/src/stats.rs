@@ -29,13 +29,15 @@ pub enum Closing {
     Framing,
     /// The peer does not read.
     SlowReader,
+    /// The peer has been silent for so long that the requests in the connection are stale.
+    Unanswered,
     /// The edge ends, or has given its address up.
     Leaving,
 }
 
 impl Closing {
     /// Every reason, with its name in metrics and logs.
-    pub const ALL: [(Self, &'static str); 12] = [
+    pub const ALL: [(Self, &'static str); 13] = [
         (Self::Peer, "peer"),
         (Self::Handshake, "handshake"),
         (Self::Unreachable, "unreachable"),
@@ -47,6 +49,7 @@ impl Closing {
         (Self::TooLong, "too_long"),
         (Self::Framing, "framing"),
         (Self::SlowReader, "slow_reader"),
+        (Self::Unanswered, "unanswered"),
         (Self::Leaving, "leaving"),
     ];
 

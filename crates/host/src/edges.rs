@@ -143,7 +143,10 @@ impl Edges {
                 })
         };
         let stopping = self.all.iter().find(still_works).map(|seen| seen.address);
-        let lost = if self.have_own_addresses { useless } else { Vec::new() };
+        // In a deployment, calls also have to leave the connections of an edge that shares its
+        // address.
+        let is_told = self.have_own_addresses || self.near.is_some();
+        let lost = if is_told { useless } else { Vec::new() };
         self.lost.review(now, lost, stopping, cuts)
     }
 
@@ -228,6 +231,13 @@ impl Edges {
     pub(crate) fn is_fenced(&self, now: Instant, site: SiteId) -> bool {
         let fresh = self.all.iter().filter_map(|seen| seen.said_within(self.timeout, now));
         fresh.flat_map(|seen| &seen.fences).any(|(fenced, _)| *fenced == site)
+    }
+
+    /// Whether an edge is that of another host, and has not been in touch for a while.
+    pub(crate) fn is_far_and_out_of_touch(&self, now: Instant, edge: SocketAddr) -> bool {
+        let its = self.all.iter().find(|seen| seen.address == edge);
+        Some(edge) != self.near
+            && its.is_some_and(|seen| !is_within(seen.in_touch_at, self.timeout, now))
     }
 
     /// How many edges hear this engine, and how many there are.

@@ -4,6 +4,8 @@
 //! gives its lease up, and gets it back when the fence is lifted. But a site that hears of no fence
 //! loses its lease all the same, and its backup site wakes no call before that.
 
+use std::time::Duration;
+
 use balancer::{LeaseMail, LeaseReport};
 use engine::Leases;
 use lease::{Holder, Input, Site, Timing};
@@ -11,6 +13,9 @@ use vocab::{EngineId, Instant, SiteId};
 
 use crate::LOG;
 use crate::edges::Edges;
+
+/// An edge that reaches an engine again has pinged it within this time.
+const PINGS_RESUME_WITHIN: Duration = Duration::from_millis(500);
 
 /// The lease of one engine.
 pub(crate) struct Lease {
@@ -96,6 +101,11 @@ impl Lease {
             is_enforced: self.is_enforced,
             messages: std::iter::from_fn(|| holder.poll_output()).collect(),
         }
+    }
+
+    /// The host of the other site has shown a sign of life, so that site may be running too.
+    pub(crate) fn suspect_running_peer(&mut self, now: Instant) {
+        self.peer_runs_until = self.peer_runs_until.max(now + PINGS_RESUME_WITHIN);
     }
 
     /// An edge has pinged that has no lease, or that has release 0.5 among the voters.

@@ -26,7 +26,12 @@ impl<E> EngineSide<E> {
         pending: &mut Pending,
     ) {
         let Some(edges) = &mut self.edges else { return };
+        // When a partition heals, a message can arrive before the first ping that names its site.
+        let ends_cut = edges.is_far_and_out_of_touch(now, from);
         let mut inbound = |source, offered_by, bytes: Bytes| {
+            if ends_cut {
+                self.lease.suspect_running_peer(now);
+            }
             if EdgeFrame::is_repeated(frame) {
                 if let Some(by) = EdgeFrame::delay(frame) {
                     take(engine::Input::Delayed { bytes: bytes.clone(), by });

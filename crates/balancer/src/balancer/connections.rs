@@ -26,7 +26,7 @@ impl Balancer {
                     if is_fresh {
                         let server = source.connection.and_then(|id| self.edge.aim_of(id));
                         let secret = &self.config.secret;
-                        self.consulted.note_stream_sip(now, source.addr, server, &bytes, secret);
+                        self.consulted.note_stream_sip(now, source, server, &bytes, secret);
                     }
                     self.take_outside(now, source, bytes);
                 }

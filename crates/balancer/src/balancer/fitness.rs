@@ -1,5 +1,6 @@
 //! What a balancer tells the [`Fitness`] of its host, and what it does with the result.
 
+use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
@@ -10,8 +11,8 @@ use vocab::{Instant, SiteId, Token, TokenKind, TokenSecret};
 
 use super::{Balancer, Input};
 use crate::fitness::{
-    Advice, EdgeUse, Fitness, Owner, RelayChoice, RelayProof, Seen, Terms, Traffic, is_of_edge,
-    is_refusal,
+    Advice, EdgeUse, Fitness, Owner, RelayChoice, RelayProof, Seen, Stream, Terms, Traffic,
+    is_of_edge, is_refusal,
 };
 use crate::{LeaseMail, LeaseReport, Planted, health};
 
@@ -24,9 +25,8 @@ pub(super) struct Consulted {
     traffic: Traffic,
     /// What the datagrams since the last consultation have shown of their parties.
     seen: Vec<(Instant, SocketAddr, Seen)>,
-    /// The requests that have left on connections to servers since then, and their responses. A
-    /// response comes with the way to its server.
-    seen_on_streams: Vec<(Instant, SocketAddr, Seen, Option<Aim>)>,
+    /// What the messages on connections have shown since then.
+    seen_on_streams: Vec<(Instant, Stream, Seen)>,
     /// The responses to requests of either edge since then.
     responses: Vec<(Instant, SocketAddr, Bytes)>,
     /// The public address of this host. SIP from there, as of a drill, has passed no router.
@@ -35,6 +35,8 @@ pub(super) struct Consulted {
     own_site: Option<SiteId>,
     /// The edge has just lost both other hosts, and passes nothing but OPTIONS.
     pub(super) is_muted: bool,
+    /// When a party last sent a request, on any transport.
+    requested_at: Instant,
     /// The private address of this host, while its link loses packets.
     lossy_link_at: Option<IpAddr>,
     /// What the pings pass on to the sites.
@@ -54,6 +56,8 @@ pub(super) struct Consulted {
     pub(super) lease: Option<LeaseMail>,
     /// The messages of the lease that pongs have brought since the last consultation.
     mail_from_sites: Vec<lease::Message>,
+    /// The engines whose last pong said that they hold a lease.
+    leaseholders: BTreeSet<SocketAddr>,
     /// The messages that the next pings carry.
     pub(super) mail_for_sites: Vec<(SiteId, lease::Message)>,
 }
@@ -65,11 +69,35 @@ fn is_registration(bytes: &[u8]) -> bool {
         && lines_called(bytes, b"contact", b"m").next().is_some()
 }
 
-/// What the response to a site's ping with this token shows.
-fn trunk_pong(token: &Token) -> Seen {
-    let is_of_operator = token.ordinal == Token::OPERATORS_HOP;
-    let owner = if is_of_operator { Owner::Operator } else { Owner::Tenant };
-    Seen::TrunkPong(Terms { owner, watch_every: Duration::from_secs(token.salt.into()) })
+/// What a message of a site shows, if its receiver is a phone or has to answer at once (RFC 3261
+/// §17.2.1).
+fn seen_in_sent(bytes: &[u8]) -> Option<Seen> {
+    if bytes.starts_with(b"INVITE ") {
+        Some(Seen::Invite)
+    } else if bytes.starts_with(b"OPTIONS ") {
+        let via = lines_called(bytes, b"via", b"v").next().unwrap_or_default();
+        // The answer to the probe for a second flow goes to the peer edge.
+        parameter(via, b"maddr").is_none().then_some(Seen::Ping)
+    } else {
+        is_registration(bytes).then_some(Seen::Registration)
+    }
+}
+
+/// What the response to a request with this token shows.
+fn seen_in_response(bytes: &[u8], scan: &Scan<'_>, token: &Token) -> Seen {
+    if token.kind == TokenKind::Probe && !is_of_edge(token) {
+        let is_of_operator = token.ordinal == Token::OPERATORS_HOP;
+        let owner = if is_of_operator { Owner::Operator } else { Owner::Tenant };
+        Seen::TrunkPong(Terms { owner, watch_every: Duration::from_secs(token.salt.into()) })
+    } else if is_refusal(bytes) {
+        Seen::Refusal
+    } else if is_of_edge(token) {
+        Seen::ProbeAnswer
+    } else if scan.cseq.is_some_and(|cseq| cseq == b"1 OPTIONS") {
+        Seen::PhonePong
+    } else {
+        Seen::Response
+    }
 }
 
 impl Consulted {
@@ -86,21 +114,15 @@ impl Consulted {
             return;
         }
         self.traffic.sip_at = Some(now);
+        if matches!(scan.kind, Kind::Request { .. }) {
+            self.requested_at = now;
+        }
         let (Kind::Response, Some(token)) = (scan.kind, token) else { return };
         self.traffic.response_at = Some(now);
         if is_of_edge(&token) {
             return self.responses.push((now, source.addr, bytes.clone()));
         }
-        let seen = if token.kind == TokenKind::Probe {
-            trunk_pong(&token)
-        } else if is_refusal(bytes) {
-            Seen::Refusal
-        } else if scan.cseq.is_some_and(|cseq| cseq == b"1 OPTIONS") {
-            Seen::PhonePong
-        } else {
-            Seen::Response
-        };
-        self.seen.push((now, source.addr, seen));
+        self.seen.push((now, source.addr, seen_in_response(bytes, scan, &token)));
     }
 
     /// Notes a message that has just been read from a connection. `server` is where that
@@ -108,57 +130,52 @@ impl Consulted {
     pub(super) fn note_stream_sip(
         &mut self,
         now: Instant,
-        source: SocketAddr,
+        source: Remote,
         server: Option<&Aim>,
         bytes: &[u8],
         secret: &TokenSecret,
     ) {
-        if !self.is_party(source) {
+        if !self.is_party(source.addr) {
             return;
         }
         self.traffic.stream_at = Some(now);
-        let Some(server) = server else { return };
+        if !bytes.starts_with(b"SIP/") {
+            self.requested_at = now;
+            return;
+        }
         let scan = Scan::of(bytes);
-        let (Kind::Response, Some(token)) = (scan.kind, scan.token(secret)) else { return };
-        let seen = if is_of_edge(&token) {
-            Seen::ProbeAnswer
-        } else if token.kind == TokenKind::Probe {
-            trunk_pong(&token)
-        } else {
-            Seen::Response
-        };
-        self.seen_on_streams.push((now, server.addr, seen, Some(server.clone())));
+        let Some(token) = scan.token(secret) else { return };
+        let stream = server.cloned().map_or(Stream::FromPhone(source), Stream::ToServer);
+        self.seen_on_streams.push((now, stream, seen_in_response(bytes, &scan, &token)));
     }
 
-    /// Notes a site's request for a server's connection, if the server has to answer at once.
+    /// Notes a message of a site for a connection.
     pub(super) fn note_stream_sent(&mut self, now: Instant, outgoing: &Outgoing) {
-        let Outgoing { to, bytes, .. } = outgoing;
-        if to.connection.is_some() || !self.is_party(to.addr) {
+        let Outgoing { to, name, bytes, .. } = outgoing;
+        if !self.is_party(to.addr) {
             return;
         }
-        if bytes.starts_with(b"INVITE ") {
-            self.seen_on_streams.push((now, to.addr, Seen::Invite, None));
-        } else if bytes.starts_with(b"OPTIONS ") {
-            self.seen_on_streams.push((now, to.addr, Seen::Ping, None));
+        let Some(seen) = seen_in_sent(bytes) else { return };
+        // An app that is woken by a push must not be kept awake by probes (RFC 8599).
+        let mut contacts = lines_called(bytes, b"contact", b"m");
+        if contacts.any(|contact| memchr::memmem::find(contact, b";pn-prid=").is_some()) {
+            return;
         }
+        let stream = match to.connection {
+            Some(_) => Stream::FromPhone(*to),
+            None => {
+                Stream::ToServer(Aim { transport: to.transport, addr: to.addr, name: name.clone() })
+            }
+        };
+        self.seen_on_streams.push((now, stream, seen));
     }
 
-    /// Notes a datagram of a site, if its receiver is a phone or has to answer at once (RFC 3261
-    /// §17.2.1).
+    /// Notes a datagram of a site.
     pub(super) fn note_sent(&mut self, now: Instant, to: SocketAddr, bytes: &[u8]) {
-        if !self.is_party(to) {
-            return;
-        }
-        if bytes.starts_with(b"INVITE ") {
-            self.seen.push((now, to, Seen::Invite));
-        } else if bytes.starts_with(b"OPTIONS ") {
-            let via = lines_called(bytes, b"via", b"v").next().unwrap_or_default();
-            // The answer to the probe for a second flow goes to the peer edge.
-            if parameter(via, b"maddr").is_none() {
-                self.seen.push((now, to, Seen::Ping));
-            }
-        } else if is_registration(bytes) {
-            self.seen.push((now, to, Seen::Registration));
+        if self.is_party(to)
+            && let Some(seen) = seen_in_sent(bytes)
+        {
+            self.seen.push((now, to, seen));
         }
     }
 
@@ -172,6 +189,15 @@ impl Consulted {
         if report.needs_no_vote {
             self.traffic.needs_no_vote_at = Some(now);
         }
+    }
+
+    /// Returns whether a pong ends a time in which its engine had no lease.
+    pub(super) fn ends_lapse(&mut self, engine: SocketAddr, report: &LeaseReport) -> bool {
+        if report.holds_own || report.holds_other {
+            return self.leaseholders.insert(engine);
+        }
+        self.leaseholders.remove(&engine);
+        false
     }
 
     /// Whether the way to an engine passes a link that loses packets.
@@ -197,9 +223,10 @@ impl Balancer {
         for (at, party, seen) in self.consulted.seen.drain(..) {
             fitness.note_party(at, party, seen);
         }
-        for (at, party, seen, server) in self.consulted.seen_on_streams.drain(..) {
-            fitness.note_stream_party(at, party, seen, server);
+        for (at, stream, seen) in self.consulted.seen_on_streams.drain(..) {
+            fitness.note_stream_party(at, stream, seen);
         }
+        fitness.keep_connected(|id| self.edge.has_connection(id));
         for (at, party, bytes) in self.consulted.responses.drain(..) {
             fitness.take_response(at, party, &bytes);
         }
@@ -212,7 +239,7 @@ impl Balancer {
         let peer = fitness.peer_traffic();
         self.consulted.own_ip = Some(fitness.config().own().public.ip());
         self.consulted.own_site = Some(fitness.config().own().site);
-        self.consulted.is_muted = fitness.is_muted();
+        self.consulted.is_muted = fitness.is_muted(self.consulted.requested_at);
         self.consulted.peer_serves = peer.is_some_and(|peer| !peer.serving().is_empty());
         self.consulted.may_move = self.consulted.peer_serves && fitness.config().shares_address;
         self.consulted.may_lack_policy = peer.is_none() && !fitness.config().shares_address;
@@ -227,11 +254,17 @@ impl Balancer {
             self.edge.send_away(now, SENT_AWAY_AT_ONCE);
         }
         self.send_phones_to_their_calls(now, fitness);
+        self.edge.close_unanswered(now, &fitness.take_long_unreached());
         for (party, request) in fitness.take_requests() {
             self.send_outside(party, request);
         }
-        for (Aim { transport, addr, name }, bytes) in fitness.take_stream_requests() {
-            let to = Remote { transport, addr, connection: None };
+        for (stream, bytes) in fitness.take_stream_requests() {
+            let (to, name) = match stream {
+                Stream::ToServer(Aim { transport, addr, name }) => {
+                    (Remote { transport, addr, connection: None }, name)
+                }
+                Stream::FromPhone(phone) => (phone, None),
+            };
             let outgoing = Outgoing { to, name, ours: Bytes::new(), bytes };
             self.edge.handle_input(now, edge::Input::Send(outgoing));
         }

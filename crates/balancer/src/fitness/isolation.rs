@@ -6,7 +6,7 @@
 //! | one tick | passes no SIP of calls, because the backup site would lack what its site does now |
 //! | 1 s | passes SIP again if it has its own address, since the lease has ended |
 //! | 5 s | lengthens its AS path, fails `/v1/ready` for 5 s, and closes its connections once |
-//! | 5 s with BGP, else 10 s | passes SIP again if the moving address is still here |
+//! | 5 s with BGP, else 10 s | passes SIP again once a request shows that the address is here |
 
 use std::time::Duration;
 
@@ -49,7 +49,8 @@ impl Fitness {
 
     /// Whether the edge is to drop all SIP but OPTIONS. A call that began here now would be lost
     /// when the moving address leaves, whereas its retransmission reaches the other host.
-    pub(crate) fn is_muted(&self) -> bool {
+    /// `requested_at` is when a party last sent this edge a request.
+    pub(crate) fn is_muted(&self, requested_at: Instant) -> bool {
         let Some(since) = self.silence.since else { return false };
         let lasted = self.own.at.since(since);
         let longest = match (self.config.shares_address, self.own.parts.bgp) {
@@ -60,7 +61,8 @@ impl Fitness {
         // Paths that fail in bursts must not silence the edge in each of them.
         let is_burst = self.is_within(self.silence.last_ended_at, self.times.settled)
             && lasted < self.times.silent;
-        lasted < longest && !is_burst
+        let may_lack_address = self.config.shares_address && requested_at < since + longest;
+        (lasted < longest || may_lack_address) && !is_burst
     }
 
     /// For how long the other hosts may have been serving in this one's place.

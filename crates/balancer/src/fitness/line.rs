@@ -167,9 +167,20 @@ impl Fitness {
         // tell that a line still receives but sends no more.
         let peer_sent_at = self.arrival(peer, edge, Path::Public).min(peer_proven_at);
         let sent_at = self.arrival(edge, peer, Path::Public).map(|at| at.max(self.parted_at));
-        let in_sending = behind(sent_at.max(self.proof_by_parties(edge)), peer_sent_at);
+        let mut in_sending = behind(sent_at.max(self.proof_by_parties(edge)), peer_sent_at);
+        if self.reaches_only_witness(edge) {
+            in_sending = Duration::ZERO;
+        }
         // When a fault of both lines ends, the second one gets its time to follow the first.
         in_both_ways.max(in_sending).min(report.at.since(self.lines[peer].proven_again_at))
+    }
+
+    /// Whether an edge's beacons reach a witness, but not its peer even over the link. The fault
+    /// then lies between the two hosts, and a move would have to cross it.
+    fn reaches_only_witness(&self, edge: usize) -> bool {
+        let arrives = |to, path| self.is_within(self.arrival(edge, to, path), self.times.late);
+        !arrives(peer_of(edge), Path::Private)
+            && self.witnesses().any(|witness| arrives(witness, Path::Public))
     }
 
     /// Whether only this edge has lost its BGP session, and nothing shows that its line works.

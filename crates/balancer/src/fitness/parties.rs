@@ -2,17 +2,16 @@
 //!
 //! The pings and INVITEs of the sites are the evidence. The edge adds probes of its own while an
 //! answer is missing at either edge. Each trunk has a path. The phones share one, for which a
-//! sample of them stands, because a single phone may be switched off at any time. Only
-//! phones on UDP are in the sample, since no other edge could use a phone's connection.
+//! sample of them stands, because a single phone may be switched off at any time.
 
 mod budget;
 mod sample;
 
-use std::collections::BTreeMap;
-use std::net::SocketAddr;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-use edge::Aim;
+use edge::{Aim, Remote};
 use vocab::Instant;
 
 use super::party_path::{PartyPath, PathReport, PathState};
@@ -92,8 +91,17 @@ pub(super) struct Party {
     pub(super) returns_beacons: bool,
     /// When a phone was last asked to show itself to the peer edge.
     introduced_at: Option<Instant>,
-    /// How a connection to the party is opened; `None` for a party on UDP.
-    stream: Option<Aim>,
+    /// The connection on which the party is probed; `None` for a party on UDP.
+    stream: Option<Stream>,
+}
+
+/// How an edge reaches a party that does not use UDP.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Stream {
+    /// The edge opens a connection to this trunk's server.
+    ToServer(Aim),
+    /// A phone has opened this connection, and no other one would reach it.
+    FromPhone(Remote),
 }
 
 #[derive(Debug)]
@@ -107,6 +115,8 @@ struct Trunk {
     delay_steps: u32,
     /// When that probe is due. Further pings do not put it off.
     follow_at: Option<Instant>,
+    /// When nothing last spoke against the path; `None` once a long outage has been dealt with.
+    worked_at: Option<Instant>,
 }
 
 #[derive(Debug, Default)]
@@ -146,6 +156,13 @@ impl Party {
     /// A party that has never answered may drop or count what comes from this address.
     fn may_be_probed(&self) -> bool {
         !self.has_refused && (self.answered_at.is_some() || self.misses < MISSES_MAX)
+    }
+
+    fn server(&self) -> Option<&Aim> {
+        match &self.stream {
+            Some(Stream::ToServer(server)) => Some(server),
+            Some(Stream::FromPhone(_)) | None => None,
+        }
     }
 
     pub(super) fn may_reflect(&self) -> bool {
@@ -210,13 +227,15 @@ impl Parties {
         party.has_refused |= seen == Seen::Refusal && may_ban;
         party.returns_beacons |= seen == Seen::OwnBeacon;
         let misses = std::mem::take(&mut party.misses);
+        let is_on_udp = party.stream.is_none();
         if !party.is_pinged {
             return;
         }
         path.note_answer(at);
         match misses {
             _ if is_first => {}
-            0 if seen == Seen::ProbeAnswer => path.take_back_loss(),
+            // On a connection, a late answer means that TCP has repeated what the path had lost.
+            0 if seen == Seen::ProbeAnswer && is_on_udp => path.take_back_loss(),
             0 | 1 => {}
             _ => path.note_gap(party.missed_since..at, misses - 1),
         }
@@ -246,6 +265,7 @@ impl Parties {
                 budget: Budget::default(),
                 delay_steps: 0,
                 follow_at: None,
+                worked_at: None,
             };
             self.trunks.insert(address, trunk);
         } else {
@@ -254,9 +274,9 @@ impl Parties {
     }
 
     /// Notes that the trunk at an address takes connections, on which it is then probed.
-    pub(super) fn learn_stream(&mut self, server: Aim) {
+    pub(super) fn learn_server(&mut self, server: Aim) {
         if let Some(trunk) = self.trunks.get_mut(&server.addr) {
-            trunk.party.stream = Some(server);
+            trunk.party.stream = Some(Stream::ToServer(server));
         }
     }
 
@@ -267,9 +287,16 @@ impl Parties {
         }
     }
 
-    /// How a connection to the trunk at an address is opened; `None` for any party on UDP.
-    pub(super) fn stream_to(&self, address: SocketAddr) -> Option<&Aim> {
-        self.trunks.get(&address)?.party.stream.as_ref()
+    /// The connection to the party at an address; `None` for a party that is on UDP or unknown.
+    pub(super) fn stream_to(&self, address: SocketAddr) -> Option<&Stream> {
+        let trunk = self.trunks.get(&address).map(|trunk| &trunk.party);
+        let party = trunk.or_else(|| self.phones().find(|phone| phone.address == address))?;
+        party.stream.as_ref()
+    }
+
+    /// How a connection to the trunk at an address is opened; `None` for any other party.
+    pub(super) fn server_at(&self, address: SocketAddr) -> Option<&Aim> {
+        self.trunks.get(&address)?.party.server()
     }
 
     /// Takes what the peer edge says of a path. An edge without the moving address sees no pings,
@@ -353,8 +380,8 @@ impl Parties {
             self.to_phones.end_probation(now, times);
         }
         let mut probed = self.phones_to_probe(now, times);
-        for Trunk { party, path, terms, budget, delay_steps, follow_at } in self.trunks.values_mut()
-        {
+        for trunk in self.trunks.values_mut() {
+            let Trunk { party, path, terms, budget, delay_steps, follow_at, .. } = trunk;
             if self.is_standby && party.pinged_at > party.asked_at {
                 follow_at.get_or_insert(party.pinged_at + times.retry * *delay_steps);
             }
@@ -380,6 +407,25 @@ impl Parties {
         probed
     }
 
+    /// The trunks with connections that have just been out of reach for `times.lasting`.
+    pub(super) fn take_long_unreached(
+        &mut self,
+        now: Instant,
+        times: &Times,
+        has_line: bool,
+    ) -> BTreeSet<IpAddr> {
+        let mut unreached = BTreeSet::new();
+        for trunk in self.trunks.values_mut().filter(|trunk| trunk.party.stream.is_some()) {
+            if trunk.worked_at.take_if(|at| now.since(*at) >= times.lasting).is_some() {
+                unreached.insert(trunk.party.address.ip());
+            }
+            if has_line && trunk.path.is_clean(now, times.tick) {
+                trunk.worked_at = Some(now);
+            }
+        }
+        unreached
+    }
+
     fn forget_old(&mut self, now: Instant) {
         let is_current = |party: &Party| now.since(party.pinged_at) < REMEMBERED_FOR;
         self.trunks.retain(|_, trunk| is_current(&trunk.party));
@@ -396,6 +442,8 @@ impl Parties {
             for path in self.paths_mut() {
                 path.end_unprovable_cut(now);
             }
+        } else if self.phones.is_empty() {
+            self.to_phones.end_unprovable_cut(now);
         }
     }
 
@@ -458,7 +506,7 @@ impl Parties {
             if places >= REPORTS_MAX {
                 break;
             }
-            let name = party.stream.as_ref().and_then(|server| server.name.as_ref());
+            let name = party.server().and_then(|server| server.name.as_ref());
             places += 1 + name.map_or(0, |name| name.len().div_ceil(REPORT_BYTES));
             let report = path.report(now, party.address, party.pinged_at, probation);
             reports.push(PathReport {

@@ -153,7 +153,8 @@ impl PartyPath {
         self.loss = 0;
     }
 
-    /// A party may answer nothing but the moving address, so only its return can end this cut.
+    /// Ends a cut that no answer could end: a party may answer nothing but the moving address, and
+    /// no phone connects to an edge that the DNS does not name.
     pub(super) fn end_unprovable_cut(&mut self, now: Instant) {
         let is_unproven = self.state == PathState::Cut && self.answered_at.is_none();
         if is_unproven && now.since(self.changed_at) >= REMEMBERED_FOR {
@@ -249,7 +250,7 @@ impl PartyPath {
         self.changed_at = now;
     }
 
-    fn is_clean(&self, now: Instant, probation: Duration) -> bool {
+    pub(super) fn is_clean(&self, now: Instant, probation: Duration) -> bool {
         self.missed_at.is_none_or(|at| now.since(at) >= probation)
     }
 

@@ -1,16 +1,16 @@
 //! How an edge gathers evidence from its phones and carriers: it takes what their SIP shows, and
 //! sends probes where that is not enough.
 
-use std::net::SocketAddr;
+use std::collections::BTreeSet;
+use std::net::{IpAddr, SocketAddr};
 
 use bytes::Bytes;
-use edge::Aim;
 use edge::scan::{Kind, Scan};
-use vocab::Instant;
+use vocab::{Connection, Instant};
 
 use super::line::{CLEAN_PERCENT, LOSSY_PERCENT, State};
 use super::options::{self, Sender};
-use super::parties::Seen;
+use super::parties::{Seen, Stream};
 use super::party_path::PathState;
 use super::{Fitness, Output, Path, peer_of};
 use crate::resends::LossyPaths;
@@ -24,7 +24,7 @@ pub(super) struct Probing {
     /// The requests that are to leave from the SIP socket.
     outbox: Vec<(SocketAddr, Bytes)>,
     /// The requests that are to leave on connections.
-    stream_outbox: Vec<(Aim, Bytes)>,
+    stream_outbox: Vec<(Stream, Bytes)>,
     /// When parties were last asked for a proof of the whole line.
     checked_at: Instant,
     /// When the peer's public beacons were last missing for a moment.
@@ -38,12 +38,7 @@ impl Fitness {
         if self.parties.is_standby || party.is_ipv4() != self.config.sip.is_ipv4() {
             return;
         }
-        let is_ignored = match seen {
-            Seen::Registration => !self.config.pings_phones || self.is_of_member(party),
-            Seen::PhonePong => self.is_of_member(party),
-            _ => false,
-        };
-        if is_ignored {
+        if self.is_ignored(party, seen) {
             return;
         }
         if let Seen::TrunkPong(_) = seen {
@@ -52,27 +47,43 @@ impl Fitness {
         self.parties.note(at, party, seen);
     }
 
-    /// Takes what the edge has seen on its connection to a server. `server` comes with a response.
-    pub(crate) fn note_stream_party(
-        &mut self,
-        at: Instant,
-        party: SocketAddr,
-        seen: Seen,
-        server: Option<Aim>,
-    ) {
-        // Connections are opened from the SIP address, so the standby of a moving address has
-        // none to compare with.
-        if self.config.shares_address {
+    /// Takes what the edge has seen on a connection.
+    pub(crate) fn note_stream_party(&mut self, at: Instant, stream: Stream, seen: Seen) {
+        let party = match &stream {
+            Stream::ToServer(server) => server.addr,
+            Stream::FromPhone(phone) => phone.addr,
+        };
+        // Connections end at the SIP address, so the standby of a moving address has none to
+        // compare with.
+        if self.config.shares_address || self.is_ignored(party, seen) {
             return;
         }
-        if let Seen::TrunkPong(terms) = seen
-            && let Some(server) = server
-        {
-            self.parties.learn_trunk(party, at, terms);
-            self.parties.learn_stream(server);
+        match (stream, seen) {
+            (Stream::ToServer(server), Seen::TrunkPong(terms)) => {
+                self.parties.learn_trunk(party, at, terms);
+                self.parties.learn_server(server);
+            }
+            (Stream::FromPhone(phone), Seen::Registration | Seen::PhonePong) => {
+                self.parties.learn_connected_phone(at, phone);
+            }
+            _ => {}
         }
         if self.parties.stream_to(party).is_some() {
             self.parties.note(at, party, seen);
+        }
+    }
+
+    /// Forgets the phones whose connections have ended.
+    pub(crate) fn keep_connected(&mut self, exists: impl Fn(Connection) -> bool) {
+        self.parties.keep_connected(self.own.at, exists);
+    }
+
+    /// Whether a message must not put its phone into the sample.
+    fn is_ignored(&self, party: SocketAddr, seen: Seen) -> bool {
+        match seen {
+            Seen::Registration => !self.config.pings_phones || self.is_of_member(party),
+            Seen::PhonePong => self.is_of_member(party),
+            _ => false,
         }
     }
 
@@ -107,8 +118,15 @@ impl Fitness {
     }
 
     /// The requests that are to leave on connections now.
-    pub(crate) fn take_stream_requests(&mut self) -> Vec<(Aim, Bytes)> {
+    pub(crate) fn take_stream_requests(&mut self) -> Vec<(Stream, Bytes)> {
         std::mem::take(&mut self.probing.stream_outbox)
+    }
+
+    /// The trunks whose connections are to be closed after a long outage or pause. TCP would still
+    /// deliver the INVITEs that wait in them, which have long since gone through the other edge.
+    pub(crate) fn take_long_unreached(&mut self) -> BTreeSet<IpAddr> {
+        let has_line = self.lines[self.config.me].state != State::Down;
+        self.parties.take_long_unreached(self.own.at, &self.times, has_line)
     }
 
     /// The parties to which this edge's datagrams may be lost. Two lost beacons are proof enough,
@@ -260,8 +278,8 @@ impl Fitness {
         });
         if is_standby {
             self.outputs.push_back(Output::Send { path: Path::Public, to, bytes });
-        } else if let Some(server) = self.parties.stream_to(to) {
-            self.probing.stream_outbox.push((server.clone(), bytes));
+        } else if let Some(stream) = self.parties.stream_to(to) {
+            self.probing.stream_outbox.push((stream.clone(), bytes));
         } else {
             self.probing.outbox.push((to, bytes));
         }

@@ -28,11 +28,14 @@ impl Call {
         labels.into_iter().collect()
     }
 
-    /// The same for the edges to whose own addresses its peers send.
+    /// The same for the edges to whose own addresses its peers send. Behind a moving address, only
+    /// a server on a connection depends on one edge.
     #[must_use]
     pub fn edge_labels(&self, edges: &Edges) -> Vec<Label> {
         if !edges.are_fixed() {
-            return Vec::new();
+            let servers = self.crossing.legs.iter().filter(|leg| self.is_connected_server(leg));
+            let used: BTreeSet<_> = servers.filter_map(|it| Some(self.flow_of(it)?.edge)).collect();
+            return used.into_iter().map(Edges::label).collect();
         }
         let legs = &self.crossing.legs;
         let flows = legs

@@ -35,7 +35,8 @@ pub struct Edges {
     pub all: Vec<FixedEdge>,
     /// The [`FixedEdge::inner`] of the edge in this data centre.
     pub near: Option<SocketAddr>,
-    /// The [`FixedEdge::inner`] of each edge that is given up.
+    /// The [`FixedEdge::inner`] of each edge that is given up. Where the edges share an address,
+    /// this concerns only their connections with servers.
     pub lost: Vec<SocketAddr>,
     /// The lost edge that still passes all messages, and is left only because it is about to stop.
     /// Requests that have left through it get their responses there, and need no recovery.

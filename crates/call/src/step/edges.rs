@@ -10,8 +10,9 @@ use crate::ua::ring_recovery::Next;
 
 pub(super) fn follow(step: &mut Stepper<'_>, input: Input<'_>) {
     let edges = &step.env.setting.edges;
-    // A record may bring the deadline of a recovery from a site with other settings.
-    if !edges.are_fixed() && !matches!(input, Input::Due) {
+    let recovers = step.call.local.client_txs.iter().any(|it| it.lost_ring.is_some())
+        || step.call.crossing.legs.iter().any(|leg| leg.is_changing_edge());
+    if !edges.are_fixed() && edges.lost.is_empty() && !recovers {
         return;
     }
     let wakes = matches!(input, Input::Activate | Input::Resume { .. });

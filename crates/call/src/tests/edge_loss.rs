@@ -160,3 +160,37 @@ fn a_callee_whose_180_was_lost_is_known_by_its_answer_to_the_cancel() {
     assert_eq!(reinvite.headers.call_id(), invite.headers.call_id());
     assert_eq!(responses(&bob_responds(&mut world, 2, &ok(&reinvite)))[0].status, StatusCode::OK);
 }
+
+/// Bob is a carrier on TLS, and both edges have the same address.
+fn bob_on_connection_of(edge: u8) -> Peer {
+    let connection = Some(vocab::Connection(std::num::NonZeroU64::MIN));
+    let flow = Some(Flow { edge: inner(edge), connection });
+    Peer { transport: vocab::Transport::Tls, flow, ..bob_at(edge) }
+}
+
+#[test]
+fn behind_a_moving_address_only_a_server_on_a_connection_of_the_lost_edge_is_cancelled() {
+    for (source, cancels) in
+        [(bob_on_connection_of(1), 1), (bob_on_connection_of(2), 0), (bob_at(1), 0)]
+    {
+        let mut world = World::new();
+        let response = &answer(&world.calls(), 180);
+        world.input(Input::Response { response, source });
+        world.setting.edges.lost = vec![inner(1)];
+        let sent = requests(&world.input(Input::Nudged));
+        assert_eq!(sent.iter().filter(|it| it.method == Method::Cancel).count(), cancels);
+    }
+}
+
+#[test]
+fn a_call_ends_whose_carrier_has_sent_its_bye_to_an_edge_that_hung() {
+    let mut world = World::new();
+    let response = &ok(&world.calls());
+    let sent = world.input(Input::Response { response, source: bob_on_connection_of(1) });
+    world.sends(Method::Ack, &responses(&sent)[0]);
+    assert_eq!(world.call.edge_labels(&world.setting.edges), [crate::Edges::label(inner(1))]);
+    world.setting.edges.lost = vec![inner(1)];
+    let reinvite = requests(&world.input(Input::Nudged)).remove(0);
+    let response = &Response::to_request(&reinvite, StatusCode::CALL_DOES_NOT_EXIST);
+    assert!(has_bye(&world.input(Input::Response { response, source: bob_on_connection_of(2) })));
+}

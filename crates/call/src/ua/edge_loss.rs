@@ -7,6 +7,10 @@
 //! An edge that is about to stop is left in the same way, but a leg first awaits the responses to
 //! the requests that it has sent through that edge. So a callee goes on ringing.
 //!
+//! Where the edges share an address, only servers on a connection need this. A connection that an
+//! edge has opened does not follow the address, and a BYE that the lost edge had read is not sent
+//! again. The 481 to the re-INVITE then ends the call.
+//!
 //! Deliberately absent: deadlines, because a record is nudged for as long as its edge is lost; and
 //! proxied calls, whose route set cannot change.
 
@@ -82,6 +86,9 @@ impl Call {
 
     fn is_lost_to(&self, leg: &Leg, edge: SocketAddr, env: &Env<'_>) -> bool {
         let edges = &env.setting.edges;
+        if !edges.are_fixed() {
+            return edges.lost.contains(&edge) && self.is_connected_server(leg);
+        }
         if edges.cuts.is_empty() {
             return edges.is_lost(edge);
         }
@@ -95,6 +102,15 @@ impl Call {
         // A Contact may name a host, whereas the source of the peer's SDP is an address.
         let described_from = || self.crossing.sound.as_ref()?.known(leg.id)?.from.parse().ok();
         edges.is_lost_to(edge, address.map(|it| it.ip()).or_else(described_from))
+    }
+
+    /// Whether the peer of a leg is reached over a connection, and is no user's phone.
+    pub(crate) fn is_connected_server(&self, leg: &Leg) -> bool {
+        if let Some(peer_flow) = &leg.dialogs[0].peer_flow {
+            return peer_flow.user.is_empty();
+        }
+        let invite = self.local.first_invite_to(leg.id).map(|at| &self.local.client_txs[at]);
+        invite.and_then(|it| it.sent_to()).is_some_and(|to| to.transport.is_stream())
     }
 
     /// Whether the peer of a leg still sends to an edge that it has been asked to leave.

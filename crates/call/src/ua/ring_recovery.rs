@@ -66,7 +66,8 @@ impl Local {
         env: &Env<'_>,
         effects: &mut Outbox,
     ) -> bool {
-        if !env.setting.edges.are_fixed() || is_unreached(response) {
+        let recovers = self.client_txs.iter().any(|it| it.lost_ring.is_some());
+        if !env.setting.edges.are_fixed() && !recovers || is_unreached(response) {
             return false;
         }
         let client_tx = &mut self.client_txs[index];
@@ -132,7 +133,13 @@ impl Call {
         let Some(&lost) = edges.lost.iter().find(|it| Some(**it) != edges.stopping) else { return };
         for index in 0..self.local.client_txs.len() {
             let invite = &self.local.client_txs[index];
-            if invite.has_unknown_edge() && (wakes || !self.was_sent_here(invite, env)) {
+            let leg = self.crossing.leg(invite.leg);
+            let depends_on_edge =
+                edges.are_fixed() || leg.is_some_and(|leg| self.is_connected_server(leg));
+            if invite.has_unknown_edge()
+                && depends_on_edge
+                && (wakes || !self.was_sent_here(invite, env))
+            {
                 self.local.client_txs[index].note_lost_ring(lost, env);
             }
         }
@@ -210,19 +217,23 @@ impl Call {
     fn cancel_lost_ring(&mut self, index: usize, edge: SocketAddr, env: &Env<'_>) -> Option<Next> {
         let edges = &env.setting.edges;
         let invite = &mut self.local.client_txs[index];
-        let lost = edges.get(edge)?;
         let mut to = invite.sent_to()?;
-        if to.flow.is_none_or(|flow| flow.edge == edge) {
-            to.flow = Some(edges.other_than(edge)?.flow());
+        let mut request = kept_request(&invite.request().bytes)?;
+        if edges.are_fixed() {
+            if to.flow.is_none_or(|flow| flow.edge == edge) {
+                to.flow = Some(edges.other_than(edge)?.flow());
+            }
+            // The callee finds the transaction by the Via that the lost edge has written (§17.2.3).
+            let sent_by = &edges.get(edge)?.sent_by;
+            let branch = request.headers.top_branch().ok()??.escape_ascii().to_string();
+            let via = format!("SIP/2.0/UDP {sent_by};branch={branch}{}", Flow::VIA_AS_WRITTEN);
+            request.headers.set(HeaderName::Via, via);
+        } else {
+            to.flow = None;
         }
         if let ClientMachine::Invite(machine) = &mut invite.machine {
             machine.rest();
         }
-        // The callee finds the transaction by the Via that the lost edge has written (§17.2.3).
-        let mut request = kept_request(&invite.request().bytes)?;
-        let branch = request.headers.top_branch().ok()??.escape_ascii().to_string();
-        let via = format!("SIP/2.0/UDP {};branch={branch}{}", lost.sent_by, Flow::VIA_AS_WRITTEN);
-        request.headers.set(HeaderName::Via, via);
         *invite.request_mut() = Packet { to: Destination::Peer(to), bytes: request.print() };
         invite.lost_ring =
             Some(LostRing { until: None, ..waiting(edge, RingStage::Cancelling, env) });

@@ -18,6 +18,7 @@ impl Edge {
     pub(super) fn read(&mut self, now: Instant, id: Connection, piece: &Bytes) {
         let bounds = self.config.bounds;
         let Some(link) = self.links.get(id) else { return };
+        link.answer_by = None;
         if link.remote.transport.is_websocket() {
             // RFC 7118 §5: one SIP message in each, with or without a Content-Length.
             let framed = match &piece[..] {

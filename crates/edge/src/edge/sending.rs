@@ -141,6 +141,9 @@ impl Edge {
                 self.stats.written_already += 1;
                 return;
             }
+            if outline.status.is_none() && outline.is_invite() {
+                self.links.expect_answer(id, now + 64 * self.config.t1);
+            }
         }
         let listener = listener.map(|at| &self.config.listeners[at]);
         // A request that moved for its length changes only its Via (§18.1.1).

@@ -139,3 +139,32 @@ fn beyond_the_bound_of_outward_connections_a_request_gets_503() {
     assert!(is_answer(&world.send_to(carrier(), Some("b.example"), &invite), "SIP/2.0 503"));
     assert_eq!(world.edge.stats().outward_full, 1);
 }
+
+#[test]
+fn a_connection_is_closed_when_an_invite_has_timed_out_in_it() {
+    for (method, is_answered, is_closed) in
+        [("INVITE", false, true), ("INVITE", true, false), ("OPTIONS", false, false)]
+    {
+        let mut world = World::new();
+        let id = world.phone(TLS);
+        world.send(id, &request(method, ""));
+        assert_eq!(world.pass(31_000), []);
+        if is_answered {
+            world.read(id, &response(100, method, ""));
+        }
+        let seen = world.pass(2_000);
+        assert_eq!(seen.contains(&Seen::Close(id, Closing::Unanswered)), is_closed, "{method}");
+    }
+}
+
+#[test]
+fn all_connections_with_an_unreached_trunk_are_closed_and_no_others() {
+    let mut world = World::new();
+    world.phone(TLS);
+    let outward = opening(&world.send_to(carrier(), None, &request("BYE", "")), carrier().addr);
+    world.opened(outward);
+    let (inward, _) = world.accept(TLS, host(9, 41_000));
+    world.edge.close_unanswered(world.now, &[carrier().addr.ip()].into());
+    let closed = [outward, inward].map(|id| Seen::Close(id, Closing::Unanswered));
+    assert_eq!(world.input(Input::Wake), closed);
+}

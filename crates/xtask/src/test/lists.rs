@@ -122,6 +122,7 @@ pub(super) const LONG: &[(&str, &str)] = &[
     ("deployment::rented::floating_", "deployment::mover::the_scripts"),
     // These tests add real phones to the planned stops of the simulator.
     ("deployment::rented::reboot::", THE_GUIDE),
+    ("deployment::rented::last_host::", THE_GUIDE),
     // These tests add hosts that are frozen or cut off, programs that hang, and options of BGP.
     ("deployment::dns_", THE_GUIDE),
     ("deployment::moving_address_", THE_PAGE),

@@ -4,15 +4,16 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use vocab::Instant;
+use edge::Remote;
+use vocab::{Connection, Instant};
 
-use super::{MISSES_MAX, Parties, Party};
+use super::{MISSES_MAX, Parties, Party, Stream};
 use crate::fitness::Times;
 use crate::fitness::party_path::{PathReport, PathState};
 
 /// The sample has so many phones.
 const PHONES_MAX: usize = 8;
-/// Phones at so many IP addresses do not fall silent together by chance.
+/// So many connections, or phones at so many IP addresses, do not fall silent together by chance.
 const PLACES_MIN: usize = 3;
 
 impl Party {
@@ -41,10 +42,35 @@ impl Parties {
         }
     }
 
+    /// Offers the sample a phone that has a connection to this edge.
+    pub(in crate::fitness) fn learn_connected_phone(&mut self, now: Instant, phone: Remote) {
+        let stream = Some(Stream::FromPhone(phone));
+        self.learn_phone(Party { stream, ..Party::new(phone.addr, now, true) });
+    }
+
+    /// Drops the phones whose connections have ended, because no probe can reach them.
+    pub(in crate::fitness) fn keep_connected(
+        &mut self,
+        now: Instant,
+        exists: impl Fn(Connection) -> bool,
+    ) {
+        let before = self.phones.len();
+        self.phones.retain(|phone| match &phone.stream {
+            Some(Stream::FromPhone(remote)) => remote.connection.is_some_and(&exists),
+            Some(Stream::ToServer(_)) | None => true,
+        });
+        if before > 0 && self.phones.is_empty() {
+            self.to_phones.forget_misses(now);
+            self.to_phones.answered_at = None;
+        }
+    }
+
     /// Whether the answer of a phone to the peer edge tells against this edge. The few phones of
-    /// this edge may all be off, so with those it takes a phone that has tried to reach it.
+    /// this edge may all be off, so with those it takes a phone that has tried to reach it, or
+    /// several connections from the place that answers the peer.
     pub(super) fn is_comparable(&self, report: &PathReport) -> bool {
         let mut places = BTreeSet::new();
+        let mut connections = 0;
         for phone in self.phones.iter().filter(|phone| phone.is_pinged) {
             if report.is_introduced && phone.address.ip() == report.address.ip() {
                 return true;
@@ -56,8 +82,11 @@ impl Parties {
                 return true;
             }
             places.insert(phone.address.ip());
+            if phone.stream.is_some() && phone.address.ip() == report.address.ip() {
+                connections += 1;
+            }
         }
-        places.len() >= PLACES_MIN
+        places.len().max(connections) >= PLACES_MIN
     }
 
     /// A party has brought a beacon, and has thereby opened its NAT for this edge.

@@ -1,6 +1,8 @@
 //! Trunks and phones as witnesses of two edges with addresses of their own.
 
-use edge::Aim;
+use std::num::NonZeroU64;
+
+use edge::{Aim, Remote};
 use sip_message::{Limits, Message, Response, StatusCode, parse_datagram};
 
 use super::*;
@@ -22,8 +24,8 @@ pub(super) struct Party {
     requests: usize,
     /// The last response that it has taken to the other edge.
     passed_on: Option<Bytes>,
-    /// The party is a trunk that speaks only TLS.
-    server: Option<Aim>,
+    /// The party speaks only TLS.
+    stream: Option<Stream>,
 }
 
 fn trunk_pong(owner: Owner) -> Seen {
@@ -41,7 +43,7 @@ impl Party {
             status: StatusCode::OK,
             requests: 0,
             passed_on: None,
-            server: None,
+            stream: None,
         }
     }
 }
@@ -69,8 +71,25 @@ impl Hosts {
         let mut hosts = Self::with_parties(|_| ());
         let mut trunk = Party::new(3, 5061, trunk_pong(Owner::Operator));
         let name = Some("carrier.example".into());
-        trunk.server = Some(Aim { transport: vocab::Transport::Tls, addr: trunk.address, name });
+        let server = Aim { transport: vocab::Transport::Tls, addr: trunk.address, name };
+        trunk.stream = Some(Stream::ToServer(server));
         hosts.parties = vec![trunk];
+        hosts.pass(REMEMBERED_FOR.as_millis() as u64);
+        hosts
+    }
+
+    /// The only parties are so many phones on TLS behind one NAT, each with a flow to each edge.
+    fn with_tls_phones(count: u16) -> Self {
+        let mut hosts = Self::with_parties(|_| ());
+        hosts.parties.clear();
+        for number in 0..count {
+            let mut phone = Party::new(4, 40_000 + number, Seen::PhonePong);
+            let connection = Some(vocab::Connection(NonZeroU64::MIN.saturating_add(number.into())));
+            let transport = vocab::Transport::Tls;
+            let remote = Remote { transport, addr: phone.address, connection };
+            phone.stream = Some(Stream::FromPhone(remote));
+            hosts.parties.push(phone);
+        }
         hosts.pass(REMEMBERED_FOR.as_millis() as u64);
         hosts
     }
@@ -79,16 +98,20 @@ impl Hosts {
         let now = self.now;
         let core = &mut self.cores[edge];
         let requests = core.take_stream_requests();
-        for party in self.parties.iter().filter(|it| it.server.is_some() && edge != W) {
+        if edge == W {
+            return;
+        }
+        for party in &self.parties {
+            let Some(stream) = &party.stream else { continue };
             let mut responses = Vec::new();
             if party.is_pinged[edge] && core.own.number.is_multiple_of(20) {
-                core.note_stream_party(now, party.address, Seen::Ping, None);
+                core.note_stream_party(now, stream.clone(), Seen::Ping);
                 responses.push(party.pong);
             }
-            let probes = requests.iter().filter(|(to, _)| Some(to) == party.server.as_ref());
+            let probes = requests.iter().filter(|(to, _)| to == stream);
             responses.extend(probes.map(|_| Seen::ProbeAnswer));
             for seen in responses.into_iter().filter(|_| party.reaches[edge]) {
-                core.note_stream_party(now, party.address, seen, party.server.clone());
+                core.note_stream_party(now, stream.clone(), seen);
                 self.traffic[edge].stream_at = Some(now);
             }
         }
@@ -98,7 +121,7 @@ impl Hosts {
         self.serve_stream_parties(edge);
         let now = self.now;
         let requests = self.cores[edge].take_requests();
-        for party in self.parties.iter_mut().filter(|it| it.server.is_none() && edge != W) {
+        for party in self.parties.iter_mut().filter(|it| it.stream.is_none() && edge != W) {
             let core = &mut self.cores[edge];
             if party.is_pinged[edge] && core.own.number.is_multiple_of(20) {
                 core.note_party(now, party.address, Seen::Ping);
@@ -184,6 +207,43 @@ fn a_tls_trunk_leaves_a_host_and_returns_even_if_that_edge_has_restarted() {
     hosts.parties[TRUNK].reaches[A] = true;
     hosts.pass(35_000);
     assert_eq!(hosts.cut_from_trunk(), [false; 2]);
+}
+
+#[test]
+fn the_connections_of_a_trunk_are_closed_once_after_a_long_outage_and_not_after_a_short_one() {
+    for (outage_ms, closings) in [(6_000, 0), (30_000, 1)] {
+        let mut hosts = Hosts::with_tls_trunk();
+        let mut closed = 0;
+        for ms in (0..60_000).step_by(100) {
+            hosts.parties[TRUNK].reaches[A] = !(1_000..1_000 + outage_ms).contains(&ms);
+            hosts.pass(100);
+            closed += hosts.cores[A].take_long_unreached().len();
+            assert!(hosts.cores[B].take_long_unreached().is_empty());
+        }
+        assert_eq!(closed, closings, "after {outage_ms} ms");
+    }
+}
+
+#[test]
+fn tls_phones_leave_an_edge_that_they_do_not_reach_unless_they_are_too_few_to_tell() {
+    for (count, is_left) in [(3, true), (2, false)] {
+        let mut hosts = Hosts::with_tls_phones(count);
+        hosts.parties.iter_mut().for_each(|phone| phone.reaches[A] = false);
+        hosts.pass(3_500);
+        assert_eq!(hosts.advice(B, A).is_left, is_left, "{count} phones");
+    }
+}
+
+#[test]
+fn an_edge_whose_tls_phones_have_all_gone_elsewhere_is_tried_again_after_ten_minutes() {
+    let mut hosts = Hosts::with_tls_phones(3);
+    hosts.parties.iter_mut().for_each(|phone| phone.reaches[A] = false);
+    hosts.pass(3_500);
+    hosts.cores[A].keep_connected(|_| false);
+    hosts.pass(9 * 60_000);
+    assert!(hosts.advice(B, A).is_left);
+    hosts.pass(70_000);
+    assert!(!hosts.advice(B, A).is_left);
 }
 
 #[test]

@@ -68,6 +68,8 @@ fn socket(address: SocketAddr, keep_alive_s: u32) -> io::Result<TcpSocket> {
     let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
     socket.set_nodelay(true)?;
     socket.set_send_buffer_size(SEND_BUFFER_BYTES)?;
+    // Otherwise the kernel goes on sending after the close, and can deliver a stale INVITE.
+    setsockopt(&socket, sockopt::Linger, &nix::libc::linger { l_onoff: 1, l_linger: 0 })?;
     socket.set_keepalive(true)?;
     setsockopt(&socket, sockopt::TcpKeepIdle, &keep_alive_s)?;
     setsockopt(&socket, sockopt::TcpKeepInterval, &PROBE_EVERY_S)?;

@@ -7,6 +7,7 @@ pub(super) mod cloud;
 mod growth;
 pub(super) mod guide;
 mod keepalived;
+mod last_host;
 mod pair;
 mod partition;
 mod reboot;
@@ -60,6 +61,9 @@ const TWO_ADDRESSES: Plan = Plan {
     promised: &ACTS,
 };
 const PARTITION: Plan = Plan { losses: &[Some(A), Some(B)], is_partition: true, ..TWO_ADDRESSES };
+const TWO_FLOWS: Plan = Plan { account: Account::TlsAtBothEdges(Kind::Baresip), ..TWO_ADDRESSES };
+const TWO_FLOWS_OF_LINPHONE: Plan =
+    Plan { account: Account::TlsAtBothEdges(Kind::Linphone), ..TWO_ADDRESSES };
 const FLOATING: Plan = Plan { losses: &[Some(A), None, Some(B), Some(WITNESS)], ..TWO_ADDRESSES };
 /// The loss of a comes last, because it leaves calls behind that nobody can end.
 const BEYOND_THE_PROMISE: Plan =
@@ -99,7 +103,7 @@ impl Plan {
         let has_flows = |host: usize| match self.account {
             Account::TlsAtOneEdge(_) => true,
             // baresip connects again up to a minute after a host is back.
-            Account::TlsAtBothEdges => cloud.hosts[host].connections_at(5061) >= ACTS.len(),
+            Account::TlsAtBothEdges(_) => cloud.hosts[host].connections_at(5061) >= ACTS.len(),
             Account::Udp(_) | Account::Proxied => {
                 seen["deployment"]["hosts"][host].to_string().contains("8 of 8")
             }
@@ -214,8 +218,10 @@ outages! {
     baresip_in_a_partition: PARTITION;
     pjsip_in_a_partition: Plan { account: Account::Udp(Kind::Pjsip), ..PARTITION };
     linphone_in_a_partition: Plan { account: Account::Udp(Kind::Linphone), ..PARTITION };
-    two_flows_over_tls: Plan { account: Account::TlsAtBothEdges, ..TWO_ADDRESSES };
-    two_flows_in_a_partition: Plan { account: Account::TlsAtBothEdges, ..PARTITION };
+    two_flows_over_tls: TWO_FLOWS;
+    two_flows_in_a_partition: Plan { account: TWO_FLOWS.account, ..PARTITION };
+    two_flows_of_linphone_in_a_partition:
+        Plan { account: TWO_FLOWS_OF_LINPHONE.account, ..PARTITION };
     floating_in_3_s: Plan { recipe: Recipe::Floating(3), ..FLOATING };
     floating_in_20_s: Plan { recipe: Recipe::Floating(20), ..FLOATING };
     floating_by_keepalived: Plan { recipe: Recipe::Keepalived, ..FLOATING };

@@ -21,15 +21,18 @@ contact=sip:{user}@{address}
 default_proxy=0
 auto_net_state_mon=0
 register_only_when_network_is_up=0
-[proxy_0]
+[video]
+enabled=0
+"""
+
+ACCOUNT = """\
+[proxy_{number}]
 reg_proxy=<{edge};lr>
 reg_route=<{edge};lr>
 reg_identity=sip:{user}@{domain}
 reg_sendregister={registers}
 reg_expires=3600
 publish=0
-[video]
-enabled=0
 """
 
 ONLY_PCMU = """\
@@ -78,10 +81,12 @@ class Phone:
         registers = int(settings.get("register", False))
         text = CONFIG + (LOG_IN if registers else "")
         text += "" if settings.get("defaults") else ONLY_PCMU
-        # It takes one name, and finds the edges behind it in the DNS.
-        [edge] = settings.get("edges") or [f"sip:{settings['proxy']}"]
         transports = CONNECTIONS.format(**settings) if "transport" in settings else UDP
-        text = text.format(**settings, registers=registers, edge=edge, transports=transports)
+        text = text.format(**settings, transports=transports)
+        # An account takes one name, so a second flow needs a second account of the same user.
+        edges = settings.get("edges") or [f"sip:{settings['proxy']}"]
+        for number, edge in enumerate(edges):
+            text += ACCOUNT.format(**settings, number=number, edge=edge, registers=registers)
         config.write_text(text, encoding="utf-8")
         self.is_registering = bool(registers)
         if "friends" in settings:

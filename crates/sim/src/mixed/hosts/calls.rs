@@ -135,7 +135,8 @@ impl Call {
         }
         let connected = flows_of(&mut bindings, shape);
         talk.outlasts_complaints = true;
-        talk.may_ring_again = shape.has_two_addresses();
+        // A callee's answer goes to a host's own address, also on a connection that an edge opens.
+        talk.may_ring_again = shape.has_two_addresses() || shape.is_tls();
         talk.kind = kind.counter();
         Self {
             talk,

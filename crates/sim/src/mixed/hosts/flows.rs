@@ -37,6 +37,8 @@ struct Way {
 struct Flow {
     /// The edge at the other end, and its life then.
     far: Option<(Unit, u64)>,
+    /// That edge has closed the connection while no packet could tell the party.
+    is_closed: bool,
     /// The party's port, as the edge sees it.
     port: u16,
     /// The messages that no host has acknowledged, and when each was written.
@@ -122,9 +124,10 @@ impl Flows {
     /// An edge, or its kernel, closes the connection that comes from `source`.
     pub(super) fn close(&mut self, net: &mut Net, edge: Unit, source: SocketAddr) {
         self.opening.retain(|(by, _, _, to)| (*by, *to) != (edge, source));
-        if let Some((way, _)) = self.behind(edge, source)
-            && way.is_open_at(net, edge.host)
-        {
+        let Some((way, flow)) = self.behind(edge, source) else { return };
+        flow.is_closed = true;
+        flow.to_party.clear();
+        if way.is_open_at(net, edge.host) {
             self.reset(net, way);
         }
     }
@@ -147,9 +150,10 @@ impl Flows {
     /// The host at which a phone's only connection ends, if nothing that is written there reaches
     /// the phone.
     pub(super) fn dead_end(&self, net: &Net, phone: SocketAddr) -> Option<usize> {
-        let (edge, life) =
-            self.all.get(&Way { party: phone, host: None, is_outward: false })?.far?;
+        let flow = self.all.get(&Way { party: phone, host: None, is_outward: false })?;
+        let (edge, life) = flow.far?;
         let works = net.runs(edge)
+            && !flow.is_closed
             && net.life(edge) == life
             && net.holder == Some(edge.host)
             && net.damage.connects(Part::Line.at(edge.host), Far::Phones);
@@ -190,7 +194,7 @@ impl Flows {
         }
         let edge = Part::Edge.at(host);
         let listener = net.exists(edge).then(|| (edge, net.life(edge)));
-        if flow.far.is_some() && flow.far != listener {
+        if flow.is_closed || flow.far.is_some() && flow.far != listener {
             self.reset(net, way);
         }
         if listener.is_none() {
@@ -210,10 +214,12 @@ impl Flows {
     }
 
     /// The party learns that its connection is gone. What was not acknowledged goes onto its next
-    /// one, except for a REGISTER, which the phone writes anew.
+    /// one, except for what it has given up, and for a REGISTER, which the phone writes anew.
     fn reset(&mut self, net: &mut Net, way: Way) {
         let Some(Flow { mut to_edge, .. }) = self.all.remove(&way) else { return };
-        to_edge.retain(|(_, message)| !message.bytes.starts_with(b"REGISTER "));
+        to_edge.retain(|(at, message)| {
+            net.now < *at + GIVEN_UP_AFTER && !message.bytes.starts_with(b"REGISTER ")
+        });
         let host = if net.plan.shape.has_two_addresses() { way.host } else { None };
         let own = Way { party: way.party, host, is_outward: false };
         self.all.entry(own).or_default().to_edge.extend(to_edge);

@@ -176,6 +176,10 @@ impl Shape {
         }
         let hosts = include_str!("plan/hosts.toml").split_inclusive('\n');
         text.extend(hosts.filter(|line| self.has_bgp() || !line.starts_with("bgp")));
+        // The witness is the last host so far. Two shapes keep one that only the link reaches.
+        if !matches!(self, Self::Plain | Self::Large) {
+            text += "public = '198.19.3.1'\n";
+        }
         if self == Self::Large {
             text += include_str!("plan/large.toml");
         }

@@ -167,8 +167,15 @@ fn a_floating_address_leaves_a_host_without_a_line_while_the_witness_is_away() {
 }
 
 #[test]
+fn a_site_behind_a_cut_link_is_given_up_in_time_if_its_edge_has_no_line() {
+    assert_eq!(play("dns/a.line.cut,b.link.cut@0.9+35").complaints, []);
+}
+
+#[test]
 fn an_edge_that_fails_behind_a_cut_link_gives_no_site_up() {
-    assert_eq!(play("dns/b.link.cut,a.host.cut@10+35").complaints, []);
+    for name in ["dns/b.link.cut,a.host.cut@10+35", "floating/b.link.cut,a.relay.hangs@1.7+35"] {
+        assert_eq!(play(name).complaints, [], "{name}");
+    }
 }
 
 #[test]

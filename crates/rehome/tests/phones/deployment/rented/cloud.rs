@@ -58,8 +58,8 @@ pub(crate) enum Recipe {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Account {
     Udp(Kind),
-    /// baresip, with the two servers that `init` names.
-    TlsAtBothEdges,
+    /// A phone with the two servers that `init` names.
+    TlsAtBothEdges(Kind),
     /// A phone with the domain as its only server.
     TlsAtOneEdge(Kind),
     /// baresip on UDP, whose incoming calls an application proxies. It has no NAT, because such a
@@ -274,9 +274,9 @@ impl<'a> Cloud<'a> {
                 Kind::Baresip
             }
             Account::Udp(kind) => kind,
-            Account::TlsAtBothEdges => {
+            Account::TlsAtBothEdges(kind) => {
                 use_tls(&mut settings, &[server, "edge2.example.net"]);
-                Kind::Baresip
+                kind
             }
             Account::TlsAtOneEdge(kind) => {
                 use_tls(&mut settings, &[server]);

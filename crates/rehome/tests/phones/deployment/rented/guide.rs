@@ -37,7 +37,7 @@ fn a_customer_with_two_carriers_outlives_host_a_and_gets_a_right_bill() {
 fn so_does_a_customer_whose_phones_use_tls() {
     office::test("rented_guide_tls", |stage| {
         let mut cloud = Cloud::as_printed(stage, Recipe::Dns);
-        first_customer(&mut cloud, Account::TlsAtBothEdges, 0);
+        first_customer(&mut cloud, Account::TlsAtBothEdges(Kind::Baresip), 0);
     });
 }
 

@@ -8,7 +8,10 @@ use std::time::{Duration, Instant, SystemTime};
 
 use super::cloud::{Account, Cloud, Recipe};
 use super::pair::{ACTS, Act, Pair};
-use super::{A, B, BILL_OFF_MAX, Plan, REACTS_WITHIN, RINGS_WITHIN, TTL, TWO_ADDRESSES, bills};
+use super::{
+    A, B, BILL_OFF_MAX, Plan, REACTS_WITHIN, RINGS_WITHIN, TTL, TWO_ADDRESSES, TWO_FLOWS,
+    TWO_FLOWS_OF_LINPHONE, bills,
+};
 use crate::deployment::SOON;
 use crate::harness::{let_pass, try_wait_for, wait_until};
 use crate::office;
@@ -112,7 +115,12 @@ fn linphone_on_udp() {
 
 #[test]
 fn two_flows_over_tls() {
-    reboot_each_host("reboot_tls", Plan { account: Account::TlsAtBothEdges, ..TWO_ADDRESSES });
+    reboot_each_host("reboot_tls", TWO_FLOWS);
+}
+
+#[test]
+fn two_flows_of_linphone() {
+    reboot_each_host("reboot_tls_linphone", TWO_FLOWS_OF_LINPHONE);
 }
 
 #[test]

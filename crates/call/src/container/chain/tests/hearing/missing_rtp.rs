@@ -1,9 +1,15 @@
 //! The RTP of the desk phone stops.
 
+use std::net::SocketAddr;
+use std::num::NonZeroU64;
+
+use vocab::{Connection, Flow, Peer, Transport};
+
 use super::*;
-use crate::Changed;
 use crate::dialog::admitted::Admitted;
 use crate::media::order::{Packets, Task};
+use crate::message::flow::PeerFlow;
+use crate::{Changed, FixedEdge};
 
 const NOTHING: Packets = Packets { accepted: 0, rejected: 0, reports: 0 };
 const SPEECH: Packets = Packets { accepted: 12, ..NOTHING };
@@ -17,6 +23,15 @@ impl Scene {
         scene.run(40);
         scene.relay.rates[1] = rate;
         scene
+    }
+
+    fn make_emergency(&mut self) {
+        let mut headers = sip_message::Headers::default();
+        let identity = interface::identity::Identity { is_emergency: true, ..Default::default() };
+        identity.write(&mut headers);
+        let stored = headers.get(&interface::identity::HEADER).expect("it is written").clone();
+        self.stage.world.call.crossing.legs[0].cdr.get_or_insert_default().identity =
+            Admitted::from_stored(stored);
     }
 
     fn relearnings(&self) -> usize {
@@ -123,11 +138,7 @@ fn without_a_relay_only_a_user_who_talks_with_the_outside_is_probed() {
 fn neither_an_emergency_call_nor_a_site_in_doubt_refreshes() {
     let mut emergency = Scene::going_on_with(FROM_ELSEWHERE);
     emergency.relay.has_stranger = true;
-    let mut headers = sip_message::Headers::default();
-    interface::identity::Identity { is_emergency: true, ..Default::default() }.write(&mut headers);
-    let stored = headers.get(&interface::identity::HEADER).expect("it is written").clone();
-    emergency.stage.world.call.crossing.legs[0].cdr.get_or_insert_default().identity =
-        Admitted::from_stored(stored);
+    emergency.make_emergency();
     let mut doubting = Scene::going_on_with(FROM_ELSEWHERE);
     doubting.stage.world.setting.may_be_replaced = true;
     for (mut scene, relearnings) in [(emergency, 1), (doubting, 0)] {
@@ -193,4 +204,56 @@ fn a_call_that_has_missed_its_nudge_finds_its_session_gone_with_the_next_count()
     assert!(scene.hears("alice").is_empty());
     scene.run(12);
     assert_eq!(scene.hears("alice").len(), 1);
+}
+
+impl Scene {
+    /// The only connection of the desk leads to an edge that is lost. The other edge answers each
+    /// request for it with 430. Returns after how many seconds Alice gets a BYE.
+    fn lose_connection_of_desk(&mut self) -> Option<u64> {
+        let inner = |edge| SocketAddr::from(([10, edge, 0, 1], 6060));
+        let fixed = |edge| FixedEdge { inner: inner(edge), sent_by: "e".into(), public: vec![] };
+        let world = &mut self.stage.world;
+        world.setting.edges.all = vec![fixed(1), fixed(2)];
+        world.setting.edges.lost = vec![inner(1)];
+        let flow = Flow { edge: inner(1), connection: Some(Connection(NonZeroU64::MIN)) };
+        let desk = Peer { transport: Transport::Tls, addr: address("desk"), flow: Some(flow) };
+        let dialog = &mut world.call.crossing.legs[1].dialogs[0];
+        dialog.flow = Some(Flow { connection: None, ..flow });
+        dialog.peer_flow =
+            Some(Box::new(PeerFlow { user: "sip:desk@d.test".into(), ..PeerFlow::to(desk) }));
+        self.stage.input(Input::Nudged);
+        for second in 1..=40 {
+            self.run(1);
+            for message in self.stage.got.remove("?").unwrap_or_default() {
+                let Message::Request(request) = message else { continue };
+                let mut gone = Response::to_request(&request, StatusCode::FLOW_FAILED);
+                gone.reason = vocab::FLOW_GONE.into();
+                self.stage.input(Input::Response { response: &gone, source: desk });
+            }
+            if self.count("alice", Method::Bye) > 0 {
+                return Some(second);
+            }
+        }
+        None
+    }
+}
+
+#[test]
+fn a_phone_without_its_connection_ends_its_call_soon_after_its_rtp_has_stopped() {
+    let ended_after = Scene::going_on_with(NOTHING).lose_connection_of_desk();
+    assert!(ended_after.is_some_and(|seconds| (7..=15).contains(&seconds)), "{ended_after:?}");
+}
+
+#[test]
+fn a_phone_without_its_connection_keeps_its_call_while_it_talks_or_reports() {
+    for rate in [SPEECH, Packets { reports: 1, ..NOTHING }] {
+        assert_eq!(Scene::going_on_with(rate).lose_connection_of_desk(), None);
+    }
+}
+
+#[test]
+fn an_emergency_call_outlasts_both_the_connection_and_the_rtp_of_its_phone() {
+    let mut scene = Scene::going_on_with(NOTHING);
+    scene.make_emergency();
+    assert_eq!(scene.lose_connection_of_desk(), None);
 }
