@@ -651,18 +651,17 @@ impl Balancer {
                 let shedding = report.as_ref().and_then(|report| report.shedding.clone());
                 let is_slow = report.as_ref().is_some_and(|report| report.is_slow);
                 let pong = Pong { engine, serving, is_stuck, is_slow, shedding };
-                let up_before = self.engines.count_up();
+                let healthy_before = self.count_healthy_sites();
                 let site = self.engines.note_pong(now, from, Instant(nonce), pong);
-                let mut is_back = self.engines.count_up() > up_before;
+                let mut is_back = self.count_healthy_sites() > healthy_before;
                 if let Some(site) = site
                     && let Some(lease) = report.as_mut().and_then(|it| it.lease.as_mut())
                 {
                     self.consulted.note_lease(now, site, lease);
                     is_back |= self.consulted.ends_lapse(from, lease);
                 }
-                // At their usual pace, all repetitions could fall into the gaps of a stutter.
                 if is_back {
-                    self.edge.hurry(now);
+                    self.repeat_after_gap(now);
                 }
                 // A site that returns, or an engine that has lost its state tier, hears nobody.
                 if let Some(site) = site.filter(|_| serving) {

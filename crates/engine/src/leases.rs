@@ -72,7 +72,8 @@ impl Engine {
         if has_lease || !self.sites.may_have_copy(header) || header.is_restored() {
             return Some(grant);
         }
-        let allowed = step::without_lease(key, start, now);
+        let lost_since = self.config.setting.lease_lost_since;
+        let allowed = step::without_lease(key, start, now, lost_since);
         if allowed == WithoutLease::Everything {
             return Some(grant);
         }
@@ -83,7 +84,6 @@ impl Engine {
         let held: Vec<Arrival> = turn.arrivals.extract_if(.., |it| !passes(it)).collect();
         self.stats.dropped_homeless += held.len() as u64;
         self.turn_away(&held, &Heard::NotNow);
-        let lost_since = self.config.setting.lease_lost_since;
         if lost_since.is_some_and(|since| now.since(since) >= REPLACED_AFTER) {
             // A timeout would end the call (RFC 3261 §12.2.1.2). After a 491 the party tries again,
             // by when the other site has told it of the other edge.

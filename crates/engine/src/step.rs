@@ -377,12 +377,17 @@ pub(crate) fn age_of_false_start(key: CallKey, start: Start<'_>, now: Instant) -
 }
 
 /// What may be done with a call without a lease. One that cannot be read is left alone.
-pub(crate) fn without_lease(key: CallKey, start: Start<'_>, now: Instant) -> call::WithoutLease {
+pub(crate) fn without_lease(
+    key: CallKey,
+    start: Start<'_>,
+    now: Instant,
+    lost_since: Option<Instant>,
+) -> call::WithoutLease {
     let allowed = catch_unwind(AssertUnwindSafe(|| match start {
         Start::Active(record) | Start::Wake(record) => {
-            decode(key, record, now).ok().map(|(call, _)| call.without_lease())
+            decode(key, record, now).ok().map(|(call, _)| call.without_lease(now, lost_since))
         }
-        Start::Cached(cached) => Some(cached.call.without_lease()),
+        Start::Cached(cached) => Some(cached.call.without_lease(now, lost_since)),
         Start::Begin { .. } | Start::Ghost | Start::Lent(_) => None,
     }));
     allowed.ok().flatten().unwrap_or(call::WithoutLease::End)

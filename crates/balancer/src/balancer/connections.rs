@@ -55,6 +55,20 @@ impl Balancer {
         }
     }
 
+    pub(super) fn count_healthy_sites(&self) -> usize {
+        self.engines.sites().filter(|site| self.engines.is_healthy(*site)).count()
+    }
+
+    /// A site answers or holds its lease again, so the messages that wait for it are repeated now.
+    /// At their usual pace, all repetitions could fall into the gaps of a path between the hosts
+    /// of a deployment.
+    pub(super) fn repeat_after_gap(&mut self, now: Instant) {
+        if self.consulted.lease.is_some() {
+            self.edge.hurry(now);
+            self.edge.handle_input(now, edge::Input::Wake);
+        }
+    }
+
     /// Sends a message in which the edge has no Contact to rename.
     pub(super) fn send_by_edge(&mut self, now: Instant, to: Remote, bytes: Bytes) {
         let outgoing = Outgoing { to, name: None, ours: Bytes::new(), bytes };

@@ -1,13 +1,20 @@
 //! Which records only one site may work on at a time (decision 79).
 
+use std::time::Duration;
+
+use vocab::Instant;
+
 use crate::dialog::leg::LegState;
 use crate::state::call::Call;
+
+/// Within this time, an answer has reached the caller, and both parties have found a relay.
+const ANSWER_COMPLETES_WITHIN: Duration = Duration::from_secs(10);
 
 /// The inputs of a replicated record that a site may process while it has no lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WithoutLease {
-    /// Everything. The record is a registration or has no parties, or it is an emergency call whose
-    /// answer is on its way to the caller.
+    /// Everything. The record is a registration or has no parties, or it is an emergency call that
+    /// is just being answered.
     Everything,
     /// It may take the answer, a BYE or a CANCEL of this emergency call.
     AnswerOrEnd,
@@ -16,13 +23,22 @@ pub enum WithoutLease {
 }
 
 impl Call {
-    /// What a site may do with this record while another site may be running it.
+    /// What a site may do with this record while another site may be running it. `lost_since` is
+    /// when the site lost its lease.
     #[must_use]
-    pub fn without_lease(&self) -> WithoutLease {
+    pub fn without_lease(&self, now: Instant, lost_since: Option<Instant>) -> WithoutLease {
         let has_leg = |state| self.crossing.legs.iter().any(|leg| leg.state == state);
-        if self.moves_first() && has_leg(LegState::Opening) {
-            let is_answered = has_leg(LegState::Confirmed);
-            return if is_answered { WithoutLease::Everything } else { WithoutLease::AnswerOrEnd };
+        if self.moves_first() {
+            let is_calling = self.crossing.legs.iter().any(|leg| {
+                leg.state == LegState::Opening
+                    || self.local.open_invite_from(leg.id).is_some_and(|it| it.is_initial)
+            });
+            if is_calling && !has_leg(LegState::Confirmed) {
+                return WithoutLease::AnswerOrEnd;
+            }
+            if is_calling || self.was_just_answered(now, lost_since) {
+                return WithoutLease::Everything;
+            }
         }
         let has_dialog = has_leg(LegState::Opening)
             || has_leg(LegState::Confirmed)
@@ -30,5 +46,12 @@ impl Call {
             || self.crossing.subscription.is_some();
         let registers_trunk = self.crossing.registration.is_some();
         if has_dialog || registers_trunk { WithoutLease::End } else { WithoutLease::Everything }
+    }
+
+    /// Whether the call was answered after the loss of the lease, and may still lack its sound.
+    fn was_just_answered(&self, now: Instant, lost_since: Option<Instant>) -> bool {
+        let answered_at = self.crossing.legs.iter().filter_map(|leg| leg.answered_at).max();
+        let Some((answered_at, lost_since)) = answered_at.zip(lost_since) else { return false };
+        answered_at >= lost_since && now.since(answered_at) < ANSWER_COMPLETES_WITHIN
     }
 }

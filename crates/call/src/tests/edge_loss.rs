@@ -190,7 +190,7 @@ fn a_call_ends_whose_carrier_has_sent_its_bye_to_an_edge_that_hung() {
     world.sends(Method::Ack, &responses(&sent)[0]);
     assert_eq!(world.call.edge_labels(&world.setting.edges), [crate::Edges::label(inner(1))]);
     world.setting.edges.lost = vec![inner(1)];
-    let reinvite = requests(&world.input(Input::Nudged)).remove(0);
+    let reinvite = requests(&world.input(Input::Nudged)).pop().unwrap();
     let response = &Response::to_request(&reinvite, StatusCode::CALL_DOES_NOT_EXIST);
     assert!(has_bye(&world.input(Input::Response { response, source: bob_on_connection_of(2) })));
 }

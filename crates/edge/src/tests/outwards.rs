@@ -93,6 +93,7 @@ fn an_outward_connection_is_reused_for_its_name_and_kept_alive() {
     assert!(written(&send(&mut world, "A.example", "BYE")).starts_with("BYE"));
     let other = opening(&send(&mut world, "b.example", "INVITE"), carrier().addr);
     assert!(is_answer(&world.closed(other), "SIP/2.0 503"));
+    assert_eq!(world.read(id, "\r\n"), []);
     for _ in 0..2 {
         assert_eq!(written(&world.pass(90_000)), "\r\n\r\n");
         assert_eq!(world.read(id, "\r\n"), []);

@@ -102,13 +102,17 @@ impl Hosts {
             return;
         }
         for party in &self.parties {
-            let Some(stream) = &party.stream else { continue };
+            let Some(mut stream) = party.stream.clone() else { continue };
+            if let Stream::FromPhone(phone) = &mut stream {
+                // A NAT has another port for each connection.
+                phone.addr.set_port(phone.addr.port() + 100 * edge as u16);
+            }
             let mut responses = Vec::new();
             if party.is_pinged[edge] && core.own.number.is_multiple_of(20) {
                 core.note_stream_party(now, stream.clone(), Seen::Ping);
                 responses.push(party.pong);
             }
-            let probes = requests.iter().filter(|(to, _)| to == stream);
+            let probes = requests.iter().filter(|(to, _)| *to == stream);
             responses.extend(probes.map(|_| Seen::ProbeAnswer));
             for seen in responses.into_iter().filter(|_| party.reaches[edge]) {
                 core.note_stream_party(now, stream.clone(), seen);

@@ -35,7 +35,9 @@ fn the_command_that_the_alarm_prints_takes_the_calls_over() {
 
         let host = &cloud.hosts[B];
         let forced = format!("{COMMAND} --force");
-        wait_until("the advice of the alarm", SOON, || host.rehome("watch --once").printed().contains(&forced));
+        wait_until("the advice of the alarm", SOON, || {
+            host.rehome("watch --once").printed().contains(&forced)
+        });
         let refused = host.rehome(COMMAND);
         assert!(!refused.status.success(), "{}", refused.printed());
         assert_has(&refused.printed(), &["the witness does not confirm", "--force"]);

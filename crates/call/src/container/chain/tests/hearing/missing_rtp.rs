@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 use std::num::NonZeroU64;
 
+use sip_message::StatusCode;
 use vocab::{Connection, Flow, Peer, Transport};
 
 use super::*;
