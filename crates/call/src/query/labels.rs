@@ -65,6 +65,15 @@ impl Call {
         invite.and_then(|it| it.next_hop()?.flow).or(leg.dialogs[0].flow)
     }
 
+    /// Whether the peer of a leg is reached over a connection, and is no user's phone.
+    pub(crate) fn is_connected_server(&self, leg: &Leg) -> bool {
+        if let Some(peer_flow) = &leg.dialogs[0].peer_flow {
+            return peer_flow.user.is_empty();
+        }
+        let invite = self.local.first_invite_to(leg.id).map(|at| &self.local.client_txs[at]);
+        invite.and_then(|it| it.sent_to()).is_some_and(|to| to.transport.is_stream())
+    }
+
     /// The way whose edge a carrier has in its binding of our trunk.
     pub(crate) fn way_to_trunk(&self) -> Option<vocab::Peer> {
         match self.crossing.registration.as_ref()?.way.as_ref()? {

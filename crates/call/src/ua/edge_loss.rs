@@ -104,15 +104,6 @@ impl Call {
         edges.is_lost_to(edge, address.map(|it| it.ip()).or_else(described_from))
     }
 
-    /// Whether the peer of a leg is reached over a connection, and is no user's phone.
-    pub(crate) fn is_connected_server(&self, leg: &Leg) -> bool {
-        if let Some(peer_flow) = &leg.dialogs[0].peer_flow {
-            return peer_flow.user.is_empty();
-        }
-        let invite = self.local.first_invite_to(leg.id).map(|at| &self.local.client_txs[at]);
-        invite.and_then(|it| it.sent_to()).is_some_and(|to| to.transport.is_stream())
-    }
-
     /// Whether the peer of a leg still sends to an edge that it has been asked to leave.
     fn has_stale_target(&self, leg: &Leg, env: &Env<'_>) -> bool {
         leg.dialogs[0].stale_target.as_ref().is_some_and(|it| self.is_lost_to(leg, it.edge, env))

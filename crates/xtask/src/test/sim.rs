@@ -24,6 +24,12 @@ const SHORT: &[&str] = &[
     // The lease holds on each transport, whatever phones do with a Via.
     "--world hosts --scenario partitions --every 23 --from 0",
     "--world hosts --scenario tls --every 47 --from 0",
+    // Connections hold stale INVITEs, and those that an edge opens do not follow a moving address.
+    "--world hosts --scenario tls-dns/a.carrier.cut@0+40 --from 0",
+    "--world hosts --scenario tls-dns/a.phones.cut@0+40 --from 0",
+    "--world hosts --scenario tls-dns/a.hosts.mute@0+40 --from 0",
+    "--world hosts --scenario tls-floating/a.edge.hangs@0+40 --from 0",
+    "--world hosts --scenario tls-floating/a.b.mute@0+6 --from 0",
     // A moving address follows the parties, and leaves a host that starves.
     "--world hosts --scenario paths --only floating/a.carrier.cut@0+40 --from 0",
     "--world hosts --scenario paths --only listener/b.phones.cut@0+6 --from 0",
@@ -48,7 +54,7 @@ const SHORT: &[&str] = &[
     "--world hosts --scenario large/b.disk.hangs@0+40,a.link.lossy@3.2+35 --from 0",
     "--world hosts --scenario large/b.relay.dies@0+40,d.engine.hangs@0.3+35 --from 0",
     "--world hosts --scenario large/b.host.cut@0+40,c.host.dies@0+35 --from 0",
-    // The witness has no public address, so a host without its link cannot get that vote.
+    // A host without its link gets the vote of the witness over its line.
     "--world hosts --scenario listener/b.link.cut@0+40,a.line.blackhole@6+35 --from 0",
     "--world hosts --scenario dns/a.line.cut,b.link.cut@0.9+35 --from 0",
     "--world hosts --scenario floating/b.link.cut,a.relay.hangs@1.7+35 --from 0",
