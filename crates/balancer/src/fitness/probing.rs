@@ -74,8 +74,13 @@ impl Fitness {
     }
 
     /// Forgets the phones whose connections have ended.
+    ///
+    /// When an edge has left the DNS, linphone abandons its connection there without closing it.
+    /// So such an edge keeps connected phones only as the proof that a cut has ended.
     pub(crate) fn keep_connected(&mut self, exists: impl Fn(Connection) -> bool) {
-        self.parties.keep_connected(self.own.at, exists);
+        let are_evidence =
+            !self.is_out_of_dns(self.config.me) || self.parties.to_phones.state == PathState::Cut;
+        self.parties.keep_connected(self.own.at, |id| are_evidence && exists(id));
     }
 
     /// Whether a message must not put its phone into the sample.

@@ -119,6 +119,7 @@ impl Hosts {
                 self.traffic[edge].stream_at = Some(now);
             }
         }
+        core.keep_connected(|_| true);
     }
 
     pub(super) fn serve_parties(&mut self, edge: usize) {
@@ -236,6 +237,20 @@ fn tls_phones_leave_an_edge_that_they_do_not_reach_unless_they_are_too_few_to_te
         hosts.pass(3_500);
         assert_eq!(hosts.advice(B, A).is_left, is_left, "{count} phones");
     }
+}
+
+#[test]
+fn tls_phones_that_follow_the_dns_away_from_an_edge_prove_no_fault_there() {
+    let mut hosts = Hosts::with_tls_phones(3);
+    let now = hosts.now;
+    hosts.cores[A].handle_input(now, Input::StandBack(Duration::from_mins(1)));
+    hosts.pass(1_000);
+    let now = hosts.now;
+    hosts.cores[B].handle_input(now, Input::Moved(true));
+    hosts.pass(1_000);
+    hosts.parties.iter_mut().for_each(|phone| phone.reaches[A] = false);
+    hosts.pass(10_000);
+    assert_eq!(hosts.cores[A].yields(), Some(Shortfall::StandsBack));
 }
 
 #[test]

@@ -62,8 +62,12 @@ const TWO_ADDRESSES: Plan = Plan {
 };
 const PARTITION: Plan = Plan { losses: &[Some(A), Some(B)], is_partition: true, ..TWO_ADDRESSES };
 const TWO_FLOWS: Plan = Plan { account: Account::TlsAtBothEdges(Kind::Baresip), ..TWO_ADDRESSES };
-const TWO_FLOWS_OF_LINPHONE: Plan =
-    Plan { account: Account::TlsAtBothEdges(Kind::Linphone), ..TWO_ADDRESSES };
+/// The loss of a comes last, because linphone's first flow follows the DNS to b and stays there.
+const TWO_FLOWS_OF_LINPHONE: Plan = Plan {
+    account: Account::TlsAtBothEdges(Kind::Linphone),
+    losses: &[Some(B), Some(A)],
+    ..TWO_ADDRESSES
+};
 const FLOATING: Plan = Plan { losses: &[Some(A), None, Some(B), Some(WITNESS)], ..TWO_ADDRESSES };
 /// The loss of a comes last, because it leaves calls behind that nobody can end.
 const BEYOND_THE_PROMISE: Plan =
@@ -220,8 +224,7 @@ outages! {
     linphone_in_a_partition: Plan { account: Account::Udp(Kind::Linphone), ..PARTITION };
     two_flows_over_tls: TWO_FLOWS;
     two_flows_in_a_partition: Plan { account: TWO_FLOWS.account, ..PARTITION };
-    two_flows_of_linphone_in_a_partition:
-        Plan { account: TWO_FLOWS_OF_LINPHONE.account, ..PARTITION };
+    two_flows_of_linphone_in_a_partition: Plan { is_partition: true, ..TWO_FLOWS_OF_LINPHONE };
     floating_in_3_s: Plan { recipe: Recipe::Floating(3), ..FLOATING };
     floating_in_20_s: Plan { recipe: Recipe::Floating(20), ..FLOATING };
     floating_by_keepalived: Plan { recipe: Recipe::Keepalived, ..FLOATING };

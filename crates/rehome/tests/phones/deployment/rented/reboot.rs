@@ -92,7 +92,7 @@ fn reboot_each_host(name: &'static str, plan: Plan) {
     office::test(name, |stage| {
         let mut cloud = Cloud::as_printed(stage, plan.recipe);
         let mut pairs = ACTS.map(|act| Pair::new(&cloud, plan.account, act));
-        for host in [A, B] {
+        for &host in plan.losses.iter().flatten().filter(|host| [A, B].contains(host)) {
             wait_until("both sites, and the flows of each phone", 3 * SOON, || {
                 let_pass(Duration::from_secs(1));
                 plan.is_ready(&cloud)
