@@ -225,7 +225,7 @@ fn both_sites_get_the_cdr_of_each_lost_call() {
 fn a_site_without_a_lease_connects_the_emergency_call_that_was_ringing() {
     // In the second scenario, the relay of that call is lost too.
     for name in ["plain/b.site.dies,w.host.hangs@0.9+35", "dns/b.service.dies,w.host.dies@0.9+35"] {
-        let Outcome { complaints, report, .. } = play(name);
+        let Outcome { complaints, report, .. } = run(&name.parse().unwrap(), 0, None, None);
         let of_emergency = complaints.iter().filter(|it| it.what.contains("[emergency]"));
         assert_eq!(of_emergency.count(), 0, "{name}: {complaints:?}");
         assert!(report.counted(Kind::Emergency.counter()) > 0, "{name}: {report}");
