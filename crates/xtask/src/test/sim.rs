@@ -98,7 +98,7 @@ const FULL: &[&str] = &[
     "--world hosts --scenario flaps --from 0 --excused-max 2",
     "--world hosts --scenario twins --from 0 --excused-max 661",
     "--world hosts --scenario reboots --from 0 --excused-max 1256",
-    "--world hosts --scenario pairs --from 0 --excused-max 7893",
+    "--world hosts --scenario pairs --from 0 --excused-max 7888",
     "--world hosts --scenario rented-pairs --from 0 --excused-max 4462",
     "--world hosts --seeds 500 --from 0 --excused-max 90",
     "--world hosts --scenario known",
