@@ -103,7 +103,7 @@ impl Lease {
         }
     }
 
-    /// The host of the other site has shown a sign of life, so that site may be running too.
+    /// A message has come from the edge of the other site's host, so that site may be running too.
     pub(crate) fn suspect_running_peer(&mut self, now: Instant) {
         self.peer_runs_until = self.peer_runs_until.max(now + PINGS_RESUME_WITHIN);
     }

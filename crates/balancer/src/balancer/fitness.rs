@@ -25,7 +25,7 @@ pub(super) struct Consulted {
     traffic: Traffic,
     /// What the datagrams since the last consultation have shown of their parties.
     seen: Vec<(Instant, SocketAddr, Seen)>,
-    /// What the messages on connections have shown since then.
+    /// The evidence from TCP and TLS connections since the last consultation.
     seen_on_streams: Vec<(Instant, Stream, Seen)>,
     /// The responses to requests of either edge since then.
     responses: Vec<(Instant, SocketAddr, Bytes)>,
@@ -69,8 +69,8 @@ fn is_registration(bytes: &[u8]) -> bool {
         && lines_called(bytes, b"contact", b"m").next().is_some()
 }
 
-/// What a message of a site shows, if its receiver is a phone or has to answer at once (RFC 3261
-/// §17.2.1).
+/// Classifies a message that a site sends. It counts as evidence if it accepts a registration, or
+/// if its receiver has to answer at once (RFC 3261 §17.2.1).
 fn seen_in_sent(bytes: &[u8]) -> Option<Seen> {
     if bytes.starts_with(b"INVITE ") {
         Some(Seen::Invite)
@@ -83,7 +83,7 @@ fn seen_in_sent(bytes: &[u8]) -> Option<Seen> {
     }
 }
 
-/// What the response to a request with this token shows.
+/// Classifies a response by the kind of request that it answers, which its token names.
 fn seen_in_response(bytes: &[u8], scan: &Scan<'_>, token: &Token) -> Seen {
     if token.kind == TokenKind::Probe && !is_of_edge(token) {
         let is_of_operator = token.ordinal == Token::OPERATORS_HOP;

@@ -115,7 +115,7 @@ struct Trunk {
     delay_steps: u32,
     /// When that probe is due. Further pings do not put it off.
     follow_at: Option<Instant>,
-    /// When nothing last spoke against the path; `None` once a long outage has been dealt with.
+    /// When the path last worked; `None` once an outage has closed the trunk's connections.
     worked_at: Option<Instant>,
 }
 

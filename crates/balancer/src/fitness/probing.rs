@@ -53,8 +53,8 @@ impl Fitness {
             Stream::ToServer(server) => server.addr,
             Stream::FromPhone(phone) => phone.addr,
         };
-        // Connections end at the SIP address, so the standby of a moving address has none to
-        // compare with.
+        // Only the holder of a moving address has connections, so the standby has none to compare
+        // with.
         if self.config.shares_address || self.is_ignored(party, seen) {
             return;
         }

@@ -28,8 +28,8 @@ impl Call {
         labels.into_iter().collect()
     }
 
-    /// The same for the edges to whose own addresses its peers send. Behind a moving address, only
-    /// a server on a connection depends on one edge.
+    /// The labels of the edges that this call depends on, so that it is nudged when one is lost.
+    /// Behind a moving address, only a leg to a server over TCP or TLS depends on one edge.
     #[must_use]
     pub fn edge_labels(&self, edges: &Edges) -> Vec<Label> {
         if !edges.are_fixed() {

@@ -23,8 +23,8 @@ pub enum WithoutLease {
 }
 
 impl Call {
-    /// What a site may do with this record while another site may be running it. `lost_since` is
-    /// when the site lost its lease.
+    /// Returns which inputs of this call a site may process without its lease, while the other site
+    /// may be running the call too. `lost_since` is when the site lost that lease.
     #[must_use]
     pub fn without_lease(&self, now: Instant, lost_since: Option<Instant>) -> WithoutLease {
         let has_leg = |state| self.crossing.legs.iter().any(|leg| leg.state == state);

@@ -37,7 +37,7 @@ struct Way {
 struct Flow {
     /// The edge at the other end, and its life then.
     far: Option<(Unit, u64)>,
-    /// That edge has closed the connection while no packet could tell the party.
+    /// The edge has closed the connection during a cut, so the party has got no reset yet.
     is_closed: bool,
     /// The party's port, as the edge sees it.
     port: u16,
@@ -151,10 +151,10 @@ impl Flows {
     /// the phone.
     pub(super) fn dead_end(&self, net: &Net, phone: SocketAddr) -> Option<usize> {
         let flow = self.all.get(&Way { party: phone, host: None, is_outward: false })?;
-        let (edge, life) = flow.far?;
+        let (edge, start_count) = flow.far?;
         let works = net.runs(edge)
             && !flow.is_closed
-            && net.life(edge) == life
+            && net.life(edge) == start_count
             && net.holder == Some(edge.host)
             && net.damage.connects(Part::Line.at(edge.host), Far::Phones);
         (!works).then_some(edge.host)
